@@ -80,7 +80,7 @@ func Hold(ctx context.Context, d Device) (*Held, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := d.addOperator(ctx, held.inside); err != nil {
+	if err := d.addOperator(ctx, held.admin); err != nil {
 		held.Close()
 		return nil, fmt.Errorf("adding the signer's user to the HSM: %w", err)
 	}

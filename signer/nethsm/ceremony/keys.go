@@ -34,10 +34,10 @@ type Users struct {
 
 // Held is a device that is ready. Close it after use.
 type Held struct {
-	users    Users
-	inside   *nethsm.Admin  // as the administrator
-	reading  *nethsm.Admin  // as the operator
-	operator *nethsm.Device // which signs
+	users       Users
+	admin       *nethsm.Admin  // as the administrator
+	operatorAPI *nethsm.Admin  // as the operator
+	operator    *nethsm.Device // which signs
 }
 
 // Enter opens a namespace that is prepared, to add keys. Nothing is sent yet.
@@ -56,20 +56,20 @@ func Enter(u Users) (*Held, error) {
 	admin.User, admin.Passphrase = u.Admin, u.AdminPassphrase
 	h := &Held{users: u}
 	var err error
-	if h.inside, err = nethsm.OpenAdmin(admin); err != nil {
+	if h.admin, err = nethsm.OpenAdmin(admin); err != nil {
 		return nil, err
 	}
-	if h.reading, err = nethsm.OpenAdmin(u.Operator); err != nil {
-		return nil, errors.Join(err, h.inside.Close())
+	if h.operatorAPI, err = nethsm.OpenAdmin(u.Operator); err != nil {
+		return nil, errors.Join(err, h.admin.Close())
 	}
 	if h.operator, err = nethsm.Open(u.Operator); err != nil {
-		return nil, errors.Join(err, h.inside.Close(), h.reading.Close())
+		return nil, errors.Join(err, h.admin.Close(), h.operatorAPI.Close())
 	}
 	return h, nil
 }
 
 // Close gives up connections.
-func (h *Held) Close() { _ = errors.Join(h.inside.Close(), h.reading.Close(), h.operator.Close()) }
+func (h *Held) Close() { _ = errors.Join(h.admin.Close(), h.operatorAPI.Close(), h.operator.Close()) }
 
 // Namespace returns the namespace of a user on the device, "" for none.
 func Namespace(user string) string {
@@ -80,8 +80,8 @@ func Namespace(user string) string {
 	return space
 }
 
-func (h *Held) has(ctx context.Context, id string) (bool, error) {
-	ids, err := h.reading.ListKeys(ctx)
+func (h *Held) hasKey(ctx context.Context, id string) (bool, error) {
+	ids, err := h.operatorAPI.ListKeys(ctx)
 	return slices.Contains(ids, id), err
 }
 
@@ -95,7 +95,7 @@ func (h *Held) tags(ctx context.Context) ([]string, error) {
 	if _, err := h.users.AdminPassphrase(); err != nil {
 		return nil, err
 	}
-	tags, err := h.inside.UserTags(ctx, operator)
+	tags, err := h.admin.UserTags(ctx, operator)
 	if err == nil && len(tags) == 0 {
 		err = fmt.Errorf("operator %q has no tag, so every operator could use the key: give the operator a tag first, with reprosign hsm setup", operator)
 	}
@@ -131,7 +131,7 @@ func (h *Held) CertifyKey(ctx context.Context, spec nethsm.KeySpec, userID strin
 	if err != nil {
 		return nil, fmt.Errorf("certifying key %s: %w", id, err)
 	}
-	if err := h.inside.PutCertificate(ctx, id, certificate.Binary()); err != nil {
+	if err := h.admin.PutCertificate(ctx, id, certificate.Binary()); err != nil {
 		return nil, err
 	}
 	h.users.Step("key " + id + " signed its certificate, which the HSM counts as a signature")
@@ -141,14 +141,14 @@ func (h *Held) CertifyKey(ctx context.Context, spec nethsm.KeySpec, userID strin
 // EnsureKey has the device make a key with the operator's tags, unless it has one with this id. It
 // returns the certificate that the device keeps for the key, or nil.
 func (h *Held) EnsureKey(ctx context.Context, spec nethsm.KeySpec) (certificate []byte, err error) {
-	has, err := h.has(ctx, spec.ID)
+	has, err := h.hasKey(ctx, spec.ID)
 	if err != nil {
 		return nil, err
 	}
 	if !has {
 		return nil, h.generate(ctx, spec)
 	}
-	certificate, err = h.reading.GetCertificate(ctx, spec.ID)
+	certificate, err = h.operatorAPI.GetCertificate(ctx, spec.ID)
 	if errors.Is(err, key.ErrMisconfigured) { // which says that there is none
 		return nil, nil
 	}
@@ -165,7 +165,7 @@ func (h *Held) generate(ctx context.Context, spec nethsm.KeySpec) (err error) {
 	if spec.Type == nethsm.RSA {
 		h.users.Step("generating RSA key " + spec.ID + "; this can take minutes, in which the HSM signs nothing")
 	}
-	if err := h.inside.GenerateKey(ctx, spec); err != nil {
+	if err := h.admin.GenerateKey(ctx, spec); err != nil {
 		return err
 	}
 	h.users.Step("the HSM generated key " + spec.ID + ", which never leaves it")
@@ -190,7 +190,7 @@ func (h *Held) ImportKey(ctx context.Context, id string, private crypto.Signer) 
 	if err != nil {
 		return err
 	}
-	return h.inside.ImportKey(ctx, nethsm.KeyImport{ID: id, Private: private, Tags: tags})
+	return h.admin.ImportKey(ctx, nethsm.KeyImport{ID: id, Private: private, Tags: tags})
 }
 
 // OldKey is a key that was made elsewhere.
@@ -204,7 +204,7 @@ type OldKey interface {
 // Import moves a key into the device, unless it is there already, and has the device sign a
 // test text with it. Set tried if an earlier call succeeded: the device counts each signature.
 func (h *Held) Import(ctx context.Context, id string, old OldKey, tried bool) error {
-	had, err := h.has(ctx, id)
+	had, err := h.hasKey(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -214,7 +214,7 @@ func (h *Held) Import(ctx context.Context, id string, old OldKey, tried bool) er
 			return err
 		}
 		err = old.Use(ctx, func(private crypto.Signer) error {
-			return h.inside.ImportKey(ctx, nethsm.KeyImport{ID: id, Private: private, Tags: tags})
+			return h.admin.ImportKey(ctx, nethsm.KeyImport{ID: id, Private: private, Tags: tags})
 		})
 		if err != nil {
 			return err
@@ -233,7 +233,7 @@ func (h *Held) Import(ctx context.Context, id string, old OldKey, tried bool) er
 	case had && tried:
 		return nil
 	case !had: // so that Certify never gives the key a second certificate
-		if err := h.inside.PutCertificate(ctx, id, c.Binary()); err != nil {
+		if err := h.admin.PutCertificate(ctx, id, c.Binary()); err != nil {
 			return err
 		}
 	}

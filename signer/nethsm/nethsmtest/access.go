@@ -67,13 +67,13 @@ func qualified(namespace, id string) string {
 // pauseAfterFailure is how long a failed log-in keeps the same user name at the same address out.
 const pauseAfterFailure = time.Second
 
-// attempts remembers failed log-ins, and failed unlocks under the empty name. A restart forgets them.
-type attempts struct {
+// loginLimiter remembers failed log-ins, and failed unlocks under the empty name. A restart forgets them.
+type loginLimiter struct {
 	now    func() time.Time
 	failed map[string]time.Time
 }
 
-func (a *attempts) fail(address, name string) {
+func (a *loginLimiter) fail(address, name string) {
 	for key, at := range a.failed {
 		if a.now().Sub(at) >= pauseAfterFailure {
 			delete(a.failed, key)
@@ -82,7 +82,7 @@ func (a *attempts) fail(address, name string) {
 	a.failed[address+" "+name] = a.now()
 }
 
-func (a *attempts) paused(address, name string) bool {
+func (a *loginLimiter) paused(address, name string) bool {
 	at, ok := a.failed[address+" "+name]
 	return ok && a.now().Sub(at) < pauseAfterFailure
 }

@@ -152,7 +152,7 @@ func (c *call) checkExistence() *reply {
 	if refusal := c.checkOldID(c.arguments["key"]); refusal != nil {
 		return refusal
 	}
-	if c.method.needs != nil && !c.method.needs(c) {
+	if c.method.exists != nil && !c.method.exists(c) {
 		return new(empty(http.StatusNotFound))
 	}
 	return nil

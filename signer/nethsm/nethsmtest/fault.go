@@ -47,8 +47,8 @@ func (s *Server) takeFault(r *http.Request) *Fault {
 	return f(r)
 }
 
-// before lets the part of the fault happen that comes before the work, and reports whether it takes its place.
-func (f *Fault) before(r *http.Request) bool {
+// applyBefore lets the part of the fault happen that comes before the work, and reports whether it takes its place.
+func (f *Fault) applyBefore(r *http.Request) bool {
 	if f == nil {
 		return false
 	}

@@ -42,7 +42,7 @@ func listKeys(c *call) reply {
 		}
 		items = append(items, identified{id})
 	}
-	return c.tagged(encoded(http.StatusOK, items))
+	return c.withETag(encoded(http.StatusOK, items))
 }
 
 type restrictions struct {
@@ -122,7 +122,7 @@ func (c *call) addKey(id string, k *key) *reply {
 
 func getKey(c *call) reply {
 	k := c.key()
-	return c.tagged(encoded(http.StatusOK, struct {
+	return c.withETag(encoded(http.StatusOK, struct {
 		Mechanisms   []string     `json:"mechanisms"`
 		Type         string       `json:"type"`
 		Operations   uint64       `json:"operations"`
@@ -161,7 +161,7 @@ func getPublicKey(c *call) reply {
 	if err != nil {
 		return message(http.StatusBadRequest, "%v", err)
 	}
-	answer := c.tagged(reply{status: http.StatusOK, body: pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})})
+	answer := c.withETag(reply{status: http.StatusOK, body: pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})})
 	answer.contentType = typePEM
 	return answer
 }

@@ -54,8 +54,8 @@ type identified struct {
 	ID string `json:"id"`
 }
 
-// tagged adds an ETag, and answers 304 if the client has this version.
-func (c *call) tagged(answer reply) reply {
+// withETag adds an ETag, and answers 304 if the client has this version.
+func (c *call) withETag(answer reply) reply {
 	sum := sha256.Sum256(answer.body)
 	tag := `"` + hex.EncodeToString(sum[:16]) + `"`
 	if c.r.Header.Get("If-None-Match") == tag {

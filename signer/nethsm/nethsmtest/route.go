@@ -17,7 +17,7 @@ type method struct {
 	allow    func(*call) bool // nil: public, as is everything that an unprovisioned device answers
 	body     bodyRule
 	produces string           // content type of success, "" for none
-	needs    func(*call) bool // whether the thing named exists; nil: not asked
+	exists   func(*call) bool // whether the thing named exists; nil: not asked
 	handle   func(*call) reply
 }
 
@@ -69,20 +69,20 @@ var routes = []route{
 		"POST": {allow: administrator, handle: postUser},
 	}},
 	{"users/{user}", operational, map[string]method{
-		"GET":    {allow: readerOfUser, produces: typeJSON, needs: userExists, handle: getUser},
+		"GET":    {allow: readerOfUser, produces: typeJSON, exists: userExists, handle: getUser},
 		"PUT":    {allow: administrator, body: jsonBody, handle: putUser},
 		"POST":   {allow: administrator, handle: postUser}, // users/ns~
-		"DELETE": {allow: administratorOfUser, needs: userExists, handle: deleteUser},
+		"DELETE": {allow: administratorOfUser, exists: userExists, handle: deleteUser},
 	}},
 	{"users/{user}/passphrase", operational, map[string]method{
-		"POST": {allow: ownerOfPassphrase, needs: userExists, handle: postPassphrase},
+		"POST": {allow: ownerOfPassphrase, exists: userExists, handle: postPassphrase},
 	}},
 	{"users/{user}/tags", operational, map[string]method{
-		"GET": {allow: readerOfUser, produces: typeJSON, needs: operatorExists, handle: getUserTags},
+		"GET": {allow: readerOfUser, produces: typeJSON, exists: operatorExists, handle: getUserTags},
 	}},
 	{"users/{user}/tags/{tag}", operational, map[string]method{
-		"PUT":    {allow: administratorOfUser, body: noBodyOrBytes, needs: userExists, handle: putUserTag},
-		"DELETE": {allow: administratorOfUser, needs: userExists, handle: deleteUserTag},
+		"PUT":    {allow: administratorOfUser, body: noBodyOrBytes, exists: userExists, handle: putUserTag},
+		"DELETE": {allow: administratorOfUser, exists: userExists, handle: deleteUserTag},
 	}},
 
 	{"namespaces", operational, map[string]method{
@@ -90,7 +90,7 @@ var routes = []route{
 	}},
 	{"namespaces/{namespace}", operational, map[string]method{
 		"PUT":    {allow: rootAdministrator, body: noBodyOrBytes, handle: putNamespace},
-		"DELETE": {allow: rootAdministrator, needs: namespaceExists, handle: deleteNamespace},
+		"DELETE": {allow: rootAdministrator, exists: namespaceExists, handle: deleteNamespace},
 	}},
 
 	{"keys", operational, map[string]method{
@@ -104,24 +104,24 @@ var routes = []route{
 		"GET": {allow: administratorOrOperator, produces: typeJSON, handle: listKeys},
 	}},
 	{"keys/{key}", operational, map[string]method{
-		"GET":    {allow: administratorOrOperator, produces: typeJSON, needs: keyExists, handle: getKey},
+		"GET":    {allow: administratorOrOperator, produces: typeJSON, exists: keyExists, handle: getKey},
 		"PUT":    {allow: administrator, body: importBody, handle: importKey},
-		"DELETE": {allow: administrator, needs: keyExists, handle: deleteKey},
+		"DELETE": {allow: administrator, exists: keyExists, handle: deleteKey},
 	}},
 	{"keys/{key}/public.pem", operational, map[string]method{
-		"GET": {allow: administratorOrOperator, produces: typePEM, needs: keyExists, handle: getPublicKey},
+		"GET": {allow: administratorOrOperator, produces: typePEM, exists: keyExists, handle: getPublicKey},
 	}},
 	{"keys/{key}/cert", operational, map[string]method{
-		"GET":    {allow: administratorOrOperator, produces: typeBytes, needs: keyExists, handle: getCertificate},
-		"PUT":    {allow: administrator, body: bytesBody, needs: keyExists, handle: putCertificate},
-		"DELETE": {allow: administrator, needs: keyExists, handle: deleteCertificate},
+		"GET":    {allow: administratorOrOperator, produces: typeBytes, exists: keyExists, handle: getCertificate},
+		"PUT":    {allow: administrator, body: bytesBody, exists: keyExists, handle: putCertificate},
+		"DELETE": {allow: administrator, exists: keyExists, handle: deleteCertificate},
 	}},
 	{"keys/{key}/restrictions/tags/{tag}", operational, map[string]method{
-		"PUT":    {allow: administrator, body: noBodyOrBytes, needs: keyExists, handle: putKeyTag},
-		"DELETE": {allow: administrator, needs: keyExists, handle: deleteKeyTag},
+		"PUT":    {allow: administrator, body: noBodyOrBytes, exists: keyExists, handle: putKeyTag},
+		"DELETE": {allow: administrator, exists: keyExists, handle: deleteKeyTag},
 	}},
 	{"keys/{key}/sign", operational, map[string]method{
-		"POST": {allow: operator, produces: typeJSON, needs: keyExists, handle: sign},
+		"POST": {allow: operator, produces: typeJSON, exists: keyExists, handle: sign},
 	}},
 }
 

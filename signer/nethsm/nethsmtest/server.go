@@ -43,16 +43,16 @@ type Server struct {
 	now     func() time.Time
 	version string
 
-	mu        sync.Mutex // held while a request is answered: the device has one core and one event loop
-	file      string     // where contents are saved, or ""
-	contents  contents
-	attempts  attempts
-	started   time.Time
-	written   time.Time // when the device would have stored the counts of signatures last
-	responses map[int]int
-	generated int
-	fault     func(*http.Request) *Fault
-	storeless bool
+	mu            sync.Mutex // held while a request is answered: the device has one core and one event loop
+	file          string     // where contents are saved, or ""
+	contents      contents
+	attempts      loginLimiter
+	started       time.Time
+	countsWritten time.Time // when the device would have stored the counts of signatures last
+	responses     map[int]int
+	generated     int
+	fault         func(*http.Request) *Fault
+	storeLost     bool
 }
 
 // Option changes a new device.
@@ -75,9 +75,9 @@ func New(options ...Option) *Server {
 	for _, option := range options {
 		option(s)
 	}
-	s.attempts = attempts{now: s.now, failed: make(map[string]time.Time)}
+	s.attempts = loginLimiter{now: s.now, failed: make(map[string]time.Time)}
 	s.started = s.now()
-	s.written = s.started
+	s.countsWritten = s.started
 	return s
 }
 
@@ -86,12 +86,12 @@ func New(options ...Option) *Server {
 func (s *Server) LoseStore(lost bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.storeless = lost
+	s.storeLost = lost
 }
 
 // state is the one that the device says it is in.
 func (s *Server) state() state {
-	if s.storeless {
+	if s.storeLost {
 		return failed
 	}
 	return s.contents.State
@@ -124,7 +124,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	c := &call{Server: s, r: r, route: route, arguments: arguments, body: body, tooLarge: err != nil}
 	fault := s.takeFault(r)
-	if fault.before(r) {
+	if fault.applyBefore(r) {
 		s.write(w, fault.reply())
 		return
 	}

@@ -10,11 +10,11 @@ import (
 const countInterval = time.Hour
 
 func (s *Server) writeCounts() {
-	passed := s.now().Sub(s.written).Truncate(countInterval)
+	passed := s.now().Sub(s.countsWritten).Truncate(countInterval)
 	if passed <= 0 {
 		return
 	}
-	s.written = s.written.Add(passed)
+	s.countsWritten = s.countsWritten.Add(passed)
 	for _, keys := range s.contents.Keys {
 		for _, k := range keys {
 			k.unwritten = 0
@@ -31,7 +31,7 @@ func (c *call) deviceID() string {
 
 // getSystemInfo answers like the firmware where it runs without hardware.
 func getSystemInfo(c *call) reply {
-	return c.tagged(encoded(http.StatusOK, map[string]any{
+	return c.withETag(encoded(http.StatusOK, map[string]any{
 		"softwareVersion": c.version,
 		"softwareBuild":   "reprosign-softhsm",
 		"firmwareVersion": "N/A",
@@ -83,7 +83,7 @@ func getUnattendedBoot(c *call) reply {
 	if c.contents.Unattended || c.file != "" && !c.contents.Attended { // see Load
 		setting.Status = "on"
 	}
-	return c.tagged(encoded(http.StatusOK, setting))
+	return c.withETag(encoded(http.StatusOK, setting))
 }
 
 func putUnattendedBoot(c *call) reply {

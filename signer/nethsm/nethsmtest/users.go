@@ -54,7 +54,7 @@ func listUsers(c *call) reply {
 		}
 	}
 	slices.SortFunc(items, func(a, b item) int { return strings.Compare(a.User, b.User) })
-	return c.tagged(encoded(http.StatusOK, items))
+	return c.withETag(encoded(http.StatusOK, items))
 }
 
 // postUser creates a user under an id of the device's choice: POST /users, or POST /users/ns~ for one in a namespace.
@@ -104,7 +104,7 @@ func (c *call) createUser(name string, withBody bool) reply {
 
 func getUser(c *call) reply {
 	u := c.contents.Users[c.arguments["user"]]
-	return c.tagged(encoded(http.StatusOK, struct {
+	return c.withETag(encoded(http.StatusOK, struct {
 		RealName string `json:"realName"`
 		Role     string `json:"role"`
 	}{u.RealName, u.Role}))
@@ -135,7 +135,7 @@ func postPassphrase(c *call) reply {
 }
 
 func getUserTags(c *call) reply {
-	return c.tagged(encoded(http.StatusOK, c.contents.Users[c.arguments["user"]].Tags))
+	return c.withETag(encoded(http.StatusOK, c.contents.Users[c.arguments["user"]].Tags))
 }
 
 func putUserTag(c *call) reply {
