@@ -15,32 +15,34 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
-// testText is what an imported key signs first. It says what it is, because the
-// signature is one that users' tools accept.
+// testText is the first text that an imported key signs. It describes itself as a test,
+// because users' tools accept the signature.
 const testText = "This is a test signature by a key that was imported into a hardware security module. It stands for nothing.\n"
 
-// Users are the two users of a namespace that is prepared.
+// Users describes the operator and the administrator of a prepared namespace.
 type Users struct {
 	Operator        nethsm.Config // the signer's
-	Admin           string        // who may add keys; empty means the one that [Hold] adds
+	Admin           string        // the user who may add keys; empty means the administrator that [Hold] adds
 	AdminPassphrase Passphrase
 
-	// Step is told what was done, and what was there already. It may be nil.
+	// Step is called with a progress message for each step that was done or was already
+	// complete. It may be nil.
 	Step func(what string)
-	// Record is called before a key makes a signature, which the device counts though it is in no
-	// log. If it fails, the device is not asked. It may be nil.
+	// Record is called before a key makes a signature, because the device counts that
+	// signature although it is in no log. If Record fails, the signature is not requested.
+	// It may be nil.
 	Record func(id, purpose string) error
 }
 
-// Held is a device that is ready. Close it after use.
+// Held is a prepared device, to which keys can be added. Close it after use.
 type Held struct {
 	users       Users
-	admin       *nethsm.Admin  // as the administrator
-	operatorAPI *nethsm.Admin  // as the operator
-	operator    *nethsm.Device // which signs
+	admin       *nethsm.Admin  // logged in as the administrator
+	operatorAPI *nethsm.Admin  // logged in as the operator, to read keys
+	operator    *nethsm.Device // logged in as the operator, to sign
 }
 
-// Enter opens a namespace that is prepared, to add keys. Nothing is sent yet.
+// Enter opens a prepared namespace, to add keys. It sends no request.
 func Enter(u Users) (*Held, error) {
 	if u.Step == nil {
 		u.Step = func(string) {}
@@ -68,7 +70,7 @@ func Enter(u Users) (*Held, error) {
 	return h, nil
 }
 
-// Close gives up connections.
+// Close closes the connections to the device.
 func (h *Held) Close() { _ = errors.Join(h.admin.Close(), h.operatorAPI.Close(), h.operator.Close()) }
 
 // Namespace returns the namespace of a user on the device, "" for none.
@@ -91,7 +93,7 @@ func (h *Held) tags(ctx context.Context) ([]string, error) {
 	if Namespace(admin) != Namespace(operator) {
 		return nil, fmt.Errorf("administrator %q would add the key where the signer's operator %q does not see it: name an administrator of the same namespace", admin, operator)
 	}
-	// Before the request, whose time would pass while a person types.
+	// Get the passphrase first, so that the request does not time out while a person types.
 	if _, err := h.users.AdminPassphrase(); err != nil {
 		return nil, err
 	}
@@ -107,9 +109,10 @@ func (h *Held) Certify(ctx context.Context, id, userID string, lifetime time.Dur
 	return h.CertifyKey(ctx, nethsm.KeySpec{ID: id, Type: nethsm.Curve25519}, userID, lifetime)
 }
 
-// CertifyKey has the device make a key and certify it, and returns the certificate. The key gets
-// the operator's tags, not the tags in spec. The device keeps a copy of the certificate. A key that
-// already has a certificate keeps that certificate, and keeps its type.
+// CertifyKey generates a key in the device unless it exists, makes it sign its own OpenPGP
+// certificate, and returns the certificate. The key gets the operator's tags, not the tags
+// in spec. The device stores a copy of the certificate. A key that already has a
+// certificate keeps that certificate, and keeps its type.
 func (h *Held) CertifyKey(ctx context.Context, spec nethsm.KeySpec, userID string, lifetime time.Duration) (*openpgp.Certificate, error) {
 	id := spec.ID
 	stored, err := h.EnsureKey(ctx, spec)
@@ -138,8 +141,8 @@ func (h *Held) CertifyKey(ctx context.Context, spec nethsm.KeySpec, userID strin
 	return certificate, nil
 }
 
-// EnsureKey has the device make a key with the operator's tags, unless it has one with this id. It
-// returns the certificate that the device keeps for the key, or nil.
+// EnsureKey generates a key with the operator's tags, unless the device has a key with
+// spec.ID. It returns the certificate that the device stores for the key, or nil.
 func (h *Held) EnsureKey(ctx context.Context, spec nethsm.KeySpec) (certificate []byte, err error) {
 	has, err := h.hasKey(ctx, spec.ID)
 	if err != nil {
@@ -149,7 +152,7 @@ func (h *Held) EnsureKey(ctx context.Context, spec nethsm.KeySpec) (certificate 
 		return nil, h.generate(ctx, spec)
 	}
 	certificate, err = h.operatorAPI.GetCertificate(ctx, spec.ID)
-	if errors.Is(err, key.ErrMisconfigured) { // which says that there is none
+	if errors.Is(err, key.ErrMisconfigured) { // the key has no certificate
 		return nil, nil
 	}
 	if err == nil {
@@ -172,7 +175,8 @@ func (h *Held) generate(ctx context.Context, spec nethsm.KeySpec) (err error) {
 	return nil
 }
 
-// Signer records one signature by a key, see [Users], and returns the key to make it.
+// Signer calls [Users].Record for one signature by the key id, and returns a signer with
+// which to make that signature.
 func (h *Held) Signer(ctx context.Context, id, purpose string) (crypto.Signer, error) {
 	k, err := h.operator.Open(ctx, id)
 	if err != nil {
@@ -184,7 +188,7 @@ func (h *Held) Signer(ctx context.Context, id, purpose string) (crypto.Signer, e
 	return key.Signer(ctx, k), nil
 }
 
-// ImportKey brings a key into the device, with the operator's tags. The id must be unused.
+// ImportKey imports a key into the device, with the operator's tags. The id must be unused.
 func (h *Held) ImportKey(ctx context.Context, id string, private crypto.Signer) error {
 	tags, err := h.tags(ctx)
 	if err != nil {
@@ -193,16 +197,18 @@ func (h *Held) ImportKey(ctx context.Context, id string, private crypto.Signer) 
 	return h.admin.ImportKey(ctx, nethsm.KeyImport{ID: id, Private: private, Tags: tags})
 }
 
-// OldKey is a key that was made elsewhere.
+// OldKey is an existing key, made outside the device, that [Held.Import] can import.
 type OldKey interface {
-	// Certificate returns the one that users have.
+	// Certificate returns the key's certificate, as users have it.
 	Certificate() *openpgp.Certificate
-	// Use hands the private key to a function. It may ask for a passphrase.
+	// Use calls use with the private key. It may prompt for a passphrase.
 	Use(ctx context.Context, use func(crypto.Signer) error) error
 }
 
-// Import moves a key into the device, unless it is there already, and has the device sign a
-// test text with it. Set tried if an earlier call succeeded: the device counts each signature.
+// Import imports old into the device as id, unless the device has that id already. It
+// checks that the device's key matches old's certificate, and signs a test text with it.
+// Set tried if an earlier call succeeded: the test signature is then skipped for an
+// existing key, because the device counts each signature.
 func (h *Held) Import(ctx context.Context, id string, old OldKey, tried bool) error {
 	had, err := h.hasKey(ctx, id)
 	if err != nil {
@@ -240,7 +246,7 @@ func (h *Held) Import(ctx context.Context, id string, old OldKey, tried bool) er
 	if err := h.users.Record(id, "test signature"); err != nil {
 		return err
 	}
-	// No signature leaves package openpgp that the certificate does not verify.
+	// Package openpgp verifies each signature with the certificate before it returns.
 	if _, err := openpgp.SignBytes(c, key.Signer(ctx, k), []byte(testText), openpgp.Options{Created: time.Now().Truncate(time.Second)}); err != nil {
 		return fmt.Errorf("testing the imported key, which stays in the device; run the command again when this is fixed: %w", err)
 	}

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// The roles, one per user. R-users have no namespace and administer the device; N-users see their namespace only.
+// The roles, one per user. The device's documentation distinguishes R-users, who have no
+// namespace and administer the device, from N-users, who see only their namespace.
 const (
 	roleAdministrator = "Administrator"
 	roleOperator      = "Operator"
@@ -26,14 +27,16 @@ func metricsReader(c *call) bool     { return c.caller.Role == roleMetrics }
 
 func administratorOrOperator(c *call) bool { return administrator(c) || operator(c) }
 
-// administratorOfUser is an administrator in the namespace of the user named; an R-administrator has also the users
-// whose namespace does not exist.
+// administratorOfUser reports whether the caller administers the user in the path: as an
+// administrator of that user's namespace, or as an R-administrator if that namespace does
+// not exist.
 func administratorOfUser(c *call) bool {
 	namespace := namespaceOf(c.arguments["user"])
 	return administrator(c) && (namespace == c.namespace() || c.namespace() == "" && !c.contents.Namespaces[namespace])
 }
 
-// readerOfUser is the user itself, or an administrator who may look: in the namespace, or of the whole device.
+// readerOfUser reports whether the caller may read the user in the path: as that Operator
+// itself, as an administrator of its namespace, or as an R-administrator.
 func readerOfUser(c *call) bool {
 	namespace := namespaceOf(c.arguments["user"])
 	return administrator(c) && (namespace == c.namespace() || c.namespace() == "") || operator(c) && c.name == c.arguments["user"]
@@ -43,7 +46,7 @@ func ownerOfPassphrase(c *call) bool {
 	return administratorOfUser(c) || operator(c) && c.name == c.arguments["user"]
 }
 
-// namespace is the caller's: it decides which keys "keys" means.
+// namespace returns the caller's namespace, which determines the keys that it sees.
 func (c *call) namespace() string {
 	return namespaceOf(c.name)
 }
@@ -64,10 +67,12 @@ func qualified(namespace, id string) string {
 	return namespace + "~" + id
 }
 
-// pauseAfterFailure is how long a failed log-in keeps the same user name at the same address out.
+// pauseAfterFailure is how long a failed login locks out the same user name at the same
+// address.
 const pauseAfterFailure = time.Second
 
-// loginLimiter remembers failed log-ins, and failed unlocks under the empty name. A restart forgets them.
+// loginLimiter records recent failed logins by address and user name. Failed unlocks have
+// an empty name. It is not saved across restarts.
 type loginLimiter struct {
 	now    func() time.Time
 	failed map[string]time.Time
@@ -95,7 +100,7 @@ func clientAddress(r *http.Request) string {
 	return host
 }
 
-// passphrase is a stored passphrase: salted, as on the device without a slow key derivation.
+// passphrase is the salted hash of a passphrase. It uses no slow key derivation.
 type passphrase struct {
 	Salt []byte `json:"salt"`
 	Hash []byte `json:"hash"`

@@ -12,23 +12,25 @@ import (
 	"github.com/go-json-experiment/json"
 )
 
-// A backup has the device's framing, so that a client can check it. What is inside the encrypted fields is the soft HSM's
-// own, and their key is not derived slowly: neither can restore the other's backups.
+// A backup has the real device's framing, so that a client can check it. The content of the
+// encrypted fields is specific to the soft HSM, and their key has no slow derivation. So
+// the soft HSM and a real device cannot restore each other's backups.
 const (
 	backupMagic   = "_NETHSM_BACKUP_"
 	backupTrailer = "_NETHSM_BACKUP_END_"
 )
 
-// The names of the encrypted fields, which are authenticated with them and appear in refusals.
+// The names of the encrypted fields. Each is the field's additional authenticated data, and
+// appears in error messages.
 const (
 	fieldVersion   = "backup-version"
-	fieldDomainKey = "domain-key" // here: the unlock passphrase's hash, which changes when the device's field does
+	fieldDomainKey = "domain-key" // here the unlock passphrase's hash, which changes when the real field would
 	fieldDeviceID  = "backup-device-id"
 	fieldStoreKey  = "backup-config-store-key"
 	fieldEntry     = "backup"
 )
 
-// entry is one thing in the device's store.
+// entry is one record of a backup: the configuration, a user, a key, or else a namespace.
 type entry struct {
 	Name      string  `json:"name,omitzero"` // of the user or key
 	Namespace string  `json:"namespace,omitzero"`

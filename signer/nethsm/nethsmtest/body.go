@@ -9,7 +9,8 @@ import (
 	"github.com/go-json-experiment/json"
 )
 
-// decode parses the body into value, a struct all of whose fields are known and whose required ones the caller checks.
+// decode parses the request body into the struct value, and returns an error reply or nil.
+// It rejects unknown members. The caller checks for required members.
 func (c *call) decode(value any) *reply {
 	return decode(c.body, value)
 }
@@ -25,8 +26,9 @@ func decode(body []byte, value any) *reply {
 	return nil
 }
 
-// normalise turns the device's JSON, a superset, into JSON: names without quotes are quoted and comments removed. JSON
-// comes back unchanged. What is neither is not found out here: the strict parser sees to it.
+// normalise converts the superset of JSON that the device accepts to standard JSON: it
+// quotes bare member names and removes comments. Standard JSON is returned unchanged. Most
+// invalid input is left for the strict parser to reject.
 func normalise(in []byte) ([]byte, error) {
 	out := make([]byte, 0, len(in))
 	for len(in) > 0 {
@@ -78,7 +80,8 @@ func stringLength(in []byte) (int, error) {
 	return 0, errOpenString
 }
 
-// commentLength returns the length of the comment that in begins with: to the end of the line, which stays, or to "*/".
+// commentLength returns the length of the comment at the start of in. A line comment ends
+// before its newline.
 func commentLength(in []byte) (int, error) {
 	text := string(in)
 	switch {

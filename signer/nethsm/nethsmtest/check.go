@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// call is one request on its way through the device.
+// call is the state of one request.
 type call struct {
 	*Server
 	r         *http.Request
@@ -17,16 +17,17 @@ type call struct {
 	body      []byte
 	tooLarge  bool
 	corrupt   bool // fault: spoil the signature
-	otherKey  bool // fault: keep another key
+	otherKey  bool // fault: store a different key than the imported one
 
 	caller  *user // nil on public methods
 	name    string
-	changed bool // contents are to be saved
+	changed bool // the contents must be saved
 }
 
-// check makes the checks before the handler in the device's order: which of several faults of a request is answered is
-// part of the interface. A locked device says so to everybody (412 before 401), and a forbidden request does not tell
-// what exists (403 before 404).
+// check runs the checks that precede the handler, and returns the first error reply, or
+// nil. The order is the real device's, because clients can observe it. A locked device
+// reports that to everybody (412 before 401), and a forbidden request does not reveal what
+// exists (403 before 404).
 func (c *call) check() *reply {
 	for _, step := range []func() *reply{
 		c.checkState, c.checkMethod, c.authenticate, c.checkRole, c.checkContentType, c.checkLength, c.checkAccept, c.checkExistence,
@@ -67,8 +68,9 @@ func (c *call) checkMethod() *reply {
 	return nil
 }
 
-// authenticate evaluates the pause after a failed log-in before the passphrase: during it even the right one is refused.
-// A request without credentials is no log-in.
+// authenticate checks the request's credentials and sets c.caller. During the pause after a
+// failed login it refuses even the right passphrase. A request without credentials does not
+// count as a failed login.
 func (c *call) authenticate() *reply {
 	if c.method.allow == nil || c.state() == unprovisioned {
 		return nil
@@ -97,7 +99,7 @@ func (c *call) checkRole() *reply {
 		return nil
 	}
 	if namespace := c.namespace(); namespace != "" && !c.contents.Namespaces[namespace] {
-		return new(empty(http.StatusForbidden)) // its users wait for the namespace to exist
+		return new(empty(http.StatusForbidden)) // a user cannot act until its namespace exists
 	}
 	if !c.method.allow(c) {
 		return new(empty(http.StatusForbidden))

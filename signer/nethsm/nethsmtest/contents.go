@@ -11,14 +11,14 @@ import (
 	"github.com/go-json-experiment/json"
 )
 
-// state is the device's state, a bit so that a route can name several.
+// state is the device's state. Each state is one bit, so that a route can allow several.
 type state int
 
 const (
 	unprovisioned state = 1 << iota
 	locked
 	operational
-	failed // is never kept: the device leaves it by itself
+	failed // never saved; see Server.LoseStore
 
 	anyState = unprovisioned | locked | operational | failed
 )
@@ -45,8 +45,8 @@ type contents struct {
 	Keys       map[string]map[string]*key `json:"keys"`       // by namespace, id
 	TLS        identity                   `json:"tls,omitzero"`
 	Backup     passphrase                 `json:"backup,omitzero"`     // its hash is the key of backups
-	Unattended bool                       `json:"unattended,omitzero"` // only the setting
-	Attended   bool                       `json:"attended,omitzero"`   // the setting was switched off, and is not just new: see [Load]
+	Unattended bool                       `json:"unattended,omitzero"` // reported to clients, but has no effect on Load
+	Attended   bool                       `json:"attended,omitzero"`   // a client has explicitly turned unattended boot off; see [Load]
 	DeviceID   string                     `json:"deviceId,omitzero"`   // made when it is first needed
 	ClockAhead int64                      `json:"clockAhead,omitzero"` // in seconds
 }
@@ -68,7 +68,7 @@ type key struct {
 	Secret      []byte   `json:"secret"`               // PKCS#8, or the bytes of a Generic key
 
 	private   crypto.Signer // Secret parsed, nil for a Generic key
-	unwritten uint64        // the part of Operations that the device would have in memory only
+	unwritten uint64        // the part of Operations that a real device would not have stored yet
 }
 
 func newContents() contents {
@@ -80,10 +80,12 @@ func newContents() contents {
 	}
 }
 
-// Load returns a device that keeps its contents in the file, which is created with mode 0600 when there is something to
-// keep. They include every private key, unencrypted: the file protects nothing. A device comes back in the state in
-// which it was left, so one that was killed while Operational does not want to be unlocked, and it reports unattended
-// boot. Only after a client has switched that off does it come back Locked, as the real device does. The counts of signatures
+// Load returns a device that keeps its contents in file, which is created with mode 0600 at
+// the first change. The file includes every private key, unencrypted.
+//
+// A device starts in the state in which it was left, so a device that was killed while
+// Operational needs no unlocking, and it reports unattended boot. Only after a client has
+// turned that off does it start Locked, as the real device does. The counts of signatures
 // survive the end of the process, but not necessarily a crash of the host.
 func Load(file string, options ...Option) (*Server, error) {
 	s := New(options...)

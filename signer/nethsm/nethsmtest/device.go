@@ -101,7 +101,7 @@ func random(c *call) reply {
 	return encoded(http.StatusOK, map[string]string{"random": encodeBase64(data)})
 }
 
-// getMetrics answers numbers as strings, as the device does.
+// getMetrics returns numbers as strings, as the device does.
 func getMetrics(c *call) reply {
 	var signatures uint64
 	for _, keys := range c.contents.Keys {

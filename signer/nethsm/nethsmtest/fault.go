@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// Fault is one misbehaviour of the device. The zero value is none.
+// Fault describes how the device misbehaves for one request. The zero value means no fault.
 type Fault struct {
 	Delay            time.Duration // wait before anything else, or until the client goes away
-	Status           int           // if not 0: answer with this status, without doing anything
+	Status           int           // if not 0: reply with this status, without handling the request
 	Message          string        // the body's message with Status; sent as text with 503, as the device does
 	Drop             bool          // close the connection without doing anything
-	DropAnswer       bool          // do what was asked, then close the connection
-	CutAnswer        bool          // do what was asked, and send the first half of the answer's body as if it were all
+	DropAnswer       bool          // handle the request, then close the connection
+	CutAnswer        bool          // handle the request, and send the first half of the body as if it were complete
 	CorruptSignature bool          // change one bit of the signature made
-	OtherKey         bool          // keep another key of the same type than the one imported
+	OtherKey         bool          // store a different key of the same type instead of the imported one
 }
 
 // Full is a function for [Server.SetFault]: the device's store is full, so that nothing can be changed. Reading, signing,
@@ -29,8 +29,9 @@ func Full(r *http.Request) *Fault {
 	return &Fault{Status: http.StatusInternalServerError, Message: "Could not write to database. Check logs."}
 }
 
-// SetFault has f decide, for every request from now on, how the device misbehaves; nil from f is good behaviour, a nil f
-// ends all faults. f must be safe for concurrent use and must not call the Server.
+// SetFault makes the device call f for every later request, and apply the fault that f
+// returns, if any. A nil f turns faults off. f must be safe for concurrent use and must not
+// call the Server.
 func (s *Server) SetFault(f func(*http.Request) *Fault) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -47,7 +48,8 @@ func (s *Server) takeFault(r *http.Request) *Fault {
 	return f(r)
 }
 
-// applyBefore lets the part of the fault happen that comes before the work, and reports whether it takes its place.
+// applyBefore applies Delay and Drop, which come before the request is handled. It reports
+// whether the fault's reply replaces the handling. f may be nil.
 func (f *Fault) applyBefore(r *http.Request) bool {
 	if f == nil {
 		return false

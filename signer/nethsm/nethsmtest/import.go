@@ -19,7 +19,7 @@ import (
 	"strings"
 )
 
-// otherBits is the length of an RSA key that a fault puts in the place of another.
+// otherBits is the length of the RSA key that Fault.OtherKey substitutes.
 const otherBits = 2048
 
 // importRequest is the JSON of an import; Private is absent beside a PEM file.
@@ -39,7 +39,7 @@ type privateParts struct {
 	Data           string `json:"data"`
 }
 
-// importKey serves POST /keys, where the device makes up the id, and PUT /keys/{key}.
+// importKey serves POST /keys, where the device generates the id, and PUT /keys/{key}.
 func importKey(c *call) reply {
 	var request importRequest
 	var secret []byte
@@ -85,8 +85,8 @@ func importKey(c *call) reply {
 	return created("keys", id, true)
 }
 
-// parts takes a multipart body of exactly two parts apart. Their names do not matter but for their order: the JSON's
-// sorts first.
+// parts splits a multipart body of exactly two parts. The part whose name sorts first holds
+// the JSON arguments, and the other holds the key file.
 func (c *call) parts() (arguments, file []byte, err error) {
 	media, parameters, err := mime.ParseMediaType(c.r.Header.Get("Content-Type"))
 	if err != nil || media != "multipart/form-data" {
@@ -115,7 +115,8 @@ func (c *call) parts() (arguments, file []byte, err error) {
 	return contents[names[0]], contents[names[1]], nil
 }
 
-// secretFromPEM takes PKCS#8, PKCS#1 and SEC 1; the type may be left out of the request.
+// secretFromPEM converts a PEM private key in PKCS#8, PKCS#1 or SEC 1 form to PKCS#8. If
+// *keyType is empty, it sets it to the key's type. Otherwise the type must match.
 func secretFromPEM(file []byte, keyType *string) ([]byte, error) {
 	block, _ := pem.Decode(file)
 	if block == nil {

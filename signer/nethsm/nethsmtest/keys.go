@@ -22,12 +22,12 @@ func (c *call) key() *key { return c.keys()[c.arguments["key"]] }
 
 func keyExists(c *call) bool { return c.key() != nil }
 
-// mayUse is the rule of tags: a key without tags is everybody's, another wants one in common.
+// mayUse reports whether u may use k: either k has no tags, or they have a tag in common.
 func mayUse(u *user, k *key) bool {
 	return len(k.Tags) == 0 || slices.ContainsFunc(k.Tags, func(tag string) bool { return slices.Contains(u.Tags, tag) })
 }
 
-// listKeys answers both /keys and /keys/prefix*.
+// listKeys serves both /keys and /keys/prefix*.
 func listKeys(c *call) reply {
 	prefix, withPrefix := c.arguments["prefix"]
 	if withPrefix && prefix == "" {
@@ -83,7 +83,7 @@ func generateKey(c *call) reply {
 	return created("keys", id, true)
 }
 
-// checkOldID refuses the id of a key as version 2 of the firmware does.
+// checkOldID refuses a key id with punctuation if the device imitates firmware version 2.
 func (c *call) checkOldID(id string) *reply {
 	if strings.HasPrefix(c.version, "2.") && strings.ContainsAny(id, "_.-") {
 		return new(message(http.StatusBadRequest, "ID may only contain alphanumeric characters."))
@@ -132,7 +132,7 @@ func getKey(c *call) reply {
 	}{k.Mechanisms, k.Type, k.Operations, k.public(), restrictions{k.Tags}, k.Label}))
 }
 
-// public is the public half in the API's own form; nil, which becomes null, for a Generic key.
+// public returns the public key in the API's JSON form, or nil for a Generic key.
 func (k *key) public() any {
 	switch private := k.private.(type) {
 	case *rsa.PrivateKey:
@@ -182,7 +182,8 @@ func getCertificate(c *call) reply {
 	return reply{status: http.StatusOK, contentType: typeBytes, body: c.key().Certificate}
 }
 
-// putCertificate does not replace: the old certificate has to be deleted first.
+// putCertificate stores a key's certificate. It refuses to replace one, which must be
+// deleted first.
 func putCertificate(c *call) reply {
 	if c.key().Certificate != nil {
 		return message(http.StatusConflict, "Key already contains a certificate")

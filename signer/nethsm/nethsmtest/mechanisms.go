@@ -50,7 +50,8 @@ func mechanismsOf(keyType string) []string {
 	return nil
 }
 
-// checkMechanisms says what is wrong with the mechanisms asked for, or "".
+// checkMechanisms returns an error message if keyType is unknown or mechanisms are not
+// valid for it, and otherwise "".
 func checkMechanisms(keyType string, mechanisms []string) string {
 	known := mechanismsOf(keyType)
 	if known == nil {
@@ -98,7 +99,7 @@ func typeOf(private crypto.PrivateKey) string {
 	return ""
 }
 
-// newSecret generates the secret of a key; bits counts for RSA and Generic keys only.
+// newSecret generates the secret of a key. bits is used only for RSA and Generic keys.
 func newSecret(keyType string, bits int) ([]byte, error) {
 	var private crypto.PrivateKey
 	var err error

@@ -30,7 +30,8 @@ func putNamespace(c *call) reply {
 	return empty(http.StatusNoContent)
 }
 
-// deleteNamespace takes the keys along and leaves the users, who are then refused until the namespace exists again.
+// deleteNamespace deletes a namespace and its keys. Its users remain, but are refused until
+// the namespace exists again.
 func deleteNamespace(c *call) reply {
 	delete(c.contents.Namespaces, c.arguments["namespace"])
 	delete(c.contents.Keys, c.arguments["namespace"])

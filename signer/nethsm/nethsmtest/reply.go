@@ -15,7 +15,7 @@ const (
 	typePEM   = "application/x-pem-file"
 )
 
-// reply is one answer of the device.
+// reply is an HTTP response of the device.
 type reply struct {
 	status      int
 	contentType string
@@ -25,7 +25,8 @@ type reply struct {
 
 func empty(status int) reply { return reply{status: status} }
 
-// message is the device's error body. Refusals by role, unknown ids and refused log-ins have none: use empty.
+// message returns an error reply with the device's JSON error body. For a missing role, an
+// unknown id or a failed login the device sends no body, so use empty.
 func message(status int, format string, arguments ...any) reply {
 	return encoded(status, struct {
 		Message string `json:"message"`
@@ -40,7 +41,8 @@ func encoded(status int, value any) reply {
 	return reply{status: status, contentType: typeJSON, body: body}
 }
 
-// created answers with where the new thing is. PUT says only that, POST repeats the id in a body.
+// created returns a 201 reply with the location of the new object. If withBody is true, as
+// for POST, the body repeats the id.
 func created(collection, id string, withBody bool) reply {
 	answer := empty(http.StatusCreated)
 	if withBody {
@@ -54,7 +56,8 @@ type identified struct {
 	ID string `json:"id"`
 }
 
-// withETag adds an ETag, and answers 304 if the client has this version.
+// withETag adds an ETag to answer. It returns a 304 reply instead if the client already has
+// this version.
 func (c *call) withETag(answer reply) reply {
 	sum := sha256.Sum256(answer.body)
 	tag := `"` + hex.EncodeToString(sum[:16]) + `"`

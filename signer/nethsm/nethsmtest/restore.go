@@ -16,8 +16,9 @@ import (
 
 const maxArgumentBytes = 1024
 
-// restore is complete on an unprovisioned device, and partial on an operational one. After a refusal an unprovisioned
-// soft HSM is unchanged, whereas the device keeps the entries that it has read.
+// restore loads a backup: a complete restore on an unprovisioned device, and a partial
+// restore on an operational one. After an error an unprovisioned soft HSM is unchanged,
+// whereas the real device keeps the entries that it has read.
 func restore(c *call) reply {
 	arguments, file, refusal := c.restoreParts()
 	if refusal != nil {
@@ -61,7 +62,8 @@ func restore(c *call) reply {
 	return empty(http.StatusNoContent)
 }
 
-// restoreParts takes the parts by their order, whatever their names.
+// restoreParts returns the first two parts of the multipart body, regardless of their
+// names.
 func (c *call) restoreParts() (arguments, file []byte, refusal *reply) {
 	_, parameters, _ := mime.ParseMediaType(c.r.Header.Get("Content-Type")) // checked before
 	form := multipart.NewReader(bytes.NewReader(c.body), parameters["boundary"])
@@ -86,7 +88,9 @@ func (c *call) restoreParts() (arguments, file []byte, refusal *reply) {
 	return arguments, file, nil
 }
 
-// store adds entries to the contents. A count that is in memory only, in one of the keys before, hides the restored one.
+// store adds entries to the device's contents. before holds the keys from before the
+// restore. If such a key has signatures that are counted only in memory, and a higher count
+// than the backup, it keeps its count.
 func (c *call) store(entries []entry, before map[string]map[string]*key) {
 	for _, e := range entries {
 		c.changed = true
@@ -121,7 +125,8 @@ func (c *call) namespaceKeys(namespace string) map[string]*key {
 	return c.contents.Keys[namespace]
 }
 
-// backupReader keeps the first refusal, and reads nothing after it.
+// backupReader parses a backup. It records the first error in refusal, and reads nothing
+// after it.
 type backupReader struct {
 	rest    []byte
 	version byte
@@ -135,7 +140,9 @@ func (r *backupReader) refuse(format string, arguments ...any) {
 	}
 }
 
-// header returns the unlock passphrase of the backup.
+// header parses the start of the backup, sets up decryption, and returns the backup's
+// unlock passphrase. given is the backup passphrase from the request. If it is nil, the
+// device's own is used.
 func (r *backupReader) header(s *Server, given *string) (unlock passphrase) {
 	start := r.take(len(backupMagic) + 1)
 	if !bytes.HasPrefix(start, []byte(backupMagic)) {
@@ -171,7 +178,7 @@ func (r *backupReader) header(s *Server, given *string) (unlock passphrase) {
 	return unlock
 }
 
-// entries returns those before the first fault.
+// entries returns the backup's entries, up to the first error.
 func (r *backupReader) entries() []entry {
 	var entries []entry
 	for len(r.rest) > 0 {

@@ -7,25 +7,25 @@ import (
 
 // route is one path of the API.
 type route struct {
-	path    string // segments; {x} stands for one id, {prefix}* for an id's beginning and a literal star
+	path    string // {x} matches one segment; {prefix}* matches an id prefix and a literal star
 	states  state
 	methods map[string]method
 }
 
-// method is what one HTTP method does on a path.
+// method describes how one HTTP method is handled on a route.
 type method struct {
-	allow    func(*call) bool // nil: public, as is everything that an unprovisioned device answers
+	allow    func(*call) bool // authorizes the caller; nil means public, and so does an unprovisioned device
 	body     bodyRule
 	produces string           // content type of success, "" for none
-	exists   func(*call) bool // whether the thing named exists; nil: not asked
+	exists   func(*call) bool // reports whether the object in the path exists; nil skips the check
 	handle   func(*call) reply
 }
 
-// bodyRule says which Content-Type a method takes.
+// bodyRule determines which Content-Type a method accepts.
 type bodyRule int
 
 const (
-	anyBody       bodyRule = iota // the type is not looked at
+	anyBody       bodyRule = iota // the type is not checked
 	jsonBody                      // application/json, nothing else
 	importBody                    // application/json without parameters, or multipart/form-data
 	bytesBody                     // application/octet-stream
@@ -39,7 +39,8 @@ func (r *route) limit() int64 {
 	return maxBodyBytes
 }
 
-// routes is the API, literal segments before ids.
+// routes lists the API's paths. The first match wins, so literal segments come before
+// placeholders.
 var routes = []route{
 	{"info", anyState, map[string]method{"GET": {produces: typeJSON, handle: getInfo}}},
 	{"health/alive", anyState, map[string]method{"GET": {handle: getAlive}}},
@@ -125,7 +126,8 @@ var routes = []route{
 	}},
 }
 
-// match finds the route of a URL path, and its ids by the name in braces.
+// match returns the route for a URL path, and the values of its placeholders by name. It
+// returns nil if no route matches.
 func match(path string) (*route, map[string]string) {
 	path, ok := strings.CutPrefix(path, "/api/v1/")
 	if !ok {
@@ -167,7 +169,8 @@ func (r *route) match(segments []string) (map[string]string, bool) {
 	return arguments, true
 }
 
-// knownMethods are those the device's HTTP library knows; others are 501 instead of 405.
+// knownMethods are the methods that the device's HTTP library knows. Other methods get
+// status 501 instead of 405.
 var knownMethods = map[string]bool{
 	http.MethodGet: true, http.MethodHead: true, http.MethodPost: true, http.MethodPut: true, http.MethodDelete: true,
 	http.MethodOptions: true, http.MethodTrace: true, http.MethodConnect: true,

@@ -1,8 +1,10 @@
-// Package nethsmtest is a soft NetHSM: an HTTP handler that answers like the device, for tests and demonstrations of
-// whatever speaks to one. Its keys lie in memory, or in a plain file; it protects nothing.
+// Package nethsmtest is a soft NetHSM: an HTTP handler that behaves like the device, for
+// tests and demonstrations of its clients. It keeps its keys in memory or in a plain file,
+// and does not protect them.
 //
-// It is written from the device's documentation and shares no type with any client, so that a misreading in a client
-// does not repeat itself here. A test takes a provisioned device over TLS:
+// It is written from the device's documentation and shares no type with any client, so that
+// a client's misreading is not repeated here. A test starts a provisioned device with TLS
+// like this:
 //
 //	device, err := nethsmtest.Provisioned(nethsmtest.Setup{
 //		Namespaces: []string{"stable"},
@@ -11,14 +13,15 @@
 //	})
 //	url, pin := nethsmtest.Start(t, device)
 //
-// Covered are provisioning, lock and unlock, health, info, users, tags, passphrases, namespaces, keys (generation,
-// import, listing, certificates, restrictions), signing in all modes, random bytes, metrics, setting the clock, system
-// information, backup and restore, with the device's order of checks, status codes, error bodies, roles and the
-// one-second pause after a failed log-in. Not covered are CSRs, moving keys, the rest of config and system, decryption,
-// encryption and clustering: their paths answer 404.
+// It implements provisioning, lock and unlock, health, info, users, tags, passphrases,
+// namespaces, keys (generation, import, listing, certificates, restrictions), signing in
+// all modes, random bytes, metrics, setting the clock, system information, backup and
+// restore. It follows the device's order of checks, status codes, error bodies, roles and
+// the one-second pause after a failed login. It does not implement CSRs, moving keys, the
+// rest of config and system, decryption, encryption and clustering: their paths return 404.
 //
-// Faults ([Server.SetFault], [Full], [Server.LoseStore]) make it answer late, wrongly or not at all; [Server.Signatures] says what it
-// signed.
+// [Server.SetFault], [Full] and [Server.LoseStore] make it respond late, wrongly or not at
+// all. [Server.Signatures] reports how often each key has signed.
 package nethsmtest
 
 import (
@@ -43,12 +46,12 @@ type Server struct {
 	now     func() time.Time
 	version string
 
-	mu            sync.Mutex // held while a request is answered: the device has one core and one event loop
+	mu            sync.Mutex // held while a request is handled: the device has one core and one event loop
 	file          string     // where contents are saved, or ""
 	contents      contents
 	attempts      loginLimiter
 	started       time.Time
-	countsWritten time.Time // when the device would have stored the counts of signatures last
+	countsWritten time.Time // when a real device would last have stored the counts of signatures
 	responses     map[int]int
 	generated     int
 	fault         func(*http.Request) *Fault
@@ -58,13 +61,15 @@ type Server struct {
 // Option changes a new device.
 type Option func(*Server)
 
-// WithClock gives the device another clock than the host's. It decides the pause after failed log-ins and the Date header.
+// WithClock replaces the host's clock with now. The clock affects, for example, the pause
+// after failed logins and the Date header.
 func WithClock(now func() time.Time) Option {
 	return func(s *Server) { s.now = now }
 }
 
-// WithVersion has the device report another version of its firmware than 5.0. Before 4.0 it also writes and reads only
-// the first format of backups. Version 2 takes only letters and digits in the ids of keys. Nothing else changes.
+// WithVersion sets the firmware version that the device reports; the default is 5.0. Before
+// 4.0 the device also writes and reads only the first backup format. Version 2 accepts only
+// letters and digits in key ids. Nothing else changes.
 func WithVersion(version string) Option {
 	return func(s *Server) { s.version = version }
 }
@@ -81,15 +86,15 @@ func New(options ...Option) *Server {
 	return s
 }
 
-// LoseStore takes the device's store away, as when a cluster has no majority, or gives it back. Without one the device is
-// Failed, whatever it was before.
+// LoseStore simulates the loss of the device's store, as when a cluster has no majority.
+// While lost is true, the device is in the state Failed.
 func (s *Server) LoseStore(lost bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.storeLost = lost
 }
 
-// state is the one that the device says it is in.
+// state returns the state that the device reports.
 func (s *Server) state() state {
 	if s.storeLost {
 		return failed
@@ -140,7 +145,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.write(w, answer)
 }
 
-// answer makes the checks and calls the handler, alone.
+// answer runs the checks and the handler of c under s.mu, and saves any changes.
 func (s *Server) answer(c *call) reply {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -177,13 +182,14 @@ func (s *Server) write(w http.ResponseWriter, answer reply) {
 		header.Set("Content-Length", strconv.Itoa(len(answer.body)))
 	}
 	w.WriteHeader(answer.status)
-	_, _ = w.Write(answer.body) // the client's loss
+	_, _ = w.Write(answer.body) // only fails if the client has gone away
 }
 
 var errTooLarge = errors.New("body too large")
 
-// readBody reads at most limit bytes of a body with a stated length. The device does not look at the length of a chunked
-// body; this one does at the largest limit, because somebody has to.
+// readBody reads the request body, and returns errTooLarge if it exceeds limit. The real
+// device does not limit a chunked body, so for such a body readBody applies
+// maxSignBodyBytes instead.
 func readBody(r *http.Request, limit int64) ([]byte, error) {
 	if r.ContentLength > limit {
 		return nil, errTooLarge
