@@ -44,11 +44,11 @@ func (w *watch) exemptions() {
 		if files := x.permits(w.auditor.follower); len(files) > 0 {
 			cause := x.approval.String()
 			ending = append(ending, cause)
-			w.standsAs(alarm(ExemptionEnds, cause, "exemption %s, which allows indexes to list %s, expires at %v",
+			w.raiseOrUpdate(alarm(ExemptionEnds, cause, "exemption %s, which allows indexes to list %s, expires at %v",
 				x.approval.Short(), strings.Join(files, ", "), x.until))
 		}
 	}
-	w.over(ExemptionEnds, ending...)
+	w.resolveKind(ExemptionEnds, ending...)
 }
 
 // keepsAllExempted reports whether every index keeps its listed files when their exemptions end.

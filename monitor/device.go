@@ -23,14 +23,14 @@ func (w *watch) device(ctx context.Context) error {
 	}
 	c, err := w.readSigners(ctx)
 	if err != nil {
-		w.miss(fmt.Errorf("the signer's count of signatures: %w", err))
-		w.stands(alarm(DeviceUnreachable, "metrics", "the signer's count of signatures cannot be read: %v", err))
+		w.recordMissed(fmt.Errorf("the signer's count of signatures: %w", err))
+		w.raiseStanding(alarm(DeviceUnreachable, "metrics", "the signer's count of signatures cannot be read: %v", err))
 		return nil
 	}
-	w.over(DeviceUnreachable, c.unread...)
+	w.resolveKind(DeviceUnreachable, c.unread...)
 	for _, certificate := range c.unread {
-		w.miss(fmt.Errorf("the signer's count of signatures: its device gives none for certificate %s", certificate))
-		w.stands(alarm(DeviceUnreachable, certificate, "the signer cannot read the count of signatures for certificate %s from its device", certificate))
+		w.recordMissed(fmt.Errorf("the signer's count of signatures: its device gives none for certificate %s", certificate))
+		w.raiseStanding(alarm(DeviceUnreachable, certificate, "the signer cannot read the count of signatures for certificate %s from its device", certificate))
 	}
 	for _, certificate := range c.uncounted {
 		w.uncounted(certificate)
@@ -39,10 +39,10 @@ func (w *watch) device(ctx context.Context) error {
 		w.restoring(ctx, begun)
 		return nil
 	}
-	w.over(RestoreUnfinished)
+	w.resolveKind(RestoreUnfinished)
 	w.state.Restoring = 0
 	// While entries are unread, the log explains more than is known.
-	if seen, err := w.seen(); err != nil || w.auditor == nil || w.auditor.follower.Size() < seen.Size {
+	if seen, err := w.lastCheckpoint(); err != nil || w.auditor == nil || w.auditor.follower.Size() < seen.Size {
 		return nil //nolint:nilerr // a damaged checkpoint has its own alarm
 	}
 	for _, certificate := range slices.Sorted(maps.Keys(c.made)) {
@@ -58,11 +58,11 @@ func (w *watch) device(ctx context.Context) error {
 func (w *watch) uncounted(certificate string) {
 	const lost = "signatures that are made with its key outside the signer cannot be detected"
 	if record, known := w.state.Device[certificate]; known {
-		w.note(alarm(DeviceCountLost, certificate, "the HSM counted %d signatures for certificate %s, and the signer's device now has no count: %s",
+		w.recordAlarm(alarm(DeviceCountLost, certificate, "the HSM counted %d signatures for certificate %s, and the signer's device now has no count: %s",
 			record.Count, certificate, lost), false)
 		delete(w.state.Device, certificate)
 	}
-	w.raise(alarm(DeviceUncounted, certificate, "the signing device of certificate %s does not count signatures: %s", certificate, lost))
+	w.raiseOnce(alarm(DeviceUncounted, certificate, "the signing device of certificate %s does not count signatures: %s", certificate, lost))
 }
 
 // restoring waits for the end of a restore. Its own clock limits the wait too, so that a signer
@@ -73,7 +73,7 @@ func (w *watch) restoring(ctx context.Context, begun attest.Time) {
 		w.state.Restoring = min(begun, w.time())
 	}
 	if w.time() >= w.state.Restoring.Add(restoreTime) {
-		w.stands(alarm(RestoreUnfinished, "restore", "a restore of the HSM began at %v and is not finished; until it is, the count of signatures is not compared",
+		w.raiseStanding(alarm(RestoreUnfinished, "restore", "a restore of the HSM began at %v and is not finished; until it is, the count of signatures is not compared",
 			w.state.Restoring))
 	}
 }
@@ -100,7 +100,7 @@ func (w *watch) compareCount(ctx context.Context, c counts, certificate string) 
 		if !counted || record.Looked.IsZero() {
 			restored, loggedThen = count, logged
 		}
-		w.note(alarm(DeviceRestored, fmt.Sprintf("%s at %v", certificate, c.restore.finished),
+		w.recordAlarm(alarm(DeviceRestored, fmt.Sprintf("%s at %v", certificate, c.restore.finished),
 			"the HSM was restored from a backup at %v: its count of signatures for certificate %s was last seen at %d, and is now compared from %d on",
 			c.restore.finished, certificate, record.Count, restored), false)
 		record.restore(c.restore.finished, restored, loggedThen, now)
@@ -110,7 +110,7 @@ func (w *watch) compareCount(ctx context.Context, c counts, certificate string) 
 			slog.Int64("before", record.Count), slog.Int64("device", count))
 	}
 	if a, bad := record.balance(certificate, count, c.unseen, logged, now, w.patience.Device); bad {
-		w.note(a, false) // the same numbers may come again
+		w.recordAlarm(a, false) // the same numbers may come again
 	}
 	w.state.Device[certificate] = record
 	return nil
@@ -125,7 +125,7 @@ func (w *watch) signedBefore(r restore) (map[string]int64, error) {
 		return signed, nil
 	}
 	var last attest.Digest
-	err := w.memory.eachOf(r.entries, func(f translog.Fact) error {
+	err := w.store.readFacts(r.entries, func(f translog.Fact) error {
 		_, made := signaturesOf(&f)
 		signed[made.Certificate] += int64(made.Count)
 		last = f.Leaf

@@ -47,7 +47,7 @@ func (w *watch) await(fact *translog.Fact) {
 // then, and when time is up for the next round: a log that lets every question wait
 // must not keep its alarms from being told.
 func (w *watch) evaluate(ctx context.Context) error {
-	if w.lost {
+	if w.incomplete {
 		return nil
 	}
 	now := w.time()
@@ -61,7 +61,7 @@ func (w *watch) evaluate(ctx context.Context) error {
 		case errors.Is(outcomes[i], errNotAsked):
 			left = append(left, p)
 		case errors.Is(outcomes[i], ErrUnreachable):
-			w.away(outcomes[i])
+			w.recordUnreachable(outcomes[i])
 			last = append(last, p)
 		case w.keep(&p, outcomes[i], now):
 			left = append(left, p)
@@ -123,12 +123,12 @@ func (w *watch) judge(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case err == nil:
-			w.raise(a)
+			w.raiseOnce(a)
 		case errors.Is(err, ErrUnreachable):
-			w.away(err)
+			w.recordUnreachable(err)
 			last = append(last, c)
 		case now >= c.Since.Add(w.patience.Evidence):
-			w.raise(w.auditor.unjudged(c, err))
+			w.raiseOnce(w.auditor.unjudged(c, err))
 		default:
 			c.Next = now.Add(again(c.Since, now))
 			left = append(left, c)
@@ -147,19 +147,19 @@ func again(since, now attest.Time) time.Duration {
 // whether it is to be tried again.
 func (w *watch) keep(p *pending, outcome error, now attest.Time) bool {
 	if outcome == nil {
-		w.overOf(MissingEvidence, p.cause())
+		w.resolveCause(MissingEvidence, p.cause())
 		w.logger.Debug("decision re-evaluated", slog.String("of", p.cause()))
 		return false
 	}
 	a := w.auditor.judge(*p, outcome)
 	if a.Kind != MissingEvidence {
-		w.raise(a)
+		w.raiseOnce(a)
 		return false
 	}
 	// Also of a decision that nothing was signed on: a log shows why it decides,
 	// whatever comes of it.
 	if now >= p.Since.Add(w.patience.Evidence) {
-		w.stands(a)
+		w.raiseStanding(a)
 	}
 	p.Next = now.Add(again(p.Since, now))
 	return true
@@ -176,15 +176,15 @@ func (w *watch) expiries(ctx context.Context) {
 	var ending []string
 	if p.Expires <= soon {
 		cause := fmt.Sprint(p.Serial)
-		w.over(PolicyExpires, cause)
-		w.stands(alarm(PolicyExpires, cause, "policy %d of %s expires at %v", p.Serial, w.origin, p.Expires))
+		w.resolveKind(PolicyExpires, cause)
+		w.raiseStanding(alarm(PolicyExpires, cause, "policy %d of %s expires at %v", p.Serial, w.origin, p.Expires))
 	} else {
-		w.over(PolicyExpires)
+		w.resolveKind(PolicyExpires)
 	}
 	key := func(cause string, until attest.Time, format string, args ...any) {
 		if until <= soon {
 			ending = append(ending, cause)
-			w.stands(alarm(KeyExpires, cause, format, args...))
+			w.raiseStanding(alarm(KeyExpires, cause, format, args...))
 		}
 	}
 	for _, r := range p.Rebuilders {
@@ -201,7 +201,7 @@ func (w *watch) expiries(ctx context.Context) {
 			}
 		}
 	}
-	w.over(KeyExpires, ending...)
+	w.resolveKind(KeyExpires, ending...)
 }
 
 // certificateEnd returns when a certificate of the policy expires, if it is

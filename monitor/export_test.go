@@ -7,12 +7,12 @@ import (
 
 // Over returns a source over HTTP with a transport of the test's own.
 func Over(base string, t http.RoundTripper) Source {
-	return &web{bases: []string{base}, client: &http.Client{Transport: t}, pause: firstPause}
+	return &httpSource{bases: []string{base}, client: &http.Client{Transport: t}, pause: firstPause}
 }
 
 // Hasten makes a source over HTTP try again at once.
 func Hasten(s Source) {
-	if w, ok := s.(*web); ok {
+	if w, ok := s.(*httpSource); ok {
 		w.pause = time.Microsecond
 	}
 }

@@ -44,11 +44,11 @@ func (l loss) String() string {
 	return strings.Join(counts, ", ")
 }
 
-// compare finds the entries that were read and that a tree lacks.
-func (w *watch) compare(ctx context.Context, next translog.Checkpoint) (loss, error) {
+// findLoss finds the entries that were read and that a tree lacks.
+func (w *watch) findLoss(ctx context.Context, next translog.Checkpoint) (loss, error) {
 	l := loss{kinds: map[translog.Kind]int{}, signatures: map[string]int64{}}
 	var leaves [][]byte
-	err := w.memory.eachOf(w.state.Entries, func(f translog.Fact) (err error) {
+	err := w.store.readFacts(w.state.Entries, func(f translog.Fact) (err error) {
 		if len(l.kinds) == 0 && l.from < next.Size {
 			if l.from%translog.TileWidth == 0 {
 				if leaves, err = w.log.Tree(next).Leaves(ctx, l.from/translog.TileWidth); err != nil {
@@ -68,16 +68,16 @@ func (w *watch) compare(ctx context.Context, next translog.Checkpoint) (loss, er
 	return l, err
 }
 
-// changeLog begins again with a next log that does not continue the one that was seen, and
+// switchToNextLog begins again with a next log that does not continue the one that was seen, and
 // reports whether it could. A monitor permits nothing, so it needs nobody's consent. It tells
 // what was lost, and keeps its files about the ended log.
-func (w *watch) changeLog(ctx context.Context, signed []byte, seen, next translog.Checkpoint) (bool, error) {
-	lost, err := w.compare(ctx, next)
+func (w *watch) switchToNextLog(ctx context.Context, signed []byte, seen, next translog.Checkpoint) (bool, error) {
+	lost, err := w.findLoss(ctx, next)
 	if err != nil {
-		w.away(err)
+		w.recordUnreachable(err)
 		return false, nil
 	}
-	kept, err := w.memory.keepCopy("ended-" + seen.Origin)
+	kept, err := w.store.keepCopy("ended-" + seen.Origin)
 	if err != nil {
 		return false, errors.Join(errors.New("keeping the state of the ended log"), err)
 	}
@@ -91,15 +91,15 @@ func (w *watch) changeLog(ctx context.Context, signed []byte, seen, next translo
 		record.Explained += lost.signatures[certificate]
 		w.state.Device[certificate] = record
 	}
-	w.over(Shrunk)
-	w.raise(alarm(NextLog, next.Origin, "log %s has ended; the next log %s lacks its entries %d to %d (%v); they are described in %s",
+	w.resolveKind(Shrunk)
+	w.raiseOnce(alarm(NextLog, next.Origin, "log %s has ended; the next log %s lacks its entries %d to %d (%v); they are described in %s",
 		seen.Origin, next.Origin, lost.from, seen.Size-1, lost, kept))
 	w.state.Seen = signed
 	w.state.First = w.time()
 	w.auditor = nil
 	w.state.forgetEntries()
-	if err := w.memory.save(w.state, nil); err != nil {
+	if err := w.store.save(w.state, nil); err != nil {
 		return false, err
 	}
-	return w.begin(ctx), nil
+	return w.tracePolicies(ctx), nil
 }

@@ -33,11 +33,11 @@ var (
 
 // Bounds of requests over HTTP.
 const (
-	// requestTime bounds one attempt at one file.
-	requestTime = 30 * time.Second
-	// attempts at a file, with longer and longer pauses between them.
-	attempts   = 4
-	firstPause = 500 * time.Millisecond
+	// requestTimeout bounds one attempt at one file.
+	requestTimeout = 30 * time.Second
+	// maxAttempts at a file, with longer and longer pauses between them.
+	maxAttempts = 4
+	firstPause  = 500 * time.Millisecond
 	// compressedSlack is more than gzip adds to what it cannot compress.
 	compressedSlack = 1 << 10
 	// maxIdle keeps as many connections open as a reader has requests under way.
@@ -81,50 +81,50 @@ func Open(where string) (Source, error) {
 		}
 		bases[i] = strings.TrimSuffix(text, "/")
 	}
-	return &web{bases: bases, client: newClient(), pause: firstPause}, nil
+	return &httpSource{bases: bases, client: newClient(), pause: firstPause}, nil
 }
 
 // newClient returns a client that asks the named host and nobody else: where a
 // log stands is for its operator to say, not for whoever answers there.
 func newClient() *http.Client {
 	return httpclient.New(httpclient.Options{
-		Proxy: true, HandshakeTimeout: requestTime, IdleTimeout: time.Minute, MaxIdleConns: maxIdle,
+		Proxy: true, HandshakeTimeout: requestTimeout, IdleTimeout: time.Minute, MaxIdleConns: maxIdle,
 		RawBody: true, // see readBody: tlog-tiles lets servers compress also for those who did not ask
 	})
 }
 
-// web is a log over HTTP.
-type web struct {
+// httpSource is a log over HTTP.
+type httpSource struct {
 	bases   []string
 	current atomic.Int64 // index of the one that is asked
 	client  *http.Client
 	pause   time.Duration // before the second attempt
 }
 
-var _ Source = (*web)(nil)
+var _ Source = (*httpSource)(nil)
 
 // String implements Source.
-func (w *web) String() string { return strings.Join(w.bases, ",") }
+func (w *httpSource) String() string { return strings.Join(w.bases, ",") }
 
 // Get implements Source. What fails for a moment is tried again.
-func (w *web) Get(ctx context.Context, path string, limit int64) ([]byte, error) {
-	pauses := retry.Pauses{First: w.pause, Longest: requestTime}
+func (w *httpSource) Get(ctx context.Context, path string, limit int64) ([]byte, error) {
+	pauses := retry.Pauses{First: w.pause, Longest: requestTimeout}
 	for attempt := 1; ; attempt++ {
-		asked := w.current.Load()
-		data, err := w.get(ctx, w.bases[asked]+"/"+path, limit)
+		server := w.current.Load()
+		data, err := w.get(ctx, w.bases[server]+"/"+path, limit)
 		if !errors.Is(err, ErrUnreachable) {
 			return data, err
 		}
 		// Of the requests that fail together, only one moves on.
-		w.current.CompareAndSwap(asked, (asked+1)%int64(len(w.bases)))
-		if attempt == attempts || pauses.Wait(ctx) != nil {
+		w.current.CompareAndSwap(server, (server+1)%int64(len(w.bases)))
+		if attempt == maxAttempts || pauses.Wait(ctx) != nil {
 			return data, err
 		}
 	}
 }
 
-func (w *web) get(ctx context.Context, at string, limit int64) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
+func (w *httpSource) get(ctx context.Context, at string, limit int64) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, at, http.NoBody)
 	if err != nil {

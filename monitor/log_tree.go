@@ -13,11 +13,11 @@ import (
 // treeBuilder builds the tiles of a tree from its leaves, level upon level, and
 // compares each with the one that the log serves. It holds one tile of each level.
 type treeBuilder struct {
-	log    *Log
-	edge   translog.Range
-	levels [][]byte // of each level the hashes of the tile that is not full yet
-	full   []int64  // of each level the tiles that were
-	tiles  int      // that fitted
+	log       *Log
+	edge      translog.Range
+	levels    [][]byte // of each level the hashes of the tile that is not full yet
+	fullTiles []int64  // of each level the tiles that were
+	tiles     int      // that fitted
 }
 
 // add appends the leaves of the next full or last entry bundle.
@@ -38,7 +38,7 @@ func (b *treeBuilder) add(ctx context.Context, leaves [][]byte) error {
 // when that makes it full.
 func (b *treeBuilder) push(ctx context.Context, level int, h tlog.Hash) error {
 	if level == len(b.levels) {
-		b.levels, b.full = append(b.levels, nil), append(b.full, 0)
+		b.levels, b.fullTiles = append(b.levels, nil), append(b.fullTiles, 0)
 	}
 	b.levels[level] = append(b.levels[level], h[:]...)
 	if len(b.levels[level]) < tileBytes {
@@ -53,7 +53,7 @@ func (b *treeBuilder) push(ctx context.Context, level int, h tlog.Hash) error {
 			return err
 		}
 	}
-	b.levels[level], b.full[level] = nil, b.full[level]+1
+	b.levels[level], b.fullTiles[level] = nil, b.fullTiles[level]+1
 	return b.push(ctx, level+1, subtree.Root())
 }
 
@@ -72,7 +72,7 @@ func (b *treeBuilder) finish(ctx context.Context) error {
 
 // compare reads a tile as it is served.
 func (b *treeBuilder) compare(ctx context.Context, level, width int) error {
-	n := b.full[level]
+	n := b.fullTiles[level]
 	served, err := b.log.tile(ctx, tlog.Tile{H: translog.TileHeight, L: level, N: n, W: width})
 	if err != nil {
 		return err

@@ -132,14 +132,14 @@ func (m *Monitor) newWatch(l Watched) (*watch, error) {
 		Watched: l, hook: m.hook, log: NewLog(l.Source), origin: pinned.Log.Origin,
 		patience: m.config.Patience, now: m.config.Now, logger: m.config.Logger.With(slog.String("log", l.Source.String())), metrics: m.metrics,
 	}
-	return w, w.open(memoryDir(m.config.Dir, pinned.Log.Origin, sourceDigest))
+	return w, w.open(stateDirPath(m.config.Dir, pinned.Log.Origin, sourceDigest))
 }
 
 // Close releases the directory for other processes.
 func (m *Monitor) Close() error {
 	var errs []error
 	for _, w := range m.watches {
-		errs = append(errs, w.memory.close())
+		errs = append(errs, w.store.close())
 	}
 	return errors.Join(errs...)
 }
@@ -213,5 +213,5 @@ func (m *Monitor) checkLog(ctx context.Context, w *watch) (Pass, error) {
 	if err != nil {
 		return pass, err
 	}
-	return pass, w.tell(ctx)
+	return pass, w.deliverAlarms(ctx)
 }

@@ -23,8 +23,8 @@ const (
 	// repositoryPause is how long an index that was read is left alone, unless the log
 	// has a newer one.
 	repositoryPause = 15 * time.Minute
-	// repositoryTime bounds one look at one repository.
-	repositoryTime = 5 * time.Minute
+	// repositoryTimeout bounds one look at one repository.
+	repositoryTimeout = 5 * time.Minute
 )
 
 // Repository is where a repository index is published: its packages are counted
@@ -40,9 +40,9 @@ type Repository struct {
 // String names the repository for people.
 func (r Repository) String() string { return r.Source.String() + "/" + r.File }
 
-// reading is what a watch knows of a repository. It is lost with the process: the
+// repositoryState is what a watch knows of a repository. It is lost with the process: the
 // first index after a start is compared with no earlier one.
-type reading struct {
+type repositoryState struct {
 	next    attest.Time       // when to look again
 	newest  attest.Digest     // decision that was the newest one then
 	counted attest.Digest     // decision whose packages were counted last
@@ -56,25 +56,25 @@ type reading struct {
 // errDiffers says that a published index is not what the log says.
 var errDiffers = errors.New("index differs")
 
-// repositories looks at what is published, once the whole log was read.
-func (w *watch) repositories(ctx context.Context) {
-	if len(w.Repositories) == 0 || w.auditor == nil || w.lost {
+// auditRepositories looks at what is published, once the whole log was read.
+func (w *watch) auditRepositories(ctx context.Context) {
+	if len(w.Repositories) == 0 || w.auditor == nil || w.incomplete {
 		return
 	}
-	if seen, err := w.seen(); err != nil || w.auditor.follower.Size() < seen.Size {
+	if seen, err := w.lastCheckpoint(); err != nil || w.auditor.follower.Size() < seen.Size {
 		return
 	}
-	if w.readings == nil {
-		w.readings = make([]reading, len(w.Repositories))
+	if w.repositoryStates == nil {
+		w.repositoryStates = make([]repositoryState, len(w.Repositories))
 	}
 	for i, r := range w.Repositories {
 		newest, decided := w.auditor.follower.Newest(r.Suite, r.Index)
-		known := &w.readings[i]
+		known := &w.repositoryStates[i]
 		if !decided || newest.Statement == known.newest && w.time() < known.next {
 			continue
 		}
-		within, cancel := context.WithTimeout(ctx, repositoryTime)
-		err := w.count(within, r, newest, known)
+		within, cancel := context.WithTimeout(ctx, repositoryTimeout)
+		err := w.compareIndex(within, r, newest, known)
 		cancel()
 		if ctx.Err() != nil {
 			return
@@ -89,27 +89,27 @@ func (w *watch) repositories(ctx context.Context) {
 				known.since = w.time()
 			}
 			if errors.Is(err, ErrUnreachable) || errors.Is(err, ErrMissing) {
-				w.miss(fmt.Errorf("index %s: %w", cause, err))
+				w.recordMissed(fmt.Errorf("index %s: %w", cause, err))
 			}
 			w.logger.InfoContext(ctx, "repository index not compared", slog.String("index", cause), slog.Any("reason", err))
 			if w.time() >= known.since.Add(w.patience.Evidence) {
-				w.stands(alarm(IndexUnknown, cause, "%s, since %v: %v", cause, known.since, err))
+				w.raiseStanding(alarm(IndexUnknown, cause, "%s, since %v: %v", cause, known.since, err))
 			}
 			continue
 		}
 		if err != nil {
-			w.raise(alarm(IndexDiffers, cause+" "+known.counted.String(), "%s: %v", cause, err))
+			w.raiseOnce(alarm(IndexDiffers, cause+" "+known.counted.String(), "%s: %v", cause, err))
 		}
-		w.overOf(IndexUnknown, cause)
+		w.resolveCause(IndexUnknown, cause)
 		known.newest = newest.Statement
 		known.next = w.time().Add(repositoryPause)
 		known.since = 0
 	}
 }
 
-// count reads what is published and compares it with the decision about it. An index
+// compareIndex reads what is published and compares it with the decision about it. An index
 // that is older than the newest one is left alone: mirrors follow later.
-func (w *watch) count(ctx context.Context, r Repository, newest translog.IndexState, known *reading) error {
+func (w *watch) compareIndex(ctx context.Context, r Repository, newest translog.IndexState, known *repositoryState) error {
 	content, err := r.Source.Get(ctx, r.File, attest.MaxIndex)
 	if err != nil {
 		return err
@@ -128,13 +128,13 @@ func (w *watch) count(ctx context.Context, r Repository, newest translog.IndexSt
 	published := attest.SHA256(content)
 	decided := newest
 	current := true
-	there := true
-	for there && decided.Decision.File.SHA256 != published {
+	found := true
+	for found && decided.Decision.File.SHA256 != published {
 		current = current && decided.Repeats // pacman's file lists are decided after their database
-		decided, there = w.auditor.follower.IndexDecision(decided.Decision.Previous)
+		decided, found = w.auditor.follower.IndexDecision(decided.Decision.Previous)
 	}
 	switch {
-	case !there:
+	case !found:
 		return fmt.Errorf("the log has no decision about the published index, SHA-256 %v", published)
 	case !current || decided.Statement == known.counted:
 		return nil
@@ -159,9 +159,9 @@ func (w *watch) count(ctx context.Context, r Repository, newest translog.IndexSt
 	return w.recount(decided.Index, rules, listing, before, counted)
 }
 
-// listsAs reports whether a decision is an earlier one, or only repeats its packages. Both are
+// listsSamePackages reports whether a decision is an earlier one, or only repeats its packages. Both are
 // zero for what comes before the first index.
-func (w *watch) listsAs(decision, earlier attest.Digest) bool {
+func (w *watch) listsSamePackages(decision, earlier attest.Digest) bool {
 	for decision != earlier {
 		d, _ := w.auditor.follower.IndexDecision(decision)
 		if !d.Repeats {
@@ -189,7 +189,7 @@ func (r Repository) read(ctx context.Context, rules *policy.Index, content []byt
 // before is the listing of the decision counted. Unless it has the files of the index before, recount
 // cannot tell what is new and what left.
 func (w *watch) recount(entry int64, rules *policy.Index, now, before *coverage.Listing, counted attest.Digest) error {
-	then, fact, err := w.before(entry)
+	then, fact, err := w.followerBefore(entry)
 	if err != nil {
 		return err
 	}
@@ -200,7 +200,7 @@ func (w *watch) recount(entry int64, rules *policy.Index, now, before *coverage.
 	if file := findRevoked(then, rules, now); file != "" {
 		return fmt.Errorf("%w: %s is signed by a key that was revoked before the decision at log entry %d", errDiffers, file, entry)
 	}
-	isBefore := w.listsAs(d.Previous, counted)
+	isBefore := w.listsSamePackages(d.Previous, counted)
 	q := coverage.Question{Suite: d.Suite, Index: rules, At: d.Decided, Previous: d.Previous, Skipped: d.Previous != counted}
 	if len(rules.Publishers) == 1 { // the log does not say whose request it was
 		q.Publisher = rules.Publishers[0]
@@ -242,10 +242,10 @@ func (w *watch) listsDepartures(statement attest.Digest, d attest.IndexDecision,
 	return !result.Omitted(w.auditor.follower, statement)
 }
 
-// before returns what the log said before an entry, and what the entry says.
-func (w *watch) before(entry int64) (then *translog.Follower, fact translog.Fact, err error) {
+// followerBefore returns what the log said before an entry, and what the entry says.
+func (w *watch) followerBefore(entry int64) (then *translog.Follower, fact translog.Fact, err error) {
 	then = translog.NewFollower(policy.ChainOf(w.auditor.follower.Policies()...))
-	err = w.memory.eachOf(entry+1, func(f translog.Fact) error {
+	err = w.store.readFacts(entry+1, func(f translog.Fact) error {
 		if then.Size() == entry {
 			fact = f
 			return nil

@@ -23,7 +23,7 @@ var errUnfinished = errors.New("not all packages were read yet")
 
 // confirmEntries compares the new entries of an index for dnf and zypper with their packages, as the signer
 // has done, and verifies the signatures of reprosign in them.
-func (w *watch) confirmEntries(ctx context.Context, r Repository, listing *coverage.Listing, known *reading) error {
+func (w *watch) confirmEntries(ctx context.Context, r Repository, listing *coverage.Listing, known *repositoryState) error {
 	began := time.Now()
 	verifier := &packageVerifier{watch: w, certificates: map[string]*openpgp.Certificate{}}
 	for _, e := range listing.Unconfirmed(known.listing) {

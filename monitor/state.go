@@ -109,9 +109,9 @@ type stateDir struct {
 	facts *os.File
 }
 
-// openMemory opens or makes the memory of a log, which stays locked until it is
+// openStateDir opens or makes the memory of a log, which stays locked until it is
 // closed, and has the facts that it holds learned.
-func openMemory(dir string, trust attest.Digest, learn func(translog.Fact) error) (*stateDir, *state, error) {
+func openStateDir(dir string, trust attest.Digest, learn func(translog.Fact) error) (*stateDir, *state, error) {
 	m := &stateDir{dir: dir}
 	s, err := m.open(trust, learn)
 	if err != nil {
@@ -193,15 +193,15 @@ func (d *stateDir) replay(s *state, each func(translog.Fact) error) error {
 	return nil
 }
 
-// eachOf reads the facts of the first entries. There are at least so many.
-func (d *stateDir) eachOf(size int64, each func(translog.Fact) error) error {
+// readFacts reads the facts of the first entries. There are at least so many.
+func (d *stateDir) readFacts(size int64, each func(translog.Fact) error) error {
 	return eachFact(bufio.NewReader(io.NewSectionReader(d.facts, 0, math.MaxInt64)), size, each)
 }
 
 // root returns the root of the tree of the first entries.
 func (d *stateDir) root(size int64) (tlog.Hash, error) {
 	var edge translog.Range
-	err := d.eachOf(size, func(f translog.Fact) error {
+	err := d.readFacts(size, func(f translog.Fact) error {
 		return edge.Append(tlog.Hash(f.Leaf))
 	})
 	return edge.Root(), err
@@ -300,10 +300,10 @@ func (d *stateDir) keepCopy(name string) (string, error) {
 	return dir, nil
 }
 
-// memoryDir returns the directory of the log that is read at a place. Its name begins with the
+// stateDirPath returns the directory of the log that is read at a place. Its name begins with the
 // origin that was pinned when it was made, which a later policy may have changed.
-func memoryDir(parent, origin string, place attest.Digest) string {
-	suffix := "-" + place.Short()
+func stateDirPath(parent, origin string, sourceDigest attest.Digest) string {
+	suffix := "-" + sourceDigest.Short()
 	dir := filepath.Join(parent, origin+suffix)
 	if _, err := os.Stat(dir); err == nil {
 		return dir

@@ -60,7 +60,7 @@ func Verify(ctx context.Context, l *Log, trust evidence.Trust, o VerifyOptions) 
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	v := &verification{log: l, trust: trust, options: o, report: &Report{Unwitnessed: true}, kinds: map[translog.Kind]int{}, place: map[subject]int{}}
+	v := &verification{log: l, trust: trust, options: o, report: &Report{Unwitnessed: true}, kinds: map[translog.Kind]int{}, pendingIndex: map[subject]int{}}
 	for _, step := range []struct {
 		what  string
 		check func(context.Context) (detail string, err error)
@@ -82,8 +82,8 @@ func Verify(ctx context.Context, l *Log, trust evidence.Trust, o VerifyOptions) 
 		if err != nil {
 			return v.report, fmt.Errorf("%w: %s: %w", ErrNotVerified, step.what, err)
 		}
-		if v.report.Broken > v.told {
-			v.told = v.report.Broken
+		if v.report.Broken > v.brokenBeforeStep {
+			v.brokenBeforeStep = v.report.Broken
 			continue // its findings say more
 		}
 		if detail == "" {
@@ -103,22 +103,22 @@ func Verify(ctx context.Context, l *Log, trust evidence.Trust, o VerifyOptions) 
 
 // verification is under way.
 type verification struct {
-	log     *Log
-	trust   evidence.Trust
-	options VerifyOptions
-	report  *Report
-	told    int // findings before the step
+	log              *Log
+	trust            evidence.Trust
+	options          VerifyOptions
+	report           *Report
+	brokenBeforeStep int // findings before the step
 
-	pinned    *policy.Version
-	cosigners policy.Witnesses // that count
-	auditor   *auditor
-	kinds     map[translog.Kind]int
-	pending   []pending       // in the order of the log
-	place     map[subject]int // in pending
-	raised    []Alarm         // by the entries, not reported yet
+	pinned       *policy.Version
+	cosigners    policy.Witnesses // that count
+	auditor      *auditor
+	kinds        map[translog.Kind]int
+	pending      []pending       // in the order of the log
+	pendingIndex map[subject]int // in pending
+	raised       []Alarm         // by the entries, not reported yet
 }
 
-func (v *verification) found(alarms ...Alarm) {
+func (v *verification) addFindings(alarms ...Alarm) {
 	for _, a := range alarms {
 		if a.Kind.Breaks() {
 			v.report.Broken++
@@ -129,13 +129,13 @@ func (v *verification) found(alarms ...Alarm) {
 	}
 }
 
-// foundOf reports what the entries raised of some kinds, and keeps the rest.
-func (v *verification) foundOf(kinds ...Kind) {
+// reportRaised reports what the entries raised of some kinds, and keeps the rest.
+func (v *verification) reportRaised(kinds ...Kind) {
 	v.raised = slices.DeleteFunc(v.raised, func(a Alarm) bool {
 		if !slices.Contains(kinds, a.Kind) {
 			return false
 		}
-		v.found(a)
+		v.addFindings(a)
 		return true
 	})
 }
@@ -166,12 +166,12 @@ func (v *verification) checkpoint(ctx context.Context) (string, error) {
 		return "", err
 	}
 	v.report.Checkpoint = c
-	return fmt.Sprintf("the key of %s signed a tree of %d entries, root %v", c.Origin, c.Size, c.Root), v.witnessed(ctx, signed)
+	return fmt.Sprintf("the key of %s signed a tree of %d entries, root %v", c.Origin, c.Size, c.Root), v.checkWitnessed(ctx, signed)
 }
 
-// witnessed finds the trusted witnesses that cosigned the checkpoint. Unless the trust names its own
+// checkWitnessed finds the trusted witnesses that cosigned the checkpoint. Unless the trust names its own
 // witnesses, it also accepts the witnesses of a later policy that replaced the trusted witnesses.
-func (v *verification) witnessed(ctx context.Context, signed []byte) error {
+func (v *verification) checkWitnessed(ctx context.Context, signed []byte) error {
 	if v.cosigners.IsZero() {
 		return nil
 	}
@@ -249,17 +249,17 @@ func (v *verification) entries(ctx context.Context) (string, error) {
 			return "", err
 		}
 		if err := v.read(ctx, n*translog.TileWidth, leaves); err != nil {
-			v.foundOf(ForeignEntry, TwoPolicies, NewPolicy, LooserIndex, Repurposed, Equivocation)
+			v.reportRaised(ForeignEntry, TwoPolicies, NewPolicy, LooserIndex, Repurposed, Equivocation)
 			if a, halted := v.auditor.halted(err); halted {
-				v.found(a)
+				v.addFindings(a)
 				return "", fmt.Errorf("entry %d of %d: %w", v.auditor.follower.Size(), v.report.Checkpoint.Size, err)
 			}
 			return "", err
 		}
 	}
-	v.foundOf(ForeignEntry, TwoPolicies, NewPolicy, LooserIndex, Repurposed, Equivocation)
+	v.reportRaised(ForeignEntry, TwoPolicies, NewPolicy, LooserIndex, Repurposed, Equivocation)
 	if err := v.auditor.follower.Pending(); err != nil {
-		v.found(alarm(PinMissing, "pin", "%v", err))
+		v.addFindings(alarm(PinMissing, "pin", "%v", err))
 	}
 	v.report.Policy = v.auditor.follower.InForce().Serial
 	var counts []string
@@ -293,20 +293,20 @@ func (v *verification) read(ctx context.Context, first int64, leaves [][]byte) e
 			v.report.Approved++
 		}
 		if p, due := v.auditor.toCheck(&fact); due {
-			v.await(p)
+			v.enqueue(p)
 		}
 	}
 	return err
 }
 
-// await notes that the evidence of a decision is to be checked, once.
-func (v *verification) await(p pending) {
-	if i, known := v.place[p.subject]; known {
+// enqueue notes that the evidence of a decision is to be checked, once.
+func (v *verification) enqueue(p pending) {
+	if i, known := v.pendingIndex[p.subject]; known {
 		p.Signatures = append(p.Signatures, v.pending[i].Signatures...)
 		v.pending[i] = p
 		return
 	}
-	v.place[p.subject] = len(v.pending)
+	v.pendingIndex[p.subject] = len(v.pending)
 	v.pending = append(v.pending, p)
 }
 
@@ -318,12 +318,12 @@ func (v *verification) pendingWith(id func(subject) attest.Digest) []pending {
 // decisions evaluates every decision again. Of one that was made a moment ago,
 // and that nothing is signed on, the evidence may be missing.
 func (v *verification) decisions(ctx context.Context) (string, error) {
-	v.foundOf(LoneDecision, LateDecision, NameTwice)
+	v.reportRaised(LoneDecision, LateDecision, NameTwice)
 	releases := v.pendingWith(func(s subject) attest.Digest { return s.Release })
 	v.report.Decisions = len(releases)
 	if v.options.WithoutEvidence {
 		for _, c := range v.auditor.takeComplaints() {
-			v.found(v.auditor.unjudged(c, errWithoutEvidence))
+			v.addFindings(v.auditor.unjudged(c, errWithoutEvidence))
 		}
 		return fmt.Sprintf("%d, not re-evaluated: their evidence was skipped", len(releases)), nil
 	}
@@ -342,7 +342,7 @@ func (v *verification) decisions(ctx context.Context) (string, error) {
 			fresh++
 			continue
 		}
-		v.found(a)
+		v.addFindings(a)
 	}
 	if err := v.complaints(ctx); err != nil {
 		return "", err
@@ -375,7 +375,7 @@ func (v *verification) checkAll(ctx context.Context, all []pending) ([]error, er
 // approvals checks the evidence of all that was signed by approval. It has no detail for a log
 // without such decisions.
 func (v *verification) approvals(ctx context.Context) (string, error) {
-	v.foundOf(Unapproved)
+	v.reportRaised(Unapproved)
 	if v.report.Approved == 0 {
 		return "", nil
 	}
@@ -385,7 +385,7 @@ func (v *verification) approvals(ctx context.Context) (string, error) {
 
 // indexes checks the evidence of all signed indexes. It has no detail for a log without indexes.
 func (v *verification) indexes(ctx context.Context) (string, error) {
-	v.foundOf(ForbiddenIndex)
+	v.reportRaised(ForbiddenIndex)
 	decided := v.kinds[translog.KindIndexDecision]
 	if decided == 0 {
 		return "", nil
@@ -404,7 +404,7 @@ func (v *verification) checkSigned(ctx context.Context, detail string, signed []
 	}
 	for i, p := range signed {
 		if outcomes[i] != nil {
-			v.found(v.auditor.judge(p, outcomes[i]))
+			v.addFindings(v.auditor.judge(p, outcomes[i]))
 		}
 	}
 	return fmt.Sprintf("%s; %d are signed, and their evidence verifies", detail, len(signed)), nil
@@ -422,14 +422,14 @@ func (v *verification) complaints(ctx context.Context) error {
 		case err != nil:
 			a = v.auditor.unjudged(c, err)
 		}
-		v.found(a)
+		v.addFindings(a)
 	}
 	return nil
 }
 
 func (v *verification) signatures(context.Context) (string, error) {
-	v.foundOf(LoneSignature)
-	v.foundOf(SignedAfterStop)
-	v.foundOf(Approved) // last, so that many of them cannot keep a violation from being listed
+	v.reportRaised(LoneSignature)
+	v.reportRaised(SignedAfterStop)
+	v.reportRaised(Approved) // last, so that many of them cannot keep a violation from being listed
 	return fmt.Sprintf("%d by %d certificates, each for a decision earlier in the log", v.report.Signatures, len(v.auditor.signed)), nil
 }

@@ -34,9 +34,9 @@ type Log struct {
 
 	published int // entries
 
-	mu    sync.Mutex
-	files map[string][]byte
-	away  string // prefix of the paths that a fault hides
+	mu            sync.Mutex
+	files         map[string][]byte
+	failingPrefix string // prefix of the paths that a fault hides
 }
 
 // New returns the log of a world, which serves nothing before Publish.
@@ -73,7 +73,7 @@ func (l *Log) Files() map[string][]byte {
 func (l *Log) Away(prefix string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.away = prefix
+	l.failingPrefix = prefix
 }
 
 // Swap replaces all files and returns those that were there.
@@ -244,7 +244,7 @@ func (l *Log) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	path := strings.TrimPrefix(r.URL.Path, "/")
 	data := l.File(path)
 	l.mu.Lock()
-	away := l.away != "" && strings.HasPrefix(path, l.away)
+	away := l.failingPrefix != "" && strings.HasPrefix(path, l.failingPrefix)
 	l.mu.Unlock()
 	if away {
 		w.WriteHeader(http.StatusBadGateway)
