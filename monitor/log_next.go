@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// isNext reports whether a verified checkpoint is of a log that the admins began after the
-// one that was seen.
+// isNext reports whether the verified checkpoint c belongs to a log that the admins started
+// after the log of seen. It compares the origins of the two checkpoints with the chain of
+// policies.
 func (w *watch) isNext(seen, c translog.Checkpoint) bool {
 	after := false
 	for _, v := range slices.Backward(w.auditor.follower.Chain().Since(0)) {
@@ -25,14 +26,15 @@ func (w *watch) isNext(seen, c translog.Checkpoint) bool {
 	return after
 }
 
-// loss is what a next log lacks of the entries that were read.
+// loss describes the entries that the monitor has read from an ended log and that the next
+// log lacks.
 type loss struct {
 	from       int64 // the first entry that differs
 	kinds      map[translog.Kind]int
 	signatures map[string]int64 // by certificate
 }
 
-// String counts the entries by kind.
+// String returns the number of lost entries of each kind.
 func (l loss) String() string {
 	var counts []string
 	for _, kind := range slices.Sorted(maps.Keys(l.kinds)) {
@@ -44,7 +46,8 @@ func (l loss) String() string {
 	return strings.Join(counts, ", ")
 }
 
-// findLoss finds the entries that were read and that a tree lacks.
+// findLoss compares the stored entries with the tree of next. The first entry that differs,
+// and all entries after it, count as lost.
 func (w *watch) findLoss(ctx context.Context, next translog.Checkpoint) (loss, error) {
 	l := loss{kinds: map[translog.Kind]int{}, signatures: map[string]int64{}}
 	var leaves [][]byte
@@ -68,9 +71,10 @@ func (w *watch) findLoss(ctx context.Context, next translog.Checkpoint) (loss, e
 	return l, err
 }
 
-// switchToNextLog begins again with a next log that does not continue the one that was seen, and
-// reports whether it could. A monitor permits nothing, so it needs nobody's consent. It tells
-// what was lost, and keeps its files about the ended log.
+// switchToNextLog starts over with the log of next, which does not continue the log of
+// seen, and reports whether reading can proceed. A monitor authorizes nothing, so it needs
+// nobody's consent for the switch. It raises an alarm about the lost entries, and keeps a
+// copy of its files about the ended log.
 func (w *watch) switchToNextLog(ctx context.Context, signed []byte, seen, next translog.Checkpoint) (bool, error) {
 	lost, err := w.findLoss(ctx, next)
 	if err != nil {
@@ -82,7 +86,8 @@ func (w *watch) switchToNextLog(ctx context.Context, signed []byte, seen, next t
 		return false, errors.Join(errors.New("keeping the state of the ended log"), err)
 	}
 	for i := range w.state.Alarms {
-		// The next log has other entries under these numbers.
+		// The next log reuses these entry numbers, so retire the alarms and qualify their
+		// causes.
 		if a := &w.state.Alarms[i]; a.Entry != nil && *a.Entry >= lost.from {
 			a.Cause, a.Stands = seen.Origin+" "+a.Cause, false
 		}

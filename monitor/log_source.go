@@ -20,42 +20,44 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
-// Errors of a source that its callers act on.
+// Errors of a [Source] that callers distinguish.
 var (
-	// ErrMissing says that there is no such file.
+	// ErrMissing means that the file does not exist.
 	ErrMissing = errors.New("not found")
-	// ErrUnreachable says that the server did not answer, or answered with an error of
-	// its own. Whether the file exists is then unknown.
+	// ErrUnreachable means that the server did not respond, or responded with an error. It
+	// is then unknown whether the file exists.
 	ErrUnreachable = errors.New("not reachable")
-	// ErrTooLarge says that a file is longer than any of its kind may be.
+	// ErrTooLarge means that a file exceeds the size limit for its kind.
 	ErrTooLarge = errors.New("too large")
 )
 
-// Bounds of requests over HTTP.
+// Limits for HTTP requests.
 const (
-	// requestTimeout bounds one attempt at one file.
+	// requestTimeout limits one attempt to fetch a file.
 	requestTimeout = 30 * time.Second
-	// maxAttempts at a file, with longer and longer pauses between them.
+	// maxAttempts is the number of attempts to fetch a file. The pauses between them grow,
+	// starting at firstPause.
 	maxAttempts = 4
 	firstPause  = 500 * time.Millisecond
-	// compressedSlack is more than gzip adds to what it cannot compress.
+	// compressedSlack bounds gzip's overhead on incompressible data; see readBody.
 	compressedSlack = 1 << 10
-	// maxIdle keeps as many connections open as a reader has requests under way.
+	// maxIdle keeps one idle connection for each concurrent request.
 	maxIdle = parallel
 )
 
-// Source gives the files of a log by their paths below it. It is safe for
-// concurrent use.
+// Source provides the files of a log. Implementations must be safe for concurrent use.
 type Source interface {
-	// Get returns a file. Errors wrap [ErrMissing], [ErrUnreachable] or, above
-	// limit bytes, [ErrTooLarge].
+	// Get returns the file at path, which is relative to the source's root. Errors wrap
+	// [ErrMissing], [ErrUnreachable] or, if the file has more than limit bytes,
+	// [ErrTooLarge].
 	Get(ctx context.Context, path string, limit int64) ([]byte, error)
-	// String names the source for people.
+	// String returns a human-readable name of the source.
 	String() string
 }
 
-// Open returns the source at a URL (http or https) or in a directory. Several URLs, separated by
-// commas, are servers with the same files: the source stays with one until that does not answer.
+// Open returns the source for where, which is a directory or an http or https URL. Several
+// URLs, separated by commas, name servers with the same files. The source uses one server
+// until it becomes unreachable, and then moves to the next.
 func Open(where string) (Source, error) {
 	if !strings.Contains(where, "://") {
 		info, err := os.Stat(where)
@@ -84,21 +86,21 @@ func Open(where string) (Source, error) {
 	return &httpSource{bases: bases, client: newClient(), pause: firstPause}, nil
 }
 
-// newClient returns a client that asks the named host and nobody else: where a
-// log stands is for its operator to say, not for whoever answers there.
+// newClient returns a client that does not follow redirects. The monitor's operator decides
+// where a log is read, not the server that responds there.
 func newClient() *http.Client {
 	return httpclient.New(httpclient.Options{
 		Proxy: true, HandshakeTimeout: requestTimeout, IdleTimeout: time.Minute, MaxIdleConns: maxIdle,
-		RawBody: true, // see readBody: tlog-tiles lets servers compress also for those who did not ask
+		RawBody: true, // see readBody: tlog-tiles lets servers compress even without Accept-Encoding
 	})
 }
 
-// httpSource is a log over HTTP.
+// httpSource is a [Source] that fetches files over HTTP.
 type httpSource struct {
 	bases   []string
-	current atomic.Int64 // index of the one that is asked
+	current atomic.Int64 // index in bases of the server in use
 	client  *http.Client
-	pause   time.Duration // before the second attempt
+	pause   time.Duration // delay before the second attempt
 }
 
 var _ Source = (*httpSource)(nil)
@@ -106,7 +108,8 @@ var _ Source = (*httpSource)(nil)
 // String implements Source.
 func (w *httpSource) String() string { return strings.Join(w.bases, ",") }
 
-// Get implements Source. What fails for a moment is tried again.
+// Get implements Source. After [ErrUnreachable] it retries with the next server, up to
+// maxAttempts attempts in all.
 func (w *httpSource) Get(ctx context.Context, path string, limit int64) ([]byte, error) {
 	pauses := retry.Pauses{First: w.pause, Longest: requestTimeout}
 	for attempt := 1; ; attempt++ {
@@ -115,7 +118,8 @@ func (w *httpSource) Get(ctx context.Context, path string, limit int64) ([]byte,
 		if !errors.Is(err, ErrUnreachable) {
 			return data, err
 		}
-		// Of the requests that fail together, only one moves on.
+		// If several concurrent requests fail, only one of them advances to the next
+		// server.
 		w.current.CompareAndSwap(server, (server+1)%int64(len(w.bases)))
 		if attempt == maxAttempts || pauses.Wait(ctx) != nil {
 			return data, err
@@ -150,9 +154,10 @@ func (w *httpSource) get(ctx context.Context, at string, limit int64) ([]byte, e
 	return data, nil
 }
 
-// readBody reads an answer, compressed or not, up to limit bytes of content.
+// readBody returns the body of res, decompressed if necessary. It returns [ErrTooLarge] if
+// the content exceeds limit bytes.
 func readBody(res *http.Response, limit int64) ([]byte, error) {
-	// What does not compress grows a little by the attempt.
+	// Compression makes incompressible data slightly larger.
 	content := io.LimitReader(res.Body, limit+limit/compressedSlack+compressedSlack)
 	switch encoding := res.Header.Get("Content-Encoding"); encoding {
 	case "", "identity":
@@ -175,7 +180,7 @@ func readBody(res *http.Response, limit int64) ([]byte, error) {
 	return data, nil
 }
 
-// directory is a log as static files.
+// directory is a [Source] that reads files from a local directory.
 type directory string
 
 var _ Source = directory("")

@@ -10,14 +10,14 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// treeBuilder builds the tiles of a tree from its leaves, level upon level, and
-// compares each with the one that the log serves. It holds one tile of each level.
+// treeBuilder recomputes the tiles of a tree from its leaves, and compares each with the
+// tile that the log serves. It keeps only one tile per level in memory.
 type treeBuilder struct {
 	log       *Log
 	edge      translog.Range
-	levels    [][]byte // of each level the hashes of the tile that is not full yet
-	fullTiles []int64  // of each level the tiles that were
-	tiles     int      // that fitted
+	levels    [][]byte // for each level, the hashes of the tile that is being filled
+	fullTiles []int64  // for each level, the number of completed tiles
+	tiles     int      // number of tiles that matched
 }
 
 // add appends the leaves of the next full or last entry bundle.
@@ -34,8 +34,8 @@ func (b *treeBuilder) add(ctx context.Context, leaves [][]byte) error {
 	return nil
 }
 
-// push adds a hash to a level, and the root of the level's tile to the one above
-// when that makes it full.
+// push appends h to the current tile of level. If that completes the tile, push compares it
+// with the served tile, and pushes its root to the next level.
 func (b *treeBuilder) push(ctx context.Context, level int, h tlog.Hash) error {
 	if level == len(b.levels) {
 		b.levels, b.fullTiles = append(b.levels, nil), append(b.fullTiles, 0)
@@ -70,7 +70,8 @@ func (b *treeBuilder) finish(ctx context.Context) error {
 	return nil
 }
 
-// compare reads a tile as it is served.
+// compare returns an error unless the current tile of level, with width hashes, equals the
+// tile that the log serves.
 func (b *treeBuilder) compare(ctx context.Context, level, width int) error {
 	n := b.fullTiles[level]
 	served, err := b.log.tile(ctx, tlog.Tile{H: translog.TileHeight, L: level, N: n, W: width})

@@ -6,7 +6,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/metric"
 )
 
-// metrics are what an operator of the monitor alarms on, where no webhook does.
+// metrics holds the monitor's Prometheus metrics. Operators can alert on them instead of
+// using a webhook.
 type metrics struct {
 	*metric.Set
 

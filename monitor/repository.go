@@ -20,43 +20,44 @@ import (
 )
 
 const (
-	// repositoryPause is how long an index that was read is left alone, unless the log
-	// has a newer one.
+	// repositoryPause is how long the monitor waits before it reads an index again, unless
+	// the log has a newer decision about it.
 	repositoryPause = 15 * time.Minute
-	// repositoryTimeout bounds one look at one repository.
+	// repositoryTimeout limits one comparison of a repository.
 	repositoryTimeout = 5 * time.Minute
 )
 
-// Repository is where a repository index is published: its packages are counted
-// again, and compared with what the log says.
+// Repository is the location of a published repository index. The monitor recounts its
+// packages, and compares them with the decision in the log.
 type Repository struct {
 	Suite, Index string
 	Source       Source // the folder of the index file
-	File         string // its name there: InRelease, repomd.xml, or the name of a pacman database
+	File         string // the index file's name: InRelease, repomd.xml, or the name of a pacman database
 	// Root is the folder above Source. It is required for repomd.xml, whose new packages are read too.
 	Root Source
 }
 
-// String names the repository for people.
+// String returns the location of the index file.
 func (r Repository) String() string { return r.Source.String() + "/" + r.File }
 
-// repositoryState is what a watch knows of a repository. It is lost with the process: the
-// first index after a start is compared with no earlier one.
+// repositoryState is what a watch remembers about a repository between passes. It is not
+// stored on disk, so the first index after a start is not compared with an earlier one.
 type repositoryState struct {
-	next    attest.Time       // when to look again
-	newest  attest.Digest     // decision that was the newest one then
-	counted attest.Digest     // decision whose packages were counted last
-	listing *coverage.Listing // of that index
-	since   attest.Time       // when it was first seen that this does not fit the log
+	next    attest.Time       // when to read the repository again
+	newest  attest.Digest     // the newest decision at the last comparison
+	counted attest.Digest     // the decision whose packages were counted last
+	listing *coverage.Listing // the packages of that decision's index
+	since   attest.Time       // since when the index could not be compared; zero if it could
 
 	// confirmed has the entries that were compared with their packages since listing was counted.
 	confirmed map[repoindex.TextID]bool
 }
 
-// errDiffers says that a published index is not what the log says.
+// errDiffers means that a published index contradicts the log.
 var errDiffers = errors.New("index differs")
 
-// auditRepositories looks at what is published, once the whole log was read.
+// auditRepositories compares the published indexes with the log, and raises or resolves
+// their alarms. It does nothing until the whole log has been read.
 func (w *watch) auditRepositories(ctx context.Context) {
 	if len(w.Repositories) == 0 || w.auditor == nil || w.incomplete {
 		return
@@ -84,7 +85,8 @@ func (w *watch) auditRepositories(ctx context.Context) {
 			continue
 		}
 		if err != nil && !errors.Is(err, errDiffers) {
-			// It may be under way to the log, or to the mirror.
+			// The index may not have reached the log or the mirror yet, so wait before
+			// raising an alarm.
 			if known.since.IsZero() {
 				known.since = w.time()
 			}
@@ -107,8 +109,9 @@ func (w *watch) auditRepositories(ctx context.Context) {
 	}
 }
 
-// compareIndex reads what is published and compares it with the decision about it. An index
-// that is older than the newest one is left alone: mirrors follow later.
+// compareIndex downloads r's index and compares it with the decision about it. It skips an
+// index that was already counted, and an index that is older than the decision newest,
+// because mirrors lag behind. The error wraps errDiffers if the index contradicts the log.
 func (w *watch) compareIndex(ctx context.Context, r Repository, newest translog.IndexState, known *repositoryState) error {
 	content, err := r.Source.Get(ctx, r.File, attest.MaxIndex)
 	if err != nil {
@@ -126,6 +129,7 @@ func (w *watch) compareIndex(ctx context.Context, r Repository, newest translog.
 		return err
 	}
 	published := attest.SHA256(content)
+	// Walk back from the newest decision to the decision about the published file.
 	decided := newest
 	current := true
 	found := true
@@ -159,8 +163,9 @@ func (w *watch) compareIndex(ctx context.Context, r Repository, newest translog.
 	return w.recount(decided.Index, rules, listing, before, counted)
 }
 
-// listsSamePackages reports whether a decision is an earlier one, or only repeats its packages. Both are
-// zero for what comes before the first index.
+// listsSamePackages reports whether decision is earlier itself, or follows it only through
+// decisions that repeat its packages. A zero digest stands for the state before the first
+// index.
 func (w *watch) listsSamePackages(decision, earlier attest.Digest) bool {
 	for decision != earlier {
 		d, _ := w.auditor.follower.IndexDecision(decision)
@@ -183,11 +188,12 @@ func (r Repository) read(ctx context.Context, rules *policy.Index, content []byt
 	})
 }
 
-// recount judges the packages by what the log said before the decision. The signer may
-// have seen a little less of the log: more can be covered than it counted, never less.
+// recount evaluates the listing now against the log as it was before the decision at entry,
+// and compares the result with that decision. The signer may have seen slightly less of the
+// log, so more packages may be covered than it counted, but not fewer.
 //
-// before is the listing of the decision counted. Unless it has the files of the index before, recount
-// cannot tell what is new and what left.
+// before is the listing of the decision counted. Unless that listing has the packages of
+// the preceding index, recount cannot tell which packages are new and which were removed.
 func (w *watch) recount(entry int64, rules *policy.Index, now, before *coverage.Listing, counted attest.Digest) error {
 	then, fact, err := w.followerBefore(entry)
 	if err != nil {
@@ -202,7 +208,7 @@ func (w *watch) recount(entry int64, rules *policy.Index, now, before *coverage.
 	}
 	isBefore := w.listsSamePackages(d.Previous, counted)
 	q := coverage.Question{Suite: d.Suite, Index: rules, At: d.Decided, Previous: d.Previous, Skipped: d.Previous != counted}
-	if len(rules.Publishers) == 1 { // the log does not say whose request it was
+	if len(rules.Publishers) == 1 { // the log does not record which publisher made the request
 		q.Publisher = rules.Publishers[0]
 	}
 	if !isBefore {
@@ -226,8 +232,9 @@ func (w *watch) recount(entry int64, rules *policy.Index, now, before *coverage.
 	return nil
 }
 
-// listsDepartures reports whether a decision lists the files that have left its index, and no others.
-// Older signers list a file that gave way to a lower version only as barred, and not as removed too.
+// listsDepartures reports whether decision d lists exactly the files that were removed from
+// its index. Older signers list a file that was replaced by a lower version only as barred,
+// and not also as removed.
 func (w *watch) listsDepartures(statement attest.Digest, d attest.IndexDecision, result coverage.Result) bool {
 	if !slices.Equal(result.Barred, d.Barred) {
 		return false
@@ -242,7 +249,8 @@ func (w *watch) listsDepartures(statement attest.Digest, d attest.IndexDecision,
 	return !result.Omitted(w.auditor.follower, statement)
 }
 
-// followerBefore returns what the log said before an entry, and what the entry says.
+// followerBefore replays the stored facts, and returns the state of the log just before
+// entry, and the fact of entry itself.
 func (w *watch) followerBefore(entry int64) (then *translog.Follower, fact translog.Fact, err error) {
 	then = translog.NewFollower(policy.ChainOf(w.auditor.follower.Policies()...))
 	err = w.store.readFacts(entry+1, func(f translog.Fact) error {

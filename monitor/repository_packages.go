@@ -14,11 +14,12 @@ import (
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
 )
 
-// packagesTime bounds how long one look at a repository downloads packages, so that the monitor goes on
-// following the log. After its start, the monitor has to read all packages of an index.
+// packagesTime limits how long one pass downloads a repository's packages, so that the
+// monitor keeps following the log. After a start, it has to download all packages of an
+// index.
 const packagesTime = time.Minute
 
-// errUnfinished says that the next look must continue with the packages.
+// errUnfinished means that the next pass must continue to download packages.
 var errUnfinished = errors.New("not all packages were read yet")
 
 // confirmEntries compares the new entries of an index for dnf and zypper with their packages, as the signer
@@ -57,7 +58,7 @@ func (r Repository) scanListed(ctx context.Context, e repoindex.Entry) (*rpmfile
 	if err != nil {
 		return nil, err
 	}
-	// Other bytes say nothing about the signer, and clients refuse them.
+	// A file with another digest is not the signer's fault, and clients reject it.
 	if attest.SHA256(content) != e.Served {
 		return nil, fmt.Errorf("%s does not have the SHA-256 that the index lists", e.File)
 	}

@@ -15,7 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// packageVerifier verifies the signatures in rpm packages during one look at a repository.
+// packageVerifier verifies the signatures in rpm packages during one pass over a
+// repository.
 type packageVerifier struct {
 	*watch
 
@@ -59,8 +60,9 @@ func (v *packageVerifier) hasSignedArtifacts(fingerprint string) bool {
 	})
 }
 
-// certificate downloads each certificate once. It returns nil and no error if the server has no usable copy,
-// which says nothing about the signer.
+// certificate returns the certificate with the given fingerprint, and downloads it on first
+// use. It returns nil and no error if the server has no usable copy, because that is not
+// the signer's fault.
 func (v *packageVerifier) certificate(ctx context.Context, fingerprint string) (*openpgp.Certificate, error) {
 	if c, isKnown := v.certificates[fingerprint]; isKnown {
 		return c, nil
@@ -76,7 +78,8 @@ func (v *packageVerifier) certificate(ctx context.Context, fingerprint string) (
 	return c, nil
 }
 
-// findRevoked returns the path of a listed rpm package whose signing key log has revoked, or "".
+// findRevoked returns the path of a listed rpm package whose signing certificate is revoked
+// in log, or "".
 func findRevoked(log *translog.Follower, rules *policy.Index, listing *coverage.Listing) string {
 	if rules.Format != policy.IndexRPM {
 		return ""

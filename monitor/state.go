@@ -21,18 +21,19 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
-// Limits of a log's memory.
+// Limits for the stored state of a log.
 const (
-	// maxState bounds the file of what is not in the facts, in bytes.
+	// maxState is the maximum size of the state file, in bytes.
 	maxState = 64 << 20
-	// maxAlarms bounds the alarms that are kept; the oldest that are over go first.
+	// maxAlarms is the number of stored alarms above which old ones are dropped; see
+	// forgetOldest.
 	maxAlarms = 1000
 )
 
-// Files of a log's memory.
+// The files in a log's state directory.
 const (
 	stateFile = "state.json"
-	// factsFile holds what each entry means, a line each, in their order.
+	// factsFile holds one [translog.Fact] per line, for each entry in log order.
 	factsFile = "facts"
 	lockFile  = "lock"
 
@@ -40,8 +41,9 @@ const (
 	fileMode = 0o640
 )
 
-// stateSchema names the form of the state file and of the facts. It changes with
-// what facts hold or with what entries mean; after one of [earlierSchemas] the log is read anew.
+// stateSchema identifies the format of the state file and of the facts. It must change when
+// the content of facts or the interpretation of entries changes. If the stored state has
+// one of [earlierSchemas], the log is read again from the start.
 const stateSchema = "reprosign/monitor-state/v8"
 
 var earlierSchemas = []string{
@@ -49,33 +51,34 @@ var earlierSchemas = []string{
 	"reprosign/monitor-state/v5", "reprosign/monitor-state/v6", "reprosign/monitor-state/v7",
 }
 
-// state is what a monitor remembers of a log beside the meaning of its entries.
-// Writing it is what makes a pass happen.
+// state is the content of the state file: everything that the monitor stores about a log
+// apart from the facts. Writing the file commits the progress of a pass.
 type state struct {
 	Schema string        `json:"schema"`
-	Trust  attest.Digest `json:"trust"` // of the policy that was pinned when the facts were begun
+	Trust  attest.Digest `json:"trust"` // the policy that was pinned when the facts file was started
 	// Older is only in earlier schemas.
 	Older []*attest.Envelope `json:"older,omitzero"`
-	// Seen is the newest checkpoint that continues all before it, a signed note;
-	// First is when it was first seen, and Answered when the log answered last.
+	// Seen is the newest signed checkpoint that is consistent with all earlier ones. First
+	// is when it was first seen, and Answered is when the log last responded.
 	Seen     []byte      `json:"seen,omitzero"`
 	First    attest.Time `json:"first,omitzero"`
 	Answered attest.Time `json:"answered,omitzero"`
-	// Rival is the checkpoint that does not continue it.
+	// Rival is a checkpoint that contradicts Seen. Together they prove a fork.
 	Rival   []byte    `json:"rival,omitzero"`
-	Facts   int64     `json:"facts"`   // bytes of the facts file that count
-	Entries int64     `json:"entries"` // and the lines in them
+	Facts   int64     `json:"facts"`   // committed length of the facts file, in bytes
+	Entries int64     `json:"entries"` // number of committed facts
 	Pending []pending `json:"pending"`
 	// Complaints were read and not judged yet.
 	Complaints []complaint             `json:"complaints,omitzero"`
 	Alarms     []alarmRecord           `json:"alarms"`
 	Device     map[string]deviceRecord `json:"device,omitzero"`  // by certificate
 	Signers    []signerRecord          `json:"signers,omitzero"` // in the order of the settings
-	// Restoring is since when the device is being restored; zero if it is not.
+	// Restoring is when the current restore of the device began, or zero if there is none.
 	Restoring attest.Time `json:"restoring,omitzero"`
 }
 
-// forgetEntries has the log read again. What was seen and told stays.
+// forgetEntries resets s so that the log is read again from the start. The last checkpoint
+// and the alarms are kept.
 func (s *state) forgetEntries() {
 	s.Facts = 0
 	s.Entries = 0
@@ -88,29 +91,32 @@ type pending struct {
 	subject
 
 	Signed     bool         `json:"signed"`
-	Signatures []signatures `json:"signatures,omitzero"` // that the evidence must have
-	Since      attest.Time  `json:"since"`               // when the decision, or that it is signed, was seen in the log
-	Next       attest.Time  `json:"next"`                // when to ask for its evidence again
+	Signatures []signatures `json:"signatures,omitzero"` // the signatures that the evidence must contain
+	Since      attest.Time  `json:"since"`               // when the decision, or its latest signatures, were seen in the log
+	Next       attest.Time  `json:"next"`                // when to request its evidence again
 }
 
-// alarmRecord is an alarm with what became of it.
+// alarmRecord is a stored alarm with its status.
 type alarmRecord struct {
 	Alarm
 
 	Stands   bool `json:"stands"`            // its condition holds
-	Told     bool `json:"told"`              // the webhook took it
-	Happened bool `json:"happened,omitzero"` // it has no condition that could end
+	Told     bool `json:"told"`              // it was delivered, or there is no webhook
+	Happened bool `json:"happened,omitzero"` // it reports an event, not a condition that could end
 }
 
-// stateDir is the directory of one log.
+// stateDir is the state directory of one log.
+//
+// It holds two files. The facts file grows by one line for each log entry. The state file
+// is replaced atomically, and records how much of the facts file is valid.
 type stateDir struct {
 	dir   string
 	lock  *durable.Locked
 	facts *os.File
 }
 
-// openStateDir opens or makes the memory of a log, which stays locked until it is
-// closed, and has the facts that it holds learned.
+// openStateDir opens or creates the state directory dir, and locks it until it is closed.
+// It calls learn for each stored fact, in order. trust is recorded if the state is new.
 func openStateDir(dir string, trust attest.Digest, learn func(translog.Fact) error) (*stateDir, *state, error) {
 	m := &stateDir{dir: dir}
 	s, err := m.open(trust, learn)
@@ -140,6 +146,7 @@ func (d *stateDir) open(trust attest.Digest, learn func(translog.Fact) error) (*
 
 func (d *stateDir) path(file string) string { return filepath.Join(d.dir, file) }
 
+// load reads the state file. If there is none, it returns a new state that records trust.
 func (d *stateDir) load(trust attest.Digest) (*state, error) {
 	data, err := os.ReadFile(d.path(stateFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -155,14 +162,15 @@ func (d *stateDir) load(trust attest.Digest) (*state, error) {
 	return s, nil
 }
 
-// parseState reads a state in the one spelling that it is written in.
+// parseState decodes a state file strictly, and migrates one that has an earlier schema.
 func parseState(data []byte) (*state, error) {
 	var s state
 	if err := attest.UnmarshalStrict(data, maxState, &s); err != nil {
 		return nil, err
 	}
 	if slices.Contains(earlierSchemas, s.Schema) {
-		// The checkpoint that was seen, alarms and the devices' counts stay.
+		// Drop the progress through the entries, but keep the checkpoints, the alarms and
+		// the devices' counts.
 		s = state{
 			Schema: stateSchema, Trust: s.Trust, Seen: s.Seen, First: s.First, Answered: s.Answered, Rival: s.Rival,
 			Alarms: s.Alarms, Device: s.Device, Signers: s.Signers, Restoring: s.Restoring,
@@ -180,8 +188,8 @@ func parseState(data []byte) (*state, error) {
 	return &s, nil
 }
 
-// replay reads the facts that count. Lines behind them were written by a pass
-// that did not happen; the next one writes over them.
+// replay calls each for every committed fact. Any lines after the first s.Facts bytes come
+// from an interrupted save, and the next save overwrites them.
 func (d *stateDir) replay(s *state, each func(translog.Fact) error) error {
 	lines := bufio.NewReader(io.NewSectionReader(d.facts, 0, s.Facts))
 	if err := eachFact(lines, s.Entries, each); err != nil {
@@ -193,12 +201,13 @@ func (d *stateDir) replay(s *state, each func(translog.Fact) error) error {
 	return nil
 }
 
-// readFacts reads the facts of the first entries. There are at least so many.
+// readFacts calls each for the facts of the first size entries, all of which must be
+// stored.
 func (d *stateDir) readFacts(size int64, each func(translog.Fact) error) error {
 	return eachFact(bufio.NewReader(io.NewSectionReader(d.facts, 0, math.MaxInt64)), size, each)
 }
 
-// root returns the root of the tree of the first entries.
+// root computes the Merkle root of the first size entries from the stored facts.
 func (d *stateDir) root(size int64) (tlog.Hash, error) {
 	var edge translog.Range
 	err := d.readFacts(size, func(f translog.Fact) error {
@@ -207,7 +216,7 @@ func (d *stateDir) root(size int64) (tlog.Hash, error) {
 	return edge.Root(), err
 }
 
-// eachFact reads so many lines of facts.
+// eachFact parses n facts from lines, and calls each for every one.
 func eachFact(lines *bufio.Reader, n int64, each func(translog.Fact) error) error {
 	for i := range n {
 		line, err := durable.ReadLine(lines, translog.MaxFact)
@@ -225,8 +234,8 @@ func eachFact(lines *bufio.Reader, n int64, each func(translog.Fact) error) erro
 	return nil
 }
 
-// save makes facts and then the state durable: afterwards the pass has happened,
-// before it has not.
+// save appends facts to the facts file and syncs it, and then atomically replaces the state
+// file, which commits both. It updates the counters in s.
 func (d *stateDir) save(s *state, facts []translog.Fact) error {
 	if err := d.write(s, facts); err != nil {
 		return fmt.Errorf("saving the monitor's state in %s: %w", d.dir, err)
@@ -265,7 +274,8 @@ func (d *stateDir) write(s *state, facts []translog.Fact) error {
 	return nil
 }
 
-// forgetOldest drops alarms that are over and told, the oldest first, above a number.
+// forgetOldest drops the oldest alarms that are delivered and not standing, until at most
+// maxAlarms remain or no such alarm is left.
 func forgetOldest(alarms []alarmRecord) []alarmRecord {
 	excess := len(alarms) - maxAlarms
 	if excess <= 0 {
@@ -282,7 +292,8 @@ func forgetOldest(alarms []alarmRecord) []alarmRecord {
 	return kept
 }
 
-// keepCopy copies the state and the facts into a directory beside them, and returns its path.
+// keepCopy copies the state and facts files into the subdirectory name, and returns its
+// path.
 func (d *stateDir) keepCopy(name string) (string, error) {
 	dir := d.path(name)
 	if err := os.MkdirAll(dir, dirMode); err != nil {
@@ -300,15 +311,17 @@ func (d *stateDir) keepCopy(name string) (string, error) {
 	return dir, nil
 }
 
-// stateDirPath returns the directory of the log that is read at a place. Its name begins with the
-// origin that was pinned when it was made, which a later policy may have changed.
+// stateDirPath returns the state directory below parent for the log whose source name has
+// the digest sourceDigest. The directory's name begins with the origin that was pinned when
+// it was created. A later policy may have changed the origin, so an existing directory for
+// the same source is used even if its origin differs.
 func stateDirPath(parent, origin string, sourceDigest attest.Digest) string {
 	suffix := "-" + sourceDigest.Short()
 	dir := filepath.Join(parent, origin+suffix)
 	if _, err := os.Stat(dir); err == nil {
 		return dir
 	}
-	others, _ := os.ReadDir(parent) // opening the directory says what is wrong
+	others, _ := os.ReadDir(parent) // an error is reported later, when the directory is opened
 	var newest time.Time
 	for _, e := range others {
 		if info, err := e.Info(); err == nil && strings.HasSuffix(e.Name(), suffix) && info.ModTime().After(newest) {
@@ -318,7 +331,7 @@ func stateDirPath(parent, origin string, sourceDigest attest.Digest) string {
 	return dir
 }
 
-// close lets another process have the memory.
+// close closes the files and releases the lock.
 func (d *stateDir) close() error {
 	var errs []error
 	if d.facts != nil {

@@ -16,46 +16,46 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// ErrNotVerified says that a log does not show what it should. The rest of the
-// error says what is wrong.
+// ErrNotVerified means that a log failed verification. The error that wraps it describes
+// the problem.
 var ErrNotVerified = errors.New("log not verified")
 
-// maxFindings bounds what a report lists; it counts the others.
+// maxFindings is the maximum length of [Report.Findings].
 const maxFindings = 1000
 
-// Report is what [Verify] found.
+// Report is the result of [Verify].
 type Report struct {
 	Checkpoint translog.Checkpoint
-	Witnesses  []translog.Cosignature // whose cosignatures the quorum needs
-	// Unwitnessed says that the log's own operator alone could have made the
-	// cosignatures, or that there are none.
+	Witnesses  []translog.Cosignature // the cosignatures that make up the witness quorum
+	// Unwitnessed is set if there are no cosignatures, or if the log's operator alone could
+	// have made them.
 	Unwitnessed bool
 	Policy      uint64 // serial of the newest policy
 	Steps       []evidence.Step
-	Findings    []Alarm // in the order of the log
-	Broken      int     // findings that violate the log's rules, also those not listed
-	Decisions   int     // about releases
+	Findings    []Alarm // grouped by the step that reported them
+	Broken      int     // number of violations of the log's rules, even beyond those in Findings
+	Decisions   int     // number of decisions about releases
 	Evaluated   int     // decisions that were evaluated again
 	Approved    int     // decisions by approval; each is a finding of the kind [Approved]
-	Signatures  int64   // that the log explains
+	Signatures  int64   // number of signatures that the log records
 }
 
 // VerifyOptions are the options of [Verify]; zero values mean the defaults.
 type VerifyOptions struct {
 	// Step is called after each check that passed.
 	Step func(evidence.Step)
-	// WithoutEvidence skips the evaluation of decisions, for mirrors of the log
-	// that do not hold the evidence.
+	// WithoutEvidence skips the evaluation of decisions. It is for mirrors of the log that
+	// do not serve the evidence.
 	WithoutEvidence bool
-	// Now is the clock; nil means the machine's. A decision that was made less than
-	// [DefaultEvidence] ago need not have evidence yet.
+	// Now returns the current time; if it is nil, [time.Now] is used. A decision that was
+	// made less than [DefaultEvidence] ago need not have evidence yet.
 	Now func() time.Time
 }
 
-// Verify checks a whole log, from its first entry to its checkpoint: see
-// docs/spec/log.md. It reads everything once and writes nothing. Errors wrap
-// [ErrNotVerified], or [ErrUnreachable] if the log could not be read; the report then
-// holds what was checked before.
+// Verify checks a whole log, from its first entry to its checkpoint, as docs/spec/log.md
+// specifies. It stores nothing. Errors wrap [ErrNotVerified], or [ErrUnreachable] if the
+// log could not be read. Even with an error, the report holds the results of the checks so
+// far.
 func Verify(ctx context.Context, l *Log, trust evidence.Trust, o VerifyOptions) (*Report, error) {
 	if o.Now == nil {
 		o.Now = time.Now
@@ -84,10 +84,10 @@ func Verify(ctx context.Context, l *Log, trust evidence.Trust, o VerifyOptions) 
 		}
 		if v.report.Broken > v.brokenBeforeStep {
 			v.brokenBeforeStep = v.report.Broken
-			continue // its findings say more
+			continue // the step found violations, so it is not listed as passed
 		}
 		if detail == "" {
-			continue // the log has nothing for it
+			continue // the step does not apply to this log
 		}
 		s := evidence.Step{What: step.what, Detail: detail}
 		v.report.Steps = append(v.report.Steps, s)
@@ -101,21 +101,22 @@ func Verify(ctx context.Context, l *Log, trust evidence.Trust, o VerifyOptions) 
 	return v.report, nil
 }
 
-// verification is under way.
+// verification is the state of one call to [Verify]. Each step of Verify is a method that
+// returns a description of what it checked.
 type verification struct {
 	log              *Log
 	trust            evidence.Trust
 	options          VerifyOptions
 	report           *Report
-	brokenBeforeStep int // findings before the step
+	brokenBeforeStep int // report.Broken before the current step
 
 	pinned       *policy.Version
-	cosigners    policy.Witnesses // that count
+	cosigners    policy.Witnesses // the witnesses whose cosignatures are required
 	auditor      *auditor
 	kinds        map[translog.Kind]int
 	pending      []pending       // in the order of the log
-	pendingIndex map[subject]int // in pending
-	raised       []Alarm         // by the entries, not reported yet
+	pendingIndex map[subject]int // each subject's index in pending
+	raised       []Alarm         // alarms about entries that are not in the report yet
 }
 
 func (v *verification) addFindings(alarms ...Alarm) {
@@ -129,7 +130,7 @@ func (v *verification) addFindings(alarms ...Alarm) {
 	}
 }
 
-// reportRaised reports what the entries raised of some kinds, and keeps the rest.
+// reportRaised moves the alarms of the given kinds from v.raised to the report.
 func (v *verification) reportRaised(kinds ...Kind) {
 	v.raised = slices.DeleteFunc(v.raised, func(a Alarm) bool {
 		if !slices.Contains(kinds, a.Kind) {
@@ -169,8 +170,9 @@ func (v *verification) checkpoint(ctx context.Context) (string, error) {
 	return fmt.Sprintf("the key of %s signed a tree of %d entries, root %v", c.Origin, c.Size, c.Root), v.checkWitnessed(ctx, signed)
 }
 
-// checkWitnessed finds the trusted witnesses that cosigned the checkpoint. Unless the trust names its own
-// witnesses, it also accepts the witnesses of a later policy that replaced the trusted witnesses.
+// checkWitnessed returns an error unless enough trusted witnesses cosigned the checkpoint,
+// and records them in the report. Unless the trust names its own witnesses, it also accepts
+// the witnesses of a later policy that replaced the trusted witnesses.
 func (v *verification) checkWitnessed(ctx context.Context, signed []byte) error {
 	if v.cosigners.IsZero() {
 		return nil
@@ -199,7 +201,8 @@ func (v *verification) checkWitnessed(ctx context.Context, signed []byte) error 
 	return lacking
 }
 
-// cosigned returns which witnesses cosigned a checkpoint, as many as must.
+// cosigned returns the cosignatures on signed that make up the quorum of w, or an error if
+// there are too few.
 func cosigned(signed []byte, w policy.Witnesses) ([]translog.Cosignature, error) {
 	_, by, err := translog.WitnessesOf(w).Time(signed)
 	return by, err
@@ -218,7 +221,8 @@ func (v *verification) witnesses(context.Context) (string, error) {
 	return fmt.Sprintf("%d of %d must cosign, and did: %s", w.Quorum, len(w.Keys), strings.Join(names, " and ")), nil
 }
 
-// tree reads every entry bundle, and every tile that they make.
+// tree reads every entry bundle, and checks the served tiles and the signed root against
+// the entries.
 func (v *verification) tree(ctx context.Context) (string, error) {
 	t, w := v.log.Tree(v.report.Checkpoint), treeBuilder{log: v.log}
 	bundles := int64(0)
@@ -240,7 +244,7 @@ func (v *verification) tree(ctx context.Context) (string, error) {
 	return fmt.Sprintf("the entries match the served tiles and the signed root (entries: %d, bundles: %d, tiles: %d)", w.edge.Size(), bundles, w.tiles), nil
 }
 
-// entries reads the entries again, each of which is in the tree now, with their bodies.
+// entries reads the entries a second time, now with their bodies, and audits them.
 func (v *verification) entries(ctx context.Context) (string, error) {
 	t := v.log.Tree(v.report.Checkpoint)
 	for n := int64(0); t.Width(n) > 0; n++ {
@@ -274,7 +278,8 @@ func (v *verification) entries(ctx context.Context) (string, error) {
 		v.report.Policy, strings.Join(counts, ", ")), nil
 }
 
-// read reads what some entries say.
+// read fetches and audits the entries with the given leaves, which start at index first. It
+// queues their decisions for the later steps.
 func (v *verification) read(ctx context.Context, first int64, leaves [][]byte) error {
 	entries, err := v.log.Entries(ctx, first, leaves)
 	if err != nil {
@@ -299,7 +304,8 @@ func (v *verification) read(ctx context.Context, first int64, leaves [][]byte) e
 	return err
 }
 
-// enqueue notes that the evidence of a decision is to be checked, once.
+// enqueue adds p to the decisions whose evidence must be checked, and merges it with an
+// earlier item for the same decision.
 func (v *verification) enqueue(p pending) {
 	if i, known := v.pendingIndex[p.subject]; known {
 		p.Signatures = append(p.Signatures, v.pending[i].Signatures...)
@@ -315,8 +321,8 @@ func (v *verification) pendingWith(id func(subject) attest.Digest) []pending {
 	return slices.DeleteFunc(slices.Clone(v.pending), func(p pending) bool { return id(p.subject).IsZero() })
 }
 
-// decisions evaluates every decision again. Of one that was made a moment ago,
-// and that nothing is signed on, the evidence may be missing.
+// decisions evaluates every decision about a release again, and judges the complaints. A
+// recent decision that is still unsigned need not have evidence yet.
 func (v *verification) decisions(ctx context.Context) (string, error) {
 	v.reportRaised(LoneDecision, LateDecision, NameTwice)
 	releases := v.pendingWith(func(s subject) attest.Digest { return s.Release })
@@ -354,7 +360,8 @@ func (v *verification) decisions(ctx context.Context) (string, error) {
 	return detail, nil
 }
 
-// checkAll compares decisions with their evidence, and returns an outcome for each.
+// checkAll checks the evidence of the decisions in all concurrently, and returns the
+// outcome of each. The second result is an error if the log is unreachable or ctx ends.
 func (v *verification) checkAll(ctx context.Context, all []pending) ([]error, error) {
 	outcomes := make([]error, len(all))
 	group, within := errgroup.WithContext(ctx)
@@ -372,8 +379,8 @@ func (v *verification) checkAll(ctx context.Context, all []pending) ([]error, er
 	return outcomes, err
 }
 
-// approvals checks the evidence of all that was signed by approval. It has no detail for a log
-// without such decisions.
+// approvals checks the evidence of everything that was signed by approval. It returns ""
+// for a log without such decisions.
 func (v *verification) approvals(ctx context.Context) (string, error) {
 	v.reportRaised(Unapproved)
 	if v.report.Approved == 0 {
@@ -383,7 +390,8 @@ func (v *verification) approvals(ctx context.Context) (string, error) {
 	return v.checkSigned(ctx, detail, v.pendingWith(func(s subject) attest.Digest { return s.Approved }))
 }
 
-// indexes checks the evidence of all signed indexes. It has no detail for a log without indexes.
+// indexes checks the evidence of all signed indexes. It returns "" for a log without
+// indexes.
 func (v *verification) indexes(ctx context.Context) (string, error) {
 	v.reportRaised(ForbiddenIndex)
 	decided := v.kinds[translog.KindIndexDecision]
@@ -393,7 +401,8 @@ func (v *verification) indexes(ctx context.Context) (string, error) {
 	return v.checkSigned(ctx, fmt.Sprintf("%d decided", decided), v.pendingWith(func(s subject) attest.Digest { return s.Index }))
 }
 
-// checkSigned checks the evidence of signed decisions, and completes the detail of their step.
+// checkSigned checks the evidence of the decisions in signed, and returns detail with a
+// summary appended.
 func (v *verification) checkSigned(ctx context.Context, detail string, signed []pending) (string, error) {
 	if v.options.WithoutEvidence {
 		return detail + "; their evidence was skipped", nil

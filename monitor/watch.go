@@ -15,7 +15,12 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// watch follows one log.
+// watch follows one log, in passes. A pass fetches the newest checkpoint, reads the new
+// entries, checks their evidence, and then checks expiry dates, the HSM's count and the
+// published indexes.
+//
+// Problems of the log become alarms, not errors. An alarm either reports an event (see
+// raiseOnce), or is "standing" for as long as a condition holds (see raiseStanding).
 type watch struct {
 	Watched
 
@@ -28,18 +33,19 @@ type watch struct {
 
 	store   *stateDir
 	state   *state
-	auditor *auditor // nil until the log has answered once
+	auditor *auditor // nil until the log has responded once
 
-	repositoryStates []repositoryState // of the repositories
+	repositoryStates []repositoryState // parallel to Repositories
 
 	hook *webhook // nil if there is none
 
-	result        Pass // of the pass under way
-	incomplete    bool // it did not reach all of the log
-	webhookFailed bool // the webhook did not take an alarm
+	result        Pass // result of the current pass
+	incomplete    bool // part of the log was unreachable in this pass
+	webhookFailed bool // a delivery to the webhook failed in this pass
 }
 
-// open opens the memory of the log. It may have been written with another policy of the chain pinned.
+// open opens the state directory dir and replays the stored facts. The state may have been
+// written while another policy of the same chain was pinned.
 func (w *watch) open(dir string) error {
 	chain, err := w.Trust.Chain()
 	if err != nil {
@@ -59,6 +65,9 @@ func (w *watch) open(dir string) error {
 	if err != nil {
 		return err
 	}
+	// Read the log again if a stored fact may record the rejection of an entry that would
+	// be accepted now: a policy that leads to a newly pinned policy, or an approval in a
+	// newer format.
 	mayLackPin := rejected && w.state.Trust != pinned && a.follower.Pending() != nil
 	if mayLackApproval || mayLackPin {
 		w.state.forgetEntries()
@@ -71,7 +80,8 @@ func (w *watch) open(dir string) error {
 	return nil
 }
 
-// pass takes one look at the log. Errors are of the memory, or of the context.
+// pass checks the log once and saves the state. Problems of the log are reported in the
+// result. An error means that the monitor's own state failed, or that ctx ended.
 func (w *watch) pass(ctx context.Context) (Pass, error) {
 	w.result = Pass{}
 	w.incomplete = false
@@ -100,13 +110,14 @@ func (w *watch) pass(ctx context.Context) (Pass, error) {
 	return w.result, ctx.Err()
 }
 
-// follow reads what is new in the log.
+// follow fetches and verifies the newest checkpoint, and reads the new entries.
 func (w *watch) follow(ctx context.Context) error {
 	if !w.tracePolicies(ctx) {
 		return nil
 	}
 	if seen, err := w.lastCheckpoint(); err == nil && seen.Size > w.state.Entries+maxScan/2 {
-		// The policy that names the key of the newest checkpoint may be too far ahead to search for.
+		// Catch up first. Otherwise the policy that names the key of the newest checkpoint
+		// may be too far ahead to search for.
 		if err := w.readEntries(ctx); err != nil {
 			return err
 		}
@@ -122,8 +133,10 @@ func (w *watch) follow(ctx context.Context) error {
 	return w.readEntries(ctx)
 }
 
-// tracePolicies gets the policies before the pinned one, unless the log has reached it. They show that
-// the log's first entries belong to its chain.
+// tracePolicies creates the auditor if there is none, and fetches the policies that precede
+// the pinned policy. They show that the log's first entries belong to the same chain. It
+// does nothing once the entries read include the pinned policy. It reports whether the pass
+// can continue.
 func (w *watch) tracePolicies(ctx context.Context) bool {
 	a := w.auditor
 	if a != nil && a.follower.Size() > 0 && a.follower.Pending() == nil {
@@ -151,25 +164,27 @@ func (w *watch) tracePolicies(ctx context.Context) bool {
 	return false
 }
 
-// time is the clock's, to the second.
+// time returns the current time, in whole seconds.
 func (w *watch) time() attest.Time { return attest.At(w.now()) }
 
-// raiseOnce notes an alarm whose cause happened, once and for all: a log that is read
-// anew tells nothing that was told before.
+// raiseOnce raises an alarm about an event, unless an alarm with the same kind and cause is
+// already stored. So reading the log again does not repeat alarms.
 func (w *watch) raiseOnce(a Alarm) {
 	if !slices.ContainsFunc(w.state.Alarms, func(old alarmRecord) bool { return old.Kind == a.Kind && old.Cause == a.Cause }) {
 		w.recordAlarm(a, false)
 	}
 }
 
-// raiseStanding notes an alarm whose condition holds: once, until it is over.
+// raiseStanding raises an alarm about a condition, unless an alarm with the same kind and
+// cause is still standing.
 func (w *watch) raiseStanding(a Alarm) {
 	if !slices.ContainsFunc(w.state.Alarms, func(old alarmRecord) bool { return old.Stands && old.Kind == a.Kind && old.Cause == a.Cause }) {
 		w.recordAlarm(a, true)
 	}
 }
 
-// raiseOrUpdate is stands for an alarm whose words can change while it stands. It is told once.
+// raiseOrUpdate is like raiseStanding, but also updates the text of an alarm that is
+// already standing. The update is not delivered again.
 func (w *watch) raiseOrUpdate(a Alarm) {
 	w.raiseStanding(a)
 	for i := range w.state.Alarms {
@@ -179,6 +194,8 @@ func (w *watch) raiseOrUpdate(a Alarm) {
 	}
 }
 
+// recordAlarm adds a to the state and to the result of the pass, logs it and counts it. It
+// does not check for duplicates.
 func (w *watch) recordAlarm(a Alarm, stands bool) {
 	a.Log, a.At = w.Source.String(), w.time()
 	w.state.Alarms = append(w.state.Alarms, alarmRecord{Alarm: a, Stands: stands, Happened: !stands})
@@ -191,8 +208,8 @@ func (w *watch) recordAlarm(a Alarm, stands bool) {
 	w.metrics.alarms.WithLabelValues(a.Log, string(a.Kind)).Inc()
 }
 
-// resolveKind ends all alarms of a kind that stood because a condition held. It keeps the alarms whose
-// causes are listed in but, because their conditions still hold.
+// resolveKind resolves the standing alarms of a kind, apart from those whose causes are
+// listed in except.
 func (w *watch) resolveKind(kind Kind, except ...string) {
 	for i := range w.state.Alarms {
 		a := &w.state.Alarms[i]
@@ -202,7 +219,7 @@ func (w *watch) resolveKind(kind Kind, except ...string) {
 	}
 }
 
-// resolveCause ends the alarm of one cause.
+// resolveCause resolves the standing alarm with the given kind and cause.
 func (w *watch) resolveCause(kind Kind, cause string) {
 	for i := range w.state.Alarms {
 		if a := &w.state.Alarms[i]; a.Stands && a.Kind == kind && a.Cause == cause {
@@ -216,12 +233,12 @@ func (w *watch) resolve(a *alarmRecord) {
 	w.logger.Info("alarm resolved", slog.String("kind", string(a.Kind)), slog.String("what", a.What))
 }
 
-// recordUnreachable notes that something of the log is not to be had, and alarms when that
-// has lasted too long.
+// recordUnreachable records that part of the log could not be fetched in this pass. It
+// raises an [Unreachable] alarm once that has lasted for [Patience.Unreachable].
 func (w *watch) recordUnreachable(err error) {
 	w.incomplete = true
 	w.recordMissed(err)
-	if w.state.Answered.IsZero() { // never since this memory began
+	if w.state.Answered.IsZero() { // no response since this state was created
 		w.state.Answered = w.time()
 	}
 	w.logger.Info("log unreachable", slog.Any("reason", err))
@@ -230,13 +247,14 @@ func (w *watch) recordUnreachable(err error) {
 	}
 }
 
-// recordMissed notes what this look did not reach.
+// recordMissed adds err to [Pass.Missed] of the current pass.
 func (w *watch) recordMissed(err error) {
 	w.result.Missed = append(w.result.Missed, fmt.Errorf("log %s: %w", w.Source, err))
 }
 
-// fetchCheckpoint gets the newest checkpoint, signed with the log's key. A checkpoint
-// from before the key was changed is the log's too, but shows nothing new.
+// fetchCheckpoint fetches the newest checkpoint and verifies the log's signature. It also
+// accepts a checkpoint under an earlier key of the log, if that covers no unread entries.
+// If ok is false, the problem has been recorded.
 func (w *watch) fetchCheckpoint(ctx context.Context) (signed []byte, c translog.Checkpoint, ok bool) {
 	chain := w.auditor.follower.Chain()
 	signed, err := w.log.Checkpoint(ctx)
@@ -257,7 +275,7 @@ func (w *watch) fetchCheckpoint(ctx context.Context) (signed []byte, c translog.
 		return signed, c, true
 	case errors.Is(err, ErrUnreachable), errors.Is(err, ErrMissing), ctx.Err() != nil:
 		w.recordUnreachable(err)
-	case errors.Is(err, policy.ErrUnreadable): // it may name the key
+	case errors.Is(err, policy.ErrUnreadable): // the unreadable policy may name the new key
 		w.raiseStanding(alarm(UnreadablePolicy, "checkpoint", "%v", err))
 	default:
 		w.raiseStanding(alarm(Unsigned, "checkpoint", "the checkpoint of %s is not signed with its key: %v", w.origin, err))
@@ -265,7 +283,8 @@ func (w *watch) fetchCheckpoint(ctx context.Context) (signed []byte, c translog.
 	return nil, c, false
 }
 
-// lastCheckpoint returns the checkpoint that was seen last.
+// lastCheckpoint returns the last accepted checkpoint, or the checkpoint of an empty log if
+// there is none yet.
 func (w *watch) lastCheckpoint() (translog.Checkpoint, error) {
 	if w.state.Seen == nil {
 		return translog.Checkpoint{Origin: w.origin, Root: (&translog.Range{}).Root()}, nil
@@ -273,8 +292,10 @@ func (w *watch) lastCheckpoint() (translog.Checkpoint, error) {
 	return translog.ReadForeign(w.state.Seen)
 }
 
-// acceptCheckpoint reports whether a checkpoint continues the one seen last, and takes
-// its place then. Errors are of the memory.
+// acceptCheckpoint checks that c is consistent with the last accepted checkpoint, and if so
+// stores it as the new one. Otherwise it records the problem, or switches to the next log.
+// It reports whether reading can proceed. An error means that the monitor's own state
+// failed.
 func (w *watch) acceptCheckpoint(ctx context.Context, signed []byte, c translog.Checkpoint) (bool, error) {
 	seen, err := w.lastCheckpoint()
 	if err != nil {
@@ -301,7 +322,7 @@ func (w *watch) acceptCheckpoint(ctx context.Context, signed []byte, c translog.
 		return false, nil
 	case errors.Is(err, ErrUnreachable), ctx.Err() != nil:
 		w.recordUnreachable(err)
-		return false, nil //nolint:nilerr // told as an alarm, when it lasts
+		return false, nil //nolint:nilerr // becomes an alarm if it persists
 	case err != nil:
 		w.raiseStanding(alarm(Damaged, "tree", "%s: cannot check whether the tree of %d entries continues the tree of %d entries: %v", w.origin, c.Size, seen.Size, err))
 		return false, nil
@@ -314,8 +335,9 @@ func (w *watch) acceptCheckpoint(ctx context.Context, signed []byte, c translog.
 	return true, nil
 }
 
-// rootAt returns the root that the log had at a size: by the entries that were
-// read, whatever is served now, else by the tiles of a newer tree.
+// rootAt returns the root that the log had at size. If more than size entries are stored,
+// it uses those, regardless of what the log serves now. Otherwise it uses the tiles of the
+// tree newer.
 func (w *watch) rootAt(ctx context.Context, newer translog.Checkpoint, size int64) (tlog.Hash, error) {
 	if size < w.state.Entries {
 		return w.store.root(size)
@@ -332,7 +354,8 @@ func (w *watch) trustedWitnesses() policy.Witnesses {
 	return w.auditor.follower.Chain().Newest().Witnesses
 }
 
-// auditCosignatures looks at who cosigned the checkpoint, and when.
+// auditCosignatures raises or resolves the [Unwitnessed] and [Stale] alarms for the last
+// accepted checkpoint.
 func (w *watch) auditCosignatures() {
 	from, limit := w.state.First, w.patience.Stale
 	if set := w.trustedWitnesses(); !set.IsZero() {
@@ -354,7 +377,8 @@ func (w *watch) auditCosignatures() {
 	w.raiseStanding(alarm(Stale, "checkpoint", "the newest checkpoint of %s is dated %v, more than %v ago", w.origin, from, limit))
 }
 
-// allowedAge is the longest that the newest policy lets a checkpoint be used.
+// allowedAge returns the greatest checkpoint age that any suite of the newest policy
+// allows.
 func (w *watch) allowedAge() time.Duration {
 	longest := time.Duration(0)
 	p := w.auditor.follower.Chain().Newest()
@@ -364,8 +388,9 @@ func (w *watch) allowedAge() time.Duration {
 	return longest
 }
 
-// readEntries reads the entries of the tree that was seen, bundle by bundle, and
-// remembers each bundle as it is read.
+// readEntries reads the unread entries of the last accepted checkpoint, bundle by bundle,
+// and saves the progress after each bundle. When it reaches the end, it resolves the alarms
+// that had stopped the reading.
 func (w *watch) readEntries(ctx context.Context) error {
 	seen, err := w.lastCheckpoint()
 	if err != nil {
@@ -387,14 +412,15 @@ func (w *watch) readEntries(ctx context.Context) error {
 		w.resolveKind(PinMissing)
 	}
 	if err := follower.Advance(seen); err != nil {
-		// Each entry was compared with the tree, so this is a fault here.
+		// Each entry was compared with the tree, so this is a fault of the monitor, not of
+		// the log.
 		return fmt.Errorf("log %s: %w", w.Source, err)
 	}
 	return w.evaluate(ctx)
 }
 
-// readBundle reads what is new in the next entry bundle. It reports whether it
-// came to its end.
+// readBundle audits the unread entries of the next entry bundle, saves their facts, and
+// checks the evidence that is due. done reports whether it reached the end of the bundle.
 func (w *watch) readBundle(ctx context.Context, tree Tree) (done bool, err error) {
 	follower := w.auditor.follower
 	n, from := follower.Size()/translog.TileWidth, int(follower.Size()%translog.TileWidth)
@@ -408,7 +434,7 @@ func (w *watch) readBundle(ctx context.Context, tree Tree) (done bool, err error
 	case err == nil:
 	case errors.Is(err, ErrUnreachable), ctx.Err() != nil:
 		w.recordUnreachable(err)
-		return false, nil //nolint:nilerr // told as an alarm, when it lasts
+		return false, nil //nolint:nilerr // becomes an alarm if it persists
 	default:
 		w.raiseStanding(alarm(Damaged, fmt.Sprintf("bundle %d", n), "%s: entries from %d on cannot be read: %v", w.origin, follower.Size(), err))
 		return false, nil
@@ -442,12 +468,13 @@ func (w *watch) readBundle(ctx context.Context, tree Tree) (done bool, err error
 	if failed := w.evaluate(ctx); failed != nil {
 		return false, failed
 	}
-	// Not at the end of the pass: how long that takes is up to the log.
+	// Deliver alarms now rather than at the end of the pass, which a hostile log could
+	// delay.
 	return err == nil, w.deliverAlarms(ctx)
 }
 
-// deliverAlarms posts the alarms that the webhook has not taken. It gives up for this
-// pass at the first one that it does not take.
+// deliverAlarms posts the undelivered alarms to the webhook, and saves the state. After the
+// first failure it posts no more in this pass.
 func (w *watch) deliverAlarms(ctx context.Context) error {
 	before := len(w.state.Alarms)
 	undelivered := slices.ContainsFunc(w.state.Alarms, func(a alarmRecord) bool { return !a.Told })
@@ -477,7 +504,7 @@ func (w *watch) deliverAlarms(ctx context.Context) error {
 	return w.store.save(w.state, nil)
 }
 
-// updateMetrics shows where the watch is.
+// updateMetrics sets the gauges from the watch's state.
 func (w *watch) updateMetrics() {
 	log := w.Source.String()
 	if seen, err := w.lastCheckpoint(); err == nil {

@@ -1,12 +1,12 @@
-// Package monitortest makes whole logs for tests, valid ones and forged ones:
-// the files that a log serves, from the parties of package evidencetest.
+// Package monitortest builds complete logs for tests, both valid and forged. It generates
+// the files that a log serves, using the parties of package evidencetest.
 //
 //	l := monitortest.New(tb, evidencetest.New(tb, evidencetest.Options{}))
 //	l.Release(tb, 1)
 //	l.Publish(tb)
 //	url := l.Serve(tb)
 //
-// Every file can be changed or taken away afterwards.
+// Every file can be changed or removed afterwards.
 package monitortest
 
 import (
@@ -28,30 +28,30 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Log is the log of a world, as files.
+// Log holds the files that the log of an [evidencetest.World] serves.
 type Log struct {
 	*evidencetest.World
 
-	published int // entries
+	published int // number of entries at the last Publish
 
 	mu            sync.Mutex
 	files         map[string][]byte
-	failingPrefix string // prefix of the paths that a fault hides
+	failingPrefix string // paths with this prefix get status 502; see Away
 }
 
-// New returns the log of a world, which serves nothing before Publish.
+// New returns the log of w. It serves no checkpoint until [Log.Publish] is called.
 func New(_ testing.TB, w *evidencetest.World) *Log {
 	return &Log{World: w, files: map[string][]byte{}}
 }
 
-// File returns a file; nil if there is none.
+// File returns the content of the file at path, or nil if there is none.
 func (l *Log) File(path string) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.files[path]
 }
 
-// Set puts a file into the place of another, if there is one; nil takes it away.
+// Set creates or replaces the file at path. If data is nil, it removes the file.
 func (l *Log) Set(path string, data []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -69,7 +69,8 @@ func (l *Log) Files() map[string][]byte {
 	return maps.Clone(l.files)
 }
 
-// Away lets a fault of the server hide the paths with a prefix; the empty prefix ends it.
+// Away makes the server respond with status 502 to the paths that begin with prefix. An
+// empty prefix ends the fault.
 func (l *Log) Away(prefix string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -99,14 +100,15 @@ func (l *Log) Append(tb testing.TB, key attest.SigningKey, statement *attest.Env
 	return l.World.Log.Append(tb, statement, key.VerifierKey, named...)
 }
 
-// Record brings envelopes into the log.
+// Record logs envelopes in a record that the coordinator signs, and returns the entry's
+// index.
 func (l *Log) Record(tb testing.TB, kind attest.RecordKind, envelopes ...*attest.Envelope) int64 {
 	tb.Helper()
 	return l.World.Log.Record(tb, kind, l.Coordinator, envelopes...)
 }
 
-// Release takes the world's request through the whole cycle, and serves what a
-// coordinator would.
+// Release opens, decides and signs an attempt at the world's request, and serves its
+// evidence.
 func (l *Log) Release(tb testing.TB, attempt int) *evidencetest.Release {
 	tb.Helper()
 	r := l.Decide(tb, attempt)
@@ -114,7 +116,8 @@ func (l *Log) Release(tb testing.TB, attempt int) *evidencetest.Release {
 	return r
 }
 
-// Decide takes it as far as the decision, and serves the evidence for that.
+// Decide is like [Log.Release], but stops after the decision, and serves evidence without
+// signatures.
 func (l *Log) Decide(tb testing.TB, attempt int) *evidencetest.Release {
 	tb.Helper()
 	r := l.World.Release(tb, attempt)
@@ -142,8 +145,9 @@ func EvidencePath(release attest.Digest) string {
 	return "api/v1/releases/" + release.String() + "/evidence"
 }
 
-// Made logs a signatures-made statement over the signatures of a release. What
-// is there of the statement says on which decision.
+// Made logs a signatures-made statement for the signatures of r, and returns the entry's
+// index. m identifies the decision; Made fills in the signer, certificate, kind and
+// signatures.
 func (l *Log) Made(tb testing.TB, m attest.SignaturesMade, r *evidencetest.Release) int64 {
 	tb.Helper()
 	m.Signer, m.Certificate, m.Kind = l.Signer.Name(), l.Certificate.Fingerprint(), attest.DetachedBinary
