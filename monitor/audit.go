@@ -39,7 +39,7 @@ func (a *auditor) read(entries []translog.Entry) (facts []translog.Fact, alarms 
 			return facts, alarms, err
 		}
 		alarms = append(alarms, a.examine(e.Index, &fact)...)
-		a.complaintOf(&e, &fact)
+		a.queueComplaint(&e, &fact)
 		if err := a.learn(fact); err != nil {
 			return facts, alarms, err
 		}
@@ -61,9 +61,9 @@ func (a *auditor) learn(fact translog.Fact) error {
 	return nil
 }
 
-// halted says, as an alarm, why no entry behind the next one is read; ok is
+// haltAlarm says, as an alarm, why no entry behind the next one is read; ok is
 // false if the reason lies elsewhere.
-func (a *auditor) halted(err error) (Alarm, bool) {
+func (a *auditor) haltAlarm(err error) (Alarm, bool) {
 	at := a.follower.Size()
 	cause := fmt.Sprintf("entry %d", at)
 	switch {
@@ -96,10 +96,10 @@ func (a *auditor) examine(index int64, fact *translog.Fact) []Alarm {
 		return slices.Concat(a.examineIndex(index, fact), a.examineSpellings(index, fact.Decision), a.announce(fact, about))
 	}
 	switch {
-	case a.overtaken(fact):
+	case a.lostRace(fact):
 		return nil
-	case fact.Decision != nil && a.namesTwice(fact.Decision):
-		return about(NameTwice, fact.Decision.Release, "log entry %d: decision about %s: %s", index, a.name(fact.Decision.Release), fact.Problem)
+	case fact.Decision != nil && a.reusesName(fact.Decision):
+		return about(NameTwice, fact.Decision.Release, "log entry %d: decision about %s: %s", index, a.describeRelease(fact.Decision.Release), fact.Problem)
 	case fact.Decision != nil:
 		return about(LoneDecision, fact.Decision.Release, "log entry %d: %s", index, fact.Problem)
 	case fact.Record != nil && fact.Record.Contradicts:
@@ -116,12 +116,12 @@ func (a *auditor) announce(fact *translog.Fact, about func(Kind, attest.Digest, 
 			return nil
 		}
 		if d := fact.Decision; d != nil {
-			return about(LateDecision, d.Release, "the decision about %s was logged after %s", a.name(d.Release), fact.Late)
+			return about(LateDecision, d.Release, "the decision about %s was logged after %s", a.describeRelease(d.Release), fact.Late)
 		}
 		return about(LateDecision, attest.Digest{}, "the decision about an index at log entry %d was logged after %s", a.follower.Size(), fact.Late)
 	case translog.KindEquivocation:
 		r := fact.Record
-		return about(Equivocation, r.Release, "the operator of rebuilder %s voted for two artifact sets in %s%s", r.By, a.name(r.Release), a.twinsOf(r))
+		return about(Equivocation, r.Release, "the operator of rebuilder %s voted for two artifact sets in %s%s", r.By, a.describeRelease(r.Release), a.twinsHint(r))
 	case translog.KindPolicy:
 		p, err := policy.Parse(fact.Record.Policy.Payload)
 		if err != nil || a.follower.Size() == 0 {
@@ -131,7 +131,7 @@ func (a *auditor) announce(fact *translog.Fact, about func(Kind, attest.Digest, 
 		if p.Serial > a.follower.Chain().Newest().Serial { // who pinned it, or a later one, needs no news of it
 			alarms = about(NewPolicy, attest.Digest{}, "policy %d, %s, is in force", p.Serial, fact.Record.Policy.Digest())
 		}
-		if ways := looser(a.follower.Policies(), &p); len(ways) > 0 {
+		if ways := loosenedIndexRules(a.follower.Policies(), &p); len(ways) > 0 {
 			alarms = append(alarms, about(LooserIndex, attest.Digest{}, "policy %d permits more: %s", p.Serial, strings.Join(ways, "; "))...)
 		}
 		if reused := repurposed(a.follower.Policies(), &p); len(reused) > 0 {
@@ -144,8 +144,8 @@ func (a *auditor) announce(fact *translog.Fact, about func(Kind, attest.Digest, 
 	}
 }
 
-// twinsOf ends the alarm about an equivocation with its harmless cause, if the policy has one.
-func (a *auditor) twinsOf(record *translog.RecordFact) string {
+// twinsHint ends the alarm about an equivocation with its harmless cause, if the policy has one.
+func (a *auditor) twinsHint(record *translog.RecordFact) string {
 	release, known := a.follower.Release(record.Release)
 	if !known {
 		return ""
@@ -161,9 +161,9 @@ func (a *auditor) twinsOf(record *translog.RecordFact) string {
 	return "; that operator also runs " + fleet.Describe(twins...) + ", so this happens without any fault if the source does not reproduce"
 }
 
-// namesTwice reports whether a decision is about a file name that has other
+// reusesName reports whether a decision is about a file name that has other
 // content, or another source, already.
-func (a *auditor) namesTwice(d *translog.DecisionFact) bool {
+func (a *auditor) reusesName(d *translog.DecisionFact) bool {
 	r, known := a.follower.Release(d.Release)
 	if !known {
 		return false
@@ -176,8 +176,8 @@ func (a *auditor) namesTwice(d *translog.DecisionFact) bool {
 	return false
 }
 
-// name names a release for people, as far as the log does.
-func (a *auditor) name(release attest.Digest) string {
+// describeRelease names a release for people, as far as the log does.
+func (a *auditor) describeRelease(release attest.Digest) string {
 	r, known := a.follower.Release(release)
 	if !known {
 		return "release " + release.Short() + ", which is not in the log"

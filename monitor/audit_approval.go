@@ -21,7 +21,7 @@ func (a *auditor) examineApproved(entry int64, fact *translog.Fact) []Alarm {
 	case fact.Late != "":
 		found = alarm(LateDecision, cause, "the decision about approved %s was logged after %s", d.Approved().Subject(), fact.Late)
 	}
-	return []Alarm{found.on(entry, d)}
+	return []Alarm{found.withApproval(entry, d)}
 }
 
 // notice says what was approved, by whom and why. Unlike the text of an [alarm] it is not
@@ -36,15 +36,15 @@ func notice(d attest.ApprovedDecision) string {
 		a.Subject(), a.Suite, d.Sentence(), content, strings.Join(d.Approvers, ", "), a.Reason)
 }
 
-// on says which entry and approval an alarm is about.
-func (a Alarm) on(entry int64, d attest.ApprovedDecision) Alarm {
+// withApproval says which entry and approval an alarm is about.
+func (a Alarm) withApproval(entry int64, d attest.ApprovedDecision) Alarm {
 	a.Entry, a.Approval = &entry, d.Approval.Digest()
 	return a
 }
 
-// signedThoughWithdrawn returns an error if the signer must have known of a withdrawal when it signed
+// checkNotWithdrawnBefore returns an error if the signer must have known of a withdrawal when it signed
 // by approval. It signs only after it has read the log up to its decision.
-func (a *auditor) signedThoughWithdrawn(on subject) error {
+func (a *auditor) checkNotWithdrawnBefore(on subject) error {
 	d, known := a.follower.ApprovedDecision(on.Approved)
 	w, withdrawn := a.follower.WithdrawnFile(d.Approval.SHA256)
 	if !known || !withdrawn || w.Index > d.Index {

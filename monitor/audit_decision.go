@@ -51,7 +51,7 @@ func (a *auditor) decision(s subject) (*decision, error) {
 	}
 	return &decision{
 		subject:   s,
-		name:      a.name(s.Release),
+		name:      a.describeRelease(s.Release),
 		statement: r.Decision.Statement,
 		entry:     r.Decision.Index,
 		at:        r.Decision.At,

@@ -30,9 +30,9 @@ func (a *auditor) learnExemption(fact *translog.Fact) {
 	}
 }
 
-// exemptions looks for files that are exempt from the rules of indexes, and soon are
+// auditExemptions looks for files that are exempt from the rules of indexes, and soon are
 // no more.
-func (w *watch) exemptions() {
+func (w *watch) auditExemptions() {
 	now, ending := w.time(), []string(nil)
 	for _, x := range w.auditor.exemptions {
 		if x.until <= now || x.until > now.Add(exemptionNotice) {
@@ -41,7 +41,7 @@ func (w *watch) exemptions() {
 		if len(x.packages) == 0 && keepsAllExempted(w.auditor.follower.Chain().Newest()) {
 			continue
 		}
-		if files := x.permits(w.auditor.follower); len(files) > 0 {
+		if files := x.activeFiles(w.auditor.follower); len(files) > 0 {
 			cause := x.approval.String()
 			ending = append(ending, cause)
 			w.raiseOrUpdate(alarm(ExemptionEnds, cause, "exemption %s, which allows indexes to list %s, expires at %v",
@@ -58,10 +58,10 @@ func keepsAllExempted(p *policy.Version) bool {
 	})
 }
 
-// permits names the files of an approval that are not withdrawn, and that no newer one names.
-func (x exemption) permits(log *translog.Follower) (files []string) {
+// activeFiles names the files of an approval that are not withdrawn, and that no newer one names.
+func (x exemption) activeFiles(log *translog.Follower) (files []string) {
 	if len(x.packages) > 0 {
-		return x.permitsByName(log)
+		return x.activePackages(log)
 	}
 	withdrawn := log.WithdrawnFiles("")
 	for _, file := range x.files {
@@ -73,19 +73,19 @@ func (x exemption) permits(log *translog.Follower) (files []string) {
 	return files
 }
 
-// mostExemptNames bounds the packages that one alarm names.
-const mostExemptNames = 10
+// maxExemptNames bounds the packages that one alarm names.
+const maxExemptNames = 10
 
-// permitsByName names the first packages of an approval that no newer one names, and counts the others.
-func (x exemption) permitsByName(log *translog.Follower) (names []string) {
+// activePackages names the first packages of an approval that no newer one names, and counts the others.
+func (x exemption) activePackages(log *translog.Follower) (names []string) {
 	for _, name := range x.packages {
 		newest, _ := log.NameExemption(x.suite, name)
 		if newest.Approval == x.approval && !newest.Until.IsZero() {
 			names = append(names, name)
 		}
 	}
-	if more := len(names) - mostExemptNames; more > 0 {
-		return append(names[:mostExemptNames], fmt.Sprintf("%d more", more))
+	if more := len(names) - maxExemptNames; more > 0 {
+		return append(names[:maxExemptNames], fmt.Sprintf("%d more", more))
 	}
 	return names
 }

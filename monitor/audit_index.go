@@ -11,16 +11,16 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// looser says in which ways a policy permits more for a suite's indexes than the
+// loosenedIndexRules says in which ways a policy permits more for a suite's indexes than the
 // policies before it did: each index is compared with what was said of it last.
-func looser(before []*policy.Version, next *policy.Policy) (ways []string) {
+func loosenedIndexRules(before []*policy.Version, next *policy.Policy) (ways []string) {
 	for i := range next.Suites {
 		s := &next.Suites[i]
 		for _, c := range s.Certificates {
-			if c.Use == policy.UseIndex && moved(before, s.Name, c) {
+			if c.Use == policy.UseIndex && changedUse(before, s.Name, c) {
 				ways = append(ways, fmt.Sprintf("index %s of suite %s gets certificate %s, which clients trust for something else", c.Index, s.Name, c.Fingerprint))
 			}
-			if c.Use == policy.UseArtifacts && c.Shared && signsIndex(next, c.Fingerprint) && moved(before, s.Name, c) {
+			if c.Use == policy.UseArtifacts && c.Shared && signsIndex(next, c.Fingerprint) && changedUse(before, s.Name, c) {
 				ways = append(ways, fmt.Sprintf("the files of suite %s get certificate %s, which clients trust for an index", s.Name, c.Fingerprint))
 			}
 		}
@@ -49,9 +49,9 @@ func signsIndex(p *policy.Policy, fingerprint string) bool {
 	})
 }
 
-// moved reports whether the last policy that named a certificate did not name it for this use.
+// changedUse reports whether the last policy that named a certificate did not name it for this use.
 // Clients see no difference, but the rule and the history of the other index no longer apply.
-func moved(before []*policy.Version, suite string, c policy.Certificate) bool {
+func changedUse(before []*policy.Version, suite string, c policy.Certificate) bool {
 	for _, old := range slices.Backward(before) {
 		named := false
 		for _, s := range old.Suites {
@@ -88,10 +88,10 @@ func looserIndex(suite, nextSuite *policy.Suite, x, next policy.Index) (ways []s
 	return ways
 }
 
-// overtaken reports whether an index decision follows on one that was the newest
+// lostRace reports whether an index decision follows on one that was the newest
 // once: two signers decided, and the other one came first. That is no fault, and
 // nothing may be signed on it.
-func (a *auditor) overtaken(fact *translog.Fact) bool {
+func (a *auditor) lostRace(fact *translog.Fact) bool {
 	d, err := fact.IndexDecision()
 	if err != nil || fact.Kind != translog.KindIndexDecision {
 		return false

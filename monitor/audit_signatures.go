@@ -44,17 +44,17 @@ func (a *auditor) examineSignatures(entry int64, fact *translog.Fact) []Alarm {
 	on, made := signaturesOf(fact)
 	kind, err := LoneSignature, a.checkAllowed(fact)
 	if err == nil {
-		err = a.signedThoughWithdrawn(on)
+		err = a.checkNotWithdrawnBefore(on)
 	}
 	if err == nil {
-		kind, err = SignedAfterStop, a.stopped(on, made.Certificate)
+		kind, err = SignedAfterStop, a.checkNotStopped(on, made.Certificate)
 	}
 	if err == nil {
 		return nil
 	}
 	what := fmt.Sprintf("%d signatures by certificate %s", made.Count, made.Certificate)
 	if !on.Release.IsZero() {
-		what += " for " + a.name(on.Release)
+		what += " for " + a.describeRelease(on.Release)
 	}
 	return []Alarm{alarm(kind, fmt.Sprintf("entry %d", entry), "log entry %d: %s: %v", entry, what, err).withEntry(entry, on.Release)}
 }
@@ -75,9 +75,9 @@ func (a *auditor) checkAllowed(fact *translog.Fact) error {
 
 var errOtherThanLogged = errors.New("it has another entry or signature than the log")
 
-// checkShown returns an error unless evidence has the signatures that the log reports, and their
+// checkLoggedSignatures returns an error unless evidence has the signatures that the log reports, and their
 // certificates were valid when they signed.
-func checkShown(f *evidencefile.File, logged []signatures) error {
+func checkLoggedSignatures(f *evidencefile.File, logged []signatures) error {
 	shown, err := f.Signatures()
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ func (a *auditor) examineSpellings(index int64, d *translog.DecisionFact) []Alar
 	}
 	for _, artifact := range d.Artifacts {
 		if err := a.follower.CheckSpelling(d.Release, artifact.Name, artifact.SHA256); err != nil {
-			twice := alarm(NameTwice, fmt.Sprintf("entry %d", index), "log entry %d: decision about %s: %v", index, a.name(d.Release), err)
+			twice := alarm(NameTwice, fmt.Sprintf("entry %d", index), "log entry %d: decision about %s: %v", index, a.describeRelease(d.Release), err)
 			return []Alarm{twice.withEntry(index, d.Release)}
 		}
 	}

@@ -15,9 +15,9 @@ import (
 // errStolenBefore says that a key was declared stolen before signatures that rest on it were logged.
 var errStolenBefore = errors.New("its signatures were logged after a key was declared stolen")
 
-// stopped returns an error if the entries so far forbid the signatures that come next. Who voted is
+// checkNotStopped returns an error if the entries so far forbid the signatures that come next. Who voted is
 // only in the evidence, so stolen keys are left to [auditor.checkStolen].
-func (a *auditor) stopped(on subject, certificate string) error {
+func (a *auditor) checkNotStopped(on subject, certificate string) error {
 	log := a.follower
 	inForce := log.InForce()
 	named := func(s policy.Suite) bool {

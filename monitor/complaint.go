@@ -25,9 +25,9 @@ type complaint struct {
 	Next      attest.Time     `json:"next"`   // when to try again
 }
 
-// complaintOf notes a complaint to be judged: that takes the evidence of its
+// queueComplaint notes a complaint to be judged: that takes the evidence of its
 // release, which the log's entries do not hold.
-func (a *auditor) complaintOf(e *translog.Entry, fact *translog.Fact) {
+func (a *auditor) queueComplaint(e *translog.Entry, fact *translog.Fact) {
 	if fact.Kind != translog.KindComplaint || fact.Problem != "" {
 		return
 	}
@@ -59,12 +59,12 @@ func (a *auditor) judgeComplaint(ctx context.Context, c complaint) (Alarm, error
 	} else if err != nil {
 		return Alarm{}, err
 	}
-	return alarm(kind, c.cause(), "rebuilder %s complains about the decision on %s: %s", c.By, a.name(c.Release), what).withEntry(c.Entry, c.Release), nil
+	return alarm(kind, c.cause(), "rebuilder %s complains about the decision on %s: %s", c.By, a.describeRelease(c.Release), what).withEntry(c.Entry, c.Release), nil
 }
 
-// unjudged says that nobody can tell whether a complaint is justified.
-func (a *auditor) unjudged(c complaint, err error) Alarm {
-	return alarm(Complaint, c.cause(), "rebuilder %s complains about the decision on %s; the complaint cannot be checked: %v", c.By, a.name(c.Release), err).
+// unjudgedAlarm says that nobody can tell whether a complaint is justified.
+func (a *auditor) unjudgedAlarm(c complaint, err error) Alarm {
+	return alarm(Complaint, c.cause(), "rebuilder %s complains about the decision on %s; the complaint cannot be checked: %v", c.By, a.describeRelease(c.Release), err).
 		withEntry(c.Entry, c.Release)
 }
 
@@ -111,11 +111,11 @@ func (a *auditor) dispute(ctx context.Context, c complaint) (string, error) {
 	if _, err := d.Judge(); err != nil {
 		return "", err
 	}
-	return leftOut(bodies[2], bundle)
+	return describeOmission(bodies[2], bundle)
 }
 
-// leftOut says what a statement is that a decision should list.
-func leftOut(statement *attest.Envelope, b *evidence.Bundle) (string, error) {
+// describeOmission says what a statement is that a decision should list.
+func describeOmission(statement *attest.Envelope, b *evidence.Bundle) (string, error) {
 	s, err := attest.ParseRebuild(statement.Payload)
 	if err != nil {
 		return "", err

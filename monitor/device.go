@@ -12,12 +12,12 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// restoreTime is how long a restore may take. The count is not compared meanwhile.
-const restoreTime = time.Hour
+// maxRestoreTime is how long a restore may take. The count is not compared meanwhile.
+const maxRestoreTime = time.Hour
 
-// device balances what the signer's devices count against what the log explains. Errors are of
+// auditDevice balances what the signer's devices count against what the log explains. Errors are of
 // the memory.
-func (w *watch) device(ctx context.Context) error {
+func (w *watch) auditDevice(ctx context.Context) error {
 	if w.Device == nil {
 		return nil
 	}
@@ -33,10 +33,10 @@ func (w *watch) device(ctx context.Context) error {
 		w.raiseStanding(alarm(DeviceUnreachable, certificate, "the signer cannot read the count of signatures for certificate %s from its device", certificate))
 	}
 	for _, certificate := range c.uncounted {
-		w.uncounted(certificate)
+		w.reportUncounted(certificate)
 	}
 	if begun := c.restore.begun; !begun.IsZero() {
-		w.restoring(ctx, begun)
+		w.trackRestore(ctx, begun)
 		return nil
 	}
 	w.resolveKind(RestoreUnfinished)
@@ -53,9 +53,9 @@ func (w *watch) device(ctx context.Context) error {
 	return nil
 }
 
-// uncounted tells once that a certificate's device has no count. It is an alarm if it had one:
+// reportUncounted tells once that a certificate's device has no count. It is an alarm if it had one:
 // otherwise a signer could hide a signature by saying so.
-func (w *watch) uncounted(certificate string) {
+func (w *watch) reportUncounted(certificate string) {
 	const lost = "signatures that are made with its key outside the signer cannot be detected"
 	if record, known := w.state.Device[certificate]; known {
 		w.recordAlarm(alarm(DeviceCountLost, certificate, "the HSM counted %d signatures for certificate %s, and the signer's device now has no count: %s",
@@ -65,14 +65,14 @@ func (w *watch) uncounted(certificate string) {
 	w.raiseOnce(alarm(DeviceUncounted, certificate, "the signing device of certificate %s does not count signatures: %s", certificate, lost))
 }
 
-// restoring waits for the end of a restore. Its own clock limits the wait too, so that a signer
+// trackRestore waits for the end of a restore. Its own clock limits the wait too, so that a signer
 // cannot make it last by beginning again and again.
-func (w *watch) restoring(ctx context.Context, begun attest.Time) {
+func (w *watch) trackRestore(ctx context.Context, begun attest.Time) {
 	if w.state.Restoring.IsZero() {
 		w.logger.InfoContext(ctx, "the HSM is being restored, its signature count is not compared meanwhile")
 		w.state.Restoring = min(begun, w.time())
 	}
-	if w.time() >= w.state.Restoring.Add(restoreTime) {
+	if w.time() >= w.state.Restoring.Add(maxRestoreTime) {
 		w.raiseStanding(alarm(RestoreUnfinished, "restore", "a restore of the HSM began at %v and is not finished; until it is, the count of signatures is not compared",
 			w.state.Restoring))
 	}
@@ -137,10 +137,10 @@ func (w *watch) signedBefore(r restore) (map[string]int64, error) {
 	return signed, err
 }
 
-// unwritten exceeds the longest time for which a device keeps the newest uses of a key only in
+// persistDelay exceeds the longest time for which a device keeps the newest uses of a key only in
 // memory. A NetHSM writes its counts once an hour. A member of a cluster may then overwrite another
 // member's count with its own older count, which takes back the uses of one more hour.
-const unwritten = 2 * time.Hour
+const persistDelay = 2 * time.Hour
 
 // deviceRecord balances the signatures that a device counts for one certificate
 // against those that the log explains (docs/design/invariants.md, 11).
@@ -150,12 +150,12 @@ const unwritten = 2 * time.Hour
 // in secret.
 //
 // A device that loses power forgets what it has not written. Its count may therefore
-// go back to where it was [unwritten] ago, and no further. All that is remembered here
+// go back to where it was [persistDelay] ago, and no further. All that is remembered here
 // goes back with it: a signature in excess that was seen once stays in excess, and is
 // an alarm in time. What was made and forgotten between two looks was never seen. If it
 // is in the log, the device seems to have made too few from then on, and a secret
 // signature would pass for one of those; so what was not needed for as long as
-// [unwritten] explains nothing any more.
+// [persistDelay] explains nothing any more.
 type deviceRecord struct {
 	// Explained is what the device counts beyond the log for known reasons:
 	// whatever stood there at the first look, and since
@@ -168,7 +168,7 @@ type deviceRecord struct {
 	Ahead int64       `json:"ahead"`
 	Since attest.Time `json:"since"`
 
-	// Period is when the latest period of [unwritten] began, Begun the count then, and
+	// Period is when the latest period of [persistDelay] began, Begun the count then, and
 	// Needed the most that the device has been beyond the log in it.
 	Period attest.Time `json:"period,omitzero"`
 	Begun  int64       `json:"begun,omitzero"`
@@ -196,9 +196,9 @@ func (d *deviceRecord) balance(certificate string, count, unseen, logged int64, 
 		d.Needed = max(d.Needed, d.Explained) // the device may still be at it
 	}
 	if count < before {
-		d.goBack(before - count)
+		d.applyLoss(before - count)
 	}
-	d.turn(count, logged, now)
+	d.advancePeriod(count, logged, now)
 	if count < least {
 		return alarm(DeviceCount, fmt.Sprintf("%s %d to %d", certificate, before, count),
 			"the HSM's count of signatures for certificate %s went back from %d to %d, but after a power loss it would be at least %d: "+
@@ -236,9 +236,9 @@ func (d *deviceRecord) restore(finished attest.Time, count, logged int64, now at
 	d.Least = min(d.Least, count)
 }
 
-// goBack takes from what is known what the device has lost. How much it needed before
+// applyLoss takes from what is known what the device has lost. How much it needed before
 // says nothing any more, and is left too high until the next period.
-func (d *deviceRecord) goBack(lost int64) {
+func (d *deviceRecord) applyLoss(lost int64) {
 	d.Explained -= lost
 	if !d.Since.IsZero() {
 		d.Ahead -= lost
@@ -246,10 +246,10 @@ func (d *deviceRecord) goBack(lost int64) {
 	d.Begun, d.Least = min(d.Begun, d.Count), min(d.Least, d.Count)
 }
 
-// turn begins a new period when the one before is over.
-func (d *deviceRecord) turn(count, logged int64, now attest.Time) {
+// advancePeriod begins a new period when the one before is over.
+func (d *deviceRecord) advancePeriod(count, logged int64, now attest.Time) {
 	d.Needed = max(d.Needed, count-logged)
-	if now < d.Period.Add(unwritten) {
+	if now < d.Period.Add(persistDelay) {
 		return
 	}
 	d.Explained = min(d.Explained, d.Needed)

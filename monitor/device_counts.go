@@ -100,7 +100,7 @@ func parseCounts(data []byte) (counts, error) {
 	for _, m := range families[deviceCount].GetMetric() {
 		certificate := r.certificate(m)
 		c.keys[certificate] = cmp.Or(label(m, "key"), certificate) // earlier signers do not name the key
-		c.made[certificate] = r.whole(m)
+		c.made[certificate] = r.count(m)
 	}
 	for _, m := range families[deviceUncounted].GetMetric() {
 		c.uncounted = append(c.uncounted, r.certificate(m))
@@ -112,14 +112,14 @@ func parseCounts(data []byte) (counts, error) {
 	}
 	for _, m := range families[deviceRequests].GetMetric() {
 		if label(m, "request") == "sign" && label(m, "status") == "none" {
-			c.unseen += r.whole(m)
+			c.unseen += r.count(m)
 		}
 	}
 	c.restore = restore{
 		begun: r.time(restoreBegun), finished: r.time(restoreFinished), made: r.byKey(restoreCount), recorded: r.byKey(restoreRecorded),
 	}
 	for _, m := range families[restoreEntries].GetMetric() {
-		c.restore.entries, c.restore.leaf = r.whole(m), label(m, "leaf")
+		c.restore.entries, c.restore.leaf = r.count(m), label(m, "leaf")
 	}
 	switch {
 	case r.err != nil:
@@ -136,8 +136,8 @@ type metricsReader struct {
 	err      error
 }
 
-// whole returns the value of a counter or gauge, which counts something.
-func (r *metricsReader) whole(m *dto.Metric) int64 {
+// count returns the value of a counter or gauge, which counts something.
+func (r *metricsReader) count(m *dto.Metric) int64 {
 	v := m.GetCounter().GetValue() + m.GetGauge().GetValue() + m.GetUntyped().GetValue()
 	const most = 1 << 53 // above it floating point skips numbers
 	if v != math.Trunc(v) || v < 0 || v > most {
@@ -149,7 +149,7 @@ func (r *metricsReader) whole(m *dto.Metric) int64 {
 
 func (r *metricsReader) sum(name string) (n int64) {
 	for _, m := range r.families[name].GetMetric() {
-		n += r.whole(m)
+		n += r.count(m)
 	}
 	return n
 }
@@ -166,7 +166,7 @@ func (r *metricsReader) time(name string) attest.Time {
 func (r *metricsReader) byKey(name string) map[string]int64 {
 	values := map[string]int64{}
 	for _, m := range r.families[name].GetMetric() {
-		values[label(m, "key")] = r.whole(m)
+		values[label(m, "key")] = r.count(m)
 	}
 	return values
 }

@@ -30,7 +30,7 @@ func (w *watch) readSigners(ctx context.Context) (counts, error) {
 		if err != nil {
 			return counts{}, err
 		}
-		w.state.Signers[i].look(c)
+		w.state.Signers[i].update(c)
 		all.add(c)
 	}
 	for _, r := range w.state.Signers { // also those that have left the settings, so that the sum never falls
@@ -39,7 +39,7 @@ func (w *watch) readSigners(ctx context.Context) (counts, error) {
 	return all, nil
 }
 
-func (r *signerRecord) look(c counts) {
+func (r *signerRecord) update(c counts) {
 	if c.started != r.Started || c.unseen < r.Unseen {
 		r.Earlier += r.Unseen
 	}

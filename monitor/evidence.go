@@ -11,9 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 )
 
-// toCheck returns the decision whose evidence a fact creates or extends. A release has evidence when it is
+// pendingFor returns the decision whose evidence a fact creates or extends. A release has evidence when it is
 // decided, an index or an approval only when it is signed.
-func (a *auditor) toCheck(fact *translog.Fact) (pending, bool) {
+func (a *auditor) pendingFor(fact *translog.Fact) (pending, bool) {
 	if fact.Decision != nil {
 		return pending{subject: subject{Release: fact.Decision.Release}}, fact.Problem == ""
 	}
@@ -24,12 +24,12 @@ func (a *auditor) toCheck(fact *translog.Fact) (pending, bool) {
 	return pending{subject: on, Signed: true, Signatures: []signatures{made}}, true
 }
 
-// check verifies the evidence of a decision, and compares it with the log. Errors are for
-// [auditor.judge], unless they wrap [ErrUnreachable].
+// checkEvidence verifies the evidence of a decision, and compares it with the log. Errors are for
+// [auditor.evidenceAlarm], unless they wrap [ErrUnreachable].
 //
 // What the witnesses saw too late, or the admins withdrew, was decided all the same
 // and had to follow from its votes. That nothing comes of it is lawful.
-func (a *auditor) check(ctx context.Context, p pending) error {
+func (a *auditor) checkEvidence(ctx context.Context, p pending) error {
 	d, err := a.decision(p.subject)
 	if err != nil {
 		return err
@@ -47,22 +47,22 @@ func (a *auditor) check(ctx context.Context, p pending) error {
 	if p.Signed {
 		verify = f.VerifyInTime
 	}
-	if err := verify(a.trustIn(f, d.policy)); err != nil {
+	if err := verify(a.trustFor(f, d.policy)); err != nil {
 		return err
 	}
-	if err := checkShown(f, p.Signatures); err != nil {
+	if err := checkLoggedSignatures(f, p.Signatures); err != nil {
 		return err
 	}
 	return a.checkStolen(f, d)
 }
 
-// trustIn is what evidence is held against: the decision's own
+// trustFor is what evidence is held against: the decision's own
 // policy, which the log's chain of policies holds, so that old releases verify as
 // well as those under the pinned policy. Signatures that were made on an earlier
 // decision name the log of that one, which had another origin if it has ended
 // since: then it begins with the oldest policy in the evidence that the log holds,
 // and the witnesses are the release's own all the same.
-func (a *auditor) trustIn(f *evidencefile.File, own *policy.Version) evidence.Trust {
+func (a *auditor) trustFor(f *evidencefile.File, own *policy.Version) evidence.Trust {
 	t := evidence.Trust{Policy: own.Envelope, Witnesses: a.trust.Witnesses}
 	if f.Release == nil || len(f.Release.Earlier) == 0 {
 		return t
@@ -80,9 +80,9 @@ func (a *auditor) trustIn(f *evidencefile.File, own *policy.Version) evidence.Tr
 	return t
 }
 
-// judge turns an error of [auditor.check] into an alarm. One of the kind [MissingEvidence] is
+// evidenceAlarm turns an error of [auditor.checkEvidence] into an alarm. One of the kind [MissingEvidence] is
 // for the caller to wait with, since other evidence can end it.
-func (a *auditor) judge(p pending, err error) Alarm {
+func (a *auditor) evidenceAlarm(p pending, err error) Alarm {
 	d, unknown := a.decision(p.subject)
 	if unknown != nil {
 		return alarm(MissingEvidence, p.cause(), "%v", unknown)

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// longestWait bounds the wait between two questions for a release's evidence.
-	longestWait = time.Hour
+	// maxRetryDelay bounds the wait between two questions for a release's evidence.
+	maxRetryDelay = time.Hour
 	// evaluateTime is when a round of evaluations begins no more of them: what is
 	// left comes in the next round.
 	evaluateTime = 5 * time.Minute
@@ -24,9 +24,9 @@ const (
 	maxCertificateFile = 2 * openpgp.MaxCertificate
 )
 
-// await notes that the evidence which a fact creates or extends is to be checked.
-func (w *watch) await(fact *translog.Fact) {
-	p, due := w.auditor.toCheck(fact)
+// enqueue notes that the evidence which a fact creates or extends is to be checked.
+func (w *watch) enqueue(fact *translog.Fact) {
+	p, due := w.auditor.pendingFor(fact)
 	if !due {
 		return
 	}
@@ -42,61 +42,61 @@ func (w *watch) await(fact *translog.Fact) {
 	w.state.Pending = append(w.state.Pending, p)
 }
 
-// evaluate evaluates the decisions that are due, and then judges complaints. When
+// evaluatePending evaluates the decisions that are due, and then judges complaints. When
 // evidence is out of reach the rest is left for the next pass, and asked for first
 // then, and when time is up for the next round: a log that lets every question wait
 // must not keep its alarms from being told.
-func (w *watch) evaluate(ctx context.Context) error {
+func (w *watch) evaluatePending(ctx context.Context) error {
 	if w.incomplete {
 		return nil
 	}
 	now := w.time()
-	outcomes, err := w.askInOrder(ctx, now)
+	outcomes, err := w.evaluateDue(ctx, now)
 	if err != nil {
 		return err
 	}
 	var left, last []pending
 	for i, p := range w.state.Pending {
 		switch {
-		case errors.Is(outcomes[i], errNotAsked):
+		case errors.Is(outcomes[i], errSkipped):
 			left = append(left, p)
 		case errors.Is(outcomes[i], ErrUnreachable):
 			w.recordUnreachable(outcomes[i])
 			last = append(last, p)
-		case w.keep(&p, outcomes[i], now):
+		case w.handleOutcome(&p, outcomes[i], now):
 			left = append(left, p)
 		}
 	}
 	w.state.Pending = append(left, last...)
-	return w.judge(ctx)
+	return w.judgeComplaints(ctx)
 }
 
-// askInOrder evaluates the decisions that are due, several at a time, and returns an outcome
+// evaluateDue evaluates the decisions that are due, several at a time, and returns an outcome
 // for each pending one. Workers take them from one queue and finish what they took. Otherwise
 // later ones that are out of reach could overtake the first in every pass, and hide it.
-func (w *watch) askInOrder(ctx context.Context, now attest.Time) ([]error, error) {
+func (w *watch) evaluateDue(ctx context.Context, now attest.Time) ([]error, error) {
 	until := w.now().Add(evaluateTime)
 	outcomes := make([]error, len(w.state.Pending))
 	due := make(chan int, len(outcomes))
 	for i, p := range w.state.Pending {
-		outcomes[i] = errNotAsked
+		outcomes[i] = errSkipped
 		if p.Next <= now {
 			due <- i
 		}
 	}
 	close(due)
-	var gone atomic.Bool
+	var unreachable atomic.Bool
 	var workers sync.WaitGroup
 	for range min(parallel, len(due)) {
 		workers.Go(func() {
-			for ctx.Err() == nil && !gone.Load() && !w.now().After(until) {
+			for ctx.Err() == nil && !unreachable.Load() && !w.now().After(until) {
 				i, more := <-due
 				if !more {
 					return
 				}
-				outcomes[i] = w.auditor.check(ctx, w.state.Pending[i])
+				outcomes[i] = w.auditor.checkEvidence(ctx, w.state.Pending[i])
 				if errors.Is(outcomes[i], ErrUnreachable) {
-					gone.Store(true)
+					unreachable.Store(true)
 				}
 			}
 		})
@@ -105,12 +105,12 @@ func (w *watch) askInOrder(ctx context.Context, now attest.Time) ([]error, error
 	return outcomes, ctx.Err()
 }
 
-// errNotAsked is the outcome of an evaluation that was left for a later pass.
-var errNotAsked = errors.New("not requested")
+// errSkipped is the outcome of an evaluation that was left for a later pass.
+var errSkipped = errors.New("not requested")
 
-// judge judges the complaints that are due, as evaluate does decisions, and whatever
+// judgeComplaints judges the complaints that are due, as evaluate does decisions, and whatever
 // became of those: with time of its own, and also when their evidence was out of reach.
-func (w *watch) judge(ctx context.Context) error {
+func (w *watch) judgeComplaints(ctx context.Context) error {
 	now, until := w.time(), w.now().Add(evaluateTime)
 	var left, last []complaint
 	for _, c := range w.state.Complaints {
@@ -128,9 +128,9 @@ func (w *watch) judge(ctx context.Context) error {
 			w.recordUnreachable(err)
 			last = append(last, c)
 		case now >= c.Since.Add(w.patience.Evidence):
-			w.raiseOnce(w.auditor.unjudged(c, err))
+			w.raiseOnce(w.auditor.unjudgedAlarm(c, err))
 		default:
-			c.Next = now.Add(again(c.Since, now))
+			c.Next = now.Add(retryDelay(c.Since, now))
 			left = append(left, c)
 		}
 	}
@@ -138,20 +138,20 @@ func (w *watch) judge(ctx context.Context) error {
 	return nil
 }
 
-// again is how long to wait with another question for what is missing since a time.
-func again(since, now attest.Time) time.Duration {
-	return min(longestWait, max(time.Second, time.Duration(now-since)*time.Second/4))
+// retryDelay is how long to wait with another question for what is missing since a time.
+func retryDelay(since, now attest.Time) time.Duration {
+	return min(maxRetryDelay, max(time.Second, time.Duration(now-since)*time.Second/4))
 }
 
-// keep settles what came of one evaluation that the log answered, and reports
+// handleOutcome settles what came of one evaluation that the log answered, and reports
 // whether it is to be tried again.
-func (w *watch) keep(p *pending, outcome error, now attest.Time) bool {
+func (w *watch) handleOutcome(p *pending, outcome error, now attest.Time) bool {
 	if outcome == nil {
 		w.resolveCause(MissingEvidence, p.cause())
 		w.logger.Debug("decision re-evaluated", slog.String("of", p.cause()))
 		return false
 	}
-	a := w.auditor.judge(*p, outcome)
+	a := w.auditor.evidenceAlarm(*p, outcome)
 	if a.Kind != MissingEvidence {
 		w.raiseOnce(a)
 		return false
@@ -161,17 +161,17 @@ func (w *watch) keep(p *pending, outcome error, now attest.Time) bool {
 	if now >= p.Since.Add(w.patience.Evidence) {
 		w.raiseStanding(a)
 	}
-	p.Next = now.Add(again(p.Since, now))
+	p.Next = now.Add(retryDelay(p.Since, now))
 	return true
 }
 
-// expiries looks for what ends soon: the newest policy, its rebuilders' keys,
+// auditExpiries looks for what ends soon: the newest policy, its rebuilders' keys,
 // and the certificates that it names, as far as they are served.
-func (w *watch) expiries(ctx context.Context) {
+func (w *watch) auditExpiries(ctx context.Context) {
 	if w.auditor == nil {
 		return
 	}
-	w.exemptions()
+	w.auditExemptions()
 	p, soon := w.auditor.follower.Chain().Newest(), w.time().Add(w.patience.Expiry)
 	var ending []string
 	if p.Expires <= soon {

@@ -20,7 +20,7 @@ func (l *Log) Entries(ctx context.Context, first int64, leaves [][]byte) ([]tran
 	group.SetLimit(parallel)
 	for i, leaf := range leaves {
 		entries[i] = translog.Entry{Index: first + int64(i), Leaf: leaf}
-		group.Go(func() error { return l.complete(ctx, &entries[i]) })
+		group.Go(func() error { return l.fetchBodies(ctx, &entries[i]) })
 	}
 	if err := group.Wait(); err != nil {
 		return nil, err
@@ -28,18 +28,18 @@ func (l *Log) Entries(ctx context.Context, first int64, leaves [][]byte) ([]tran
 	return entries, nil
 }
 
-// complete fetches what an entry names.
-func (l *Log) complete(ctx context.Context, e *translog.Entry) error {
+// fetchBodies fetches what an entry names.
+func (l *Log) fetchBodies(ctx context.Context, e *translog.Entry) error {
 	digest, err := translog.BodyOf(e.Leaf)
 	if err != nil {
 		return nil //nolint:nilerr // a leaf of others: the follower says so
 	}
-	e.Envelope, err = l.present(ctx, digest)
+	e.Envelope, err = l.optionalBody(ctx, digest)
 	if err != nil || e.Envelope == nil {
 		return err
 	}
 	for _, named := range translog.BodiesOf(e.Envelope) {
-		body, err := l.present(ctx, named)
+		body, err := l.optionalBody(ctx, named)
 		if err != nil {
 			return err
 		}
@@ -50,9 +50,9 @@ func (l *Log) complete(ctx context.Context, e *translog.Entry) error {
 	return nil
 }
 
-// present returns a body, or nil if there is none. Only when nobody can tell
+// optionalBody returns a body, or nil if there is none. Only when nobody can tell
 // there is an error.
-func (l *Log) present(ctx context.Context, digest attest.Digest) (*attest.Envelope, error) {
+func (l *Log) optionalBody(ctx context.Context, digest attest.Digest) (*attest.Envelope, error) {
 	e, err := l.Body(ctx, digest)
 	switch {
 	case err == nil:

@@ -15,12 +15,12 @@ import (
 // log's key. Whoever looks from time to time is never so far behind.
 const maxScan = 1 << 16
 
-// open verifies a checkpoint under the key that the newest policy gives the
+// verifyCheckpoint verifies a checkpoint under the key that the newest policy gives the
 // log. A policy may change the key, and the origin with it; from that policy's own
 // entry on checkpoints are signed with the new key. So where the known key did not sign,
 // the entries from one on are searched for a policy whose key did: the admins' signatures
 // on it say that it is theirs, before anything else about the tree is known.
-func (l *Log) open(ctx context.Context, chain *policy.Chain, from int64, signed []byte) (translog.Checkpoint, error) {
+func (l *Log) verifyCheckpoint(ctx context.Context, chain *policy.Chain, from int64, signed []byte) (translog.Checkpoint, error) {
 	c, unsigned := openUnder(chain, signed)
 	if unsigned == nil {
 		return c, nil
@@ -66,7 +66,7 @@ func (l *Log) searchPolicies(ctx context.Context, newest *policy.Version, claime
 	for n := from / translog.TileWidth; tree.Width(n) > 0 && n*translog.TileWidth < from+maxScan; n++ {
 		leaves, err := tree.Leaves(ctx, n)
 		if err != nil {
-			return unreachable(err)
+			return retryableOnly(err)
 		}
 		for i, leaf := range leaves {
 			if n*translog.TileWidth+int64(i) < from {
@@ -74,7 +74,7 @@ func (l *Log) searchPolicies(ctx context.Context, newest *policy.Version, claime
 			}
 			next, err := l.policyOf(ctx, leaf)
 			if err != nil {
-				return unreachable(err)
+				return retryableOnly(err)
 			}
 			if next == nil {
 				continue
@@ -91,8 +91,8 @@ func (l *Log) searchPolicies(ctx context.Context, newest *policy.Version, claime
 	return nil
 }
 
-// unreachable lets pass the errors after which one has to ask again.
-func unreachable(err error) error {
+// retryableOnly lets pass the errors after which one has to ask again.
+func retryableOnly(err error) error {
 	if errors.Is(err, ErrUnreachable) || errors.Is(err, context.Canceled) {
 		return fmt.Errorf("searching for the policy that names the log's key: %w", err)
 	}
@@ -106,7 +106,7 @@ func (l *Log) policyOf(ctx context.Context, leaf []byte) (*attest.Envelope, erro
 	if err != nil {
 		return nil, nil //nolint:nilerr // a leaf of others brings none
 	}
-	statement, err := l.present(ctx, digest)
+	statement, err := l.optionalBody(ctx, digest)
 	if err != nil || statement == nil || attest.PredicateType(statement.Payload) != attest.RecordType {
 		return nil, err
 	}
@@ -114,5 +114,5 @@ func (l *Log) policyOf(ctx context.Context, leaf []byte) (*attest.Envelope, erro
 	if err != nil || record.Kind != attest.RecordPolicy {
 		return nil, nil //nolint:nilerr // for the follower to tell
 	}
-	return l.present(ctx, record.Bodies[0])
+	return l.optionalBody(ctx, record.Bodies[0])
 }

@@ -162,7 +162,7 @@ func (v *verification) checkpoint(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	c, err := v.log.open(ctx, v.auditor.follower.Chain(), 0, signed)
+	c, err := v.log.verifyCheckpoint(ctx, v.auditor.follower.Chain(), 0, signed)
 	if err != nil {
 		return "", err
 	}
@@ -254,7 +254,7 @@ func (v *verification) entries(ctx context.Context) (string, error) {
 		}
 		if err := v.read(ctx, n*translog.TileWidth, leaves); err != nil {
 			v.reportRaised(ForeignEntry, TwoPolicies, NewPolicy, LooserIndex, Repurposed, Equivocation)
-			if a, halted := v.auditor.halted(err); halted {
+			if a, halted := v.auditor.haltAlarm(err); halted {
 				v.addFindings(a)
 				return "", fmt.Errorf("entry %d of %d: %w", v.auditor.follower.Size(), v.report.Checkpoint.Size, err)
 			}
@@ -297,7 +297,7 @@ func (v *verification) read(ctx context.Context, first int64, leaves [][]byte) e
 		if fact.Kind == translog.KindApprovedDecision && fact.Late == "" {
 			v.report.Approved++
 		}
-		if p, due := v.auditor.toCheck(&fact); due {
+		if p, due := v.auditor.pendingFor(&fact); due {
 			v.enqueue(p)
 		}
 	}
@@ -329,7 +329,7 @@ func (v *verification) decisions(ctx context.Context) (string, error) {
 	v.report.Decisions = len(releases)
 	if v.options.WithoutEvidence {
 		for _, c := range v.auditor.takeComplaints() {
-			v.addFindings(v.auditor.unjudged(c, errWithoutEvidence))
+			v.addFindings(v.auditor.unjudgedAlarm(c, errWithoutEvidence))
 		}
 		return fmt.Sprintf("%d, not re-evaluated: their evidence was skipped", len(releases)), nil
 	}
@@ -343,7 +343,7 @@ func (v *verification) decisions(ctx context.Context) (string, error) {
 			v.report.Evaluated++
 			continue
 		}
-		a := v.auditor.judge(p, outcomes[i])
+		a := v.auditor.evidenceAlarm(p, outcomes[i])
 		if d, err := v.auditor.decision(p.subject); err == nil && a.Kind == MissingEvidence && !p.Signed && d.at > from {
 			fresh++
 			continue
@@ -368,7 +368,7 @@ func (v *verification) checkAll(ctx context.Context, all []pending) ([]error, er
 	group.SetLimit(parallel)
 	for i, p := range all {
 		group.Go(func() error {
-			outcomes[i] = v.auditor.check(within, p)
+			outcomes[i] = v.auditor.checkEvidence(within, p)
 			if errors.Is(outcomes[i], ErrUnreachable) {
 				return outcomes[i]
 			}
@@ -413,7 +413,7 @@ func (v *verification) checkSigned(ctx context.Context, detail string, signed []
 	}
 	for i, p := range signed {
 		if outcomes[i] != nil {
-			v.addFindings(v.auditor.judge(p, outcomes[i]))
+			v.addFindings(v.auditor.evidenceAlarm(p, outcomes[i]))
 		}
 	}
 	return fmt.Sprintf("%s; %d are signed, and their evidence verifies", detail, len(signed)), nil
@@ -429,7 +429,7 @@ func (v *verification) complaints(ctx context.Context) error {
 		case errors.Is(err, ErrUnreachable) || ctx.Err() != nil:
 			return err
 		case err != nil:
-			a = v.auditor.unjudged(c, err)
+			a = v.auditor.unjudgedAlarm(c, err)
 		}
 		v.addFindings(a)
 	}

@@ -93,8 +93,8 @@ func (w *watch) pass(ctx context.Context) (Pass, error) {
 		w.state.Answered = w.time()
 		w.resolveKind(Unreachable)
 	}
-	w.expiries(ctx)
-	if err := w.device(ctx); err != nil {
+	w.auditExpiries(ctx)
+	if err := w.auditDevice(ctx); err != nil {
 		return w.result, err
 	}
 	w.auditRepositories(ctx)
@@ -259,7 +259,7 @@ func (w *watch) fetchCheckpoint(ctx context.Context) (signed []byte, c translog.
 	chain := w.auditor.follower.Chain()
 	signed, err := w.log.Checkpoint(ctx)
 	if err == nil {
-		c, err = w.log.open(ctx, chain, w.auditor.follower.Size(), signed)
+		c, err = w.log.verifyCheckpoint(ctx, chain, w.auditor.follower.Size(), signed)
 	}
 	if err != nil && signed != nil {
 		for _, v := range chain.Since(0) {
@@ -416,7 +416,7 @@ func (w *watch) readEntries(ctx context.Context) error {
 		// the log.
 		return fmt.Errorf("log %s: %w", w.Source, err)
 	}
-	return w.evaluate(ctx)
+	return w.evaluatePending(ctx)
 }
 
 // readBundle audits the unread entries of the next entry bundle, saves their facts, and
@@ -449,14 +449,14 @@ func (w *watch) readBundle(ctx context.Context, tree Tree) (done bool, err error
 			w.raiseOnce(alarm(UnexpectedPolicy, fmt.Sprint(v.Serial), "policy %d, %v, is in force; the highest expected serial is %d", v.Serial, v.Digest, w.MaxSerial))
 		}
 	}
-	if a, halted := w.auditor.halted(err); halted {
+	if a, halted := w.auditor.haltAlarm(err); halted {
 		w.resolveKind(MissingBody, a.Cause)
 		w.raiseStanding(a)
 	} else if err != nil {
 		return false, fmt.Errorf("log %s: %w", w.Source, err)
 	}
 	for i := range facts {
-		w.await(&facts[i])
+		w.enqueue(&facts[i])
 	}
 	for _, c := range w.auditor.takeComplaints() {
 		c.Since, c.Next = w.time(), w.time()
@@ -465,7 +465,7 @@ func (w *watch) readBundle(ctx context.Context, tree Tree) (done bool, err error
 	if saved := w.store.save(w.state, facts); saved != nil {
 		return false, saved
 	}
-	if failed := w.evaluate(ctx); failed != nil {
+	if failed := w.evaluatePending(ctx); failed != nil {
 		return false, failed
 	}
 	// Deliver alarms now rather than at the end of the pass, which a hostile log could
