@@ -13,25 +13,26 @@ import (
 	"github.com/reprosign/reprosign/internal/status/fleet"
 )
 
-// auditor reads the entries of one log, from the first one on, and says what is
-// wrong with them.
+// auditor checks the entries of one log in order, from the first, and returns alarms about
+// them. Its follower turns each entry into a [translog.Fact], which records what the entry
+// means and whether it is valid.
 type auditor struct {
 	log         *Log
 	trust       evidence.Trust
 	follower    *translog.Follower
-	signed      map[string]int64            // signatures that the log explains, by certificate
+	signed      map[string]int64            // number of logged signatures, by certificate
 	signedUnder map[subject]*policy.Version // see [auditor.learnStolen]
 
 	exemptions []exemption
-	complaints []complaint // read, and not taken yet
+	complaints []complaint // queued until takeComplaints is called
 }
 
 func newAuditor(l *Log, trust evidence.Trust, chain *policy.Chain) *auditor {
 	return &auditor{log: l, trust: trust, follower: translog.NewFollower(chain), signed: map[string]int64{}, signedUnder: map[subject]*policy.Version{}}
 }
 
-// read reads the entries that follow and says what they mean, and what is wrong
-// with each. At an error it has read those whose facts it returns.
+// read audits the next entries of the log, and returns their facts and alarms. If it
+// returns an error, the entries whose facts it returns have still been applied.
 func (a *auditor) read(entries []translog.Entry) (facts []translog.Fact, alarms []Alarm, err error) {
 	for _, e := range entries {
 		fact, err := a.follower.Read(e)
@@ -48,7 +49,7 @@ func (a *auditor) read(entries []translog.Entry) (facts []translog.Fact, alarms 
 	return facts, alarms, nil
 }
 
-// learn takes a fact that was examined.
+// learn applies fact to the follower and to the auditor's own state.
 func (a *auditor) learn(fact translog.Fact) error {
 	if err := a.follower.Learn(fact); err != nil {
 		return err
@@ -61,8 +62,8 @@ func (a *auditor) learn(fact translog.Fact) error {
 	return nil
 }
 
-// haltAlarm says, as an alarm, why no entry behind the next one is read; ok is
-// false if the reason lies elsewhere.
+// haltAlarm converts an error of read into an alarm that explains why the log cannot be
+// read beyond the next entry. It returns false if err has no such alarm.
 func (a *auditor) haltAlarm(err error) (Alarm, bool) {
 	at := a.follower.Size()
 	cause := fmt.Sprintf("entry %d", at)
@@ -79,8 +80,8 @@ func (a *auditor) haltAlarm(err error) (Alarm, bool) {
 	return Alarm{}, false
 }
 
-// examine says what is wrong with an entry, or worth telling. It is asked before
-// the follower learns of it.
+// examine returns the alarms and announcements for the entry at index. It must be called
+// before learn applies fact.
 func (a *auditor) examine(index int64, fact *translog.Fact) []Alarm {
 	if _, made := signaturesOf(fact); made.Count > 0 {
 		return a.examineSignatures(index, fact)
@@ -108,7 +109,8 @@ func (a *auditor) examine(index int64, fact *translog.Fact) []Alarm {
 	return about(ForeignEntry, attest.Digest{}, "log entry %d: %s: %s", index, fact.Kind, fact.Problem)
 }
 
-// announce says what is worth telling of a lawful entry.
+// announce returns the alarms for a valid entry that still deserves attention: a late
+// decision, an equivocation or a new policy. about creates an alarm for that entry.
 func (a *auditor) announce(fact *translog.Fact, about func(Kind, attest.Digest, string, ...any) []Alarm) []Alarm {
 	switch fact.Kind {
 	case translog.KindDecision, translog.KindIndexDecision:
@@ -125,10 +127,10 @@ func (a *auditor) announce(fact *translog.Fact, about func(Kind, attest.Digest, 
 	case translog.KindPolicy:
 		p, err := policy.Parse(fact.Record.Policy.Payload)
 		if err != nil || a.follower.Size() == 0 {
-			return nil // the first one changes nothing
+			return nil // the log's first policy is not a change
 		}
 		var alarms []Alarm
-		if p.Serial > a.follower.Chain().Newest().Serial { // who pinned it, or a later one, needs no news of it
+		if p.Serial > a.follower.Chain().Newest().Serial { // no announcement if this policy or a later one is pinned
 			alarms = about(NewPolicy, attest.Digest{}, "policy %d, %s, is in force", p.Serial, fact.Record.Policy.Digest())
 		}
 		if ways := loosenedIndexRules(a.follower.Policies(), &p); len(ways) > 0 {
@@ -144,7 +146,8 @@ func (a *auditor) announce(fact *translog.Fact, about func(Kind, attest.Digest, 
 	}
 }
 
-// twinsHint ends the alarm about an equivocation with its harmless cause, if the policy has one.
+// twinsHint returns a suffix for an equivocation alarm if there is a harmless explanation:
+// the operator runs several rebuilders for the same releases. Otherwise it returns "".
 func (a *auditor) twinsHint(record *translog.RecordFact) string {
 	release, known := a.follower.Release(record.Release)
 	if !known {
@@ -161,8 +164,8 @@ func (a *auditor) twinsHint(record *translog.RecordFact) string {
 	return "; that operator also runs " + fleet.Describe(twins...) + ", so this happens without any fault if the source does not reproduce"
 }
 
-// reusesName reports whether a decision is about a file name that has other
-// content, or another source, already.
+// reusesName reports whether d decides a file name that already has other content or
+// another source.
 func (a *auditor) reusesName(d *translog.DecisionFact) bool {
 	r, known := a.follower.Release(d.Release)
 	if !known {
@@ -176,7 +179,8 @@ func (a *auditor) reusesName(d *translog.DecisionFact) bool {
 	return false
 }
 
-// describeRelease names a release for people, as far as the log does.
+// describeRelease returns a description of release for messages, with its source and suite
+// if it is in the log.
 func (a *auditor) describeRelease(release attest.Digest) string {
 	r, known := a.follower.Release(release)
 	if !known {

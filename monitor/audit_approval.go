@@ -24,8 +24,9 @@ func (a *auditor) examineApproved(entry int64, fact *translog.Fact) []Alarm {
 	return []Alarm{found.withApproval(entry, d)}
 }
 
-// notice says what was approved, by whom and why. Unlike the text of an [alarm] it is not
-// cut, so that a long reason hides nothing. All its parts are limited and printable.
+// notice describes what was approved, by whom and why. Unlike the text from [alarm], it is
+// not truncated, so a long reason cannot hide anything. All its parts are bounded in length
+// and printable.
 func notice(d attest.ApprovedDecision) string {
 	a := d.Approved()
 	content := "SHA-256 " + a.SHA256.String()
@@ -36,14 +37,16 @@ func notice(d attest.ApprovedDecision) string {
 		a.Subject(), a.Suite, d.Sentence(), content, strings.Join(d.Approvers, ", "), a.Reason)
 }
 
-// withApproval says which entry and approval an alarm is about.
+// withApproval returns a copy of a that refers to the given log entry and to the approval
+// of d.
 func (a Alarm) withApproval(entry int64, d attest.ApprovedDecision) Alarm {
 	a.Entry, a.Approval = &entry, d.Approval.Digest()
 	return a
 }
 
-// checkNotWithdrawnBefore returns an error if the signer must have known of a withdrawal when it signed
-// by approval. It signs only after it has read the log up to its decision.
+// checkNotWithdrawnBefore returns an error if on is a decision by approval, and its file
+// was withdrawn earlier in the log. The signer must have known of that withdrawal, because
+// it signs only after it has read the log up to its decision.
 func (a *auditor) checkNotWithdrawnBefore(on subject) error {
 	d, known := a.follower.ApprovedDecision(on.Approved)
 	w, withdrawn := a.follower.WithdrawnFile(d.Approval.SHA256)
@@ -73,8 +76,10 @@ func (a *auditor) approvedDecision(x translog.ApprovedState) (*decision, error) 
 	}, nil
 }
 
-// repurposed names the certificates that a policy moves to approved files from another use, or back.
-// In both cases clients that trust them for reproduced files accept what nobody rebuilt.
+// repurposed returns the fingerprints of the certificates that next moves from another use
+// to approved files, or back. In both cases, clients that trust the certificates for
+// reproduced files accept files that nobody rebuilt. before holds the earlier policies,
+// oldest first.
 func repurposed(before []*policy.Version, next *policy.Policy) (fingerprints []string) {
 	for i := range next.Suites {
 		for _, c := range next.Suites[i].Certificates {

@@ -8,27 +8,29 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// subject names a decision of any kind. Exactly one field is set.
+// subject identifies a decision about a release, an index or an approval. Exactly one field
+// is set.
 type subject struct {
-	Release  attest.Digest `json:"release"`           // its id
+	Release  attest.Digest `json:"release"`           // the release id
 	Index    attest.Digest `json:"index,omitzero"`    // digest of the decision
 	Approved attest.Digest `json:"approved,omitzero"` // digest of the decision
 }
 
-// cause names the decision in alarms about its evidence.
+// cause returns the [Alarm.Cause] for alarms about the decision's evidence.
 func (s subject) cause() string { return cmp.Or(s.Approved, s.Index, s.Release).String() }
 
-// decision is what the log says about a decision of any kind.
+// decision is the common view of a logged decision about a release, an index or an
+// approval.
 type decision struct {
 	subject
 
-	name      string // for people
+	name      string // description for messages
 	statement attest.Digest
 	entry     int64
 	at        attest.Time
 	approval  attest.Digest // zero unless it was decided by approval
 	policy    *policy.Version
-	evidence  string // path below the log
+	evidence  string // path of its evidence in the log's source
 	// maySign returns an error unless the decision allows signatures by a certificate.
 	maySign func(certificate string) error
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// exemptionNotice is how long before its end an exemption is an alarm.
+// exemptionNotice is how long before an exemption expires the alarm is raised.
 const exemptionNotice = 14 * 24 * time.Hour
 
 // exemption is an approval that exempts files, or packages of a suite by name, from the rules of repository indexes.
@@ -23,15 +23,15 @@ type exemption struct {
 	until    attest.Time
 }
 
-// learnExemption takes the exemption in a fact, if it has one.
+// learnExemption records the exemption in fact, if there is one.
 func (a *auditor) learnExemption(fact *translog.Fact) {
 	if r := fact.Record; r != nil && fact.Problem == "" && len(r.Exempts)+len(r.Packages) > 0 {
 		a.exemptions = append(a.exemptions, exemption{r.Bodies[0], r.Exempts, r.Suite, r.Packages, r.Until})
 	}
 }
 
-// auditExemptions looks for files that are exempt from the rules of indexes, and soon are
-// no more.
+// auditExemptions raises an [ExemptionEnds] alarm for each exemption that expires soon and
+// is still needed, and resolves the other such alarms.
 func (w *watch) auditExemptions() {
 	now, ending := w.time(), []string(nil)
 	for _, x := range w.auditor.exemptions {
@@ -58,7 +58,8 @@ func keepsAllExempted(p *policy.Version) bool {
 	})
 }
 
-// activeFiles names the files of an approval that are not withdrawn, and that no newer one names.
+// activeFiles returns the abbreviated digests of x's files that are neither withdrawn nor
+// named by a newer exemption. For an exemption by name, it returns activePackages instead.
 func (x exemption) activeFiles(log *translog.Follower) (files []string) {
 	if len(x.packages) > 0 {
 		return x.activePackages(log)
@@ -73,10 +74,11 @@ func (x exemption) activeFiles(log *translog.Follower) (files []string) {
 	return files
 }
 
-// maxExemptNames bounds the packages that one alarm names.
+// maxExemptNames is the maximum number of packages that one alarm names.
 const maxExemptNames = 10
 
-// activePackages names the first packages of an approval that no newer one names, and counts the others.
+// activePackages returns the names of x's packages that no newer exemption names. Names
+// beyond maxExemptNames are replaced by their count.
 func (x exemption) activePackages(log *translog.Follower) (names []string) {
 	for _, name := range x.packages {
 		newest, _ := log.NameExemption(x.suite, name)

@@ -11,8 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// loosenedIndexRules says in which ways a policy permits more for a suite's indexes than the
-// policies before it did: each index is compared with what was said of it last.
+// loosenedIndexRules describes each way in which next permits more for indexes than the
+// policies in before did. Each index is compared with the newest earlier policy that has
+// it.
 func loosenedIndexRules(before []*policy.Version, next *policy.Policy) (ways []string) {
 	for i := range next.Suites {
 		s := &next.Suites[i]
@@ -49,8 +50,9 @@ func signsIndex(p *policy.Policy, fingerprint string) bool {
 	})
 }
 
-// changedUse reports whether the last policy that named a certificate did not name it for this use.
-// Clients see no difference, but the rule and the history of the other index no longer apply.
+// changedUse reports whether the newest earlier policy that has the certificate c used it
+// only for another suite or index. Clients see no difference, but the rule and the history
+// of the former index no longer apply.
 func changedUse(before []*policy.Version, suite string, c policy.Certificate) bool {
 	for _, old := range slices.Backward(before) {
 		named := false
@@ -72,9 +74,10 @@ func changedUse(before []*policy.Version, suite string, c policy.Certificate) bo
 	return false
 }
 
-// looserIndex says in which ways an index may be signed that it could not be before.
+// looserIndex describes each way in which the index rules next, of nextSuite, permit more
+// than the rules x, of suite.
 func looserIndex(suite, nextSuite *policy.Suite, x, next policy.Index) (ways []string) {
-	// Who may ask has no part in what may be signed.
+	// Who may request a signature does not affect what may be signed.
 	x.Publishers, next.Publishers = nil, nil
 	for _, c := range policydiff.CompareIndex(x, next) {
 		if c.Loosens {
@@ -88,9 +91,10 @@ func looserIndex(suite, nextSuite *policy.Suite, x, next policy.Index) (ways []s
 	return ways
 }
 
-// lostRace reports whether an index decision follows on one that was the newest
-// once: two signers decided, and the other one came first. That is no fault, and
-// nothing may be signed on it.
+// lostRace reports whether fact is an index decision whose predecessor is no longer the
+// newest decision about that index. That happens if two signers decide concurrently and the
+// other decision is logged first. It is not a fault, but nothing may be signed for the
+// losing decision.
 func (a *auditor) lostRace(fact *translog.Fact) bool {
 	d, err := fact.IndexDecision()
 	if err != nil || fact.Kind != translog.KindIndexDecision {

@@ -11,15 +11,15 @@ import (
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 )
 
-// signatures are those that one log entry reports, of any kind.
+// signatures describes the signatures that one log entry reports, for any kind of decision.
 type signatures struct {
 	Certificate string          `json:"certificate"`
 	Count       int             `json:"count"`
 	Digests     []attest.Digest `json:"digests,omitzero"` // facts do not keep a release's signature digests
 }
 
-// signaturesOf returns the signatures that a fact reports, and the decision that they name. Their
-// count is 0 for other facts.
+// signaturesOf returns the signatures that fact reports, and the decision to which they
+// belong. For other kinds of facts, Count is 0.
 func signaturesOf(fact *translog.Fact) (subject, signatures) {
 	switch {
 	case fact.Signatures != nil:
@@ -59,8 +59,9 @@ func (a *auditor) examineSignatures(entry int64, fact *translog.Fact) []Alarm {
 	return []Alarm{alarm(kind, fmt.Sprintf("entry %d", entry), "log entry %d: %s: %v", entry, what, err).withEntry(entry, on.Release)}
 }
 
-// checkAllowed returns an error unless a fact's signatures are on a valid decision, and by a certificate
-// that its policy names for them. Others would explain the count of a retired key that clients still trust.
+// checkAllowed returns an error unless the signatures in fact belong to a valid decision,
+// and are by a certificate that the decision's policy allows for it. Without this check,
+// logged signatures could account for the use of a retired key that clients still trust.
 func (a *auditor) checkAllowed(fact *translog.Fact) error {
 	if fact.Problem != "" {
 		return errors.New(fact.Problem)
@@ -75,8 +76,8 @@ func (a *auditor) checkAllowed(fact *translog.Fact) error {
 
 var errOtherThanLogged = errors.New("it has another entry or signature than the log")
 
-// checkLoggedSignatures returns an error unless evidence has the signatures that the log reports, and their
-// certificates were valid when they signed.
+// checkLoggedSignatures returns an error unless the evidence f contains the signatures in
+// logged, and the certificates of its signatures were valid when they signed.
 func checkLoggedSignatures(f *evidencefile.File, logged []signatures) error {
 	shown, err := f.Signatures()
 	if err != nil {

@@ -6,8 +6,9 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// spellingFormat is the first format of policies that only those signers read which compare the
-// spellings of a name. Under an earlier policy, an honest signer may have decided two spellings.
+// spellingFormat is the first policy format that guarantees that signers compare the
+// different spellings of a file name. Under an earlier format, an honest signer may have
+// decided two spellings.
 const spellingFormat = 5
 
 // examineSpellings reports a decision that gives a file other content under another spelling of its name.

@@ -12,11 +12,13 @@ import (
 	"github.com/reprosign/reprosign/internal/status/stop"
 )
 
-// errStolenBefore says that a key was declared stolen before signatures that rest on it were logged.
+// errStolenBefore means that a key was declared stolen before signatures that depend on it
+// were logged.
 var errStolenBefore = errors.New("its signatures were logged after a key was declared stolen")
 
-// checkNotStopped returns an error if the entries so far forbid the signatures that come next. Who voted is
-// only in the evidence, so stolen keys are left to [auditor.checkStolen].
+// checkNotStopped returns an error if the entries read so far forbid signatures by
+// certificate for the decision on. Only the evidence shows who voted, so stolen keys are
+// left to [auditor.checkStolen].
 func (a *auditor) checkNotStopped(on subject, certificate string) error {
 	log := a.follower
 	inForce := log.InForce()
@@ -34,7 +36,7 @@ func (a *auditor) checkNotStopped(on subject, certificate string) error {
 		return stop.CheckApproval(log, approved)
 	}
 	if on.Release.IsZero() {
-		return nil // the log does not say what an index lists
+		return nil // the log does not record what an index lists
 	}
 	var files []attest.Agreed
 	for _, sha256 := range log.DecidedIn(on.Release) {
@@ -46,8 +48,8 @@ func (a *auditor) checkNotStopped(on subject, certificate string) error {
 	return stop.CheckTag(log, on.Release, log.Revoked)
 }
 
-// learnStolen notes the policy under which signatures are logged, if that is a later one than
-// their decision's and declares keys stolen.
+// learnStolen records the policy in force when signatures for the decision on are logged,
+// if it declares keys stolen and is newer than the decision's policy.
 func (a *auditor) learnStolen(on subject) {
 	inForce := a.follower.InForce()
 	if inForce.Stolen == nil {
@@ -58,7 +60,8 @@ func (a *auditor) learnStolen(on subject) {
 	}
 }
 
-// checkStolen holds evidence against the policy that [auditor.learnStolen] has noted.
+// checkStolen returns errStolenBefore if the evidence f depends on a key that the policy
+// recorded by [auditor.learnStolen] declares stolen.
 func (a *auditor) checkStolen(f *evidencefile.File, d *decision) error {
 	later := a.signedUnder[d.subject]
 	if later == nil {

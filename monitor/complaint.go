@@ -11,13 +11,13 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// complaint is a rebuilder's complaint in the log that was not judged yet.
+// complaint is a rebuilder's logged complaint that has not been judged yet.
 type complaint struct {
 	Entry   int64         `json:"entry"`
 	Release attest.Digest `json:"release"`
 	By      string        `json:"by"`
-	// Bodies and Envelopes are the digests of complaint, receipt and statement,
-	// without and with their signatures.
+	// Bodies holds the digests of the complaint, the receipt and the statement without
+	// their signatures, and Envelopes the digests with signatures.
 	Bodies    []attest.Digest `json:"bodies"`
 	Envelopes []attest.Digest `json:"envelopes"`
 	Newest    attest.Digest   `json:"newest"` // the newest policy before the entry
@@ -25,15 +25,15 @@ type complaint struct {
 	Next      attest.Time     `json:"next"`   // when to try again
 }
 
-// queueComplaint notes a complaint to be judged: that takes the evidence of its
-// release, which the log's entries do not hold.
+// queueComplaint queues e if it is a valid complaint. Judging it requires the evidence of
+// its release, which the log's entries do not contain.
 func (a *auditor) queueComplaint(e *translog.Entry, fact *translog.Fact) {
 	if fact.Kind != translog.KindComplaint || fact.Problem != "" {
 		return
 	}
 	record, err := attest.ParseRecord(e.Envelope.Payload)
 	if err != nil {
-		return // the follower has read it
+		return // the follower has already parsed it
 	}
 	a.complaints = append(a.complaints, complaint{
 		Entry: e.Index, Release: fact.Record.Release, By: fact.Record.By,
@@ -41,16 +41,17 @@ func (a *auditor) queueComplaint(e *translog.Entry, fact *translog.Fact) {
 	})
 }
 
-// takeComplaints returns the complaints that were read since it was called last.
+// takeComplaints returns the queued complaints and empties the queue.
 func (a *auditor) takeComplaints() []complaint {
 	taken := a.complaints
 	a.complaints = nil
 	return taken
 }
 
-// judgeComplaint says, as an alarm, whether a complaint is justified: then a
-// statement that a coordinator called counted is missing in the decision. Errors
-// say why nobody can tell yet; they wrap [ErrUnreachable] if the log is away.
+// judgeComplaint returns a [Complaint] alarm if c is justified, and an
+// [UnjustifiedComplaint] alarm if it is not. A complaint is justified if the decision omits
+// a statement that a coordinator confirmed as counted. An error means that c cannot be
+// judged yet; it wraps [ErrUnreachable] if the log is unreachable.
 func (a *auditor) judgeComplaint(ctx context.Context, c complaint) (Alarm, error) {
 	kind := Complaint
 	what, err := a.dispute(ctx, c)
@@ -62,7 +63,7 @@ func (a *auditor) judgeComplaint(ctx context.Context, c complaint) (Alarm, error
 	return alarm(kind, c.cause(), "rebuilder %s complains about the decision on %s: %s", c.By, a.describeRelease(c.Release), what).withEntry(c.Entry, c.Release), nil
 }
 
-// unjudgedAlarm says that nobody can tell whether a complaint is justified.
+// unjudgedAlarm returns the alarm for a complaint that cannot be judged because of err.
 func (a *auditor) unjudgedAlarm(c complaint, err error) Alarm {
 	return alarm(Complaint, c.cause(), "rebuilder %s complains about the decision on %s; the complaint cannot be checked: %v", c.By, a.describeRelease(c.Release), err).
 		withEntry(c.Entry, c.Release)
@@ -70,8 +71,9 @@ func (a *auditor) unjudgedAlarm(c complaint, err error) Alarm {
 
 func (c complaint) cause() string { return fmt.Sprintf("entry %d", c.Entry) }
 
-// dispute judges a complaint by the release's evidence, and says what was left out. Its errors wrap
-// [policy.ErrUnjustified] or come from [auditor.judgeComplaint].
+// dispute checks c against the release's evidence, and describes the statement that the
+// decision omitted. The error wraps [policy.ErrUnjustified] if the complaint is
+// unjustified. Any other error means that it cannot be judged.
 func (a *auditor) dispute(ctx context.Context, c complaint) (string, error) {
 	r, known := a.follower.Release(c.Release)
 	newest, _ := a.follower.Chain().ByDigest(c.Newest)
@@ -101,8 +103,8 @@ func (a *auditor) dispute(ctx context.Context, c complaint) (string, error) {
 	if d.Opening.Digest() != c.Release || d.Decision == nil || d.Decision.Digest() != r.Decision.Statement {
 		return "", fmt.Errorf("%w: the evidence does not match the decision in log entry %d", ErrMissing, r.Decision.Index)
 	}
-	// Both are in the log with good signatures. Whoever serves bad ones must not make the
-	// rebuilder look wrong.
+	// The opening and the decision are in the log with valid signatures. A server that
+	// serves them with invalid signatures must not make the complaint look unjustified.
 	_, badOpening := attest.OpenOpening(d.Opening, r.Policy.CoordinatorKey)
 	_, badDecision := attest.OpenDecision(d.Decision, r.Policy.SignerKey)
 	if err := errors.Join(badOpening, badDecision); err != nil {
@@ -114,7 +116,7 @@ func (a *auditor) dispute(ctx context.Context, c complaint) (string, error) {
 	return describeOmission(bodies[2], bundle)
 }
 
-// describeOmission says what a statement is that a decision should list.
+// describeOmission describes statement, which the decision in b should have listed.
 func describeOmission(statement *attest.Envelope, b *evidence.Bundle) (string, error) {
 	s, err := attest.ParseRebuild(statement.Payload)
 	if err != nil {

@@ -12,11 +12,13 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// maxRestoreTime is how long a restore may take. The count is not compared meanwhile.
+// maxRestoreTime is how long a restore of the HSM may take before it raises an alarm. The
+// signature count is not compared during a restore.
 const maxRestoreTime = time.Hour
 
-// auditDevice balances what the signer's devices count against what the log explains. Errors are of
-// the memory.
+// auditDevice compares the signature counts of the signer's devices with the signatures in
+// the log, and raises alarms. An error means that the monitor's own state could not be
+// read.
 func (w *watch) auditDevice(ctx context.Context) error {
 	if w.Device == nil {
 		return nil
@@ -41,7 +43,8 @@ func (w *watch) auditDevice(ctx context.Context) error {
 	}
 	w.resolveKind(RestoreUnfinished)
 	w.state.Restoring = 0
-	// While entries are unread, the log explains more than is known.
+	// Compare only when all entries are read, because unread entries may record further
+	// signatures.
 	if seen, err := w.lastCheckpoint(); err != nil || w.auditor == nil || w.auditor.follower.Size() < seen.Size {
 		return nil //nolint:nilerr // a damaged checkpoint has its own alarm
 	}
@@ -53,8 +56,9 @@ func (w *watch) auditDevice(ctx context.Context) error {
 	return nil
 }
 
-// reportUncounted tells once that a certificate's device has no count. It is an alarm if it had one:
-// otherwise a signer could hide a signature by saying so.
+// reportUncounted announces, once, that the device of certificate does not count
+// signatures. If the certificate had a count before, it also raises [DeviceCountLost].
+// Otherwise a signer could hide a signature by claiming that there is no count.
 func (w *watch) reportUncounted(certificate string) {
 	const lost = "signatures that are made with its key outside the signer cannot be detected"
 	if record, known := w.state.Device[certificate]; known {
@@ -65,8 +69,9 @@ func (w *watch) reportUncounted(certificate string) {
 	w.raiseOnce(alarm(DeviceUncounted, certificate, "the signing device of certificate %s does not count signatures: %s", certificate, lost))
 }
 
-// trackRestore waits for the end of a restore. Its own clock limits the wait too, so that a signer
-// cannot make it last by beginning again and again.
+// trackRestore records that a restore is in progress, and raises an alarm after
+// maxRestoreTime. It keeps the first start time that it saw, and no later than its own
+// clock, so that a signer cannot extend the wait by restarting the restore.
 func (w *watch) trackRestore(ctx context.Context, begun attest.Time) {
 	if w.state.Restoring.IsZero() {
 		w.logger.InfoContext(ctx, "the HSM is being restored, its signature count is not compared meanwhile")
@@ -78,7 +83,8 @@ func (w *watch) trackRestore(ctx context.Context, begun attest.Time) {
 	}
 }
 
-// compareCount takes a look at the count of one certificate.
+// compareCount updates the [deviceRecord] of certificate with the counts c, and raises the
+// resulting alarms. The first reading sets the baseline, and a finished restore resets it.
 func (w *watch) compareCount(ctx context.Context, c counts, certificate string) error {
 	now := w.time()
 	count := c.made[certificate]
@@ -96,7 +102,8 @@ func (w *watch) compareCount(ctx context.Context, c counts, certificate string) 
 		}
 		restored, counted := c.restore.made[c.keys[certificate]]
 		loggedThen := c.logged(certificate, signed, c.restore.recorded)
-		// A released monitor ignores restores, and its last look may have been before this one or after.
+		// A released monitor ignores restores, so its last reading may have been before or
+		// after this restore.
 		if !counted || record.Looked.IsZero() {
 			restored, loggedThen = count, logged
 		}
@@ -110,15 +117,15 @@ func (w *watch) compareCount(ctx context.Context, c counts, certificate string) 
 			slog.Int64("before", record.Count), slog.Int64("device", count))
 	}
 	if a, bad := record.balance(certificate, count, c.unseen, logged, now, w.patience.Device); bad {
-		w.recordAlarm(a, false) // the same numbers may come again
+		w.recordAlarm(a, false) // not raiseOnce: the same numbers may recur
 	}
 	w.state.Device[certificate] = record
 	return nil
 }
 
-// signedBefore returns the signatures, by certificate, that were in the log when a restore began.
-// It returns none if those entries are not known here, as after the log was ended. Too few
-// never cause an alarm.
+// signedBefore returns the number of signatures, by certificate, that were in the log when
+// the restore r began. It returns an empty map if the monitor does not have those entries,
+// for example after the log was ended. A number that is too low does not cause an alarm.
 func (w *watch) signedBefore(r restore) (map[string]int64, error) {
 	signed := map[string]int64{}
 	if r.entries > w.state.Entries {
@@ -137,54 +144,61 @@ func (w *watch) signedBefore(r restore) (map[string]int64, error) {
 	return signed, err
 }
 
-// persistDelay exceeds the longest time for which a device keeps the newest uses of a key only in
-// memory. A NetHSM writes its counts once an hour. A member of a cluster may then overwrite another
-// member's count with its own older count, which takes back the uses of one more hour.
+// persistDelay exceeds the longest time for which a device keeps the newest uses of a key
+// only in memory. A NetHSM writes its counts once an hour. A member of a cluster may then
+// overwrite another member's count with its own older count, which undoes the uses of one
+// more hour.
 const persistDelay = 2 * time.Hour
 
-// deviceRecord balances the signatures that a device counts for one certificate
-// against those that the log explains (docs/design/invariants.md, 11).
+// deviceRecord reconciles the signatures that a device counts for one certificate with the
+// signatures in the log (docs/design/invariants.md, 11).
 //
-// The device may be ahead of the log by what is explained for good, and for a while
-// by signatures that are on their way into the log. What is more than that was made
-// in secret.
+// The device's count may exceed the log's permanently by Explained, and temporarily by
+// signatures that are about to be logged. Any further excess means that signatures were
+// made in secret.
 //
-// A device that loses power forgets what it has not written. Its count may therefore
-// go back to where it was [persistDelay] ago, and no further. All that is remembered here
-// goes back with it: a signature in excess that was seen once stays in excess, and is
-// an alarm in time. What was made and forgotten between two looks was never seen. If it
-// is in the log, the device seems to have made too few from then on, and a secret
-// signature would pass for one of those; so what was not needed for as long as
-// [persistDelay] explains nothing any more.
+// A device that loses power loses the uses that it has not persisted. Its count may
+// therefore fall back to its value of [persistDelay] ago, but no further. The record is
+// lowered by the same amount, so an excess that was once observed remains, and eventually
+// raises an alarm.
+//
+// Signatures that are made and lost between two readings are never observed. If they are in
+// the log, the device appears to have made too few from then on, and that slack could hide
+// a secret signature. So the part of Explained that was not needed during a whole period of
+// [persistDelay] is discarded.
 type deviceRecord struct {
-	// Explained is what the device counts beyond the log for known reasons:
-	// whatever stood there at the first look, and since
-	// then signatures that the signer asked for and never saw.
+	// Explained is the amount by which the device's count may exceed the log's for known
+	// reasons: the difference at the first reading, plus the signatures that the signer has
+	// since requested without receiving them.
 	Explained int64 `json:"explained"`
-	Count     int64 `json:"count"`   // at the last look
-	Retries   int64 `json:"retries"` // signatures that the signer never saw, at the last look
-	// Ahead is the count that was ahead of the log, and Since when: the log
-	// follows the device, not the other way round.
+	Count     int64 `json:"count"`   // the device's count at the last reading
+	Retries   int64 `json:"retries"` // the signers' total of unseen signatures at the last reading
+	// Ahead is a count that the log has not caught up with yet, and Since is when it was
+	// read. Signatures are made before they are logged, so the log gets time to catch up.
 	Ahead int64       `json:"ahead"`
 	Since attest.Time `json:"since"`
 
-	// Period is when the latest period of [persistDelay] began, Begun the count then, and
-	// Needed the most that the device has been beyond the log in it.
+	// Period is when the current period of [persistDelay] began, and Begun is the count at
+	// that time. Needed is the most by which the device has been ahead of the log in this
+	// period.
 	Period attest.Time `json:"period,omitzero"`
 	Begun  int64       `json:"begun,omitzero"`
 	Needed int64       `json:"needed,omitzero"`
-	// Least is the count at the beginning of the period before: the device has written it.
+	// Least is the count at the start of the previous period. The device has persisted it,
+	// so the count must not fall below it.
 	Least int64 `json:"least,omitzero"`
 
-	Looked   attest.Time `json:"looked,omitzero"`   // the last look; zero if a released monitor took it
+	Looked   attest.Time `json:"looked,omitzero"`   // time of the last reading; zero if a released monitor took it
 	Restored attest.Time `json:"restored,omitzero"` // the last restore that is accounted for
 }
 
-// balance takes a look at the count of a certificate and returns the alarm that
-// it is reason for, if any. patience is how long the log may take to follow.
+// balance updates d with a new reading, and returns an alarm and true if the count has
+// fallen too far or stays unexplained. count is the device's count, unseen is the signers'
+// total of signatures that they requested but never received, and logged is the log's
+// count. patience is how long the log may take to catch up.
 func (d *deviceRecord) balance(certificate string, count, unseen, logged int64, now attest.Time, patience time.Duration) (Alarm, bool) {
 	attempts := unseen - d.Retries
-	if attempts < 0 { // the signer began anew
+	if attempts < 0 { // the signer restarted, and its counter with it
 		attempts = unseen
 	}
 	before, least := d.Count, d.Least
@@ -193,7 +207,7 @@ func (d *deviceRecord) balance(certificate string, count, unseen, logged int64, 
 	d.Looked = now
 	if attempts > 0 {
 		d.Explained += attempts
-		d.Needed = max(d.Needed, d.Explained) // the device may still be at it
+		d.Needed = max(d.Needed, d.Explained) // the device may not have counted them yet
 	}
 	if count < before {
 		d.applyLoss(before - count)
@@ -208,7 +222,7 @@ func (d *deviceRecord) balance(certificate string, count, unseen, logged int64, 
 		d.Ahead, d.Since = 0, 0
 		return Alarm{}, false
 	}
-	if d.Since.IsZero() || d.Ahead-logged <= d.Explained { // the log followed, and the device went on
+	if d.Since.IsZero() || d.Ahead-logged <= d.Explained { // a new excess: the log has caught up with any earlier one
 		d.Ahead, d.Since = count, now
 	}
 	if now < d.Since.Add(patience) {
@@ -218,26 +232,27 @@ func (d *deviceRecord) balance(certificate string, count, unseen, logged int64, 
 	a := alarm(DeviceCount, fmt.Sprintf("%s at %d", certificate, d.Ahead),
 		"the HSM counts %d signatures for certificate %s, of which the log and recorded attempts explain %d: %d are unexplained",
 		d.Ahead, certificate, logged+d.Explained, excess)
-	d.Explained += excess // told once
+	d.Explained += excess // so that this excess is reported only once
 	d.Ahead, d.Since = 0, 0
 	return a, true
 }
 
-// restore continues with a device that was restored from a backup, and counted count when the log
-// explained logged. What the old device was seen to make beyond that still has to reach the log.
+// restore resets the baseline after the device was restored from a backup. count is the
+// restored device's count, and logged is the log's count at that time. Any excess that was
+// observed on the old device must still be logged.
 func (d *deviceRecord) restore(finished attest.Time, count, logged int64, now attest.Time) {
 	owed := max(0, d.Count-d.Explained-logged)
 	d.Explained = count - logged - owed
 	d.Count, d.Restored = count, finished
-	d.Ahead, d.Since = 0, 0 // the signer could not finish its work without a device, so the wait begins again
+	d.Ahead, d.Since = 0, 0 // restart the wait: the signer could not finish its work without a device
 	d.Period = now
 	d.Begun = count
 	d.Needed = d.Explained
 	d.Least = min(d.Least, count)
 }
 
-// applyLoss takes from what is known what the device has lost. How much it needed before
-// says nothing any more, and is left too high until the next period.
+// applyLoss lowers the record by lost, the amount by which the device's count has fallen.
+// Needed is no longer meaningful after that, and stays too high until the next period.
 func (d *deviceRecord) applyLoss(lost int64) {
 	d.Explained -= lost
 	if !d.Since.IsZero() {
@@ -246,7 +261,8 @@ func (d *deviceRecord) applyLoss(lost int64) {
 	d.Begun, d.Least = min(d.Begun, d.Count), min(d.Least, d.Count)
 }
 
-// advancePeriod begins a new period when the one before is over.
+// advancePeriod updates Needed. If the current period is over, it discards the part of
+// Explained that was not needed, and starts a new period.
 func (d *deviceRecord) advancePeriod(count, logged int64, now attest.Time) {
 	d.Needed = max(d.Needed, count-logged)
 	if now < d.Period.Add(persistDelay) {

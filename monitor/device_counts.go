@@ -18,57 +18,64 @@ import (
 const (
 	// deviceCount is the device's own count of a key's signatures, by certificate.
 	deviceCount = "reprosign_hsm_signatures"
-	// deviceUncounted stands in its place if the device has no count.
+	// deviceUncounted replaces deviceCount if the device does not count signatures.
 	deviceUncounted = "reprosign_hsm_uncounted"
-	// deviceUnread stands in its place if the device did not give it, as when a card is pulled out.
+	// deviceUnread replaces deviceCount if the count could not be read, as when a card is
+	// pulled out.
 	deviceUnread = "reprosign_hsm_count_unread"
-	// deviceRequests counts the signer's requests by what was asked and answered. Each
-	// one to sign that got no answer may be a signature that only the device knows of.
+	// deviceRequests counts the signer's requests to the device, by request and status. A
+	// sign request that got no response may have produced a signature that only the device
+	// knows of.
 	deviceRequests = "reprosign_hsm_requests_total"
 	// deviceRepeated counts signatures that may have been made twice, after a signer was killed or too slow.
 	deviceRepeated = "reprosign_signer_signatures_repeated_total"
-	// deviceRecorded counts signatures that are in no log by design, such as the extension of a
-	// certificate, by key. The signer's commands record them before they ask the device.
+	// deviceRecorded counts, by key, the signatures that by design are in no log, such as
+	// the extension of a certificate. The signer's commands record them before they send
+	// the request to the device.
 	deviceRecorded = "reprosign_hsm_recorded_signatures"
-	// signerStarted tells when the counters began at zero.
+	// signerStarted is the start time of the signer's process, when its counters were zero.
 	signerStarted = "reprosign_signer_start_time_seconds"
 
-	// The members of a [restore].
+	// The metrics from which a [restore] is read.
 	restoreBegun    = "reprosign_hsm_restore_begun_seconds"
 	restoreFinished = "reprosign_hsm_restore_finished_seconds"
 	restoreCount    = "reprosign_hsm_restore_signatures"
 	restoreRecorded = "reprosign_hsm_restore_recorded_signatures"
 	restoreEntries  = "reprosign_hsm_restore_log_entries"
 
-	// maxMetrics bounds the signer's answer, in bytes.
+	// maxMetrics is the maximum size of the signer's metrics, in bytes.
 	maxMetrics = 4 << 20
 )
 
-// counts is what the signer's metrics say of its devices.
+// counts holds the data about devices from a signer's metrics.
 type counts struct {
 	made      map[string]int64  // signatures by certificate
 	uncounted []string          // certificates whose device has no count
 	unread    []string          // certificates whose count the signer could not read
-	keys      map[string]string // ids in the device, by certificate
-	recorded  map[string]int64  // signatures by id in the device
+	keys      map[string]string // key ids in the device, by certificate
+	recorded  map[string]int64  // the values of deviceRecorded, by key id
 	unseen    int64             // signatures that the device may count though the signer never saw them
-	started   int64             // when it began to count those
+	started   int64             // when the signer started counting unseen
 	restore   restore
 }
 
 // restore is what `reprosign hsm restore` has recorded on the signer's machine.
 type restore struct {
-	begun    attest.Time // of one that is not finished; zero if there is none
-	finished attest.Time // of the last one, which the rest is about; zero if there was none
+	begun    attest.Time // start of an unfinished restore, or zero
+	finished attest.Time // end of the last restore, which the fields below describe, or zero
 
-	made, recorded map[string]int64 // signatures when it was finished, by id in the device
-	entries        int64            // of the log when it began
-	leaf           string           // the hash of the last of them
+	made, recorded map[string]int64 // signature counts when it finished, by key id
+	entries        int64            // size of the log when it began
+	leaf           string           // leaf hash of the last of those entries
 }
 
-// logged adds up the signatures of all certificates that have the same key as this one,
-// because a device counts by key. Recorded signatures count as logged: one that the device
-// never made then stops explaining others, like a logged one that the device forgot.
+// logged returns the number of signatures that account for uses of certificate's key. A
+// device counts by key, so it adds up signed for all certificates that share the key, plus
+// the key's count in recorded.
+//
+// Recorded signatures count as logged. If the device never made one of them, it then stops
+// accounting for other signatures after a while, like a logged signature that the device
+// lost; see [deviceRecord].
 func (c *counts) logged(certificate string, signed, recorded map[string]int64) int64 {
 	n := recorded[c.keys[certificate]]
 	for other, key := range c.keys {
@@ -136,10 +143,11 @@ type metricsReader struct {
 	err      error
 }
 
-// count returns the value of a counter or gauge, which counts something.
+// count returns the value of a counter or gauge. It records an error unless the value is a
+// non-negative integer.
 func (r *metricsReader) count(m *dto.Metric) int64 {
 	v := m.GetCounter().GetValue() + m.GetGauge().GetValue() + m.GetUntyped().GetValue()
-	const most = 1 << 53 // above it floating point skips numbers
+	const most = 1 << 53 // float64 cannot represent every larger integer
 	if v != math.Trunc(v) || v < 0 || v > most {
 		r.keepFirst(fmt.Errorf("%v is not a valid count", v))
 		return 0
@@ -154,7 +162,8 @@ func (r *metricsReader) sum(name string) (n int64) {
 	return n
 }
 
-// time refuses a time that the monitor's state cannot hold.
+// time returns the named metric as a time. It records an error if the monitor's state could
+// not store that time.
 func (r *metricsReader) time(name string) attest.Time {
 	t := attest.Time(r.sum(name))
 	if _, err := t.MarshalText(); err != nil && !t.IsZero() {

@@ -7,15 +7,16 @@ import (
 	"slices"
 )
 
-// signerRecord adds up what one signer says about unseen signatures, over its restarts.
+// signerRecord accumulates one signer's count of unseen signatures across its restarts.
 type signerRecord struct {
-	Started int64 `json:"started"` // of its process at the last look; 0 if it does not say
-	Unseen  int64 `json:"unseen"`  // by that process
-	Earlier int64 `json:"earlier"` // by those before it
+	Started int64 `json:"started"` // start time of its process at the last reading; 0 if not reported
+	Unseen  int64 `json:"unseen"`  // count of the current process
+	Earlier int64 `json:"earlier"` // sum of the counts of earlier processes
 }
 
-// readSigners returns what all signers say about the device that they share. Each of them is needed:
-// only it can explain the signatures that it began and another one finished.
+// readSigners reads and merges the metrics of all signers that share the device. It fails
+// if any signer cannot be read, because only that signer can account for signatures that it
+// started and another signer finished.
 func (w *watch) readSigners(ctx context.Context) (counts, error) {
 	sources := append([]Source{w.Device}, w.FurtherSigners...)
 	for len(w.state.Signers) < len(sources) {
@@ -33,7 +34,8 @@ func (w *watch) readSigners(ctx context.Context) (counts, error) {
 		w.state.Signers[i].update(c)
 		all.add(c)
 	}
-	for _, r := range w.state.Signers { // also those that have left the settings, so that the sum never falls
+	// Include signers that are no longer configured, so that the sum never falls.
+	for _, r := range w.state.Signers {
 		all.unseen += r.Earlier + r.Unseen
 	}
 	return all, nil
@@ -47,7 +49,7 @@ func (r *signerRecord) update(c counts) {
 	r.Unseen = c.unseen
 }
 
-// add takes in what one more signer says, but for its unseen signatures.
+// add merges the counts of another signer into c, except for its unseen signatures.
 func (c *counts) add(other counts) {
 	maps.Copy(c.keys, other.keys)
 	for certificate, n := range other.made {
@@ -65,7 +67,8 @@ func (c *counts) add(other counts) {
 	c.restore.begun = begun
 }
 
-// withoutCount returns the certificates in two lists for which no signer has a count, each once.
+// withoutCount returns the certificates in a or b that have no count in c.made, without
+// duplicates.
 func (c *counts) withoutCount(a, b []string) []string {
 	all := slices.Concat(a, b)
 	slices.Sort(all)

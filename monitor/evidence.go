@@ -11,8 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 )
 
-// pendingFor returns the decision whose evidence a fact creates or extends. A release has evidence when it is
-// decided, an index or an approval only when it is signed.
+// pendingFor returns the decision whose evidence must be checked because of fact, or false
+// if there is none. A release has evidence once it is decided, an index or an approval only
+// once it is signed.
 func (a *auditor) pendingFor(fact *translog.Fact) (pending, bool) {
 	if fact.Decision != nil {
 		return pending{subject: subject{Release: fact.Decision.Release}}, fact.Problem == ""
@@ -24,11 +25,11 @@ func (a *auditor) pendingFor(fact *translog.Fact) (pending, bool) {
 	return pending{subject: on, Signed: true, Signatures: []signatures{made}}, true
 }
 
-// checkEvidence verifies the evidence of a decision, and compares it with the log. Errors are for
-// [auditor.evidenceAlarm], unless they wrap [ErrUnreachable].
+// checkEvidence fetches and verifies the evidence of p, and compares it with the log. Pass
+// its errors to [auditor.evidenceAlarm], unless they wrap [ErrUnreachable].
 //
-// What the witnesses saw too late, or the admins withdrew, was decided all the same
-// and had to follow from its votes. That nothing comes of it is lawful.
+// A decision that the witnesses saw too late, or that the admins withdrew, must still
+// follow from its votes. It is not a violation as long as it stays unsigned.
 func (a *auditor) checkEvidence(ctx context.Context, p pending) error {
 	d, err := a.decision(p.subject)
 	if err != nil {
@@ -56,12 +57,14 @@ func (a *auditor) checkEvidence(ctx context.Context, p pending) error {
 	return a.checkStolen(f, d)
 }
 
-// trustFor is what evidence is held against: the decision's own
-// policy, which the log's chain of policies holds, so that old releases verify as
-// well as those under the pinned policy. Signatures that were made on an earlier
-// decision name the log of that one, which had another origin if it has ended
-// since: then it begins with the oldest policy in the evidence that the log holds,
-// and the witnesses are the release's own all the same.
+// trustFor returns the trust against which the evidence f is verified. Normally it pins
+// own, the decision's policy from the log's chain, so that releases from before the pinned
+// policy verify too.
+//
+// Signatures that were made for an earlier decision refer to the log of that decision,
+// which had another origin if it has ended since. For such evidence, trustFor pins the
+// oldest policy in the evidence that is in the log's chain, but still uses the witnesses
+// that apply to the release itself.
 func (a *auditor) trustFor(f *evidencefile.File, own *policy.Version) evidence.Trust {
 	t := evidence.Trust{Policy: own.Envelope, Witnesses: a.trust.Witnesses}
 	if f.Release == nil || len(f.Release.Earlier) == 0 {
@@ -80,8 +83,9 @@ func (a *auditor) trustFor(f *evidencefile.File, own *policy.Version) evidence.T
 	return t
 }
 
-// evidenceAlarm turns an error of [auditor.checkEvidence] into an alarm. One of the kind [MissingEvidence] is
-// for the caller to wait with, since other evidence can end it.
+// evidenceAlarm converts an error of [auditor.checkEvidence] into an alarm. The caller
+// should delay an alarm of the kind [MissingEvidence], because the right evidence may still
+// be served.
 func (a *auditor) evidenceAlarm(p pending, err error) Alarm {
 	d, unknown := a.decision(p.subject)
 	if unknown != nil {
@@ -102,7 +106,9 @@ func (a *auditor) evidenceAlarm(p pending, err error) Alarm {
 		return d.alarm(LoneSignature, "%s is signed, but its certificate was not valid: %v", d.name, err)
 	case errors.Is(err, policy.ErrTooLate), errors.Is(err, policy.ErrApprovalEnded), p.Signed && errors.Is(err, policy.ErrNotInForce):
 		return d.alarm(LoneSignature, "%s is signed, but its decision does not count: %v", d.name, err)
-	case !p.Release.IsZero(): // only its evidence has the votes; the others were judged by their log entries
+	// Only a release's evidence has votes. Other decisions were already checked from their
+	// log entries.
+	case !p.Release.IsZero():
 		return d.alarm(LoneDecision, "decision on %s: %v", d.name, err)
 	}
 	return d.alarm(MissingEvidence, "%s is signed, but its evidence does not verify: %v", d.name, err)

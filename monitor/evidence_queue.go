@@ -15,16 +15,17 @@ import (
 )
 
 const (
-	// maxRetryDelay bounds the wait between two questions for a release's evidence.
+	// maxRetryDelay is the longest pause between two requests for the same evidence.
 	maxRetryDelay = time.Hour
-	// evaluateTime is when a round of evaluations begins no more of them: what is
-	// left comes in the next round.
+	// evaluateTime is how long a round may start new evaluations. The remaining ones wait
+	// for the next round.
 	evaluateTime = 5 * time.Minute
 	// maxCertificateFile bounds an armored certificate, in bytes.
 	maxCertificateFile = 2 * openpgp.MaxCertificate
 )
 
-// enqueue notes that the evidence which a fact creates or extends is to be checked.
+// enqueue queues the check of the evidence that fact creates or extends. It merges the
+// check with a pending one for the same decision.
 func (w *watch) enqueue(fact *translog.Fact) {
 	p, due := w.auditor.pendingFor(fact)
 	if !due {
@@ -42,10 +43,12 @@ func (w *watch) enqueue(fact *translog.Fact) {
 	w.state.Pending = append(w.state.Pending, p)
 }
 
-// evaluatePending evaluates the decisions that are due, and then judges complaints. When
-// evidence is out of reach the rest is left for the next pass, and asked for first
-// then, and when time is up for the next round: a log that lets every question wait
-// must not keep its alarms from being told.
+// evaluatePending checks the evidence of the pending decisions that are due, and then
+// judges complaints.
+//
+// It stops early if evidence is unreachable or evaluateTime has passed, so that a log that
+// stalls every request cannot hold back its alarms. Unreachable decisions move to the end
+// of the queue, so the skipped ones come first in the next pass.
 func (w *watch) evaluatePending(ctx context.Context) error {
 	if w.incomplete {
 		return nil
@@ -71,9 +74,12 @@ func (w *watch) evaluatePending(ctx context.Context) error {
 	return w.judgeComplaints(ctx)
 }
 
-// evaluateDue evaluates the decisions that are due, several at a time, and returns an outcome
-// for each pending one. Workers take them from one queue and finish what they took. Otherwise
-// later ones that are out of reach could overtake the first in every pass, and hide it.
+// evaluateDue checks the evidence of the decisions that are due, concurrently. It returns
+// one outcome for each pending decision, which is errSkipped if it was not checked.
+//
+// The workers take decisions in queue order, and finish those they have started. Otherwise
+// later decisions with unreachable evidence could fail first in every pass, and hide the
+// first decision.
 func (w *watch) evaluateDue(ctx context.Context, now attest.Time) ([]error, error) {
 	until := w.now().Add(evaluateTime)
 	outcomes := make([]error, len(w.state.Pending))
@@ -108,8 +114,9 @@ func (w *watch) evaluateDue(ctx context.Context, now attest.Time) ([]error, erro
 // errSkipped is the outcome of an evaluation that was left for a later pass.
 var errSkipped = errors.New("not requested")
 
-// judgeComplaints judges the complaints that are due, as evaluate does decisions, and whatever
-// became of those: with time of its own, and also when their evidence was out of reach.
+// judgeComplaints judges the complaints that are due, and queues them as evaluatePending
+// does with decisions. It has its own time budget, and runs even if the evidence of a
+// decision was unreachable.
 func (w *watch) judgeComplaints(ctx context.Context) error {
 	now, until := w.time(), w.now().Add(evaluateTime)
 	var left, last []complaint
@@ -138,13 +145,16 @@ func (w *watch) judgeComplaints(ctx context.Context) error {
 	return nil
 }
 
-// retryDelay is how long to wait with another question for what is missing since a time.
+// retryDelay returns the pause before the next request for something that has been missing
+// since the given time. It is a quarter of the elapsed time, between one second and
+// maxRetryDelay.
 func retryDelay(since, now attest.Time) time.Duration {
 	return min(maxRetryDelay, max(time.Second, time.Duration(now-since)*time.Second/4))
 }
 
-// handleOutcome settles what came of one evaluation that the log answered, and reports
-// whether it is to be tried again.
+// handleOutcome raises or resolves alarms for the outcome of checking p's evidence, which
+// must not be [ErrUnreachable]. It reports whether the check should be retried, and then
+// sets p.Next.
 func (w *watch) handleOutcome(p *pending, outcome error, now attest.Time) bool {
 	if outcome == nil {
 		w.resolveCause(MissingEvidence, p.cause())
@@ -156,8 +166,8 @@ func (w *watch) handleOutcome(p *pending, outcome error, now attest.Time) bool {
 		w.raiseOnce(a)
 		return false
 	}
-	// Also of a decision that nothing was signed on: a log shows why it decides,
-	// whatever comes of it.
+	// This applies to unsigned decisions too: a log must serve the evidence for every
+	// decision.
 	if now >= p.Since.Add(w.patience.Evidence) {
 		w.raiseStanding(a)
 	}
@@ -165,8 +175,8 @@ func (w *watch) handleOutcome(p *pending, outcome error, now attest.Time) bool {
 	return true
 }
 
-// auditExpiries looks for what ends soon: the newest policy, its rebuilders' keys,
-// and the certificates that it names, as far as they are served.
+// auditExpiries raises or resolves the alarms about upcoming expiry: of exemptions, of the
+// newest policy, of its rebuilders' keys, and of its certificates if the log serves them.
 func (w *watch) auditExpiries(ctx context.Context) {
 	if w.auditor == nil {
 		return
@@ -194,7 +204,7 @@ func (w *watch) auditExpiries(ctx context.Context) {
 		for _, c := range p.Suites[i].Certificates {
 			cause := "certificate " + c.Fingerprint
 			switch until, ends, err := w.certificateEnd(ctx, c.Fingerprint); {
-			case err != nil: // what was known of it stays as it is
+			case err != nil: // keep any standing alarm about it
 				ending = append(ending, cause)
 			case ends:
 				key(cause, until, "certificate %s of suite %s expires at %v", c.Fingerprint, p.Suites[i].Name, until)
@@ -204,8 +214,8 @@ func (w *watch) auditExpiries(ctx context.Context) {
 	w.resolveKind(KeyExpires, ending...)
 }
 
-// certificateEnd returns when a certificate of the policy expires, if it is
-// served: it says so about itself, and its fingerprint is in the policy.
+// certificateEnd downloads the certificate with the given fingerprint, and returns the
+// expiry time that it states. ends is false if it does not expire.
 func (w *watch) certificateEnd(ctx context.Context, fingerprint string) (until attest.Time, ends bool, err error) {
 	c, err := w.downloadCertificate(ctx, fingerprint)
 	if err != nil {

@@ -16,15 +16,15 @@ import (
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 )
 
-// ErrDamaged says that files of a log do not fit its signed checkpoint, or are
-// not there: nothing can be said of the log's entries until they do.
+// ErrDamaged means that files of a log do not match its signed checkpoint. The log's
+// entries cannot be checked until they do.
 var ErrDamaged = errors.New("files do not match the signed checkpoint")
 
 const (
-	// parallel is how many requests a reader has under way at most.
+	// parallel is the maximum number of concurrent requests to a log.
 	parallel = 8
-	// tileCache is how many tiles of hashes are kept: those along the right edge
-	// and above the entries that are read, several times over.
+	// tileCache is the maximum number of cached hash tiles. It is several times what is
+	// needed for the right edge of the tree and the path above the entries being read.
 	tileCache = 256
 
 	tileBytes      = translog.TileWidth * tlog.HashSize
@@ -37,13 +37,13 @@ type Log struct {
 	source Source
 
 	mu    sync.Mutex
-	tiles map[tlog.Tile][]byte // that fitted a signed checkpoint
+	tiles map[tlog.Tile][]byte // cache of tiles that were verified against a checkpoint
 }
 
 // NewLog returns a reader of the log at a source.
 func NewLog(s Source) *Log { return &Log{source: s, tiles: map[tlog.Tile][]byte{}} }
 
-// Checkpoint returns the log's newest checkpoint as it is served.
+// Checkpoint returns the log's newest checkpoint as it is served, unverified.
 func (l *Log) Checkpoint(ctx context.Context) (signed []byte, err error) {
 	return l.source.Get(ctx, "checkpoint", translog.MaxCheckpoint)
 }
@@ -94,8 +94,8 @@ func evidencePath(collection string, id attest.Digest) string {
 	return "api/v1/" + collection + "/" + id.String() + "/evidence"
 }
 
-// Chain begins the chain of policies with the pinned one, preceded by as many
-// older ones as the log serves: entries from before it are read with their keys.
+// Chain returns a chain of policies that consists of pinned and as many of its predecessors
+// as the log serves. Their keys are needed to verify the entries from before pinned.
 func (l *Log) Chain(ctx context.Context, pinned *attest.Envelope) (*policy.Chain, error) {
 	chain, err := policy.Pin(pinned)
 	if err != nil {
@@ -118,18 +118,18 @@ func (l *Log) trace(ctx context.Context, chain *policy.Chain) error {
 	})
 }
 
-// Tree is a log as one checkpoint fixes it.
+// Tree is a view of a log at one checkpoint.
 type Tree struct {
 	log *Log
 	at  translog.Checkpoint
 }
 
-// Tree returns the log under a checkpoint whose signature was verified.
+// Tree returns the view of the log at c. The caller must have verified c's signature.
 func (l *Log) Tree(c translog.Checkpoint) Tree { return Tree{l, c} }
 
-// Root returns the root that the tree had when it was of a size: it continues
-// an older checkpoint if that is the older one's root. Errors wrap [ErrDamaged],
-// [ErrMissing] or [ErrUnreachable].
+// Root returns the root that the tree had when it had size entries. The tree is consistent
+// with an older checkpoint of that size if the roots are equal. Errors from reading the log
+// wrap [ErrDamaged], [ErrMissing] or [ErrUnreachable].
 func (t Tree) Root(ctx context.Context, size int64) (tlog.Hash, error) {
 	switch {
 	case size < 0 || size > t.at.Size:
@@ -151,8 +151,8 @@ func (t Tree) Width(n int64) int {
 	return int(max(0, min(translog.TileWidth, t.at.Size-n*translog.TileWidth)))
 }
 
-// Leaves returns the leaves of the n-th entry bundle, each of which is at its
-// place in the tree. Errors wrap [ErrDamaged], [ErrMissing] or [ErrUnreachable].
+// Leaves returns the leaves of the n-th entry bundle, after verifying each against the
+// tree. Errors wrap [ErrDamaged], [ErrMissing] or [ErrUnreachable].
 func (t Tree) Leaves(ctx context.Context, n int64) ([][]byte, error) {
 	width := t.Width(n)
 	leaves, err := t.log.bundle(ctx, n, width)
@@ -175,8 +175,8 @@ func (t Tree) Leaves(ctx context.Context, n int64) ([][]byte, error) {
 	return leaves, nil
 }
 
-// bundle returns the n-th entry bundle, cut to width leaves. A partial one may
-// be gone once the full one is there.
+// bundle returns the first width leaves of the n-th entry bundle, unverified. It falls back
+// to the full bundle, because a log may delete a partial bundle once the full one exists.
 func (l *Log) bundle(ctx context.Context, n int64, width int) ([][]byte, error) {
 	path := translog.EntriesPath(n, width)
 	data, err := l.source.Get(ctx, path, maxEntryBundle)
@@ -193,8 +193,8 @@ func (l *Log) bundle(ctx context.Context, n int64, width int) ([][]byte, error) 
 	return leaves[:width], nil
 }
 
-// damaged classes an error of a tile reader: what is neither missing nor out of
-// reach does not fit.
+// damaged wraps an error of the tile reader in [ErrDamaged], unless it is [ErrMissing] or
+// [ErrUnreachable].
 func (t Tree) damaged(err error) error {
 	if errors.Is(err, ErrMissing) || errors.Is(err, ErrUnreachable) {
 		return err
@@ -202,12 +202,13 @@ func (t Tree) damaged(err error) error {
 	return fmt.Errorf("%w of %d entries: %w", ErrDamaged, t.at.Size, err)
 }
 
-// hashes reads hashes that are proven to be in the tree.
+// hashes returns a reader that verifies each hash against the tree's root.
 func (t Tree) hashes(ctx context.Context) tlog.HashReader {
 	return tlog.TileHashReader(tlog.Tree{N: t.at.Size, Hash: t.at.Root}, tileReader{ctx, t.log})
 }
 
-// tileReader is a tlog.TileReader during one call: its methods take no context.
+// tileReader adapts a Log to tlog.TileReader for one call. It holds the context, because
+// the interface's methods take none.
 type tileReader struct {
 	ctx context.Context
 	log *Log
@@ -230,7 +231,7 @@ func (r tileReader) ReadTiles(tiles []tlog.Tile) ([][]byte, error) {
 	return data, nil
 }
 
-// SaveTiles implements tlog.TileReader: what fitted a signed root is kept.
+// SaveTiles implements tlog.TileReader. It caches tiles that have been verified.
 func (r tileReader) SaveTiles(tiles []tlog.Tile, data [][]byte) {
 	r.log.mu.Lock()
 	defer r.log.mu.Unlock()
@@ -267,9 +268,10 @@ func (l *Log) tile(ctx context.Context, t tlog.Tile) ([]byte, error) {
 	return data, nil
 }
 
-// Consistency proves that the tree continues the one that it was when it had
-// size entries, whose root [Tree.Root] returns (RFC 6962; no hashes for the empty
-// tree and for the tree itself). Errors wrap [ErrDamaged], [ErrMissing] or [ErrUnreachable].
+// Consistency returns the RFC 6962 proof that the tree extends its earlier version with
+// size entries, whose root [Tree.Root] returns. The proof is empty if size is 0 or the
+// tree's own size. Errors from reading the log wrap [ErrDamaged], [ErrMissing] or
+// [ErrUnreachable].
 func (t Tree) Consistency(ctx context.Context, size int64) ([]tlog.Hash, error) {
 	switch {
 	case size < 0 || size > t.at.Size:

@@ -11,9 +11,9 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// Entries returns the entries of leaves, which begin at an index, with their
-// envelopes. An envelope that is not served, or is none, is left out: whoever
-// reads the entry then says what is missing. Errors wrap [ErrUnreachable].
+// Entries returns the entries for leaves, which start at index first, and fetches their
+// envelopes. An envelope that is missing or malformed is left out, for the reader of the
+// entry to report. Errors wrap [ErrUnreachable].
 func (l *Log) Entries(ctx context.Context, first int64, leaves [][]byte) ([]translog.Entry, error) {
 	entries := make([]translog.Entry, len(leaves))
 	group, ctx := errgroup.WithContext(ctx)
@@ -28,11 +28,11 @@ func (l *Log) Entries(ctx context.Context, first int64, leaves [][]byte) ([]tran
 	return entries, nil
 }
 
-// fetchBodies fetches what an entry names.
+// fetchBodies fetches the envelope of e, and the envelopes that it refers to.
 func (l *Log) fetchBodies(ctx context.Context, e *translog.Entry) error {
 	digest, err := translog.BodyOf(e.Leaf)
 	if err != nil {
-		return nil //nolint:nilerr // a leaf of others: the follower says so
+		return nil //nolint:nilerr // not a reprosign leaf; the follower reports it
 	}
 	e.Envelope, err = l.optionalBody(ctx, digest)
 	if err != nil || e.Envelope == nil {
@@ -50,8 +50,8 @@ func (l *Log) fetchBodies(ctx context.Context, e *translog.Entry) error {
 	return nil
 }
 
-// optionalBody returns a body, or nil if there is none. Only when nobody can tell
-// there is an error.
+// optionalBody is like [Log.Body], but returns nil and no error if the body is missing or
+// malformed. It fails only if the log is unreachable or ctx has ended.
 func (l *Log) optionalBody(ctx context.Context, digest attest.Digest) (*attest.Envelope, error) {
 	e, err := l.Body(ctx, digest)
 	switch {
@@ -60,5 +60,5 @@ func (l *Log) optionalBody(ctx context.Context, digest attest.Digest) (*attest.E
 	case errors.Is(err, ErrUnreachable), ctx.Err() != nil:
 		return nil, fmt.Errorf("body %s: %w", digest.Short(), err)
 	}
-	return nil, nil // what is no envelope is as good as nothing
+	return nil, nil // treat a malformed body as missing
 }

@@ -11,15 +11,17 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// maxScan bounds the entries that are searched for the policy that changed the
-// log's key. Whoever looks from time to time is never so far behind.
+// maxScan is the maximum number of entries that are searched for a policy that changed the
+// log's key. A monitor that runs regularly is not that far behind.
 const maxScan = 1 << 16
 
-// verifyCheckpoint verifies a checkpoint under the key that the newest policy gives the
-// log. A policy may change the key, and the origin with it; from that policy's own
-// entry on checkpoints are signed with the new key. So where the known key did not sign,
-// the entries from one on are searched for a policy whose key did: the admins' signatures
-// on it say that it is theirs, before anything else about the tree is known.
+// verifyCheckpoint parses the checkpoint signed, and verifies it with the log key in the
+// newest policy of chain.
+//
+// A policy may change the log's key, and the origin with it. From that policy's own entry
+// on, checkpoints are signed with the new key. So if the known key fails, verifyCheckpoint
+// searches the entries, starting at index from, for a policy whose log key did sign. The
+// admins' signatures authenticate that policy, even though the tree is not verified yet.
 func (l *Log) verifyCheckpoint(ctx context.Context, chain *policy.Chain, from int64, signed []byte) (translog.Checkpoint, error) {
 	c, unsigned := openUnder(chain, signed)
 	if unsigned == nil {
@@ -31,7 +33,8 @@ func (l *Log) verifyCheckpoint(ctx context.Context, chain *policy.Chain, from in
 	}
 	starts := []int64{from}
 	if from > 0 && !slices.ContainsFunc(chain.Since(0), func(v *policy.Version) bool { return v.Log.Origin == claimed.Origin }) {
-		// A next log that lacks entries has its policy among those that were read.
+		// If a next log has lost entries, its policy may be at an index that was already
+		// read in the old log.
 		starts = append(starts, max(0, min(from, claimed.Size)-maxScan+translog.TileWidth))
 	}
 	for _, start := range starts {
@@ -58,9 +61,10 @@ func openUnder(chain *policy.Chain, signed []byte) (translog.Checkpoint, error) 
 	return translog.OpenForeign(signed, log.Origin, log.Key)
 }
 
-// searchPolicies calls found with every longer chain of policies that entries
-// of a claimed tree lead to, until it returns true. Errors wrap [ErrUnreachable] or
-// [policy.ErrUnreadable]: whatever else stops the search, nothing was found.
+// searchPolicies scans up to about maxScan entries of the tree claimed, starting at index
+// from, for policies that extend the chain after newest. It calls found with each extended
+// chain, until found returns true. It returns an error if the log is unreachable, ctx is
+// canceled or a policy is unreadable. Any other failure ends the search without an error.
 func (l *Log) searchPolicies(ctx context.Context, newest *policy.Version, claimed translog.Checkpoint, from int64, found func(*policy.Chain) bool) error {
 	chain, tree := policy.ChainOf(newest), l.Tree(claimed)
 	for n := from / translog.TileWidth; tree.Width(n) > 0 && n*translog.TileWidth < from+maxScan; n++ {
@@ -91,7 +95,8 @@ func (l *Log) searchPolicies(ctx context.Context, newest *policy.Version, claime
 	return nil
 }
 
-// retryableOnly lets pass the errors after which one has to ask again.
+// retryableOnly returns err, with context, if it means that the search must be repeated
+// later. Otherwise it returns nil.
 func retryableOnly(err error) error {
 	if errors.Is(err, ErrUnreachable) || errors.Is(err, context.Canceled) {
 		return fmt.Errorf("searching for the policy that names the log's key: %w", err)
@@ -99,12 +104,12 @@ func retryableOnly(err error) error {
 	return nil
 }
 
-// policyOf returns the policy that an entry brings into the log, unverified;
-// nil if it brings none.
+// policyOf returns the unverified policy that the entry with leaf records, or nil if it
+// records none.
 func (l *Log) policyOf(ctx context.Context, leaf []byte) (*attest.Envelope, error) {
 	digest, err := translog.BodyOf(leaf)
 	if err != nil {
-		return nil, nil //nolint:nilerr // a leaf of others brings none
+		return nil, nil //nolint:nilerr // not a reprosign leaf, so not a policy
 	}
 	statement, err := l.optionalBody(ctx, digest)
 	if err != nil || statement == nil || attest.PredicateType(statement.Payload) != attest.RecordType {
@@ -112,7 +117,7 @@ func (l *Log) policyOf(ctx context.Context, leaf []byte) (*attest.Envelope, erro
 	}
 	record, err := attest.ParseRecord(statement.Payload)
 	if err != nil || record.Kind != attest.RecordPolicy {
-		return nil, nil //nolint:nilerr // for the follower to tell
+		return nil, nil //nolint:nilerr // the follower reports a malformed record
 	}
 	return l.optionalBody(ctx, record.Bodies[0])
 }
