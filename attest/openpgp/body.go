@@ -31,12 +31,12 @@ const (
 // body is the body of a version 4 signature packet (RFC 9580 §5.2.3).
 type body struct {
 	algorithm
-	kind     byte
-	hash     byte
-	hashed   []byte // subpackets that the signature covers
-	unhashed []byte // subpackets that it does not cover, so that anybody can change them
-	left     [2]byte
-	raw      []byte // the signature value, see algorithm
+	kind         byte
+	hash         byte
+	hashed       []byte // subpackets that the signature covers
+	unhashed     []byte // subpackets that it does not cover, so that anybody can change them
+	digestPrefix [2]byte
+	raw          []byte // the signature value, see algorithm
 }
 
 // hashedPart returns the packet from its version to the end of the hashed subpackets.
@@ -59,7 +59,7 @@ func (b *body) encode() []byte {
 	out := b.hashedPart()
 	out = binary.BigEndian.AppendUint16(out, uint16(len(b.unhashed)))
 	out = append(out, b.unhashed...)
-	out = append(out, b.left[:]...)
+	out = append(out, b.digestPrefix[:]...)
 	return b.appendValue(out, b.raw)
 }
 
@@ -83,11 +83,11 @@ func parseBody(data []byte) (*body, error) {
 			return nil, err
 		}
 	}
-	if len(rest) < len(b.left) {
+	if len(rest) < len(b.digestPrefix) {
 		return nil, malformed("truncated signature")
 	}
-	copy(b.left[:], rest)
-	b.raw, err = a.readValue(rest[len(b.left):])
+	copy(b.digestPrefix[:], rest)
+	b.raw, err = a.readValue(rest[len(b.digestPrefix):])
 	if err != nil {
 		return nil, err
 	}

@@ -39,7 +39,7 @@ func splitKeyring(data []byte, limit int) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := checkTexts(sections); err != nil {
+	if err := checkNoStrayText(sections); err != nil {
 		return nil, err
 	}
 	var all [][]byte
@@ -53,10 +53,10 @@ func splitKeyring(data []byte, limit int) ([][]byte, error) {
 	return all, nil
 }
 
-// checkTexts refuses text outside of the armor, which may be a damaged block. The exception is the text
+// checkNoStrayText refuses text outside of the armor, which may be a damaged block. The exception is the text
 // that gpg puts before a revocation in openpgp-revocs.d, so that nobody uses that file by accident.
 // Somebody who has joined the file to a certificate means to use it.
-func checkTexts(sections []section) error {
+func checkNoStrayText(sections []section) error {
 	hasCertificate := slices.ContainsFunc(sections, func(s section) bool { return slices.ContainsFunc(s.packets, isPrimaryKey) })
 	for _, s := range sections {
 		if bytes.Contains(s.text, []byte(armorLine("BEGIN", blockPrivate))) {

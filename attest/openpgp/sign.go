@@ -103,7 +103,7 @@ func signState(cert *Certificate, key crypto.Signer, kind Kind, state []byte, si
 // sign has the key sign, and stores the result in b. h must already have hashed the signed data.
 func (b *body) sign(p publicKey, key crypto.Signer, h hash.Hash) error {
 	digest := b.finishDigest(h)
-	copy(b.left[:], digest)
+	copy(b.digestPrefix[:], digest)
 	raw, err := p.sign(key, digest)
 	b.raw = raw
 	return err

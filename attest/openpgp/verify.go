@@ -60,7 +60,7 @@ func (s *Signature) check(cert *Certificate, h hash.Hash) error {
 	digest := s.body.finishDigest(h)
 	// The signature value does not cover the copy of the digest's first two bytes. Without this check,
 	// anybody could turn one valid signature into others.
-	if [2]byte(digest) != s.body.left {
+	if [2]byte(digest) != s.body.digestPrefix {
 		return ErrBadSignature
 	}
 	return cert.signing.verify(digest, s.body.raw)

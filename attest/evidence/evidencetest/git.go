@@ -116,19 +116,19 @@ func spoiledGit() []Spoil {
 	}
 }
 
-func gitChanges() []change {
+func gitChanges() []policyChange {
 	tags := func(now ...policy.TagRule) step {
-		return rules(func(_ *policy.Policy, s *policy.Suite) { s.Tags = now })
+		return editRules(func(_ *policy.Policy, s *policy.Suite) { s.Tags = now })
 	}
-	closed := rules(func(_ *policy.Policy, s *policy.Suite) { s.SignedTagsOnly = true })
+	requireSignedTags := editRules(func(_ *policy.Policy, s *policy.Suite) { s.SignedTagsOnly = true })
 	const unsigned = "may lack a signature"
-	return []change{
+	return []policyChange{
 		{name: "one more tag key", world: FromGit(TagRule(Source, "ann")), step: tags(TagRule("*", "ann", "bob"))},
-		{name: "the first tag key", world: FromGit(), step: tags(TagRule(Source, "ann")), proof: unsigned},
-		{name: "a tag key removed", world: FromGit(TagRule(Source, "ann", "bob")), step: tags(TagRule(Source, "ann")), proof: unsigned},
-		{name: "a narrower rule for the file name", world: FromGit(TagRule("*", "ann")), step: tags(TagRule("*", "ann"), TagRule(Source+"-0*", "bob")), proof: "reserved"},
-		{name: "a file name reserved", world: FromGit(), step: tags(TagRule(Source+"-0*", "ann")), proof: "reserved"},
-		{name: "only signed tags", world: FromGit(TagRule("other", "ann")), step: closed, proof: "no tag key"},
-		{name: "an image removed", world: FromGit(), step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Images = nil }), proof: "image"},
+		{name: "the first tag key", world: FromGit(), step: tags(TagRule(Source, "ann")), needsProof: unsigned},
+		{name: "a tag key removed", world: FromGit(TagRule(Source, "ann", "bob")), step: tags(TagRule(Source, "ann")), needsProof: unsigned},
+		{name: "a narrower rule for the file name", world: FromGit(TagRule("*", "ann")), step: tags(TagRule("*", "ann"), TagRule(Source+"-0*", "bob")), needsProof: "reserved"},
+		{name: "a file name reserved", world: FromGit(), step: tags(TagRule(Source+"-0*", "ann")), needsProof: "reserved"},
+		{name: "only signed tags", world: FromGit(TagRule("other", "ann")), step: requireSignedTags, needsProof: "no tag key"},
+		{name: "an image removed", world: FromGit(), step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.Images = nil }), needsProof: "image"},
 	}
 }

@@ -28,7 +28,7 @@ type Aged struct {
 // Ageds returns evidence of releases and indexes of all ages. It is shared by all who ask: nobody changes it.
 func Ageds(tb testing.TB) []Aged {
 	tb.Helper()
-	return once("aged", func() []Aged {
+	return cached("aged", func() []Aged {
 		return slices.Concat(agedByChanges(tb, slices.Concat(releaseChanges(), gitChanges(), indexChanges())), agedProofs(tb), agedChains(tb))
 	})
 }
@@ -36,8 +36,8 @@ func Ageds(tb testing.TB) []Aged {
 // decidedAt is the entry of the decision in every past.
 const decidedAt = 2
 
-// past is a world that logs its policies, with evidence from under the first one.
-type past struct {
+// pastWorld is a world that logs its policies, with evidence from under the first one.
+type pastWorld struct {
 	*World
 
 	first    World // with the keys of that time
@@ -51,19 +51,19 @@ type past struct {
 
 // newPast decides about the world's index or approved file if it has one, else about a release.
 // There are three witnesses, unless the policy is changed.
-func newPast(tb testing.TB, o Options, steps ...step) *past {
+func newPast(tb testing.TB, o Options, steps ...step) *pastWorld {
 	tb.Helper()
 	o.Witnesses = 3
 	o.Artifacts = o.Claimed + 1 // a partial claim leaves one file out
-	p := &past{World: New(tb, o)}
+	p := &pastWorld{World: New(tb, o)}
 	p.first, p.firstLog = *p.World, *p.Log
 	p.record(tb, p.Coordinator)
 	p.decide(tb, p.World, 1)
-	p.then(tb, steps...)
+	p.applySteps(tb, steps...)
 	return p
 }
 
-func (p *past) decide(tb testing.TB, w *World, attempt int) {
+func (p *pastWorld) decide(tb testing.TB, w *World, attempt int) {
 	tb.Helper()
 	if w.Options.Derived || w.Options.Index == "" && !w.Options.Approvals {
 		p.bundle = w.Release(tb, attempt).Bundle(tb)
@@ -78,14 +78,14 @@ func (p *past) decide(tb testing.TB, w *World, attempt int) {
 }
 
 // record logs the policy in force.
-func (p *past) record(tb testing.TB, by attest.SigningKey) {
+func (p *pastWorld) record(tb testing.TB, by attest.SigningKey) {
 	tb.Helper()
 	p.policies = append(p.policies, p.Envelope)
 	p.records = append(p.records, p.Log.Record(tb, attest.RecordPolicy, by, p.Envelope))
 }
 
-// then puts further policies in force. The coordinator of the one before logs each.
-func (p *past) then(tb testing.TB, steps ...step) {
+// applySteps puts further policies in force. The coordinator of the one before logs each.
+func (p *pastWorld) applySteps(tb testing.TB, steps ...step) {
 	tb.Helper()
 	for _, s := range steps {
 		by := p.Coordinator
@@ -96,7 +96,7 @@ func (p *past) then(tb testing.TB, steps ...step) {
 
 // forge replaces the evidence by what a thief of all keys of the first policy makes today, who
 // can append to the log too.
-func (p *past) forge(tb testing.TB) {
+func (p *pastWorld) forge(tb testing.TB) {
 	tb.Helper()
 	key, witnesses := p.Log.Key, p.Log.Witnesses
 	p.Log.Key, p.Log.Witnesses = p.firstLog.Key, p.firstLog.Witnesses
@@ -104,7 +104,7 @@ func (p *past) forge(tb testing.TB) {
 	p.Log.Key, p.Log.Witnesses = key, witnesses
 }
 
-func (p *past) entry() int64 {
+func (p *pastWorld) entry() int64 {
 	switch {
 	case p.index != nil:
 		return p.index.Decision.Material.Entries[0].LogIndex
@@ -116,7 +116,7 @@ func (p *past) entry() int64 {
 
 // prove returns the proof of the evidence under the log as it is, with the entry of the
 // policy at a place in p.policies as the end. The right one is at 1.
-func (p *past) prove(tb testing.TB, end int) *evidence.Proof {
+func (p *pastWorld) prove(tb testing.TB, end int) *evidence.Proof {
 	tb.Helper()
 	return &evidence.Proof{
 		Inclusions: []evidence.Inclusion{evidence.NewInclusion(p.Log.Prove(tb, p.entry()), p.Log.Prove(tb, p.records[end]))},
@@ -125,16 +125,16 @@ func (p *past) prove(tb testing.TB, end int) *evidence.Proof {
 	}
 }
 
-// bare is the trust of somebody who has only the policy in force.
-func (p *past) bare() evidence.Trust { return evidence.Trust{Policy: p.Envelope} }
+// bareTrust is the trust of somebody who has only the policy in force.
+func (p *pastWorld) bareTrust() evidence.Trust { return evidence.Trust{Policy: p.Envelope} }
 
-// exported is the trust file with all policies.
-func (p *past) exported() evidence.Trust {
+// trustWithHistory is the trust file with all policies.
+func (p *pastWorld) trustWithHistory() evidence.Trust {
 	return evidence.Trust{Policy: p.Envelope, History: slices.Clone(p.policies[:len(p.policies)-1])}
 }
 
 // aged returns the evidence with a proof, which may be nil, as one that verifies.
-func (p *past) aged(name string, proof *evidence.Proof, trust evidence.Trust) Aged {
+func (p *pastWorld) aged(name string, proof *evidence.Proof, trust evidence.Trust) Aged {
 	a := Aged{Name: name, Trust: trust}
 	switch {
 	case p.index != nil:
@@ -159,7 +159,7 @@ func (a Aged) refused(err error, why string) Aged {
 func edit(change func(tb testing.TB, w *World, p *policy.Policy)) step {
 	return func(tb testing.TB, w *World) {
 		tb.Helper()
-		succeed(tb, w, func(p *policy.Policy) {
+		useNextPolicy(tb, w, func(p *policy.Policy) {
 			own, err := policy.Parse(w.Envelope.Payload)
 			if err != nil {
 				tb.Fatal(err)
@@ -171,7 +171,7 @@ func edit(change func(tb testing.TB, w *World, p *policy.Policy)) step {
 	}
 }
 
-// rules is [edit] where no key changes.
-func rules(change func(p *policy.Policy, s *policy.Suite)) step {
+// editRules is [edit] where no key changes.
+func editRules(change func(p *policy.Policy, s *policy.Suite)) step {
 	return edit(func(_ testing.TB, _ *World, p *policy.Policy) { change(p, &p.Suites[0]) })
 }

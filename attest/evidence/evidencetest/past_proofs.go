@@ -17,11 +17,11 @@ func agedProofs(tb testing.TB) (all []Aged) {
 		p := newPast(tb, o, replace(signerKey))
 		genuine := p.prove(tb, 1)
 		p.forge(tb)
-		p.then(tb, nextYear)
+		p.applySteps(tb, nextYear)
 		all = append(all,
-			p.aged("forged after the end", p.prove(tb, 1), p.exported()).refused(evidence.ErrEnded, "policy 2 replaced policy 1 at entry 3"),
-			p.aged("forged, with a later policy as the end", p.prove(tb, 2), p.exported()).refused(evidence.ErrNotVerified, "not the record of policy 2"),
-			p.aged("forged, with the proof of another decision", genuine, p.exported()).refused(evidence.ErrNotVerified, "the proof is about entry 2"))
+			p.aged("forged after the end", p.prove(tb, 1), p.trustWithHistory()).refused(evidence.ErrEnded, "policy 2 replaced policy 1 at entry 3"),
+			p.aged("forged, with a later policy as the end", p.prove(tb, 2), p.trustWithHistory()).refused(evidence.ErrNotVerified, "not the record of policy 2"),
+			p.aged("forged, with the proof of another decision", genuine, p.trustWithHistory()).refused(evidence.ErrNotVerified, "the proof is about entry 2"))
 	}
 
 	// In a log of the thief's own, the decision comes before the end.
@@ -30,19 +30,19 @@ func agedProofs(tb testing.TB) (all []Aged) {
 		fork.forge(tb)
 		fork.Use(tb, p.Envelope)
 		fork.record(tb, fork.Coordinator)
-		all = append(all, fork.aged("forged in a second history, after the change of the "+name, fork.prove(tb, 1), p.exported()).refused(evidence.ErrNeedsProof, stale))
+		all = append(all, fork.aged("forged in a second history, after the change of the "+name, fork.prove(tb, 1), p.trustWithHistory()).refused(evidence.ErrNeedsProof, stale))
 	}
 
 	// Only the admins' word about the entry helps against a log that repeats a policy.
 	p := newPast(tb, Options{}, steal(signerKey, decidedAt+1))
 	p.forge(tb)
 	p.record(tb, p.Coordinator)
-	all = append(all, p.aged("forged with a stolen key, and the end logged again", p.prove(tb, 2), p.bare()).refused(evidence.ErrStolen, "its signer"))
+	all = append(all, p.aged("forged with a stolen key, and the end logged again", p.prove(tb, 2), p.bareTrust()).refused(evidence.ErrStolen, "its signer"))
 
 	// Whoever gives a stolen key its role back does not convince those who know of the theft.
 	p = newPast(tb, Options{}, steal(signerKey, 1000))
-	warned := p.exported()
-	p.then(tb, edit(func(_ testing.TB, w *World, next *policy.Policy) {
+	warned := p.trustWithHistory()
+	p.applySteps(tb, edit(func(_ testing.TB, w *World, next *policy.Policy) {
 		w.Signer = p.first.Signer
 		next.Signers[0].Key, next.Stolen = w.Signer.VerifierKey, nil
 	}))
@@ -83,7 +83,7 @@ func damagedProofs(tb testing.TB) (all []Aged) {
 	} {
 		proof := p.prove(tb, 1)
 		c.damage(proof)
-		all = append(all, p.aged("proof with "+c.name, proof, p.bare()).refused(evidence.ErrNotVerified, c.why))
+		all = append(all, p.aged("proof with "+c.name, proof, p.bareTrust()).refused(evidence.ErrNotVerified, c.why))
 	}
 	return all
 }
@@ -91,42 +91,42 @@ func damagedProofs(tb testing.TB) (all []Aged) {
 // agedChains is about which policy is pinned, and how it leads back.
 func agedChains(tb testing.TB) []Aged {
 	tb.Helper()
-	skip := rules(func(p *policy.Policy, _ *policy.Suite) { p.Serial += 1000 })
+	skip := editRules(func(p *policy.Policy, _ *policy.Suite) { p.Serial += 1000 })
 	p := newPast(tb, Options{}, nextYear)
-	all := []Aged{p.aged("the bare next policy", nil, p.bare())}
-	p.then(tb, skip, nextYear)
-	short := p.exported()
+	all := []Aged{p.aged("the bare next policy", nil, p.bareTrust())}
+	p.applySteps(tb, skip, nextYear)
+	short := p.trustWithHistory()
 	short.History = short.History[1:]
 	all = append(all,
-		p.aged("three renewals, one of which skips serials", nil, p.exported()),
+		p.aged("three renewals, one of which skips serials", nil, p.trustWithHistory()),
 		p.aged("a history that the bundle completes", nil, short),
-		p.aged("policies between are missing", nil, p.bare()).refused(evidence.ErrNeedsProof, "has the policy before policy 1004"),
-		p.aged("policies between are in the proof", p.prove(tb, 1), p.bare()))
+		p.aged("policies between are missing", nil, p.bareTrust()).refused(evidence.ErrNeedsProof, "has the policy before policy 1004"),
+		p.aged("policies between are in the proof", p.prove(tb, 1), p.bareTrust()))
 
 	p = newPast(tb, Options{}, replace(signerKey))
-	first, between, earlier := evidence.Trust{Policy: p.policies[0]}, p.bare(), p.prove(tb, 1)
-	p.then(tb, replace(witnessKeys(3)), replace(logKey))
+	first, between, earlier := evidence.Trust{Policy: p.policies[0]}, p.bareTrust(), p.prove(tb, 1)
+	p.applySteps(tb, replace(witnessKeys(3)), replace(logKey))
 	newer, both := p.prove(tb, 1), p.prove(tb, 1)
 	both.Inclusions = slices.Concat(newer.Inclusions, earlier.Inclusions)
-	own := p.exported()
+	own := p.trustWithHistory()
 	own.Witnesses = WitnessesOf(WitnessKey(tb, "mine"), WitnessKey(tb, "mine-too"))
 	all = append(all,
 		p.aged("a proof, and the evidence's own policy pinned", newer, first),
-		p.aged("a proof from before the witnesses changed", earlier, p.exported()).refused(evidence.ErrNeedsProof, "not signed by"),
+		p.aged("a proof from before the witnesses changed", earlier, p.trustWithHistory()).refused(evidence.ErrNeedsProof, "not signed by"),
 		p.aged("a proof from after the pinned witnesses", newer, between).refused(evidence.ErrNeedsProof, "not signed by"),
 		p.aged("a proof that the verifier's own witnesses did not see", newer, own).refused(evidence.ErrNeedsProof, "not signed by"),
-		p.aged("two inclusions, the newest policy pinned", both, p.bare()),
+		p.aged("two inclusions, the newest policy pinned", both, p.bareTrust()),
 		p.aged("two inclusions, a policy between pinned", both, between))
 
 	rival := newPast(tb, Options{Threshold: 3})
-	all = append(all, rival.aged("a second policy 1 of the same admins", nil, p.exported()).refused(policy.ErrStale, "does not follow"))
+	all = append(all, rival.aged("a second policy 1 of the same admins", nil, p.trustWithHistory()).refused(policy.ErrStale, "does not follow"))
 
 	other := New(tb, Options{})
 	other.Admins = []attest.SigningKey{Ed25519Key(tb, "other", "admin-1"), Ed25519Key(tb, "other", "admin-2")}
 	other.Log.Key = Ed25519Key(tb, "other", Origin)
 	other.Use(tb, other.Seal(tb, other.policy()))
 	for _, name := range []string{"policy 1 of another installation", "policy 2 of another installation"} {
-		all = append(all, p.aged(name, nil, newest(tb, other)).refused(evidence.ErrOtherInstallation, "another installation"))
+		all = append(all, p.aged(name, nil, pinNewest(tb, other)).refused(evidence.ErrOtherInstallation, "another installation"))
 		renew(tb, other)
 	}
 	return append(all, agedReuse(tb)...)
@@ -136,10 +136,10 @@ func agedChains(tb testing.TB) []Aged {
 func agedReuse(tb testing.TB) []Aged {
 	tb.Helper()
 	w := New(tb, Options{Witnesses: 3, Artifacts: 1})
-	p := &past{World: w, bundle: reused(replace(witnessKeys(2)))(tb, w)}
+	p := &pastWorld{World: w, bundle: reusedAfter(replace(witnessKeys(2)))(tb, w)}
 	p.record(tb, w.Coordinator)
-	p.then(tb, nextYear)
-	renewed := p.aged("reused signatures, then a renewal", nil, p.bare())
-	p.then(tb, steal(signerKey, p.entry()+1), replace(logKey))
-	return []Aged{renewed, p.aged("reused signatures, then other keys", p.prove(tb, 1), p.bare())}
+	p.applySteps(tb, nextYear)
+	renewed := p.aged("reused signatures, then a renewal", nil, p.bareTrust())
+	p.applySteps(tb, steal(signerKey, p.entry()+1), replace(logKey))
+	return []Aged{renewed, p.aged("reused signatures, then other keys", p.prove(tb, 1), p.bareTrust())}
 }

@@ -262,7 +262,7 @@ func (r *Release) UnsignedBundle(tb testing.TB) *evidence.Bundle {
 // attempt has passed by the grace.
 func (r *Release) SeeLate(tb testing.TB) {
 	tb.Helper()
-	r.World.Log.Now = late
+	r.World.Log.Now = lateTime
 	r.DecisionProof = r.World.Log.Prove(tb, r.DecisionIndex)
 }
 

@@ -40,11 +40,11 @@ func (s Sound) Case(tb testing.TB) (b *evidence.Bundle, trust evidence.Trust, na
 	return b, trust, outputname.Short(r.Artifacts[0].Name), r.Files[0]
 }
 
-// tolerant lets one operator dissent, and waits for nobody.
-func tolerant(p *policy.Policy) { p.Suites[0].MaxDissent, p.Suites[0].Settle = 1, 60 }
+// allowOneDissent lets one operator dissent, and waits for nobody.
+func allowOneDissent(p *policy.Policy) { p.Suites[0].MaxDissent, p.Suites[0].Settle = 1, 60 }
 
-// changed is what a rebuilder built that differs.
-func changed(tb testing.TB, r *Release, key attest.SigningKey) *attest.Envelope {
+// dissentingVote is what a rebuilder built that differs.
+func dissentingVote(tb testing.TB, r *Release, key attest.SigningKey) *attest.Envelope {
 	tb.Helper()
 	other := append(attest.Artifacts{}, r.Artifacts...)
 	other[0].SHA256[0] ^= 1
@@ -66,23 +66,23 @@ func Sounds() []Sound {
 		{Name: "some of the files claimed", World: Options{Artifacts: 3, Claimed: 2}, Unwitnessed: true},
 		{Name: "a confirmed build", World: Options{Claimed: 2, Change: requireConfirmedBuilds}, Unwitnessed: true},
 		{Name: "all files claimed, and others allowed", World: Options{Claimed: 2}, Unwitnessed: true},
-		{Name: "one dissents in a file that is not claimed", World: Options{Claimed: 1, Rebuilders: 5, Change: tolerant, Votes: func(tb testing.TB, r *Release) []*attest.Envelope {
+		{Name: "one dissents in a file that is not claimed", World: Options{Claimed: 1, Rebuilders: 5, Change: allowOneDissent, Votes: func(tb testing.TB, r *Release) []*attest.Envelope {
 			k, other := r.World.Rebuilders, slices.Clone(r.Artifacts)
 			other[1].SHA256[0] ^= 1
 			return []*attest.Envelope{r.Vote(tb, k[0], r.Artifacts), r.Vote(tb, k[1], r.Artifacts), r.Vote(tb, k[2], r.Artifacts), r.Vote(tb, k[3], other)}
 		}}, Unwitnessed: true},
 		{Name: "insecure policy", World: Options{Change: func(p *policy.Policy) { p.Insecure = true }}, Unwitnessed: true},
-		{Name: "one dissents", World: Options{Rebuilders: 5, Change: tolerant, Votes: func(tb testing.TB, r *Release) []*attest.Envelope {
+		{Name: "one dissents", World: Options{Rebuilders: 5, Change: allowOneDissent, Votes: func(tb testing.TB, r *Release) []*attest.Envelope {
 			k := r.World.Rebuilders
-			return []*attest.Envelope{r.Vote(tb, k[0], r.Artifacts), r.Vote(tb, k[1], r.Artifacts), r.Vote(tb, k[2], r.Artifacts), changed(tb, r, k[3])}
+			return []*attest.Envelope{r.Vote(tb, k[0], r.Artifacts), r.Vote(tb, k[1], r.Artifacts), r.Vote(tb, k[2], r.Artifacts), dissentingVote(tb, r, k[3])}
 		}}, Unwitnessed: true},
-		{Name: "one equivocates", World: Options{Rebuilders: 5, Change: tolerant, Votes: func(tb testing.TB, r *Release) []*attest.Envelope {
+		{Name: "one equivocates", World: Options{Rebuilders: 5, Change: allowOneDissent, Votes: func(tb testing.TB, r *Release) []*attest.Envelope {
 			k := r.World.Rebuilders
 			return []*attest.Envelope{
-				r.Vote(tb, k[0], r.Artifacts), r.Vote(tb, k[1], r.Artifacts), r.Vote(tb, k[2], r.Artifacts), r.Vote(tb, k[3], r.Artifacts), changed(tb, r, k[3]),
+				r.Vote(tb, k[0], r.Artifacts), r.Vote(tb, k[1], r.Artifacts), r.Vote(tb, k[2], r.Artifacts), r.Vote(tb, k[3], r.Artifacts), dissentingVote(tb, r, k[3]),
 			}
 		}}, Unwitnessed: true},
-		{Name: "one votes after a report, one only reports", World: Options{Change: tolerant, Votes: func(tb testing.TB, r *Release) []*attest.Envelope {
+		{Name: "one votes after a report, one only reports", World: Options{Change: allowOneDissent, Votes: func(tb testing.TB, r *Release) []*attest.Envelope {
 			k := r.World.Rebuilders
 			return []*attest.Envelope{
 				r.Report(tb, k[0], attest.InfraError), r.Vote(tb, k[0], r.Artifacts), r.Vote(tb, k[1], r.Artifacts), r.Report(tb, k[2], attest.BuildFailed),
@@ -91,7 +91,7 @@ func Sounds() []Sound {
 		{Name: "two rebuilders of one operator", World: Options{Rebuilders: 4, Threshold: 2, Change: func(p *policy.Policy) {
 			p.Rebuilders[1].Operator = p.Rebuilders[0].Operator
 		}}, Unwitnessed: true},
-		{Name: "some do not wait for the rest", World: Options{Rebuilders: 5, Change: tolerant, Votes: func(tb testing.TB, r *Release) []*attest.Envelope {
+		{Name: "some do not wait for the rest", World: Options{Rebuilders: 5, Change: allowOneDissent, Votes: func(tb testing.TB, r *Release) []*attest.Envelope {
 			k := r.World.Rebuilders
 			return []*attest.Envelope{r.Vote(tb, k[2], r.Artifacts), r.Vote(tb, k[3], r.Artifacts), r.Vote(tb, k[4], r.Artifacts)}
 		}}, Unwitnessed: true},
@@ -124,7 +124,7 @@ func Sounds() []Sound {
 		}},
 		{Name: "signatures that nobody knows", World: Options{Witnesses: 3}, Make: func(tb testing.TB, w *World) *evidence.Bundle {
 			b := w.Release(tb, 2).Bundle(tb)
-			recheckpoint(b, func(note []byte) []byte {
+			changeCheckpoint(b, func(note []byte) []byte {
 				note = append(note, Unknown("mirror.example.net")...)
 				note = append(note, Unknown(w.Witnesses[0].Name())...)
 				return append(note, PlainSignature(tb, note, w.Witnesses[1])...)

@@ -12,7 +12,7 @@ import (
 func spoiledLog() []Spoil {
 	return []Spoil{
 		{Name: "opening altered", Step: "opening", Why: "signature does not verify", Spoil: func(tb testing.TB, _ *Release, b *evidence.Bundle) {
-			b.Opening = with(tb, b.Opening, `"attempt":1`, `"attempt":2`)
+			b.Opening = replaceInPayload(tb, b.Opening, `"attempt":1`, `"attempt":2`)
 		}},
 		{Name: "opening by an unknown coordinator", Step: "opening", Why: "mallory", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 			key := P256Key(tb, "coordinator", "mallory")
@@ -37,7 +37,7 @@ func spoiledLog() []Spoil {
 		}},
 		{Name: "opening without proof", Step: "opening in the log", Why: "parsing log proof", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) { b.OpeningProof = "" }},
 		{Name: "decision altered", Step: "decision in the log", Why: "signature does not verify", Spoil: func(tb testing.TB, _ *Release, b *evidence.Bundle) {
-			b.Decision.Envelope = with(tb, b.Decision.Envelope, `"blind":true`, `"blind":false`)
+			b.Decision.Envelope = replaceInPayload(tb, b.Decision.Envelope, `"blind":true`, `"blind":false`)
 		}},
 		{Name: "decision by a foreign statement key", Step: "decision in the log", Why: "signature does not verify", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 			redecide(tb, r, b, P256Key(tb, "mallory", "signer"), r.Decided())

@@ -13,7 +13,7 @@ import (
 func spoiledStatements() []Spoil {
 	return []Spoil{
 		{Name: "vote altered", Step: "votes", Why: "signature does not verify", Spoil: func(tb testing.TB, _ *Release, b *evidence.Bundle) {
-			b.Votes[0] = with(tb, b.Votes[0], `"isolation":"bwrap"`, `"isolation":"userns"`)
+			b.Votes[0] = replaceInPayload(tb, b.Votes[0], `"isolation":"bwrap"`, `"isolation":"userns"`)
 			sortVotes(b)
 		}},
 		{Name: "vote by an unknown rebuilder", Step: "votes", Why: "mallory", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
@@ -131,7 +131,7 @@ func spoiledStatements() []Spoil {
 			},
 		},
 		{Name: "request altered", Step: "request", Why: "signature does not verify", Spoil: func(tb testing.TB, _ *Release, b *evidence.Bundle) {
-			b.Request = with(tb, b.Request, `"version":"2.10-3"`, `"version":"2.10-4"`)
+			b.Request = replaceInPayload(tb, b.Request, `"version":"2.10-3"`, `"version":"2.10-4"`)
 		}},
 		{Name: "request of another publisher", Step: "request", Why: "mallory", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 			key := Ed25519Key(tb, "publisher", "mallory")

@@ -12,11 +12,11 @@ import (
 // spoiledSuccessions are about policies older than the pinned one.
 func spoiledSuccessions() []Spoil {
 	seen := Options{Witnesses: 3}
-	moved := reused(renew, endLog) // policies 1 to 3; the signatures are from under policy 1
+	moved := reusedAfter(renew, endLog) // policies 1 to 3; the signatures are from under policy 1
 	return []Spoil{
 		// The keys of a policy that was replaced may have been stolen. See [Ageds] for more.
 		{
-			Name: "release from before the log had another origin, without a proof", World: seen, Sound: succeeded(endLog), Trust: newest,
+			Name: "release from before the log had another origin, without a proof", World: seen, Sound: releaseAfter(endLog), Trust: pinNewest,
 			Step: "ended policy", Why: "decided under policy 1, and under the pinned policy 2", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 				parts := r.Parts()
 				parts.Policies = b.Policies[:1]
@@ -24,29 +24,29 @@ func spoiledSuccessions() []Spoil {
 			},
 		},
 		{
-			Name: "earlier decision's policy left out", World: seen, Sound: moved, Trust: newest,
+			Name: "earlier decision's policy left out", World: seen, Sound: moved, Trust: pinNewest,
 			Step: "signatures", Why: "name no decision", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
 				b.Policies = b.Policies[1:]
 			},
 		},
 		{
-			Name: "policy between the earlier decision's and the pinned one left out", World: seen, Sound: moved, Trust: newest,
+			Name: "policy between the earlier decision's and the pinned one left out", World: seen, Sound: moved, Trust: pinNewest,
 			Step: "signatures", Why: "name no decision", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
 				b.Policies = slices.Delete(b.Policies, 1, 2)
 			},
 		},
 		// It is passed over, but must be what it stands for.
 		{
-			Name: "older policy in the envelope of a statement", World: seen, Sound: succeeded(renew), Trust: newest,
+			Name: "older policy in the envelope of a statement", World: seen, Sound: releaseAfter(renew), Trust: pinNewest,
 			Step: "policy chain", Why: "does not contain a policy", Spoil: changedPolicy(func(e *attest.Envelope) { e.PayloadType = attest.StatementType }),
 		},
 		{
-			Name: "older policy that nobody signed", World: seen, Sound: succeeded(renew), Trust: newest,
+			Name: "older policy that nobody signed", World: seen, Sound: releaseAfter(renew), Trust: pinNewest,
 			Step: "policy chain", Why: "0 signatures", Spoil: changedPolicy(func(e *attest.Envelope) { e.Signatures = []attest.Signature{} }),
 		},
 		rivalPolicy(),
 		{
-			Name: "earlier decision by a signer whom its older policy does not list", World: seen, Sound: reused(endLog), Trust: newest,
+			Name: "earlier decision by a signer whom its older policy does not list", World: seen, Sound: reusedAfter(endLog), Trust: pinNewest,
 			Step: "earlier decisions", Why: "signature does not verify", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 				d, err := attest.ParseDecision(b.Earlier[0].Envelope.Payload)
 				if err != nil {
@@ -62,7 +62,7 @@ func spoiledSuccessions() []Spoil {
 			},
 		},
 		{
-			Name: "earlier decision under the checkpoint of a log that has ended", World: seen, Sound: moved, Trust: newest,
+			Name: "earlier decision under the checkpoint of a log that has ended", World: seen, Sound: moved, Trust: pinNewest,
 			Step: "earlier decisions", Why: "signature does not verify", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 				ended := Ed25519Key(tb, "log", Origin)
 				earlier := b.Earlier[0]
@@ -97,7 +97,7 @@ func rivalPolicy() Spoil {
 	var rival *attest.Envelope
 	var forged Release
 	return Spoil{
-		Name: "earlier decision under a second policy 1 with another signer", World: Options{Witnesses: 3}, Trust: newest,
+		Name: "earlier decision under a second policy 1 with another signer", World: Options{Witnesses: 3}, Trust: pinNewest,
 		Step: "earlier decisions", Why: "signature does not verify",
 		Sound: func(tb testing.TB, w *World) *evidence.Bundle {
 			p := w.Policy
@@ -108,7 +108,7 @@ func rivalPolicy() Spoil {
 			d.Policy = rival.Digest()
 			forged.Log(tb, key(tb), d)
 			forged.Signatures = forged.Sign(tb, Suite, w.Certificate)
-			return reused(renew, endLog)(tb, w)
+			return reusedAfter(renew, endLog)(tb, w)
 		},
 		Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 			b.Policies[0] = rival

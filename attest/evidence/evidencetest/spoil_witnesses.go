@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// late is when the deadline of the first attempt has passed by the grace.
-const late = Opened + hour + 600
+// lateTime is when the deadline of the first attempt has passed by the grace.
+const lateTime = Opened + hour + 600
 
 // reproveDecision puts another proof of the decision into the bundle: under
 // the checkpoint of the tree as it is now, cosigned by whoever now witnesses it.
@@ -28,14 +28,14 @@ func reproveOpening(tb testing.TB, r *Release, b *evidence.Bundle) {
 	b.OpeningProof = string(r.World.Log.Prove(tb, r.OpeningIndex).MarshalTLogProof())
 }
 
-// recheckpoint puts another note into the decision's proof, of the same tree.
-func recheckpoint(b *evidence.Bundle, change func(note []byte) []byte) {
+// changeCheckpoint puts another note into the decision's proof, of the same tree.
+func changeCheckpoint(b *evidence.Bundle, change func(note []byte) []byte) {
 	envelope := &b.Decision.Material.Entries[0].InclusionProof.Checkpoint.Envelope
 	*envelope = string(change([]byte(*envelope)))
 }
 
-// strangers has the log cosigned by others under the witnesses' names.
-func strangers(tb testing.TB, l *Log) {
+// replaceWitnessKeys has the log cosigned by others under the witnesses' names.
+func replaceWitnessKeys(tb testing.TB, l *Log) {
 	tb.Helper()
 	for i, w := range l.Witnesses {
 		stranger, err := attest.NewCosigningKey(w.Name(), Ed25519("stranger "+w.Name()))
@@ -68,44 +68,44 @@ func spoiledWitnesses() []Spoil {
 			reproveDecision(tb, r, b)
 		}},
 		{Name: "decision cosigned by strangers of the same names", World: witnessed(nil), Step: "decision in the log", Why: "0 of 2", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
-			strangers(tb, r.World.Log)
+			replaceWitnessKeys(tb, r.World.Log)
 			reproveDecision(tb, r, b)
 		}},
 		{Name: "decision signed by the witnesses as if it were theirs", World: witnessed(nil), Step: "decision in the log", Why: "0 of 2", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
-			recheckpoint(b, func(note []byte) []byte {
+			changeCheckpoint(b, func(note []byte) []byte {
 				lines := bytes.SplitAfter(note, []byte("\n"))
 				return bytes.Join(lines[:5], nil) // text, empty line, the log's signature
 			})
 			proof := r.World.Log.Prove(tb, r.DecisionIndex)
 			for _, w := range r.World.Witnesses {
-				recheckpoint(b, func(note []byte) []byte { return append(note, PlainSignature(tb, proof.Checkpoint, w)...) })
+				changeCheckpoint(b, func(note []byte) []byte { return append(note, PlainSignature(tb, proof.Checkpoint, w)...) })
 			}
 		}},
 		{Name: "cosignatures of a smaller tree", World: witnessed(nil), Step: "decision in the log", Why: "bad cosignature", Spoil: func(_ testing.TB, r *Release, b *evidence.Bundle) {
-			recheckpoint(b, func(note []byte) []byte {
+			changeCheckpoint(b, func(note []byte) []byte {
 				lines, older := bytes.SplitAfter(note, []byte("\n")), bytes.SplitAfter(r.OpeningProof.Checkpoint, []byte("\n"))
 				return bytes.Join(append(lines[:5], older[5:]...), nil)
 			})
 		}},
 		{Name: "one bad cosignature beside enough good ones", World: witnessed(nil), Step: "decision in the log", Why: "bad cosignature", Spoil: func(_ testing.TB, r *Release, b *evidence.Bundle) {
-			recheckpoint(b, func(note []byte) []byte {
+			changeCheckpoint(b, func(note []byte) []byte {
 				lines, older := bytes.SplitAfter(note, []byte("\n")), bytes.SplitAfter(r.OpeningProof.Checkpoint, []byte("\n"))
 				lines[7] = older[7]
 				return bytes.Join(lines, nil)
 			})
 		}},
 		{Name: "cosignature with an earlier time", World: witnessed(nil), Step: "decision in the log", Why: "bad cosignature", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
-			r.World.Log.Now = late
+			r.World.Log.Now = lateTime
 			reproveDecision(tb, r, b)
-			recheckpoint(b, func(note []byte) []byte { return Backdate(tb, note, 5, Opened+200) })
+			changeCheckpoint(b, func(note []byte) []byte { return Backdate(tb, note, 5, Opened+200) })
 		}},
 		{Name: "decision seen too late", World: witnessed(nil), Step: "witness time", Why: "expired", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
-			r.World.Log.Now = late // the second witness, a second later, is one too late
+			r.World.Log.Now = lateTime // the second witness, a second later, is one too late
 			reproveDecision(tb, r, b)
 		}},
 		{Name: "witness that came back too late", World: witnessed(nil), Step: "witness time", Why: "expired", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 			r.World.Release(tb, 2) // the log grows, cosigned by one alone
-			r.World.Log.Now = late
+			r.World.Log.Now = lateTime
 			reproveDecision(tb, r, b)
 		}},
 		{Name: "keys that ended before the decision was seen", World: witnessed(func(p *policy.Policy) {

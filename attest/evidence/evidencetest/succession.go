@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// succeed puts the next policy in force, with a change.
-func succeed(tb testing.TB, w *World, change func(p *policy.Policy)) {
+// useNextPolicy puts the next policy in force, with a change.
+func useNextPolicy(tb testing.TB, w *World, change func(p *policy.Policy)) {
 	tb.Helper()
 	next := w.Policy
 	next.Serial, next.Previous = w.Version.Serial+1, w.Version.Digest
@@ -22,7 +22,7 @@ func succeed(tb testing.TB, w *World, change func(p *policy.Policy)) {
 func changeLog(tb testing.TB, w *World, key, origin string) {
 	tb.Helper()
 	w.Log.Key = Ed25519Key(tb, key, origin)
-	succeed(tb, w, func(p *policy.Policy) { p.Log.Key, p.Log.Origin = w.Log.Key.VerifierKey, origin })
+	useNextPolicy(tb, w, func(p *policy.Policy) { p.Log.Key, p.Log.Origin = w.Log.Key.VerifierKey, origin })
 }
 
 func endLog(tb testing.TB, w *World) {
@@ -37,13 +37,13 @@ func rotateLog(tb testing.TB, w *World) {
 
 func renew(tb testing.TB, w *World) {
 	tb.Helper()
-	succeed(tb, w, func(p *policy.Policy) { p.Expires += day })
+	useNextPolicy(tb, w, func(p *policy.Policy) { p.Expires += day })
 }
 
 func changeSigner(tb testing.TB, w *World) {
 	tb.Helper()
 	w.Signer = P256Key(tb, "next signer", "signer")
-	succeed(tb, w, func(p *policy.Policy) {
+	useNextPolicy(tb, w, func(p *policy.Policy) {
 		p.Signers = []policy.Party{{Key: w.Signer.VerifierKey, NATS: NATSUser("signer")}}
 	})
 }
@@ -51,24 +51,24 @@ func changeSigner(tb testing.TB, w *World) {
 // step puts a policy in force.
 type step = func(tb testing.TB, w *World)
 
-// succeeded is the evidence of a release after some changes of policy, which
+// releaseAfter is the evidence of a release after some changes of policy, which
 // carries all policies.
-func succeeded(steps ...step) func(tb testing.TB, w *World) *evidence.Bundle {
+func releaseAfter(steps ...step) func(tb testing.TB, w *World) *evidence.Bundle {
 	return func(tb testing.TB, w *World) *evidence.Bundle {
 		tb.Helper()
-		policies := w.after(tb, steps)
+		policies := w.policiesAfter(tb, steps)
 		parts := w.Release(tb, 2).Parts()
 		parts.Policies = policies
 		return build(tb, parts)
 	}
 }
 
-// reused is the same where the artifacts were signed before the changes.
-func reused(steps ...step) func(tb testing.TB, w *World) *evidence.Bundle {
+// reusedAfter is the same where the artifacts were signed before the changes.
+func reusedAfter(steps ...step) func(tb testing.TB, w *World) *evidence.Bundle {
 	return func(tb testing.TB, w *World) *evidence.Bundle {
 		tb.Helper()
 		first := w.Release(tb, 2)
-		policies := w.after(tb, steps)
+		policies := w.policiesAfter(tb, steps)
 		second := w.Release(tb, 3)
 		second.Signatures = first.Signatures
 		parts := second.Parts()
@@ -78,8 +78,8 @@ func reused(steps ...step) func(tb testing.TB, w *World) *evidence.Bundle {
 	}
 }
 
-// after takes the steps and returns all policies, oldest first.
-func (w *World) after(tb testing.TB, steps []step) []*attest.Envelope {
+// policiesAfter takes the steps and returns all policies, oldest first.
+func (w *World) policiesAfter(tb testing.TB, steps []step) []*attest.Envelope {
 	tb.Helper()
 	policies := []*attest.Envelope{w.Envelope}
 	for _, s := range steps {
@@ -89,8 +89,8 @@ func (w *World) after(tb testing.TB, steps []step) []*attest.Envelope {
 	return policies
 }
 
-// newest is the trust of somebody who pinned the policy in force.
-func newest(_ testing.TB, w *World) evidence.Trust { return evidence.Trust{Policy: w.Envelope} }
+// pinNewest is the trust of somebody who pinned the policy in force.
+func pinNewest(_ testing.TB, w *World) evidence.Trust { return evidence.Trust{Policy: w.Envelope} }
 
 // soundSuccessions are about policies that came after one another, seen from
 // the first of them and from the last.
@@ -101,21 +101,21 @@ func soundSuccessions() []Sound {
 		name  string
 		build func(tb testing.TB, w *World) *evidence.Bundle
 	}{
-		{"chain of policies", succeeded(renew)},
-		{"the log's key was rotated", succeeded(rotateLog)},
-		{"the log has got another origin", succeeded(endLog)},
-		{"signer, origin and the log's key changed", succeeded(all...)},
-		{"signatures made on an earlier decision", reused()},
-		{"signatures made under an earlier policy", reused(renew)},
-		{"signatures made before the log's key was rotated", reused(rotateLog)},
-		{"signatures made when the log had another origin", reused(endLog)},
-		{"signatures made before the signer's key changed", reused(changeSigner)},
-		{"signatures made before signer, origin and the log's key changed", reused(all...)},
+		{"chain of policies", releaseAfter(renew)},
+		{"the log's key was rotated", releaseAfter(rotateLog)},
+		{"the log has got another origin", releaseAfter(endLog)},
+		{"signer, origin and the log's key changed", releaseAfter(all...)},
+		{"signatures made on an earlier decision", reusedAfter()},
+		{"signatures made under an earlier policy", reusedAfter(renew)},
+		{"signatures made before the log's key was rotated", reusedAfter(rotateLog)},
+		{"signatures made when the log had another origin", reusedAfter(endLog)},
+		{"signatures made before the signer's key changed", reusedAfter(changeSigner)},
+		{"signatures made before signer, origin and the log's key changed", reusedAfter(all...)},
 	} {
 		world := Options{Witnesses: 3}
 		out = append(out,
 			Sound{Name: c.name, World: world, Make: c.build},
-			Sound{Name: c.name + ", the newest policy pinned", World: world, Make: c.build, Trust: newest})
+			Sound{Name: c.name + ", the newest policy pinned", World: world, Make: c.build, Trust: pinNewest})
 	}
 	return out
 }

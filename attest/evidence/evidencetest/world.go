@@ -112,7 +112,7 @@ func (w *World) at(fixed attest.Time) attest.Time {
 
 func certify(tb testing.TB, holder string, epoch attest.Time) *openpgp.Certificate {
 	tb.Helper()
-	return once(fmt.Sprintf("certificate %s %d", holder, epoch), func() *openpgp.Certificate {
+	return cached(fmt.Sprintf("certificate %s %d", holder, epoch), func() *openpgp.Certificate {
 		c, err := openpgp.Certify(openpgp.NewCertificate{
 			UserID: holder + " <" + holder + "@example.org>", Created: (epoch - day).Time(), Lifetime: 10 * 365 * 24 * time.Hour,
 		}, Ed25519("openpgp "+holder))

@@ -53,8 +53,8 @@ var debFields = [...]struct {
 	{"installer-menu-item", word},
 }
 
-// debPlaces finds a name in debFields.
-var debPlaces = func() map[string]int {
+// debFieldIndex finds a name in debFields.
+var debFieldIndex = func() map[string]int {
 	places := map[string]int{}
 	for i, f := range debFields {
 		places[f.name] = i
@@ -72,7 +72,7 @@ type Deb struct {
 // Further lines of a value must beginText with a blank, so that none looks like a field. Set ignores
 // fields that are not in the text.
 func (d *Deb) Set(name string, value []byte) {
-	if i, known := debPlaces[name]; known {
+	if i, known := debFieldIndex[name]; known {
 		d.values[i] = trimValue(value)
 		d.given[i] = true
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // pacmanField has the names of a field in .PKGINFO and in a database.
-type pacmanField struct{ own, database string }
+type pacmanField struct{ pkginfo, database string }
 
 // pacmanLists are in the order of the text.
 var pacmanLists = [...]pacmanField{
@@ -26,7 +26,7 @@ type Pacman struct{ lists [len(pacmanLists)][]byte }
 // AddOwn takes a line of .PKGINFO, and treats its blanks as repo-add does. It ignores fields that
 // are not in the text.
 func (p *Pacman) AddOwn(name, value string) {
-	i := slices.IndexFunc(pacmanLists[:], func(f pacmanField) bool { return f.own == name })
+	i := slices.IndexFunc(pacmanLists[:], func(f pacmanField) bool { return f.pkginfo == name })
 	if i >= 0 {
 		p.addValue(i, strings.Join(strings.FieldsFunc(value, isBlank), " "))
 	}
@@ -46,7 +46,7 @@ func (p *Pacman) addValue(i int, value string) {
 	if value == "" {
 		return
 	}
-	name := pacmanLists[i].own
+	name := pacmanLists[i].pkginfo
 	if name == "optdepend" {
 		value, _, _ = strings.Cut(value, ": ") // the rest is a description
 	}
