@@ -6,7 +6,7 @@ package keytable
 const (
 	// Width is the number of bits of a digit.
 	Width = 8
-	// Half is the first number that is no digit: digits are from -Half to Half-1.
+	// Half bounds the digits, which range from -Half to Half-1.
 	Half = 1 << (Width - 1)
 	// Places is the number of digits that a number below 2^256 takes.
 	Places = numberSize + 1
@@ -30,7 +30,7 @@ func Digits(number *[numberSize]byte) (out [Places]int) {
 
 // Verifier verifies signatures by one public key.
 type Verifier interface {
-	// Verify reports whether signature is the key's over message.
+	// Verify reports whether signature is a valid signature of message by this key.
 	Verify(message, signature []byte) bool
 }
 
@@ -44,16 +44,16 @@ type Plain interface {
 	Table() (Verifier, error)
 }
 
-// Tables returns keys.
+// Tables wraps public keys as a [Key]. It holds no state.
 type Tables struct{}
 
-// Key returns the key of public.
+// Key returns a [Key] that verifies with public.
 func (*Tables) Key(public Plain) *Key { return &Key{public} }
 
 // Key is a public key.
 type Key struct{ plain Plain }
 
-// Verify reports whether signature is the key's over message.
+// Verify reports whether signature is a valid signature of message by k.
 func (k *Key) Verify(message, signature []byte) bool { return k.plain.Verify(message, signature) }
 
 // Table returns nil: there are no tables.

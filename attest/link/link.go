@@ -1,11 +1,11 @@
-// Package link writes attestations in the format of rebuilderd: in-toto links with an Ed25519
-// signature. Programs such as repro-threshold read no other format.
+// Package link writes attestations in the format of rebuilderd: in-toto links with an
+// Ed25519 signature. Programs such as repro-threshold read no other format.
 //
-// A link of reprosign says that a file reached its quorum. It proves less than an evidence
-// bundle, because it names no votes and no log entry.
+// A link from reprosign states that a file reached its quorum. It proves less than an
+// evidence bundle, because it names no votes and no log entry.
 //
-// The signer calls [Sign]. [Encode] makes the document from that signature, and [PublicKey]
-// writes the key for clients.
+// The signer calls [Sign]. [Encode] builds the document from that signature, and
+// [PublicKey] encodes the key for clients.
 package link
 
 import (
@@ -48,7 +48,8 @@ type digests struct {
 
 // signedBytes returns the bytes that are signed for a file.
 func signedBytes(a attest.Artifact) ([]byte, error) {
-	// Valid names have none of the characters that in-toto escapes in its own way.
+	// Valid names contain none of the characters that in-toto escapes differently from
+	// standard JSON.
 	if err := attest.CheckArtifactName(a.Name); err != nil {
 		return nil, err
 	}

@@ -10,27 +10,28 @@ import (
 	"fmt"
 )
 
-// The two kinds of keys.
+// Parameters and OpenPGP ids of public-key algorithms. Only RSA and Ed25519 are supported
+// for signing.
 const (
 	// RSABits is the length in bits of new RSA keys. Keys that were made with other programs
 	// can also have 2048 or 3072 bits.
 	RSABits = 4096
-	// rsaExponent is the one public exponent of RSA keys.
+	// rsaExponent is the only public exponent that RSA signing keys may have.
 	rsaExponent = 65537
 
 	algorithmRSA     = 1
 	algorithmDSA     = 17 // refused
 	algorithmECDSA   = 19 // refused
-	algorithmEd25519 = 22 // "EdDSALegacy"; gpg 2.2 and rpm 4.18 do not know 27
+	algorithmEd25519 = 22 // "EdDSALegacy"; gpg 2.2 and rpm 4.18 do not support the newer id 27
 )
 
-// ErrBadSignature says that a signature was made by another key or over other data, or
-// that it is damaged.
+// ErrBadSignature reports a signature that was made by another key or over other data, or
+// that is damaged.
 var ErrBadSignature = errors.New("OpenPGP signature does not verify")
 
-// algorithm describes the encoding of a signature value: one or several multiprecision integers that
-// have the same width in bytes. A parser does not know the key, so it pads an RSA signature to the
-// width of the longest key.
+// algorithm describes the encoding of a signature value, which consists of one or more
+// multiprecision integers (MPIs) of the same width in bytes. The parser does not know the
+// key, so it pads an RSA signature to the width of the longest key.
 type algorithm struct {
 	id              byte
 	integers, width int
@@ -47,6 +48,7 @@ func algorithmByID(id byte) (algorithm, error) {
 	}
 }
 
+// appendValue appends the raw signature value to b as MPIs.
 func (a algorithm) appendValue(b, raw []byte) []byte {
 	for i := range a.integers {
 		b = appendMPI(b, raw[i*a.width:(i+1)*a.width])
@@ -54,8 +56,8 @@ func (a algorithm) appendValue(b, raw []byte) []byte {
 	return b
 }
 
-// readValue reads the integers, which must fill all of b. It restores the leading zeros that their
-// encoding has dropped.
+// readValue parses the MPIs of a signature value, which must fill all of b, and returns
+// them concatenated. It restores the leading zeros that the MPI encoding drops.
 func (a algorithm) readValue(b []byte) ([]byte, error) {
 	raw := make([]byte, a.integers*a.width)
 	for i := range a.integers {
@@ -75,14 +77,15 @@ func (a algorithm) readValue(b []byte) ([]byte, error) {
 	return raw, nil
 }
 
-// belongsTo reports whether signer holds the private half.
+// belongsTo reports whether signer holds the private key for p.
 func (p publicKey) belongsTo(signer crypto.Signer) bool {
 	k, ok := p.key.(interface{ Equal(crypto.PublicKey) bool })
 	return ok && k.Equal(signer.Public())
 }
 
-// sign asks the key for a raw signature value over a SHA-512 digest. The caller must verify the
-// finished packet, because a device or the protocol that leads to it can give a wrong answer.
+// sign returns the raw signature value that key makes over a SHA-512 digest. The caller
+// must verify the finished packet, because a faulty device or transport can return a wrong
+// value.
 func (p publicKey) sign(key crypto.Signer, digest []byte) ([]byte, error) {
 	var options crypto.SignerOpts = crypto.SHA512
 	if p.id == algorithmEd25519 {

@@ -6,8 +6,9 @@ import (
 	"slices"
 )
 
-// ReadSignature returns a binary signature, which is given as it is or armored by any
-// program: with headers such as Version, or with other line ends. It does not check the
+// ReadSignature returns the binary form of a signature that may be armored. Unlike
+// [Dearmor], it accepts the armor of other programs, with headers such as Version or with
+// other line ends. It returns data unchanged if it is not armored, and does not check the
 // signature itself.
 func ReadSignature(data []byte) ([]byte, error) {
 	if !bytes.HasPrefix(bytes.TrimSpace(data), []byte("-----BEGIN")) {
@@ -20,9 +21,10 @@ func ReadSignature(data []byte) ([]byte, error) {
 	return signature, nil
 }
 
-// SplitKeyring returns the certificates in a keyring, each for [ParseCertificate] or [ParsePublished].
-// The keyring consists of binary parts and armored blocks, in any order. A revocation certificate is
-// returned as a part of the certificate that it revokes, if the keyring has that certificate.
+// SplitKeyring splits a keyring into binary certificates for [ParseCertificate] or
+// [ParsePublished]. The keyring may consist of binary parts and armored blocks, in any
+// order. A revocation certificate is returned as part of the certificate that it revokes,
+// if the keyring has that certificate.
 func SplitKeyring(data []byte) ([][]byte, error) {
 	all, err := splitKeyring(data, MaxKeyring)
 	if err != nil {
@@ -53,9 +55,10 @@ func splitKeyring(data []byte, limit int) ([][]byte, error) {
 	return all, nil
 }
 
-// checkNoStrayText refuses text outside of the armor, which may be a damaged block. The exception is the text
-// that gpg puts before a revocation in openpgp-revocs.d, so that nobody uses that file by accident.
-// Somebody who has joined the file to a certificate means to use it.
+// checkNoStrayText rejects text outside of armored blocks, because it may be a damaged
+// block. The exception is the text that gpg puts before a revocation in openpgp-revocs.d to
+// prevent accidental use. It is accepted if the keyring also has a certificate, because
+// joining the two shows the intent to use the revocation.
 func checkNoStrayText(sections []section) error {
 	hasCertificate := slices.ContainsFunc(sections, func(s section) bool { return slices.ContainsFunc(s.packets, isPrimaryKey) })
 	for _, s := range sections {

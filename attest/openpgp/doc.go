@@ -4,30 +4,31 @@
 //
 //	certificate, err := openpgp.ParseCertificate(data)
 //	…
-//	said, err := openpgp.Verify(certificate, signature, file)
+//	parsed, err := openpgp.Verify(certificate, signature, file)
 //
 // To make one, call [SignBytes], or [SignState] if the file is elsewhere. The example of
 // SignState signs and verifies a file.
 //
-// The package supports only what reprosign needs: version 4, SHA-512, Ed25519
-// (algorithm 22) and RSA. gpg, sqv, apt, rpm, pacman and git in current long-term
-// distributions accept these signatures. Both algorithms are deterministic, so that
-// signing again after a crash gives the same bytes.
+// The package supports only what reprosign needs: version 4, SHA-512, Ed25519 (algorithm
+// 22) and RSA. gpg, sqv, apt, rpm, pacman and git in current long-term distributions accept
+// these signatures. Both algorithms are deterministic, so that signing again after a crash
+// gives the same bytes.
 //
 // # Signing without the file
 //
 // An OpenPGP signature covers the SHA-512 of the file followed by some fields of the
 // signature itself. [SignState] therefore does not need the file, only the internal state
 // of SHA-512 after the file, which rebuilders compute. It checks that the state belongs to
-// the agreed digest and size, adds the fields to the hash, and calls the key.
+// the agreed digest and size, adds the fields to the hash, and signs the result with the
+// key.
 //
 //	signature, err := openpgp.SignState(certificate, hsmKey, state, size, sha512, openpgp.Options{
 //		Created:   decision.TimeVerified,
 //		Notations: []openpgp.Notation{{Name: "ground@example.org", Value: "quorum"}},
 //	})
 //
-// The package sets the type of the signature. Whoever sends a state can therefore get a
-// signature on a file only, never on a certificate or a key.
+// The package sets the type of the signature. A party that supplies a state can therefore
+// only obtain a signature over a file, never over a certificate or a key.
 //
 // # Keys
 //
@@ -35,11 +36,11 @@
 // (HSM). Its Sign method is called once for each signature:
 //
 //   - RSA: with the 64-byte digest and [crypto.SHA512], for PKCS #1 v1.5;
-//   - Ed25519: with the 64-byte digest as the message and crypto.Hash(0),
-//     because OpenPGP signs the digest with plain Ed25519.
+//   - Ed25519: with the 64-byte digest as the message and crypto.Hash(0), because OpenPGP
+//     signs the digest with plain Ed25519.
 //
-// crypto.Signer takes no context. If a request needs a deadline, make a signer for this
-// request that has one. Errors of the key are returned wrapped.
+// crypto.Signer takes no context. To apply a deadline, create a signer for each request
+// that carries it. Errors from the key are returned wrapped.
 //
 // # Format of signatures
 //
@@ -57,28 +58,30 @@
 //
 // # Format of certificates
 //
-// [Certify] makes a certificate of one key that certifies itself and signs.
-// [ParseCertificate] also accepts an offline primary with one signing subkey.
-// Every subpacket that Certify writes is non-critical: rpm refuses to import a
-// certificate with a critical key expiration, primary user id, embedded
-// signature or issuer fingerprint.
+// [Certify] makes a certificate with a single key, which both certifies and signs.
+// [ParseCertificate] also accepts an offline primary key with one signing subkey. Every
+// subpacket that Certify writes is non-critical: rpm refuses to import a certificate with a
+// critical key expiration, primary user id, embedded signature or issuer fingerprint.
 //
-// [ParsePublished] reads a certificate as its users get it, with revocations and with
-// certifications by others. [Published.Extend], [Published.Merge] and [Revoke] only add
-// signatures, so that earlier ones stay valid. Each has one signing key. [Revocations] carry a
-// revocation to all that have the same primary key, and [Join] makes one certificate of them.
+// [ParsePublished] reads a certificate in the form that users download, with revocations
+// and third-party certifications. [Published.Extend], [Published.Merge] and [Revoke] only
+// add signatures, so that earlier signatures stay valid. Each such certificate has one
+// signing key. [Revocations] applies a revocation to all certificates with the same primary
+// key, and [Join] combines them into one certificate.
 //
-// [ParseSecretKeys] reads a secret key that gpg exported, to import it into an HSM. Its
-// certificate stays the same.
+// [ParseSecretKeys] reads a secret key that gpg exported, so that it can be imported into
+// an HSM. Its certificate stays the same.
 //
 // # Keys of people
 //
-// [ParsePersonalKey] reads the certificate of a person, with more algorithms and subkeys than
-// reprosign itself uses. [PersonalKey.Verify] verifies what that person signed, such as a Git tag.
+// [ParsePersonalKey] reads a person's certificate, which may have more algorithms and
+// subkeys than reprosign itself uses. [PersonalKey.Verify] verifies that person's
+// signatures, for example on a Git tag.
 //
 // # Keys of archives
 //
-// [ReadKeyring] reads the keyring of a distribution. A [Keyring] verifies its indexes and packages.
+// [ReadKeyring] reads the keyring of a distribution. A [Keyring] verifies the
+// distribution's indexes and packages.
 //
 // # No input or output
 //

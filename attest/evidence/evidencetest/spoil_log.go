@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// spoiledLog are about the opening, the decision and where they stand in the log.
+// spoiledLog returns the cases with a defect in the opening, the decision or their log
+// entries.
 func spoiledLog() []Spoil {
 	return []Spoil{
 		{Name: "opening altered", Step: "opening", Why: "signature does not verify", Spoil: func(tb testing.TB, _ *Release, b *evidence.Bundle) {

@@ -9,7 +9,8 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 )
 
-// resign signs the first artifact with the right key and the wrong words.
+// resign signs the first artifact with the correct key, but with the creation time at and
+// the notations n.
 func resign(tb testing.TB, r *Release, at attest.Time, n []openpgp.Notation) []byte {
 	tb.Helper()
 	s, err := openpgp.SignBytes(r.World.Certificate, Ed25519("openpgp "+Suite), r.Files[0],
@@ -20,7 +21,8 @@ func resign(tb testing.TB, r *Release, at attest.Time, n []openpgp.Notation) []b
 	return s
 }
 
-// spoiledSignatures are about the policy chain, certificates and OpenPGP signatures.
+// spoiledSignatures returns the cases with a defect in the policy chain, the certificates
+// or the OpenPGP signatures.
 func spoiledSignatures() []Spoil {
 	return []Spoil{
 		{Name: "certificate of another suite", Step: "certificates", Why: "not in the policy", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {

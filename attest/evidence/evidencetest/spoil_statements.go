@@ -9,7 +9,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// spoiledStatements are about requests, claims, votes and artifacts.
+// spoiledStatements returns the cases with a defect in the request, the claim, the votes or
+// the artifacts.
 func spoiledStatements() []Spoil {
 	return []Spoil{
 		{Name: "vote altered", Step: "votes", Why: "signature does not verify", Spoil: func(tb testing.TB, _ *Release, b *evidence.Bundle) {

@@ -9,10 +9,10 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// spoiledSuccessions are about policies older than the pinned one.
+// spoiledSuccessions returns the cases that involve policies older than the pinned one.
 func spoiledSuccessions() []Spoil {
 	seen := Options{Witnesses: 3}
-	moved := reusedAfter(renew, endLog) // policies 1 to 3; the signatures are from under policy 1
+	moved := reusedAfter(renew, endLog) // policies 1 to 3; the signatures were made under policy 1
 	return []Spoil{
 		// The keys of a policy that was replaced may have been stolen. See [Ageds] for more.
 		{
@@ -35,7 +35,8 @@ func spoiledSuccessions() []Spoil {
 				b.Policies = slices.Delete(b.Policies, 1, 2)
 			},
 		},
-		// It is passed over, but must be what it stands for.
+		// A policy older than the pinned one is not added to the chain, but must still be a
+		// well-formed, signed policy.
 		{
 			Name: "older policy in the envelope of a statement", World: seen, Sound: releaseAfter(renew), Trust: pinNewest,
 			Step: "policy chain", Why: "does not contain a policy", Spoil: changedPolicy(func(e *attest.Envelope) { e.PayloadType = attest.StatementType }),
@@ -78,7 +79,8 @@ func spoiledSuccessions() []Spoil {
 	}
 }
 
-// changedPolicy changes the envelope of the oldest policy.
+// changedPolicy returns a Spoil function that applies change to the envelope of the oldest
+// policy.
 func changedPolicy(change func(*attest.Envelope)) func(testing.TB, *Release, *evidence.Bundle) {
 	return func(_ testing.TB, _ *Release, b *evidence.Bundle) {
 		e := *b.Policies[0]
@@ -87,8 +89,9 @@ func changedPolicy(change func(*attest.Envelope)) func(testing.TB, *Release, *ev
 	}
 }
 
-// rivalPolicy is about a second policy 1 with another signer. Enough admins of
-// then may sign it at any time; what the pinned policy came from stands.
+// rivalPolicy returns a case with a second policy 1 that names another signer. The admins
+// of policy 1 could sign such a rival at any time, so only the actual ancestor of the
+// pinned policy may count.
 func rivalPolicy() Spoil {
 	key := func(tb testing.TB) attest.SigningKey {
 		tb.Helper()

@@ -9,11 +9,11 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// lateTime is when the deadline of the first attempt has passed by the grace.
+// lateTime is the end of the grace period after the first attempt's deadline.
 const lateTime = Opened + hour + 600
 
-// reproveDecision puts another proof of the decision into the bundle: under
-// the checkpoint of the tree as it is now, cosigned by whoever now witnesses it.
+// reproveDecision replaces the decision's proof in b with a proof under the current
+// checkpoint, cosigned by the log's current witnesses.
 func reproveDecision(tb testing.TB, r *Release, b *evidence.Bundle) {
 	tb.Helper()
 	w := r.World
@@ -28,13 +28,14 @@ func reproveOpening(tb testing.TB, r *Release, b *evidence.Bundle) {
 	b.OpeningProof = string(r.World.Log.Prove(tb, r.OpeningIndex).MarshalTLogProof())
 }
 
-// changeCheckpoint puts another note into the decision's proof, of the same tree.
+// changeCheckpoint applies change to the checkpoint note in the decision's proof.
 func changeCheckpoint(b *evidence.Bundle, change func(note []byte) []byte) {
 	envelope := &b.Decision.Material.Entries[0].InclusionProof.Checkpoint.Envelope
 	*envelope = string(change([]byte(*envelope)))
 }
 
-// replaceWitnessKeys has the log cosigned by others under the witnesses' names.
+// replaceWitnessKeys gives the witnesses of l keys that the policy does not know, under the
+// same names.
 func replaceWitnessKeys(tb testing.TB, l *Log) {
 	tb.Helper()
 	for i, w := range l.Witnesses {
@@ -48,7 +49,7 @@ func replaceWitnessKeys(tb testing.TB, l *Log) {
 
 func witnessed(change func(p *policy.Policy)) Options { return Options{Witnesses: 3, Change: change} }
 
-// spoiledWitnesses are about cosignatures and the time in them.
+// spoiledWitnesses returns the cases with a defect in the cosignatures or their times.
 func spoiledWitnesses() []Spoil {
 	return []Spoil{
 		{Name: "opening cosigned by nobody", World: witnessed(nil), Step: "opening in the log", Why: "0 of 2", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
@@ -100,11 +101,11 @@ func spoiledWitnesses() []Spoil {
 			changeCheckpoint(b, func(note []byte) []byte { return Backdate(tb, note, 5, Opened+200) })
 		}},
 		{Name: "decision seen too late", World: witnessed(nil), Step: "witness time", Why: "expired", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
-			r.World.Log.Now = lateTime // the second witness, a second later, is one too late
+			r.World.Log.Now = lateTime // the second witness cosigns a second later, which is too late
 			reproveDecision(tb, r, b)
 		}},
 		{Name: "witness that came back too late", World: witnessed(nil), Step: "witness time", Why: "expired", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
-			r.World.Release(tb, 2) // the log grows, cosigned by one alone
+			r.World.Release(tb, 2) // the log grows in the meantime
 			r.World.Log.Now = lateTime
 			reproveDecision(tb, r, b)
 		}},

@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// useNextPolicy puts the next policy in force, with a change.
+// useNextPolicy puts a successor of the current policy in force, after applying change to
+// it.
 func useNextPolicy(tb testing.TB, w *World, change func(p *policy.Policy)) {
 	tb.Helper()
 	next := w.Policy
@@ -25,11 +26,13 @@ func changeLog(tb testing.TB, w *World, key, origin string) {
 	useNextPolicy(tb, w, func(p *policy.Policy) { p.Log.Key, p.Log.Origin = w.Log.Key.VerifierKey, origin })
 }
 
+// endLog is a step that gives the log a new key and a new origin.
 func endLog(tb testing.TB, w *World) {
 	tb.Helper()
 	changeLog(tb, w, "log", "next.example.org")
 }
 
+// rotateLog is a step that gives the log a new key under the same origin.
 func rotateLog(tb testing.TB, w *World) {
 	tb.Helper()
 	changeLog(tb, w, "next log", w.Policy.Log.Origin)
@@ -48,11 +51,11 @@ func changeSigner(tb testing.TB, w *World) {
 	})
 }
 
-// step puts a policy in force.
+// step is a function that puts a new policy in force in w.
 type step = func(tb testing.TB, w *World)
 
-// releaseAfter is the evidence of a release after some changes of policy, which
-// carries all policies.
+// releaseAfter returns a function that applies steps, makes a release, and returns its
+// bundle with all policies.
 func releaseAfter(steps ...step) func(tb testing.TB, w *World) *evidence.Bundle {
 	return func(tb testing.TB, w *World) *evidence.Bundle {
 		tb.Helper()
@@ -63,7 +66,8 @@ func releaseAfter(steps ...step) func(tb testing.TB, w *World) *evidence.Bundle 
 	}
 }
 
-// reusedAfter is the same where the artifacts were signed before the changes.
+// reusedAfter is like [releaseAfter], but the release reuses the signatures of a release
+// from before the steps.
 func reusedAfter(steps ...step) func(tb testing.TB, w *World) *evidence.Bundle {
 	return func(tb testing.TB, w *World) *evidence.Bundle {
 		tb.Helper()
@@ -78,7 +82,8 @@ func reusedAfter(steps ...step) func(tb testing.TB, w *World) *evidence.Bundle {
 	}
 }
 
-// policiesAfter takes the steps and returns all policies, oldest first.
+// policiesAfter applies steps, and returns the current policy followed by the policy of
+// each step.
 func (w *World) policiesAfter(tb testing.TB, steps []step) []*attest.Envelope {
 	tb.Helper()
 	policies := []*attest.Envelope{w.Envelope}
@@ -89,11 +94,11 @@ func (w *World) policiesAfter(tb testing.TB, steps []step) []*attest.Envelope {
 	return policies
 }
 
-// pinNewest is the trust of somebody who pinned the policy in force.
+// pinNewest returns a trust that pins the current policy of w.
 func pinNewest(_ testing.TB, w *World) evidence.Trust { return evidence.Trust{Policy: w.Envelope} }
 
-// soundSuccessions are about policies that came after one another, seen from
-// the first of them and from the last.
+// soundSuccessions returns valid cases with several successive policies. Each is verified
+// once with the first policy pinned, and once with the last.
 func soundSuccessions() []Sound {
 	all := []step{changeSigner, endLog, rotateLog, renew}
 	var out []Sound

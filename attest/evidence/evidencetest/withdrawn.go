@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// LogWithdrawal logs a withdrawal as it is and returns its statement.
+// LogWithdrawal fills in the author, reason and default time of withdrawal, seals it with
+// key and logs it without checking the author's role. It returns the envelope.
 func (w *World) LogWithdrawal(tb testing.TB, key attest.SigningKey, withdrawal attest.Withdrawal) *attest.Envelope {
 	tb.Helper()
 	withdrawal.By, withdrawal.Reason = key.Name(), "malware"
@@ -20,7 +21,7 @@ func (w *World) LogWithdrawal(tb testing.TB, key attest.SigningKey, withdrawal a
 	return e
 }
 
-// Lift returns an approval to lift withdrawals, signed by some admins.
+// Lift returns an approval that lifts withdrawals, signed by admins.
 func Lift(tb testing.TB, admins []attest.SigningKey, withdrawals ...*attest.Envelope) *attest.Envelope {
 	tb.Helper()
 	a := attest.Approval{Kind: attest.ApprovalLift, Reason: "a false alarm", At: Opened + 60}
@@ -30,7 +31,7 @@ func Lift(tb testing.TB, admins []attest.SigningKey, withdrawals ...*attest.Enve
 	return approve(tb, admins, a)
 }
 
-// Exempt returns an approval that exempts files, signed by some admins.
+// Exempt returns an approval that exempts files from at until until, signed by admins.
 func Exempt(tb testing.TB, admins []attest.SigningKey, at, until attest.Time, files ...attest.Digest) *attest.Envelope {
 	tb.Helper()
 	return approve(tb, admins, attest.Approval{Kind: attest.ApprovalListing, Digests: files, Reason: "cannot be built again", At: at, Until: until})
@@ -46,7 +47,8 @@ func (w *World) ExemptNames(tb testing.TB, at, until attest.Time, names ...strin
 	return addSignatures(tb, seal(tb, w.Admins[0], x), w.Admins[1:])
 }
 
-// Rollback returns a permission for an index of [Suite] to go back to one package. It lasts an hour.
+// Rollback returns an unsigned rollback of one package in the named index of [Suite]. It is
+// valid for an hour from at.
 func (w *World) Rollback(index string, at attest.Time) attest.Rollback {
 	return attest.Rollback{
 		Period: attest.Period{At: at, Until: at.Add(time.Hour)}, Log: w.Policy.Log.Origin, Suite: Suite, Index: index,
@@ -55,7 +57,7 @@ func (w *World) Rollback(index string, at attest.Time) attest.Rollback {
 	}
 }
 
-// Permit returns a permission to go back, signed by some admins.
+// Permit returns the rollback r, signed by admins.
 func Permit(tb testing.TB, admins []attest.SigningKey, r attest.Rollback) *attest.Envelope {
 	tb.Helper()
 	return addSignatures(tb, seal(tb, admins[0], r), admins[1:])

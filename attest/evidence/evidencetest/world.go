@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// The names of every world, and the times of one without [Options].Epoch.
+// The names that every world uses, and the times of a world without [Options].Epoch.
 const (
 	Suite        = "stable"
 	Source       = "hello"
@@ -30,24 +30,26 @@ const (
 	day, hour = 86400, 3600
 )
 
-// Options are the knobs of a world; zero values mean the defaults.
+// Options configures a world. Zero values select the defaults.
 type Options struct {
-	Rebuilders int // each of an operator of its own; default 3
+	Rebuilders int // each with its own operator; default 3
 	Threshold  int // default: more than half of the rebuilders
-	Artifacts  int // of each release; default 2
-	// Files are the sorted names of the artifacts, if these are of the kind file and no packages.
+	Artifacts  int // number of files in each release; default 2
+	// Files, if set, holds the sorted names of the artifacts, which are then of the kind
+	// "file" instead of packages.
 	Files []string
-	// Claimed is how many of the artifacts the publisher claims, others being allowed
-	// beside them; by default it claims that these are all.
+	// Claimed, if positive, makes the publisher's claim partial: it covers only that many
+	// artifacts, and allows others. By default the claim covers the complete set.
 	Claimed int
 	// Unclaimed leaves the claim out of each request.
 	Unclaimed bool
-	// Artifact returns the bytes of one, by number; by default they are some text.
+	// Artifact returns the content of artifact i. By default the artifacts contain some
+	// text.
 	Artifact func(i int) []byte
-	// Witnesses is how many cosign the log, each of an operator of its own; two of
-	// them must. Default none.
+	// Witnesses is the number of witnesses, each with its own operator. The quorum is two.
+	// By default there are none.
 	Witnesses int
-	// MLDSA44 gives the last witness a key of that type, the others have Ed25519.
+	// MLDSA44 gives the last witness an ML-DSA-44 key instead of an Ed25519 key.
 	MLDSA44 bool
 	// Index is the format of the suite's index [IndexName], if it has one.
 	Index policy.IndexFormat
@@ -55,22 +57,23 @@ type Options struct {
 	Approvals bool
 	// Derived gives each release three files with one derived value each, see [AuthenticodeAt].
 	Derived bool
-	// Epoch is the time of the policy; default [Issued]. The world's other times and its
-	// certificates move with it. A test of code that reads the real clock sets it to [Recently].
+	// Epoch is the time at which the policy is issued, by default [Issued]. The world's
+	// other times and its certificates shift with it. A test of code that reads the real
+	// clock sets it to the result of [Recently].
 	Epoch attest.Time
 	// Recipe is the recipe of every release. The default is a recipe for the back-end "command".
 	Recipe attest.Recipe
 	// Change is called with the policy before it is signed.
 	Change func(p *policy.Policy)
-	// Votes returns the statements that the decision is made on; by default all
+	// Votes returns the statements on which the decision is based. By default all
 	// rebuilders agree.
 	Votes func(tb testing.TB, r *Release) []*attest.Envelope
 	// Forge is called with each decision before it is signed and logged.
 	Forge func(d *attest.Decision)
 }
 
-// Recently returns the epoch of a world whose releases were signed during the day before now,
-// and whose policy is far from its end.
+// Recently returns an epoch for which the world's releases were signed during the day
+// before now, and its policy is far from expiring.
 func Recently(now time.Time) attest.Time { return attest.At(now) - 2*day }
 
 // World is a set of parties under one policy, with a log in memory.
@@ -87,7 +90,7 @@ type World struct {
 	Certificate *openpgp.Certificate
 
 	Policy   policy.Policy
-	Envelope *attest.Envelope // of the policy
+	Envelope *attest.Envelope // the signed Policy
 	Version  *policy.Version
 	Log      *Log
 }
@@ -99,13 +102,13 @@ func Certify(tb testing.TB, holder string) *openpgp.Certificate {
 	return certify(tb, holder, Issued)
 }
 
-// Certify is the function [Certify] for the world's epoch.
+// Certify is like the function [Certify], but dates the certificate by the world's epoch.
 func (w *World) Certify(tb testing.TB, holder string) *openpgp.Certificate {
 	tb.Helper()
 	return certify(tb, holder, w.at(Issued))
 }
 
-// at moves one of the fixed times to the world's epoch.
+// at shifts a fixed time, such as [Opened], to the world's epoch.
 func (w *World) at(fixed attest.Time) attest.Time {
 	return fixed - Issued + cmp.Or(w.Options.Epoch, Issued)
 }
@@ -232,8 +235,8 @@ func (w *World) policy() policy.Policy {
 	return p
 }
 
-// WitnessesOf returns witnesses, each of an operator of its own, two of which
-// must cosign.
+// WitnessesOf returns a witness set with the given keys, each with its own operator, and a
+// quorum of two.
 func WitnessesOf(keys ...attest.SigningKey) policy.Witnesses {
 	set := policy.Witnesses{Quorum: 2}
 	for _, k := range keys {

@@ -7,17 +7,17 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// syntax says how apt reads a field.
+// syntax describes how apt interprets the value of a field.
 type syntax int
 
 const (
-	word      syntax = iota // the value counts as it is
+	word      syntax = iota // the value is used verbatim
 	flag                    // even an empty value counts: it clears what another field or version has set
 	multiArch               // "no" is the same as no value
 	list                    // the value is a list of packages and their versions
 )
 
-// debFields are in the order of the text.
+// debFields lists the fields that the text includes, in their order in the text.
 var debFields = [...]struct {
 	name   string
 	syntax syntax
@@ -53,7 +53,7 @@ var debFields = [...]struct {
 	{"installer-menu-item", word},
 }
 
-// debFieldIndex finds a name in debFields.
+// debFieldIndex maps a field's name to its index in debFields.
 var debFieldIndex = func() map[string]int {
 	places := map[string]int{}
 	for i, f := range debFields {
@@ -68,9 +68,9 @@ type Deb struct {
 	given  [len(debFields)]bool
 }
 
-// Set takes the name of a field, in lower case, and all that follows its colon, without copying it.
-// Further lines of a value must beginText with a blank, so that none looks like a field. Set ignores
-// fields that are not in the text.
+// Set records a field. name must be in lower case, and value is everything after the colon.
+// value is not copied. Its continuation lines must begin with a blank, so that none can be
+// mistaken for a field. Set ignores fields that the text does not include.
 func (d *Deb) Set(name string, value []byte) {
 	if i, known := debFieldIndex[name]; known {
 		d.values[i] = trimValue(value)
@@ -78,7 +78,8 @@ func (d *Deb) Set(name string, value []byte) {
 	}
 }
 
-// Text returns the text for the package.
+// Text returns the canonical text of the recorded fields, for the package file with the
+// given digest.
 func (d *Deb) Text(file attest.Digest) []byte {
 	text := beginText("deb", file)
 	for i, f := range debFields {
@@ -158,8 +159,8 @@ func appendList(text, value []byte) []byte {
 	}
 }
 
-// appendCondition appends what stands in parentheses. It writes one space after the operator, so
-// that "< =1" and "<= 1" give different texts.
+// appendCondition appends a version condition, the part between the parentheses. It writes
+// one space after the operator, so that "< =1" and "<= 1" give different texts.
 func appendCondition(text, condition []byte) []byte {
 	trimmed := trimBlanks(condition)
 	for _, operator := range [...]string{">=", "<=", "<<", ">>", "=", "<", ">"} {

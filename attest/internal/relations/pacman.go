@@ -7,10 +7,10 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// pacmanField has the names of a field in .PKGINFO and in a database.
+// pacmanField holds the names that one field has in .PKGINFO and in a database.
 type pacmanField struct{ pkginfo, database string }
 
-// pacmanLists are in the order of the text.
+// pacmanLists lists the fields that the text includes, in their order in the text.
 var pacmanLists = [...]pacmanField{
 	{"group", "%GROUPS%"},
 	{"depend", "%DEPENDS%"},
@@ -23,8 +23,8 @@ var pacmanLists = [...]pacmanField{
 // Pacman collects the lists of a pacman package. The zero value has none.
 type Pacman struct{ lists [len(pacmanLists)][]byte }
 
-// AddOwn takes a line of .PKGINFO, and treats its blanks as repo-add does. It ignores fields that
-// are not in the text.
+// AddOwn records a line of the package's own .PKGINFO, and normalizes its white space as
+// repo-add does. It ignores fields that the text does not include.
 func (p *Pacman) AddOwn(name, value string) {
 	i := slices.IndexFunc(pacmanLists[:], func(f pacmanField) bool { return f.pkginfo == name })
 	if i >= 0 {
@@ -32,8 +32,8 @@ func (p *Pacman) AddOwn(name, value string) {
 	}
 }
 
-// AddListed takes a line of a field in a database, where pacman takes every blank for a part of the
-// name. It ignores fields that are not in the text.
+// AddListed records one line of a field in a database. It keeps all white space, because
+// pacman treats it as part of the name. It ignores fields that the text does not include.
 func (p *Pacman) AddListed(field string, line []byte) {
 	i := slices.IndexFunc(pacmanLists[:], func(f pacmanField) bool { return f.database == field })
 	if i >= 0 {
@@ -53,7 +53,8 @@ func (p *Pacman) addValue(i int, value string) {
 	p.lists[i] = appendLine(p.lists[i], name, value)
 }
 
-// Text returns the text for the package. No argument may have a line feed.
+// Text returns the canonical text of the recorded lists, for the package file with the
+// given digest. No argument may contain a line feed.
 func (p *Pacman) Text(file attest.Digest, name, version, architecture string) []byte {
 	text := beginText("pacman", file)
 	text = appendLine(text, "pkgname", name)

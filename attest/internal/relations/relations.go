@@ -1,9 +1,10 @@
-// Package relations writes the fields of a package by which apt or pacman decide what to install or
-// remove, as one text (docs/spec/relations.md). Rebuilders compute it from the package and the signer
-// from an entry of an index.
+// Package relations encodes a package's relations, the fields by which apt or pacman decide
+// what to install or remove, as one canonical text (docs/spec/relations.md). Rebuilders
+// compute the text from the package, and the signer computes it from the package's entry in
+// an index.
 //
-// Two entries that a client reads differently must give different texts. The text of a package must
-// never change, because logs have its digest.
+// Two entries that a client interprets differently must give different texts. The text for
+// a given package must never change, because logs contain its digest.
 package relations
 
 import (
@@ -12,11 +13,12 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// usualSize is enough for most packages, in bytes.
+// usualSize is the initial capacity of a text in bytes, which is enough for most packages.
 const usualSize = 320
 
-// beginText returns the first line of a text. The line has the file's digest, so that no two files
-// share a text. A withdrawal names a digest, and would otherwise concern every file with that text.
+// beginText returns the first line of a text. The line contains the file's digest, so that
+// no two files share a text. Otherwise a withdrawal, which names a digest, would affect
+// every file with that text.
 func beginText(kind string, file attest.Digest) []byte {
 	text := appendName(make([]byte, 0, usualSize), kind)
 	return append(hex.AppendEncode(text, file[:]), '\n')
@@ -24,5 +26,5 @@ func beginText(kind string, file attest.Digest) []byte {
 
 func appendName(text []byte, name string) []byte { return append(append(text, name...), ": "...) }
 
-// isBlank reports whether c is white space of ASCII.
+// isBlank reports whether c is ASCII white space.
 func isBlank(c rune) bool { return c == ' ' || c >= '\t' && c <= '\r' }
