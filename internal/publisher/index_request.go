@@ -61,7 +61,7 @@ func (q *indexRequest) withAllFiles(ctx context.Context) (bus.IndexSubmission, [
 	}
 	files := slices.Concat(q.index.files, packages)
 	submission := q.submission
-	submission.Files = filesOf(files)
+	submission.Files = repositoryFilesOf(files)
 	return submission, files, nil
 }
 

@@ -102,7 +102,7 @@ func (c *Client) signAndSubmit(ctx context.Context, statement attest.Request, cl
 	files = distinct(files)
 	var reply bus.SubmitReply
 	err = c.withFiles(ctx, files, func() (missing []attest.Digest, err error) {
-		reply, err = c.send(ctx, bus.SubmitRequest{Request: sealed, Claim: claim, Files: filesOf(files)})
+		reply, err = c.send(ctx, bus.SubmitRequest{Request: sealed, Claim: claim, Files: repositoryFilesOf(files)})
 		return reply.Missing, err
 	})
 	if bus.KindOf(err) == bus.KindDenied && c.isLeftOutOf(statement.Suite) {

@@ -38,7 +38,7 @@ func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, e
 		}
 		return Submitted{Statement: statement, Request: old.request.Digest(), Release: newest.Release, Attempt: newest.Attempt}, submitFailed(err)
 	}
-	statement, err := old.again(c.Key)
+	statement, err := old.retryRequest(c.Key)
 	if err != nil {
 		return Submitted{}, err
 	}
@@ -55,7 +55,7 @@ func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, e
 // followRetries returns the release that [Client.Retry] has opened in place of a release that has failed,
 // or else the release itself. So a job that is run again after a retry gets the result of the retry.
 func (c *Client) followRetries(ctx context.Context, s Submitted) Submitted {
-	for range maxAgain {
+	for range maxRetries {
 		next, ok := c.retryOf(ctx, s.Release)
 		if !ok {
 			break
@@ -72,7 +72,7 @@ func (c *Client) retryOf(ctx context.Context, release attest.Digest) (_ Submitte
 	if err != nil || !query.Describe(old.status).EndedUnsigned() {
 		return Submitted{}, false
 	}
-	statement, err := old.again(c.Key)
+	statement, err := old.retryRequest(c.Key)
 	if err != nil {
 		return Submitted{}, false
 	}
@@ -131,9 +131,9 @@ func fetchOpened(ctx context.Context, conn *bus.Conn, release attest.Digest) (op
 	return openedRelease{reply.Release, reply.Task.Request}, nil
 }
 
-// again returns a request that differs from the old one in its inputs alone, as
+// retryRequest returns a request that differs from the old one in its inputs alone, as
 // docs/spec/envelope-and-statements.md describes. The old one must be the publisher's own.
-func (o openedRelease) again(key attest.SigningKey) (attest.Request, error) {
+func (o openedRelease) retryRequest(key attest.SigningKey) (attest.Request, error) {
 	r, err := attest.OpenRequest(o.request, func(name string) (attest.VerifierKey, error) {
 		if name != key.Name() {
 			return attest.VerifierKey{}, fmt.Errorf("publisher %s requested it, not %s", name, key.Name())
@@ -156,13 +156,13 @@ func (o openedRelease) again(key attest.SigningKey) (attest.Request, error) {
 	return r, nil
 }
 
-// maxAgain bounds how often one request is made again, and so the questions to a coordinator that
+// maxRetries bounds how often one request is made again, and so the questions to a coordinator that
 // claims to know every request.
-const maxAgain = 100
+const maxRetries = 100
 
 // unusedInputs returns the inputs with which a request opens a new release, or finds one that is still open.
 func (c *Client) unusedInputs(ctx context.Context, q attest.Request) (attest.Digest, error) {
-	for _, inputs := range inputsOfTries(q.Inputs, maxAgain) {
+	for _, inputs := range inputsOfTries(q.Inputs, maxRetries) {
 		q.Inputs = inputs
 		sealed, err := q.Seal(c.Key)
 		if err != nil {
@@ -177,7 +177,7 @@ func (c *Client) unusedInputs(ctx context.Context, q attest.Request) (attest.Dig
 			return inputs, nil
 		}
 	}
-	return attest.Digest{}, fmt.Errorf("%s %s was requested %d times; submit a new version", q.Source, q.Version, maxAgain)
+	return attest.Digest{}, fmt.Errorf("%s %s was requested %d times; submit a new version", q.Source, q.Version, maxRetries)
 }
 
 // fitsClaimOf reports whether a release makes the claim of a request, if that has a new or a repeated claim.
@@ -206,7 +206,7 @@ func (c *Client) againGit(ctx context.Context, r *Request, withPackages bool, al
 	if !wasSigned || !alike(newest) || !sameParameters(newest.request.Recipe, r.Statement.Recipe) {
 		return nil, nil
 	}
-	statement, err := openedRelease{newest.status, newest.envelope}.again(c.Key)
+	statement, err := openedRelease{newest.status, newest.envelope}.retryRequest(c.Key)
 	if err != nil {
 		return nil, nil //nolint:nilerr // the publisher had another key then
 	}

@@ -42,7 +42,7 @@ func repositoryFile(content []byte) bus.RepositoryFile {
 	return bus.RepositoryFile{SHA256: attest.SHA256(content), Size: int64(len(content))}
 }
 
-func filesOf(files []File) (named []bus.RepositoryFile) {
+func repositoryFilesOf(files []File) (named []bus.RepositoryFile) {
 	for _, f := range files {
 		named = append(named, f.RepositoryFile)
 	}
@@ -66,9 +66,9 @@ func distinct(files []File) []File {
 
 // withFiles calls ask, which sends a request to the coordinators. If they answer that files
 // are missing, it uploads these files and asks again.
-func (c *Client) withFiles(ctx context.Context, files []File, ask func() (missing []attest.Digest, err error)) error {
+func (c *Client) withFiles(ctx context.Context, files []File, send func() (missing []attest.Digest, err error)) error {
 	for uploads := 0; ; uploads++ {
-		missing, err := ask()
+		missing, err := send()
 		if err != nil || len(missing) == 0 {
 			return err
 		}

@@ -50,8 +50,8 @@ type WaitOptions struct {
 	WithdrawHeld bool
 }
 
-// completed returns the one of Directories that has a file and gets its signature and evidence, or "".
-func (o WaitOptions) completed(file string) string {
+// sidecarDir returns the one of Directories that has a file and gets its signature and evidence, or "".
+func (o WaitOptions) sidecarDir(file string) string {
 	for _, dir := range o.Directories {
 		below, err := filepath.Rel(dir, file)
 		if file != "" && err == nil && filepath.IsLocal(below) && (sameFile(dir, o.EvidenceDir) || sameFile(dir, o.OutDir)) {
@@ -107,7 +107,7 @@ func (c *Client) Wait(ctx context.Context, targets []query.Target, o WaitOptions
 		if r.Err == nil && o.EvidenceDir != "" {
 			r.Err = r.saveEvidence(o.EvidenceDir)
 		}
-		if dir := o.completed(r.Target.File); dir != "" && r.Err == nil {
+		if dir := o.sidecarDir(r.Target.File); dir != "" && r.Err == nil {
 			r.Err = verify.Written(dir, r.Report.Release, []string{r.Target.File}, c.Trust)
 		}
 	}
@@ -196,7 +196,7 @@ func (r WaitResult) NeedsNewerTrust() bool {
 // saveSignature writes the signature of the target beside it, if the options ask for it. It keeps
 // a file that is there, unless that file has another signature from the same evidence.
 func (r WaitResult) saveSignature(o WaitOptions) error {
-	if o.completed(r.Target.File) == "" {
+	if o.sidecarDir(r.Target.File) == "" {
 		return nil
 	}
 	if !hasArtifact(r.Report, r.Target.Digest) { // it has its signature inside, so a detached one is not valid for it

@@ -62,10 +62,10 @@ type stage struct {
 func (f *follower) follow(ctx context.Context) (*bus.ReleaseStatus, error) {
 	f.withWork = f.client.WatchWork && time.Now().Before(f.deadline)
 	err := f.find(ctx)
-	if err == nil && f.withWork && !f.settled() { // the next answer may take maxLongPoll
-		err = f.ask(ctx, bus.StatusRequest{Request: f.last.Request})
+	if err == nil && f.withWork && !f.isSettled() { // the next answer may take maxLongPoll
+		err = f.refresh(ctx, bus.StatusRequest{Request: f.last.Request})
 	}
-	for err == nil && !f.settled() {
+	for err == nil && !f.isSettled() {
 		err = f.await(ctx)
 	}
 	f.notify(Event{Kind: Followed})
@@ -80,7 +80,7 @@ func (f *follower) find(ctx context.Context) error {
 			f.last = r
 			f.known = r.Release
 			if r.Newest != r.Release {
-				return f.ask(ctx, bus.StatusRequest{Request: r.Request})
+				return f.refresh(ctx, bus.StatusRequest{Request: r.Request})
 			}
 			return nil
 		}
@@ -111,7 +111,7 @@ func (f *follower) await(ctx context.Context) error {
 		return err
 	}
 	if f.known != f.last.Release {
-		f.announce(ctx)
+		f.announceAttempt(ctx)
 	}
 	if f.withdrawHeld && f.last.State == "held" {
 		return f.endHeld(ctx)
@@ -122,7 +122,7 @@ func (f *follower) await(ctx context.Context) error {
 		c.Agents.Warn(ctx, c.Conn, f.last, c.Progress.Warnf)
 	}
 	seconds := max(1, int(min(left, maxLongPoll)/time.Second))
-	return f.ask(ctx, bus.StatusRequest{Request: f.last.Request, WaitFor: f.until, WaitSeconds: seconds})
+	return f.refresh(ctx, bus.StatusRequest{Request: f.last.Request, WaitFor: f.until, WaitSeconds: seconds})
 }
 
 // isRoutine reports whether the last status tells nothing that the user does not expect. That holds for a new
@@ -137,11 +137,11 @@ func (f *follower) isRoutine() bool {
 	if bus.Reached(f.last.State, "agreed") {
 		return time.Since(f.stageBegan) < bus.UsualSigning
 	}
-	return !isNew && onlyLacksAnswers(f.last) && time.Since(f.stageBegan) < usualBuild
+	return !isNew && onlyLacksResults(f.last) && time.Since(f.stageBegan) < usualBuild
 }
 
-// onlyLacksAnswers reports whether a release is being built, no build has failed, and too few operators have answered.
-func onlyLacksAnswers(s *bus.ReleaseStatus) bool {
+// onlyLacksResults reports whether a release is being built, no build has failed, and too few operators have answered.
+func onlyLacksResults(s *bus.ReleaseStatus) bool {
 	answered := map[string]bool{}
 	for _, vote := range s.Votes {
 		if policy.View(vote.View) != policy.ViewPending {
@@ -158,15 +158,15 @@ func (f *follower) endHeld(ctx context.Context) error {
 	if err := f.client.withdrawHeld(ctx, f.target.Request, f.last.Release); err != nil {
 		f.client.Progress.Warnf("the held release could not be withdrawn, so who differs stays secret: %v", err)
 	}
-	return f.ask(ctx, bus.StatusRequest{Request: f.last.Request})
+	return f.refresh(ctx, bus.StatusRequest{Request: f.last.Request})
 }
 
-// announce says why a new attempt is followed, and its id.
-func (f *follower) announce(ctx context.Context) {
+// announceAttempt says why a new attempt is followed, and its id.
+func (f *follower) announceAttempt(ctx context.Context) {
 	if f.known == f.last.Request {
 		f.client.Progress.Notef("request %v has left the queue, and is release %v", f.known, f.last.Release)
 	} else {
-		f.client.Progress.Notef("release %v %s; attempt %d is release %v", f.known, f.ending(ctx), f.last.Attempt, f.last.Release)
+		f.client.Progress.Notef("release %v %s; attempt %d is release %v", f.known, f.describeEnding(ctx), f.last.Attempt, f.last.Release)
 	}
 	if f.target.Digest == f.known {
 		f.target = Submitted{Release: f.last.Release, Request: f.last.Request, Build: f.target.Build}.Target()
@@ -174,8 +174,8 @@ func (f *follower) announce(ctx context.Context) {
 	f.known = f.last.Release
 }
 
-// ending says why the attempt has ended that the user knows of. Without the reason, the wait can still go on.
-func (f *follower) ending(ctx context.Context) string {
+// describeEnding says why the attempt has ended that the user knows of. Without the reason, the wait can still go on.
+func (f *follower) describeEnding(ctx context.Context) string {
 	old, err := query.Submitted(f.known, f.last.Request).Find(ctx, f.client.Conn)
 	if err != nil || old.Reason == "" {
 		return "has ended"
@@ -183,13 +183,13 @@ func (f *follower) ending(ctx context.Context) string {
 	return "has ended: " + old.Reason
 }
 
-// ask asks for the newest attempt at the same request.
-func (f *follower) ask(ctx context.Context, q bus.StatusRequest) error {
+// refresh asks for the newest attempt at the same request.
+func (f *follower) refresh(ctx context.Context, q bus.StatusRequest) error {
 	q.Work = f.withWork
 	reply, err := f.client.Conn.Status(ctx, q)
 	if q.Work && bus.KindOf(err) == bus.KindInvalid { // an older coordinator does not know the question
 		f.withWork = false
-		return f.ask(ctx, q)
+		return f.refresh(ctx, q)
 	}
 	if err != nil {
 		return err
@@ -213,8 +213,8 @@ func (f *follower) notify(e Event) {
 	f.client.Progress(e)
 }
 
-// settled reports whether the newest attempt reached the state, or never will.
-func (f *follower) settled() bool {
+// isSettled reports whether the newest attempt reached the state, or never will.
+func (f *follower) isSettled() bool {
 	newest := f.last.Newest == f.last.Release
 	return newest && (f.last.Final || bus.Reached(f.last.State, f.until)) || bus.Reached(f.last.State, "signed")
 }

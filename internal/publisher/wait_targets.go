@@ -44,7 +44,7 @@ func ExpandTargets(args []string, all bool) (Targets, error) {
 		info, err := os.Stat(arg)
 		switch {
 		case err == nil && info.IsDir():
-			more, err = t.below(arg, all)
+			more, err = t.addDirectory(arg, all)
 		case err == nil && isIndexName(filepath.Base(arg)):
 			more, err = listedIn(arg)
 		default:
@@ -79,9 +79,9 @@ func expandPatterns(args []string) (expanded []string, err error) {
 	return expanded, nil
 }
 
-// below returns the files in a directory: all, or those that say themselves that they are packages
+// addDirectory returns the files in a directory: all, or those that say themselves that they are packages
 // or programs. It records the others as skipped.
-func (t *Targets) below(dir string, all bool) ([]query.Target, error) {
+func (t *Targets) addDirectory(dir string, all bool) ([]query.Target, error) {
 	t.Directories = append(t.Directories, dir)
 	var targets []query.Target
 	err := filepath.WalkDir(dir+string(filepath.Separator), func(path string, entry fs.DirEntry, err error) error {

@@ -116,8 +116,8 @@ func (d *directory) read(file attest.Digest) (*evidencefile.File, error) {
 	return evidencefile.Parse(data)
 }
 
-// linked returns files in groups whose evidence is one file on the disk.
-func (d *directory) linked(files []attest.Digest) [][]attest.Digest {
+// groupByInode returns files in groups whose evidence is one file on the disk.
+func (d *directory) groupByInode(files []attest.Digest) [][]attest.Digest {
 	type inode struct{ device, number uint64 }
 	groups := map[inode][]attest.Digest{}
 	for _, file := range files {
@@ -146,7 +146,7 @@ func (d *directory) write(data []byte, files, siblings []attest.Digest) error {
 		}
 		if original != "" && durable.HardLink(path, original) == nil {
 			d.unsynced[filepath.Dir(path)] = true
-		} else if err := install(path, data); err != nil {
+		} else if err := writeIfChanged(path, data); err != nil {
 			return err
 		}
 		original = path
@@ -166,8 +166,8 @@ func (d *directory) sync() error {
 	return nil
 }
 
-// install leaves a file alone that is right, so that mirrors need not copy it again.
-func install(path string, data []byte) error {
+// writeIfChanged leaves a file alone that is right, so that mirrors need not copy it again.
+func writeIfChanged(path string, data []byte) error {
 	if hasContent(path, data) {
 		return nil
 	}

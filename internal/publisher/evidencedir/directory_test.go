@@ -48,8 +48,8 @@ func TestNewEvidenceLeavesTheOtherNamesOfTheOldAlone(t *testing.T) {
 			t.Errorf("file %d is not %s", i, want)
 		}
 	}
-	if names, _ := filepath.Glob(d.path() + "/*/*"); len(names) != 3 || len(d.linked(files)) != 2 {
-		t.Errorf("%q, linked as %v; want three names of two files", names, d.linked(files))
+	if names, _ := filepath.Glob(d.path() + "/*/*"); len(names) != 3 || len(d.groupByInode(files)) != 2 {
+		t.Errorf("%q, linked as %v; want three names of two files", names, d.groupByInode(files))
 	}
 }
 

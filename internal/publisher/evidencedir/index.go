@@ -27,7 +27,7 @@ func (u *update) add(ctx context.Context, x Index) error {
 			u.inventory.Unlisted[file] = time.Now() // in case this run does not get to its end
 		}
 	}
-	if err := u.supply(ctx, decisions); err != nil {
+	if err := u.supplyEvidence(ctx, decisions); err != nil {
 		return err
 	}
 	var open, complete, undecided ordered

@@ -153,5 +153,5 @@ func (u *update) save() error {
 	if err != nil {
 		return err
 	}
-	return install(filepath.Join(u.dir.path(), inventoryName), data)
+	return writeIfChanged(filepath.Join(u.dir.path(), inventoryName), data)
 }

@@ -19,7 +19,7 @@ func (u *update) writeNotices(ctx context.Context) error {
 	if err := u.keepServedNotices(ctx, path); err != nil {
 		return err
 	}
-	u.makeRoom(path)
+	u.dropOldExemptions(path)
 	data, omitted, err := encodeNewest(u.notices)
 	if err != nil {
 		return err
@@ -27,7 +27,7 @@ func (u *update) writeNotices(ctx context.Context) error {
 	if omitted > 0 {
 		u.warnf("%s has no room for the oldest %d withdrawals, so new clients do not learn of them; the admins can lift withdrawals that no longer matter", path, omitted)
 	}
-	return install(path, data)
+	return writeIfChanged(path, data)
 }
 
 func (u *update) downloadNotices(ctx context.Context) error {
@@ -50,9 +50,9 @@ func (u *update) downloadNotices(ctx context.Context) error {
 	}
 }
 
-// makeRoom leaves out old exemptions if clients would not read all notices, because withdrawals matter
+// dropOldExemptions leaves out old exemptions if clients would not read all notices, because withdrawals matter
 // more. An approval of that age has ended, and so has every approval that it has shortened.
-func (u *update) makeRoom(path string) {
+func (u *update) dropOldExemptions(path string) {
 	if _, err := u.notices.Encode(); err == nil {
 		return
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// signingTime is how long an index waits for the signatures of its packages. The signer accepts it as
+// signingTimeout is how long an index waits for the signatures of its packages. The signer accepts it as
 // soon as they are decided, which is usually a moment earlier.
-const signingTime = 5 * time.Second
+const signingTimeout = 5 * time.Second
 
 // decisions has those about each file, the best first.
 type decisions map[attest.Digest][]bus.FileDecision
@@ -22,8 +22,8 @@ func (d decisions) waiting(file attest.Digest) bool {
 	return slices.ContainsFunc(d[file], func(d bus.FileDecision) bool { return d.Evidence == bus.EvidenceWaiting })
 }
 
-// lookUp returns an entry for each of the files.
-func (u *update) lookUp(ctx context.Context, suites []string, files []attest.Digest) (decisions, error) {
+// lookUpDecisions returns an entry for each of the files.
+func (u *update) lookUpDecisions(ctx context.Context, suites []string, files []attest.Digest) (decisions, error) {
 	all := make(decisions, len(files))
 	for some := range slices.Chunk(files, bus.MaxListed) {
 		u.count("looking for decisions", len(all), len(files))
@@ -35,7 +35,7 @@ func (u *update) lookUp(ctx context.Context, suites []string, files []attest.Dig
 			all[file] = nil
 		}
 		for _, d := range found {
-			if earlier, asked := all[d.File]; asked {
+			if earlier, wasRequested := all[d.File]; wasRequested {
 				all[d.File] = append(earlier, d)
 			}
 		}
@@ -43,13 +43,13 @@ func (u *update) lookUp(ctx context.Context, suites []string, files []attest.Dig
 	return all, nil
 }
 
-// awaitDecisions is lookUp with some patience for releases that are being signed.
+// awaitDecisions is lookUpDecisions with some patience for releases that are being signed.
 func (u *update) awaitDecisions(ctx context.Context, suites []string, files []attest.Digest) (decisions, error) {
 	all := decisions{}
-	end := time.Now().Add(min(signingTime, time.Until(u.Deadline)))
+	end := time.Now().Add(min(signingTimeout, time.Until(u.Deadline)))
 	pauses := retry.Pauses{First: 20 * time.Millisecond, Longest: time.Second}
 	for {
-		found, err := u.lookUp(ctx, suites, files)
+		found, err := u.lookUpDecisions(ctx, suites, files)
 		if err != nil {
 			return nil, err
 		}
@@ -65,9 +65,9 @@ func (u *update) awaitDecisions(ctx context.Context, suites []string, files []at
 	}
 }
 
-// supply gives each file the evidence of its best decision that verifies, and prefers a decision with
+// supplyEvidence gives each file the evidence of its best decision that verifies, and prefers a decision with
 // enough operators. If none verifies, the file keeps what it has.
-func (u *update) supply(ctx context.Context, all decisions) error {
+func (u *update) supplyEvidence(ctx context.Context, all decisions) error {
 	for file := range all {
 		u.problems[file] = errStopped // until evidence is stored, or fails for a reason of its own
 	}
@@ -103,7 +103,7 @@ func (u *update) supply(ctx context.Context, all decisions) error {
 // fetchRelease gives files the evidence of a release, unless they have it.
 func (u *update) fetchRelease(ctx context.Context, release attest.Digest, files []attest.Digest) error {
 	var lacking []attest.Digest
-	for _, group := range u.dir.linked(files) {
+	for _, group := range u.dir.groupByInode(files) {
 		f, err := u.dir.read(group[0])
 		if err != nil || f.Release == nil {
 			lacking = append(lacking, group...)
@@ -112,7 +112,7 @@ func (u *update) fetchRelease(ctx context.Context, release attest.Digest, files 
 		if err := u.recount(ctx, group); err != nil {
 			return err
 		}
-		if f.Release.Opening.Digest() != release || !u.keep(group) {
+		if f.Release.Opening.Digest() != release || !u.keepIfValid(group) {
 			lacking = append(lacking, group...)
 		}
 	}
@@ -138,8 +138,8 @@ func (u *update) recount(ctx context.Context, files []attest.Digest) error {
 	return u.review(ctx, files)
 }
 
-// keep leaves files with the evidence that they have, and reports whether all of it is valid.
-func (u *update) keep(files []attest.Digest) bool {
+// keepIfValid leaves files with the evidence that they have, and reports whether all of it is valid.
+func (u *update) keepIfValid(files []attest.Digest) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, file := range files {

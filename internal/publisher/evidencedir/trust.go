@@ -51,7 +51,7 @@ func (u *update) advanceTrust(ctx context.Context) error {
 	if err := u.repair(ctx); err != nil {
 		return err
 	}
-	return install(path, data)
+	return writeIfChanged(path, data)
 }
 
 // supersedes reports whether clients with a trust file accept ours, or the file is missing or damaged.
@@ -75,7 +75,7 @@ func (u *update) repair(ctx context.Context) error {
 	clear(u.inventory.Invalid)
 	clear(u.inventory.BelowThreshold)
 	clear(u.problems)
-	if err := each(ctx, u, "verifying evidence with the newest policy", u.dir.linked(u.dir.present.sorted()), u.review); err != nil {
+	if err := each(ctx, u, "verifying evidence with the newest policy", u.dir.groupByInode(u.dir.present.sorted()), u.review); err != nil {
 		return err
 	}
 	names := slices.Sorted(maps.Keys(u.inventory.Indexes))
@@ -125,9 +125,9 @@ func (u *update) review(ctx context.Context, files []attest.Digest) error {
 }
 
 func (u *update) fetchAgain(ctx context.Context, suites []string, files []attest.Digest) error {
-	found, err := u.lookUp(ctx, suites, files)
+	found, err := u.lookUpDecisions(ctx, suites, files)
 	if err != nil {
 		return err
 	}
-	return u.supply(ctx, found)
+	return u.supplyEvidence(ctx, found)
 }

@@ -143,7 +143,7 @@ func (u *update) checkEvidenceVerifies(served evidence.Trust) error {
 	if u.inventory.Policy == served.Policy.Digest() {
 		return nil // No run has replaced evidence.
 	}
-	for _, files := range u.dir.linked(u.dir.present.sorted()) {
+	for _, files := range u.dir.groupByInode(u.dir.present.sorted()) {
 		if !slices.ContainsFunc(files, u.inventory.needs) {
 			continue
 		}

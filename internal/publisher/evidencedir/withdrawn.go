@@ -30,7 +30,7 @@ func (w *Writer) Withdrawn(ctx context.Context, suite, index string, files []att
 		}
 	}
 	// A publisher's withdrawal does not count if another publisher's release has the same file.
-	decided, err := u.lookUp(ctx, u.suites(index), slices.Collect(maps.Keys(withdrawn)))
+	decided, err := u.lookUpDecisions(ctx, u.suites(index), slices.Collect(maps.Keys(withdrawn)))
 	if err != nil {
 		return nil, err
 	}
