@@ -100,9 +100,11 @@ type request struct {
 	public      bool  // sent without credentials
 	repeat      bool  // may be sent again after a network error: nothing but a count changes in the device
 	secret      bool  // the body holds a passphrase or key, so errors leave out the device's message, which could quote it
-	beforeSend  func() error
-	timeout     time.Duration         // used if longer than Config.RequestTimeout
-	explain     func(*response) error // maps a response to a specific error, or returns nil
+	// beforeSend, if set, is called before each attempt. An error from it cancels the
+	// request.
+	beforeSend func() error
+	timeout    time.Duration         // used if longer than Config.RequestTimeout
+	explain    func(*response) error // maps a response to a specific error, or returns nil
 }
 
 // response is an HTTP response from the device, with its body read.
