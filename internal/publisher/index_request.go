@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
-// resubmitInterval is the approximate pause before an index is requested again if its
-// packages are not decided yet.
+// resubmitInterval is the maximum pause before an index is requested again if its packages
+// are not decided yet.
 const resubmitInterval = 4 * time.Second
 
 // indexRequest is a request to sign one file as an index of the policy.

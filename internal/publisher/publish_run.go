@@ -386,8 +386,8 @@ func (q *indexRequest) finish(ctx context.Context, r *repository.Repository, dec
 	return result, err
 }
 
-// closeRepository sends the repository's warnings, which are about removed files that it
-// had to keep, and closes it.
+// closeRepository sends the repository's warnings, such as about a removed file that it
+// could not delete, and closes it.
 func (run *publishRun) closeRepository() error {
 	for _, warning := range run.repo.Warnings() {
 		run.Progress.Warnf("%s", warning)

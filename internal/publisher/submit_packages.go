@@ -15,9 +15,10 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repository"
 )
 
-// PreviewPublication says which packages among the files of a release publish would leave out or refuse, and
-// which would not reach clients as meant. It only warns: the packages may not be meant for a repository.
-// It returns the number of warnings.
+// PreviewPublication reports which of the packages at paths reprosign publish would leave
+// out or refuse, and which would not reach clients as intended. These are only notes and
+// warnings, because the packages may not be meant for a repository. It returns the number
+// of warnings.
 func (p Progress) PreviewPublication(recipe attest.Recipe, paths []string) (warnings int) {
 	preview := repository.PreviewFiles(paths, recipe.Backend == attest.GitBackend)
 	for _, choice := range preview.Choices {
@@ -29,7 +30,8 @@ func (p Progress) PreviewPublication(recipe attest.Recipe, paths []string) (warn
 	return len(preview.Warnings)
 }
 
-// AdviseFileName adds the remedy to err if err says that a built package has a wrong file name. It returns nil otherwise.
+// AdviseFileName returns err with advice if err is about a built package with a wrong file
+// name. For any other error it returns nil.
 func AdviseFileName(err error) error {
 	c, isContradiction := errors.AsType[*packaging.Contradiction](err)
 	if !isContradiction || c.What != "file name" {
@@ -38,8 +40,9 @@ func AdviseFileName(err error) error {
 	return failure.Advise(err, "a package's file must be named after its content; have the build rename %s to %s", words.Plain(c.File), words.Plain(c.Found))
 }
 
-// checkClaimed gives the warnings of reprosign build about the packages among the claimed files of q, and returns
-// their number. It refuses a new rpm with a misspelled dependency, before that package uses up its version.
+// checkClaimed checks the packages among claimed, the claimed files of q, as reprosign
+// build does, and returns the number of warnings that it has sent. It refuses a new rpm
+// with a misspelled dependency, before that package uses up its version.
 func (c *Client) checkClaimed(ctx context.Context, q attest.Request, claimed []string) (warnings int, _ error) {
 	for _, path := range claimed {
 		err := repository.CheckPackage(path)
@@ -55,8 +58,9 @@ func (c *Client) checkClaimed(ctx context.Context, q attest.Request, claimed []s
 	return warnings + c.Progress.PreviewPublication(q.Recipe, claimed), nil
 }
 
-// isDecided reports whether a release of suite has decided the file at path. Such a file may be listed, and
-// may need another release, for example to get the signature of a new key. It returns false if it cannot tell.
+// isDecided reports whether suite has a decision about the file at path. Such a file may
+// already be listed, and may need another release, for example to get a signature by a new
+// key. It returns false if the lookup fails.
 func (c *Client) isDecided(ctx context.Context, suite, path string) bool {
 	digest, err := userfile.Digest(path)
 	if err != nil {
@@ -70,9 +74,10 @@ func (c *Client) warnOfRefusal(path string, refusal error) {
 	c.Progress.Warnf("publish would refuse %s, unless the index lists it already: %v", filepath.Base(path), refusal)
 }
 
-// ReviewFetched gives the warnings of reprosign build about the packages that were saved for the releases of b.
-// A publisher who has not built these files sees them only now. It leaves out the files in claimed, which
-// [Client.SubmitSource] has reviewed.
+// ReviewFetched sends the warnings of reprosign build for the packages in results, which
+// were saved for the releases of b. A publisher who has not built these files sees them
+// here for the first time. It skips the files in claimed, which [Client.SubmitSource] has
+// already reviewed.
 func (c *Client) ReviewFetched(b Batch, results []WaitResult, claimed []string) {
 	isClaimed := map[string]bool{}
 	for _, path := range claimed {

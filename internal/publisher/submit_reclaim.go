@@ -27,8 +27,10 @@ func (c *Client) refuseUnclaimed(s Source) error {
 		"nothing was requested; build it yourself, for example with `%s`, and submit it again with --claim built", c.Invocation.Here(build...))
 }
 
-// repeatClaim lets a request that lacks a claim claim what this publisher has claimed for the same
-// source before. The coordinator has stored that claim, so the publisher no longer needs the files.
+// repeatClaim copies into q the claim of this publisher's earlier request for the same
+// source, if s has no claim although its suite requires one. The coordinator has stored
+// that claim, so the publisher no longer needs the files. If there is no such request,
+// repeatClaim returns an error.
 func (c *Client) repeatClaim(ctx context.Context, s Source, q *attest.Request) error {
 	if !c.lacksClaim(s) {
 		return nil
@@ -37,8 +39,9 @@ func (c *Client) repeatClaim(ctx context.Context, s Source, q *attest.Request) e
 	if err != nil {
 		return err
 	}
-	// The signature shows that the coordinator has not chosen the claim, and that no stolen key has made it.
-	// A claim that led to a conflict would do so again.
+	// The request's signature proves that the claim comes from the current key, and not
+	// from the coordinator or a stolen key. A claim that led to a conflict would do so
+	// again.
 	i := slices.IndexFunc(all, func(e earlierRelease) bool {
 		return e.isSignedWith(c.Key) && e.request.Architecture == q.Architecture && !e.request.Claim.IsZero() && e.status.State != "conflict"
 	})
@@ -51,8 +54,8 @@ func (c *Client) repeatClaim(ctx context.Context, s Source, q *attest.Request) e
 	return nil
 }
 
-// sameSource reports whether an earlier request builds the same part of the same source as a new
-// request, to which no build environment has been added yet.
+// sameSource reports whether the request earlier builds the same part of the same source as
+// q. q must not have a build environment yet.
 func sameSource(earlier, q attest.Request) bool {
 	if q.Recipe.Backend == attest.GitBackend {
 		return sameCommit(earlier, q)

@@ -13,14 +13,17 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// Retry requests a release again that expired or ended in conflict. The new request depends only
-// on the newest attempt of the old one, so a second call opens no further release. If the release
-// is open, signed or withdrawn, Retry requests nothing and returns its newest attempt.
-// With Client.Urgent, a queued or open one becomes urgent.
+// Retry submits a new request for a release that has ended without a signature, for example
+// because it expired or ended in conflict. The new request depends only on the newest
+// attempt of the old request, so a second call opens no further release.
+//
+// If the release is open, signed or withdrawn, Retry makes no new request, and returns the
+// release's newest attempt. If c.Urgent is set, a queued or open release becomes urgent.
 func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, error) {
 	old, err := fetchOpened(ctx, c.Conn, release)
 	if err == nil && old.status.Newest != release {
-		// Whichever attempt is named, the new request is the same.
+		// Use the newest attempt, so that the new request is the same whichever attempt is
+		// named.
 		named := old
 		old, err = fetchOpened(ctx, c.Conn, old.status.Newest)
 		if err == nil && old.request.Digest() != named.request.Digest() {
@@ -52,8 +55,9 @@ func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, e
 	return s, err
 }
 
-// followRetries returns the release that [Client.Retry] has opened in place of a release that has failed,
-// or else the release itself. So a job that is run again after a retry gets the result of the retry.
+// followRetries returns the latest release that [Client.Retry] has opened in place of s, or
+// s if there is none. A job that runs again after a retry thus gets the result of the
+// retry.
 func (c *Client) followRetries(ctx context.Context, s Submitted) Submitted {
 	for range maxRetries {
 		next, ok := c.retryOf(ctx, s.Release)
@@ -66,7 +70,8 @@ func (c *Client) followRetries(ctx context.Context, s Submitted) Submitted {
 	return s
 }
 
-// retryOf finds the retry of a release. After an error it finds none, and the caller reports the release itself.
+// retryOf returns the release that [Client.Retry] has opened in place of release. ok is
+// false if there is none, or if the lookup fails.
 func (c *Client) retryOf(ctx context.Context, release attest.Digest) (_ Submitted, ok bool) {
 	old, err := fetchOpened(ctx, c.Conn, release)
 	if err != nil || !query.Describe(old.status).EndedUnsigned() {
@@ -87,7 +92,8 @@ func (c *Client) retryOf(ctx context.Context, release attest.Digest) (_ Submitte
 	return Submitted{Statement: statement, Request: sealed.Digest(), Release: reply.Release.Release, Attempt: reply.Release.Attempt, Earlier: true}, true
 }
 
-// adviceOnUploads says how to request a failed release again together with its files.
+// adviceOnUploads returns advice on how to request a failed release again, together with
+// its uploaded files.
 func adviceOnUploads(r attest.Recipe) string {
 	if r.Backend == attest.GitBackend {
 		return "run the same reprosign submit command again, which makes a new request"
@@ -101,9 +107,10 @@ type openedRelease struct {
 	request *attest.Envelope
 }
 
-// fetchOpened asks for a release and its request. What will be signed follows from
-// the answer, so the coordinator is not believed: the release's id is the digest
-// of the opening, which names the request.
+// fetchOpened downloads the status and the signed request of release. Callers may sign a
+// new request that is derived from it, so the request is verified: a release id is the
+// digest of the opening, which contains the digest of the request. The status is not
+// verified.
 func fetchOpened(ctx context.Context, conn *bus.Conn, release attest.Digest) (openedRelease, error) {
 	reply, err := conn.Status(ctx, bus.StatusRequest{Release: release, Task: true})
 	if bus.KindOf(err) == bus.KindInvalid {
@@ -115,7 +122,8 @@ func fetchOpened(ctx context.Context, conn *bus.Conn, release attest.Digest) (op
 	if reply.Release == nil || reply.Task == nil || reply.Task.Request == nil {
 		return openedRelease{}, errors.New("the coordinator answered without the release's request")
 	}
-	if reply.Release.Request == release && reply.Task.Request.Digest() == release { // it is or was queued
+	// The id is the request's digest, so it is or was queued.
+	if reply.Release.Request == release && reply.Task.Request.Digest() == release {
 		return openedRelease{reply.Release, reply.Task.Request}, nil
 	}
 	if reply.Task.Opening == nil {
@@ -131,8 +139,9 @@ func fetchOpened(ctx context.Context, conn *bus.Conn, release attest.Digest) (op
 	return openedRelease{reply.Release, reply.Task.Request}, nil
 }
 
-// retryRequest returns a request that differs from the old one in its inputs alone, as
-// docs/spec/envelope-and-statements.md describes. The old one must be the publisher's own.
+// retryRequest returns a copy of o's request with new Inputs, derived as
+// docs/spec/envelope-and-statements.md describes. It fails unless o's request is signed
+// with key.
 func (o openedRelease) retryRequest(key attest.SigningKey) (attest.Request, error) {
 	r, err := attest.OpenRequest(o.request, func(name string) (attest.VerifierKey, error) {
 		if name != key.Name() {
@@ -156,11 +165,12 @@ func (o openedRelease) retryRequest(key attest.SigningKey) (attest.Request, erro
 	return r, nil
 }
 
-// maxRetries bounds how often one request is made again, and so the questions to a coordinator that
-// claims to know every request.
+// maxRetries is the maximum number of times that one request is repeated. It also limits
+// the queries to a dishonest coordinator that claims to know every request.
 const maxRetries = 100
 
-// unusedInputs returns the inputs with which a request opens a new release, or finds one that is still open.
+// unusedInputs returns the first value of [inputsOfTries] with which q is a new request, or
+// a request whose release is still open.
 func (c *Client) unusedInputs(ctx context.Context, q attest.Request) (attest.Digest, error) {
 	for _, inputs := range inputsOfTries(q.Inputs, maxRetries) {
 		q.Inputs = inputs
@@ -180,7 +190,8 @@ func (c *Client) unusedInputs(ctx context.Context, q attest.Request) (attest.Dig
 	return attest.Digest{}, fmt.Errorf("%s %s was requested %d times; submit a new version", q.Source, q.Version, maxRetries)
 }
 
-// fitsClaimOf reports whether a release makes the claim of a request, if that has a new or a repeated claim.
+// fitsClaimOf reports whether e has the same claim as r, or r has no claim. r's claim may
+// be new, or copied by [Client.repeatClaim].
 func (e earlierRelease) fitsClaimOf(r *Request) bool {
 	if r.Claim != nil {
 		return e.request.Claim == r.Claim.Digest()
@@ -188,9 +199,11 @@ func (e earlierRelease) fitsClaimOf(r *Request) bool {
 	return r.Statement.Claim.IsZero() || e.request.Claim == r.Statement.Claim
 }
 
-// againGit is [Client.continueGit] for [Source].Again: only an open release stands for the request.
-// If the newest one is signed, againGit repeats its request, because today's packages might give
-// other bytes. It returns nil if the request must be made with today's.
+// againGit implements [Client.continueGit] if Source.Again is set. It reuses only a release
+// that is still open. Otherwise, if the newest release was signed, it submits that
+// release's request again with the same build environment, because today's packages might
+// produce different files. It returns nil if the caller must submit r, with today's
+// packages.
 func (c *Client) againGit(ctx context.Context, r *Request, withPackages bool, all []earlierRelease) (*Submitted, error) {
 	alike := func(e earlierRelease) bool {
 		return e.request.Publisher == c.Name && e.hasPackages() == withPackages && e.fitsClaimOf(r)
@@ -208,7 +221,7 @@ func (c *Client) againGit(ctx context.Context, r *Request, withPackages bool, al
 	}
 	statement, err := openedRelease{newest.status, newest.envelope}.retryRequest(c.Key)
 	if err != nil {
-		return nil, nil //nolint:nilerr // the publisher had another key then
+		return nil, nil //nolint:nilerr // The earlier request was signed with another key.
 	}
 	s, err := c.signAndSubmit(ctx, statement, r.Claim, nil)
 	switch {
@@ -233,7 +246,9 @@ func sameParameters(a, b attest.Recipe) bool {
 	return maps.Equal(withoutAddress(a), withoutAddress(b))
 }
 
-// hintAtNewCertificates says how a signed release gets the signatures of certificates that its suite has got since.
+// hintAtNewCertificates sends a hint for each signing certificate of the suite that has not
+// signed the release s, for example because it was added later. It does nothing unless s is
+// signed.
 func (c *Client) hintAtNewCertificates(s *bus.ReleaseStatus) {
 	suite, err := c.Policy.Suite(s.Suite)
 	if err != nil || s.State != "signed" || len(s.Artifacts) == 0 {

@@ -18,8 +18,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// piecesAtOnce is how many pieces of files are on their way at one time. Each takes
-// some 2 MB of memory here and as much at the coordinator.
+// piecesAtOnce is the number of pieces that are uploaded concurrently. Each takes about 2
+// MB of memory here, and as much at the coordinator.
 const piecesAtOnce = 4
 
 // uploadAttempts is how often a publisher uploads the missing files of one request. Once is not
@@ -27,15 +27,15 @@ const piecesAtOnce = 4
 // earlier request.
 const uploadAttempts = 3
 
-// File is a file for the coordinators, and its local path.
+// File is a local file that may have to be uploaded to the coordinators.
 type File struct {
 	bus.RepositoryFile
 
 	Path string
 
-	content  []byte // if it is not stored at its path yet
-	isSource bool   // a recipe names it, so the user is told when it is uploaded
-	absent   error  // if it is not on this machine, which only matters if it has to be uploaded
+	content  []byte // if not nil, the content to upload instead of the file at Path
+	isSource bool   // a recipe names the file, so its upload is reported to the user
+	absent   error  // if the file is missing locally, the error to return when its upload is needed
 }
 
 func repositoryFile(content []byte) bus.RepositoryFile {
@@ -49,7 +49,8 @@ func repositoryFilesOf(files []File) (named []bus.RepositoryFile) {
 	return named
 }
 
-// distinct leaves out repeated files, and empty ones, which rebuilders create themselves.
+// distinct returns files without duplicates and without empty files, which rebuilders
+// create themselves. Among duplicates it prefers a file that exists locally.
 func distinct(files []File) []File {
 	var kept []File
 	for _, f := range files {
@@ -64,8 +65,9 @@ func distinct(files []File) []File {
 	return kept
 }
 
-// withFiles calls ask, which sends a request to the coordinators. If they answer that files
-// are missing, it uploads these files and asks again.
+// withFiles calls send, which sends a request to the coordinators and returns the digests
+// of the files that they lack. It uploads those of files and calls send again, until
+// nothing is missing. It fails after uploadAttempts uploads.
 func (c *Client) withFiles(ctx context.Context, files []File, send func() (missing []attest.Digest, err error)) error {
 	for uploads := 0; ; uploads++ {
 		missing, err := send()
@@ -126,7 +128,7 @@ func (c *Client) upload(ctx context.Context, files []File) error {
 	return uploads.Wait()
 }
 
-// piece reads a piece of the file.
+// piece reads the piece of f with the given number, counted from 0.
 func (f File) piece(number int) (*bus.Piece, error) {
 	var file io.ReaderAt = bytes.NewReader(f.content)
 	if f.content == nil {

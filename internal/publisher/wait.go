@@ -25,32 +25,36 @@ import (
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 )
 
-// followedAtOnce bounds the releases that are followed at one time. A coordinator lets some 2,000
-// requests wait, of all clients together.
+// followedAtOnce is the maximum number of releases that are followed concurrently. A
+// coordinator allows about 2,000 waiting status requests from all clients together.
 const followedAtOnce = 128
 
 // WaitOptions say what [Client.Wait] waits for.
 type WaitOptions struct {
-	Until string // the state: agreed, logged or signed
+	Until string // the state to wait for: agreed, logged or signed
 	// EvidenceDir, if set, gets each verified bundle as RELEASE.evidence.json, and also as
 	// RELEASE.rpm-evidence.json if it has short signatures. It is created if needed.
 	EvidenceDir string
-	// Directories are the directories of [Targets]. If EvidenceDir or OutDir is one of them, each
-	// verified file below it also gets its signature NAME.asc, as [verify.Directory] requires.
+	// Directories is [Targets].Directories. If EvidenceDir or OutDir is one of these
+	// directories, each verified file below it also gets its signature NAME.asc, as
+	// [verify.Directory] requires.
 	Directories []string
 	// OutDir, if set, gets the artifacts of each verified release, their signatures, and its
 	// evidence. It is created if needed. The client must be connected as a publisher.
 	OutDir string
-	// BinarySignatures gives each artifact in OutDir NAME.sig too.
+	// BinarySignatures also writes a binary signature NAME.sig for each artifact in OutDir.
 	BinarySignatures bool
-	// Local are files that are copied to OutDir if they are artifacts.
+	// Local lists files that are copied to OutDir, instead of being downloaded, if they
+	// have the content of an artifact.
 	Local []string
-	// WithdrawHeld has a release withdrawn as soon as dissent holds it, so that its result can say who
-	// differs. The targets must be requests of this publisher.
+	// WithdrawHeld withdraws a release as soon as it is held because of dissent, so that
+	// the result can name the dissenters. The targets must be requests of this publisher.
 	WithdrawHeld bool
 }
 
-// sidecarDir returns the one of Directories that has a file and gets its signature and evidence, or "".
+// sidecarDir returns the element of o.Directories that contains file, if it is also
+// EvidenceDir or OutDir, so that the signature and the evidence of file are written there.
+// Otherwise it returns "".
 func (o WaitOptions) sidecarDir(file string) string {
 	for _, dir := range o.Directories {
 		below, err := filepath.Rel(dir, file)
@@ -61,12 +65,12 @@ func (o WaitOptions) sidecarDir(file string) string {
 	return ""
 }
 
-// WaitResult is what became of one target.
+// WaitResult is the outcome of waiting for one target.
 type WaitResult struct {
 	Target  query.Target
-	Release *query.Release   // as last seen; nil if never
+	Release *query.Release   // the last status seen; nil if the release was never found
 	Report  *evidence.Report // nil if nothing was verified
-	Err     error            // nil if the release has reached the state
+	Err     error            // nil if the release has reached the requested state
 	Files   []string         // the paths of its artifacts in WaitOptions.OutDir, in the release's first result
 
 	bundle      []byte
@@ -74,9 +78,10 @@ type WaitResult struct {
 	revocations []string // warnings about the keys that signed the release
 }
 
-// Wait follows all targets until the client's deadline, and returns a result for each, in their
-// order. The evidence of a signed release is verified against Client.Trust, which must be set to
-// wait for the state signed.
+// Wait follows the releases of targets until they reach the state o.Until or end, or until
+// c.Deadline. It returns a result for each target, in the same order, and saves files as o
+// specifies. The evidence of a signed release is verified against c.Trust, which must be
+// set if o.Until is "signed".
 func (c *Client) Wait(ctx context.Context, targets []query.Target, o WaitOptions) []WaitResult {
 	defer c.Progress.Idle()
 	results := make([]WaitResult, len(targets))
@@ -114,8 +119,9 @@ func (c *Client) Wait(ctx context.Context, targets []query.Target, o WaitOptions
 	return results
 }
 
-// prepareForUsers gives each verified result the evidence and the choice of signatures that fit the
-// newest policy. It runs after the wait, during which the policy may have changed.
+// prepareForUsers adapts each verified result to the newest policy: it chooses the
+// preferred certificates, and adds a proof to the evidence if users need one. It runs after
+// the wait, because the policy may have changed in the meantime.
 func (c *Client) prepareForUsers(ctx context.Context, results []WaitResult) {
 	newestTrust := sync.OnceValues(func() (*NewestTrust, error) { return c.NewestTrust(ctx) })
 	proven := map[attest.Digest][]byte{} // several targets may name one release
@@ -165,7 +171,7 @@ func (c *Client) waitFor(ctx context.Context, t query.Target, o WaitOptions) Wai
 	return r
 }
 
-// Caveats returns what a reader must know before relying on the result.
+// Caveats returns the warnings that a user should read before relying on the result.
 func (r WaitResult) Caveats() []string {
 	if r.Err != nil {
 		return nil
@@ -193,13 +199,15 @@ func (r WaitResult) NeedsNewerTrust() bool {
 	return r.Report.Insecure && !own.Insecure || r.Report.Unwitnessed && own.Witnessed()
 }
 
-// saveSignature writes the signature of the target beside it, if the options ask for it. It keeps
-// a file that is there, unless that file has another signature from the same evidence.
+// saveSignature writes the detached signature beside the target's file, if that file is in
+// one of the directories that [WaitOptions.sidecarDir] selects. It replaces an existing
+// signature file only if that holds another signature from the same evidence.
 func (r WaitResult) saveSignature(o WaitOptions) error {
 	if o.sidecarDir(r.Target.File) == "" {
 		return nil
 	}
-	if !hasArtifact(r.Report, r.Target.Digest) { // it has its signature inside, so a detached one is not valid for it
+	// The file has an embedded signature, so a detached one would not be valid for it.
+	if !hasArtifact(r.Report, r.Target.Digest) {
 		return nil
 	}
 	bundle, err := evidence.Parse(r.bundle)
@@ -208,7 +216,7 @@ func (r WaitResult) saveSignature(o WaitOptions) error {
 	}
 	name := verify.DecidedName(r.Report, filepath.Base(r.Target.File))
 	signature := export.Signatures(bundle, r.preferred)[name]
-	if signature == nil { // it has the name that apt gives it
+	if signature == nil { // The file has the name that apt gives it, not its decided name.
 		return nil
 	}
 	path := r.Target.File + verify.ArmoredEnding
@@ -231,8 +239,9 @@ func sameFile(a, b string) bool {
 	return errX == nil && errY == nil && os.SameFile(x, y)
 }
 
-// saveEvidence leaves a verified bundle in a directory. Several files of one
-// release share it, so the same bytes are written once.
+// saveEvidence writes the evidence files of r's release to dir, which it creates if needed.
+// Several targets may share a release, so a file that is already up to date is not written
+// again.
 func (r WaitResult) saveEvidence(dir string) error {
 	const dirMode = 0o755
 	if err := os.MkdirAll(dir, dirMode); err != nil {
@@ -259,8 +268,9 @@ func (r WaitResult) saveEvidence(dir string) error {
 	return nil
 }
 
-// saveEvidenceFile writes f unless it exists. A file that is there gets a newer proof, and keeps its
-// own if f has none.
+// saveEvidenceFile writes f to root. It keeps an existing file that equals f, or that only
+// adds a proof to f. It replaces a file that differs from f only in its proof, and does not
+// overwrite any other file.
 func saveEvidenceFile(root *os.Root, f export.File) error {
 	old, err := root.ReadFile(f.Name)
 	if err == nil && (bytes.Equal(old, f.Data) || bytes.Equal(withoutProof(old), f.Data)) {
@@ -269,7 +279,8 @@ func saveEvidenceFile(root *os.Root, f export.File) error {
 	return userfile.WriteIn(root, f.Name, f.Data, err == nil && bytes.Equal(withoutProof(old), withoutProof(f.Data)))
 }
 
-// withoutProof returns evidence as the coordinator stores it, and other bytes as they are.
+// withoutProof returns the evidence in data without its proof, which is how the coordinator
+// stores it. If data is not evidence, it is returned unchanged.
 func withoutProof(data []byte) []byte {
 	f, err := evidencefile.Parse(data)
 	if err != nil {

@@ -17,28 +17,30 @@ import (
 )
 
 const (
-	// pollUnknown is the longest pause before asking again for a release that is not known yet.
-	// Each pause is partly random, so that many clients do not ask at once.
+	// pollUnknown is the maximum pause between two queries for a release that is not known
+	// yet. The pause is jittered, so that many clients do not query at once.
 	pollUnknown = 4 * time.Second
-	// maxLongPoll bounds how late a changed reason is shown: a coordinator answers early only when
-	// the release has reached the state.
+	// maxLongPoll is the maximum duration of a long poll. It bounds how late a changed
+	// reason is shown, because a coordinator responds early only when the release has
+	// reached the requested state.
 	maxLongPoll = 3 * time.Second
-	// usualBuild is how long the rebuilders may take before each of their answers is worth a line in a log.
+	// usualBuild is how long a build may take before each new result of a rebuilder is
+	// worth a line in a log.
 	usualBuild = 15 * time.Minute
 )
 
-// Follow waits until the newest attempt at a target's request has reached the state until (agreed,
+// Follow waits until the newest attempt at t's request has reached the state until (agreed,
 // logged or signed) or has ended, and returns its status. Nothing is verified.
 //
-// It asks at least once, even after the deadline. At the deadline the error wraps [ErrPending], and
-// also [query.ErrUnknown] if the release was never seen. With an error, the status is the last one
-// seen, or nil.
+// It queries the coordinator at least once, even after deadline. At the deadline the error
+// wraps [ErrPending], and also [query.ErrUnknown] if the release was never found. With an
+// error, the status is the last one seen, or nil.
 func (c *Client) Follow(ctx context.Context, t query.Target, until string, deadline time.Time) (*bus.ReleaseStatus, error) {
 	f := follower{client: c, target: t, until: until, deadline: deadline}
 	return f.follow(ctx)
 }
 
-// follower is one call of [Client.Follow].
+// follower holds the state of one call of [Client.Follow].
 type follower struct {
 	client       *Client
 	target       query.Target
@@ -46,9 +48,10 @@ type follower struct {
 	deadline     time.Time
 	withdrawHeld bool // see [WaitOptions]
 
+	// withWork adds the rebuilders' current work to each status request.
 	withWork   bool
 	last       *bus.ReleaseStatus
-	known      attest.Digest // the attempt that the user knows of
+	known      attest.Digest // the last attempt that was shown to the user
 	stage      stage         // of the last [Waiting] event
 	stageBegan time.Time
 }
@@ -62,7 +65,8 @@ type stage struct {
 func (f *follower) follow(ctx context.Context) (*bus.ReleaseStatus, error) {
 	f.withWork = f.client.WatchWork && time.Now().Before(f.deadline)
 	err := f.find(ctx)
-	if err == nil && f.withWork && !f.isSettled() { // the next answer may take maxLongPoll
+	// Get the work now; the next response may take maxLongPoll.
+	if err == nil && f.withWork && !f.isSettled() {
 		err = f.refresh(ctx, bus.StatusRequest{Request: f.last.Request})
 	}
 	for err == nil && !f.isSettled() {
@@ -72,7 +76,8 @@ func (f *follower) follow(ctx context.Context) (*bus.ReleaseStatus, error) {
 	return f.last, err
 }
 
-// find asks until the release is known.
+// find polls until the coordinator knows the target, and sets f.last to the status of the
+// newest attempt.
 func (f *follower) find(ctx context.Context) error {
 	for {
 		r, err := f.target.Find(ctx, f.client.Conn)
@@ -98,8 +103,9 @@ func (f *follower) find(ctx context.Context) error {
 	}
 }
 
-// await waits for the next change. It asks by the request, which leads to the newest attempt as
-// soon as there is one.
+// await reports the current status, and then updates f.last with one long poll. It polls by
+// request and not by release, so that it sees a new attempt as soon as there is one. After
+// the deadline it returns [ErrPending].
 func (f *follower) await(ctx context.Context) error {
 	left := time.Until(f.deadline)
 	if left <= 0 {
@@ -125,8 +131,9 @@ func (f *follower) await(ctx context.Context) error {
 	return f.refresh(ctx, bus.StatusRequest{Request: f.last.Request, WaitFor: f.until, WaitSeconds: seconds})
 }
 
-// isRoutine reports whether the last status tells nothing that the user does not expect. That holds for a new
-// count of answers, and for the steps after the agreement, unless they take unusually long.
+// isRoutine reports whether f.last is unsurprising, so that a log may omit it. That holds
+// for a new count of results, and for the steps after the agreement, unless they take
+// unusually long. It also updates f.stage.
 func (f *follower) isRoutine() bool {
 	current := stage{f.last.Release, f.last.State}
 	isNew := current != f.stage
@@ -140,7 +147,8 @@ func (f *follower) isRoutine() bool {
 	return !isNew && onlyLacksResults(f.last) && time.Since(f.stageBegan) < usualBuild
 }
 
-// onlyLacksResults reports whether a release is being built, no build has failed, and too few operators have answered.
+// onlyLacksResults reports whether s is being built, no build has failed, and fewer
+// operators than the threshold have a result.
 func onlyLacksResults(s *bus.ReleaseStatus) bool {
 	answered := map[string]bool{}
 	for _, vote := range s.Votes {
@@ -161,7 +169,8 @@ func (f *follower) endHeld(ctx context.Context) error {
 	return f.refresh(ctx, bus.StatusRequest{Request: f.last.Request})
 }
 
-// announceAttempt says why a new attempt is followed, and its id.
+// announceAttempt notifies the user that the release has a new id, because it has left the
+// queue or a new attempt has begun.
 func (f *follower) announceAttempt(ctx context.Context) {
 	if f.known == f.last.Request {
 		f.client.Progress.Notef("request %v has left the queue, and is release %v", f.known, f.last.Release)
@@ -174,7 +183,8 @@ func (f *follower) announceAttempt(ctx context.Context) {
 	f.known = f.last.Release
 }
 
-// describeEnding says why the attempt has ended that the user knows of. Without the reason, the wait can still go on.
+// describeEnding describes why the attempt f.known has ended. If the lookup fails, it omits
+// the reason.
 func (f *follower) describeEnding(ctx context.Context) string {
 	old, err := query.Submitted(f.known, f.last.Request).Find(ctx, f.client.Conn)
 	if err != nil || old.Reason == "" {
@@ -183,11 +193,12 @@ func (f *follower) describeEnding(ctx context.Context) string {
 	return "has ended: " + old.Reason
 }
 
-// refresh asks for the newest attempt at the same request.
+// refresh sends q, which must query the request of f.last, and stores the response in
+// f.last.
 func (f *follower) refresh(ctx context.Context, q bus.StatusRequest) error {
 	q.Work = f.withWork
 	reply, err := f.client.Conn.Status(ctx, q)
-	if q.Work && bus.KindOf(err) == bus.KindInvalid { // an older coordinator does not know the question
+	if q.Work && bus.KindOf(err) == bus.KindInvalid { // An older coordinator rejects the field Work.
 		f.withWork = false
 		return f.refresh(ctx, q)
 	}
@@ -213,7 +224,8 @@ func (f *follower) notify(e Event) {
 	f.client.Progress(e)
 }
 
-// isSettled reports whether the newest attempt reached the state, or never will.
+// isSettled reports whether the wait is over: the newest attempt has reached the state
+// f.until or never will, or the release is signed.
 func (f *follower) isSettled() bool {
 	newest := f.last.Newest == f.last.Release
 	return newest && (f.last.Final || bus.Reached(f.last.State, f.until)) || bus.Reached(f.last.State, "signed")

@@ -10,12 +10,15 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// withdrawHeld ends the held release of request, and blocks none of its files.
+// withdrawHeld withdraws release, a held attempt at request. The withdrawal blocks none of
+// the release's files.
 //
-// A held release cannot be signed in this attempt, and hides who differs until its last attempt has ended,
-// which takes days. The withdrawal lifts that embargo at once.
+// A held release cannot be signed in this attempt, and its embargo hides the dissenters
+// until its last attempt has ended, which takes days. The withdrawal lifts that embargo at
+// once.
 func (c *Client) withdrawHeld(ctx context.Context, request, release attest.Digest) error {
-	// The coordinator must not be able to have another release of this publisher withdrawn.
+	// Verify that release belongs to request, or the coordinator could trick this publisher
+	// into withdrawing another release.
 	opened, err := fetchOpened(ctx, c.Conn, release)
 	if err != nil {
 		return err

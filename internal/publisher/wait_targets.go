@@ -20,18 +20,23 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// Targets is what the arguments of a command name.
+// Targets is the result of [ExpandTargets].
 type Targets struct {
 	List []query.Target
-	// Directories are the arguments that name one.
+	// Directories holds the arguments that are directories.
 	Directories []string
-	// Skipped are the paths of the files in these that are not in List, except signatures and evidence.
+	// Skipped holds the paths of the files in Directories that are not in List, except
+	// signatures and evidence.
 	Skipped []string
 }
 
-// ExpandTargets reads targets for [Client.Wait]. Besides what [query.ParseRelease] takes, an argument
-// may be a pattern for file names, a repository index (the packages that it lists), or a directory:
-// the packages and programs below it, or with all, every file but their signatures and evidence.
+// ExpandTargets converts command-line arguments into targets for [Client.Wait]. Besides the
+// forms that [query.ParseRelease] accepts, an argument may be:
+//
+//   - a glob pattern;
+//   - a repository index, which stands for the packages that it lists;
+//   - a directory, which stands for the packages and programs below it or, if all is true,
+//     for all files except signatures and evidence.
 func ExpandTargets(args []string, all bool) (Targets, error) {
 	var t Targets
 	args, err := expandPatterns(args)
@@ -65,7 +70,8 @@ func ExpandTargets(args []string, all bool) (Targets, error) {
 	return t, nil
 }
 
-// expandPatterns leaves package URLs alone, whose question mark is no wildcard.
+// expandPatterns expands the glob patterns in args. It leaves package URLs alone, because
+// their question mark is not a wildcard.
 func expandPatterns(args []string) (expanded []string, err error) {
 	for _, arg := range args {
 		more := []string{arg}
@@ -79,8 +85,9 @@ func expandPatterns(args []string) (expanded []string, err error) {
 	return expanded, nil
 }
 
-// addDirectory returns the files in a directory: all, or those that say themselves that they are packages
-// or programs. It records the others as skipped.
+// addDirectory records dir in t, and returns a target for each file below it whose content
+// is a package or a program, or for every file if all is true. It adds the other files to
+// t.Skipped, and ignores signatures and evidence.
 func (t *Targets) addDirectory(dir string, all bool) ([]query.Target, error) {
 	t.Directories = append(t.Directories, dir)
 	var targets []query.Target
@@ -102,7 +109,7 @@ func (t *Targets) addDirectory(dir string, all bool) ([]query.Target, error) {
 			return nil
 		}
 		target, err := query.FileTarget(path)
-		target.File = path // also below /dev/shm
+		target.File = path // FileTarget leaves this unset for paths below /dev, such as /dev/shm.
 		targets = append(targets, target)
 		return err
 	})
@@ -122,8 +129,8 @@ func isPackageOrProgram(path string) (bool, error) {
 	return err == nil && packaging.KindOf(f, info.Size()) != packaging.File, err
 }
 
-// isSidecar reports whether a file is named as evidence that a command has written, or as the
-// signature of a file beside it.
+// isSidecar reports whether path has the name of an evidence file, or of the detached
+// signature of an existing file.
 func isSidecar(path string) bool {
 	if _, isEvidence := verify.ReleaseOfEvidence(filepath.Base(path)); isEvidence {
 		return true
@@ -132,12 +139,13 @@ func isSidecar(path string) bool {
 	return (ending == verify.ArmoredEnding || ending == verify.BinaryEnding) && osfile.NameExists(strings.TrimSuffix(path, ending))
 }
 
-// isIndexName tells the index of a repository from a package or a program.
+// isIndexName reports whether name is the file name of a repository index in a known
+// format.
 func isIndexName(name string) bool {
 	return slices.ContainsFunc(indexformat.All(), func(f *indexformat.Format) bool { return f.IsFileName(name) })
 }
 
-// listedIn returns the packages of a repository index, by their digests.
+// listedIn returns a target for each distinct package in the repository index at path.
 func listedIn(path string) ([]query.Target, error) {
 	x, err := ReadIndex(path)
 	if err != nil {

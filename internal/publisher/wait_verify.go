@@ -15,8 +15,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 )
 
-// verifyRelease downloads the evidence of a signed release, and verifies that it is about the
-// target. It returns the report and the bundle.
+// verifyRelease downloads the evidence of the signed release with the given status, and
+// verifies it against c.Trust. It also checks that the evidence has all signatures, matches
+// status, and is about t. It returns the report and the encoded bundle.
 func (c *Client) verifyRelease(ctx context.Context, t query.Target, status *bus.ReleaseStatus) (*evidence.Report, []byte, error) {
 	reply, err := c.Conn.Status(ctx, bus.StatusRequest{Release: status.Release, Evidence: true})
 	if err != nil {
@@ -53,7 +54,8 @@ func unverified(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", evidence.ErrNotVerified, fmt.Errorf(format, args...))
 }
 
-// checkAllSigned reports which artifact has no signature in the evidence.
+// checkAllSigned returns an error if b lacks a signature for an artifact of the decision.
+// Relations are not signed, and are exempt.
 func checkAllSigned(r *evidence.Report, b *evidence.Bundle) error {
 	for _, a := range r.Decision.Artifacts {
 		_, d := attest.SplitDerived(a.Name)
@@ -64,8 +66,8 @@ func checkAllSigned(r *evidence.Report, b *evidence.Bundle) error {
 	return nil
 }
 
-// checkStatus reports where the coordinator says otherwise than the evidence:
-// what is printed about a verified release is true.
+// checkStatus returns an error if the coordinator's status s contradicts the verified
+// evidence r. Callers print s as the description of a verified release, so it must be true.
 func checkStatus(r *evidence.Report, s *bus.ReleaseStatus) error {
 	q := r.Request
 	if r.Release != s.Release || r.Decision.Request != s.Request || q.Suite != s.Suite || q.Source != s.Source ||
@@ -84,7 +86,7 @@ func checkStatus(r *evidence.Report, s *bus.ReleaseStatus) error {
 	return nil
 }
 
-// checkTarget reports why verified evidence is not about the target.
+// checkTarget returns an error if the verified evidence r is not about t.
 func checkTarget(r *evidence.Report, t query.Target, s *bus.ReleaseStatus) error {
 	switch {
 	case t.File != "":
@@ -96,8 +98,9 @@ func checkTarget(r *evidence.Report, t query.Target, s *bus.ReleaseStatus) error
 	case hasArtifact(r, t.Digest) || s.Release == t.Digest || r.Decision.Request == t.Digest:
 		return nil
 	}
-	// The named release expired, and the coordinator says that this is the next attempt at its
-	// request. [WaitResult.Caveats] says so.
+	// t names a release that has expired, and the coordinator claims that this is a later
+	// attempt at the same request. That is not verified, and [WaitResult.Caveats] warns
+	// about it.
 	if s.Attempt < 2 {
 		return unverified("it is about another release")
 	}
@@ -115,9 +118,10 @@ func hasArtifact(r *evidence.Report, digest attest.Digest) bool {
 	return slices.ContainsFunc(r.Decision.Files(), func(a attest.Agreed) bool { return a.SHA256 == digest })
 }
 
-// WithProof calls check, which verifies evidence against Client.Trust. If the evidence is of an
-// older policy and needs a proof, it gets that from the coordinator and calls check again. It
-// returns the evidence that was accepted.
+// WithProof calls check, which must verify the evidence in data against c.Trust. If check
+// fails with [evidence.ErrNeedsProof], as evidence of an older policy can, WithProof
+// downloads the proof from the coordinator, adds it, and calls check again. It waits until
+// c.Deadline for the proof to be published. It returns the evidence that check accepted.
 func (c *Client) WithProof(ctx context.Context, data []byte, check func(data []byte) error) ([]byte, error) {
 	unproven := check(data)
 	if !errors.Is(unproven, evidence.ErrNeedsProof) {

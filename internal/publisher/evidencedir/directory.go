@@ -21,12 +21,13 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// directory holds the files of one suite. Its methods name evidence by the file that it is about.
+// directory is the evidence directory of one suite. It stores the evidence of a package or
+// an index under that file's SHA-256. In its methods, a "file" is such a digest.
 type directory struct {
 	root, suite string
 
-	present  set             // after scan
-	unsynced map[string]bool // directories with new links
+	present  set             // the files that have evidence; set by scan
+	unsynced map[string]bool // directories with new hard links that are not synced yet
 }
 
 func (d *directory) local(path string) string { return filepath.Join(d.root, filepath.FromSlash(path)) }
@@ -44,7 +45,8 @@ func (d *directory) create() error {
 	return makeDirectory(d.path())
 }
 
-// makeDirectory makes a directory that survives a crash.
+// makeDirectory creates the directory path unless it exists, and syncs its parent so that
+// it survives a crash.
 func makeDirectory(path string) error {
 	if osfile.Exists(path) {
 		return nil
@@ -55,7 +57,8 @@ func makeDirectory(path string) error {
 	return durable.SyncDirectory(filepath.Dir(path))
 }
 
-// repairModes lets the web server read the directory, and the evidence of files.
+// repairModes makes the trust file, the notices, the inventory and the evidence of files
+// readable for the web server.
 func (d *directory) repairModes(files []attest.Digest, warn webfile.Warn) {
 	names := []string{
 		repoevidence.TrustPath(d.suite), repoevidence.NoticesPath(d.suite), filepath.Join(repoevidence.Directory(d.suite), inventoryName),
@@ -66,7 +69,7 @@ func (d *directory) repairModes(files []attest.Digest, warn webfile.Warn) {
 	webfile.Repair(d.root, names, warn)
 }
 
-// scan finds out which files have evidence. It opens none.
+// scan sets d.present from the file names in the directory. It reads no evidence.
 func (d *directory) scan() error {
 	d.unsynced = map[string]bool{}
 	parts, err := os.ReadDir(d.path())
@@ -89,7 +92,8 @@ func (d *directory) scan() error {
 	return err
 }
 
-// filesIn returns the files whose evidence is in one subdirectory.
+// filesIn returns the files whose evidence is in the subdirectory part, which is named
+// after the first two hex digits of their digests.
 func (d *directory) filesIn(part string) ([]attest.Digest, error) {
 	dir, err := os.Open(filepath.Join(d.path(), part))
 	if err != nil {
@@ -107,7 +111,7 @@ func (d *directory) filesIn(part string) ([]attest.Digest, error) {
 	return files, err
 }
 
-// read returns the evidence of a file, and does not verify it.
+// read parses the stored evidence of file, without verifying it.
 func (d *directory) read(file attest.Digest) (*evidencefile.File, error) {
 	data, err := userfile.ReadFile(d.pathOf(file), evidence.MaxBundle)
 	if err != nil {
@@ -116,21 +120,23 @@ func (d *directory) read(file attest.Digest) (*evidencefile.File, error) {
 	return evidencefile.Parse(data)
 }
 
-// groupByInode returns files in groups whose evidence is one file on the disk.
+// groupByInode groups files so that the files in each group share one hard-linked evidence
+// file.
 func (d *directory) groupByInode(files []attest.Digest) [][]attest.Digest {
 	type inode struct{ device, number uint64 }
 	groups := map[inode][]attest.Digest{}
 	for _, file := range files {
 		var s syscall.Stat_t
-		_ = syscall.Stat(d.pathOf(file), &s) // those without evidence make one group
+		_ = syscall.Stat(d.pathOf(file), &s) // files without evidence form one group
 		id := inode{uint64(s.Dev), s.Ino}    //nolint:unconvert // its type depends on the system
 		groups[id] = append(groups[id], file)
 	}
 	return slices.Collect(maps.Values(groups))
 }
 
-// write stores the evidence of some files, once if the file system can link them. Of the siblings,
-// one may have the same evidence already.
+// write stores data as the evidence of each of files. It uses hard links if the file system
+// supports them, so that data is stored once. If one of siblings already has the same
+// evidence, it links to that.
 func (d *directory) write(data []byte, files, siblings []attest.Digest) error {
 	original := ""
 	for _, file := range siblings {
@@ -155,7 +161,7 @@ func (d *directory) write(data []byte, files, siblings []attest.Digest) error {
 	return nil
 }
 
-// sync returns when all that was written survives a crash.
+// sync flushes the directories with new hard links to disk.
 func (d *directory) sync() error {
 	for dir := range d.unsynced {
 		if err := durable.SyncDirectory(dir); err != nil {
@@ -166,7 +172,8 @@ func (d *directory) sync() error {
 	return nil
 }
 
-// writeIfChanged leaves a file alone that is right, so that mirrors need not copy it again.
+// writeIfChanged writes data to path, unless the file already has that content. Mirrors
+// then need not copy it again.
 func writeIfChanged(path string, data []byte) error {
 	if hasContent(path, data) {
 		return nil

@@ -9,11 +9,14 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// add writes the evidence of an index and its packages.
+// add writes the evidence of the index x and of its packages, and records x in the
+// inventory. It then warns about files that clients will refuse, and deletes expired
+// evidence.
 func (u *update) add(ctx context.Context, x Index) error {
 	if err := u.repair(ctx); err != nil {
 		return err
 	}
+	// Only the open packages, which are new or have changed, need a lookup.
 	next, err := u.carryOver(ctx, x)
 	if err != nil {
 		return err
@@ -24,12 +27,13 @@ func (u *update) add(ctx context.Context, x Index) error {
 	}
 	for file, d := range decisions {
 		if len(d) > 0 && !u.inventory.needs(file) {
-			u.inventory.Unlisted[file] = time.Now() // in case this run does not get to its end
+			u.inventory.Unlisted[file] = time.Now() // so that it expires if this run is interrupted
 		}
 	}
 	if err := u.supplyEvidence(ctx, decisions); err != nil {
 		return err
 	}
+	// Classify the open packages by the outcome.
 	var open, complete, undecided ordered
 	for _, file := range next.Open {
 		switch {
@@ -66,8 +70,9 @@ func (u *update) add(ctx context.Context, x Index) error {
 	return u.inventory.prune(u.dir, time.Now())
 }
 
-// carryOver returns the listing of an index with what still holds of the one before. All other
-// packages are open.
+// carryOver returns the listing for x. A package keeps its state from the previous listing,
+// unless the coordinator reports a change or its evidence is missing. All other packages
+// are open.
 func (u *update) carryOver(ctx context.Context, x Index) (*listing, error) {
 	before := cmp.Or(u.inventory.Indexes[x.Name], &listing{})
 	changes, err := u.Conn.ChangedFiles(ctx, u.suites(x.Name), before.LogSize)
@@ -75,7 +80,7 @@ func (u *update) carryOver(ctx context.Context, x Index) (*listing, error) {
 		return nil, err
 	}
 	if x.SHA256 == before.Index && !changes.All && len(changes.Files) == 0 {
-		changes.LogSize = before.LogSize // a run with nothing new changes no file
+		changes.LogSize = before.LogSize // so that a run without news rewrites no file
 	}
 	changed := setOf(changes.Files)
 	complete := before.Complete

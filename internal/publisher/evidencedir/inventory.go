@@ -19,11 +19,12 @@ const Retention = 30 * 24 * time.Hour
 
 const (
 	inventoryName = ".inventory.json"
-	maxInventory  = 512 << 20 // bytes; a package takes 43
+	maxInventory  = 512 << 20 // bytes; each package takes 43
 )
 
-// inventory is what earlier runs have found out, so that a run looks only at what has changed.
-// Without it all evidence is verified again. Evidence that it does not know is never deleted.
+// inventory caches the findings of earlier runs, so that a run only examines what has
+// changed. If it is lost, all evidence is verified again. Evidence that the inventory does
+// not know is never deleted.
 type inventory struct {
 	// Policy is the policy with which all evidence verifies, except the evidence for the files in Invalid.
 	Policy  attest.Digest `json:"policy,omitzero"`
@@ -31,19 +32,24 @@ type inventory struct {
 	// BelowThreshold has the files whose evidence verifies, but has fewer operators than Policy requires.
 	BelowThreshold set                 `json:"belowThreshold"`
 	Indexes        map[string]*listing `json:"indexes"`
-	// Unlisted says since when no index needs the evidence of a file.
+	// Unlisted maps each file that has evidence, but is in no index, to the time at which
+	// it became unlisted.
 	Unlisted map[attest.Digest]time.Time `json:"unlisted"`
 }
 
-// listing is the newest version of an index. Each of its packages is in one of the sets.
+// listing records the newest version of an index. Each of its packages is in one of the
+// sets Complete, Undecided and Open.
 type listing struct {
-	Index     attest.Digest `json:"index"`
-	LogSize   int64         `json:"logSize"` // up to which the sets are right; 0 if they may not be
-	Complete  ordered       `json:"complete"`
-	Undecided ordered       `json:"undecided"`
-	Open      ordered       `json:"open"` // each run asks for these again
+	Index   attest.Digest `json:"index"`
+	LogSize int64         `json:"logSize"` // log size up to which the sets are current; 0 if unknown
+	// Complete holds the packages that have valid evidence, and Undecided those without a
+	// decision.
+	Complete  ordered `json:"complete"`
+	Undecided ordered `json:"undecided"`
+	Open      ordered `json:"open"` // pending or failed; every run looks these up again
 }
 
+// needs reports whether file is the index itself, or one of its packages.
 func (l *listing) needs(file attest.Digest) bool {
 	return l.Complete.has(file) || l.Undecided.has(file) || l.Open.has(file) || l.Index == file
 }
@@ -67,7 +73,8 @@ func (v *inventory) meetsThreshold(file attest.Digest) bool {
 	return false
 }
 
-// recordOperators records whether the evidence that some files now have is below the threshold.
+// recordOperators records whether the current evidence of files has fewer operators than
+// the policy requires.
 func (v *inventory) recordOperators(files []attest.Digest, belowThreshold bool) {
 	for _, file := range files {
 		if belowThreshold {
@@ -78,7 +85,8 @@ func (v *inventory) recordOperators(files []attest.Digest, belowThreshold bool) 
 	}
 }
 
-// replace records the next version of an index, and when files with evidence have left it.
+// replace records next as the listing of the index name. Files of the previous listing that
+// have evidence, and that no index needs any more, become unlisted at now.
 func (v *inventory) replace(name string, next *listing, present set, now time.Time) {
 	before := v.Indexes[name]
 	v.Indexes[name] = next
@@ -93,7 +101,7 @@ func (v *inventory) replace(name string, next *listing, present set, now time.Ti
 	}
 }
 
-// prune deletes the evidence whose time is over.
+// prune deletes the evidence of the files that have been unlisted for [Retention].
 func (v *inventory) prune(dir *directory, now time.Time) error {
 	for file, since := range v.Unlisted {
 		if now.Sub(since) < Retention {
@@ -109,7 +117,7 @@ func (v *inventory) prune(dir *directory, now time.Time) error {
 	return nil
 }
 
-// parseInventory returns an empty inventory in place of a damaged one.
+// parseInventory parses data. If data is missing or damaged, it returns an empty inventory.
 func parseInventory(data []byte) *inventory {
 	var v inventory
 	err := json.Unmarshal(data, &v)
@@ -117,14 +125,15 @@ func parseInventory(data []byte) *inventory {
 		return &inventory{Invalid: set{}, BelowThreshold: set{}, Indexes: map[string]*listing{}, Unlisted: map[attest.Digest]time.Time{}}
 	}
 	if v.BelowThreshold == nil {
-		// An earlier version wrote it, and counted no operators. So all evidence is verified once more.
+		// An earlier version of the program wrote this inventory, and did not count
+		// operators. Verify all evidence again.
 		v.BelowThreshold = set{}
 		v.Policy = attest.Digest{}
 	}
 	return &v
 }
 
-// load reads the inventory and the names in the directory, once.
+// load reads the inventory and scans the directory, unless it has done so before.
 func (u *update) load() error {
 	if u.inventory != nil {
 		return nil
@@ -141,7 +150,8 @@ func (u *update) load() error {
 	return u.dir.scan()
 }
 
-// save stores the inventory, after the files that it speaks of.
+// save writes the inventory, if it was loaded. It first syncs the evidence that the
+// inventory describes.
 func (u *update) save() error {
 	if u.inventory == nil {
 		return nil

@@ -8,11 +8,12 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
-// Entries calls each for the entries of an index.
+// Entries iterates over an index: it calls each for every entry.
 type Entries func(each func(repoindex.Entry) error) error
 
-// namesOf returns the file names of a few packages, for a message. It asks their evidence first, because
-// a large index takes long to read, and the other indexes of the suite are not at hand.
+// namesOf returns a name for each of files, for use in a message. It looks in the evidence
+// first, because reading a large index is slow and the suite's other indexes are not
+// available. It then tries entries, which may be nil, and falls back to the digest.
 func (u *update) namesOf(files []attest.Digest, entries Entries) map[attest.Digest]string {
 	names := map[attest.Digest]string{}
 	unnamed := set{}
@@ -26,7 +27,7 @@ func (u *update) namesOf(files []attest.Digest, entries Entries) map[attest.Dige
 	if len(unnamed) == 0 || entries == nil {
 		return names
 	}
-	// If the index cannot be read, the digests must do.
+	// If the index cannot be read, the digests remain as names.
 	_ = entries(func(e repoindex.Entry) error {
 		if unnamed[e.SHA256] {
 			names[e.SHA256] = path.Base(e.File)
@@ -36,7 +37,8 @@ func (u *update) namesOf(files []attest.Digest, entries Entries) map[attest.Dige
 	return names
 }
 
-// nameInEvidence returns the name under which a file was built, or "" if its evidence does not tell.
+// nameInEvidence returns the base name that file has in the decision of its stored
+// evidence, or "" if there is none.
 func (u *update) nameInEvidence(file attest.Digest) string {
 	f, err := u.dir.read(file)
 	if err != nil || f.Release == nil || f.Release.Decision.Envelope == nil {

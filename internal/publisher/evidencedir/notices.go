@@ -10,7 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// writeNotices passes on what the coordinator has. Clients verify it.
+// writeNotices downloads the suite's notices (withdrawals and the admins' approvals) from
+// the coordinator, and writes them to the notices file. It does not verify them, because
+// clients do.
 func (u *update) writeNotices(ctx context.Context) error {
 	if err := u.downloadNotices(ctx); err != nil {
 		return err
@@ -50,8 +52,10 @@ func (u *update) downloadNotices(ctx context.Context) error {
 	}
 }
 
-// dropOldExemptions leaves out old exemptions if clients would not read all notices, because withdrawals matter
-// more. An approval of that age has ended, and so has every approval that it has shortened.
+// dropOldExemptions removes expired exemptions if the notices are too large for clients,
+// because withdrawals matter more. That is safe: an approval older than
+// [attest.MaxExemption] has ended, and so has every approval that it has shortened. path is
+// only used in the warning.
 func (u *update) dropOldExemptions(path string) {
 	if _, err := u.notices.Encode(); err == nil {
 		return
@@ -66,8 +70,8 @@ func (u *update) dropOldExemptions(path string) {
 	}
 }
 
-// encodeNewest omits the oldest withdrawals if clients would not read all: a full file must not keep
-// the next one from them.
+// encodeNewest encodes n. If n is too large for clients, it omits the oldest withdrawals
+// and returns their number, because a full file must not keep new withdrawals from clients.
 func encodeNewest(n repoevidence.Notices) (data []byte, omitted int, err error) {
 	for {
 		data, err = n.Encode()
@@ -80,8 +84,8 @@ func encodeNewest(n repoevidence.Notices) (data []byte, omitted int, err error) 
 	}
 }
 
-// exemptions has an entry for each file of an index that depends on an exemption. It is nil if clients count
-// the exemption, and otherwise says why only the signer does.
+// exemptions returns an entry for each file of index that depends on an exemption. The
+// value is nil if clients accept the exemption, and otherwise the reason why they do not.
 func (u *update) exemptions(index string) map[attest.Digest]error {
 	var known repoevidence.Known
 	var files []attest.Digest

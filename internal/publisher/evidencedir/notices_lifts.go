@@ -8,7 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// warnOfOutdatedLifts advises the renewal of each outdated lift on which a listed package depends.
+// warnOfOutdatedLifts warns about each outdated lift that a listed package depends on, and
+// advises its renewal. A lift is the admins' approval that ends a withdrawal. It is
+// outdated if the admins have changed since.
 func (u *update) warnOfOutdatedLifts(ctx context.Context) error {
 	lifts, err := query.OutdatedLifts(ctx, u.Conn, u.notices.Approvals, u.chain)
 	if err != nil {
@@ -28,7 +30,8 @@ func (u *update) warnOfOutdatedLifts(ctx context.Context) error {
 	return nil
 }
 
-// listsFileFreedBy reports whether an index lists a file that a lift has freed, and that no admin has withdrawn again.
+// listsFileFreedBy reports whether an index lists a file whose withdrawal was ended by
+// lift, and that no admin has withdrawn again.
 func (u *update) listsFileFreedBy(ctx context.Context, lift query.OutdatedLift) (bool, error) {
 	// A search by the lift's ID would return only the first files.
 	q := bus.ItemsRequest{Kind: bus.ItemLift, Keys: &bus.ItemKeys{Parties: []string{lift.By[0].String()}}}

@@ -11,8 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// keepServedNotices adds the notices of the served file that a restore has lost. The coordinator lacks
-// their statements, so clients and the next restore can get them only from this file.
+// keepServedNotices copies into u.notices those notices of the existing file at path that
+// the coordinator has lost in a restore from backup. Clients and the next restore can get
+// them only from this file.
 func (u *update) keepServedNotices(ctx context.Context, path string) error {
 	// A file that is missing or damaged has nothing to keep.
 	data, _ := userfile.ReadFile(path, repoevidence.MaxNotices)
@@ -21,8 +22,8 @@ func (u *update) keepServedNotices(ctx context.Context, path string) error {
 	return u.keepWithdrawals(ctx, path, served.Withdrawals)
 }
 
-// keepLifts keeps the lifts that the coordinator lacks. Without its lift, a client that has once seen a
-// withdrawal would refuse the file for ever.
+// keepLifts adds to u.notices the valid lifts in served that the coordinator lacks. Without
+// its lift, a client that has once seen a withdrawal would refuse the file forever.
 func (u *update) keepLifts(served []*attest.Envelope) {
 	current := map[attest.Digest]bool{}
 	for _, e := range u.notices.Approvals {
@@ -40,12 +41,14 @@ func (u *update) keepLifts(served []*attest.Envelope) {
 	}
 }
 
-// keepWithdrawals keeps the withdrawals that the coordinator does not serve, unless the admins have
-// lifted them. It warns about each withdrawal that the log does not have either.
+// keepWithdrawals adds to u.notices the withdrawals in served that the coordinator no
+// longer returns, unless the admins have lifted them. It warns about each kept withdrawal
+// that the log does not record as lost either.
 func (u *update) keepWithdrawals(ctx context.Context, path string, served []repoevidence.Withdrawal) error {
 	current := map[attest.Digest]bool{}
 	for _, w := range u.notices.Withdrawals {
-		// The withdrawal of a release names no file without the decisions, which may be lost too.
+		// The withdrawal of a release names its files through the decisions, which may be
+		// lost too. Without them, prefer the served copy.
 		current[w.Statement.Digest()] = len(w.Decisions) > 0 || w.Opening == nil
 	}
 	lifted := liftedBy(u.notices.Approvals)
@@ -97,8 +100,8 @@ func liftedBy(approvals []*attest.Envelope) map[attest.Digest]bool {
 	return lifted
 }
 
-// isLostAndInForce reports whether the log has a withdrawal of these files as a lost item that the
-// admins have not lifted.
+// isLostAndInForce reports whether the log records the withdrawal with the digest statement
+// as a lost item about one of files, and the admins have not lifted it.
 func (u *update) isLostAndInForce(ctx context.Context, statement attest.Digest, files []attest.Digest) (bool, error) {
 	isSame := func(item attest.LostWithdrawal) bool { return item.Statement == statement }
 	for _, file := range files {

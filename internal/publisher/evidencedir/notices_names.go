@@ -12,8 +12,9 @@ import (
 
 var errNameNotExempt = errors.New("it was not rebuilt, and the exemption of its name has ended")
 
-// addExemptNames completes the result of [update.exemptions] with the undecided files of an index
-// that depend on an exemption by name. Only the entries tell their names.
+// addExemptNames adds to exemptions, the result of [update.exemptions], the undecided files
+// of index that depend on an exemption by name. It needs entries for their package names,
+// and does nothing if entries is nil.
 func (u *update) addExemptNames(exemptions map[attest.Digest]error, index string, entries Entries) {
 	rules := u.rulesOf(index)
 	undecided := u.inventory.Indexes[index].Undecided
@@ -34,7 +35,8 @@ func (u *update) addExemptNames(exemptions map[attest.Digest]error, index string
 		case !errors.Is(err, repoevidence.ErrNotExempt):
 			exemptions[e.SHA256] = err
 		case !hasOwn && rules.Rule == attest.IndexAll:
-			// The coordinator passes on no exemption by name that has run out, but nothing else explains the file.
+			// The coordinator does not return expired exemptions by name, but nothing else
+			// explains why the file is listed.
 			exemptions[e.SHA256] = errNameNotExempt
 		}
 		return nil

@@ -11,18 +11,21 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// signingTimeout is how long an index waits for the signatures of its packages. The signer accepts it as
-// soon as they are decided, which is usually a moment earlier.
+// signingTimeout is how long an update waits for the signatures of an index's packages. The
+// signer accepts an index as soon as its packages are decided, which is usually a moment
+// before they are signed.
 const signingTimeout = 5 * time.Second
 
-// decisions has those about each file, the best first.
+// decisions maps each file to the decisions about it, best first.
 type decisions map[attest.Digest][]bus.FileDecision
 
+// waiting reports whether a release of file is decided, but not signed yet.
 func (d decisions) waiting(file attest.Digest) bool {
 	return slices.ContainsFunc(d[file], func(d bus.FileDecision) bool { return d.Evidence == bus.EvidenceWaiting })
 }
 
-// lookUpDecisions returns an entry for each of the files.
+// lookUpDecisions returns the decisions of suites about files. The result has a key for
+// every file, with a nil value if there is no decision.
 func (u *update) lookUpDecisions(ctx context.Context, suites []string, files []attest.Digest) (decisions, error) {
 	all := make(decisions, len(files))
 	for some := range slices.Chunk(files, bus.MaxListed) {
@@ -43,7 +46,8 @@ func (u *update) lookUpDecisions(ctx context.Context, suites []string, files []a
 	return all, nil
 }
 
-// awaitDecisions is lookUpDecisions with some patience for releases that are being signed.
+// awaitDecisions is like lookUpDecisions, but waits up to signingTimeout for releases that
+// are decided and not signed yet.
 func (u *update) awaitDecisions(ctx context.Context, suites []string, files []attest.Digest) (decisions, error) {
 	all := decisions{}
 	end := time.Now().Add(min(signingTimeout, time.Until(u.Deadline)))
@@ -65,12 +69,16 @@ func (u *update) awaitDecisions(ctx context.Context, suites []string, files []at
 	}
 }
 
-// supplyEvidence gives each file the evidence of its best decision that verifies, and prefers a decision with
-// enough operators. If none verifies, the file keeps what it has.
+// supplyEvidence stores for each file in all the evidence of its best decision that
+// verifies, and prefers a decision with enough operators. If none verifies, the file keeps
+// its current evidence. The reasons why files have no valid evidence are recorded in
+// u.problems.
 func (u *update) supplyEvidence(ctx context.Context, all decisions) error {
 	for file := range all {
-		u.problems[file] = errStopped // until evidence is stored, or fails for a reason of its own
+		u.problems[file] = errStopped // replaced below, if evidence is stored or fails for another reason
 	}
+	// Try each file's best decision first, then the next one for the files that still lack
+	// acceptable evidence.
 	for rank := range bus.MaxDecisions {
 		releases := map[attest.Digest][]attest.Digest{}
 		for file, d := range all {
@@ -100,7 +108,8 @@ func (u *update) supplyEvidence(ctx context.Context, all decisions) error {
 	return nil
 }
 
-// fetchRelease gives files the evidence of a release, unless they have it.
+// fetchRelease downloads and stores the evidence of release for those of files that do not
+// already have a valid copy of it.
 func (u *update) fetchRelease(ctx context.Context, release attest.Digest, files []attest.Digest) error {
 	var lacking []attest.Digest
 	for _, group := range u.dir.groupByInode(files) {
@@ -126,8 +135,9 @@ func (u *update) fetchRelease(ctx context.Context, release attest.Digest, files 
 	return u.store(ctx, reply.Evidence, lacking)
 }
 
-// recount reviews the evidence that some files share, unless it is known to have enough operators.
-// A run that was killed may have written evidence that the inventory does not describe.
+// recount verifies the evidence that files share again, unless the inventory shows that it
+// has enough operators. A run that was killed may have written evidence that the inventory
+// does not describe.
 func (u *update) recount(ctx context.Context, files []attest.Digest) error {
 	u.mu.Lock()
 	inDoubt := slices.ContainsFunc(files, func(file attest.Digest) bool { return !u.inventory.meetsThreshold(file) })
@@ -138,7 +148,8 @@ func (u *update) recount(ctx context.Context, files []attest.Digest) error {
 	return u.review(ctx, files)
 }
 
-// keepIfValid leaves files with the evidence that they have, and reports whether all of it is valid.
+// keepIfValid reports whether all files have valid evidence. It clears their problems, up
+// to the first file that has none.
 func (u *update) keepIfValid(files []attest.Digest) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -151,11 +162,13 @@ func (u *update) keepIfValid(files []attest.Digest) bool {
 	return true
 }
 
+// valid reports whether file has evidence that is not known to be invalid.
 func (u *update) valid(file attest.Digest) bool {
 	return u.dir.present[file] && !u.inventory.Invalid[file]
 }
 
-// acceptable reports whether clients accept the evidence of a file.
+// acceptable reports whether clients accept the evidence of file: it must be valid, and
+// have enough operators.
 func (u *update) acceptable(file attest.Digest) bool {
 	return u.valid(file) && !u.inventory.BelowThreshold[file]
 }
