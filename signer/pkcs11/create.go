@@ -43,7 +43,7 @@ func (d *Device) Generate(ctx context.Context, id string, t KeyType) (crypto.Pub
 				Template: slices.Concat(privateTemplate(kind), otherUses, name),
 			}
 			_, err := s.call(ctx, doing, request)
-			if answered(err, ckrAttributeTypeInvalid) {
+			if hasCode(err, ckrAttributeTypeInvalid) {
 				// AWS CloudHSM does not list this attribute. The other uses stay forbidden.
 				request.Template = slices.DeleteFunc(request.Template, func(a cryptoki.Attribute) bool { return a.Type == ckaSignRecover })
 				_, err = s.call(ctx, doing, request)
@@ -65,7 +65,7 @@ func (d *Device) Import(ctx context.Context, id string, private crypto.Signer) e
 		return err
 	}
 	held, err := d.ensure(ctx, id, func(ctx context.Context, s *session, name template) error {
-		return s.store(ctx, fmt.Sprintf("importing key %q", id), name, private)
+		return s.importKey(ctx, fmt.Sprintf("importing key %q", id), name, private)
 	})
 	if err == nil && !key.SamePublic(held, private.Public()) {
 		return fmt.Errorf("%w: the token has another key with the label %q; choose another id", key.ErrMisconfigured, d.config.URI.label(id))
@@ -81,7 +81,7 @@ func (d *Device) ensure(ctx context.Context, id string, create func(context.Cont
 	if !errors.Is(err, errNoKey) || nameOf(label).Type != ckaLabel {
 		return o.public, err
 	}
-	o, err = use(ctx, d, true, func(ctx context.Context, s *session) (object, error) {
+	o, err = runInSession(ctx, d, true, func(ctx context.Context, s *session) (object, error) {
 		// Again, because this is repeated if the answer to create is lost.
 		if o, err := s.findKey(ctx, label); !errors.Is(err, errNoKey) {
 			return o, err
@@ -120,14 +120,14 @@ func (s *session) unusedID(ctx context.Context) (cryptoki.Attribute, error) {
 	return cryptoki.Attribute{}, fmt.Errorf("%w: the token has no unused CKA_ID", key.ErrMisconfigured)
 }
 
-func (s *session) store(ctx context.Context, doing string, name template, private crypto.Signer) error {
+func (s *session) importKey(ctx context.Context, doing string, name template, private crypto.Signer) error {
 	create := func(parts ...template) error {
 		_, err := s.call(ctx, doing, cryptoki.Request{Call: cryptoki.Create, Template: slices.Concat(append(parts, name)...)})
 		return err
 	}
 	createPrivate := func(kind uint, values template) error {
 		err := create(privateTemplate(kind), values, otherUses)
-		if answered(err, ckrAttributeTypeInvalid) {
+		if hasCode(err, ckrAttributeTypeInvalid) {
 			// YubiHSM 2 refuses even the mention of uses that a type of key does not have.
 			err = create(privateTemplate(kind), values)
 		}
@@ -139,7 +139,7 @@ func (s *session) store(ctx context.Context, doing string, name template, privat
 			// The public key first, so that an interruption leaves no private key without it. A token
 			// that derives it from the private key refuses it.
 			point := data(ckaECPoint, slices.Concat(octetString, private[ed25519.SeedSize:]))
-			if err := create(publicTemplate(ckkECEdwards), template{curve, point}); spoilsSession(err) {
+			if err := create(publicTemplate(ckkECEdwards), template{curve, point}); needsNewSession(err) {
 				return err
 			}
 			return createPrivate(ckkECEdwards, template{curve, data(ckaValue, private.Seed())})
@@ -164,7 +164,7 @@ func (s *session) store(ctx context.Context, doing string, name template, privat
 // and other modules only the second.
 func withEitherCurve(create func(curve cryptoki.Attribute) error) error {
 	err := create(data(ckaECParams, curveName))
-	if answered(err, ckrCurveNotSupported, ckrDomainParamsInvalid, ckrAttributeValueInvalid, ckrTemplateInconsistent) {
+	if hasCode(err, ckrCurveNotSupported, ckrDomainParamsInvalid, ckrAttributeValueInvalid, ckrTemplateInconsistent) {
 		err = create(data(ckaECParams, curveOID))
 	}
 	return err

@@ -57,7 +57,7 @@ type Device struct {
 
 	life         context.Context // ends with Close
 	end          context.CancelFunc
-	turn         chan struct{} // full while the fields below are in use
+	sem          chan struct{} // full while the fields below are in use
 	session      *session      // nil until it is needed, and after a failure
 	outputLogged bool          // since the module last started
 }
@@ -80,7 +80,7 @@ func Open(c Config) (*Device, error) {
 	}
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	d := &Device{config: c, userPIN: pin.NewGuard(c.State), signaturePIN: pin.NewGuard(c.State), turn: make(chan struct{}, 1)}
+	d := &Device{config: c, userPIN: pin.NewGuard(c.State), signaturePIN: pin.NewGuard(c.State), sem: make(chan struct{}, 1)}
 	d.life, d.end = context.WithCancel(context.Background())
 	return d, nil
 }
@@ -124,7 +124,7 @@ func (d *Device) OpenSHA256(ctx context.Context, id string) (key.SHA256Key, erro
 	}
 	k := &tokenKey{device: d, label: d.config.URI.label(id), public: o.public}
 	return key.NewSHA256Key(id, k.public, func(ctx context.Context, digest []byte) ([]byte, error) {
-		return k.ask(ctx, ckmRSAPKCS, key.SHA256DigestInfo(digest))
+		return k.requestSignature(ctx, ckmRSAPKCS, key.SHA256DigestInfo(digest))
 	})
 }
 
@@ -149,7 +149,7 @@ func (d *Device) lookUp(ctx context.Context, id string) (object, error) {
 	if err := key.CheckID(id); err != nil {
 		return object{}, err
 	}
-	return use(ctx, d, false, func(ctx context.Context, s *session) (object, error) {
+	return runInSession(ctx, d, false, func(ctx context.Context, s *session) (object, error) {
 		return s.findKey(ctx, d.config.URI.label(id))
 	})
 }
@@ -157,15 +157,15 @@ func (d *Device) lookUp(ctx context.Context, id string) (object, error) {
 // Close implements [key.Device]. It returns when [Program] has ended.
 func (d *Device) Close() error {
 	d.end()
-	d.turn <- struct{}{}
+	d.sem <- struct{}{}
 	d.disconnect()
-	<-d.turn
+	<-d.sem
 	return nil
 }
 
-// use runs work with the session. If ctx ends first, work goes on without the caller. An impatient
+// runInSession runs work with the session. If ctx ends first, work goes on without the caller. An impatient
 // health check thus neither interrupts a login nor keeps a slow module from ever starting.
-func use[T any](ctx context.Context, d *Device, writable bool, work func(context.Context, *session) (T, error)) (T, error) {
+func runInSession[T any](ctx context.Context, d *Device, writable bool, work func(context.Context, *session) (T, error)) (T, error) {
 	type result struct {
 		value T
 		err   error
@@ -175,13 +175,13 @@ func use[T any](ctx context.Context, d *Device, writable bool, work func(context
 		return none, err
 	}
 	select {
-	case d.turn <- struct{}{}:
+	case d.sem <- struct{}{}:
 	case <-ctx.Done():
 		return none, ctx.Err()
 	}
 	done := make(chan result, 1)
 	go func() {
-		defer func() { <-d.turn }()
+		defer func() { <-d.sem }()
 		var r result
 		r.err = d.withSession(writable, func(s *session) (err error) {
 			r.value, err = work(d.life, s)
@@ -205,7 +205,7 @@ func (d *Device) withSession(writable bool, work func(*session) error) error {
 	}
 	if s := d.session; s != nil && (s.writable || !writable) && s.loggedIn(d.life) {
 		err := work(s)
-		if !spoilsSession(err) {
+		if !needsNewSession(err) {
 			return err
 		}
 		if !errors.Is(err, errStale) && !errors.Is(err, key.ErrClosed) {
@@ -218,14 +218,14 @@ func (d *Device) withSession(writable bool, work func(*session) error) error {
 		return err
 	}
 	err = work(d.session)
-	if spoilsSession(err) {
+	if needsNewSession(err) {
 		d.disconnect()
 	}
 	return err
 }
 
-// spoilsSession is false for an answer that a new session would give as well.
-func spoilsSession(err error) bool { return err != nil && !errors.Is(err, key.ErrMisconfigured) }
+// needsNewSession is false for an answer that a new session would give as well.
+func needsNewSession(err error) bool { return err != nil && !errors.Is(err, key.ErrMisconfigured) }
 
 func (d *Device) disconnect() {
 	if d.session != nil {

@@ -56,8 +56,8 @@ func (e *moduleError) meaning() (string, error) {
 	}
 }
 
-// answered reports whether err is the module's answer, with one of the codes.
-func answered(err error, codes ...uint) bool {
+// hasCode reports whether err is the module's answer, with one of the codes.
+func hasCode(err error, codes ...uint) bool {
 	e, ok := errors.AsType[*moduleError](err)
 	return ok && slices.Contains(codes, e.code)
 }

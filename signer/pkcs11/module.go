@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	// generateTime limits the generation of a key. Small devices take minutes for RSA-4096.
-	generateTime = 15 * time.Minute
+	// generateTimeout limits the generation of a key. Small devices take minutes for RSA-4096.
+	generateTimeout = 15 * time.Minute
 
-	// stopTime is how long the program has to end by itself.
-	stopTime = 5 * time.Second
+	// stopTimeout is how long the program has to end by itself.
+	stopTimeout = 5 * time.Second
 
 	// maxOutputBytes is how much of what a module prints is kept for an error.
 	maxOutputBytes = 400
@@ -71,15 +71,15 @@ func (d *Device) startModule(ctx context.Context) (*module, error) {
 	m.stop()
 	// The output is shown only here, before any PIN: a module that is being debugged prints its
 	// arguments. It is not in the error's text, which can become public.
-	said := words.Plain(strings.Join(strings.Fields(string(m.output)), " "))
-	if said == "" {
+	output := words.Plain(strings.Join(strings.Fields(string(m.output)), " "))
+	if output == "" {
 		return nil, err
 	}
 	if !d.outputLogged {
-		c.Logger.WarnContext(ctx, "the PKCS #11 module does not start", slog.String("output", said))
+		c.Logger.WarnContext(ctx, "the PKCS #11 module does not start", slog.String("output", output))
 		d.outputLogged = true
 	}
-	return nil, failure.Advise(err, "the module printed: %s", said)
+	return nil, failure.Advise(err, "the module printed: %s", output)
 }
 
 // call returns a [moduleError] if the module answers with a failure. After any other error, only stop
@@ -87,7 +87,7 @@ func (d *Device) startModule(ctx context.Context) (*module, error) {
 func (m *module) call(ctx context.Context, doing string, r cryptoki.Request) (cryptoki.Answer, error) {
 	limit := m.timeout
 	if r.Call == cryptoki.Generate {
-		limit = max(limit, generateTime)
+		limit = max(limit, generateTimeout)
 	}
 	within, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -124,7 +124,7 @@ func (m *module) call(ctx context.Context, doing string, r cryptoki.Request) (cr
 // stop returns when the program has ended. It may be called again.
 func (m *module) stop() {
 	_ = m.requests.Close() // the program then closes its session
-	m.process.Stop(stopTime)
+	m.process.Stop(stopTimeout)
 	_ = m.answers.Close()
 }
 

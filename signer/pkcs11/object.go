@@ -35,9 +35,9 @@ var (
 	pointPrefixes = [][]byte{nil, octetString, bitString}
 )
 
-// absenceTime is how long a session is believed when it says that a key does not exist. Modules list
+// absenceLifetime is how long a session is believed when it says that a key does not exist. Modules list
 // their keys only when they start, or find nothing once their token has been unplugged.
-const absenceTime = time.Minute
+const absenceLifetime = time.Minute
 
 var (
 	errNoKey    = errors.New("no private key")
@@ -71,7 +71,7 @@ func (s *session) findKey(ctx context.Context, label string) (object, error) {
 	switch {
 	case err != nil:
 		return object{}, err
-	case len(found) == 0 && (s.found[label] || time.Since(s.began) > absenceTime):
+	case len(found) == 0 && (s.found[label] || time.Since(s.began) > absenceLifetime):
 		return object{}, errStale // so that a new session is asked
 	case len(found) == 0:
 		return object{}, fmt.Errorf("%w: token %q has %w %q; check the token, or name the label with key-label in the URI", key.ErrMisconfigured, s.token.Label, errNoKey, label)
@@ -166,7 +166,7 @@ func (s *session) read(ctx context.Context, handle uint, types ...uint) (attribu
 	values := attributes{}
 	for _, t := range types {
 		a, err := s.call(ctx, "reading a key", cryptoki.Request{Call: cryptoki.Read, Object: handle, Attribute: t})
-		if err != nil && !answered(err, ckrAttributeTypeInvalid, ckrAttributeSensitive) {
+		if err != nil && !hasCode(err, ckrAttributeTypeInvalid, ckrAttributeSensitive) {
 			return nil, err
 		}
 		values[t] = a.Data

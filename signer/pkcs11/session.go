@@ -54,7 +54,7 @@ func (d *Device) connect(ctx context.Context, writable bool) (*session, error) {
 // open opens the session. Before version 5.5, the module of AWS CloudHSM has none that only reads.
 func (s *session) open(ctx context.Context) error {
 	_, err := s.call(ctx, "opening a session", cryptoki.Request{Call: cryptoki.Open, Slot: s.token.Slot, Writable: s.writable})
-	if !s.writable && answered(err, ckrFunctionFailed) {
+	if !s.writable && hasCode(err, ckrFunctionFailed) {
 		s.writable = true
 		if s.open(ctx) == nil { // else the first error counts: a token may permit no writing
 			return nil
@@ -76,7 +76,7 @@ func (m *module) findToken(ctx context.Context, u URI) (cryptoki.Token, error) {
 	case len(selected) == 1:
 		return selected[0], nil
 	case len(selected) > 1:
-		return cryptoki.Token{}, fmt.Errorf("%w: %d tokens match the URI; add %s= to it, as pkcs11-tool --list-slots shows it; their labels: %s", key.ErrLocked, len(selected), distinguishing(selected), labels(selected))
+		return cryptoki.Token{}, fmt.Errorf("%w: %d tokens match the URI; add %s= to it, as pkcs11-tool --list-slots shows it; their labels: %s", key.ErrLocked, len(selected), distinguishingSelector(selected), labels(selected))
 	case len(present) > 0:
 		return cryptoki.Token{}, fmt.Errorf("%w: no token matches the URI; connect it, or correct the URI; the module has: %s", key.ErrUnavailable, labels(present))
 	default:
@@ -157,11 +157,11 @@ func (d *Device) login(ctx context.Context, s *session, user uint, guard *pin.Gu
 	_, err = s.call(context.WithoutCancel(ctx), "logging in", cryptoki.Request{Call: cryptoki.Login, User: user, Data: secret})
 	withheld := try.End(outcome(err))
 	switch e, ok := errors.AsType[*moduleError](err); {
-	case withheld == nil && answered(err, ckrUserAlreadyLoggedIn):
+	case withheld == nil && hasCode(err, ckrUserAlreadyLoggedIn):
 		return nil
 	case withheld == nil:
 		return err
-	case answered(err, ckrPINLocked, ckrPINExpired):
+	case hasCode(err, ckrPINLocked, ckrPINExpired):
 		return fmt.Errorf("%w; %w", err, withheld)
 	case ok:
 		return guardError(fmt.Errorf("token %q answered %s: %w", s.token.Label, e.name, withheld))
@@ -176,9 +176,9 @@ func outcome(err error) pin.Outcome {
 	case err == nil:
 		return pin.Accepted
 	// YubiHSM 2 answers CKR_ARGUMENTS_BAD to a PIN of the wrong length.
-	case answered(err, ckrPINIncorrect, ckrPINInvalid, ckrPINLenRange, ckrPINLocked, ckrPINExpired, ckrArgumentsBad):
+	case hasCode(err, ckrPINIncorrect, ckrPINInvalid, ckrPINLenRange, ckrPINLocked, ckrPINExpired, ckrArgumentsBad):
 		return pin.Refused
-	case answered(err, ckrUserAlreadyLoggedIn, ckrUserPINNotInitialized, ckrTokenNotPresent, ckrSessionCount, ckrSessionHandleInvalid):
+	case hasCode(err, ckrUserAlreadyLoggedIn, ckrUserPINNotInitialized, ckrTokenNotPresent, ckrSessionCount, ckrSessionHandleInvalid):
 		return pin.Unchecked
 	default:
 		return pin.Unknown

@@ -34,7 +34,7 @@ func (k *tokenKey) Sign(ctx context.Context, digest []byte) ([]byte, error) {
 	if _, ok := k.public.(*rsa.PublicKey); ok {
 		mechanism, message = ckmRSAPKCS, slices.Concat(sha512DigestInfo, digest)
 	}
-	signature, err := k.ask(ctx, mechanism, message)
+	signature, err := k.requestSignature(ctx, mechanism, message)
 	if err != nil {
 		return nil, err
 	}
@@ -44,9 +44,9 @@ func (k *tokenKey) Sign(ctx context.Context, digest []byte) ([]byte, error) {
 	return signature, nil
 }
 
-// ask returns the token's signature over a message. The caller verifies it.
-func (k *tokenKey) ask(ctx context.Context, mechanism uint, message []byte) ([]byte, error) {
-	return use(ctx, k.device, false, func(ctx context.Context, s *session) ([]byte, error) {
+// requestSignature returns the token's signature over a message. The caller verifies it.
+func (k *tokenKey) requestSignature(ctx context.Context, mechanism uint, message []byte) ([]byte, error) {
+	return runInSession(ctx, k.device, false, func(ctx context.Context, s *session) ([]byte, error) {
 		return k.sign(ctx, s, mechanism, message)
 	})
 }

@@ -45,7 +45,7 @@ type URI struct {
 // selectors are the attributes that select a token.
 var selectors = []string{"token", "manufacturer", "model", "serial", "slot-id"}
 
-var variable = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*=`)
+var envAssignment = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*=`)
 
 // ParseURI refuses a URI with a PIN or with an attribute that it would have to ignore. Errors quote no
 // value, which could be a PIN.
@@ -118,7 +118,7 @@ func (u *URI) setQuery(name, value string) error {
 		return fmt.Errorf("%q is given twice", name)
 	case name == "module-path":
 		u.Module = value
-	case name == "module-env" && !variable.MatchString(value):
+	case name == "module-env" && !envAssignment.MatchString(value):
 		return errors.New("expected module-env=NAME=VALUE")
 	case name == "module-env":
 		u.Env = append(u.Env, value)
@@ -154,9 +154,9 @@ func (u URI) selects(t cryptoki.Token) bool {
 	return true
 }
 
-// distinguishing returns a selector in which some tokens differ. OpenSC shows an OpenPGP card as two
+// distinguishingSelector returns a selector in which some tokens differ. OpenSC shows an OpenPGP card as two
 // tokens with one serial number. The slot comes last, because its number can change.
-func distinguishing(tokens []cryptoki.Token) string {
+func distinguishingSelector(tokens []cryptoki.Token) string {
 	first := attributesOf(tokens[0])
 	for _, name := range []string{"serial", "token"} {
 		if slices.ContainsFunc(tokens, func(t cryptoki.Token) bool { return attributesOf(t)[name] != first[name] }) {

@@ -19,8 +19,8 @@ import (
 
 const directoryMode = 0o700
 
-// whatToDo ends every error message about lost promises.
-const whatToDo = "what was promised there is not known, and nothing is signed; " +
+// lostAdvice ends every error message about lost promises.
+const lostAdvice = "what was promised there is not known, and nothing is signed; " +
 	"docs/operate/troubleshooting.md, \"The signer's promises are damaged\", says what to do"
 
 var (
@@ -115,7 +115,7 @@ func Open(c Config) (*Book, error) {
 	path := filepath.Join(c.Directory, fileName)
 	_, err := os.Lstat(path)
 	if c.Used && errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("opening the signer's promises: %s is missing, but this signer has run before: %s", path, whatToDo)
+		return nil, fmt.Errorf("opening the signer's promises: %s is missing, but this signer has run before: %s", path, lostAdvice)
 	}
 	b.file, err = openFile(path)
 	if err != nil {
@@ -123,7 +123,7 @@ func Open(c Config) (*Book, error) {
 	}
 	cut, err := b.file.load(b.loadLine)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("reading the signer's promises: %s is damaged: %w; %s", path, err, whatToDo), b.Close())
+		return nil, errors.Join(fmt.Errorf("reading the signer's promises: %s is damaged: %w; %s", path, err, lostAdvice), b.Close())
 	}
 	b.earlier = uint32(len(b.decisions))
 	b.count.Set(float64(len(b.promised)))

@@ -31,7 +31,7 @@ func openFile(path string) (*file, error) {
 }
 
 // load calls take for each line, and cuts off a torn line at the end. It returns how many bytes it cut off.
-func (c *file) load(take func(line) error) (cut int64, err error) {
+func (c *file) load(visit func(line) error) (cut int64, err error) {
 	info, err := c.f.Stat()
 	if err != nil {
 		return 0, err
@@ -54,7 +54,7 @@ func (c *file) load(take func(line) error) (cut int64, err error) {
 		if err != nil {
 			return 0, fmt.Errorf("line %d: %w", n, err)
 		}
-		if err := take(l); err != nil {
+		if err := visit(l); err != nil {
 			return 0, fmt.Errorf("line %d: %w", n, err)
 		}
 		intact = end

@@ -16,8 +16,8 @@ import (
 // PIN is the user's PIN of every token.
 const PIN = "correct-pin"
 
-// built keeps the program between runs: Go links it again only if its source has changed.
-var built = sync.OnceValues(func() (string, error) {
+// buildProgram keeps the program between runs: Go links it again only if its source has changed.
+var buildProgram = sync.OnceValues(func() (string, error) {
 	mod, err := exec.Command("go", "env", "GOMOD").Output()
 	if err != nil {
 		return "", err
@@ -36,7 +36,7 @@ var built = sync.OnceValues(func() (string, error) {
 // Program builds reprosign-pkcs11 and returns its path.
 func Program(t *testing.T) string {
 	t.Helper()
-	path, err := built()
+	path, err := buildProgram()
 	testkit.Check(t, err)
 	return path
 }
