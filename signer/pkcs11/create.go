@@ -27,8 +27,9 @@ const (
 
 var rsaBits = map[KeyType]uint{RSA2048: 2048, RSA4096: 4096}
 
-// Generate has the token create a key that only signs and never leaves it. If the token has a key
-// with this id, of whatever type, Generate keeps that one. It returns the public key.
+// Generate creates a key in the token that can only sign and cannot be extracted, and
+// returns its public key. If the token already has a key with this id, of whatever type,
+// Generate keeps that key and returns its public key.
 func (d *Device) Generate(ctx context.Context, id string, t KeyType) (crypto.PublicKey, error) {
 	bits, isRSA := rsaBits[t]
 	if t != Ed25519 && !isRSA {
@@ -57,9 +58,9 @@ func (d *Device) Generate(ctx context.Context, id string, t KeyType) (crypto.Pub
 	})
 }
 
-// Import stores an ed25519.PrivateKey or an *rsa.PrivateKey, so that it only signs and never leaves
-// the token again. It does nothing if the token has this key under the id, and refuses to replace
-// another.
+// Import stores an ed25519.PrivateKey or an *rsa.PrivateKey in the token, so that it can
+// only sign and cannot be extracted. It does nothing if the token already has this key
+// under id, and returns an error if it has a different key.
 func (d *Device) Import(ctx context.Context, id string, private crypto.Signer) error {
 	if err := key.CheckPublic(private.Public()); err != nil {
 		return err
@@ -73,16 +74,19 @@ func (d *Device) Import(ctx context.Context, id string, private crypto.Signer) e
 	return err
 }
 
-// ensure calls create, with the label and a new CKA_ID, unless the key exists.
+// ensure returns the public key of the key id. If the key does not exist, it first calls
+// create with a template that holds the label and an unused CKA_ID. It does not create a
+// key that is named by its CKA_ID.
 func (d *Device) ensure(ctx context.Context, id string, create func(context.Context, *session, template) error) (crypto.PublicKey, error) {
-	// First in a session that only reads: a token with existing keys may permit no other.
+	// Look in a read-only session first, because a token with existing keys may permit no
+	// other kind.
 	o, err := d.lookUp(ctx, id)
 	label := d.config.URI.label(id)
 	if !errors.Is(err, errNoKey) || nameOf(label).Type != ckaLabel {
 		return o.public, err
 	}
 	o, err = runInSession(ctx, d, true, func(ctx context.Context, s *session) (object, error) {
-		// Again, because this is repeated if the answer to create is lost.
+		// Look again, because this function is retried if the response to create is lost.
 		if o, err := s.findKey(ctx, label); !errors.Is(err, errNoKey) {
 			return o, err
 		}
@@ -92,7 +96,8 @@ func (d *Device) ensure(ctx context.Context, id string, create func(context.Cont
 	return o.public, err
 }
 
-// addKey has create make a key with a label, and returns it.
+// addKey calls create to make a key with label and an unused CKA_ID, and returns the new
+// key.
 func (s *session) addKey(ctx context.Context, label string, create func(context.Context, *session, template) error) (object, error) {
 	unused, err := s.unusedID(ctx)
 	if err != nil {
@@ -106,8 +111,9 @@ func (s *session) addKey(ctx context.Context, label string, create func(context.
 	return s.findKey(ctx, label)
 }
 
-// unusedID returns a CKA_ID of two bytes. A YubiHSM 2 needs a further object, and the right to store
-// it, for any other length, and takes 0 for none.
+// unusedID returns a random CKA_ID of two bytes that no private key has. For any other
+// length a YubiHSM 2 needs a further object, and the right to store it. It also treats the
+// ID 0 as unset.
 func (s *session) unusedID(ctx context.Context) (cryptoki.Attribute, error) {
 	for range 16 {
 		id := data(ckaID, make([]byte, 2))
@@ -136,8 +142,9 @@ func (s *session) importKey(ctx context.Context, doing string, name template, pr
 	switch private := private.(type) {
 	case ed25519.PrivateKey:
 		return withEitherCurve(func(curve cryptoki.Attribute) error {
-			// The public key first, so that an interruption leaves no private key without it. A token
-			// that derives it from the private key refuses it.
+			// Store the public key first, so that an interruption leaves no private key
+			// without it. A token that derives the public key from the private key refuses
+			// this, which is ignored.
 			point := data(ckaECPoint, slices.Concat(octetString, private[ed25519.SeedSize:]))
 			if err := create(publicTemplate(ckkECEdwards), template{curve, point}); needsNewSession(err) {
 				return err
@@ -160,8 +167,9 @@ func (s *session) importKey(ctx context.Context, doing string, name template, pr
 	}
 }
 
-// withEitherCurve names Ed25519 in both ways that the standard has. YubiHSM 2 knows only the first,
-// and other modules only the second.
+// withEitherCurve calls create with Ed25519 identified by its name, and if the token
+// rejects that, by its OID. The standard allows both. YubiHSM 2 accepts only the name, and
+// some other modules only the OID.
 func withEitherCurve(create func(curve cryptoki.Attribute) error) error {
 	err := create(data(ckaECParams, curveName))
 	if hasCode(err, ckrCurveNotSupported, ckrDomainParamsInvalid, ckrAttributeValueInvalid, ckrTemplateInconsistent) {
@@ -184,5 +192,6 @@ func privateTemplate(kind uint) template {
 	}
 }
 
-// otherUses forbids what SoftHSM 2 and others permit a private key by default.
+// otherUses turns off the uses that SoftHSM 2 and other tokens allow a private key by
+// default.
 var otherUses = template{no(ckaDecrypt), no(ckaUnwrap), no(ckaSignRecover)}

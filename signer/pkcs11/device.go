@@ -35,11 +35,12 @@ const (
 // Config describes a device. Only URI is required.
 type Config struct {
 	URI URI
-	// PIN is called for each login, so the PIN can be corrected while the device is open. For a token
-	// without a PIN it is nil, or returns none.
+	// PIN is called for each login, so the PIN can be corrected while the device is open.
+	// For a token without a PIN it is nil, or returns an empty PIN.
 	PIN func() ([]byte, error)
-	// State is the directory in which a refused PIN is recorded. If it is empty, that is remembered
-	// only until the device is closed, which is not enough for a service.
+	// State is the directory in which a refused PIN is recorded. If it is empty, the
+	// refusal is kept only in memory until the device is closed, which is not enough for a
+	// service.
 	State string
 	// Program is the path of [Program]. By default it is beside the running program, or in PATH.
 	Program string
@@ -51,23 +52,24 @@ type Config struct {
 // Device is a token. It is safe for concurrent use.
 type Device struct {
 	config Config
-	// A token may have another PIN for each signature than for the session. With one guard, the
-	// success of one would vouch for the other.
+	// A token may require a different PIN for each signature than for the session. Each PIN
+	// has its own guard, so that a successful login of one kind does not vouch for the
+	// other.
 	userPIN, signaturePIN *pin.Guard
 
 	life         context.Context // ends with Close
 	end          context.CancelFunc
-	sem          chan struct{} // full while the fields below are in use
+	sem          chan struct{} // the lock for the fields below
 	session      *session      // nil until it is needed, and after a failure
-	outputLogged bool          // since the module last started
+	outputLogged bool          // a failed start's output was logged; reset by a successful start
 }
 
 var _ key.SHA256Device = (*Device)(nil)
 
 var _ key.SHA256Device = (*Device)(nil)
 
-// Open checks that the module and [Program] are installed. It does not yet ask the token, which may
-// be absent. The error is [key.ErrMisconfigured].
+// Open checks that the module and [Program] are installed, and returns the device. It does
+// not contact the token, which may be absent. An error wraps [key.ErrMisconfigured].
 func Open(c Config) (*Device, error) {
 	if c.Program == "" {
 		var err error
@@ -85,7 +87,8 @@ func Open(c Config) (*Device, error) {
 	return d, nil
 }
 
-// RequiresPIN finds the token of a configuration, and reports whether it requires a PIN. It sends none.
+// RequiresPIN finds the token that c selects, and reports whether it requires a PIN. It
+// does not log in.
 func RequiresPIN(ctx context.Context, c Config) (bool, error) {
 	d, err := Open(c)
 	if err != nil {
@@ -163,8 +166,9 @@ func (d *Device) Close() error {
 	return nil
 }
 
-// runInSession runs work with the session. If ctx ends first, work goes on without the caller. An impatient
-// health check thus neither interrupts a login nor keeps a slow module from ever starting.
+// runInSession runs work with the device's session, in another goroutine. If ctx ends
+// first, it returns, but work continues. So a health check with a short timeout neither
+// interrupts a login nor keeps a slow module from ever starting.
 func runInSession[T any](ctx context.Context, d *Device, writable bool, work func(context.Context, *session) (T, error)) (T, error) {
 	type result struct {
 		value T
@@ -197,8 +201,10 @@ func runInSession[T any](ctx context.Context, d *Device, writable bool, work fun
 	}
 }
 
-// withSession repeats work once if it fails in an old session. Sessions expire, and many modules
-// notice a token that was plugged in again only when they start.
+// withSession calls work with a session, and connects first if necessary. If work fails in
+// an existing session with an error that [needsNewSession], it restarts the module and
+// retries once. Sessions expire, and many modules detect a reconnected token only when they
+// start. The caller holds d.sem.
 func (d *Device) withSession(writable bool, work func(*session) error) error {
 	if d.life.Err() != nil {
 		return key.ErrClosed
@@ -224,7 +230,8 @@ func (d *Device) withSession(writable bool, work func(*session) error) error {
 	return err
 }
 
-// needsNewSession is false for an answer that a new session would give as well.
+// needsNewSession reports whether a new session might avoid err. That is assumed for every
+// error except key.ErrMisconfigured.
 func needsNewSession(err error) bool { return err != nil && !errors.Is(err, key.ErrMisconfigured) }
 
 func (d *Device) disconnect() {

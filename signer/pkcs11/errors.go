@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// moduleError is a call that the module answered with a failure. It wraps the kind of package key.
+// moduleError is an error code that the module returned for a call. It unwraps to the
+// matching error of package key.
 type moduleError struct {
 	doing string
 	code  uint
@@ -56,14 +57,15 @@ func (e *moduleError) meaning() (string, error) {
 	}
 }
 
-// hasCode reports whether err is the module's answer, with one of the codes.
+// hasCode reports whether err is a [moduleError] with one of codes.
 func hasCode(err error, codes ...uint) bool {
 	e, ok := errors.AsType[*moduleError](err)
 	return ok && slices.Contains(codes, e.code)
 }
 
-// adviseOnModule adds to a failure of the NetHSM's module that this device needs none. Version 2 of
-// that module names a new key after its CKA_ID, and announces too few bytes for an Ed25519 signature.
+// adviseOnModule adds advice to err if the token is a NetHSM, which the signer can use
+// without a PKCS #11 module. Version 2 of the NetHSM's module names a new key after its
+// CKA_ID, and reports too short a length for an Ed25519 signature.
 func (s *session) adviseOnModule(err error) error {
 	if err == nil || s.token.Model != "NetHSM" {
 		return err

@@ -21,14 +21,15 @@ const (
 	// generateTimeout limits the generation of a key. Small devices take minutes for RSA-4096.
 	generateTimeout = 15 * time.Minute
 
-	// stopTimeout is how long the program has to end by itself.
+	// stopTimeout is how long the program has to exit by itself.
 	stopTimeout = 5 * time.Second
 
-	// maxOutputBytes is how much of what a module prints is kept for an error.
+	// maxOutputBytes is how much of a module's output is kept for an error.
 	maxOutputBytes = 400
 )
 
-// module is a running [Program] that has loaded the module. It takes one call at a time.
+// module is a running [Program] that has loaded the PKCS #11 module. It handles one call at
+// a time.
 type module struct {
 	process           *process.Process
 	requests, answers *os.File
@@ -55,7 +56,7 @@ func (d *Device) startModule(ctx context.Context) (*module, error) {
 		Program: c.Program, Args: []string{cryptoki.Protocol}, Env: c.URI.Env,
 		Stdin: theirRequests, Stdout: theirAnswers, Stderr: &m.output,
 	})
-	// With these open, the end of the program would go unnoticed.
+	// Close the child's ends of the pipes, or its exit would go unnoticed.
 	_, _ = theirRequests.Close(), theirAnswers.Close()
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", key.ErrUnavailable, errors.Join(err, requests.Close(), answers.Close()))
@@ -82,8 +83,9 @@ func (d *Device) startModule(ctx context.Context) (*module, error) {
 	return nil, failure.Advise(err, "the module printed: %s", output)
 }
 
-// call returns a [moduleError] if the module answers with a failure. After any other error, only stop
-// may be called.
+// call sends r to the module and returns its response. doing describes the call in errors.
+// If the module returns an error code, the error is a [moduleError]. After any other error,
+// only stop may be called.
 func (m *module) call(ctx context.Context, doing string, r cryptoki.Request) (cryptoki.Answer, error) {
 	limit := m.timeout
 	if r.Call == cryptoki.Generate {
@@ -100,7 +102,7 @@ func (m *module) call(ctx context.Context, doing string, r cryptoki.Request) (cr
 		err = m.conn.Receive(&a)
 	}
 	if !interrupt() {
-		err = os.ErrDeadlineExceeded // even after an answer, because the pipes take no further call
+		err = os.ErrDeadlineExceeded // even after a response, because the pipes' deadlines have passed
 	}
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -121,7 +123,7 @@ func (m *module) call(ctx context.Context, doing string, r cryptoki.Request) (cr
 	return a, nil
 }
 
-// stop returns when the program has ended. It may be called again.
+// stop ends the program and waits for it to exit. It may be called more than once.
 func (m *module) stop() {
 	_ = m.requests.Close() // the program then closes its session
 	m.process.Stop(stopTimeout)

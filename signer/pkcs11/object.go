@@ -27,16 +27,17 @@ var (
 	ed25519Curves = [][]byte{curveName, curveOID, curveOfGnuPG}
 )
 
-// What precedes the 32 bytes of an Ed25519 key in CKA_EC_POINT. The standard asks for nothing since
-// version 3.1, and was unclear before.
+// The prefixes that may precede the 32 bytes of an Ed25519 key in CKA_EC_POINT. Since
+// version 3.1 the standard specifies no prefix; earlier versions were unclear.
 var (
 	octetString   = []byte{0x04, 0x20}
 	bitString     = []byte{0x03, 0x21, 0x00}
 	pointPrefixes = [][]byte{nil, octetString, bitString}
 )
 
-// absenceLifetime is how long a session is believed when it says that a key does not exist. Modules list
-// their keys only when they start, or find nothing once their token has been unplugged.
+// absenceLifetime is how long after its start a session's report of a missing key is
+// trusted. Some modules list their keys only when they start, or find nothing once their
+// token has been unplugged.
 const absenceLifetime = time.Minute
 
 var (
@@ -52,10 +53,12 @@ type object struct {
 	alwaysAuthenticate bool // each signature requires the PIN
 }
 
-// attributes are values of an object. Those that the module does not give are empty.
+// attributes holds an object's attribute values by type. An attribute that the module does
+// not return is empty.
 type attributes map[uint][]byte
 
-// nameOf returns the attribute by which a label names a key.
+// nameOf returns the attribute that identifies the key with label: CKA_ID if label has the
+// form id.HEX, and otherwise CKA_LABEL.
 func nameOf(label string) cryptoki.Attribute {
 	if digits, ok := strings.CutPrefix(label, "id."); ok {
 		if value, err := hex.DecodeString(digits); err == nil && len(value) > 0 {
@@ -65,14 +68,17 @@ func nameOf(label string) cryptoki.Attribute {
 	return data(ckaLabel, []byte(label))
 }
 
+// findKey returns the private key with label, and its public key. It fails if there are
+// several, or if the key may not sign. If there is none, the error wraps errNoKey, or is
+// errStale if the session may be out of date.
 func (s *session) findKey(ctx context.Context, label string) (object, error) {
-	// Not by CKA_SIGN or CKA_KEY_TYPE: with them, YubiHSM 2 finds no Ed25519 key.
+	// Do not filter by CKA_SIGN or CKA_KEY_TYPE: with them, YubiHSM 2 finds no Ed25519 key.
 	found, err := s.find(ctx, ckoPrivateKey, nameOf(label))
 	switch {
 	case err != nil:
 		return object{}, err
 	case len(found) == 0 && (s.found[label] || time.Since(s.began) > absenceLifetime):
-		return object{}, errStale // so that a new session is asked
+		return object{}, errStale // makes the caller retry in a new session
 	case len(found) == 0:
 		return object{}, fmt.Errorf("%w: token %q has %w %q; check the token, or name the label with key-label in the URI", key.ErrMisconfigured, s.token.Label, errNoKey, label)
 	case len(found) > 1:
@@ -96,8 +102,10 @@ func (s *session) findKey(ctx context.Context, label string) (object, error) {
 	return object{handle: found[0], public: public, alwaysAuthenticate: bytes.Equal(private[ckaAlwaysAuthenticate], []byte{1})}, nil
 }
 
-// findPublic asks the private key itself first. Some modules have no object for the public key, and
-// others give an Ed25519 point only there.
+// findPublic returns the public key of the private key handle. It first reads the private
+// key's own attributes, because some modules have no public key object. It then searches
+// for such an object by label and CKA_ID, because other modules return an Ed25519 point
+// only there.
 func (s *session) findPublic(ctx context.Context, handle uint, private attributes) (crypto.PublicKey, error) {
 	var parts []uint
 	switch kind := private[ckaKeyType]; {
@@ -161,7 +169,8 @@ func (s *session) find(ctx context.Context, class uint, like ...cryptoki.Attribu
 	return a.Objects, err
 }
 
-// read asks for one attribute at a time: many modules give none if they lack one.
+// read returns the attributes types of an object. It requests them one at a time, because
+// many modules return none if one is missing.
 func (s *session) read(ctx context.Context, handle uint, types ...uint) (attributes, error) {
 	values := attributes{}
 	for _, t := range types {

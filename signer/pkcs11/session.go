@@ -51,20 +51,23 @@ func (d *Device) connect(ctx context.Context, writable bool) (*session, error) {
 	return s, nil
 }
 
-// open opens the session. Before version 5.5, the module of AWS CloudHSM has none that only reads.
+// open opens the session. If a read-only session fails with CKR_FUNCTION_FAILED, it tries a
+// writable one, because the module of AWS CloudHSM before version 5.5 has no read-only
+// sessions.
 func (s *session) open(ctx context.Context) error {
 	_, err := s.call(ctx, "opening a session", cryptoki.Request{Call: cryptoki.Open, Slot: s.token.Slot, Writable: s.writable})
 	if !s.writable && hasCode(err, ckrFunctionFailed) {
 		s.writable = true
-		if s.open(ctx) == nil { // else the first error counts: a token may permit no writing
+		if s.open(ctx) == nil { // otherwise return the first error: a token may forbid writing
 			return nil
 		}
 	}
 	return err
 }
 
-// findToken never chooses among several tokens: the PIN would go to the wrong one. Its errors have no
-// serial numbers, because they become the public reason why a release waits.
+// findToken returns the one initialized token that u selects. It fails if several match,
+// because the PIN could go to the wrong token. Its errors contain no serial numbers,
+// because they become the public reason why a release waits.
 func (m *module) findToken(ctx context.Context, u URI) (cryptoki.Token, error) {
 	a, err := m.call(ctx, "listing the tokens", cryptoki.Request{Call: cryptoki.Tokens})
 	if err != nil {
@@ -111,7 +114,8 @@ func (d *Device) readPIN() ([]byte, error) {
 		secret, err = secrettext.PIN(secret)
 	}
 	if err != nil {
-		// Not ErrMisconfigured: the signer waits for this, and does not take its keys for deleted.
+		// Not ErrMisconfigured, so that the signer waits instead of treating its keys as
+		// deleted.
 		return nil, fmt.Errorf("%w: PIN of the token: %w", key.ErrLocked, err)
 	}
 	return secret, nil
@@ -129,7 +133,8 @@ func (d *Device) usablePIN(ctx context.Context, guard *pin.Guard) ([]byte, error
 	return secret, nil
 }
 
-// login is the only place from which a PIN is sent.
+// login logs in to the session as user, and records the outcome with guard. It is the only
+// function that sends a PIN. It sends none if the token is locked or has only one try left.
 func (d *Device) login(ctx context.Context, s *session, user uint, guard *pin.Guard) error {
 	secret, err := d.readPIN()
 	if err != nil {
@@ -145,7 +150,7 @@ func (d *Device) login(ctx context.Context, s *session, user uint, guard *pin.Gu
 	case flags&ckfUserPINCountLow != 0 && user == ckuUser:
 		d.config.Logger.WarnContext(ctx, "the token has seen a wrong PIN since its last login", slog.String("token", s.token.Label))
 	}
-	left := 1 // a token says only whether it has counted a wrong PIN
+	left := 1 // a token reports only whether it has counted a wrong PIN
 	if s.token.Flags&ckfUserPINCountLow != 0 {
 		left = 0
 	}
@@ -153,7 +158,8 @@ func (d *Device) login(ctx context.Context, s *session, user uint, guard *pin.Gu
 	if err != nil {
 		return guardError(err)
 	}
-	// Closing the device waits for this answer: without it, a person would have to clear the mark.
+	// Closing the device does not cancel the login: with an unknown outcome, the guard
+	// could withhold the PIN until a person intervenes.
 	_, err = s.call(context.WithoutCancel(ctx), "logging in", cryptoki.Request{Call: cryptoki.Login, User: user, Data: secret})
 	withheld := try.End(outcome(err))
 	switch e, ok := errors.AsType[*moduleError](err); {
@@ -170,12 +176,13 @@ func (d *Device) login(ctx context.Context, s *session, user uint, guard *pin.Gu
 	}
 }
 
-// outcome says what the answer to a login means for the token's count of wrong PINs.
+// outcome maps the result of a login to whether the token accepted the PIN, refused it, or
+// did not check it.
 func outcome(err error) pin.Outcome {
 	switch {
 	case err == nil:
 		return pin.Accepted
-	// YubiHSM 2 answers CKR_ARGUMENTS_BAD to a PIN of the wrong length.
+	// YubiHSM 2 returns CKR_ARGUMENTS_BAD for a PIN of the wrong length.
 	case hasCode(err, ckrPINIncorrect, ckrPINInvalid, ckrPINLenRange, ckrPINLocked, ckrPINExpired, ckrArgumentsBad):
 		return pin.Refused
 	case hasCode(err, ckrUserAlreadyLoggedIn, ckrUserPINNotInitialized, ckrTokenNotPresent, ckrSessionCount, ckrSessionHandleInvalid):
@@ -185,7 +192,7 @@ func outcome(err error) pin.Outcome {
 	}
 }
 
-// guardError gives an error of package pin its kind.
+// guardError converts an error of package pin to the matching error of package key.
 func guardError(err error) error {
 	switch {
 	case errors.Is(err, pin.ErrWithheld):

@@ -14,7 +14,8 @@ import (
 // sha512DigestInfo precedes the digest in an RSA signature (RFC 8017, section 9.2).
 var sha512DigestInfo = []byte{0x30, 0x51, 0x30, 0x0d, 0x06, 0x09, 0x60, 0x86, 0x48, 0x01, 0x65, 0x03, 0x04, 0x02, 0x03, 0x05, 0x00, 0x04, 0x40}
 
-// tokenKey has no handle, because handles end with their session.
+// tokenKey is a key in the token. It stores the label and not a handle, because handles end
+// with their session.
 type tokenKey struct {
 	device *Device
 	label  string
@@ -29,7 +30,7 @@ func (k *tokenKey) Sign(ctx context.Context, digest []byte) ([]byte, error) {
 	if err := key.CheckDigest(digest); err != nil {
 		return nil, err
 	}
-	// A copy, because the work can outlast this call.
+	// Copy the digest, because the signing goroutine can outlast this call.
 	mechanism, message := uint(ckmEdDSA), slices.Clone(digest)
 	if _, ok := k.public.(*rsa.PublicKey); ok {
 		mechanism, message = ckmRSAPKCS, slices.Concat(sha512DigestInfo, digest)
@@ -64,7 +65,8 @@ func (k *tokenKey) sign(ctx context.Context, s *session, mechanism uint, message
 		return nil, err
 	}
 	if o.alwaysAuthenticate {
-		// Somebody else may have used up tries since the session began.
+		// Reload the token's flags, because another program may have used up PIN tries
+		// since the session began.
 		s.token, err = s.findToken(ctx, k.device.config.URI)
 		if err == nil {
 			err = k.device.login(ctx, s, ckuContextSpecific, k.device.signaturePIN)

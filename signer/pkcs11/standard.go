@@ -7,8 +7,8 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/cryptoki"
 )
 
-// Numbers of PKCS #11 3.0, under the names that it gives them. The Go library that has most of them
-// requires cgo.
+// Constants of PKCS #11 3.0, named as in the standard. They are defined here because the Go
+// library that has most of them requires cgo.
 const (
 	ckaClass              = 0x000
 	ckaToken              = 0x001

@@ -47,14 +47,15 @@ var selectors = []string{"token", "manufacturer", "model", "serial", "slot-id"}
 
 var envAssignment = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*=`)
 
-// ParseURI refuses a URI with a PIN or with an attribute that it would have to ignore. Errors quote no
-// value, which could be a PIN.
+// ParseURI parses a PKCS #11 URI. It refuses a URI with a PIN or with an unsupported
+// attribute. Errors quote no attribute value, which could be a PIN.
 func ParseURI(text string) (URI, error) {
 	rest, ok := strings.CutPrefix(text, Scheme)
 	if !ok || len(text) > MaxURIBytes {
 		return URI{}, fmt.Errorf("not a PKCS #11 URI of at most %d bytes, such as pkcs11:token=LABEL?module-path=/usr/lib/MODULE.so", MaxURIBytes)
 	}
-	// Also behind a wrong separator, where it would become a part of another value.
+	// Search the whole text, because after a wrong separator the PIN would become part of
+	// another value.
 	if lower := strings.ToLower(rest); strings.Contains(lower, "pin-value=") || strings.Contains(lower, "pin-source=") {
 		return URI{}, errors.New("PKCS #11 URI with pin-value or pin-source: remove it, and give the PIN in a file of its own")
 	}
@@ -154,8 +155,10 @@ func (u URI) selects(t cryptoki.Token) bool {
 	return true
 }
 
-// distinguishingSelector returns a selector in which some tokens differ. OpenSC shows an OpenPGP card as two
-// tokens with one serial number. The slot comes last, because its number can change.
+// distinguishingSelector returns the name of a selector whose value differs among tokens.
+// The serial number is not always enough, because OpenSC shows an OpenPGP card as two
+// tokens with one serial number. The slot is the last resort, because its number can
+// change.
 func distinguishingSelector(tokens []cryptoki.Token) string {
 	first := attributesOf(tokens[0])
 	for _, name := range []string{"serial", "token"} {

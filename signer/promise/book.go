@@ -19,20 +19,22 @@ import (
 
 const directoryMode = 0o700
 
-// lostAdvice ends every error message about lost promises.
+// lostAdvice is appended to errors about a missing or damaged file.
 const lostAdvice = "what was promised there is not known, and nothing is signed; " +
 	"docs/operate/troubleshooting.md, \"The signer's promises are damaged\", says what to do"
 
 var (
-	// ErrOther says that another decision was promised for some bytes.
+	// ErrOther means that a different decision was already promised for the same bytes and
+	// certificate.
 	ErrOther = errors.New("another decision was promised")
-	// ErrBroken says that a write to the file failed. The book cannot tell what reached the disk
-	// until the signer is restarted.
+	// ErrBroken means that a write to the file failed. The book cannot tell which promises
+	// reached the disk until the signer is restarted.
 	ErrBroken = errors.New("promises cannot be written any more")
 )
 
-// Decision is what a promise names. The decision's statement determines the values in a signature:
-// its time, its ground and, through the statement's policy, the log's origin.
+// Decision identifies the decision that a promise names. The decision's statement
+// determines the values in a signature: its time, its ground and, through the statement's
+// policy, the log's origin.
 type Decision struct {
 	Release   attest.Digest // what was decided: a release, the request of an index, or an approval
 	Statement attest.Digest // the decision's own digest
@@ -41,7 +43,7 @@ type Decision struct {
 	ShortForm bool
 }
 
-// Promise says which decision the signature over some bytes names.
+// Promise records which decision the signature over the bytes with the digest SHA512 names.
 type Promise struct {
 	SHA512   attest.Digest512
 	Decision Decision
@@ -50,33 +52,36 @@ type Promise struct {
 	Replaces attest.Digest
 }
 
-// Config is what a book needs.
+// Config configures a [Book].
 type Config struct {
 	// Directory is where the book keeps its file. [Open] creates it if it is missing.
 	Directory string
-	// Used says that the signer has worked before. A missing file was then lost, and [Open] does
-	// not create an empty one in its place.
+	// Used is true if the signer has run before. A missing file has then been lost, and
+	// [Open] fails instead of creating an empty one.
 	Used bool
 	Log  *slog.Logger // nil discards
 }
 
 // Book holds the promises of a signer. It is safe for concurrent use.
 //
-// Requests that promise at the same time share one write. Each adds its promises to the open batch,
-// and the first of them that gets the lock for writing puts the whole batch on disk.
+// Concurrent calls of [Book.Give] share one write (group commit). Each adds its promises to
+// the open batch, and the first of them to acquire the write lock syncs the whole batch to
+// disk.
 type Book struct {
 	count  prometheus.Gauge
 	broken chan struct{} // closed when a write fails
 
 	mu        sync.Mutex
 	decisions []Decision
-	// earlier is how many of the first decisions were read from the file, and so promised by an earlier process.
+	// earlier is the number of leading elements of decisions that were read from the file,
+	// and so were promised by an earlier process.
 	earlier uint32
-	// certificates numbers the fingerprints, and promised gives an index into decisions. A large map
-	// without pointers costs the garbage collector no time.
+	// certificates assigns a number to each fingerprint, and promised maps a subject to an
+	// index into decisions. That keeps the large map free of pointers, so the garbage
+	// collector need not scan it.
 	certificates map[string]uint32
 	promised     map[subject]uint32
-	open         *batch // what the next write puts on disk
+	open         *batch // the batch for the next write
 	fault        error  // wraps ErrBroken
 
 	writing sync.Mutex // held during a write; always taken before mu
@@ -134,8 +139,9 @@ func Open(c Config) (*Book, error) {
 // Close releases the file.
 func (b *Book) Close() error { return b.file.f.Close() }
 
-// Given returns the decision that was promised for some bytes and the certificate with a fingerprint.
-// The promise may not be on disk yet. Only [Book.Give] waits for that.
+// Given returns the decision that was promised for the fingerprint certificate and the
+// bytes with the digest sha512, and whether there is such a promise. The promise may not be
+// on disk yet. Only [Book.Give] waits for that.
 func (b *Book) Given(certificate string, sha512 attest.Digest512) (d Decision, given bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -164,11 +170,11 @@ func (b *Book) Earlier(certificate string, sha512 attest.Digest512) bool {
 	return known && given && i < b.earlier
 }
 
-// Give stores promises for a certificate, all of them or none, and returns when they are on disk. The
-// caller may ask the device only after that. Repeating an earlier promise writes nothing.
+// Give stores promises for a certificate, all of them or none, and returns when they are on
+// disk. The caller may sign only after that. Repeating an earlier promise writes nothing.
 //
-// The error wraps [ErrOther] if another decision was promised for some of the bytes, and [ErrBroken] if
-// the file cannot be written any more.
+// The error wraps [ErrOther] if another decision was promised for some of the bytes, and
+// [ErrBroken] if the file cannot be written any more.
 func (b *Book) Give(certificate string, promises []Promise) error {
 	if certificate == "" || len(certificate) > maxCertificate || len(promises) > MaxBatch {
 		return fmt.Errorf("%d promises for certificate %.64q, at most %d for a fingerprint allowed", len(promises), certificate, MaxBatch)
@@ -238,7 +244,8 @@ func (e *entry) canHold(certificate string, p Promise) bool {
 	return e.Certificate == certificate && e.decision() == p.Decision && e.Replaces == p.Replaces
 }
 
-// promiseLastDecision notes in memory that the last of b.decisions is promised for some bytes.
+// promiseLastDecision records in memory that the last element of b.decisions is promised
+// for certificate and sha512.
 func (b *Book) promiseLastDecision(certificate string, sha512 attest.Digest512) {
 	number, known := b.certificates[certificate]
 	if !known {
@@ -248,7 +255,8 @@ func (b *Book) promiseLastDecision(certificate string, sha512 attest.Digest512) 
 	b.promised[subject{[32]byte(sha512[:32]), number}] = uint32(len(b.decisions) - 1)
 }
 
-// write returns when a batch is on disk. The first caller writes it, and the others get the same result.
+// write returns when the batch joined is on disk. The first caller writes it, and later
+// callers get the same result.
 func (b *Book) write(joined *batch) error {
 	b.writing.Lock()
 	defer b.writing.Unlock()
@@ -278,8 +286,9 @@ func (b *Book) write(joined *batch) error {
 	return nil
 }
 
-// Watch returns nil when ctx ends, and an error once the file could not be
-// written. The book then differs from the file, and the program has to be restarted.
+// Watch blocks until ctx is done, and then returns nil, or until a write fails, and then
+// returns an error that wraps [ErrBroken]. The book may then differ from the file, and the
+// program must be restarted.
 func (b *Book) Watch(ctx context.Context) error {
 	select {
 	case <-ctx.Done():

@@ -1,28 +1,30 @@
-// Package promise stores which decision each signature names, before the signature is
-// made. It ensures that a certificate makes at most one signature over the same bytes
+// Package promise stores which decision each signature names, before the signature is made.
+// It ensures that a certificate makes at most one signature over the same bytes
 // (docs/design/invariants.md, 3).
 //
 // A signature's time and notations follow from the decision that it names. The log shows
 // that decision, but a coordinator writes the log: it could hide that a signature was made,
-// have the same bytes decided again, and so get a second signature with another time. To
+// get the same bytes decided again, and so obtain a second signature with another time. To
 // prevent this, the signer first stores the decision for these bytes and this certificate.
-// If it is asked about the same bytes again, it uses the stored decision or refuses.
+// For a later request to sign the same bytes, it uses the stored decision or refuses.
 //
-// Call [Open] first. [Book.Given] returns what was promised before. Call [Book.Give] before
-// each signature, and do not sign if it fails.
+// Call [Open] first. [Book.Given] returns an earlier promise. Call [Book.Give] before each
+// signature, and do not sign if it fails.
 //
-// Only a promise whose decision was lost with a log can be replaced, see [Promise].Replaces.
+// Only a promise whose decision was lost with a log can be replaced, see
+// [Promise].Replaces.
 //
 // A promise does not permit a signature. Only the log and the policy do.
 //
 // # The file
 //
 // promises.jsonl is append-only. Each line holds the promises of one or more requests, and
-// a checksum over it and all lines before it. A line is on disk before the device is asked.
-// So a crash can only damage the last line, for which no signature was made: it is cut off.
-// Any other damage is an error, because the lost promises are unknown. Only one process may
-// use the file.
+// a checksum over it and all lines before it. A line is synced to disk before the device
+// signs. So a crash can damage only the last line, for which no signature was made, and
+// [Open] truncates that line. Any other damage is an error, because the lost promises are
+// unknown. Only one process may use the file.
 //
-// If the file of a signer that has worked before is missing, a person has to create an empty
-// one. An older copy lacks promises, and the signer then knows of those signatures only by the log.
+// If the file of a signer that has run before is missing, a person has to create an empty
+// one. An older copy of the file lacks promises, and the signer then knows of those
+// signatures only from the log.
 package promise

@@ -30,7 +30,8 @@ func openFile(path string) (*file, error) {
 	return &file{f: f, last: attest.SHA256([]byte(form))}, nil
 }
 
-// load calls take for each line, and cuts off a torn line at the end. It returns how many bytes it cut off.
+// load calls visit for each line, and truncates a torn line at the end. It returns how many
+// bytes it removed.
 func (c *file) load(visit func(line) error) (cut int64, err error) {
 	info, err := c.f.Stat()
 	if err != nil {

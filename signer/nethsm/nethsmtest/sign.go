@@ -16,13 +16,14 @@ import (
 	"strings"
 )
 
-// digests are those a PSS mode can be over, by the end of its name.
+// digests maps the suffix of a PSS mode's name to its hash.
 var digests = map[string]crypto.Hash{
 	"MD5": crypto.MD5, "SHA1": crypto.SHA1, "SHA224": crypto.SHA224, "SHA256": crypto.SHA256, "SHA384": crypto.SHA384, "SHA512": crypto.SHA512,
 }
 
-// sign makes one signature. What the message is depends on the mode: the bytes of the padded block for PKCS1 (the client
-// brings its DigestInfo), a digest for PSS and ECDSA, the message itself for EdDSA.
+// sign makes one signature. The meaning of the message depends on the mode: for PKCS1 it is
+// the bytes to pad (the client adds the DigestInfo), for PSS and ECDSA a digest, and for
+// EdDSA the message itself.
 func sign(c *call) reply {
 	var request struct {
 		Mode    string `json:"mode"`
@@ -69,7 +70,8 @@ func mechanismOf(mode string) (string, bool) {
 	return name, slices.Contains(rsaMechanisms, name)
 }
 
-// sign is called with a mode that one of the key's mechanisms allows, so the mode decides the key's type.
+// sign signs data in mode. The caller has checked that one of the key's mechanisms allows
+// mode, so mode fits the key's type.
 func (k *key) sign(mode string, data []byte) ([]byte, error) {
 	switch private := k.private.(type) {
 	case ed25519.PrivateKey:

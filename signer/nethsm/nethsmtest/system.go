@@ -29,7 +29,7 @@ func (c *call) deviceID() string {
 	return c.contents.DeviceID
 }
 
-// getSystemInfo answers like the firmware where it runs without hardware.
+// getSystemInfo responds like the firmware when it runs without hardware.
 func getSystemInfo(c *call) reply {
 	return c.withETag(encoded(http.StatusOK, map[string]any{
 		"softwareVersion": c.version,
@@ -42,7 +42,7 @@ func getSystemInfo(c *call) reply {
 	}))
 }
 
-// clock is the time that the device believes it is.
+// clock returns the device's own time, which clients can set.
 func (s *Server) clock() time.Time {
 	return time.Unix(s.now().Unix()+s.contents.ClockAhead, 0)
 }
@@ -101,7 +101,8 @@ func putUnattendedBoot(c *call) reply {
 func putUnlockPassphrase(c *call) reply { return c.replacePassphrase("unlock", &c.contents.Unlock) }
 func putBackupPassphrase(c *call) reply { return c.replacePassphrase("backup", &c.contents.Backup) }
 
-// replacePassphrase takes "" for a passphrase that was never set. A wrong one is no failed log-in.
+// replacePassphrase replaces the passphrase stored. If it was never set, the current
+// passphrase is "". A wrong current passphrase does not count as a failed login.
 func (c *call) replacePassphrase(name string, stored *passphrase) reply {
 	var request struct {
 		New     string  `json:"newPassphrase"`

@@ -25,9 +25,11 @@ type identity struct {
 	Key         []byte `json:"key"`         // PKCS#8
 }
 
-// Certificate returns the device's TLS certificate, made when it is first asked for: self-signed for the name keyfender,
-// without alternative names, valid from the epoch to the year 9999. No client can verify it against a name; they pin it.
-// After a complete restore it is the one from the backup. As on the device, that takes effect with the next [Start].
+// Certificate returns the device's TLS certificate, which it creates on first use:
+// self-signed for the name keyfender, without alternative names, valid from the epoch to
+// the year 9999. Clients cannot verify it against a host name, and must pin it. After a
+// complete restore it returns the certificate from the backup. As on the device, that takes
+// effect with the next [Start].
 func (s *Server) Certificate() (tls.Certificate, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -68,13 +70,15 @@ func newIdentity() (identity, error) {
 	return identity{Certificate: der, Key: encoded}, err
 }
 
-// Pin returns what a client pins of a certificate: the lower-case hexadecimal SHA-256 of its DER form.
+// Pin returns the fingerprint by which a client pins certificate: the lower-case
+// hexadecimal SHA-256 of its DER form.
 func Pin(certificate tls.Certificate) string {
 	sum := sha256.Sum256(certificate.Certificate[0])
 	return hex.EncodeToString(sum[:])
 }
 
-// TB is the part of testing.TB that [Start] needs; the testing package itself stays out of programs.
+// TB is the part of testing.TB that [Start] needs. It keeps package testing out of programs
+// that import this package.
 type TB interface {
 	Helper()
 	Fatalf(format string, arguments ...any)
@@ -98,7 +102,7 @@ func Start(t TB, s *Server) (url, pin string) {
 		TLSConfig:         &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS12},
 		Protocols:         new(http.Protocols),
 		ReadHeaderTimeout: time.Minute,
-		ErrorLog:          log.New(io.Discard, "", 0), // refused handshakes are what tests are about
+		ErrorLog:          log.New(io.Discard, "", 0), // tests cause failed handshakes on purpose
 	}
 	server.Protocols.SetHTTP1(true) // the device speaks nothing newer
 	done := make(chan struct{})

@@ -27,7 +27,7 @@ func checkPassphrase(name, text string) *reply {
 	return nil
 }
 
-// generatedID is an id as the device makes them up: 20 hexadecimal digits.
+// generatedID returns a random id in the device's format: 20 hexadecimal digits.
 func generatedID() string {
 	data := make([]byte, 10)
 	_, _ = rand.Read(data) // documented never to fail

@@ -16,7 +16,8 @@ import (
 // PIN is the user's PIN of every token.
 const PIN = "correct-pin"
 
-// buildProgram keeps the program between runs: Go links it again only if its source has changed.
+// buildProgram builds reprosign-pkcs11 once per process, and returns its path. The file is
+// kept between runs, so Go links it again only if its source has changed.
 var buildProgram = sync.OnceValues(func() (string, error) {
 	mod, err := exec.Command("go", "env", "GOMOD").Output()
 	if err != nil {
