@@ -78,7 +78,7 @@ func (d *directory) scan() error {
 	}
 	found := make([][]attest.Digest, len(parts))
 	var reading errgroup.Group
-	reading.SetLimit(atOnce)
+	reading.SetLimit(maxConcurrent)
 	for i, part := range parts {
 		if part.IsDir() && len(part.Name()) == len("ab") {
 			reading.Go(func() (err error) {

@@ -64,10 +64,10 @@ func TestEvidenceIsDeletedOnlyLongAfterItLeftTheLastIndex(t *testing.T) {
 	d := directoryWith(t, t.TempDir(), index, left, shared, returns, unknown)
 	v := parseInventory(nil)
 	day := time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
-	v.replace("core", &listing{Index: index, Complete: ordered{left, shared, returns}}, d.present, day.AddDate(-1, 0, 0))
-	v.replace("extra", &listing{Complete: ordered{shared}}, d.present, day)
+	v.replace("core", &listing{Index: index, Complete: sortedSet{left, shared, returns}}, d.present, day.AddDate(-1, 0, 0))
+	v.replace("extra", &listing{Complete: sortedSet{shared}}, d.present, day)
 	v.replace("core", &listing{}, d.present, day)
-	v.replace("core", &listing{Open: ordered{returns}}, d.present, day.Add(time.Hour))
+	v.replace("core", &listing{Open: sortedSet{returns}}, d.present, day.Add(time.Hour))
 	wantAfter := func(age time.Duration, want ...attest.Digest) {
 		testkit.Check(t, v.prune(d, day.Add(age)))
 		testkit.Check(t, d.scan())
@@ -86,7 +86,7 @@ func FuzzAnyInventoryCanBeContinued(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		v := parseInventory(data)
 		for i := range byte(2) {
-			v.replace("main", &listing{Index: attest.Digest{9}, Complete: ordered{{1 + i}}}, set{{1}: true}, time.Unix(0, 0))
+			v.replace("main", &listing{Index: attest.Digest{9}, Complete: sortedSet{{1 + i}}}, set{{1}: true}, time.Unix(0, 0))
 		}
 		if again := parseInventory(testkit.Must(json.Marshal(v))); !again.needs(attest.Digest{2}) || len(again.Unlisted) != len(v.Unlisted) {
 			t.Errorf("stored %+v, read %+v", v, again)

@@ -34,7 +34,7 @@ func (u *update) add(ctx context.Context, x Index) error {
 		return err
 	}
 	// Classify the open packages by the outcome.
-	var open, complete, undecided ordered
+	var open, complete, undecided sortedSet
 	for _, file := range next.Open {
 		switch {
 		case u.problems[file] != nil || decisions.waiting(file):
@@ -46,8 +46,8 @@ func (u *update) add(ctx context.Context, x Index) error {
 		}
 	}
 	next.Open = open
-	next.Complete = next.Complete.with(complete)
-	next.Undecided = next.Undecided.with(undecided)
+	next.Complete = next.Complete.union(complete)
+	next.Undecided = next.Undecided.union(undecided)
 	if err := u.store(ctx, x.Evidence, []attest.Digest{x.SHA256}); err != nil {
 		return err
 	}
@@ -85,8 +85,8 @@ func (u *update) carryOver(ctx context.Context, x Index) (*listing, error) {
 	changed := setOf(changes.Files)
 	complete := before.Complete
 	undecided := before.Undecided
-	next := &listing{Index: x.SHA256, LogSize: changes.LogSize, Complete: make(ordered, 0, len(complete)), Undecided: make(ordered, 0, len(undecided))}
-	for _, file := range inOrder(slices.Clone(x.Packages)) {
+	next := &listing{Index: x.SHA256, LogSize: changes.LogSize, Complete: make(sortedSet, 0, len(complete)), Undecided: make(sortedSet, 0, len(undecided))}
+	for _, file := range newSortedSet(slices.Clone(x.Packages)) {
 		switch same := !changes.All && !changed[file]; {
 		case same && complete.skipTo(file) && u.dir.present[file]:
 			next.Complete = append(next.Complete, file)

@@ -44,9 +44,9 @@ type listing struct {
 	LogSize int64         `json:"logSize"` // log size up to which the sets are current; 0 if unknown
 	// Complete holds the packages that have valid evidence, and Undecided those without a
 	// decision.
-	Complete  ordered `json:"complete"`
-	Undecided ordered `json:"undecided"`
-	Open      ordered `json:"open"` // pending or failed; every run looks these up again
+	Complete  sortedSet `json:"complete"`
+	Undecided sortedSet `json:"undecided"`
+	Open      sortedSet `json:"open"` // pending or failed; every run looks these up again
 }
 
 // needs reports whether file is the index itself, or one of its packages.
@@ -94,7 +94,7 @@ func (v *inventory) replace(name string, next *listing, present set, now time.Ti
 	if before == nil {
 		return
 	}
-	for _, file := range slices.Concat(before.Complete.without(next.Complete), before.Undecided.without(next.Undecided), before.Open, ordered{before.Index}) {
+	for _, file := range slices.Concat(before.Complete.without(next.Complete), before.Undecided.without(next.Undecided), before.Open, sortedSet{before.Index}) {
 		if present[file] && !v.needs(file) {
 			v.Unlisted[file] = now
 		}

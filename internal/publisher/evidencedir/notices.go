@@ -103,7 +103,7 @@ func (u *update) exemptions(index string) map[attest.Digest]error {
 		find = known.KeptExemption
 	}
 	all := map[attest.Digest]error{}
-	for _, file := range inOrder(files) {
+	for _, file := range newSortedSet(files) {
 		if u.inventory.Indexes[index].needs(file) && !u.acceptable(file) {
 			_, all[file] = find(file, u.chain.Newest().Admins, now)
 		}

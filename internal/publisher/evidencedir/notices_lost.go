@@ -60,7 +60,7 @@ func (u *update) keepWithdrawals(ctx context.Context, path string, served []repo
 		}
 		var verified repoevidence.Known
 		verified.Learn(repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{w}}, u.chain)
-		files := inOrder(slices.Collect(maps.Keys(verified.Withdrawals)))
+		files := newSortedSet(slices.Collect(maps.Keys(verified.Withdrawals)))
 		if len(files) == 0 {
 			continue // Clients ignore it too.
 		}

@@ -29,7 +29,7 @@ func (d decisions) waiting(file attest.Digest) bool {
 func (u *update) lookUpDecisions(ctx context.Context, suites []string, files []attest.Digest) (decisions, error) {
 	all := make(decisions, len(files))
 	for some := range slices.Chunk(files, bus.MaxListed) {
-		u.count("looking for decisions", len(all), len(files))
+		u.reportProgress("looking for decisions", len(all), len(files))
 		found, err := u.Conn.FileDecisions(ctx, suites, some)
 		if err != nil {
 			return nil, err
@@ -87,7 +87,7 @@ func (u *update) supplyEvidence(ctx context.Context, all decisions) error {
 				releases[d[rank].Release] = append(releases[d[rank].Release], file)
 			}
 		}
-		err := each(ctx, u, "writing the evidence of releases", slices.Collect(maps.Keys(releases)), func(ctx context.Context, release attest.Digest) error {
+		err := forEachConcurrently(ctx, u, "writing the evidence of releases", slices.Collect(maps.Keys(releases)), func(ctx context.Context, release attest.Digest) error {
 			return u.fetchRelease(ctx, release, releases[release])
 		})
 		if err != nil {
@@ -130,7 +130,7 @@ func (u *update) fetchRelease(ctx context.Context, release attest.Digest, files 
 	}
 	reply, err := u.Conn.Status(ctx, bus.StatusRequest{Release: release, Evidence: true})
 	if err != nil {
-		return u.giveUp(ctx, lacking, err)
+		return u.recordFailure(ctx, lacking, err)
 	}
 	return u.store(ctx, reply.Evidence, lacking)
 }
@@ -145,7 +145,7 @@ func (u *update) recount(ctx context.Context, files []attest.Digest) error {
 	if !inDoubt {
 		return nil
 	}
-	return u.review(ctx, files)
+	return u.reverify(ctx, files)
 }
 
 // keepIfValid reports whether all files have valid evidence. It clears their problems, up

@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// mostNamed bounds the packages that one warning names.
-const mostNamed = 20
+// maxNamed bounds the packages that one warning names.
+const maxNamed = 20
 
 // Why clients refuse a file, besides the errors of verification.
 var (
@@ -27,8 +27,8 @@ var (
 	errBelowThreshold = errors.New("fewer operators built it than the newest policy requires")
 )
 
-// giveUp records why files get no evidence. It returns the error if trying again can help.
-func (u *update) giveUp(ctx context.Context, files []attest.Digest, why error) error {
+// recordFailure records why files get no evidence. It returns the error if trying again can help.
+func (u *update) recordFailure(ctx context.Context, files []attest.Digest, why error) error {
 	if ctx.Err() != nil || bus.KindOf(why) == bus.KindUnavailable || failure.StatusOf(why) == failure.Timeout {
 		return why
 	}
@@ -107,8 +107,8 @@ func (u *update) adviceOn(why, ofExemption error) string {
 
 // describe names some of the refused packages, and gives the reason for the first.
 func (u *update) describe(index string, refused refusals, entries Entries) string {
-	files := inOrder(slices.Collect(maps.Keys(refused)))
-	named := files[:min(len(files), mostNamed)]
+	files := newSortedSet(slices.Collect(maps.Keys(refused)))
+	named := files[:min(len(files), maxNamed)]
 	names := u.namesOf(named, entries)
 	slices.SortFunc(named, func(a, b attest.Digest) int { return strings.Compare(names[a], names[b]) })
 	var list []string

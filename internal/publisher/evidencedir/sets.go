@@ -12,34 +12,34 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// ordered holds files by their SHA-256, sorted and each once. For all packages of an index it is much
+// sortedSet holds files by their SHA-256, sorted and each once. For all packages of an index it is much
 // quicker to load, compare and store than a map. In JSON it is one byte string.
-type ordered []attest.Digest
+type sortedSet []attest.Digest
 
 func compare(a, b attest.Digest) int { return bytes.Compare(a[:], b[:]) }
 
-// inOrder reuses the memory of files.
-func inOrder(files []attest.Digest) ordered {
+// newSortedSet reuses the memory of files.
+func newSortedSet(files []attest.Digest) sortedSet {
 	attest.SortDigests(files)
 	return slices.Compact(files)
 }
 
-func (o ordered) has(file attest.Digest) bool {
+func (o sortedSet) has(file attest.Digest) bool {
 	_, found := slices.BinarySearchFunc(o, file, compare)
 	return found
 }
 
 // skipTo drops the files before one, and reports whether that is there.
-func (o *ordered) skipTo(file attest.Digest) bool {
+func (o *sortedSet) skipTo(file attest.Digest) bool {
 	for len(*o) > 0 && compare((*o)[0], file) < 0 {
 		*o = (*o)[1:]
 	}
 	return len(*o) > 0 && (*o)[0] == file
 }
 
-// with returns the files of both.
-func (o ordered) with(other ordered) ordered {
-	all := make(ordered, 0, len(o)+len(other))
+// union returns the files of both.
+func (o sortedSet) union(other sortedSet) sortedSet {
+	all := make(sortedSet, 0, len(o)+len(other))
 	for _, file := range other {
 		if at, found := slices.BinarySearchFunc(o, file, compare); !found {
 			all = append(append(all, o[:at]...), file)
@@ -50,7 +50,7 @@ func (o ordered) with(other ordered) ordered {
 }
 
 // without returns the files that other does not have.
-func (o ordered) without(other ordered) (rest ordered) {
+func (o sortedSet) without(other sortedSet) (rest sortedSet) {
 	for _, file := range o {
 		if !other.skipTo(file) {
 			rest = append(rest, file)
@@ -60,7 +60,7 @@ func (o ordered) without(other ordered) (rest ordered) {
 }
 
 // MarshalJSON implements [json.Marshaler].
-func (o ordered) MarshalJSON() ([]byte, error) {
+func (o sortedSet) MarshalJSON() ([]byte, error) {
 	packed := make([]byte, 0, len(o)*sha256.Size)
 	for _, file := range o {
 		packed = append(packed, file[:]...)
@@ -69,7 +69,7 @@ func (o ordered) MarshalJSON() ([]byte, error) {
 }
 
 // UnmarshalJSON implements [json.Unmarshaler].
-func (o *ordered) UnmarshalJSON(data []byte) error {
+func (o *sortedSet) UnmarshalJSON(data []byte) error {
 	var packed []byte
 	if err := json.Unmarshal(data, &packed); err != nil {
 		return err
@@ -81,21 +81,21 @@ func (o *ordered) UnmarshalJSON(data []byte) error {
 	for file := range slices.Chunk(packed, sha256.Size) {
 		files = append(files, attest.Digest(file))
 	}
-	*o = inOrder(files)
+	*o = newSortedSet(files)
 	return nil
 }
 
-// set holds files that are added one by one. In JSON it is like [ordered].
+// set holds files that are added one by one. In JSON it is like [sortedSet].
 type set map[attest.Digest]bool
 
 func (s set) sorted() []attest.Digest { return slices.SortedFunc(maps.Keys(s), compare) }
 
 // MarshalJSON implements [json.Marshaler].
-func (s set) MarshalJSON() ([]byte, error) { return ordered(s.sorted()).MarshalJSON() }
+func (s set) MarshalJSON() ([]byte, error) { return sortedSet(s.sorted()).MarshalJSON() }
 
 // UnmarshalJSON implements [json.Unmarshaler].
 func (s *set) UnmarshalJSON(data []byte) error {
-	var files ordered
+	var files sortedSet
 	err := files.UnmarshalJSON(data)
 	*s = setOf(files)
 	return err

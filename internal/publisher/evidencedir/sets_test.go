@@ -9,7 +9,7 @@ import (
 
 func TestOrderedFilesBehaveAsSets(t *testing.T) {
 	const size = 5
-	filesOf := func(bits int) (files ordered) {
+	filesOf := func(bits int) (files sortedSet) {
 		for i := range byte(size) {
 			if bits>>i&1 == 1 {
 				files = append(files, attest.Digest{i})
@@ -20,7 +20,7 @@ func TestOrderedFilesBehaveAsSets(t *testing.T) {
 	for a := range 1 << size {
 		for b := range 1 << size {
 			x, y := filesOf(a), filesOf(b)
-			if both := filesOf(a | b); !slices.Equal(x.with(y), both) || !slices.Equal(inOrder(slices.Concat(x, y)), both) {
+			if both := filesOf(a | b); !slices.Equal(x.union(y), both) || !slices.Equal(newSortedSet(slices.Concat(x, y)), both) {
 				t.Errorf("the union of %05b and %05b is wrong", a, b)
 			}
 			if !slices.Equal(x.without(y), filesOf(a&^b)) {

@@ -13,19 +13,19 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// atOnce bounds the evidence that is in memory at one time.
-const atOnce = 4
+// maxConcurrent bounds the evidence that is in memory at one time.
+const maxConcurrent = 4
 
-// finding is what verified evidence says.
-type finding struct {
-	about          []attest.Digest // all its files
+// verifiedEvidence is what verified evidence says.
+type verifiedEvidence struct {
+	files          []attest.Digest // all its files
 	belowThreshold bool            // clients require more operators than it has
 }
 
 // store writes the evidence of some files if it verifies, and else records why not. Evidence that is
 // below the threshold never replaces valid evidence, because clients would gain nothing.
 func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) error {
-	var found finding
+	var found verifiedEvidence
 	var f *evidencefile.File
 	var verified []byte
 	_, err := u.Prove(ctx, data, func(data []byte) (err error) {
@@ -36,7 +36,7 @@ func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) 
 		return err
 	})
 	if err != nil {
-		return u.giveUp(ctx, files, err)
+		return u.recordFailure(ctx, files, err)
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -44,7 +44,7 @@ func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) 
 	if found.belowThreshold {
 		replaced = slices.DeleteFunc(slices.Clone(files), u.valid)
 	}
-	if err := u.writeForClients(f, verified, replaced, found.about); err != nil {
+	if err := u.writeForClients(f, verified, replaced, found.files); err != nil {
 		return err
 	}
 	u.inventory.recordOperators(replaced, found.belowThreshold)
@@ -99,46 +99,46 @@ func withShortProof(data []byte) (*evidencefile.File, []byte, error) {
 }
 
 // verify verifies with the newest policy that evidence is about some files.
-func (u *update) verify(f *evidencefile.File, files []attest.Digest) (finding, error) {
-	var found finding
+func (u *update) verify(f *evidencefile.File, files []attest.Digest) (verifiedEvidence, error) {
+	var found verifiedEvidence
 	var suite string
 	switch {
 	case f.Index != nil:
 		r, err := evidence.VerifyIndex(f.Index, u.newest)
 		if err != nil {
-			return finding{}, err
+			return verifiedEvidence{}, err
 		}
 		suite = r.Request.Suite
-		found.about = append(found.about, r.Request.File.SHA256)
+		found.files = append(found.files, r.Request.File.SHA256)
 	case f.Release != nil:
 		r, err := u.batch.Verify(f.Release)
 		if err != nil {
-			return finding{}, err
+			return verifiedEvidence{}, err
 		}
 		suite = r.Request.Suite
 		found.belowThreshold = len(r.Operators) < repoevidence.RequiredOperators(&u.chain.Newest().Policy, u.dir.suite, suite)
 		for _, a := range r.Decision.Files() {
-			found.about = append(found.about, a.SHA256)
+			found.files = append(found.files, a.SHA256)
 		}
 	}
-	if slices.ContainsFunc(files, func(file attest.Digest) bool { return !slices.Contains(found.about, file) }) {
-		return finding{}, fmt.Errorf("%w: it is about other files", evidence.ErrNotVerified)
+	if slices.ContainsFunc(files, func(file attest.Digest) bool { return !slices.Contains(found.files, file) }) {
+		return verifiedEvidence{}, fmt.Errorf("%w: it is about other files", evidence.ErrNotVerified)
 	}
 	if !slices.Contains(u.suites(""), suite) {
-		return finding{}, fmt.Errorf("%w: it belongs to suite %s, whose decisions do not count here", evidence.ErrNotVerified, suite)
+		return verifiedEvidence{}, fmt.Errorf("%w: it belongs to suite %s, whose decisions do not count here", evidence.ErrNotVerified, suite)
 	}
 	return found, nil
 }
 
-// each calls do for several items at once, until the first error, and shows how far it is.
-func each[T any](ctx context.Context, u *update, what string, items []T, do func(context.Context, T) error) error {
+// forEachConcurrently calls do for several items at once, until the first error, and shows how far it is.
+func forEachConcurrently[T any](ctx context.Context, u *update, what string, items []T, do func(context.Context, T) error) error {
 	all, within := errgroup.WithContext(ctx)
-	all.SetLimit(atOnce)
+	all.SetLimit(maxConcurrent)
 	for i, item := range items {
 		if within.Err() != nil {
 			break
 		}
-		u.count(what, i, len(items))
+		u.reportProgress(what, i, len(items))
 		all.Go(func() error { return do(within, item) })
 	}
 	if err := all.Wait(); err != nil {

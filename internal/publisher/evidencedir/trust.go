@@ -75,7 +75,7 @@ func (u *update) repair(ctx context.Context) error {
 	clear(u.inventory.Invalid)
 	clear(u.inventory.BelowThreshold)
 	clear(u.problems)
-	if err := each(ctx, u, "verifying evidence with the newest policy", u.dir.groupByInode(u.dir.present.sorted()), u.review); err != nil {
+	if err := forEachConcurrently(ctx, u, "verifying evidence with the newest policy", u.dir.groupByInode(u.dir.present.sorted()), u.reverify); err != nil {
 		return err
 	}
 	names := slices.Sorted(maps.Keys(u.inventory.Indexes))
@@ -96,9 +96,9 @@ func (u *update) repair(ctx context.Context) error {
 	return u.save()
 }
 
-// review records whether the evidence that some files share verifies, and whether it has enough
+// reverify records whether the evidence that some files share verifies, and whether it has enough
 // operators. Invalid evidence of an index is replaced at once.
-func (u *update) review(ctx context.Context, files []attest.Digest) error {
+func (u *update) reverify(ctx context.Context, files []attest.Digest) error {
 	f, unreadable := u.dir.read(files[0])
 	if unreadable == nil {
 		if found, err := u.verify(f, files); err == nil {
@@ -119,7 +119,7 @@ func (u *update) review(ctx context.Context, files []attest.Digest) error {
 	// Not a proof for our copy: if a restore has lost the decision, we would wait for that in vain.
 	data, err := u.Conn.IndexEvidence(ctx, f.Index.Request.Digest())
 	if err != nil {
-		return u.giveUp(ctx, files, err)
+		return u.recordFailure(ctx, files, err)
 	}
 	return u.store(ctx, data, files)
 }

@@ -128,7 +128,7 @@ func (u *update) checkWithdrawalsCount(served *policy.Chain) error {
 	var withServed, withNewest repoevidence.Known
 	withServed.Learn(u.notices, served)
 	withNewest.Learn(u.notices, u.chain)
-	for _, file := range inOrder(slices.Collect(maps.Keys(withNewest.Withdrawals))) {
+	for _, file := range newSortedSet(slices.Collect(maps.Keys(withNewest.Withdrawals))) {
 		isPublished := u.dir.present[file] || u.inventory.needs(file)
 		if isPublished && len(withServed.Withdrawals[file]) < len(withNewest.Withdrawals[file]) {
 			return fmt.Errorf("clients need the newest policy to obey a withdrawal of sha256:%v", file)

@@ -78,7 +78,7 @@ type update struct {
 
 	holdsTrust bool // see [update.mustHoldTrust]
 
-	// mu guards these, which [update.load] sets, and dir while [each] runs.
+	// mu guards these, which [update.load] sets, and dir while [forEachConcurrently] runs.
 	mu        sync.Mutex
 	inventory *inventory
 	problems  map[attest.Digest]error // why files have no valid evidence
@@ -215,8 +215,8 @@ func (w *Writer) warnf(format string, args ...any) {
 	}
 }
 
-// count shows progress, once the update takes long enough for a person to wonder.
-func (u *update) count(what string, done, all int) {
+// reportProgress shows progress, once the update takes long enough for a person to wonder.
+func (u *update) reportProgress(what string, done, all int) {
 	if time.Since(u.began) > 2*time.Second {
 		u.Progress.Count(what, done, all)
 	}

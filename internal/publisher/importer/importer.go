@@ -126,7 +126,7 @@ func Run(ctx context.Context, c *publisher.Client, o Options) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	conf.Warn = once(conf.Warn)
+	conf.Warn = deduplicate(conf.Warn)
 	conf.Archives = archivesToOpen(conf.Archives, o.From)
 	catalogs, err := formats.OpenAll(ctx, conf)
 	if err != nil {
@@ -168,8 +168,8 @@ func Run(ctx context.Context, c *publisher.Client, o Options) (*Result, error) {
 	return s.run(ctx, sources)
 }
 
-// once leaves out a warning that was given before: each line of a list may cause the same one.
-func once(warn func(string)) func(string) {
+// deduplicate leaves out a warning that was given before: each line of a list may cause the same one.
+func deduplicate(warn func(string)) func(string) {
 	var given sync.Map
 	return func(message string) {
 		if _, again := given.LoadOrStore(message, true); !again {

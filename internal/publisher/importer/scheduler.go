@@ -33,11 +33,11 @@ type scheduler struct {
 	maxOpen      int
 	buildOptions string
 
-	open      []publisher.Submitted // releases of this run and earlier ones that may still be open
-	postponed []publisher.Submitted // conflicts whose next try could not be requested
-	faulty    []source              // sources that have failed because of their own files
-	excused   int                   // how many of the faulty sources an earlier run has reported
-	done, all int                   // sources
+	open        []publisher.Submitted // releases of this run and earlier ones that may still be open
+	postponed   []publisher.Submitted // conflicts whose next try could not be requested
+	faulty      []source              // sources that have failed because of their own files
+	knownFaulty int                   // how many of the faulty sources an earlier run has reported
+	done, all   int                   // sources
 }
 
 // run returns what was requested also if it ends early.
@@ -59,7 +59,7 @@ func (r *scheduler) run(ctx context.Context, sources []source) (*Result, error) 
 	case len(result.Releases) > 0:
 	case err != nil:
 		return nil, err
-	case result.Failed > r.excused:
+	case result.Failed > r.knownFaulty:
 		err = errors.New("none of the sources could be requested")
 	}
 	return result, err
@@ -85,16 +85,16 @@ func (r *scheduler) requestAll(ctx context.Context, sources []source, result *Re
 			}
 		default: // of this source alone
 			result.Failed++
-			r.noteFailure(s, err)
+			r.recordFailure(s, err)
 			r.client.Progress.Warnf("%s was not requested, the next run retries it: %v", strings.TrimSpace(s.Name+" "+s.Version), err)
 		}
 	}
 	return nil
 }
 
-// noteFailure keeps a malformed package from failing every later run. A mistyped name, an outage
+// recordFailure keeps a malformed package from failing every later run. A mistyped name, an outage
 // and a fault of this machine are errors each time, because the user can repair them.
-func (r *scheduler) noteFailure(s source, err error) {
+func (r *scheduler) recordFailure(s source, err error) {
 	_, ofSystem := errors.AsType[syscall.Errno](err)
 	ofMachine := ofSystem && !errors.Is(err, fs.ErrNotExist)
 	outage := fetch.Temporary(err) || errors.Is(err, apt.ErrUnavailable)
@@ -104,7 +104,7 @@ func (r *scheduler) noteFailure(s source, err error) {
 	}
 	r.faulty = append(r.faulty, s)
 	if r.state.seen[markFaulty+stateKey(s)] {
-		r.excused++
+		r.knownFaulty++
 	}
 }
 
@@ -133,7 +133,7 @@ func (r *scheduler) request(ctx context.Context, s source) error {
 	if err != nil {
 		return err
 	}
-	if err := r.mayRequest(plans[0]); err != nil {
+	if err := r.checkAllowed(plans[0]); err != nil {
 		return err
 	}
 	requests, err := r.client.RequestsFor(ctx, r.template, plans...)
@@ -167,9 +167,9 @@ func (r *scheduler) request(ctx context.Context, s source) error {
 	return r.state.add(s, append(r.state.missing(s), requested...)...)
 }
 
-// mayRequest checks the request of a publisher that is limited to some sources. A coordinator's
+// checkAllowed checks the request of a publisher that is limited to some sources. A coordinator's
 // refusal would end the run, and every later run at the same source.
-func (r *scheduler) mayRequest(p archive.Plan) error {
+func (r *scheduler) checkAllowed(p archive.Plan) error {
 	own, err := r.client.Policy.Publisher(r.template.Publisher)
 	if err != nil || slices.Contains(own.Sources, "*") {
 		return nil //nolint:nilerr // the coordinator says what is wrong with the publisher

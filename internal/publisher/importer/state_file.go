@@ -217,7 +217,7 @@ func (sf *stateFile) Close() error { return errors.Join(sf.file.Sync(), sf.file.
 // none: the first that uses it. Any other one has a default file of its own.
 func (o Options) statePath(architecture string) (string, error) {
 	path := cmp.Or(o.State, filepath.Join(o.Archives.Cache, "import-"+o.Suite))
-	owner, err := ownerOf(path, architecture)
+	owner, err := stateArchitecture(path, architecture)
 	switch {
 	case err != nil || owner == architecture:
 		return path, err
@@ -227,8 +227,8 @@ func (o Options) statePath(architecture string) (string, error) {
 	return path + "." + architecture, nil
 }
 
-// ownerOf returns the architecture of a state file. One that has none yet gets the given one.
-func ownerOf(path, architecture string) (string, error) {
+// stateArchitecture returns the architecture of a state file. One that has none yet gets the given one.
+func stateArchitecture(path, architecture string) (string, error) {
 	path += ".arch"
 	data, err := os.ReadFile(path)
 	if !errors.Is(err, fs.ErrNotExist) {
