@@ -15,10 +15,10 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// maxNamed bounds the packages that one warning names.
+// maxNamed is the maximum number of packages that one warning names.
 const maxNamed = 20
 
-// Why clients refuse a file, besides the errors of verification.
+// Reasons why clients refuse a file, in addition to verification errors.
 var (
 	errWaiting = errors.New("its release is decided, but not signed yet")
 	errStopped = errors.New("its release ended before it was signed")
@@ -27,7 +27,8 @@ var (
 	errBelowThreshold = errors.New("fewer operators built it than the newest policy requires")
 )
 
-// recordFailure records why files get no evidence. It returns the error if trying again can help.
+// recordFailure records why as the reason that files have no evidence, and returns nil. If
+// the error is temporary, or ctx is done, it returns why instead.
 func (u *update) recordFailure(ctx context.Context, files []attest.Digest, why error) error {
 	if ctx.Err() != nil || bus.KindOf(why) == bus.KindUnavailable || failure.StatusOf(why) == failure.Timeout {
 		return why
@@ -57,8 +58,8 @@ func (u *update) warnOfRefusedIndex(index string) {
 	}
 }
 
-// warnOfRefusedPackages names the packages of an index that clients will refuse. The caller must have looked
-// for new evidence of these packages. entries may be nil.
+// warnOfRefusedPackages warns about the packages of index that clients will refuse. The
+// caller must have looked for new evidence of these packages first. entries may be nil.
 func (u *update) warnOfRefusedPackages(index string, entries Entries) {
 	exemptions := u.exemptions(index)
 	u.addExemptNames(exemptions, index, entries)
@@ -75,7 +76,7 @@ func (u *update) warnOfRefusedPackages(index string, entries Entries) {
 	}
 }
 
-// refusals says why clients refuse each of some packages.
+// refusals maps packages to the reasons why clients refuse them.
 type refusals map[attest.Digest]error
 
 // refusedIn returns the packages of an index that clients refuse for their evidence or their exemption.
@@ -85,12 +86,13 @@ func (u *update) refusedIn(l *listing, exemptions map[attest.Digest]error) refus
 		refused[file] = errBelowThreshold
 	}
 	maps.Copy(refused, u.problems)
-	maps.Copy(refused, exemptions) // an exemption that counts takes the reason away
+	maps.Copy(refused, exemptions) // A valid exemption (nil) clears the reason.
 	maps.DeleteFunc(refused, func(file attest.Digest, why error) bool { return why == nil || file == l.Index || !l.needs(file) })
 	return refused
 }
 
-// adviceOn returns the next step for packages that are refused for a reason.
+// adviceOn returns the advice for packages that clients refuse with the reason why.
+// ofExemption is the error of their exemption, or nil.
 func (u *update) adviceOn(why, ofExemption error) string {
 	submit := u.Invocation.Here("submit", "SOURCE", "--again", "--wait", "--suite", u.dir.suite)
 	switch {

@@ -12,13 +12,14 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// sortedSet holds files by their SHA-256, sorted and each once. For all packages of an index it is much
-// quicker to load, compare and store than a map. In JSON it is one byte string.
+// sortedSet is a set of SHA-256 digests, stored as a sorted slice. For all packages of an
+// index it is much faster to load, compare and store than a map. In JSON it is a single
+// byte string.
 type sortedSet []attest.Digest
 
 func compare(a, b attest.Digest) int { return bytes.Compare(a[:], b[:]) }
 
-// newSortedSet reuses the memory of files.
+// newSortedSet sorts and deduplicates files in place, and returns the result.
 func newSortedSet(files []attest.Digest) sortedSet {
 	attest.SortDigests(files)
 	return slices.Compact(files)
@@ -29,7 +30,8 @@ func (o sortedSet) has(file attest.Digest) bool {
 	return found
 }
 
-// skipTo drops the files before one, and reports whether that is there.
+// skipTo removes the elements that sort before file from the front of o, and reports
+// whether o contains file.
 func (o *sortedSet) skipTo(file attest.Digest) bool {
 	for len(*o) > 0 && compare((*o)[0], file) < 0 {
 		*o = (*o)[1:]
@@ -37,7 +39,7 @@ func (o *sortedSet) skipTo(file attest.Digest) bool {
 	return len(*o) > 0 && (*o)[0] == file
 }
 
-// union returns the files of both.
+// union returns a new set with the elements of o and other.
 func (o sortedSet) union(other sortedSet) sortedSet {
 	all := make(sortedSet, 0, len(o)+len(other))
 	for _, file := range other {
@@ -49,7 +51,7 @@ func (o sortedSet) union(other sortedSet) sortedSet {
 	return append(all, o...)
 }
 
-// without returns the files that other does not have.
+// without returns the elements of o that are not in other.
 func (o sortedSet) without(other sortedSet) (rest sortedSet) {
 	for _, file := range o {
 		if !other.skipTo(file) {
@@ -85,7 +87,8 @@ func (o *sortedSet) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// set holds files that are added one by one. In JSON it is like [sortedSet].
+// set is a set of SHA-256 digests that supports fast insertion. Its JSON encoding is that
+// of [sortedSet].
 type set map[attest.Digest]bool
 
 func (s set) sorted() []attest.Digest { return slices.SortedFunc(maps.Keys(s), compare) }

@@ -13,17 +13,18 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// maxConcurrent bounds the evidence that is in memory at one time.
+// maxConcurrent limits concurrent work, and so the number of evidence bundles in memory.
 const maxConcurrent = 4
 
-// verifiedEvidence is what verified evidence says.
+// verifiedEvidence is the result of verifying an evidence file.
 type verifiedEvidence struct {
-	files          []attest.Digest // all its files
-	belowThreshold bool            // clients require more operators than it has
+	files          []attest.Digest // all files that the evidence is about
+	belowThreshold bool            // it has fewer operators than clients require
 }
 
-// store writes the evidence of some files if it verifies, and else records why not. Evidence that is
-// below the threshold never replaces valid evidence, because clients would gain nothing.
+// store verifies data, and writes it as the evidence of files. If data does not verify,
+// store records the reason with [update.recordFailure]. Evidence that is below the
+// threshold never replaces valid evidence, because clients would gain nothing.
 func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) error {
 	var found verifiedEvidence
 	var f *evidencefile.File
@@ -55,8 +56,9 @@ func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) 
 	return nil
 }
 
-// writeForClients is [directory.write] for the evidence f, whose encoding is data. Only rpm packages get
-// the short signatures, because older install-time checks would refuse all other files for them.
+// writeForClients calls [directory.write] for the evidence f, whose encoding is data. If f
+// has short rpm signatures, only the rpm packages get f in full. The other files get it
+// without these signatures, because older install-time checks would reject it otherwise.
 func (u *update) writeForClients(f *evidencefile.File, data []byte, files, siblings []attest.Digest) error {
 	if f.Release == nil {
 		return u.dir.write(data, files, siblings)
@@ -86,8 +88,9 @@ func (u *update) writeForClients(f *evidencefile.File, data []byte, files, sibli
 	return u.dir.write(reduced, others, siblings)
 }
 
-// withShortProof parses evidence, and drops the later policies from the proof of a release. The trust
-// file has them, and clients would download and read them again for each package.
+// withShortProof parses the evidence in data, and drops the later policies from a release's
+// proof. It returns the result and its encoding. The trust file has these policies, and
+// clients would otherwise download them again for each package.
 func withShortProof(data []byte) (*evidencefile.File, []byte, error) {
 	f, err := evidencefile.Parse(data)
 	if err != nil || f.Release == nil || f.Release.Proof == nil {
@@ -98,7 +101,8 @@ func withShortProof(data []byte) (*evidencefile.File, []byte, error) {
 	return f, data, err
 }
 
-// verify verifies with the newest policy that evidence is about some files.
+// verify verifies f with the newest policy. It also checks that f is about all of files,
+// and belongs to a suite whose decisions count in this directory.
 func (u *update) verify(f *evidencefile.File, files []attest.Digest) (verifiedEvidence, error) {
 	var found verifiedEvidence
 	var suite string
@@ -130,7 +134,8 @@ func (u *update) verify(f *evidencefile.File, files []attest.Digest) (verifiedEv
 	return found, nil
 }
 
-// forEachConcurrently calls do for several items at once, until the first error, and shows how far it is.
+// forEachConcurrently calls do for each of items, with at most maxConcurrent calls at a
+// time. It stops at the first error, and reports its progress under the label what.
 func forEachConcurrently[T any](ctx context.Context, u *update, what string, items []T, do func(context.Context, T) error) error {
 	all, within := errgroup.WithContext(ctx)
 	all.SetLimit(maxConcurrent)

@@ -15,7 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// followPolicies finds the newest policy, with all before it.
+// followPolicies downloads the coordinator's policies, verifies their chain from u.Trust,
+// and sets u.newest, u.chain and u.batch.
 func (u *update) followPolicies(ctx context.Context) error {
 	reply, err := u.Conn.Policies(ctx, bus.PolicyRequest{})
 	if err != nil {
@@ -31,8 +32,9 @@ func (u *update) followPolicies(ctx context.Context) error {
 	return err
 }
 
-// advanceTrust replaces the trust file by a later one, once the evidence verifies with that.
-// After a restore it may hold the file back, and then leaves the evidence alone.
+// advanceTrust updates the served trust file to u.newest. It first repairs the evidence, so
+// that this verifies with the new file. It changes neither of them if the new file does not
+// follow from the served file, or if [update.mustHoldTrust] holds it back.
 func (u *update) advanceTrust(ctx context.Context) error {
 	path := u.dir.local(repoevidence.TrustPath(u.dir.suite))
 	data, err := u.newest.Encode()
@@ -54,18 +56,20 @@ func (u *update) advanceTrust(ctx context.Context) error {
 	return writeIfChanged(path, data)
 }
 
-// supersedes reports whether clients with a trust file accept ours, or the file is missing or damaged.
-// Its policy need not be one of ours: a restore may have lost it.
+// supersedes reports whether u.newest may replace the trust file at path: clients with that
+// file must accept u.newest, or the file must be missing or damaged. The file's policy need
+// not be in u.newest's history, because a restore may have lost it.
 func (u *update) supersedes(path string) bool {
 	served, err := verify.ReadTrust(path)
 	if err != nil {
-		return !errors.Is(err, policy.ErrUnreadable) // a later version wrote it
+		return !errors.Is(err, policy.ErrUnreadable) // A newer version of the program wrote the file.
 	}
 	followed, err := verify.Follow(served, append(slices.Clone(u.newest.History), u.newest.Policy))
 	return err == nil && followed.Policy.Digest() == u.newest.Policy.Digest()
 }
 
-// repair loads the inventory. If the policy has changed since, it replaces all evidence that no longer verifies.
+// repair loads the inventory. If the policy has changed since the inventory was written, it
+// verifies all evidence again, and tries to replace the evidence that no longer verifies.
 func (u *update) repair(ctx context.Context) error {
 	newest := u.chain.Newest().Digest
 	if err := u.load(); err != nil || u.inventory.Policy == newest {
@@ -96,8 +100,9 @@ func (u *update) repair(ctx context.Context) error {
 	return u.save()
 }
 
-// reverify records whether the evidence that some files share verifies, and whether it has enough
-// operators. Invalid evidence of an index is replaced at once.
+// reverify verifies the stored evidence that files share, and records in the inventory
+// whether it is valid and has enough operators. It replaces invalid evidence of an index at
+// once.
 func (u *update) reverify(ctx context.Context, files []attest.Digest) error {
 	f, unreadable := u.dir.read(files[0])
 	if unreadable == nil {
@@ -116,7 +121,8 @@ func (u *update) reverify(ctx context.Context, files []attest.Digest) error {
 	if f == nil || f.Index == nil {
 		return nil
 	}
-	// Not a proof for our copy: if a restore has lost the decision, we would wait for that in vain.
+	// Download the evidence again, instead of requesting a proof for the stored copy. If a
+	// restore has lost the decision, that proof would never come.
 	data, err := u.Conn.IndexEvidence(ctx, f.Index.Request.Digest())
 	if err != nil {
 		return u.recordFailure(ctx, files, err)

@@ -14,10 +14,13 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// mustHoldTrust reports whether the trust file at path has to stay for now, and notes why for the user.
+// mustHoldTrust reports whether the trust file at path must not be updated yet, because a
+// restore from backup has lost a published index. It records the messages for
+// [Writer.WarnOfLostIndexes].
 //
-// The next log cannot prove an index that a restore has lost. With the next trust file, clients would
-// refuse that index, and so all of its packages.
+// The next log cannot prove such an index. With the new trust file, clients would refuse
+// the index, and so all of its packages. The update is only delayed while
+// [update.checkStillSuffices] finds that harmless.
 func (u *update) mustHoldTrust(ctx context.Context, path string) (bool, error) {
 	served, err := verify.ReadTrust(path)
 	if err != nil {
@@ -78,7 +81,8 @@ func (u *update) lostIndexes(ctx context.Context, served evidence.Trust) ([]stri
 	return lost, nil
 }
 
-// checkStillSuffices returns the reason why clients cannot go on with the served trust file, if there is any.
+// checkStillSuffices returns an error if clients cannot safely keep using the trust file
+// served.
 func (u *update) checkStillSuffices(served evidence.Trust) error {
 	chain, err := served.Chain()
 	if err != nil {
@@ -96,8 +100,10 @@ func (u *update) checkStillSuffices(served evidence.Trust) error {
 	return u.checkEvidenceVerifies(served)
 }
 
-// canWait reports whether a later policy only begins another log, renews, or adds rebuilders. Any other
-// change may take trust away, for example from a stolen key or a removed admin.
+// canWait reports whether clients can safely do without the policy later for a while. That
+// is so if, compared with served, it only begins another log, extends validity, or adds
+// rebuilders. Any other change may revoke trust, for example in a stolen key or a removed
+// admin.
 func canWait(served, later policy.Policy) bool {
 	for _, r := range served.Rebuilders {
 		if !keepsRebuilder(later, r) {
@@ -114,7 +120,8 @@ func canWait(served, later policy.Policy) bool {
 	return reflect.DeepEqual(served, later)
 }
 
-// keepsRebuilder reports whether a policy has a rebuilder unchanged, or only renewed.
+// keepsRebuilder reports whether p has the rebuilder r, unchanged except for a later end of
+// validity.
 func keepsRebuilder(p policy.Policy, r policy.Rebuilder) bool {
 	return slices.ContainsFunc(p.Rebuilders, func(other policy.Rebuilder) bool {
 		other.ValidUntil = min(other.ValidUntil, r.ValidUntil)

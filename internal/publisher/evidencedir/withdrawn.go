@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// Withdrawn returns the withdrawals that keep some of these files out of an index. It verifies each
-// withdrawal, so the coordinator's word alone does not take a package out of a repository. It writes nothing.
+// Withdrawn returns the withdrawals that bar any of files from the given index, keyed by
+// file. It verifies each withdrawal, so that the coordinator alone cannot take a package
+// out of a repository. It writes nothing.
 func (w *Writer) Withdrawn(ctx context.Context, suite, index string, files []attest.Digest) (map[attest.Digest]repoevidence.Withdrawn, error) {
 	u := &update{Writer: w, began: time.Now(), dir: &directory{root: w.Root, suite: suite}}
 	if err := u.followPolicies(ctx); err != nil {

@@ -1,12 +1,13 @@
-// Package evidencedir maintains the directory of a repository in which users' machines find evidence,
-// the trust file and notices. Package repoevidence defines these files.
+// Package evidencedir maintains the directory of a repository from which users' machines
+// download evidence, the trust file and notices. Package repoevidence defines these files.
 //
-// Call [Writer.Add] after an index is signed, and before clients can see it. [Writer.Refresh] needs no
-// index. Both can be repeated after an interruption, and wait for other writers of the suite.
+// Call [Writer.Add] after an index is signed, and before clients can see it.
+// [Writer.Refresh] needs no index. Both can be repeated after an interruption, and wait for
+// other writers of the suite.
 //
-// An error says that the directory is not ready, and that a later call can succeed. Evidence that does
-// not exist, does not verify or has too few operators is only a warning, so that one package cannot
-// block a repository.
+// An error means that the directory is not ready, and that a later call can succeed.
+// Evidence that does not exist, does not verify or has too few operators causes only a
+// warning, so that one package cannot block a repository.
 package evidencedir
 
 import (
@@ -43,17 +44,18 @@ type Progress interface {
 type Writer struct {
 	Root  string // the directory at the repository's base URL
 	Conn  *bus.Conn
-	Trust evidence.Trust // from which the newest policy must follow
-	// Prove returns evidence that check accepts, with a proof if it needs one.
+	Trust evidence.Trust // the newest policy must follow from this one
+	// Prove calls check on the evidence in data, adds a proof if check needs one, and
+	// returns the evidence that check accepted.
 	Prove    func(ctx context.Context, data []byte, check func([]byte) error) ([]byte, error)
-	Deadline time.Time // ends all waiting
+	Deadline time.Time // limits all waiting
 	Progress Progress
-	// Invocation writes the commands that warnings advise.
+	// Invocation formats the commands that warnings recommend.
 	Invocation invocation.Invocation
 
 	warned   []string
-	lost     map[string]string // for [Writer.WarnOfLostIndexes], by the name of the index
-	repaired map[string]set    // by [Writer.RepairModes], for each suite
+	lost     map[string]string // messages for [Writer.WarnOfLostIndexes], by index name
+	repaired map[string]set    // files that [Writer.RepairModes] has handled, by suite
 }
 
 // Index is a signed index.
@@ -65,7 +67,7 @@ type Index struct {
 	Entries     Entries         // read only to name refused packages that have no evidence
 }
 
-// update is a change of the directory of one suite, under its lock.
+// update holds the state of one change to the directory of a suite.
 type update struct {
 	*Writer
 
@@ -78,14 +80,15 @@ type update struct {
 
 	holdsTrust bool // see [update.mustHoldTrust]
 
-	// mu guards these, which [update.load] sets, and dir while [forEachConcurrently] runs.
+	// mu guards inventory and problems, which [update.load] sets, and also dir, while
+	// [forEachConcurrently] runs.
 	mu        sync.Mutex
 	inventory *inventory
 	problems  map[attest.Digest]error // why files have no valid evidence
 }
 
-// Refresh brings the notices and the trust file of a suite up to date, and with them the evidence
-// that is there. It does nothing if the suite has no directory yet.
+// Refresh updates the notices and the trust file of suite. If the trust file changes, it
+// also updates the existing evidence. It does nothing if the suite has no directory yet.
 func (w *Writer) Refresh(ctx context.Context, suite string) error {
 	dir := &directory{root: w.Root, suite: suite}
 	if !osfile.Exists(dir.path()) {
@@ -94,8 +97,8 @@ func (w *Writer) Refresh(ctx context.Context, suite string) error {
 	return w.change(ctx, dir, func(u *update) error { return u.advanceTrust(ctx) })
 }
 
-// RefreshAndWarn is [Writer.Refresh] for a run that adds no index. Like [Writer.Add], it names the
-// packages that clients refuse.
+// RefreshAndWarn is like [Writer.Refresh], and also warns about the packages that clients
+// refuse, as [Writer.Add] does. It is meant for a run that adds no index.
 func (w *Writer) RefreshAndWarn(ctx context.Context, suite string) error {
 	dir := &directory{root: w.Root, suite: suite}
 	if !osfile.Exists(dir.path()) {
@@ -134,8 +137,9 @@ func (u *update) fetchRefusedAgain(ctx context.Context) error {
 	return nil
 }
 
-// Add is [Writer.Refresh], and also writes the evidence of an index and its packages. It deletes
-// evidence that no index has needed for [Retention].
+// Add does the work of [Writer.Refresh], and also writes the evidence of x and its
+// packages. It deletes evidence that no index has needed for [Retention]. If it lacks the
+// permission to create the directory, it only warns.
 func (w *Writer) Add(ctx context.Context, x Index) error {
 	dir := &directory{root: w.Root, suite: x.Suite}
 	err := dir.create()
@@ -154,9 +158,9 @@ func (w *Writer) Add(ctx context.Context, x Index) error {
 	})
 }
 
-// RepairModes lets the web server read the evidence that files have in the directory of suite, so that
-// [Writer.Add] need not examine it again. It takes no lock. If it fails for any file, it leaves all files
-// and the warning to Add.
+// RepairModes makes the evidence of files in the directory of suite readable for the web
+// server, so that a later [Writer.Add] can skip them. It takes no lock. If it fails for any
+// file, Add examines all files again and sends the warning.
 func (w *Writer) RepairModes(suite string, files []attest.Digest) {
 	dir := &directory{root: w.Root, suite: suite}
 	hasFailed := false
@@ -166,7 +170,8 @@ func (w *Writer) RepairModes(suite string, files []attest.Digest) {
 	}
 }
 
-// change locks a directory, writes its notices, and calls do.
+// change locks dir, loads the newest policy, writes the notices, and calls do. It then
+// saves the inventory, even after an error, and repairs file modes.
 func (w *Writer) change(ctx context.Context, dir *directory, do func(*update) error) error {
 	defer w.Progress.Idle()
 	lock, err := w.lock(ctx, dir.path())
@@ -175,7 +180,8 @@ func (w *Writer) change(ctx context.Context, dir *directory, do func(*update) er
 	}
 	defer lock.Close()
 	u := &update{Writer: w, began: time.Now(), dir: dir}
-	// Only now, because the last holder of the lock may have seen a later policy than our caller.
+	// Load the policies under the lock, because its previous holder may have seen a later
+	// policy than the caller.
 	if err := u.followPolicies(ctx); err != nil {
 		return err
 	}
@@ -207,7 +213,8 @@ func (w *Writer) lock(ctx context.Context, dir string) (*durable.Locked, error) 
 	return lock, err
 }
 
-// warnf gives each warning once, although a command calls the writer several times.
+// warnf sends a warning, unless w has already sent the same text. A command calls the
+// writer several times.
 func (w *Writer) warnf(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(w.warned, text) {
 		w.warned = append(w.warned, text)
@@ -215,14 +222,16 @@ func (w *Writer) warnf(format string, args ...any) {
 	}
 }
 
-// reportProgress shows progress, once the update takes long enough for a person to wonder.
+// reportProgress reports that done of all items are finished. It is silent for the first
+// two seconds of the update.
 func (u *update) reportProgress(what string, done, all int) {
 	if time.Since(u.began) > 2*time.Second {
 		u.Progress.Count(what, done, all)
 	}
 }
 
-// suites returns those whose decisions count for an index, or for any index if the name is empty.
+// suites returns the suites whose decisions count for index, or for any index of the
+// directory's suite if index is "".
 func (u *update) suites(index string) []string {
 	all := []string{u.dir.suite}
 	suite, err := u.chain.Newest().Suite(u.dir.suite)

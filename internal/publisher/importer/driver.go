@@ -19,12 +19,13 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// driver requests a published package in another way after a conflict. Each try claims the
-// published files, so none can lead to a signature on other bytes.
+// driver follows the releases of published packages, and requests a further try with other
+// build settings after a conflict. Each try claims the published files, so no try can lead
+// to a signature on different bytes.
 type driver struct {
 	client   *publisher.Client
 	catalogs archive.Catalogs
-	template attest.Request // what requests say besides the source
+	template attest.Request // the fields that all requests share
 	until    string         // the state at which a release needs no further try
 
 	report func(Requested) // may be nil
@@ -33,15 +34,16 @@ type driver struct {
 	requested  []Requested // the releases that were requested through the driver
 }
 
-// tryError says that the next try could not be requested.
+// tryError wraps the error of a further try that could not be requested.
 type tryError struct{ error }
 
 // Unwrap implements errors.Unwrap.
 func (e tryError) Unwrap() error { return e.error }
 
-// drive follows a release, and replaces it by its next try for as long as it ends in conflict. It
-// returns nil when nothing is left to wait for. Every error other than a [tryError] comes from
-// [publisher.Client.Follow]. With a zero deadline it only looks, and does not wait.
+// drive follows the release *s and, while it ends in conflict, replaces *s with its next
+// try. It returns nil when there is nothing left to wait for. A failure to request a try is
+// a [tryError]; other errors come from [publisher.Client.Follow] or ctx. With a zero
+// deadline, drive checks the status without waiting.
 func (d *driver) drive(ctx context.Context, s *publisher.Submitted, deadline time.Time) error {
 	for {
 		if !deadline.IsZero() {
@@ -66,7 +68,8 @@ func (d *driver) drive(ctx context.Context, s *publisher.Submitted, deadline tim
 	}
 }
 
-// next submits the try that follows a release. It returns [archive.ErrLastTry] if none does.
+// next submits the try that follows last, whose release is r. It returns
+// [archive.ErrLastTry] if r needs no further try, or if none is left.
 func (d *driver) next(ctx context.Context, r *query.Release, last archive.Try, deadline time.Time) (publisher.Submitted, error) {
 	if r.State != "conflict" || last.Name == "" {
 		return publisher.Submitted{}, archive.ErrLastTry
@@ -91,8 +94,9 @@ func (d *driver) next(ctx context.Context, r *query.Release, last archive.Try, d
 	return d.submit(ctx, requests[0], r.Release)
 }
 
-// awaitCause adds its differences to a release. It waits for their comparison, which is usually
-// faster than a useless build, but leaves most of the time until the deadline to that build.
+// awaitCause fills in r.Differences. It waits for the comparison of the differing files,
+// which is usually faster than a useless build. It uses at most a tenth of the time until
+// deadline, to leave the rest for that build.
 func (d *driver) awaitCause(ctx context.Context, r *query.Release, deadline time.Time) error {
 	const divisor = 10
 	timeout := max(0, min(query.ComparisonWait, time.Until(deadline)/divisor))
@@ -118,9 +122,10 @@ func (d *driver) submit(ctx context.Context, r publisher.Request, replaces attes
 	return s, nil
 }
 
-// worthAnotherTry reports whether builds failed, or gave other files than the published ones. If
-// rebuilders got different files, a person must look at it, and another try would hide that.
-// No other way to build helps against a date.
+// worthAnotherTry reports whether other build settings might resolve the conflict d: the
+// builds failed, or agreed on files that differ from the published files. If the rebuilders
+// disagree with each other, a person must investigate, and another try would hide that.
+// Other settings also cannot fix a differing date.
 func worthAnotherTry(d *bus.Differences) bool {
 	if d == nil || slices.ContainsFunc(d.Files, disputed) || reason.DateDiffers(d) {
 		return false
@@ -128,7 +133,8 @@ func worthAnotherTry(d *bus.Differences) bool {
 	return len(d.Files) > 0 || slices.ContainsFunc(d.Builds, func(b bus.BuildOf) bool { return b.Outcome == attest.BuildFailed })
 }
 
-// disputed reports whether the rebuilders got several results for a file. Not getting it is one.
+// disputed reports whether the rebuilders disagree about f. Not building the file counts as
+// a result.
 func disputed(f bus.DifferingFile) bool {
 	results := min(len(f.Absent), 1)
 	for _, v := range f.Versions {
@@ -137,14 +143,16 @@ func disputed(f bus.DifferingFile) bool {
 	return results > 1
 }
 
-// Wait is [publisher.Client.Wait] for releases that were just requested. If a published package
-// ends in conflict, Wait first tries it in other ways, and returns the result of the last try. It withdraws
-// the release of a tag if dissent holds it. An error means that a try could not be requested.
+// Wait is like [publisher.Client.Wait], for the releases of b. If a published package ends
+// in conflict, Wait requests further tries, and returns the result of the last try. It
+// withdraws the release of a tag that is held because of dissent. An error means that a try
+// could not be requested.
 func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publisher.WaitOptions) ([]publisher.WaitResult, error) {
 	defer c.Progress.Idle()
 	d := &driver{client: c, catalogs: b.Catalogs, template: b.Template, until: o.Until}
 	releases := slices.Clone(b.Releases)
-	// All are followed at once: the user sees each, and no further try waits for another build.
+	// Follow all releases concurrently, so that the user sees each, and no further try
+	// waits for another build.
 	all, driving := errgroup.WithContext(ctx)
 	for i, s := range b.Releases {
 		switch {
@@ -159,7 +167,7 @@ func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publish
 				switch err := d.drive(driving, &releases[i], c.Deadline); {
 				case errors.Is(err, apt.ErrUnavailable): // the last conflict and its cause are still of use
 					c.Progress.Warnf("%v; run the command again later", err)
-				case errors.As(err, new(tryError)): // c.Wait reports any other
+				case errors.As(err, new(tryError)): // c.Wait reports other errors
 					return err
 				}
 				return nil

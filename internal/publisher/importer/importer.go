@@ -1,6 +1,7 @@
-// Package importer requests that published packages are rebuilt, and tries them in other ways
-// after a conflict. [Run] does that for whole archives, and remembers in a file what it has
-// requested. [Wait] does it for the releases of one package.
+// Package importer requests rebuilds of packages that a distribution has published. If a
+// release ends in conflict, it requests further tries with other build settings. [Run] does
+// this for whole archives, and records its requests in a state file. [Wait] does it for the
+// releases of one package.
 package importer
 
 import (
@@ -20,7 +21,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive/formats"
 )
 
-// Options say what [Run] requests.
+// Options configure [Run].
 type Options struct {
 	Suite        string
 	Architecture string // as in the policy; the default is this machine's architecture
@@ -33,7 +34,8 @@ type Options struct {
 	URLs io.Reader
 	// First has patterns, as for [path.Match], for the sources that are requested first.
 	First []string
-	// Changed has the first run only remember what is published, and request nothing.
+	// Changed makes the first run only record what is published, and request nothing. Later
+	// runs then request what has changed.
 	Changed bool
 
 	// MaxOpen is how many releases may be open at one time, including the releases of earlier runs.
@@ -52,7 +54,7 @@ type Requested struct {
 	Version string        `json:"version"`
 	Build   string        `json:"build,omitzero"` // any or all, for a Debian source
 	Way     archive.Way   `json:"way,omitzero"`   // how it is built, unless in the usual way
-	// Replaces is the release whose conflict this one follows as a further try.
+	// Replaces is set for a further try. It is the release whose conflict caused the try.
 	Replaces attest.Digest `json:"replaces,omitzero"`
 }
 
@@ -63,7 +65,7 @@ type PassedOver struct {
 	Reason  string `json:"reason"`
 }
 
-// Check reports a usage error in the options. [Run] calls it too.
+// Check returns a usage error if the options are invalid. [Run] calls it too.
 func (o Options) Check() error {
 	if o.MaxOpen < 1 {
 		return failure.Usagef("--open is %d, expected at least 1", o.MaxOpen)
@@ -76,7 +78,8 @@ func (o Options) Check() error {
 	return nil
 }
 
-// rank is lower for what is requested first.
+// rank returns the position of the first pattern in o.First that matches s, or
+// len(o.First). Sources with a lower rank are requested first.
 func (o Options) rank(s source) int {
 	for n, pattern := range o.First {
 		if ok, _ := path.Match(pattern, s.Name); ok {
@@ -86,16 +89,18 @@ func (o Options) rank(s source) int {
 	return len(o.First)
 }
 
-// Result is what a run did. The numbers count sources.
+// Result summarizes a run. Its counts are numbers of sources.
 type Result struct {
 	Requested int
 	Failed    int         // the next run retries them
 	Releases  []Requested // further tries included
-	// PassedOver are no failures, and the next run does not retry them.
+	// PassedOver lists the unbuildable sources. They do not count as failed, and the next
+	// run does not retry them.
 	PassedOver []PassedOver
 
-	// FirstRun says that nothing was requested because of [Options.Changed]. The sources that are
-	// published were remembered in the file State.
+	// FirstRun is true if nothing was requested because of [Options.Changed]. Remembered is
+	// then the number of published sources that were recorded, and State is the path of the
+	// state file.
 	FirstRun   bool
 	Remembered int
 	State      string
@@ -111,11 +116,13 @@ func (r *Result) Tries() (n int) {
 	return n
 }
 
-// Run requests the sources that no earlier run has requested, and the next try of each earlier
-// release that has ended in conflict. It waits while too many releases are open, but not for the
-// last ones to end. A source that cannot be requested is a warning; it is an error only if
-// nothing else was requested, and a malformed source only in one run.
-// With an error there may be a result too. The client needs its policy.
+// Run requests the sources that no earlier run has requested, and the next try of each
+// earlier release that has ended in conflict. It waits while o.MaxOpen releases are open,
+// but does not wait for the last releases to end. c.Policy must be set.
+//
+// A source that cannot be requested causes a warning. It causes an error only if the run
+// has requested nothing, and a malformed source does so only in the first run that meets
+// it. Run may return both a result and an error.
 func Run(ctx context.Context, c *publisher.Client, o Options) (*Result, error) {
 	if err := o.Check(); err != nil {
 		return nil, err
@@ -168,7 +175,8 @@ func Run(ctx context.Context, c *publisher.Client, o Options) (*Result, error) {
 	return s.run(ctx, sources)
 }
 
-// deduplicate leaves out a warning that was given before: each line of a list may cause the same one.
+// deduplicate returns a function that passes each distinct message to warn once. Every line
+// of a list may cause the same warning.
 func deduplicate(warn func(string)) func(string) {
 	var given sync.Map
 	return func(message string) {

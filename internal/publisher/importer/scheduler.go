@@ -22,7 +22,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive/apt"
 )
 
-// pollInterval is the pause between two looks at the open releases.
+// pollInterval is the pause between two status checks of the open releases.
 const pollInterval = 5 * time.Second
 
 // scheduler requests sources, and keeps the number of open releases within a limit.
@@ -37,10 +37,11 @@ type scheduler struct {
 	postponed   []publisher.Submitted // conflicts whose next try could not be requested
 	faulty      []source              // sources that have failed because of their own files
 	knownFaulty int                   // how many of the faulty sources an earlier run has reported
-	done, all   int                   // sources
+	done, all   int                   // progress, in sources
 }
 
-// run returns what was requested also if it ends early.
+// run requests sources. If it fails after it has requested a release, it returns both the
+// result and the error.
 func (r *scheduler) run(ctx context.Context, sources []source) (*Result, error) {
 	var err error
 	if r.open, err = r.state.openReleases(); err != nil {
@@ -67,7 +68,7 @@ func (r *scheduler) run(ctx context.Context, sources []source) (*Result, error) 
 
 func (r *scheduler) requestAll(ctx context.Context, sources []source, result *Result) error {
 	for i, s := range sources {
-		if r.state.has(s) { // through another argument or package URL of this run
+		if r.state.has(s) { // already requested through another argument or package URL
 			continue
 		}
 		r.done = i
@@ -83,7 +84,7 @@ func (r *scheduler) requestAll(ctx context.Context, sources []source, result *Re
 			if err := r.passOver(s, err, result); err != nil {
 				return err
 			}
-		default: // of this source alone
+		default: // The error concerns only this source.
 			result.Failed++
 			r.recordFailure(s, err)
 			r.client.Progress.Warnf("%s was not requested, the next run retries it: %v", strings.TrimSpace(s.Name+" "+s.Version), err)
@@ -92,8 +93,9 @@ func (r *scheduler) requestAll(ctx context.Context, sources []source, result *Re
 	return nil
 }
 
-// recordFailure keeps a malformed package from failing every later run. A mistyped name, an outage
-// and a fault of this machine are errors each time, because the user can repair them.
+// recordFailure adds s to r.faulty if err is due to the package itself, so that a malformed
+// package does not fail every later run. A mistyped name, an outage and a fault of this
+// machine are not recorded, because they can be fixed.
 func (r *scheduler) recordFailure(s source, err error) {
 	_, ofSystem := errors.AsType[syscall.Errno](err)
 	ofMachine := ofSystem && !errors.Is(err, fs.ErrNotExist)
@@ -108,22 +110,25 @@ func (r *scheduler) recordFailure(s source, err error) {
 	}
 }
 
-// passOver records a source that rebuilders cannot build. A release of it would show everybody a
-// failed build, although the package may be reproducible. Later runs look only at its next version.
+// passOver records that rebuilders cannot build s, so that later runs skip this version. A
+// release of it would publicly show a failed build, although the package may be
+// reproducible.
 func (r *scheduler) passOver(s source, why error, result *Result) error {
 	result.PassedOver = append(result.PassedOver, PassedOver{Source: s.Name, Version: s.Version, Reason: why.Error()})
 	r.client.Progress.Warnf("passed over %v", why)
 	return r.state.add(s, archive.Together)
 }
 
-// stateError says that a request could not be recorded. Further ones would be forgotten too.
+// stateError wraps a failure to record a request in the state file. It ends the run,
+// because further requests would not be recorded either.
 type stateError struct{ error }
 
 // Unwrap implements errors.Unwrap.
 func (e stateError) Unwrap() error { return e.error }
 
-// request requests those builds of a source that were not requested before. It records each at
-// once, since the next one may wait long for room.
+// request requests the builds of s that were not requested before. It records each build at
+// once, because the next one may wait a long time until fewer than maxOpen releases are
+// open.
 func (r *scheduler) request(ctx context.Context, s source) error {
 	build := archive.Build{Packages: s.only, Options: r.buildOptions}
 	if missing := r.state.missing(s); len(missing) == 1 {
@@ -167,19 +172,20 @@ func (r *scheduler) request(ctx context.Context, s source) error {
 	return r.state.add(s, append(r.state.missing(s), requested...)...)
 }
 
-// checkAllowed checks the request of a publisher that is limited to some sources. A coordinator's
-// refusal would end the run, and every later run at the same source.
+// checkAllowed checks the request for p against the policy, if the publisher is limited to
+// certain sources. A refusal by the coordinator would end this run, and every later run at
+// the same source.
 func (r *scheduler) checkAllowed(p archive.Plan) error {
 	own, err := r.client.Policy.Publisher(r.template.Publisher)
 	if err != nil || slices.Contains(own.Sources, "*") {
-		return nil //nolint:nilerr // the coordinator says what is wrong with the publisher
+		return nil //nolint:nilerr // The coordinator reports an unknown publisher.
 	}
 	statement, err := p.Request(r.template)
 	if err != nil {
 		return err
 	}
 	if len(p.Published) > 0 {
-		statement.Claim = attest.Digest{1} // it stands for the claim on the published files, which are downloaded later
+		statement.Claim = attest.Digest{1} // a placeholder; the published files are downloaded and claimed later
 	}
 	return r.client.Policy.Admit(statement)
 }
@@ -202,8 +208,9 @@ func (r *scheduler) awaitRoom(ctx context.Context, next string) error {
 	return nil
 }
 
-// poll forgets the releases that have ended. A further try takes the place of its release, also
-// if the run is interrupted afterwards.
+// poll checks the open releases once. It drops those that have ended, and replaces a
+// conflict with its next try. It saves the list even after an error, so that a later run
+// knows the new tries.
 func (r *scheduler) poll(ctx context.Context) (err error) {
 	var open []publisher.Submitted
 	for _, s := range r.open {

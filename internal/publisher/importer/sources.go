@@ -27,9 +27,10 @@ type source struct {
 // builds returns the builds that are to be imported and whose packages are published.
 func (s source) builds() []archive.Packages { return s.from.Builds(s.Available, s.only) }
 
-// archivesToOpen returns the archives that have the format of a named archive. The others cannot supply
-// these builds, so the user needs neither their keys nor their mirrors. If a name is unknown, it
-// returns all archives, which the error then lists.
+// archivesToOpen returns the archives that have the same format as one of the archives in
+// names. The others cannot supply these builds, so the user needs neither their keys nor
+// their mirrors. If names is empty or has an unknown name, it returns all archives, so that
+// the later error can list them.
 func archivesToOpen(archives []policy.Archive, names []string) []policy.Archive {
 	if len(names) == 0 {
 		return archives
@@ -46,8 +47,8 @@ func archivesToOpen(archives []policy.Archive, names []string) []policy.Archive 
 	return slices.DeleteFunc(slices.Clone(archives), func(a policy.Archive) bool { return !needed[a.Format] })
 }
 
-// sourcesOfArchives returns the sources of archives, as [Options.From] names them and in that order.
-// An archive or a component may be empty.
+// sourcesOfArchives returns the sources of the archives in names, in that order. names has
+// the syntax of [Options.From]. An archive or a component without packages is not an error.
 func sourcesOfArchives(catalogs archive.Catalogs, archives []policy.Archive, names []string) ([]source, error) {
 	var available []source
 	for _, format := range slices.Sorted(maps.Keys(catalogs)) {
@@ -73,7 +74,9 @@ func sourcesOfArchives(catalogs archive.Catalogs, archives []policy.Archive, nam
 	return sources, nil
 }
 
-// checkArchive tells a mistyped name from an archive that has no packages yet.
+// checkArchive returns a usage error if the archive name or its component is not in the
+// policy, or if the archive was skipped. This distinguishes a mistyped name from an archive
+// that has no packages yet.
 func checkArchive(catalogs archive.Catalogs, archives []policy.Archive, name, component string) error {
 	var names []string
 	for _, a := range archives {
@@ -106,8 +109,8 @@ func sourcesOfURLs(catalogs archive.Catalogs, architecture string, urls io.Reade
 	return sources, err
 }
 
-// sourceOfURL looks for the source that a package URL means. If the archives do not have it,
-// the attempt to request it says why.
+// sourceOfURL returns the source that the package URL url names. It also returns a source
+// that the archives lack; requesting that source later reports the reason.
 func sourceOfURL(catalogs archive.Catalogs, architecture, url string) (source, error) {
 	p, err := archive.ParsePackageURL(url)
 	if err != nil {
@@ -132,7 +135,8 @@ func sourceOfURL(catalogs archive.Catalogs, architecture, url string) (source, e
 	}
 	s, found := from.Find(p.Name, p.Version)
 	if !found || p.Version != "" {
-		// A version is remembered as it was named, to know it again when the archives have removed it.
+		// Keep the version as the URL names it, so that the state file still matches after
+		// the archives have removed it.
 		if s.Name != p.Name || s.Version != p.Version {
 			s.Rebuild = ""
 		}

@@ -19,12 +19,14 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// stateFile is a file with a line for each build that was requested: the source's name, its version
-// with the suffix of a binary-only rebuild, and any, all or (for pacman) binary. A line without the
-// last word, as earlier versions wrote it, stands for both builds. Lines that begin with # are
-// marks, which earlier versions take for unknown sources.
+// stateFile is a locked, append-only text file that records the requested builds, one per
+// line. A line has the source's name, its version including the suffix of a binary-only
+// rebuild, and the build: any, all or (for pacman) binary. A line without the build, as
+// earlier versions of the program wrote it, stands for both builds. Lines that begin with #
+// are marks, which earlier versions read as unknown sources.
 type stateFile struct {
 	file *durable.Locked
+	// the set of complete lines in the file
 	seen map[string]bool
 }
 
@@ -32,13 +34,13 @@ const (
 	markTorn = " # incomplete" // ends a line that a crash has cut off
 	// markFaulty precedes a source that could not be requested. Later runs still try it.
 	markFaulty = "# failed: "
-	// These two are around the lines of [stateFile.start].
+	// These two marks enclose the lines that [stateFile.start] writes.
 	markStarting = "# published before the first run:"
 	markStarted  = "# requested since:"
 )
 
-// openStateFile opens the file, or makes it. fresh says that no run has left anything in it, or
-// only a part of what [stateFile.start] writes.
+// openStateFile opens or creates the state file at path, locks it, and reads it. fresh is
+// true if the file is empty, or if [stateFile.start] was interrupted.
 func openStateFile(path string) (sf *stateFile, fresh bool, err error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, false, err
@@ -55,7 +57,8 @@ func openStateFile(path string) (sf *stateFile, fresh bool, err error) {
 	for {
 		line, err := durable.ReadLine(lines, maxLine)
 		if errors.Is(err, durable.ErrTorn) {
-			// A crash cut it off. Without its last word it would stand for both builds.
+			// A crash has truncated the last line. Mark it as torn, because without its
+			// last word it would stand for both builds.
 			_, err = file.WriteString(markTorn + "\n")
 			if err == nil {
 				err = io.EOF
@@ -73,8 +76,8 @@ func openStateFile(path string) (sf *stateFile, fresh bool, err error) {
 	}
 }
 
-// start remembers what is published before the first run, which may be nothing. Whatever is
-// published later is a change.
+// start records sources, which may be empty, as published before the first run. Later runs
+// treat everything else as a change.
 func (sf *stateFile) start(sources []source) error {
 	if err := sf.write(markStarting); err != nil {
 		return err
@@ -100,8 +103,8 @@ func (sf *stateFile) write(line string) error {
 	return err
 }
 
-// addFaulty remembers that sources have failed. An empty file stays empty, so that the next run is
-// still the first one for [Options.Changed].
+// addFaulty records that sources could not be requested. It leaves an empty file empty, so
+// that the next run is still the first for [Options.Changed].
 func (sf *stateFile) addFaulty(sources []source) error {
 	if len(sf.seen) == 0 {
 		return nil
@@ -116,8 +119,9 @@ func (sf *stateFile) addFaulty(sources []source) error {
 
 func stateKey(s source) string { return s.Name + " " + s.Version + s.Rebuild }
 
-// hasBuild reports whether a build was requested. A binary-only rebuild leaves the packages for
-// all architectures as they are.
+// hasBuild reports whether the build b of s was requested. A binary-only rebuild does not
+// change the architecture-independent packages, so for them the version without the rebuild
+// suffix counts too.
 func (sf *stateFile) hasBuild(s source, b archive.Packages) bool {
 	if plain := s; b == archive.Independent && s.Rebuild != "" {
 		plain.Rebuild = ""
@@ -133,7 +137,7 @@ func (sf *stateFile) missing(s source) []archive.Packages {
 	return slices.DeleteFunc(s.builds(), func(b archive.Packages) bool { return sf.hasBuild(s, b) })
 }
 
-// has reports whether nothing of a source is left to request.
+// has reports whether all builds of s have been requested.
 func (sf *stateFile) has(s source) bool {
 	if len(s.builds()) == 0 { // the archives may have removed it since it was requested
 		return sf.hasBuild(s, archive.Dependent) || sf.hasBuild(s, archive.Independent)
@@ -141,8 +145,9 @@ func (sf *stateFile) has(s source) bool {
 	return len(sf.missing(s)) == 0
 }
 
-// add remembers builds of a source. What a crash loses of the last seconds is requested
-// again, and then is the same release if the archive has not changed.
+// add records that builds of s were requested. It does not sync the file. A build that a
+// crash loses is requested again, which yields the same release unless the archive has
+// changed.
 func (sf *stateFile) add(s source, builds ...archive.Packages) error {
 	for _, b := range builds {
 		of := s
@@ -156,8 +161,8 @@ func (sf *stateFile) add(s source, builds ...archive.Packages) error {
 	return nil
 }
 
-// addPart is add while other builds of the source may follow. It leaves out a version that no index
-// lists: [stateFile.has] would take one of its builds for all.
+// addPart records the build b while other builds of s may still follow. It skips a version
+// that no index lists, because [stateFile.has] would then mistake one build for all.
 func (sf *stateFile) addPart(s source, b archive.Packages) error {
 	if len(s.builds()) == 0 {
 		return nil
@@ -165,7 +170,8 @@ func (sf *stateFile) addPart(s source, b archive.Packages) error {
 	return sf.add(s, b)
 }
 
-// tryFormat is how a try follows the release on its line.
+// tryFormat is the format of a release's try, which follows the release id on each line of
+// the file at [stateFile.openPath].
 const tryFormat = "%q %q %q %q %q"
 
 func parseOpenRelease(line string) (s publisher.Submitted, err error) {
@@ -178,8 +184,8 @@ func parseOpenRelease(line string) (s publisher.Submitted, err error) {
 	return s, err
 }
 
-// openPath names a second file, with a line for each release that may still be open. The lock
-// on the first file guards it too.
+// openPath returns the path of a second file, which has a line for each release that may
+// still be open. The lock on the state file also guards this file.
 func (sf *stateFile) openPath() string { return sf.file.Name() + ".open" }
 
 func (sf *stateFile) openReleases() ([]publisher.Submitted, error) {
@@ -210,11 +216,12 @@ func (sf *stateFile) setOpenReleases(releases []publisher.Submitted) error {
 	return durable.Replace(sf.openPath(), data, 0o600)
 }
 
-// Close ends the use of the file.
+// Close syncs the file, and releases its lock.
 func (sf *stateFile) Close() error { return errors.Join(sf.file.Sync(), sf.file.Close()) }
 
-// statePath returns the path of the state file. It is for one architecture, since its lines name
-// none: the first that uses it. Any other one has a default file of its own.
+// statePath returns the path of the state file for architecture. The lines of a state file
+// name no architecture, so it belongs to the first architecture that uses it. Another
+// architecture gets its own default file, or an error if the user has named the file.
 func (o Options) statePath(architecture string) (string, error) {
 	path := cmp.Or(o.State, filepath.Join(o.Archives.Cache, "import-"+o.Suite))
 	owner, err := stateArchitecture(path, architecture)
@@ -227,7 +234,8 @@ func (o Options) statePath(architecture string) (string, error) {
 	return path + "." + architecture, nil
 }
 
-// stateArchitecture returns the architecture of a state file. One that has none yet gets the given one.
+// stateArchitecture returns the architecture that the state file at path belongs to, which
+// is stored in path.arch. If none is stored yet, it stores and returns architecture.
 func stateArchitecture(path, architecture string) (string, error) {
 	path += ".arch"
 	data, err := os.ReadFile(path)

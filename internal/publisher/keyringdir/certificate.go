@@ -23,8 +23,9 @@ const (
 	tagUserAttribute = 17
 )
 
-// certificate is a primary key with its subkeys. Unlike package openpgp, this package skips no
-// key that it cannot read, and does not move a revocation to its proper place. Clients do neither.
+// certificate is a primary key with its subkeys, parsed as strictly as clients parse it.
+// Unlike package openpgp, this package does not skip keys that it cannot read, and does not
+// move a misplaced revocation to its key.
 type certificate struct {
 	binary []byte
 	keys   []*key // the primary key comes first
@@ -34,7 +35,7 @@ type certificate struct {
 type key struct {
 	*packet.PublicKey
 
-	signatures []*packet.Signature // that follow the key directly, which is where clients look for a revocation
+	signatures []*packet.Signature // the signatures that directly follow the key, where clients look for a revocation
 }
 
 func (k *key) fingerprint() string { return fmt.Sprintf("%X", k.Fingerprint) }

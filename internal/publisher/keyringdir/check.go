@@ -11,9 +11,10 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 )
 
-// Installation is what the server knows about its signing keys.
+// Installation describes the signing keys of a reprosign installation.
 type Installation struct {
-	// Named has the fingerprint of each signing key in any verified policy.
+	// Named has the fingerprint of each signing key in any verified policy. This package
+	// calls these the named keys.
 	Named map[string]bool
 	// Revocations are binary signatures. [Dir.Check] verifies them.
 	Revocations [][]byte
@@ -23,8 +24,8 @@ type Installation struct {
 type Accepted struct {
 	// Own are the primary keys and subkeys that dnf and zypper get from [OwnKeysFile].
 	Own []string
-	// Subkeys are the further subkeys that dnf and zypper get. No policy names them, but the primary
-	// key of a named key has signed them.
+	// Subkeys are the additional subkeys that dnf and zypper get. No policy names them, but
+	// they are signed by the same primary key as a named key.
 	Subkeys []string
 	// Expires has the earliest expiry of each named key that expires.
 	Expires map[string]time.Time
@@ -94,7 +95,9 @@ func (ch *checker) checkCertificate(c certificate, forRPM bool) error {
 	return nil
 }
 
-// checkRevocations skips subkeys that no policy names, because the export does not collect their revocations.
+// checkRevocations returns an error if c has a revoked key without its revocation or, if
+// forRPM is true, any revoked key. It skips subkeys that no policy names, because the
+// export does not collect their revocations.
 func (ch *checker) checkRevocations(c certificate, forRPM bool) error {
 	for _, k := range c.keys {
 		if k.IsSubkey && !ch.named[k.fingerprint()] {

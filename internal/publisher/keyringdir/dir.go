@@ -33,7 +33,8 @@ const (
 	maxKeys    = 1024 // primary keys and subkeys; each copy counts
 )
 
-// Dir is the keys of a directory. Nothing about them is verified until [Dir.Check].
+// Dir holds the keys of a keyring directory. They are not verified until [Dir.Check] is
+// called.
 type Dir struct {
 	files []file
 	own   []certificate // from [OwnKeysFile]
@@ -77,8 +78,8 @@ func Read(project fs.FS) (*Dir, error) {
 	return d, nil
 }
 
-// add reads one file. The names that keyring/build installs must have their format. Any other
-// file is only searched for keys.
+// add reads the keys of the file name into d. A file with a name that keyring/build
+// installs must have the expected format. Any other file is only searched for keys.
 func (d *Dir) add(project fs.FS, name string) error {
 	data, err := ReadFile(project, name)
 	if err != nil {
