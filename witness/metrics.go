@@ -25,8 +25,8 @@ func newMetrics() *metrics {
 	}
 }
 
-// cosigned shows what is known of a log.
-func (m *metrics) cosigned(l *watched) {
+// update shows what is known of a log.
+func (m *metrics) update(l *logState) {
 	m.size.WithLabelValues(l.origin).Set(float64(l.last.Size))
 	m.last.WithLabelValues(l.origin).Set(float64(l.at))
 }

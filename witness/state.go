@@ -56,7 +56,7 @@ type stateDir struct {
 	cosigned []string // origins, as cosignedFile has them
 }
 
-func openMemory(dir string, key attest.VerifierKey) (*stateDir, error) {
+func openStateDir(dir string, key attest.VerifierKey) (*stateDir, error) {
 	owner, err := os.ReadFile(filepath.Join(dir, keyFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("opening the witness's state directory: %s is not initialized. If the key %s has never cosigned anything, run `reprosign witness init`; "+
@@ -85,13 +85,13 @@ func (d *stateDir) close() error { return d.lock.Close() }
 
 // path returns the file of a log, named as it is called over HTTP.
 func (d *stateDir) path(origin string) string {
-	return filepath.Join(d.dir, name(origin)+".checkpoint")
+	return filepath.Join(d.dir, originHash(origin)+".checkpoint")
 }
 
 func (d *stateDir) listPath() string { return filepath.Join(d.dir, cosignedFile) }
 
-// mark lists a log among those that were cosigned. When it returns, the disk has it.
-func (d *stateDir) mark(origin string) error {
+// markCosigned lists a log among those that were cosigned. When it returns, the disk has it.
+func (d *stateDir) markCosigned(origin string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if slices.Contains(d.cosigned, origin) {
@@ -105,14 +105,14 @@ func (d *stateDir) mark(origin string) error {
 	return nil
 }
 
-func (d *stateDir) marked(origin string) bool {
+func (d *stateDir) isMarkedCosigned(origin string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Contains(d.cosigned, origin)
 }
 
-// name is what a log is called where its origin cannot stand.
-func name(origin string) string {
+// originHash is what a log is called where its origin cannot stand.
+func originHash(origin string) string {
 	sum := attest.SHA256([]byte(origin))
 	return hex.EncodeToString(sum[:])
 }
@@ -122,7 +122,7 @@ func name(origin string) string {
 // and so is a file that is gone.
 func (d *stateDir) load(origin string) (note []byte, c translog.Checkpoint, at attest.Time, err error) {
 	note, err = os.ReadFile(d.path(origin))
-	if errors.Is(err, fs.ErrNotExist) && !d.marked(origin) {
+	if errors.Is(err, fs.ErrNotExist) && !d.isMarkedCosigned(origin) {
 		return nil, translog.Checkpoint{}, 0, nil
 	}
 	if errors.Is(err, fs.ErrNotExist) {
@@ -143,7 +143,7 @@ func (d *stateDir) load(origin string) (note []byte, c translog.Checkpoint, at a
 		return nil, translog.Checkpoint{}, 0, fmt.Errorf("state of log %q: %s contains a checkpoint of log %q: "+
 			"put the latest files back in place, or create a new key", origin, d.path(origin), c.Origin)
 	}
-	return note, c, at, d.mark(origin) // a crash may have come before it
+	return note, c, at, d.markCosigned(origin) // a crash may have come before it
 }
 
 // store remembers a cosigned checkpoint. When it returns, the disk has it, and has
@@ -152,5 +152,5 @@ func (d *stateDir) store(origin string, note []byte) error {
 	if err := durable.Replace(d.path(origin), note, fileMode); err != nil {
 		return fmt.Errorf("state of log %q: %w", origin, err)
 	}
-	return d.mark(origin)
+	return d.markCosigned(origin)
 }

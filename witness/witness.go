@@ -73,17 +73,17 @@ type Config struct {
 // Witness cosigns the checkpoints of logs. It is safe for concurrent use.
 type Witness struct {
 	key     attest.SigningKey
-	memory  *stateDir
-	logs    map[string]*watched // by origin
-	byName  map[string]*watched // by the name over HTTP
+	state   *stateDir
+	logs    map[string]*logState // by origin
+	byHash  map[string]*logState // by the name over HTTP
 	now     func() time.Time
 	log     *slog.Logger
 	metrics *metrics
 }
 
-// watched is one log. Its lock is held from reading what was cosigned last
+// logState is one log. Its lock is held from reading what was cosigned last
 // until the next one is on the disk.
-type watched struct {
+type logState struct {
 	origin string
 	keys   []attest.VerifierKey
 
@@ -104,13 +104,13 @@ func Open(c Config) (*Witness, error) {
 		c.Now = time.Now
 	}
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	w := &Witness{key: c.Key, logs: map[string]*watched{}, byName: map[string]*watched{}, now: c.Now, log: c.Logger, metrics: newMetrics()}
+	w := &Witness{key: c.Key, logs: map[string]*logState{}, byHash: map[string]*logState{}, now: c.Now, log: c.Logger, metrics: newMetrics()}
 	logs := slices.Clone(c.Others)
 	for _, k := range c.Logs {
 		logs = append(logs, Log{k.Name(), k})
 	}
 	for _, l := range logs {
-		if err := w.watch(l); err != nil {
+		if err := w.addLog(l); err != nil {
 			return nil, err
 		}
 	}
@@ -118,11 +118,11 @@ func Open(c Config) (*Witness, error) {
 		return nil, fmt.Errorf("%d logs are configured, expected 1 to %d", len(w.logs), MaxLogs)
 	}
 	var err error
-	if w.memory, err = openMemory(c.Dir, c.Key.VerifierKey); err != nil {
+	if w.state, err = openStateDir(c.Dir, c.Key.VerifierKey); err != nil {
 		return nil, err
 	}
 	for _, l := range w.logs {
-		if err := w.recall(l); err != nil {
+		if err := w.loadLast(l); err != nil {
 			return nil, errors.Join(err, w.Close())
 		}
 	}
@@ -130,9 +130,9 @@ func Open(c Config) (*Witness, error) {
 }
 
 // Close releases the directory for other processes. Call it after the server has stopped.
-func (w *Witness) Close() error { return w.memory.close() }
+func (w *Witness) Close() error { return w.state.close() }
 
-func (w *Witness) watch(log Log) error {
+func (w *Witness) addLog(log Log) error {
 	origin, key := log.Origin, log.Key
 	if origin == "" || strings.ContainsFunc(origin, unicode.IsControl) {
 		return fmt.Errorf("origin %q of the log with key %q is empty or contains a control character", origin, key.Name())
@@ -142,8 +142,8 @@ func (w *Witness) watch(log Log) error {
 	}
 	l := w.logs[origin]
 	if l == nil {
-		l = &watched{origin: origin}
-		w.logs[origin], w.byName[name(origin)] = l, l
+		l = &logState{origin: origin}
+		w.logs[origin], w.byHash[originHash(origin)] = l, l
 	}
 	if slices.ContainsFunc(l.keys, func(k attest.VerifierKey) bool { return k.ID() == key.ID() }) {
 		return fmt.Errorf("key of log %q is listed twice", origin)
@@ -152,12 +152,12 @@ func (w *Witness) watch(log Log) error {
 	return nil
 }
 
-// recall reads what was cosigned last, if that is not known.
-func (w *Witness) recall(l *watched) error {
+// loadLast reads what was cosigned last, if that is not known.
+func (w *Witness) loadLast(l *logState) error {
 	if l.loaded {
 		return nil
 	}
-	note, c, at, err := w.memory.load(l.origin)
+	note, c, at, err := w.state.load(l.origin)
 	if err != nil {
 		return err
 	}
@@ -168,7 +168,7 @@ func (w *Witness) recall(l *watched) error {
 	l.last = c
 	l.at = at
 	l.loaded = true
-	w.metrics.cosigned(l)
+	w.metrics.update(l)
 	return nil
 }
 
@@ -199,15 +199,15 @@ func (w *Witness) AddCheckpoint(body []byte) ([]byte, error) {
 }
 
 // cosign does the part that is atomic for a log.
-func (w *Witness) cosign(l *watched, r translog.AddCheckpoint, c translog.Checkpoint) ([]byte, error) {
-	if err := w.recall(l); err != nil {
+func (w *Witness) cosign(l *logState, r translog.AddCheckpoint, c translog.Checkpoint) ([]byte, error) {
+	if err := w.loadLast(l); err != nil {
 		return nil, err
 	}
 	if r.Old != l.last.Size {
 		return nil, Conflict{l.last.Size}
 	}
 	if err := translog.CheckConsistency(r.Proof, c, l.last); err != nil {
-		w.suspect(l, r, c, err)
+		w.reportPossibleFork(l, r, c, err)
 		return nil, fmt.Errorf("%w: %w", ErrInconsistent, err)
 	}
 	now := attest.At(w.now())
@@ -227,22 +227,22 @@ func (w *Witness) cosign(l *watched, r translog.AddCheckpoint, c translog.Checkp
 		return nil, fmt.Errorf("%w: checkpoint leaves no room for a cosignature", ErrMalformed)
 	}
 	l.loaded = false // until the disk has it
-	if err := w.memory.store(l.origin, note); err != nil {
+	if err := w.state.store(l.origin, note); err != nil {
 		return nil, err
 	}
 	l.note = note
 	l.last = c
 	l.at = now
 	l.loaded = true
-	w.metrics.cosigned(l)
+	w.metrics.update(l)
 	return line, nil
 }
 
-// suspect notes a checkpoint that may prove a fork, since the log signed it and
+// reportPossibleFork notes a checkpoint that may prove a fork, since the log signed it and
 // it was not shown to continue the last one. Anybody can send again what the log
 // has signed, with a proof that is none and with lines behind it: so what any tree
 // continues is left out, and of the checkpoint only what the log signed is kept.
-func (w *Witness) suspect(l *watched, r translog.AddCheckpoint, c translog.Checkpoint, reason error) {
+func (w *Witness) reportPossibleFork(l *logState, r translog.AddCheckpoint, c translog.Checkpoint, reason error) {
 	if c == l.last || l.last.Size == 0 && c.Size > 0 {
 		return
 	}
@@ -255,14 +255,14 @@ func (w *Witness) suspect(l *watched, r translog.AddCheckpoint, c translog.Check
 
 // newest returns the last checkpoint of a log that was cosigned, by the log's
 // name over HTTP; nil if there is none.
-func (w *Witness) newest(name string) ([]byte, error) {
-	l := w.byName[name]
+func (w *Witness) newest(hash string) ([]byte, error) {
+	l := w.byHash[hash]
 	if l == nil {
 		return nil, nil
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := w.recall(l); err != nil {
+	if err := w.loadLast(l); err != nil {
 		return nil, err
 	}
 	return l.note, nil
