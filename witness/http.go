@@ -10,10 +10,10 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// Handler serves C2SP tlog-witness: POST /add-checkpoint, and for monitors
-// GET /<lower-case hex SHA-256 of the origin>/checkpoint, the last checkpoint
-// of a log that was cosigned. Both are for everybody: the log's signature is
-// the only authentication there is. Time-outs are the server's.
+// Handler returns the handler for C2SP tlog-witness. It serves POST /add-checkpoint, and
+// for monitors GET /<lower-case hex SHA-256 of the origin>/checkpoint, which returns the
+// log's last cosigned checkpoint. Both are public: the log's signature is the only
+// authentication. The caller's HTTP server must set timeouts.
 func (w *Witness) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /add-checkpoint", w.serveAdd)
@@ -62,8 +62,8 @@ func (w *Witness) serveAdd(rw http.ResponseWriter, r *http.Request) {
 	w.refuse(rw, r, http.StatusInternalServerError, errors.New("internal error of the witness"))
 }
 
-// refuse answers with a status and, in the body, the reason, or for a conflict
-// the size.
+// refuse writes an error response with status. The body is the text of reason, or for a
+// [Conflict] the size of the last cosigned checkpoint.
 func (w *Witness) refuse(rw http.ResponseWriter, r *http.Request, status int, reason error) {
 	w.metrics.requests.WithLabelValues(strconv.Itoa(status)).Inc()
 	w.log.DebugContext(r.Context(), "request refused", slog.Int("status", status), slog.Any("reason", reason))

@@ -25,7 +25,7 @@ func newMetrics() *metrics {
 	}
 }
 
-// update shows what is known of a log.
+// update sets the gauges of l from its last cosigned checkpoint.
 func (m *metrics) update(l *logState) {
 	m.size.WithLabelValues(l.origin).Set(float64(l.last.Size))
 	m.last.WithLabelValues(l.origin).Set(float64(l.at))

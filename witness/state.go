@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	// keyFile names, in a witness's directory, the key that the memory belongs to.
+	// keyFile holds the verifier key of the witness to which the directory belongs.
 	keyFile  = "witness"
 	lockFile = "lock"
-	// cosignedFile lists the origins of the logs that were ever cosigned: of these
-	// there must be a checkpoint.
+	// cosignedFile lists the origins of the logs that were ever cosigned. Each of them must
+	// have a checkpoint file.
 	cosignedFile = "cosigned"
 
 	fileMode = 0o644
@@ -45,15 +45,15 @@ func Create(dir string, key attest.VerifierKey) error {
 	return nil
 }
 
-// stateDir is the directory: for each log a file with the last checkpoint that
-// was cosigned, and its cosignature.
+// stateDir is the witness's state directory. For each log it holds a file with the last
+// cosigned checkpoint, including the cosignature.
 type stateDir struct {
 	dir  string
 	key  attest.VerifierKey
 	lock *durable.Locked
 
 	mu       sync.Mutex
-	cosigned []string // origins, as cosignedFile has them
+	cosigned []string // the origins in cosignedFile
 }
 
 func openStateDir(dir string, key attest.VerifierKey) (*stateDir, error) {
@@ -74,7 +74,7 @@ func openStateDir(dir string, key attest.VerifierKey) (*stateDir, error) {
 	}
 	m := &stateDir{dir: dir, key: key, lock: lock}
 	list, err := os.ReadFile(m.listPath())
-	if err != nil && !errors.Is(err, fs.ErrNotExist) { // none yet, or of a time without it
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // missing if nothing was cosigned, or in an older directory
 		return nil, errors.Join(fmt.Errorf("opening the witness's state directory: %w", err), m.close())
 	}
 	m.cosigned = strings.FieldsFunc(string(list), func(r rune) bool { return r == '\n' })
@@ -83,14 +83,14 @@ func openStateDir(dir string, key attest.VerifierKey) (*stateDir, error) {
 
 func (d *stateDir) close() error { return d.lock.Close() }
 
-// path returns the file of a log, named as it is called over HTTP.
+// path returns the path of the checkpoint file for origin.
 func (d *stateDir) path(origin string) string {
 	return filepath.Join(d.dir, originHash(origin)+".checkpoint")
 }
 
 func (d *stateDir) listPath() string { return filepath.Join(d.dir, cosignedFile) }
 
-// markCosigned lists a log among those that were cosigned. When it returns, the disk has it.
+// markCosigned adds origin to cosignedFile, and returns once that is on disk.
 func (d *stateDir) markCosigned(origin string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -111,15 +111,17 @@ func (d *stateDir) isMarkedCosigned(origin string) bool {
 	return slices.Contains(d.cosigned, origin)
 }
 
-// originHash is what a log is called where its origin cannot stand.
+// originHash returns the hexadecimal SHA-256 of origin, which names a log in URLs and file
+// names.
 func originHash(origin string) string {
 	sum := attest.SHA256([]byte(origin))
 	return hex.EncodeToString(sum[:])
 }
 
-// load returns the last checkpoint of a log that was cosigned, and nil if none
-// was. What this witness did not cosign itself is an error, for the file was changed,
-// and so is a file that is gone.
+// load returns the last cosigned checkpoint of the log origin, raw and parsed, and the time
+// of the cosignature. note is nil if the log was never cosigned. It returns an error if the
+// file lacks this witness's valid cosignature, which means that it was changed, or if the
+// file of a cosigned log is missing.
 func (d *stateDir) load(origin string) (note []byte, c translog.Checkpoint, at attest.Time, err error) {
 	note, err = os.ReadFile(d.path(origin))
 	if errors.Is(err, fs.ErrNotExist) && !d.isMarkedCosigned(origin) {
@@ -143,11 +145,11 @@ func (d *stateDir) load(origin string) (note []byte, c translog.Checkpoint, at a
 		return nil, translog.Checkpoint{}, 0, fmt.Errorf("state of log %q: %s contains a checkpoint of log %q: "+
 			"put the latest files back in place, or create a new key", origin, d.path(origin), c.Origin)
 	}
-	return note, c, at, d.markCosigned(origin) // a crash may have come before it
+	return note, c, at, d.markCosigned(origin) // in case a crash interrupted store
 }
 
-// store remembers a cosigned checkpoint. When it returns, the disk has it, and has
-// it that there must be one.
+// store saves the cosigned checkpoint note, and adds origin to cosignedFile. Both are on
+// disk when it returns nil.
 func (d *stateDir) store(origin string, note []byte) error {
 	if err := durable.Replace(d.path(origin), note, fileMode); err != nil {
 		return fmt.Errorf("state of log %q: %w", origin, err)

@@ -20,21 +20,26 @@ import (
 // MaxLogs bounds the logs that one witness cosigns.
 const MaxLogs = 1024
 
-// The refusals of C2SP tlog-witness. What is refused is never cosigned; all but
-// ErrConflict and ErrClock are permanent: sending the same request again does not help.
+// The errors with which [Witness.AddCheckpoint] refuses a request under C2SP tlog-witness.
+// A refused checkpoint is not cosigned. Except after ErrConflict and ErrClock, retrying
+// does not help.
 var (
-	// ErrMalformed: the request cannot be parsed, or its old size is above the size of its checkpoint.
+	// ErrMalformed means that the request is invalid: for example, it cannot be parsed, or
+	// its old size exceeds the size of its checkpoint.
 	ErrMalformed = errors.New("request is malformed")
-	// ErrUnknownLog: the origin is not of a log that this witness cosigns.
+	// ErrUnknownLog means that the witness is not configured for the checkpoint's origin.
 	ErrUnknownLog = errors.New("log is not known to this witness")
-	// ErrUnsigned: the checkpoint has no valid signature by a known key of the log.
+	// ErrUnsigned means that the checkpoint has no valid signature by a known key of the
+	// log.
 	ErrUnsigned = errors.New("checkpoint is not signed by the log")
-	// ErrConflict: the old size is not the last one cosigned. See [Conflict].
+	// ErrConflict means that the request's old size is not the size of the last cosigned
+	// checkpoint. See [Conflict].
 	ErrConflict = errors.New("old size is not the last one cosigned")
-	// ErrInconsistent: the checkpoint does not provably continue the last one
-	// cosigned. Since the log signed it, this points to a fork.
+	// ErrInconsistent means that the request does not prove that its checkpoint extends the
+	// last cosigned one. Since the log signed the checkpoint, this may indicate a fork.
 	ErrInconsistent = errors.New("checkpoint does not continue the last one cosigned")
-	// ErrClock: this machine's clock is behind its last cosignature.
+	// ErrClock means that this machine's clock is behind the time of the log's last
+	// cosignature.
 	ErrClock = errors.New("clock went back")
 )
 
@@ -54,14 +59,14 @@ type Log struct {
 	Key    attest.VerifierKey
 }
 
-// Config is what a witness is made of.
+// Config configures a [Witness].
 type Config struct {
-	// Key is the witness's own, of a type that cosigns.
+	// Key is the witness's signing key. Its algorithm must be one for cosignatures.
 	Key attest.SigningKey
-	// Logs are the keys of the logs that are cosigned, each named by its log's
-	// origin. A log that changes its key has two for a time.
+	// Logs are the keys of the logs to cosign. The name of each key is its log's origin. A
+	// log has two keys while it rotates its key.
 	Logs []attest.VerifierKey
-	// Others are keys of logs too, but named otherwise than the log's origin.
+	// Others are further logs to cosign, whose key name differs from their origin.
 	Others []Log
 	// Dir is the directory that [Create] made.
 	Dir string
@@ -75,20 +80,20 @@ type Witness struct {
 	key     attest.SigningKey
 	state   *stateDir
 	logs    map[string]*logState // by origin
-	byHash  map[string]*logState // by the name over HTTP
+	byHash  map[string]*logState // by originHash
 	now     func() time.Time
 	log     *slog.Logger
 	metrics *metrics
 }
 
-// logState is one log. Its lock is held from reading what was cosigned last
-// until the next one is on the disk.
+// logState is the witness's state for one log. mu is held from reading the last cosigned
+// checkpoint until the next one is on disk.
 type logState struct {
 	origin string
 	keys   []attest.VerifierKey
 
 	mu     sync.Mutex
-	loaded bool // what follows is what the disk holds
+	loaded bool // the fields below match the disk
 	note   []byte
 	last   translog.Checkpoint
 	at     attest.Time
@@ -152,7 +157,8 @@ func (w *Witness) addLog(log Log) error {
 	return nil
 }
 
-// loadLast reads what was cosigned last, if that is not known.
+// loadLast loads the last cosigned checkpoint of l from disk, unless it is loaded. For a
+// log that was never cosigned, it uses the empty tree.
 func (w *Witness) loadLast(l *logState) error {
 	if l.loaded {
 		return nil
@@ -172,9 +178,10 @@ func (w *Witness) loadLast(l *logState) error {
 	return nil
 }
 
-// AddCheckpoint checks a request, remembers its checkpoint and returns the
-// cosignature: a signature line. Errors other than the refusals above are
-// faults of this machine.
+// AddCheckpoint handles the body of an add-checkpoint request. It verifies the checkpoint
+// and its consistency proof, stores the checkpoint on disk, and returns the cosignature as
+// a signature line. An error that wraps none of this package's errors is a fault of this
+// machine.
 func (w *Witness) AddCheckpoint(body []byte) ([]byte, error) {
 	r, err := translog.ParseAddCheckpoint(body)
 	if err != nil {
@@ -198,7 +205,8 @@ func (w *Witness) AddCheckpoint(body []byte) ([]byte, error) {
 	return w.cosign(l, r, c)
 }
 
-// cosign does the part that is atomic for a log.
+// cosign checks that c, the checkpoint of r, extends the last cosigned checkpoint of l, and
+// then cosigns and stores it. The caller holds l.mu, which makes these steps atomic.
 func (w *Witness) cosign(l *logState, r translog.AddCheckpoint, c translog.Checkpoint) ([]byte, error) {
 	if err := w.loadLast(l); err != nil {
 		return nil, err
@@ -226,7 +234,7 @@ func (w *Witness) cosign(l *logState, r translog.AddCheckpoint, c translog.Check
 	if len(note) > translog.MaxCheckpoint {
 		return nil, fmt.Errorf("%w: checkpoint leaves no room for a cosignature", ErrMalformed)
 	}
-	l.loaded = false // until the disk has it
+	l.loaded = false // if the write fails, the next request reloads from disk
 	if err := w.state.store(l.origin, note); err != nil {
 		return nil, err
 	}
@@ -238,10 +246,13 @@ func (w *Witness) cosign(l *logState, r translog.AddCheckpoint, c translog.Check
 	return line, nil
 }
 
-// reportPossibleFork notes a checkpoint that may prove a fork, since the log signed it and
-// it was not shown to continue the last one. Anybody can send again what the log
-// has signed, with a proof that is none and with lines behind it: so what any tree
-// continues is left out, and of the checkpoint only what the log signed is kept.
+// reportPossibleFork logs and counts c, a checkpoint that the log signed but that failed
+// the consistency check.
+//
+// Anyone can replay a signed checkpoint with a bogus proof and extra signature lines. So it
+// ignores the cases that cannot be a fork: c is the last cosigned checkpoint, or c has
+// entries and the last tree was empty. It also strips the signature lines that are not the
+// log's before it logs the request.
 func (w *Witness) reportPossibleFork(l *logState, r translog.AddCheckpoint, c translog.Checkpoint, reason error) {
 	if c == l.last || l.last.Size == 0 && c.Size > 0 {
 		return
@@ -253,8 +264,8 @@ func (w *Witness) reportPossibleFork(l *logState, r translog.AddCheckpoint, c tr
 	w.log.Error("inconsistent checkpoint refused, possible fork", slog.String("request", string(r.Marshal())), slog.Any("reason", reason))
 }
 
-// newest returns the last checkpoint of a log that was cosigned, by the log's
-// name over HTTP; nil if there is none.
+// newest returns the last cosigned checkpoint of the log whose [originHash] is hash, or nil
+// if there is none.
 func (w *Witness) newest(hash string) ([]byte, error) {
 	l := w.byHash[hash]
 	if l == nil {

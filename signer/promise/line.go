@@ -27,7 +27,7 @@ type line struct {
 	Sum attest.Digest `json:"sum"`
 }
 
-// entry is what was promised about one decision.
+// entry holds the promises of one certificate that name the same decision.
 type entry struct {
 	Certificate string             `json:"certificate"`
 	Release     attest.Digest      `json:"release"`
@@ -46,7 +46,8 @@ func sum(before attest.Digest, promises []entry) (attest.Digest, error) {
 	return attest.SHA256(append(before[:], data...)), nil
 }
 
-// encode returns the line, with its line feed, that follows a line with the checksum before.
+// encode returns the line for promises, with its line feed, and its checksum. before is the
+// previous line's checksum.
 func encode(before attest.Digest, promises []entry) (data []byte, checksum attest.Digest, err error) {
 	checksum, err = sum(before, promises)
 	if err != nil {
@@ -62,8 +63,8 @@ func encode(before attest.Digest, promises []entry) (data []byte, checksum attes
 	return append(data, '\n'), checksum, nil
 }
 
-// parse reads a line, without its line feed, that follows a line with the checksum before. It accepts
-// only what encode writes.
+// parse parses a line without its line feed, and verifies its checksum. before is the
+// previous line's checksum. It accepts only lines that encode could have written.
 func parse(before attest.Digest, data []byte) (line, error) {
 	var l line
 	if err := attest.UnmarshalStrict(data, maxLine, &l); err != nil {

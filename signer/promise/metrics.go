@@ -2,7 +2,7 @@ package promise
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// newCount is the number of promises, which an operator of the signer alarms on.
+// newCount returns the gauge of the number of promises. Operators alert on a decrease.
 func newCount() prometheus.Gauge {
 	return prometheus.NewGauge(prometheus.GaugeOpts{
 		Namespace: "reprosign", Subsystem: "signer", Name: "promises",

@@ -24,7 +24,8 @@ const (
 	pemType = "PRIVATE KEY" // PKCS#8, unencrypted
 )
 
-// readKey reads one key file. Every error is key.ErrMisconfigured, and none repeats what the file holds.
+// readKey reads one key file. Every error wraps key.ErrMisconfigured, and none quotes the
+// file's content.
 func readKey(root *os.Root, name string) (crypto.Signer, error) {
 	data, err := readSecret(root, name)
 	if err != nil {
@@ -50,9 +51,11 @@ func readKey(root *os.Root, name string) (crypto.Signer, error) {
 	return private, nil
 }
 
-// readSecret checks the open file, not its name, so that nothing can be exchanged between check and reading.
+// readSecret reads the file name, which must be a regular file with mode 0600. It checks
+// the open file and not the path, so that the file cannot be swapped between the check and
+// the read.
 func readSecret(root *os.Root, name string) ([]byte, error) {
-	file, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a pipe must not hold us up
+	file, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0) // so that opening a FIFO does not block
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
-// Package softkey keeps signing keys in files. It exists for development, demonstrations and tests of package key's
-// callers, and protects nothing: whoever reads the file has the key, and nobody counts what they sign with it. It
-// therefore opens only where the configuration says insecure by name.
+// Package softkey keeps signing keys in files. It exists for development, demonstrations
+// and tests of package key's callers, and does not protect the keys: anyone who can read a
+// file has the key, and can sign without being counted. So [Open] fails unless
+// Config.Insecure is set.
 //
 // Call [Open] first, then [Device.Open] for each key.
 package softkey
@@ -18,7 +19,7 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// Config names the keys.
+// Config configures a [Device].
 type Config struct {
 	// Directory holds one file <id>.pem for each key: PKCS#8 in PEM, nothing before or after it, mode 0600.
 	Directory string
@@ -41,7 +42,8 @@ var _ key.SHA256Device = (*Device)(nil)
 
 var _ key.SHA256Device = (*Device)(nil)
 
-// Open opens the directory. Keys are read when [Device.Open] first asks for them. The error is key.ErrMisconfigured.
+// Open opens the directory of keys. Each key is read on its first use. An error wraps
+// key.ErrMisconfigured.
 func Open(config Config) (*Device, error) {
 	if !config.Insecure {
 		return nil, fmt.Errorf("%w: software keys protect nothing: set softkey.insecure to use them, or use a hardware security module", key.ErrMisconfigured)
@@ -73,7 +75,8 @@ func (d *Device) OpenSHA256(ctx context.Context, id string) (key.SHA256Key, erro
 	})
 }
 
-// Signatures implements [key.Device]: the signatures made by this Device value.
+// Signatures implements [key.Device]. It counts only the signatures that this Device value
+// has made.
 func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 	k, err := d.open(ctx, id)
 	if err != nil {

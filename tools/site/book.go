@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// commandsPage introduces the command reference. The page of each program stands below it.
+// commandsPage introduces the command reference. The page of each program is nested below
+// it in the navigation.
 const commandsPage = "docs/reference/commands.md"
 
 // A book collects mdBook's input.

@@ -20,8 +20,9 @@ type entry struct {
 // wholePage matches a relative link that has no fragment.
 var wholePage = regexp.MustCompile(`\]\(([^)#:]+)\)`)
 
-// parseContents returns the headings of the contents page, and the pages that its tables link to.
-// A page stands where a table first links to it. Links in paragraphs and links to sections do not count.
+// parseContents returns the headings of the contents page, and the pages that its tables
+// link to. A page appears at the position of its first link in a table. Links in paragraphs
+// and links to sections are ignored.
 func parseContents(text string) []entry {
 	var entries []entry
 	listed := map[string]bool{}

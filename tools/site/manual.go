@@ -9,8 +9,8 @@ import (
 // unescapeRoff undoes the escapes of package about.
 var unescapeRoff = strings.NewReplacer(`\e`, `\`, `\-`, "-", `\&`, "")
 
-// manualToMarkdown converts what a program's hidden command __manual prints. It knows only the
-// requests of man(7) that package about writes.
+// manualToMarkdown converts the output of a program's hidden command __manual to Markdown.
+// It supports only the man(7) requests that package about writes.
 func manualToMarkdown(program, manual string) (string, error) {
 	var page, paragraph strings.Builder
 	fmt.Fprintf(&page, "# %s\n", program)
