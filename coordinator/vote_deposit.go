@@ -7,8 +7,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// depositStore is the part of a [Store] that keeps state for agents that may have no
-// persistent spool.
+// onceStore is the part of a [Store] that keeps state for agents that may have no
+// persistent spool, such as those that run the command "once" on a schedule.
 type onceStore interface {
 	// Deposit stores the encrypted statement in d, and returns what is then stored for
 	// rebuilder and the release. It stores nothing if d has no statement, or if the
