@@ -118,7 +118,7 @@ func (a *Anchorer) selectLog() (changed bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	l, err := current(logs, time.Now())
+	l, err := currentLog(logs, time.Now())
 	if err != nil {
 		return false, err
 	}

@@ -6,7 +6,7 @@ import "net/http"
 func (a *Anchorer) ReachThrough(t http.RoundTripper) { a.server.http.Transport = t }
 
 // Current returns the log that takes entries at a time.
-var Current = current
+var Current = currentLog
 
 // ProofOf reads the server's answer to an entry.
 var ProofOf = proofOf

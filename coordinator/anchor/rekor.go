@@ -28,8 +28,8 @@ const (
 	connectTime = 10 * time.Second
 	idleTime    = 2 * time.Minute
 
-	maxAnswer = translog.MaxCheckpoint * 4
-	maxReason = 200 // bytes of a refusal that are repeated
+	maxResponse = translog.MaxCheckpoint * 4
+	maxReason   = 200 // bytes of a refusal that are repeated
 )
 
 // Paths and names of the Rekor v2 API.
@@ -112,9 +112,9 @@ type addSignature struct {
 	} `json:"verifier"`
 }
 
-// addAnswer is what counts in a TransparencyLogEntry. The rest of it is in the
+// addResponse is what counts in a TransparencyLogEntry. The rest of it is in the
 // signed checkpoint too, or follows from the entry.
-type addAnswer struct {
+type addResponse struct {
 	Index          int64  `json:"logIndex,string"`
 	Body           []byte `json:"canonicalizedBody"`
 	InclusionProof struct {
@@ -139,7 +139,7 @@ func (s *server) prove(ctx context.Context, decision *attest.Envelope, statement
 	if err != nil {
 		return translog.Proof{}, err
 	}
-	answer, err := s.do(ctx, http.MethodPost, s.add, body, maxAnswer)
+	answer, err := s.do(ctx, http.MethodPost, s.add, body, maxResponse)
 	if err != nil {
 		return translog.Proof{}, err
 	}
@@ -162,7 +162,7 @@ func (s *server) prove(ctx context.Context, decision *attest.Envelope, statement
 }
 
 func proofOf(body, leaf []byte) (translog.Proof, error) {
-	var a addAnswer
+	var a addResponse
 	if err := json.Unmarshal(body, &a); err != nil {
 		return translog.Proof{}, fmt.Errorf("%w: reading its entry: %w", errUntrusted, err)
 	}
@@ -202,14 +202,14 @@ func (s *server) find(ctx context.Context, at string) (translog.Proof, error) {
 	}
 	hashes, err := tlog.ProveRecord(c.Size, index, tlog.TileHashReader(tlog.Tree{N: c.Size, Hash: c.Root}, tileReader{ctx, s}))
 	if err != nil {
-		return translog.Proof{}, fmt.Errorf("proving entry %d from the tiles at %s: %w", index, s.tiles, classed(err))
+		return translog.Proof{}, fmt.Errorf("proving entry %d from the tiles at %s: %w", index, s.tiles, classifyTileError(err))
 	}
 	return translog.Proof{Index: index, Hashes: hashes, Checkpoint: answer.body}, nil
 }
 
-// classed returns err with a class: tiles that are there and contradict the
+// classifyTileError returns err with a class: tiles that are there and contradict the
 // checkpoint come without one.
-func classed(err error) error {
+func classifyTileError(err error) error {
 	if errors.Is(err, errUnavailable) || errors.Is(err, errRefused) {
 		return err
 	}
@@ -240,14 +240,14 @@ func (r tileReader) ReadTiles(tiles []tlog.Tile) ([][]byte, error) {
 	return data, nil
 }
 
-// answer is a server's answer, read whole.
-type answer struct {
+// response is a server's answer, read whole.
+type response struct {
 	status int
 	header http.Header
 	body   []byte
 }
 
-func (s *server) do(ctx context.Context, method, url string, body []byte, limit int) (*answer, error) {
+func (s *server) do(ctx context.Context, method, url string, body []byte, limit int) (*response, error) {
 	q, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -267,12 +267,12 @@ func (s *server) do(ctx context.Context, method, url string, body []byte, limit 
 	if len(data) > limit {
 		return nil, fmt.Errorf("%w: more than %d bytes", errUntrusted, limit)
 	}
-	return &answer{a.StatusCode, a.Header, data}, nil
+	return &response{a.StatusCode, a.Header, data}, nil
 }
 
 // refusal classes an answer that is no success. 499 is what the server says of
 // a request that ended early.
-func (a *answer) refusal() error {
+func (a *response) refusal() error {
 	class := errRefused
 	const closedRequest = 499
 	if a.status >= 500 || a.status == http.StatusTooManyRequests || a.status == http.StatusRequestTimeout || a.status == closedRequest {

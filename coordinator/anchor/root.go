@@ -66,8 +66,8 @@ func ParseTrustedRoot(data []byte) ([]Log, error) {
 	return logs, nil
 }
 
-// current returns the log that takes entries at a time: of several the newest.
-func current(logs []Log, now time.Time) (Log, error) {
+// currentLog returns the log that takes entries at a time: of several the newest.
+func currentLog(logs []Log, now time.Time) (Log, error) {
 	var found *Log
 	for i, l := range logs {
 		open := !now.Before(l.Start) && (l.End.IsZero() || now.Before(l.End))

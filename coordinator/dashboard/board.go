@@ -43,23 +43,23 @@ type Board struct {
 
 	findInstallPage func() string // may be nil
 
-	marks        *insecureMarks
-	waiting      *longPoll
-	updates      *stream
-	kept         pageCache
-	rebuilderd   *rebuilderd.API
-	log          *slog.Logger
-	looks        *templates
-	policies     policies
-	recent       valueCache[overview]
-	concerning   valueCache[concerns]
-	changed      valueCache[packageChanges]
-	queued       valueCache[[]rebuilderd.Job]
-	found        valueCache[[]health.Finding]
-	readFindings func(context.Context) ([]health.Finding, error)
-	readDissent  func(context.Context) (lateDissent, error)
-	sending      *semaphore.Weighted // bytes of large files
-	seconds      *prometheus.HistogramVec
+	marks         *insecureMarks
+	poll          *longPoll
+	updates       *stream
+	pageCache     pageCache
+	rebuilderd    *rebuilderd.API
+	log           *slog.Logger
+	templates     *templates
+	policies      policies
+	overviewCache valueCache[overview]
+	concernsCache valueCache[concerns]
+	changesCache  valueCache[packageChanges]
+	queueCache    valueCache[[]rebuilderd.Job]
+	findingsCache valueCache[[]health.Finding]
+	readFindings  func(context.Context) ([]health.Finding, error)
+	readDissent   func(context.Context) (lateDissent, error)
+	sending       *semaphore.Weighted // bytes of large files
+	seconds       *prometheus.HistogramVec
 }
 
 // New returns a board. It fails if c has no Reader.
@@ -70,27 +70,27 @@ func New(c Config) (*Board, error) {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	looks, err := sharedLooks()
+	looks, err := sharedTemplates()
 	if err != nil {
 		return nil, fmt.Errorf("loading the dashboard's pages: %w", err)
 	}
 	all := readersOf(c.Reader)
 	b := &Board{
-		readers:      all,
-		marks:        &insecureMarks{reader: all.reader},
-		waiting:      newWaiting(c.Changes),
-		updates:      newStream(all.reader),
-		log:          c.Logger,
-		looks:        looks,
-		policies:     policies{read: c.Reader.Policies},
-		recent:       valueCache[overview]{fresh: overviewFresh, usable: overviewFresh},
-		concerning:   valueCache[concerns]{fresh: overviewFresh, usable: overviewFresh},
-		changed:      valueCache[packageChanges]{fresh: changesFresh, usable: 10 * changesFresh},
-		queued:       valueCache[[]rebuilderd.Job]{fresh: queueFresh, usable: 2 * queueFresh},
-		found:        valueCache[[]health.Finding]{fresh: findingsFresh, usable: 2 * findingsFresh},
-		readFindings: findingsOf(c.Reader),
-		readDissent:  lateDissentOf(c.Reader),
-		sending:      semaphore.NewWeighted(maxSending),
+		readers:       all,
+		marks:         &insecureMarks{reader: all.reader},
+		poll:          newLongPoll(c.Changes),
+		updates:       newStream(all.reader),
+		log:           c.Logger,
+		templates:     looks,
+		policies:      policies{read: c.Reader.Policies},
+		overviewCache: valueCache[overview]{fresh: overviewFresh, usable: overviewFresh},
+		concernsCache: valueCache[concerns]{fresh: overviewFresh, usable: overviewFresh},
+		changesCache:  valueCache[packageChanges]{fresh: changesFresh, usable: 10 * changesFresh},
+		queueCache:    valueCache[[]rebuilderd.Job]{fresh: queueFresh, usable: 2 * queueFresh},
+		findingsCache: valueCache[[]health.Finding]{fresh: findingsFresh, usable: 2 * findingsFresh},
+		readFindings:  findingsOf(c.Reader),
+		readDissent:   lateDissentOf(c.Reader),
+		sending:       semaphore.NewWeighted(maxSending),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "reprosign_dashboard_request_seconds", Help: "Time to answer a request, by route and status.",
 			Buckets: []float64{.001, .003, .01, .03, .1, .3, 1, 3, 10},
@@ -121,7 +121,7 @@ func (b *Board) Handler() http.Handler {
 	b.serve(mux, "/releases/{id}/logs/{rebuilder}", download, b.buildLog)
 	b.serve(mux, "/releases/{id}/comparisons/{number}", download, b.comparison)
 	b.serve(mux, "/releases/{id}/environment", b.page("environment"), b.environment)
-	b.serve(mux, "/releases/{id}/files/{sha256}", b.buildFile, nothing)
+	b.serve(mux, "/releases/{id}/files/{sha256}", b.buildFile, noValue)
 	b.serve(mux, "/indexes", b.page("indexes"), b.repositories)
 	b.serve(mux, "/approvals", b.page("approvals"), b.approvals)
 	b.serve(mux, "/approvals/{approval}", b.page("approval"), b.approval)
@@ -135,7 +135,7 @@ func (b *Board) Handler() http.Handler {
 	b.serve(mux, "/feeds/suites/{file}", download, b.suiteFeed)
 	b.serve(mux, "/feeds/packages/{file}", download, b.packageFeed)
 	b.serve(mux, "/feeds/rebuilders/{file}", download, b.rebuilderFeed)
-	b.serve(mux, "/reproducible.json", b.reproducible, nothing)
+	b.serve(mux, "/reproducible.json", b.reproducible, noValue)
 
 	b.serve(mux, "/api/v1/releases", asJSON, b.list)
 	b.serve(mux, "/api/v1/releases/{id}", asJSON, b.release)
@@ -157,7 +157,7 @@ func (b *Board) Handler() http.Handler {
 	b.serve(mux, "/api/v1/policies/{serial}", asJSON, b.policy)
 	b.serve(mux, "/api/v1/packages", asJSON, b.packages)
 	b.serve(mux, "/api/v1/packages/{name}/{file}", download, b.badge)
-	b.serve(mux, "/api/v1/export", b.export, nothing)
+	b.serve(mux, "/api/v1/export", b.export, noValue)
 	b.serve(mux, "/api/v1/openapi.json", asJSON, b.description)
 	b.serve(mux, "/api/v1/indexes", asJSON, b.indexes)
 	b.serve(mux, "/api/v1/indexes/{request}/evidence", download, b.indexEvidence)
@@ -175,28 +175,28 @@ func (b *Board) Handler() http.Handler {
 	b.serve(mux, "/tile/{path...}", download, b.tile)
 	b.serve(mux, "/body/{digest}", download, b.body)
 
-	b.serve(mux, "/assets/{file}", download, b.looks.asset)
+	b.serve(mux, "/assets/{file}", download, b.templates.asset)
 	b.serve(mux, "/", b.page("list"), func(*http.Request) (any, error) { return nil, errNoPage })
-	return b.around(b.withRebuilderd(b.withShortIDs(mux)))
+	return b.middleware(b.withRebuilderd(b.withShortIDs(mux)))
 }
 
 // fill reads what a URL shows: the value of a page and of its JSON twin, or a
 // file. write answers with it.
 type (
-	fill  func(r *http.Request) (any, error)
-	write func(w http.ResponseWriter, r *http.Request, value any) error
+	fillFunc  func(r *http.Request) (any, error)
+	writeFunc func(w http.ResponseWriter, r *http.Request, value any) error
 )
 
 // serve answers a route. Whatever goes wrong before the first byte is answered
 // with a page, JSON or a line, by the kind of the route.
-func (b *Board) serve(mux *http.ServeMux, route string, write write, fill fill) {
+func (b *Board) serve(mux *http.ServeMux, route string, write writeFunc, fill fillFunc) {
 	mux.HandleFunc(route, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet && r.Method != http.MethodHead {
 			w.Header().Set("Allow", "GET, HEAD")
 			b.fail(w, r, errMethod)
 			return
 		}
-		value, err := b.waiting.await(w, r, b.kept.fill(fill))
+		value, err := b.poll.await(w, r, b.pageCache.fill(fill))
 		if f, ok := value.(response.File); ok && err == nil && len(f.Data) > largeFile && f.ETag == "" { // with one, all clients share it
 			if !b.sending.TryAcquire(int64(len(f.Data))) {
 				b.fail(w, r, errBusy)
@@ -213,20 +213,20 @@ func (b *Board) serve(mux *http.ServeMux, route string, write write, fill fill) 
 	})
 }
 
-// around adds to every answer what all of them need.
-func (b *Board) around(next http.Handler) http.Handler {
+// middleware adds to every answer what all of them need.
+func (b *Board) middleware(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		started := time.Now()
-		limit := requestTime + patienceOf(r)
+		limit := requestTime + requestedWait(r)
 		if isStream(r.URL.Path) {
 			limit = streamTime
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), limit)
 		defer cancel()
 		r = r.WithContext(ctx)
-		secure(w.Header(), r.URL.Path)
-		linkOwner(w.Header(), b.looks.owner)
-		counted := &counter{ResponseWriter: w, status: http.StatusOK}
+		setSecurityHeaders(w.Header(), r.URL.Path)
+		linkOwner(w.Header(), b.templates.owner)
+		counted := &statusRecorder{ResponseWriter: w, status: http.StatusOK}
 		defer func() {
 			if p := recover(); p != nil {
 				b.log.ErrorContext(ctx, "request panicked", slog.String("path", r.URL.Path), slog.Any("panic", p))
@@ -239,9 +239,9 @@ func (b *Board) around(next http.Handler) http.Handler {
 	})
 }
 
-// counter remembers the status of an answer, and how long the client waited for
+// statusRecorder remembers the status of an answer, and how long the client waited for
 // a change.
-type counter struct {
+type statusRecorder struct {
 	http.ResponseWriter
 
 	status int
@@ -249,10 +249,10 @@ type counter struct {
 }
 
 // Unwrap lets an http.ResponseController reach the connection.
-func (c *counter) Unwrap() http.ResponseWriter { return c.ResponseWriter }
+func (c *statusRecorder) Unwrap() http.ResponseWriter { return c.ResponseWriter }
 
 // WriteHeader implements http.ResponseWriter.
-func (c *counter) WriteHeader(status int) {
+func (c *statusRecorder) WriteHeader(status int) {
 	c.status = status
 	c.ResponseWriter.WriteHeader(status)
 }

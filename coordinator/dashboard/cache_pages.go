@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// keepFor bounds how long a page is kept, because time alone changes some.
-	keepFor = 10 * time.Second
-	// maxKept bounds the pages that are kept: about 100 kB each.
-	maxKept = 256
+	// pageTTL bounds how long a page is kept, because time alone changes some.
+	pageTTL = 10 * time.Second
+	// maxCachedPages bounds the pages that are kept: about 100 kB each.
+	maxCachedPages = 256
 )
 
 // pageCache holds the pages that were made since the last change, so that many browsers that
@@ -34,8 +34,8 @@ type cachedPage struct {
 	page   *response.File
 }
 
-// forget has all pages made anew.
-func (c *pageCache) forget() {
+// invalidate has all pages made anew.
+func (c *pageCache) invalidate() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.pages = map[string]*cachedPage{}
@@ -50,7 +50,7 @@ func (c *pageCache) stop() {
 
 // fill answers like another fill. Those who ask for the same page meanwhile wait for
 // one answer. Files are not kept.
-func (c *pageCache) fill(fill fill) fill {
+func (c *pageCache) fill(fill fillFunc) fillFunc {
 	return func(r *http.Request) (any, error) {
 		if kindOf(r.URL.Path) != kindPage {
 			return fill(r)
@@ -75,8 +75,8 @@ func (c *pageCache) fill(fill fill) fill {
 	}
 }
 
-// urlOf names an answer by all that it depends on.
-func urlOf(r *http.Request) string {
+// cacheKey names an answer by all that it depends on.
+func cacheKey(r *http.Request) string {
 	url := r.URL.Path + "?" + r.URL.RawQuery
 	if response.AcceptsGzip(r.Header.Get("Accept-Encoding")) {
 		return "gzip " + url
@@ -91,12 +91,12 @@ func (c *pageCache) find(r *http.Request) (f *cachedPage, mine bool) {
 	if c.pages == nil {
 		return nil, false
 	}
-	url := urlOf(r)
+	url := cacheKey(r)
 	f = c.pages[url]
-	if f != nil && time.Since(f.since) < keepFor {
+	if f != nil && time.Since(f.since) < pageTTL {
 		return f, false
 	}
-	if len(c.pages) >= maxKept {
+	if len(c.pages) >= maxCachedPages {
 		clear(c.pages)
 	}
 	f = &cachedPage{since: time.Now(), ready: make(chan struct{}), err: errFault} // the error of a panic
@@ -105,14 +105,14 @@ func (c *pageCache) find(r *http.Request) (f *cachedPage, mine bool) {
 }
 
 // make fills a page for all who wait for it, even when the one who asked first has gone.
-func (c *pageCache) make(f *cachedPage, r *http.Request, fill fill) {
+func (c *pageCache) make(f *cachedPage, r *http.Request, fill fillFunc) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), requestTime)
 	defer cancel()
 	defer func() {
 		close(f.ready)
 		switch f.value.(type) {
 		case response.File, link, nil:
-			c.drop(f, urlOf(r))
+			c.drop(f, cacheKey(r))
 		}
 	}()
 	f.value, f.err = fill(r.WithContext(ctx))

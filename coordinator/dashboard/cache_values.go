@@ -18,23 +18,23 @@ type valueCache[T any] struct {
 
 	making singleflight.Group
 
-	mu    sync.Mutex
-	value *T
-	made  time.Time
-	round int // how often it was forgotten
+	mu         sync.Mutex
+	value      *T
+	made       time.Time
+	generation int // how often it was forgotten
 }
 
-// forget has the value made anew. A reading that has begun is not used for later requests.
-func (c *valueCache[T]) forget() {
+// invalidate has the value made anew. A reading that has begun is not used for later requests.
+func (c *valueCache[T]) invalidate() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.value, c.round = nil, c.round+1
+	c.value, c.generation = nil, c.generation+1
 }
 
 // get returns the value, or makes it with read. All who wait for it share one reading, and
 // its error.
 func (c *valueCache[T]) get(ctx context.Context, read func(context.Context) (*T, error)) (*T, error) {
-	value, age, round := c.known()
+	value, age, round := c.snapshot()
 	if value != nil && age < c.fresh {
 		return value, nil
 	}
@@ -66,14 +66,14 @@ func (c *valueCache[T]) make(ctx context.Context, round int, read func(context.C
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if round == c.round {
+	if round == c.generation {
 		c.value, c.made = value, time.Now()
 	}
 	return value, nil
 }
 
-func (c *valueCache[T]) known() (value *T, age time.Duration, round int) {
+func (c *valueCache[T]) snapshot() (value *T, age time.Duration, round int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.value, time.Since(c.made), c.round
+	return c.value, time.Since(c.made), c.generation
 }

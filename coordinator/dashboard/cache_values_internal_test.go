@@ -82,7 +82,7 @@ func TestNothingThatWasReadBeforeAChangeIsShownAfterIt(t *testing.T) {
 		var slow sync.WaitGroup
 		slow.Go(func() { _, _ = r.get(t.Context(), reading(1, time.Second)) })
 		synctest.Wait()
-		r.forget()
+		r.invalidate()
 		for range 2 { // while the earlier reading goes on, and after it
 			if got, err := r.get(t.Context(), reading(2, 0)); err != nil || *got != 2 {
 				t.Errorf("got %v, %v, want what was read after the change", got, err)

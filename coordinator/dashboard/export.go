@@ -31,8 +31,8 @@ const (
 	exportForm = "4"
 )
 
-// nothing is the fill of a route whose answer is made while it is sent.
-func nothing(*http.Request) (any, error) { return struct{}{}, nil }
+// noValue is the fill of a route whose answer is made while it is sent.
+func noValue(*http.Request) (any, error) { return struct{}{}, nil }
 
 // valuesOf makes the values of an export from a part of the packages.
 type valuesOf func(ctx context.Context, part []coordinator.PackageView) ([]any, error)

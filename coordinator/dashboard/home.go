@@ -64,7 +64,7 @@ func (b *Board) home(r *http.Request) (any, error) {
 	findings := b.findings(ctx)
 	var unsigned []Notice
 	if err == nil {
-		unsigned, err = b.unsigned(ctx, findings, attest.At(now))
+		unsigned, err = b.unsignedNotices(ctx, findings, attest.At(now))
 	}
 	if err == nil {
 		h.Newest, err = b.listed(ctx, coordinator.Filter{LastTries: true}, newestReleases)
@@ -80,7 +80,7 @@ func (b *Board) home(r *http.Request) (any, error) {
 	default:
 		h.Note = noteOn(o.policy)
 		h.Level = ifInsecure(o.policy, level.Of(o.policy))
-		h.Insecure, h.Attention = o.policy.Insecure, append(attention(o, c, findings, attest.At(now)), unsigned...)
+		h.Insecure, h.Attention = o.policy.Insecure, append(attentionNotices(o, c, findings, attest.At(now)), unsigned...)
 	}
 	h.Suites = sharesOf(counts)
 	h.Shown, err = b.publishedParts(ctx, h.Suites, versionsOnHome)
@@ -90,9 +90,9 @@ func (b *Board) home(r *http.Request) (any, error) {
 	for _, part := range h.Shown {
 		h.PublishedVersions = append(h.PublishedVersions, part.Versions...)
 	}
-	h.Headline = sayPackages(h.Suites)
+	h.Headline = describePackages(h.Suites)
 	if o != nil {
-		h.Headline += "; " + sayRebuilders(o, attest.At(now))
+		h.Headline += "; " + describeRebuilders(o, attest.At(now))
 	}
 	for _, s := range h.Suites[:min(mostCharts, len(h.Suites))] {
 		h.Charts = append(h.Charts, chartOfDays(counts.newest, s.Name, now))
@@ -100,8 +100,8 @@ func (b *Board) home(r *http.Request) (any, error) {
 	return h, nil
 }
 
-// took writes a duration for people: seconds only where they matter.
-func took(s policy.Seconds) string {
+// formatDuration writes a duration for people: seconds only where they matter.
+func formatDuration(s policy.Seconds) string {
 	d := s.Duration()
 	switch {
 	case d < time.Minute:
@@ -135,7 +135,7 @@ type overview struct {
 }
 
 func (b *Board) overview(ctx context.Context) (*overview, error) {
-	return b.recent.get(ctx, func(ctx context.Context) (*overview, error) {
+	return b.overviewCache.get(ctx, func(ctx context.Context) (*overview, error) {
 		o := &overview{}
 		var err error
 		if o.policy, err = b.policies.newest(ctx); err != nil {

@@ -24,13 +24,13 @@ func lateDissentOf(r Reader) func(context.Context) (lateDissent, error) {
 		if !ok {
 			return lateDissent{}, nil
 		}
-		newest, count, err := reader.LateDissent(ctx, noticesLast, mostNotices)
+		newest, count, err := reader.LateDissent(ctx, noticeWindow, mostNotices)
 		return lateDissent{newest, count}, err
 	}
 }
 
-// names reports whether one of the notices is about the release.
-func (l lateDissent) names(release attest.Digest) bool {
+// mentions reports whether one of the notices is about the release.
+func (l lateDissent) mentions(release attest.Digest) bool {
 	return slices.ContainsFunc(l.newest, func(d coordinator.LateDissent) bool { return d.Release == release })
 }
 

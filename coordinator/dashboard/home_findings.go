@@ -25,7 +25,7 @@ func findingsOf(r Reader) func(context.Context) ([]health.Finding, error) {
 
 // findings returns those that the coordinators have stored. Pages do without them if they must.
 func (b *Board) findings(ctx context.Context) []health.Finding {
-	found, err := b.found.get(ctx, func(ctx context.Context) (*[]health.Finding, error) {
+	found, err := b.findingsCache.get(ctx, func(ctx context.Context) (*[]health.Finding, error) {
 		findings, err := b.readFindings(ctx)
 		return &findings, err
 	})
@@ -36,8 +36,8 @@ func (b *Board) findings(ctx context.Context) []health.Finding {
 	return *found
 }
 
-// stopped returns the notices that every page shows.
-func stopped(findings []health.Finding) []Notice {
+// stoppedNotices returns the notices that every page shows.
+func stoppedNotices(findings []health.Finding) []Notice {
 	var notices []Notice
 	for _, f := range findings {
 		if f.Level == health.Stopped {

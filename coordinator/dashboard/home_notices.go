@@ -18,8 +18,8 @@ import (
 const (
 	// mostNotices bounds the notices of one kind on the first page.
 	mostNotices = 5
-	// noticesLast is how long something is worth a notice after it happened.
-	noticesLast = 7 * 24 * time.Hour
+	// noticeWindow is how long something is worth a notice after it happened.
+	noticeWindow = 7 * 24 * time.Hour
 )
 
 // Notice points to something that needs attention.
@@ -42,7 +42,7 @@ type concerns struct {
 }
 
 func (b *Board) concerns(ctx context.Context) (*concerns, error) {
-	return b.concerning.get(ctx, func(ctx context.Context) (*concerns, error) {
+	return b.concernsCache.get(ctx, func(ctx context.Context) (*concerns, error) {
 		rules, err := b.policies.newest(ctx)
 		if err != nil {
 			return nil, err
@@ -69,9 +69,9 @@ func (b *Board) concerns(ctx context.Context) (*concerns, error) {
 	})
 }
 
-// unsigned points to the packages whose newest version was opened lately, and differs or failed.
+// unsignedNotices points to the packages whose newest version was opened lately, and differs or failed.
 // It leaves out the releases that a finding about a suspected machine names.
-func (b *Board) unsigned(ctx context.Context, findings []health.Finding, now attest.Time) ([]Notice, error) {
+func (b *Board) unsignedNotices(ctx context.Context, findings []health.Finding, now attest.Time) ([]Notice, error) {
 	var named []attest.Digest
 	for _, f := range findings {
 		named = append(named, f.SuspectReleases()...)
@@ -84,7 +84,7 @@ func (b *Board) unsigned(ctx context.Context, findings []health.Finding, now att
 			return nil, err
 		}
 		for _, s := range found {
-			if s.Opened.Add(noticesLast) > now && !slices.Contains(named, s.Release) {
+			if s.Opened.Add(noticeWindow) > now && !slices.Contains(named, s.Release) {
 				recent = append(recent, s)
 				sources = append(sources, s.Source)
 			}
@@ -145,8 +145,8 @@ func unsignedNotice(s coordinator.Standing, cause, diagnosis string, published [
 	return n
 }
 
-// attention collects what somebody should look at, the most urgent first.
-func attention(o *overview, c *concerns, findings []health.Finding, now attest.Time) []Notice {
+// attentionNotices collects what somebody should look at, the most urgent first.
+func attentionNotices(o *overview, c *concerns, findings []health.Finding, now attest.Time) []Notice {
 	notices := []Notice{}
 	add := func(what, link, format string, args ...any) {
 		notices = append(notices, Notice{What: what, Text: fmt.Sprintf(format, args...), Link: link})
@@ -159,7 +159,7 @@ func attention(o *overview, c *concerns, findings []health.Finding, now attest.T
 	notices = append(notices, c.dissent.notices(o.policy)...)
 	notices = append(notices, stuckNotices(c.stuck)...)
 	for _, made := range c.complaints {
-		if made.At.Add(noticesLast) > now {
+		if made.At.Add(noticeWindow) > now {
 			about := "a release"
 			if i := slices.IndexFunc(o.releases, func(r coordinator.Listed) bool { return r.Release == made.Release }); i >= 0 {
 				about = o.releases[i].Source + " " + o.releases[i].Version
@@ -184,7 +184,7 @@ func attention(o *overview, c *concerns, findings []health.Finding, now attest.T
 				r.Deadline.Time().Format("2006-01-02 15:04 UTC"))
 		}
 	}
-	return append(notices, dissent(o, c.dissent, now)...)
+	return append(notices, dissentNotices(o, c.dissent, now)...)
 }
 
 // stuckNotices points to the releases that wait in vain, with one short line for each.
@@ -208,12 +208,12 @@ func stuckNotices(stuck coordinator.Stuck) []Notice {
 	return notices
 }
 
-// dissent points to releases that were decided although some rebuilders built other files.
+// dissentNotices points to releases that were decided although some rebuilders built other files.
 // It leaves out the releases that late names. Coordinators of earlier versions record only late votes there.
-func dissent(o *overview, late lateDissent, now attest.Time) []Notice {
+func dissentNotices(o *overview, late lateDissent, now attest.Time) []Notice {
 	var notices []Notice
 	for _, r := range o.releases {
-		if r.State != coordinator.Signed && r.State != coordinator.Logged || r.Opened.Add(noticesLast) <= now {
+		if r.State != coordinator.Signed && r.State != coordinator.Logged || r.Opened.Add(noticeWindow) <= now {
 			continue
 		}
 		var others []string
@@ -226,7 +226,7 @@ func dissent(o *overview, late lateDissent, now attest.Time) []Notice {
 				others = append(others, machine)
 			}
 		}
-		if len(others) > 0 && !late.names(r.Release) && len(notices) < mostNotices {
+		if len(others) > 0 && !late.mentions(r.Release) && len(notices) < mostNotices {
 			text := fmt.Sprintf("%s %s (%s) was accepted, but %s built different files.", r.Source, r.Version, r.Architecture, strings.Join(others, ", "))
 			notices = append(notices, Notice{What: "Dissent", Text: text, Link: "/releases/" + r.Release.String()})
 		}

@@ -15,9 +15,9 @@ const (
 	lastStep = 40
 )
 
-// sayPackages says how many published packages of all suites are reproducible, and how many
+// describePackages says how many published packages of all suites are reproducible, and how many
 // the rate leaves out.
-func sayPackages(suites []SuiteShare) string {
+func describePackages(suites []SuiteShare) string {
 	if len(suites) == 0 {
 		return "There are no packages yet"
 	}
@@ -61,8 +61,8 @@ func sayPackages(suites []SuiteShare) string {
 	return strings.Join(clauses, ", ")
 }
 
-// sayRebuilders says how many rebuilders of the newest policy are online.
-func sayRebuilders(o *overview, now attest.Time) string {
+// describeRebuilders says how many rebuilders of the newest policy are online.
+func describeRebuilders(o *overview, now attest.Time) string {
 	var all, online int
 	for _, r := range o.rebuilders {
 		if r.Status == StatusLeft {

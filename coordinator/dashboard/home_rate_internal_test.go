@@ -19,7 +19,7 @@ func TestTheHeadlineFitsEveryNumberOfPackages(t *testing.T) {
 		for _, share := range shares {
 			suites = append(suites, SuiteShare{Published: share})
 		}
-		if got := sayPackages(suites); got != want {
+		if got := describePackages(suites); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -46,8 +46,8 @@ type templates struct {
 	owner  settings.Owner
 }
 
-// sharedLooks parses the embedded pages once for all boards of a process.
-var sharedLooks = sync.OnceValues(loadTemplates)
+// sharedTemplates parses the embedded pages once for all boards of a process.
+var sharedTemplates = sync.OnceValues(loadTemplates)
 
 func loadTemplates() (*templates, error) {
 	l := &templates{pages: map[string]*template.Template{}, assets: map[string]response.File{}, paths: map[string]string{}}
@@ -167,7 +167,7 @@ func (ts *templates) functions() template.FuncMap {
 		"commands": commands,
 		"plural":   plural,
 		"groups":   groups,
-		"took":     took,
+		"took":     formatDuration,
 		"now":      func() attest.Time { return attest.At(time.Now()) },
 		"package":  packageURL,
 		"segment":  url.PathEscape,

@@ -19,7 +19,7 @@ import (
 type link string
 
 // page returns a writer of an HTML page.
-func (b *Board) page(name string) write {
+func (b *Board) page(name string) writeFunc {
 	return func(w http.ResponseWriter, r *http.Request, value any) error {
 		f, ok := value.(*cachedPage)
 		if !ok {
@@ -55,14 +55,14 @@ func (b *Board) render(ctx context.Context, name string, value any, read time.Ti
 		framed.ExemptNames += len(x.Packages)
 	}
 	if _, home := value.(Home); !home { // it lists all findings
-		framed.Stopped = stopped(b.findings(ctx))
+		framed.Stopped = stoppedNotices(b.findings(ctx))
 	}
 	if open, ok := value.(livePage); ok {
 		framed.Topic = open.topic()
 		_, framed.Live = b.updates.newest()
 	}
 	b.markPage(ctx, &framed)
-	data, err := b.looks.render(name, framed)
+	data, err := b.templates.render(name, framed)
 	return response.File{Data: data, ContentType: response.TypeHTML, Cache: response.CacheCheck}, err
 }
 

@@ -14,9 +14,9 @@ const (
 	pagePolicy    = contentPolicy + "; script-src 'self'; connect-src 'self'"
 )
 
-// secure sets the headers that every answer carries. Transport security is the
+// setSecurityHeaders sets the headers that every answer carries. Transport security is the
 // business of the proxy that ends TLS.
-func secure(h http.Header, path string) {
+func setSecurityHeaders(h http.Header, path string) {
 	h.Set("Content-Security-Policy", contentPolicy)
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "no-referrer")

@@ -98,7 +98,7 @@ func (b *Board) fail(w http.ResponseWriter, r *http.Request, err error) {
 		body, err = []byte(p.Text+"\n"), nil
 	case kindPage:
 		h.Set("Content-Type", response.TypeHTML)
-		body, err = b.looks.render("problem", frame{Page: p}) // the database may be away
+		body, err = b.templates.render("problem", frame{Page: p}) // the database may be away
 	}
 	if err != nil {
 		b.log.ErrorContext(r.Context(), "rendering an error page failed", slog.String("path", r.URL.Path), slog.Any("reason", err))

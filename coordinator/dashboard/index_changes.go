@@ -23,7 +23,7 @@ func (b *Board) changes(ctx context.Context) (*packageChanges, error) {
 	if b.changeReader == nil {
 		return &packageChanges{}, nil
 	}
-	return b.changed.get(ctx, func(ctx context.Context) (*packageChanges, error) {
+	return b.changesCache.get(ctx, func(ctx context.Context) (*packageChanges, error) {
 		rules, err := b.policies.newest(ctx)
 		if errors.Is(err, errNoPolicyYet) {
 			return &packageChanges{}, nil

@@ -21,7 +21,7 @@ func (b *Board) SetOwner(name, address string) error {
 		return fmt.Errorf("loading the dashboard's pages: %w", err)
 	}
 	looks.owner = owner
-	b.looks = looks
+	b.templates = looks
 	return nil
 }
 

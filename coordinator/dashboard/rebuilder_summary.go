@@ -233,7 +233,7 @@ func (s RebuilderSummary) silence() string {
 // since returns the time that has passed since t, for people.
 func since(t attest.Time) string {
 	now := attest.At(time.Now())
-	return took(policy.Seconds(now - min(now, t)))
+	return formatDuration(policy.Seconds(now - min(now, t)))
 }
 
 func ago(t attest.Time) string { return since(t) + " ago" }

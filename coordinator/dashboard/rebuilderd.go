@@ -85,7 +85,7 @@ func (s rebuilderdSource) Rebuilders(ctx context.Context) (map[string]attest.Tim
 }
 
 func (s rebuilderdSource) Queue(ctx context.Context) ([]rebuilderd.Job, error) {
-	queue, err := s.board.queued.get(ctx, func(ctx context.Context) (*[]rebuilderd.Job, error) {
+	queue, err := s.board.queueCache.get(ctx, func(ctx context.Context) (*[]rebuilderd.Job, error) {
 		rules, err := s.Policy(ctx)
 		if errors.Is(err, coordinator.ErrNotFound) {
 			return new([]rebuilderd.Job), nil

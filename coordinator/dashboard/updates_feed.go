@@ -179,7 +179,7 @@ func (b *Board) feed(r *http.Request, title string, all []feedEvent) (any, error
 	}
 	slices.SortStableFunc(all, func(a, b feedEvent) int { return cmp.Compare(b.at, a.at) })
 	f := feed{
-		ID: urn(installation, r.URL.Path), Title: title, Updated: attest.Time(0).String(), Author: cmp.Or(b.looks.owner.Name, "reprosign"),
+		ID: urn(installation, r.URL.Path), Title: title, Updated: attest.Time(0).String(), Author: cmp.Or(b.templates.owner.Name, "reprosign"),
 		Links: []feedLink{{"self", r.URL.EscapedPath()}, {"alternate", "/"}},
 	}
 	all = all[:min(len(all), maxEntries)]

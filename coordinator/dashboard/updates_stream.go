@@ -305,7 +305,7 @@ func (b *Board) send(w http.ResponseWriter, r *http.Request, f subscription) {
 		case <-change:
 		case <-beat.C:
 			fmt.Fprintf(&text, "id: %d\n\n", f.after)
-		case <-b.waiting.ended:
+		case <-b.poll.ended:
 			return
 		case <-r.Context().Done():
 			return

@@ -63,7 +63,7 @@ type longPoll struct {
 	ended   chan struct{} // closed when nobody may wait any more
 }
 
-func newWaiting(changes <-chan struct{}) *longPoll {
+func newLongPoll(changes <-chan struct{}) *longPoll {
 	return &longPoll{
 		signal: newSignal(), changes: changes, places: make(chan struct{}, maxWaiters), lookers: make(chan struct{}, lookers),
 		ended: make(chan struct{}),
@@ -73,19 +73,19 @@ func newWaiting(changes <-chan struct{}) *longPoll {
 // Run tells clients that wait for a change, or follow releases, when there is one, see
 // [Config].Changes. When ctx ends, it answers all of them, and later requests do not wait.
 func (b *Board) Run(ctx context.Context) {
-	defer close(b.waiting.ended)
-	defer b.kept.stop()
+	defer close(b.poll.ended)
+	defer b.pageCache.stop()
 	failing := false
 	for again := time.After(0); ctx.Err() == nil; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-b.waiting.changes:
-			b.recent.forget()
-			b.concerning.forget()
-			b.found.forget()
-			b.kept.forget()
-			b.waiting.tell()
+		case <-b.poll.changes:
+			b.overviewCache.invalidate()
+			b.concernsCache.invalidate()
+			b.findingsCache.invalidate()
+			b.pageCache.invalidate()
+			b.poll.tell()
 		case <-again:
 		}
 		again = nil
@@ -106,8 +106,8 @@ func (b *Board) Run(ctx context.Context) {
 
 // await answers like fill, but if the client has that answer already, only when
 // there is another or its patience is at an end.
-func (p *longPoll) await(answer http.ResponseWriter, r *http.Request, fill fill) (any, error) {
-	patience := patienceOf(r)
+func (p *longPoll) await(answer http.ResponseWriter, r *http.Request, fill fillFunc) (any, error) {
+	patience := requestedWait(r)
 	if patience == 0 {
 		return fill(r)
 	}
@@ -161,14 +161,14 @@ func (p *longPoll) await(answer http.ResponseWriter, r *http.Request, fill fill)
 // wait does not count as ours.
 func resume(w http.ResponseWriter, waited time.Duration) {
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(sendTime)) // what has no deadline needs none
-	if c, ok := w.(*counter); ok {
+	if c, ok := w.(*statusRecorder); ok {
 		c.waited = waited
 	}
 }
 
-// patienceOf returns how long a client wants to wait for an answer that it does
+// requestedWait returns how long a client wants to wait for an answer that it does
 // not have: `Prefer: wait=N` (RFC 7240) beside If-None-Match, for JSON alone.
-func patienceOf(r *http.Request) time.Duration {
+func requestedWait(r *http.Request) time.Duration {
 	if kindOf(r.URL.Path) != kindJSON || isStream(r.URL.Path) || r.Header.Get("If-None-Match") == "" {
 		return 0
 	}
