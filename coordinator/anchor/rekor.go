@@ -20,40 +20,41 @@ import (
 	"github.com/reprosign/reprosign/internal/base/httpclient"
 )
 
-// Bounds of what is asked of the server.
+// Timeouts and size limits for the requests to the server.
 const (
-	// requestTime is how long an entry may take: the server answers when a
-	// checkpoint covers it, and asks clients to wait at least 20 seconds.
+	// requestTime is the timeout for adding an entry. The server responds only when a
+	// checkpoint covers the entry, and tells clients to wait at least 20 seconds.
 	requestTime = time.Minute
 	connectTime = 10 * time.Second
 	idleTime    = 2 * time.Minute
 
 	maxResponse = translog.MaxCheckpoint * 4
-	maxReason   = 200 // bytes of a refusal that are repeated
+	maxReason   = 200 // bytes of an error response that are quoted in the error
 )
 
 // Paths and names of the Rekor v2 API.
 const (
 	addPath    = "api/v2/log/entries"
 	tilesPath  = "api/v2/"
-	knownIndex = "X-Log-Index" // of the entry that is there already
+	knownIndex = "X-Log-Index" // header of a 409 response with the index of the existing entry
 )
 
-// Why there is no anchor yet.
+// The classes of errors. They determine the metric and the backoff.
 var (
-	// errUnavailable: the server did not answer, or asks to come back later.
+	// errUnavailable means that the server did not respond, or that the request should be
+	// retried later.
 	errUnavailable = errors.New("log server unavailable")
-	// errRefused: the server does not take the entry.
+	// errRefused means that the server has rejected the request.
 	errRefused = errors.New("refused by the log server")
-	// errUntrusted: what the server answered does not prove the entry.
+	// errUntrusted means that the server's response does not prove the entry.
 	errUntrusted = errors.New("answer of the log server does not prove the entry")
 )
 
-// server is a Rekor v2 server and the key that its log is believed under.
+// server is a client for a Rekor v2 server. key verifies the checkpoints of its log.
 type server struct {
 	http  *http.Client
 	base  string // URL, as it was given
-	add   string // URL that takes entries
+	add   string // URL for adding entries
 	tiles string // URL below which the log is read, with a slash at its end
 	key   attest.VerifierKey
 }
@@ -77,7 +78,8 @@ func newServer(base, tiles string, key attest.VerifierKey) (*server, error) {
 		return nil, err
 	}
 	return &server{
-		// No redirects: an answer from elsewhere is no answer of the server that was configured.
+		// The client follows no redirects, because only the configured server's responses
+		// count.
 		http: httpclient.New(httpclient.Options{
 			Proxy: true, DialTimeout: connectTime, HandshakeTimeout: connectTime, IdleTimeout: idleTime, MaxConns: inFlight,
 		}),
@@ -85,7 +87,8 @@ func newServer(base, tiles string, key attest.VerifierKey) (*server, error) {
 	}, nil
 }
 
-// checkURL takes http too: what is sent is public, what comes back is signed.
+// checkURL parses and validates a server's URL. It allows plain HTTP, because the requests
+// are public and the responses are signed.
 func checkURL(s string) (*url.URL, error) {
 	u, err := url.Parse(s)
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
@@ -112,8 +115,8 @@ type addSignature struct {
 	} `json:"verifier"`
 }
 
-// addResponse is what counts in a TransparencyLogEntry. The rest of it is in the
-// signed checkpoint too, or follows from the entry.
+// addResponse holds the needed fields of a TransparencyLogEntry. The other fields repeat
+// the signed checkpoint, or follow from the entry.
 type addResponse struct {
 	Index          int64  `json:"logIndex,string"`
 	Body           []byte `json:"canonicalizedBody"`
@@ -125,8 +128,9 @@ type addResponse struct {
 	} `json:"inclusionProof"`
 }
 
-// prove has the server log a decision, or finds it where it is already, and
-// returns the proof of leaf, verified under the log's key.
+// prove submits decision to the server, and returns the inclusion proof of leaf, verified
+// with the log's key. statement is the key that signed the decision. If the log already has
+// the entry, prove builds the proof from the log's tiles.
 func (s *server) prove(ctx context.Context, decision *attest.Envelope, statement attest.VerifierKey, leaf []byte) (translog.Proof, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
@@ -179,8 +183,9 @@ func proofOf(body, leaf []byte) (translog.Proof, error) {
 	return proof, nil
 }
 
-// find makes the proof of an entry that an earlier request logged whose answer
-// was lost: from the log's newest checkpoint and its tiles.
+// find builds the inclusion proof of an existing entry from the log's newest checkpoint and
+// tiles. at is the entry's index as the server reported it. This is needed if the response
+// to an earlier request was lost.
 func (s *server) find(ctx context.Context, at string) (translog.Proof, error) {
 	index, err := strconv.ParseInt(at, 10, 64)
 	if err != nil || index < 0 || index >= translog.MaxTreeSize {
@@ -207,8 +212,8 @@ func (s *server) find(ctx context.Context, at string) (translog.Proof, error) {
 	return translog.Proof{Index: index, Hashes: hashes, Checkpoint: answer.body}, nil
 }
 
-// classifyTileError returns err with a class: tiles that are there and contradict the
-// checkpoint come without one.
+// classifyTileError wraps err in errUntrusted unless it already has a class. An error
+// without a class means that the tiles contradict the checkpoint.
 func classifyTileError(err error) error {
 	if errors.Is(err, errUnavailable) || errors.Is(err, errRefused) {
 		return err
@@ -218,7 +223,7 @@ func classifyTileError(err error) error {
 
 // tileReader reads the log's tiles; package tlog verifies them.
 type tileReader struct {
-	ctx context.Context // of the one call that it lives for: the interface takes none
+	ctx context.Context // stored here because the methods of tlog.TileReader take no context
 	*server
 }
 
@@ -240,7 +245,7 @@ func (r tileReader) ReadTiles(tiles []tlog.Tile) ([][]byte, error) {
 	return data, nil
 }
 
-// response is a server's answer, read whole.
+// response is an HTTP response whose body has been read completely.
 type response struct {
 	status int
 	header http.Header
@@ -270,8 +275,9 @@ func (s *server) do(ctx context.Context, method, url string, body []byte, limit 
 	return &response{a.StatusCode, a.Header, data}, nil
 }
 
-// refusal classes an answer that is no success. 499 is what the server says of
-// a request that ended early.
+// refusal returns the error for an unsuccessful response: errUnavailable if a retry may
+// help, and otherwise errRefused. The server uses the status 499 for a request that ended
+// early.
 func (a *response) refusal() error {
 	class := errRefused
 	const closedRequest = 499
@@ -281,8 +287,8 @@ func (a *response) refusal() error {
 	return fmt.Errorf("%w: status %d: %s", class, a.status, attest.CleanReason(string(a.body[:min(len(a.body), maxReason)])))
 }
 
-// statementKey returns the key that a leaf names, under the name of the signer
-// that the decision names. The leaf must be the decision's own.
+// statementKey extracts the signer's public key from leaf, and names it after the signer in
+// decision. It returns an error unless leaf is the log leaf of decision.
 func statementKey(decision *attest.Envelope, leaf []byte) (attest.VerifierKey, error) {
 	d, err := attest.ParseDecision(decision.Payload)
 	if err != nil {

@@ -22,7 +22,7 @@ type Log struct {
 	End   time.Time          // the log accepts no entries from then on; zero if not known
 }
 
-// trustedRoot is what counts here of a Sigstore trusted root; whoever wrote it may add members.
+// trustedRoot holds the needed fields of a Sigstore trusted root. Other fields are ignored.
 type trustedRoot struct {
 	Logs []struct {
 		BaseURL   string `json:"baseUrl"`
@@ -66,7 +66,8 @@ func ParseTrustedRoot(data []byte) ([]Log, error) {
 	return logs, nil
 }
 
-// currentLog returns the log that takes entries at a time: of several the newest.
+// currentLog returns the log that accepts entries at the time now. If several do, it
+// returns the one that started last.
 func currentLog(logs []Log, now time.Time) (Log, error) {
 	var found *Log
 	for i, l := range logs {

@@ -24,7 +24,7 @@ const (
 type Approvals struct {
 	Schema    string     `json:"schema"`
 	Approvals []Approved `json:"approvals"` // newest first
-	// Next is the query part of the URL of the next part, empty in the last one.
+	// Next is the query string of the next page. It is empty on the last page.
 	Next string `json:"next,omitzero"`
 
 	Filtered bool `json:"-"`
@@ -35,7 +35,7 @@ type Approved struct {
 	coordinator.ApprovedView
 
 	Sentence string `json:"sentence"` // such as "approved by 2 of 3, not rebuilt"
-	Insecure bool   `json:"insecure"` // the policy of the decision is marked so
+	Insecure bool   `json:"insecure"` // the decision's policy is marked as insecure
 	Evidence string `json:"evidence,omitzero"`
 	// Binary and Armored are the URLs of the signature, unless it is withdrawn.
 	Binary  string `json:"binary,omitzero"`
@@ -63,7 +63,8 @@ type ApprovalPage struct {
 	PolicySerial uint64       `json:"policySerial"`
 	Unwitnessed  bool         `json:"unwitnessed"`    // by the policy of the decision
 	Level        *level.Level `json:"level,omitzero"` // what the policy signs and lacks, if it is marked as insecure
-	// Release is one in which the same bytes were built or published.
+	// Release is a release in which the same bytes were built or published, if there is
+	// one.
 	Release attest.Digest `json:"release,omitzero"`
 }
 
@@ -200,8 +201,8 @@ var errApprovalWithdrawn = &problem{http.StatusGone, "Withdrawn", "This file or 
 // EvidenceName returns the name under which reprosign verify looks for the evidence.
 func (a Approved) EvidenceName() string { return plainFileName(a.Name) + ".evidence.json" }
 
-// approvalEvidence serves the evidence of a signed approval. It stays after a withdrawal, since
-// monitors check every signature of the log.
+// approvalEvidence serves the evidence of a signed approval. It does so even after a
+// withdrawal, because monitors check every signature in the log.
 func (b *Board) approvalEvidence(r *http.Request) (any, error) {
 	a, err := b.approvalIn(r)
 	if err != nil {
@@ -214,8 +215,9 @@ func (b *Board) approvalEvidence(r *http.Request) (any, error) {
 	return b.evidenceFile(r, stored, a.EvidenceName(), proofIfNeeded)
 }
 
-// approvalSignature serves the signature of an approval, binary or armored by its ending. Caches
-// must ask again, or they would serve it after a withdrawal.
+// approvalSignature serves the signature of an approval, binary or armored depending on the
+// file extension. Caches must revalidate it, so that they stop serving it after a
+// withdrawal.
 func (b *Board) approvalSignature(r *http.Request) (any, error) {
 	armored := r.PathValue("file") == signatureStem+endArmored
 	if !armored && r.PathValue("file") != signatureStem+endBinary {

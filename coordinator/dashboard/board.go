@@ -17,12 +17,13 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// requestTime bounds the work on one request, beside what the client wants to
-// wait. The database gives up earlier.
+// requestTime is the timeout of one request, not counting a long poll's wait. Database
+// queries time out earlier.
 const requestTime = 15 * time.Second
 
-// Files of more than largeFile bytes are sent as long as they take at most maxSending bytes
-// together: each stays in memory until its client has read it.
+// A response body stays in memory until its client has read it. So the bodies of more than
+// largeFile bytes that are being sent may take at most maxSending bytes together. Beyond
+// that, requests for large files fail with errBusy.
 const (
 	largeFile  = 1 << 20
 	maxSending = 512 << 20
@@ -32,8 +33,8 @@ const (
 type Config struct {
 	Reader Reader
 	Logger *slog.Logger // can be nil
-	// Changes gets a message when the public data may have changed. If it is nil, clients that
-	// wait for a change get an answer only at the end of their waiting time.
+	// Changes receives a value whenever the public data may have changed. If it is nil,
+	// long polls return only when their wait times out.
 	Changes <-chan struct{}
 }
 
@@ -58,7 +59,7 @@ type Board struct {
 	findingsCache valueCache[[]health.Finding]
 	readFindings  func(context.Context) ([]health.Finding, error)
 	readDissent   func(context.Context) (lateDissent, error)
-	sending       *semaphore.Weighted // bytes of large files
+	sending       *semaphore.Weighted // bytes of large responses in flight; see maxSending
 	seconds       *prometheus.HistogramVec
 }
 
@@ -180,15 +181,16 @@ func (b *Board) Handler() http.Handler {
 	return b.middleware(b.withRebuilderd(b.withShortIDs(mux)))
 }
 
-// fill reads what a URL shows: the value of a page and of its JSON twin, or a
-// file. write answers with it.
+// A route is served in two steps. Its fillFunc loads the value for a request: the data of a
+// page and its JSON form, a file, or a redirect. Its writeFunc then writes that value as
+// the response.
 type (
 	fillFunc  func(r *http.Request) (any, error)
 	writeFunc func(w http.ResponseWriter, r *http.Request, value any) error
 )
 
-// serve answers a route. Whatever goes wrong before the first byte is answered
-// with a page, JSON or a line, by the kind of the route.
+// serve registers a route for GET and HEAD on mux, with caching and long polling. An error
+// before the first byte is sent as HTML, JSON or plain text, depending on the path.
 func (b *Board) serve(mux *http.ServeMux, route string, write writeFunc, fill fillFunc) {
 	mux.HandleFunc(route, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet && r.Method != http.MethodHead {
@@ -197,7 +199,7 @@ func (b *Board) serve(mux *http.ServeMux, route string, write writeFunc, fill fi
 			return
 		}
 		value, err := b.poll.await(w, r, b.pageCache.fill(fill))
-		if f, ok := value.(response.File); ok && err == nil && len(f.Data) > largeFile && f.ETag == "" { // with one, all clients share it
+		if f, ok := value.(response.File); ok && err == nil && len(f.Data) > largeFile && f.ETag == "" { // a file with an ETag is shared by all clients, so it needs no extra memory
 			if !b.sending.TryAcquire(int64(len(f.Data))) {
 				b.fail(w, r, errBusy)
 				return
@@ -213,7 +215,8 @@ func (b *Board) serve(mux *http.ServeMux, route string, write writeFunc, fill fi
 	})
 }
 
-// middleware adds to every answer what all of them need.
+// middleware wraps next with the request timeout, the common headers, panic recovery and
+// metrics.
 func (b *Board) middleware(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		started := time.Now()
@@ -230,17 +233,17 @@ func (b *Board) middleware(next http.Handler) http.Handler {
 		defer func() {
 			if p := recover(); p != nil {
 				b.log.ErrorContext(ctx, "request panicked", slog.String("path", r.URL.Path), slog.Any("panic", p))
-				b.fail(counted, r, errors.New("panic")) // a header that was sent already stays
+				b.fail(counted, r, errors.New("panic")) // this cannot replace a header that was already sent
 			}
-			// The pattern, not the path: paths have no end.
+			// Label by pattern, because the number of distinct paths is unbounded.
 			b.seconds.WithLabelValues(r.Pattern, strconv.Itoa(counted.status)).Observe((time.Since(started) - counted.waited).Seconds())
 		}()
 		next.ServeHTTP(counted, r)
 	})
 }
 
-// statusRecorder remembers the status of an answer, and how long the client waited for
-// a change.
+// statusRecorder records the status of a response, and the time that the metrics must not
+// count, such as a long poll's wait.
 type statusRecorder struct {
 	http.ResponseWriter
 

@@ -10,23 +10,24 @@ import (
 )
 
 const (
-	// pageTTL bounds how long a page is kept, because time alone changes some.
+	// pageTTL limits how long a page is cached, because some pages change with time alone.
 	pageTTL = 10 * time.Second
-	// maxCachedPages bounds the pages that are kept: about 100 kB each.
+	// maxCachedPages limits the size of the cache. A page takes about 100 kB.
 	maxCachedPages = 256
 )
 
-// pageCache holds the pages that were made since the last change, so that many browsers that
-// ask for a page at the same time cost one reading of the database.
+// pageCache caches HTML pages until the next change of the data. Concurrent requests for
+// the same page share one read of the database. The cache is disabled until the first call
+// of invalidate, and after stop, because it relies on [Board.Run] to report changes.
 type pageCache struct {
 	mu    sync.Mutex
-	pages map[string]*cachedPage // by URL; nil while nobody tells of changes
+	pages map[string]*cachedPage // by cacheKey; nil while the cache is disabled
 }
 
-// cachedPage is what a page shows, and the page once it is made.
+// cachedPage holds the data of a page and, after the first request, the rendered page.
 type cachedPage struct {
 	since time.Time
-	ready chan struct{} // closed when value and err are there
+	ready chan struct{} // closed when value and err are set
 	value any
 	err   error
 
@@ -34,22 +35,23 @@ type cachedPage struct {
 	page   *response.File
 }
 
-// invalidate has all pages made anew.
+// invalidate empties the cache, and enables it.
 func (c *pageCache) invalidate() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.pages = map[string]*cachedPage{}
 }
 
-// stop keeps nothing from here on.
+// stop empties the cache, and disables it.
 func (c *pageCache) stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.pages = nil
 }
 
-// fill answers like another fill. Those who ask for the same page meanwhile wait for
-// one answer. Files are not kept.
+// fill wraps fill with the cache. For an HTML page, the returned function yields a
+// *cachedPage, and concurrent requests share one call of fill. Files and redirects are
+// returned as they are, and are not cached.
 func (c *pageCache) fill(fill fillFunc) fillFunc {
 	return func(r *http.Request) (any, error) {
 		if kindOf(r.URL.Path) != kindPage {
@@ -75,7 +77,8 @@ func (c *pageCache) fill(fill fillFunc) fillFunc {
 	}
 }
 
-// cacheKey names an answer by all that it depends on.
+// cacheKey returns the key of r in the cache: its path and query, and whether the client
+// accepts gzip.
 func cacheKey(r *http.Request) string {
 	url := r.URL.Path + "?" + r.URL.RawQuery
 	if response.AcceptsGzip(r.Header.Get("Accept-Encoding")) {
@@ -84,7 +87,8 @@ func cacheKey(r *http.Request) string {
 	return url
 }
 
-// find returns the page of a URL, nil if none are kept, and whether the caller has to make it.
+// find returns the cache entry for r, or nil if the cache is disabled. If mine is true, the
+// entry is new, and the caller must fill it with make.
 func (c *pageCache) find(r *http.Request) (f *cachedPage, mine bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -99,12 +103,13 @@ func (c *pageCache) find(r *http.Request) (f *cachedPage, mine bool) {
 	if len(c.pages) >= maxCachedPages {
 		clear(c.pages)
 	}
-	f = &cachedPage{since: time.Now(), ready: make(chan struct{}), err: errFault} // the error of a panic
+	f = &cachedPage{since: time.Now(), ready: make(chan struct{}), err: errFault} // errFault remains if fill panics
 	c.pages[url] = f
 	return f, true
 }
 
-// make fills a page for all who wait for it, even when the one who asked first has gone.
+// make fills f for all requests that wait for it, so it continues even if r is canceled. It
+// removes f from the cache if the result is a file, a redirect or nil.
 func (c *pageCache) make(f *cachedPage, r *http.Request, fill fillFunc) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), requestTime)
 	defer cancel()
@@ -126,7 +131,8 @@ func (c *pageCache) drop(f *cachedPage, url string) {
 	}
 }
 
-// show returns the page, which render makes once.
+// show returns the rendered page. It calls render until that has succeeded once, and then
+// reuses the result.
 func (p *cachedPage) show(render func(value any) (response.File, error)) (response.File, error) {
 	p.making.Lock()
 	defer p.making.Unlock()

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// valueCache is a value that many pages show and that costs some work. When it is older than
-// fresh, it is made again while pages show the old one. They wait for it only when it is
-// older than usable, because nobody asked for so long.
+// valueCache caches a value that is expensive to read and that many pages show, with
+// stale-while-revalidate. A value older than fresh is still returned, but is refreshed in
+// the background. If it is older than usable, callers wait for the refresh.
 type valueCache[T any] struct {
 	fresh, usable time.Duration
 
@@ -21,18 +21,19 @@ type valueCache[T any] struct {
 	mu         sync.Mutex
 	value      *T
 	made       time.Time
-	generation int // how often it was forgotten
+	generation int // incremented by invalidate
 }
 
-// invalidate has the value made anew. A reading that has begun is not used for later requests.
+// invalidate discards the value. The result of a read that is already running is not
+// cached.
 func (c *valueCache[T]) invalidate() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.value, c.generation = nil, c.generation+1
 }
 
-// get returns the value, or makes it with read. All who wait for it share one reading, and
-// its error.
+// get returns the cached value, and calls read if that is missing or old. Concurrent
+// callers share one call of read, and its error.
 func (c *valueCache[T]) get(ctx context.Context, read func(context.Context) (*T, error)) (*T, error) {
 	value, age, round := c.snapshot()
 	if value != nil && age < c.fresh {
@@ -44,7 +45,7 @@ func (c *valueCache[T]) get(ctx context.Context, read func(context.Context) (*T,
 		return c.make(ctx, round, read)
 	})
 	if value != nil && age < c.usable {
-		return value, nil // who waits for the next one is told of an error that stays
+		return value, nil // if the refresh keeps failing, callers get its error once the value is older than usable
 	}
 	select {
 	case m := <-made:
@@ -57,7 +58,7 @@ func (c *valueCache[T]) get(ctx context.Context, read func(context.Context) (*T,
 
 func (c *valueCache[T]) make(ctx context.Context, round int, read func(context.Context) (*T, error)) (value *T, err error) {
 	defer func() {
-		if p := recover(); p != nil { // nobody else would, and the program would end
+		if p := recover(); p != nil { // this goroutine has no other recovery, so a panic would end the program
 			err = fmt.Errorf("panic: %v", p)
 		}
 	}()

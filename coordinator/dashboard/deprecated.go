@@ -12,16 +12,16 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// withoutIndexes makes an [IndexReader] of a Reader that was written before there
-// were repository indexes.
+// withoutIndexes adapts a Reader that does not implement [IndexReader]. It reports no
+// indexes.
 type withoutIndexes struct{ Reader }
 
 func (withoutIndexes) Indexes(context.Context, int) ([]coordinator.IndexView, error) { return nil, nil }
 
 func (withoutIndexes) Exemptions(context.Context) ([]coordinator.Exemption, error) { return nil, nil }
 
-// withoutLists makes a [ListReader] of a Reader that was written before there were lists
-// of packages and a history.
+// withoutLists adapts a Reader that does not implement [ListReader]. The added methods find
+// nothing.
 type withoutLists struct{ IndexReader }
 
 func (withoutLists) Packages(context.Context, coordinator.PackageFilter, int) ([]coordinator.PackageView, error) {
@@ -99,21 +99,22 @@ func (withoutLists) OpenReleases(context.Context) ([]coordinator.OpenRelease, er
 
 func (withoutLists) Link(context.Context, int32) ([]byte, error) { return nil, coordinator.ErrNotFound }
 
-// changedSentences fills the members of [PolicyPage] that came before Changes.
+// changedSentences returns the values of the fields Gone, Added and Keys of [PolicyPage],
+// which Changes supersedes.
 func changedSentences(before, after *policy.Policy) (gone, added, keys []string) {
 	return after.Changes(before)
 }
 
-// withoutWithdrawals makes a [WithdrawalReader] of a Reader that was written before a
-// withdrawal could name a file.
+// withoutWithdrawals adapts a Reader that does not implement [WithdrawalReader]. It reports
+// no withdrawals of files.
 type withoutWithdrawals struct{ Reader }
 
 func (withoutWithdrawals) FileWithdrawals(context.Context, attest.Digest, int) ([]coordinator.FileWithdrawal, error) {
 	return nil, nil
 }
 
-// withoutStandings stands in for a Reader that was written before packages were counted by their
-// newest version. Each release of the last days then counts as a package.
+// withoutStandings adapts a Reader that does not implement [optional.StandingReader]. It
+// counts each recent release as one package.
 type withoutStandings struct{ ListReader }
 
 func (r withoutStandings) StandingCounts(ctx context.Context, since time.Time) ([]coordinator.StandingCount, error) {
@@ -150,8 +151,8 @@ func (r withoutStandings) LastTryCounts(ctx context.Context) (map[string]map[coo
 	return r.Counts(ctx)
 }
 
-// withoutRates stands in for a Reader that was written before single builds were told apart. Its
-// releases have no comparison, and its packages are rated by their result.
+// withoutRates adapts a Reader that does not implement [optional.RateReader]. Its releases
+// have no comparison, and its packages are rated by their result.
 type withoutRates struct{ optional.StandingReader }
 
 func (withoutRates) Reproductions(context.Context, []attest.Digest) (map[attest.Digest]standing.Compared, error) {
@@ -170,8 +171,8 @@ func (r withoutRates) RatedCounts(ctx context.Context, since time.Time) ([]stand
 
 func (withoutRates) RateHistory(context.Context, int) ([]standing.Rate, error) { return nil, nil }
 
-// withoutPublished stands in for a Reader that was written before published versions were told apart.
-// The newest version of each package then counts as published.
+// withoutPublished adapts a Reader that does not implement [optional.PublishedReader]. It
+// counts the newest version of each package as published.
 type withoutPublished struct{ optional.RateReader }
 
 func (r withoutPublished) PublishedCounts(ctx context.Context, since time.Time) ([]standing.Count, error) {
@@ -186,7 +187,8 @@ func (withoutPublished) PublishedVersions(context.Context, standing.PublishedFil
 	return nil, nil
 }
 
-// withoutApprovals stands in for a Reader that was written before there were signatures by approval.
+// withoutApprovals is the fallback for a Reader that does not implement
+// [optional.ApprovedReader].
 type withoutApprovals struct{}
 
 func (withoutApprovals) Approved(context.Context, coordinator.ApprovedFilter, int) ([]coordinator.ApprovedView, error) {
@@ -201,7 +203,8 @@ func (withoutApprovals) ApprovedEvidence(context.Context, attest.Digest) ([]byte
 	return nil, coordinator.ErrNotFound
 }
 
-// withoutNameExemptions stands in for a Reader that was written before there were exemptions by name.
+// withoutNameExemptions is the fallback for a Reader that does not implement
+// [optional.NameExemptionReader].
 type withoutNameExemptions struct{}
 
 func (withoutNameExemptions) NameExemptions(context.Context) ([]coordinator.NameExemption, error) {

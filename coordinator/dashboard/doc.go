@@ -3,20 +3,21 @@
 //
 // Call [New] with a [Reader] first, then serve [Board.Handler].
 //
-// The Reader returns only what is public. In particular it returns no digests of a release
-// before that is decided; the views of the database ensure this, not the dashboard.
+// The Reader returns only public data. In particular it returns no digests of a release
+// before the release is decided. The database's views ensure this, not the dashboard.
 //
 // A page and its JSON form are made from the same value. Pages load nothing from other
-// servers. If something on a page is open, one script keeps the page up to date; without
-// scripts the browser loads it again from time to time.
+// servers. If a page shows an unfinished release, one script keeps the page up to date;
+// without scripts the browser reloads it from time to time.
 //
-// Call [Board.Run] beside the server: it tells clients of changes, and keeps each page until
-// the next one.
+// Run [Board.Run] concurrently with the server. It notifies clients of changes, and lets
+// the board cache pages until the next change.
 //
 // # Rules for the texts
 //
-//   - A state is shown by icon, word and colour together, for readers who cannot see colours.
+//   - A state is shown by icon, word and color together, for readers who cannot see colors.
 //   - A build that is missing or failed is never called different from the others.
-//   - What is signed by approval never has the word, icon or colour of a reproduced file.
-//   - Next to each verdict the page says what it does not prove.
+//   - A file that is signed by approval never has the word, icon or color of a reproduced
+//     file.
+//   - Next to each verdict, the page says what the verdict does not prove.
 package dashboard

@@ -22,19 +22,19 @@ import (
 
 const (
 	typeLines = "application/jsonl"
-	// exportPart is how many packages are read at a time. A database connection is in use
-	// only while one part is read, however slowly the client takes it.
+	// exportPart is the number of packages that are read at a time. An export uses a
+	// database connection only while it reads a part, however slow the client is.
 	exportPart = 2000
 	// exportMemory is about how many bytes an export holds while it is sent.
 	exportMemory = 8 << 20
-	// exportForm is part of the ETag. Change it when the form of the answers changes.
+	// exportForm is part of the ETag. Change it when the format of the responses changes.
 	exportForm = "4"
 )
 
-// noValue is the fill of a route whose answer is made while it is sent.
+// noValue is the fillFunc of a route whose writeFunc streams the response itself.
 func noValue(*http.Request) (any, error) { return struct{}{}, nil }
 
-// valuesOf makes the values of an export from a part of the packages.
+// valuesOf converts one part of the packages to the JSON values of an export.
 type valuesOf func(ctx context.Context, part []coordinator.PackageView) ([]any, error)
 
 // export writes all packages, each as JSON on a line of its own.
@@ -61,13 +61,13 @@ type Verdict struct {
 	Release      string `json:"release"` // the suite
 	Status       string `json:"status"`
 	Version      string `json:"version"`
-	Insecure     bool   `json:"insecure,omitzero"` // not of that format; its readers ignore other members
+	Insecure     bool   `json:"insecure,omitzero"` // an extension of that format, whose readers ignore unknown members
 }
 
 var verdictParameters = parameters{"suite": packageParameters["suite"]}
 
-// reproducible writes what is known of the newest version of each package. It leaves out
-// packages that too few rebuilders built to tell.
+// reproducible serves /reproducible.json, with a [Verdict] for the newest version of each
+// package. It leaves out packages that have too few builds for a verdict.
 func (b *Board) reproducible(w http.ResponseWriter, r *http.Request, _ any) error {
 	q, err := verdictParameters.read(r)
 	if err != nil {
@@ -114,7 +114,7 @@ func (b *Board) verdicts(ctx context.Context, part []coordinator.PackageView) ([
 	return all, nil
 }
 
-// neverBuilt reports whether builds of a release failed and none gave any files.
+// neverBuilt reports whether at least one build in votes failed, and none produced files.
 func neverBuilt(votes []coordinator.VoteView) bool {
 	failed := false
 	for _, v := range votes {
@@ -126,9 +126,11 @@ func neverBuilt(votes []coordinator.VoteView) bool {
 	return failed
 }
 
-// sendPackages answers with all packages that match the parameters, part by part: as a JSON array,
-// or with one value on each line. The ETag is the number of the newest update, so that a list
-// that did not change is not read. It is read before the list, which can only be newer.
+// sendPackages streams all packages that match q, as a JSON array or as JSON lines,
+// depending on contentType.
+//
+// The ETag is the number of the newest update, so that an unchanged list need not be read.
+// That number is read before the list, so the list is never older than its ETag.
 func (b *Board) sendPackages(w http.ResponseWriter, r *http.Request, q query, contentType string, values valuesOf) error {
 	last, err := b.reader.LastUpdate(r.Context())
 	if err != nil {
@@ -169,8 +171,8 @@ func (b *Board) sendPackages(w http.ResponseWriter, r *http.Request, q query, co
 		err = finish()
 	}
 	if err != nil {
-		// The status is sent already. So the connection is cut, which shows the client that the
-		// list is not complete.
+		// The status has already been sent. Abort the connection with an expired deadline,
+		// so that the client notices that the list is incomplete.
 		b.log.WarnContext(r.Context(), "sending the list of packages failed", slog.String("path", r.URL.Path), slog.Any("reason", err))
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Unix(1, 0))
 	}
@@ -187,7 +189,7 @@ func (b *Board) sendParts(w http.ResponseWriter, r *http.Request, q query, part 
 	for len(part) > 0 {
 		all, next, err := b.readPart(r.Context(), q, part, values)
 		from := time.Now()
-		resume(w, sending) // the client may take longer than others, as long as it takes something
+		resume(w, sending) // extend the write deadline as long as the client keeps reading
 		for i := 0; i < len(all) && err == nil; i++ {
 			err = json.MarshalEncode(out, all[i])
 		}
@@ -204,7 +206,8 @@ func (b *Board) sendParts(w http.ResponseWriter, r *http.Request, q query, part 
 	return nil
 }
 
-// readPart makes the values of a part and reads the next one.
+// readPart returns the JSON values for part, and the next part. It has its own timeout,
+// because a whole export may take longer than a request is allowed to.
 func (b *Board) readPart(ctx context.Context, q query, part []coordinator.PackageView, values valuesOf) ([]any, []coordinator.PackageView, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTime)
 	defer cancel()

@@ -19,18 +19,19 @@ import (
 )
 
 const (
-	// mostCharts is how many suites have a chart in the JSON of the first page. All have one on their own page.
+	// mostCharts limits the suites that have a chart in the home page's JSON. Every suite
+	// has a chart on its own page.
 	mostCharts = 4
-	// newestReleases is how many releases the first page lists.
+	// newestReleases is the number of releases that the home page lists.
 	newestReleases = 10
 )
 
-// Home holds the contents of the first page.
+// Home holds the contents of the home page.
 type Home struct {
 	Schema    string       `json:"schema"`
-	Insecure  bool         `json:"insecure"`       // the newest policy is marked so
+	Insecure  bool         `json:"insecure"`       // the newest policy is marked as insecure
 	Level     *level.Level `json:"level,omitzero"` // what the policy signs and lacks, if it is marked as insecure
-	Attention []Notice     `json:"attention"`      // what somebody should look at
+	Attention []Notice     `json:"attention"`      // problems that need attention
 	Suites    []SuiteShare `json:"suites"`
 	Charts    []Chart      `json:"charts"` // of the first suites
 	Newest    []Summary    `json:"newest"`
@@ -43,7 +44,8 @@ type Home struct {
 	Note              *policyNote                 `json:"-"`
 }
 
-// home shows the first page. Links from before there was one show the list of releases.
+// home loads the home page. A request for "/" with a query is an old link to the list of
+// releases, and is redirected there.
 func (b *Board) home(r *http.Request) (any, error) {
 	if r.URL.Path == "/" && r.URL.RawQuery != "" {
 		return link("/releases?" + r.URL.RawQuery), nil
@@ -51,7 +53,8 @@ func (b *Board) home(r *http.Request) (any, error) {
 	h, now := Home{Schema: "reprosign.home.v1", Charts: []Chart{}}, time.Now()
 	var o *overview
 	var c *concerns
-	// After a change everything is read again, which would take too long in sequence.
+	// Read concurrently. After a change all caches are empty, and reading in sequence would
+	// take too long.
 	parts, ctx := errgroup.Group{}, r.Context()
 	parts.Go(func() (err error) { o, err = b.overview(ctx); return err })
 	parts.Go(func() (err error) { c, err = b.concerns(ctx); return err })
@@ -73,7 +76,7 @@ func (b *Board) home(r *http.Request) (any, error) {
 		err = waitErr
 	}
 	switch {
-	case errors.Is(err, errNoPolicyYet): // programs ask this page whether the dashboard works
+	case errors.Is(err, errNoPolicyYet): // not an error, because programs use this page as a health check
 		h.Attention = []Notice{{What: "Policy", Text: errNoPolicyYet.Text, Link: "/log"}}
 	case err != nil:
 		return nil, err
@@ -100,7 +103,8 @@ func (b *Board) home(r *http.Request) (any, error) {
 	return h, nil
 }
 
-// formatDuration writes a duration for people: seconds only where they matter.
+// formatDuration formats s for display, in seconds, minutes, hours or days depending on its
+// size.
 func formatDuration(s policy.Seconds) string {
 	d := s.Duration()
 	switch {
@@ -117,15 +121,17 @@ func formatDuration(s policy.Seconds) string {
 }
 
 const (
-	// The overview is read again after every change, so it is as old as the rest of a page.
-	// overviewFresh bounds how long it is used without one, because time alone changes it too.
+	// overviewFresh limits how long the overview is cached, because it also changes with
+	// time alone. Every change of the data invalidates it earlier, so it is as current as
+	// the rest of a page.
 	overviewFresh = 5 * time.Second
-	// recentReleases is how many releases these numbers are about. Their votes take most of the
-	// time of a page.
+	// recentReleases is the number of releases in the overview. Reading their votes is the
+	// slowest part of a page.
 	recentReleases = 100
 )
 
-// overview is what happened lately. Many pages show parts of it.
+// overview holds the newest policy, the newest releases with their votes, and the state of
+// the rebuilders. It is cached, because many pages show parts of it.
 type overview struct {
 	policy     *policy.Policy
 	releases   []coordinator.Listed // newest first

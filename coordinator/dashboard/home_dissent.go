@@ -17,7 +17,8 @@ type lateDissent struct {
 	count  int
 }
 
-// lateDissentOf returns what reads the recent late dissent. Not every [Reader] can.
+// lateDissentOf returns a function that reads the recent late dissent from r. The function
+// finds none if r is not a [coordinator.LateDissentReader].
 func lateDissentOf(r Reader) func(context.Context) (lateDissent, error) {
 	return func(ctx context.Context) (lateDissent, error) {
 		reader, ok := r.(coordinator.LateDissentReader)
@@ -29,7 +30,7 @@ func lateDissentOf(r Reader) func(context.Context) (lateDissent, error) {
 	}
 }
 
-// mentions reports whether one of the notices is about the release.
+// mentions reports whether release is among l.newest.
 func (l lateDissent) mentions(release attest.Digest) bool {
 	return slices.ContainsFunc(l.newest, func(d coordinator.LateDissent) bool { return d.Release == release })
 }

@@ -15,7 +15,8 @@ import (
 // findingsFresh is how long the coordinators' findings are used before they are read again.
 const findingsFresh = 2 * time.Second
 
-// findingsOf returns what reads the coordinators' findings. Not every [Reader] can.
+// findingsOf returns a function that reads the coordinators' findings from r. The function
+// finds none if r is not an [optional.FindingsReader].
 func findingsOf(r Reader) func(context.Context) ([]health.Finding, error) {
 	if reader, ok := r.(optional.FindingsReader); ok {
 		return reader.Findings
@@ -23,7 +24,8 @@ func findingsOf(r Reader) func(context.Context) ([]health.Finding, error) {
 	return func(context.Context) ([]health.Finding, error) { return nil, nil }
 }
 
-// findings returns those that the coordinators have stored. Pages do without them if they must.
+// findings returns the health findings that the coordinators have stored. On an error it
+// returns nil, so that pages still work.
 func (b *Board) findings(ctx context.Context) []health.Finding {
 	found, err := b.findingsCache.get(ctx, func(ctx context.Context) (*[]health.Finding, error) {
 		findings, err := b.readFindings(ctx)
@@ -36,7 +38,8 @@ func (b *Board) findings(ctx context.Context) []health.Finding {
 	return *found
 }
 
-// stoppedNotices returns the notices that every page shows.
+// stoppedNotices returns a notice for each finding of the level [health.Stopped]. These
+// appear at the top of the pages.
 func stoppedNotices(findings []health.Finding) []Notice {
 	var notices []Notice
 	for _, f := range findings {

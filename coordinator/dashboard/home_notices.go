@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// mostNotices bounds the notices of one kind on the first page.
+	// mostNotices limits the notices of one kind on the home page.
 	mostNotices = 5
-	// noticeWindow is how long something is worth a notice after it happened.
+	// noticeWindow is how long after an event its notice is shown.
 	noticeWindow = 7 * 24 * time.Hour
 )
 
@@ -31,7 +31,7 @@ type Notice struct {
 	Advice string `json:"advice,omitzero"`
 }
 
-// concerns is what the first page reads for its notices, beside the overview. It is remembered
+// concerns holds the data for the home page's notices that the overview lacks. It is cached
 // as long as the overview.
 type concerns struct {
 	stuck      coordinator.Stuck
@@ -69,8 +69,9 @@ func (b *Board) concerns(ctx context.Context) (*concerns, error) {
 	})
 }
 
-// unsignedNotices points to the packages whose newest version was opened lately, and differs or failed.
-// It leaves out the releases that a finding about a suspected machine names.
+// unsignedNotices returns notices for the packages whose newest version was opened
+// recently, and differs or failed. It leaves out releases that a finding about a suspected
+// machine already names.
 func (b *Board) unsignedNotices(ctx context.Context, findings []health.Finding, now attest.Time) ([]Notice, error) {
 	var named []attest.Digest
 	for _, f := range findings {
@@ -145,7 +146,7 @@ func unsignedNotice(s coordinator.Standing, cause, diagnosis string, published [
 	return n
 }
 
-// attentionNotices collects what somebody should look at, the most urgent first.
+// attentionNotices returns the notices of the home page, the most urgent first.
 func attentionNotices(o *overview, c *concerns, findings []health.Finding, now attest.Time) []Notice {
 	notices := []Notice{}
 	add := func(what, link, format string, args ...any) {
@@ -179,6 +180,7 @@ func attentionNotices(o *overview, c *concerns, findings []health.Finding, now a
 	}
 	for _, r := range c.due {
 		stuck := slices.ContainsFunc(c.stuck.Releases, func(s coordinator.StuckRelease) bool { return s.Release == r.Release })
+		// Warn in the last quarter of the release's time.
 		if left := r.Deadline - min(r.Deadline, now); !stuck && 4*left < r.Deadline-r.Opened {
 			add("Near deadline", "/releases/"+r.Release.String(), "%s %s (%s) needs more builds before %s.", r.Source, r.Version, r.Architecture,
 				r.Deadline.Time().Format("2006-01-02 15:04 UTC"))
@@ -187,7 +189,7 @@ func attentionNotices(o *overview, c *concerns, findings []health.Finding, now a
 	return append(notices, dissentNotices(o, c.dissent, now)...)
 }
 
-// stuckNotices points to the releases that wait in vain, with one short line for each.
+// stuckNotices returns a short notice for each listed stuck release, and one for the rest.
 func stuckNotices(stuck coordinator.Stuck) []Notice {
 	var notices []Notice
 	for _, r := range stuck.Releases {
@@ -208,8 +210,9 @@ func stuckNotices(stuck coordinator.Stuck) []Notice {
 	return notices
 }
 
-// dissentNotices points to releases that were decided although some rebuilders built other files.
-// It leaves out the releases that late names. Coordinators of earlier versions record only late votes there.
+// dissentNotices returns notices for recent releases that were decided although some
+// rebuilders built other files. It leaves out the releases in late, which have a notice
+// already. It is needed because older coordinators record only late votes as dissent.
 func dissentNotices(o *overview, late lateDissent, now attest.Time) []Notice {
 	var notices []Notice
 	for _, r := range o.releases {

@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// historySteps is at how many times the chart of the rate looks it up.
+	// historySteps is the number of points in time at which the chart samples the rate.
 	historySteps = 120
 	// lastStep is the width that the chart leaves for the rate since its last change.
 	lastStep = 40
 )
 
-// describePackages says how many published packages of all suites are reproducible, and how many
-// the rate leaves out.
+// describePackages returns the first half of the headline: how many published packages of
+// all suites are reproducible, and how many the rate leaves out.
 func describePackages(suites []SuiteShare) string {
 	if len(suites) == 0 {
 		return "There are no packages yet"
@@ -61,7 +61,8 @@ func describePackages(suites []SuiteShare) string {
 	return strings.Join(clauses, ", ")
 }
 
-// describeRebuilders says how many rebuilders of the newest policy are online.
+// describeRebuilders returns the second half of the headline: how many rebuilders of the
+// newest policy are online.
 func describeRebuilders(o *overview, now attest.Time) string {
 	var all, online int
 	for _, r := range o.rebuilders {
@@ -134,7 +135,7 @@ func (h rateHistory) x(i int) int {
 	return int((h[i].At - h[0].At) * (chartWidth - lastStep) / max(1, h.Last().At-h[0].At))
 }
 
-// When writes a time as exactly as the length of the history needs.
+// When formats t with the precision that suits the time span of the history.
 func (h rateHistory) When(t attest.Time) string {
 	const hour, week = 3600, 7 * 24 * 3600
 	span := h.Last().At - h[0].At

@@ -6,13 +6,14 @@ import (
 	"strings"
 )
 
-// wholeVersion marks a version, so that no line ends within it unless it is wider than the page.
+// wholeVersion escapes version and wraps it in a span that prevents line breaks, unless it
+// is wider than the page.
 func wholeVersion(version string) template.HTML {
 	return template.HTML(`<span class="ver">` + template.HTMLEscapeString(version) + `</span>`) //nolint:gosec // it is escaped
 }
 
-// fileName marks the name of a file, so that lines end only after its underscores. A package's
-// version is between two of them.
+// fileName returns name as HTML that allows line breaks only after underscores. That keeps
+// a package's version, which is between two underscores, on one line.
 func fileName(name string) template.HTML {
 	var marked template.HTML
 	for part := range strings.SplitAfterSeq(name, "_") {
@@ -28,7 +29,8 @@ var (
 	date       = regexp.MustCompile(`^\d{4}-\d\d-\d\d\W?$`)
 )
 
-// prose marks the versions and file names in a sentence, as [fileName] does.
+// prose returns text as HTML, with each version and file name protected from line breaks as
+// by [fileName].
 func prose(text string) template.HTML {
 	var marked template.HTML
 	for word := range strings.SplitAfterSeq(text, " ") {
