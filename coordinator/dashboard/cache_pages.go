@@ -103,7 +103,7 @@ func (c *pageCache) find(r *http.Request) (f *cachedPage, mine bool) {
 	if len(c.pages) >= maxCachedPages {
 		clear(c.pages)
 	}
-	f = &cachedPage{since: time.Now(), ready: make(chan struct{}), err: errFault} // errFault remains if fill panics
+	f = &cachedPage{since: time.Now(), ready: make(chan struct{}), err: errInternal} // errInternal remains if fill panics
 	c.pages[url] = f
 	return f, true
 }

@@ -152,7 +152,7 @@ func (ts *templates) functions() template.FuncMap {
 		"short":    func(d attest.Digest) string { return d.Short() },
 		"minute":   func(t attest.Time) string { return t.Time().Format("2006-01-02 15:04 UTC") },
 		"since":    func(t, from attest.Time) string { return "+" + policy.Seconds(t-from).String() },
-		"bytes":    size,
+		"bytes":    formatSize,
 		"brief":    reason.Short,
 		"file":     fileName,
 		"noLinks":  reason.NoDownloads,
@@ -166,7 +166,7 @@ func (ts *templates) functions() template.FuncMap {
 		"quote":    words.Shell, // people copy commands with names of artifacts
 		"commands": commands,
 		"plural":   plural,
-		"groups":   groups,
+		"groups":   groupFingerprint,
 		"took":     formatDuration,
 		"now":      func() attest.Time { return attest.At(time.Now()) },
 		"package":  packageURL,
@@ -270,8 +270,8 @@ func lookOfCell(c Cell) look {
 	}
 }
 
-// size writes a number of bytes for people.
-func size(n int64) string {
+// formatSize writes a number of bytes for people.
+func formatSize(n int64) string {
 	const step = 1024
 	if n < step {
 		return plural(int(n), "byte", "bytes")
@@ -293,8 +293,8 @@ func plural(n int, one, many string) string {
 	return fmt.Sprintf("%d %s", n, many)
 }
 
-// groups cuts a fingerprint into groups of four, as gpg shows it.
-func groups(fingerprint string) string {
+// groupFingerprint cuts a fingerprint into groups of four, as gpg shows it.
+func groupFingerprint(fingerprint string) string {
 	var b strings.Builder
 	for i, r := range fingerprint {
 		if i > 0 && i%4 == 0 {

@@ -94,7 +94,7 @@ func marshal(value any) ([]byte, error) {
 func download(w http.ResponseWriter, r *http.Request, value any) error {
 	f, ok := value.(response.File)
 	if !ok {
-		return errFault
+		return errInternal
 	}
 	h := w.Header()
 	h.Set("Content-Type", f.ContentType)
@@ -120,7 +120,7 @@ func download(w http.ResponseWriter, r *http.Request, value any) error {
 func redirect(w http.ResponseWriter, r *http.Request, value any) error {
 	to, ok := value.(link)
 	if !ok || !strings.HasPrefix(string(to), "/") {
-		return errFault
+		return errInternal
 	}
 	w.Header().Set("Cache-Control", response.CacheCheck)
 	http.Redirect(w, r, string(to), http.StatusFound) //nolint:gosec // a path that we made

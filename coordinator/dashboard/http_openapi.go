@@ -23,48 +23,48 @@ import (
 type operation struct {
 	path, summary string
 	parameters    parameters
-	answer        any
+	body          any
 	contentType   string
 }
 
 // operations are all routes below /api/, and those elsewhere that answer with JSON.
 var operations = []operation{
-	{path: "/api/v1/home", summary: "What needs attention, and how many published packages of each suite are reproduced", answer: Home{}},
-	{path: "/api/v1/releases", summary: "Releases, newest first, and how many are in each state", parameters: listParameters, answer: List{}},
-	{path: "/api/v1/releases/{id}", summary: "One release: its state, votes, files and decision", answer: Release{}},
-	{path: "/api/v1/releases/{id}/evidence", summary: "The evidence of a decided release, to be verified offline", parameters: bundleParameters, answer: jsontext.Value{}},
-	{path: "/api/v1/releases/{id}/votes", summary: "The signed statements of all rebuilders, to be checked offline", answer: jsontext.Value{}},
-	{path: "/api/v1/releases/{id}/anchor", summary: "The proof that another log holds the decision", answer: jsontext.Value{}},
-	{path: "/api/v1/releases/{id}/differences", summary: "Why the builds of a release differ", answer: Differences{}},
-	{path: "/api/v1/requests", summary: "Requests that wait to be opened, with their positions", parameters: queueParameters, answer: queuePage{}},
-	{path: "/api/v1/search", summary: "The releases that a short id, a name with a version, or a package URL names", parameters: matchParameters, answer: Matches{}},
-	{path: "/api/v1/artifacts/{sha256}", summary: "The release of a file, and a warning if the rebuilders did not agree on the file", answer: Found{}},
-	{path: "/api/v1/artifacts/{sha256}/evidence", summary: "The evidence of the release of an agreed file", parameters: bundleParameters, answer: jsontext.Value{}},
-	{path: "/api/v1/sha512/{sha512}", summary: "The decided releases that have a file, by its SHA-512", parameters: sha512Parameters, answer: FileReleases{}},
-	{path: "/api/v1/packages", summary: "Packages by name, and what is known of each", parameters: packagesParameters, answer: Packages{}},
+	{path: "/api/v1/home", summary: "What needs attention, and how many published packages of each suite are reproduced", body: Home{}},
+	{path: "/api/v1/releases", summary: "Releases, newest first, and how many are in each state", parameters: listParameters, body: List{}},
+	{path: "/api/v1/releases/{id}", summary: "One release: its state, votes, files and decision", body: Release{}},
+	{path: "/api/v1/releases/{id}/evidence", summary: "The evidence of a decided release, to be verified offline", parameters: bundleParameters, body: jsontext.Value{}},
+	{path: "/api/v1/releases/{id}/votes", summary: "The signed statements of all rebuilders, to be checked offline", body: jsontext.Value{}},
+	{path: "/api/v1/releases/{id}/anchor", summary: "The proof that another log holds the decision", body: jsontext.Value{}},
+	{path: "/api/v1/releases/{id}/differences", summary: "Why the builds of a release differ", body: Differences{}},
+	{path: "/api/v1/requests", summary: "Requests that wait to be opened, with their positions", parameters: queueParameters, body: queuePage{}},
+	{path: "/api/v1/search", summary: "The releases that a short id, a name with a version, or a package URL names", parameters: matchParameters, body: Matches{}},
+	{path: "/api/v1/artifacts/{sha256}", summary: "The release of a file, and a warning if the rebuilders did not agree on the file", body: Found{}},
+	{path: "/api/v1/artifacts/{sha256}/evidence", summary: "The evidence of the release of an agreed file", parameters: bundleParameters, body: jsontext.Value{}},
+	{path: "/api/v1/sha512/{sha512}", summary: "The decided releases that have a file, by its SHA-512", parameters: sha512Parameters, body: FileReleases{}},
+	{path: "/api/v1/packages", summary: "Packages by name, and what is known of each", parameters: packagesParameters, body: Packages{}},
 	{path: "/api/v1/packages/{name}/{file}", summary: "A badge with what is known of the published version", parameters: badgeParameters, contentType: typeSVG},
-	{path: "/api/v1/export", summary: "All packages, one JSON value on each line", parameters: packageParameters, answer: Package{}, contentType: typeLines},
-	{path: "/api/v1/sources/{name}", summary: "The releases of a source, or of the source of a package, and who rebuilt the newest ones", answer: PackagePage{}},
-	{path: "/api/v1/rebuilders", summary: "What each rebuilder did for the newest releases", answer: Rebuilders{}},
-	{path: "/api/v1/rebuilders/{rebuilder}", summary: "One rebuilder: its answers, and how often it agrees with others", answer: Rebuilder{}},
-	{path: "/api/v1/suites/{suite}", summary: "One suite: its rule, its packages by result, and what is open", answer: Suite{}},
-	{path: "/api/v1/policies", summary: "All policies with the signatures of their admins, oldest first", answer: Policies{}},
-	{path: "/api/v1/policies/{serial}", summary: "A policy in sentences, and what it changed", answer: PolicyPage{}},
+	{path: "/api/v1/export", summary: "All packages, one JSON value on each line", parameters: packageParameters, body: Package{}, contentType: typeLines},
+	{path: "/api/v1/sources/{name}", summary: "The releases of a source, or of the source of a package, and who rebuilt the newest ones", body: PackagePage{}},
+	{path: "/api/v1/rebuilders", summary: "What each rebuilder did for the newest releases", body: Rebuilders{}},
+	{path: "/api/v1/rebuilders/{rebuilder}", summary: "One rebuilder: its answers, and how often it agrees with others", body: Rebuilder{}},
+	{path: "/api/v1/suites/{suite}", summary: "One suite: its rule, its packages by result, and what is open", body: Suite{}},
+	{path: "/api/v1/policies", summary: "All policies with the signatures of their admins, oldest first", body: Policies{}},
+	{path: "/api/v1/policies/{serial}", summary: "A policy in sentences, and what it changed", body: PolicyPage{}},
 	{path: "/api/v1/events", summary: "A stream of the updates of releases, as server-sent events", parameters: parameters{"topic": "release/<id>, suite/<name> or all"}, contentType: response.TypeEvents},
-	{path: "/api/v1/indexes", summary: "The newest repository indexes, and the files that are exempt from their rules", answer: Indexes{}},
-	{path: "/api/v1/indexes/{request}/evidence", summary: "The evidence of a signed index", parameters: evidenceParameters, answer: jsontext.Value{}},
-	{path: "/api/v1/approvals", summary: "Files and tags that are signed by approval, not rebuilt, newest first", parameters: approvalsParameters, answer: Approvals{}},
-	{path: "/api/v1/approvals/{approval}", summary: "One approval: what was approved, by whom and why, and its state", answer: ApprovalPage{}},
-	{path: "/api/v1/approvals/{approval}/evidence", summary: "The evidence of a signature by approval", parameters: evidenceParameters, answer: jsontext.Value{}},
-	{path: "/api/v1/log", summary: "The newest checkpoint of the log, and its witnesses", answer: Log{}},
-	{path: "/api/v1/log/{index}", summary: "One entry of the log", answer: Entry{}},
-	{path: "/api/v1/log/{index}/proof", summary: "The proof that an entry was logged before the next policy", answer: jsontext.Value{}},
-	{path: "/api/v1/openapi.json", summary: "This description", answer: jsontext.Value{}},
-	{path: "/reproducible.json", summary: "The newest version of each package, in the format that rebuilding projects share", parameters: verdictParameters, answer: []Verdict{}},
+	{path: "/api/v1/indexes", summary: "The newest repository indexes, and the files that are exempt from their rules", body: Indexes{}},
+	{path: "/api/v1/indexes/{request}/evidence", summary: "The evidence of a signed index", parameters: evidenceParameters, body: jsontext.Value{}},
+	{path: "/api/v1/approvals", summary: "Files and tags that are signed by approval, not rebuilt, newest first", parameters: approvalsParameters, body: Approvals{}},
+	{path: "/api/v1/approvals/{approval}", summary: "One approval: what was approved, by whom and why, and its state", body: ApprovalPage{}},
+	{path: "/api/v1/approvals/{approval}/evidence", summary: "The evidence of a signature by approval", parameters: evidenceParameters, body: jsontext.Value{}},
+	{path: "/api/v1/log", summary: "The newest checkpoint of the log, and its witnesses", body: Log{}},
+	{path: "/api/v1/log/{index}", summary: "One entry of the log", body: Entry{}},
+	{path: "/api/v1/log/{index}/proof", summary: "The proof that an entry was logged before the next policy", body: jsontext.Value{}},
+	{path: "/api/v1/openapi.json", summary: "This description", body: jsontext.Value{}},
+	{path: "/reproducible.json", summary: "The newest version of each package, in the format that rebuilding projects share", parameters: verdictParameters, body: []Verdict{}},
 }
 
-// inPath says what the parts of paths mean.
-var inPath = map[string]object{
+// pathParameters says what the parts of paths mean.
+var pathParameters = map[string]object{
 	"id":        {"description": "id of a release", "schema": object{"type": "string"}},
 	"request":   {"description": "digest of the request of an index", "schema": object{"type": "string"}},
 	"approval":  {"description": "id of an approval", "schema": object{"type": "string"}},
@@ -90,7 +90,7 @@ func (b *Board) description(*http.Request) (any, error) {
 	for _, o := range operations {
 		var in []object
 		for _, part := range regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(o.path, -1) {
-			p := maps.Clone(inPath[part[1]])
+			p := maps.Clone(pathParameters[part[1]])
 			p["name"] = part[1]
 			p["in"] = "path"
 			p["required"] = true
@@ -100,8 +100,8 @@ func (b *Board) description(*http.Request) (any, error) {
 			in = append(in, object{"name": name, "in": "query", "description": o.parameters[name], "schema": object{"type": "string"}})
 		}
 		content := object{}
-		if o.answer != nil {
-			content["schema"] = s.of(reflect.TypeOf(o.answer))
+		if o.body != nil {
+			content["schema"] = s.of(reflect.TypeOf(o.body))
 		}
 		get := object{"summary": o.summary, "responses": object{
 			"200": object{"description": o.summary, "content": object{cmp.Or(o.contentType, response.TypeJSON): content}}, "default": failure,

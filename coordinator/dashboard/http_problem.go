@@ -35,17 +35,17 @@ var (
 		http.StatusNotFound, "Not found",
 		"There is no such release, file or log entry, or it is not public yet: digests are public once a release is decided and in the log.",
 	}
-	errMethod   = &problem{http.StatusMethodNotAllowed, "Read-only", "This service accepts only GET and HEAD. Requests and votes are sent over the message bus."}
-	errAway     = &problem{http.StatusServiceUnavailable, "Temporarily unavailable", "The database is unavailable. Try again in a few seconds. If this continues, the operators find the cause with reprosign doctor."}
-	errFull     = &problem{http.StatusServiceUnavailable, "Too many clients", "Too many clients follow updates at the moment. Try again in a minute, or reload the page from time to time."}
-	errBusy     = &problem{http.StatusServiceUnavailable, "Too many clients", "Too many clients download large files at the moment. Try again in a minute."}
-	errOutdated = &problem{
+	errMethod         = &problem{http.StatusMethodNotAllowed, "Read-only", "This service accepts only GET and HEAD. Requests and votes are sent over the message bus."}
+	errDatabaseDown   = &problem{http.StatusServiceUnavailable, "Temporarily unavailable", "The database is unavailable. Try again in a few seconds. If this continues, the operators find the cause with reprosign doctor."}
+	errTooManyStreams = &problem{http.StatusServiceUnavailable, "Too many clients", "Too many clients follow updates at the moment. Try again in a minute, or reload the page from time to time."}
+	errBusy           = &problem{http.StatusServiceUnavailable, "Too many clients", "Too many clients download large files at the moment. Try again in a minute."}
+	errOutdated       = &problem{
 		http.StatusServiceUnavailable, "Dashboard too old",
 		"This dashboard cannot read the newest policy, which has a newer format. No data is lost; its operators have to install the same version as the coordinators.",
 	}
 	// For the metrics alone: there is nobody to read it. Proxies count it so, too.
-	errLeft  = &problem{499, "Request canceled", "The client closed the connection."}
-	errFault = &problem{http.StatusInternalServerError, "Internal error", "This page could not be created. The reason is in the log of the dashboard."}
+	errClientGone = &problem{499, "Request canceled", "The client closed the connection."}
+	errInternal   = &problem{http.StatusInternalServerError, "Internal error", "This page could not be created. The reason is in the log of the dashboard."}
 )
 
 func badRequest(format string, args ...any) error {
@@ -66,11 +66,11 @@ func problemOf(err error) *problem {
 	case errors.Is(err, coordinator.ErrNotFound):
 		return errNotFound
 	case errors.Is(err, context.Canceled):
-		return errLeft
+		return errClientGone
 	case errors.Is(err, coordinator.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
-		return errAway
+		return errDatabaseDown
 	}
-	return errFault
+	return errInternal
 }
 
 // fail answers with an error, in the kind of the URL. What is behind it goes to
@@ -83,9 +83,9 @@ func (b *Board) fail(w http.ResponseWriter, r *http.Request, err error) {
 	h := w.Header()
 	h.Set("Cache-Control", "no-store")
 	switch p {
-	case errAway:
+	case errDatabaseDown:
 		h.Set("Retry-After", "5")
-	case errFull, errBusy:
+	case errTooManyStreams, errBusy:
 		h.Set("Retry-After", "60")
 	}
 	var body []byte
@@ -104,11 +104,11 @@ func (b *Board) fail(w http.ResponseWriter, r *http.Request, err error) {
 		b.log.ErrorContext(r.Context(), "rendering an error page failed", slog.String("path", r.URL.Path), slog.Any("reason", err))
 	}
 	w.WriteHeader(p.Status)
-	send(w, r, body)
+	writeBody(w, r, body)
 }
 
-// send writes a body to whoever still listens.
-func send(w http.ResponseWriter, r *http.Request, body []byte) {
+// writeBody writes a body to whoever still listens.
+func writeBody(w http.ResponseWriter, r *http.Request, body []byte) {
 	if r.Method != http.MethodHead {
 		_, _ = w.Write(body) // whoever asked has gone: there is nobody to tell
 	}

@@ -115,9 +115,9 @@ func (q query) limit() (int, error) {
 	return n, nil
 }
 
-// moment reads a time in RFC 3339 or a day (UTC). Of a day it returns the beginning or, if
+// parseTime reads a time in RFC 3339 or a day (UTC). Of a day it returns the beginning or, if
 // wanted, the end.
-func (q query) moment(name string, end bool) (attest.Time, error) {
+func (q query) parseTime(name string, end bool) (attest.Time, error) {
 	if q[name] == "" {
 		return 0, nil
 	}

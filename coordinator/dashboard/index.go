@@ -17,8 +17,8 @@ import (
 const (
 	// mostIndexes bounds the indexes on the page.
 	mostIndexes = 50
-	// notice is how long before its end an exemption is pointed out.
-	notice = 14 * 24 * time.Hour
+	// exemptionWarning is how long before its end an exemption is pointed out.
+	exemptionWarning = 14 * 24 * time.Hour
 )
 
 // Indexes holds the contents of the page about repository indexes.
@@ -39,7 +39,9 @@ type Indexes struct {
 // Soon reports whether an exemption ends within two weeks.
 func (Indexes) Soon(e coordinator.Exemption) bool { return endsSoon(e) }
 
-func endsSoon(e coordinator.Exemption) bool { return e.Until < attest.At(time.Now()).Add(notice) }
+func endsSoon(e coordinator.Exemption) bool {
+	return e.Until < attest.At(time.Now()).Add(exemptionWarning)
+}
 
 // repositoriesPage is the page about indexes. Its JSON has only the decisions.
 type repositoriesPage struct {

@@ -38,8 +38,8 @@ const (
 	proofNever
 )
 
-// choiceOf reads the parameter proof. It ignores others, as these routes always have.
-func choiceOf(r *http.Request, usual proofChoice) (proofChoice, error) {
+// proofChoiceOf reads the parameter proof. It ignores others, as these routes always have.
+func proofChoiceOf(r *http.Request, usual proofChoice) (proofChoice, error) {
 	switch r.URL.Query().Get("proof") {
 	case "":
 		return usual, nil
@@ -53,7 +53,7 @@ func choiceOf(r *http.Request, usual proofChoice) (proofChoice, error) {
 
 // evidenceFile answers with stored evidence, and with its proof as the client chose.
 func (b *Board) evidenceFile(r *http.Request, stored []byte, name string, usual proofChoice) (response.File, error) {
-	choice, err := choiceOf(r, usual)
+	choice, err := proofChoiceOf(r, usual)
 	if err != nil {
 		return response.File{}, err
 	}

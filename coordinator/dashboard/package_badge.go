@@ -25,9 +25,9 @@ const (
 	cacheBadge = "public, max-age=300"
 	// maxBadge bounds the text of a badge, in characters.
 	maxBadge = 80
-	// letters is the width of ten characters. The text is fitted to the badge, whatever font
+	// tenLettersWidth is the width of ten characters. The text is fitted to the badge, whatever font
 	// the browser has.
-	letters = 64
+	tenLettersWidth = 64
 )
 
 // The colours of badges.
@@ -219,7 +219,7 @@ func (c badgeContent) draw() []byte {
 	text += markOf(c.insecure)
 	var escaped bytes.Buffer
 	_ = xml.EscapeText(&escaped, []byte(text)) // a buffer takes everything
-	width := letters * utf8.RuneCountInString(text) / 10
+	width := tenLettersWidth * utf8.RuneCountInString(text) / 10
 	return fmt.Appendf(nil, `<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="20" role="img" aria-label="%[2]s"><title>%[2]s</title>`+
 		`<rect width="%[1]d" height="20" rx="3" fill="%[3]s"/>`+
 		`<text x="8" y="14" textLength="%[4]d" fill="#fff" font-family="Verdana,DejaVu Sans,sans-serif" font-size="11">%[2]s</text></svg>`+"\n",

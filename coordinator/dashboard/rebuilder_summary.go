@@ -84,7 +84,7 @@ func (a Agent) Free() string {
 	if a.FreeBytes == nil {
 		return ""
 	}
-	return size(*a.FreeBytes)
+	return formatSize(*a.FreeBytes)
 }
 
 // RebuilderStatus says whether a rebuilder works.

@@ -146,10 +146,10 @@ func filterOf(q query) (f coordinator.Filter, err error) {
 	if f.State != "" && !slices.Contains(states, f.State) {
 		return f, badRequest("There is no such state of a release.")
 	}
-	if f.Since, err = q.moment("since", false); err != nil {
+	if f.Since, err = q.parseTime("since", false); err != nil {
 		return f, err
 	}
-	if f.Until, err = q.moment("until", true); err != nil {
+	if f.Until, err = q.parseTime("until", true); err != nil {
 		return f, err
 	}
 	if q["before"] != "" {

@@ -243,17 +243,17 @@ func follow(r *http.Request) (any, error) {
 func (b *Board) events(w http.ResponseWriter, r *http.Request, value any) error {
 	f, ok := value.(subscription)
 	if !ok {
-		return errFault
+		return errInternal
 	}
 	select {
 	case b.updates.places <- struct{}{}:
 		defer func() { <-b.updates.places }()
 	default:
-		return errFull
+		return errTooManyStreams
 	}
 	newest, ok := b.updates.newest()
 	if !ok {
-		return errAway
+		return errDatabaseDown
 	}
 	if f.after < 0 || f.after > newest { // a number of another database says nothing
 		f.after = newest
