@@ -30,17 +30,18 @@ import (
 //go:embed templates assets
 var content embed.FS
 
-// layout is the template that every page fills in. The others are what several pages show.
+// layout is the template that every page fills in. parts and compared define fragments that
+// several pages share.
 const (
 	layout   = "templates/layout.html"
 	parts    = "templates/parts.html"
 	compared = "templates/compared.html"
 )
 
-// templates are the parsed pages and the files they load.
+// templates holds the parsed pages, and the static assets that they load.
 type templates struct {
 	pages  map[string]*template.Template
-	marked map[string]*template.Template // the same pages, without a mark beside each insecure verdict
+	marked map[string]*template.Template // the same pages for frame.Marked, which omit the mark beside each insecure verdict
 	assets map[string]response.File      // by file name with digest
 	paths  map[string]string
 	owner  settings.Owner
@@ -78,8 +79,8 @@ func loadTemplates() (*templates, error) {
 	return l, nil
 }
 
-// loadAssets gives each file a name with its digest in it, so that it can be
-// kept for ever and a new version is seen at once.
+// loadAssets loads the embedded assets, and puts each file's digest into its name. Clients
+// can then cache an asset indefinitely, and still get a new version at once.
 func (ts *templates) loadAssets() error {
 	types := map[string]string{".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".svg": "image/svg+xml"}
 	entries, err := content.ReadDir("assets")
@@ -108,26 +109,27 @@ func (ts *templates) asset(r *http.Request) (any, error) {
 	return f, nil
 }
 
-// frame is a page with what every page shows.
+// frame is the value that the layout renders: a page's own data in Page, and the data that
+// all pages show.
 type frame struct {
 	Page any
 	// InstallPage is the URL of the instructions for users; it may be empty.
 	InstallPage string
-	// Exempt is how many files are exempt from the rules of indexes now, and
-	// EndSoon for how many of them that ends within two weeks.
+	// Exempt is the number of files that are currently exempt from the rules of indexes.
+	// EndSoon is how many of these exemptions end within two weeks.
 	Exempt, EndSoon int
 	// ExemptNames is how many packages are exempt by name now.
 	ExemptNames int
 	Stopped     []Notice    // why nothing can be signed
-	Topic       string      // see [followed]
-	Live        bool        // whether updates are told
+	Topic       string      // the updates that change the page; see [livePage]
+	Live        bool        // the stream of updates is available
 	Read        attest.Time // when the page's data was read
-	Marked      bool        // the page says once that its policy is insecure
-	Policy      *policyNote // says so for a page that describes no policy itself
+	Marked      bool        // the page shows one note that its policy is insecure
+	Policy      *policyNote // that note, for a page that does not describe a policy itself
 }
 
-// render makes a page as a whole, so that an error in the middle shows nothing
-// of it.
+// render renders the named page into a buffer, so that an error cannot leave a partial
+// response.
 func (ts *templates) render(name string, value frame) ([]byte, error) {
 	page, ok := ts.pages[name]
 	if !ok {
@@ -143,7 +145,7 @@ func (ts *templates) render(name string, value frame) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// functions are what templates call.
+// functions returns the functions that the templates can call.
 func (ts *templates) functions() template.FuncMap {
 	return template.FuncMap{
 		"asset":    func(name string) string { return ts.paths[name] },
@@ -192,7 +194,8 @@ func (ts *templates) functions() template.FuncMap {
 	}
 }
 
-// look is how a word is shown: never by its colour alone.
+// look is the icon, word and color with which a state is shown. Color alone never carries
+// the meaning.
 type look struct {
 	Icon string // an SVG symbol of the layout
 	Word string
@@ -270,7 +273,7 @@ func lookOfCell(c Cell) look {
 	}
 }
 
-// formatSize writes a number of bytes for people.
+// formatSize formats n bytes for display, with a binary unit such as MiB.
 func formatSize(n int64) string {
 	const step = 1024
 	if n < step {
@@ -293,7 +296,7 @@ func plural(n int, one, many string) string {
 	return fmt.Sprintf("%d %s", n, many)
 }
 
-// groupFingerprint cuts a fingerprint into groups of four, as gpg shows it.
+// groupFingerprint splits fingerprint into groups of four characters, as gpg shows it.
 func groupFingerprint(fingerprint string) string {
 	var b strings.Builder
 	for i, r := range fingerprint {

@@ -15,10 +15,12 @@ import (
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 )
 
-// link is an answer that is another URL of ours.
+// link is a value that a [fillFunc] returns to redirect the client to another path of the
+// dashboard.
 type link string
 
-// page returns a writer of an HTML page.
+// page returns a writeFunc that renders its value with the named template, or redirects if
+// the value is a [link].
 func (b *Board) page(name string) writeFunc {
 	return func(w http.ResponseWriter, r *http.Request, value any) error {
 		f, ok := value.(*cachedPage)
@@ -36,6 +38,8 @@ func (b *Board) page(name string) writeFunc {
 	}
 }
 
+// render renders the named page for value, together with the data that all pages show. read
+// is the time at which value was loaded.
 func (b *Board) render(ctx context.Context, name string, value any, read time.Time) (response.File, error) {
 	exemptions, err := b.reader.Exemptions(ctx)
 	if err != nil {
@@ -54,7 +58,7 @@ func (b *Board) render(ctx context.Context, name string, value any, read time.Ti
 	for _, x := range byName {
 		framed.ExemptNames += len(x.Packages)
 	}
-	if _, home := value.(Home); !home { // it lists all findings
+	if _, home := value.(Home); !home { // the home page lists all findings itself
 		framed.Stopped = stoppedNotices(b.findings(ctx))
 	}
 	if open, ok := value.(livePage); ok {
@@ -75,7 +79,8 @@ func asJSON(w http.ResponseWriter, r *http.Request, value any) error {
 	return download(w, r, f)
 }
 
-// jsonOf returns a page's value as a file of JSON, and a file as it is.
+// jsonOf encodes value as a JSON file. A value that already is a file is returned
+// unchanged.
 func jsonOf(value any) (response.File, error) {
 	if f, ok := value.(response.File); ok {
 		return f, nil
@@ -84,13 +89,14 @@ func jsonOf(value any) (response.File, error) {
 	return response.File{Data: data, ContentType: response.TypeJSON, Cache: response.CacheCheck}, err
 }
 
-// marshal writes JSON that people can read too.
+// marshal encodes value as indented, deterministic JSON with a final newline.
 func marshal(value any) ([]byte, error) {
 	data, err := json.Marshal(value, jsontext.WithIndent("  "), json.Deterministic(true))
 	return append(data, '\n'), err
 }
 
-// download writes a file, or 304 if the client has it.
+// download writes value, which must be a [response.File]. It handles conditional and range
+// requests.
 func download(w http.ResponseWriter, r *http.Request, value any) error {
 	f, ok := value.(response.File)
 	if !ok {
@@ -116,7 +122,7 @@ func download(w http.ResponseWriter, r *http.Request, value any) error {
 	return nil
 }
 
-// redirect sends the client to another page of ours.
+// redirect redirects the client to value, which must be a [link].
 func redirect(w http.ResponseWriter, r *http.Request, value any) error {
 	to, ok := value.(link)
 	if !ok || !strings.HasPrefix(string(to), "/") {

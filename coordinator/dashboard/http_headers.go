@@ -7,15 +7,16 @@ import (
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/rebuilderd"
 )
 
-// contentPolicy lets an answer load a style sheet and an icon, and send forms; nothing else,
-// from nowhere else. Pages may also run the script that keeps them up to date.
+// These are the values of Content-Security-Policy. contentPolicy allows only style sheets,
+// images and form submissions, all from the same origin. pagePolicy also allows the script
+// that keeps a page up to date.
 const (
 	contentPolicy = "default-src 'none'; style-src 'self'; img-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 	pagePolicy    = contentPolicy + "; script-src 'self'; connect-src 'self'"
 )
 
-// setSecurityHeaders sets the headers that every answer carries. Transport security is the
-// business of the proxy that ends TLS.
+// setSecurityHeaders sets the security headers of a response for path.
+// Strict-Transport-Security is left to the proxy that terminates TLS.
 func setSecurityHeaders(h http.Header, path string) {
 	h.Set("Content-Security-Policy", contentPolicy)
 	h.Set("X-Content-Type-Options", "nosniff")
@@ -27,18 +28,19 @@ func setSecurityHeaders(h http.Header, path string) {
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
 		return
 	}
-	// Public and the same for everybody: a verifier in a browser may read it.
+	// The data is public and the same for everybody, so any origin may read it, such as a
+	// verifier in a browser.
 	h.Set("Access-Control-Allow-Origin", "*")
 	h.Set("Cross-Origin-Resource-Policy", "cross-origin")
 }
 
-// kind is how a URL speaks, even when something is wrong.
+// kind is the format of a URL's responses, including its errors.
 type kind int
 
 const (
 	kindPage kind = iota
 	kindJSON
-	kindPlain // whoever asks is a program that reads the status
+	kindPlain // plain text, for programs that check only the status code
 )
 
 func kindOf(path string) kind {

@@ -19,7 +19,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// operation describes a route of the API. Without a type its answer is the JSON of a value.
+// operation describes a route for the OpenAPI document. body is a value of the response's
+// type, or nil if the response is not JSON. An empty contentType means JSON.
 type operation struct {
 	path, summary string
 	parameters    parameters
@@ -27,7 +28,8 @@ type operation struct {
 	contentType   string
 }
 
-// operations are all routes below /api/, and those elsewhere that answer with JSON.
+// operations lists the dashboard's own routes below /api/, and its other routes that return
+// JSON.
 var operations = []operation{
 	{path: "/api/v1/home", summary: "What needs attention, and how many published packages of each suite are reproduced", body: Home{}},
 	{path: "/api/v1/releases", summary: "Releases, newest first, and how many are in each state", parameters: listParameters, body: List{}},
@@ -63,7 +65,7 @@ var operations = []operation{
 	{path: "/reproducible.json", summary: "The newest version of each package, in the format that rebuilding projects share", parameters: verdictParameters, body: []Verdict{}},
 }
 
-// pathParameters says what the parts of paths mean.
+// pathParameters describes the wildcards in the paths of operations.
 var pathParameters = map[string]object{
 	"id":        {"description": "id of a release", "schema": object{"type": "string"}},
 	"request":   {"description": "digest of the request of an index", "schema": object{"type": "string"}},
@@ -81,8 +83,8 @@ var pathParameters = map[string]object{
 // object is a JSON object of the description.
 type object = map[string]any
 
-// description describes the API in OpenAPI 3.1. The schemas are made from the types that the
-// answers are made of.
+// description returns the OpenAPI 3.1 document of the API. It derives the schemas from the
+// Go types of the responses.
 func (b *Board) description(*http.Request) (any, error) {
 	s := schemas{}
 	failure := object{"description": "an error", "content": object{response.TypeJSON: object{"schema": s.of(reflect.TypeFor[problemJSON]())}}}
@@ -124,14 +126,15 @@ func (b *Board) description(*http.Request) (any, error) {
 // schemas are JSON schemas of structs, by name.
 type schemas object
 
-// enums are the values of types that have a fixed list of them.
+// enums lists the allowed values of the enumeration types.
 var enums = map[reflect.Type]any{
 	reflect.TypeFor[coordinator.State]():  states,
 	reflect.TypeFor[standing.Rating]():    slices.Concat(standing.Ratings, []standing.Rating{standing.Refused}),
 	reflect.TypeFor[coordinator.Result](): []coordinator.Result{coordinator.ResultEqual, coordinator.ResultDiffers, coordinator.ResultUnknown, coordinator.ResultFailed, coordinator.ResultWaiting},
 }
 
-// of returns the schema of what a Go type is in JSON.
+// of returns the JSON schema for t. For a struct it adds the schema to s, and returns a
+// reference.
 func (s schemas) of(t reflect.Type) object {
 	switch t {
 	case reflect.TypeFor[jsontext.Value]():
@@ -153,7 +156,7 @@ func (s schemas) of(t reflect.Type) object {
 		return object{"type": "array", "items": s.of(t.Elem())}
 	case reflect.Struct:
 		if s[t.Name()] == nil {
-			s[t.Name()] = object{} // it may refer to itself
+			s[t.Name()] = object{} // a placeholder, which ends the recursion if t refers to itself
 			properties, required := object{}, map[string]bool{}
 			s.members(t, properties, required)
 			s[t.Name()] = object{"type": "object", "properties": properties, "required": slices.Sorted(maps.Keys(required))}

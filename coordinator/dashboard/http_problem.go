@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 )
 
-// problem is an answer that is no answer. Text is for people; it says nothing
-// of what is behind the dashboard, and nothing that was asked for.
+// problem is an error that is sent to the client as it is. Text is meant for people, and
+// must not reveal internal details.
 type problem struct {
 	Status int    `json:"status"`
 	Title  string `json:"title"`
@@ -30,7 +30,8 @@ func (p *problem) Error() string { return p.Title + ": " + p.Text }
 
 var (
 	errNoPage = &problem{http.StatusNotFound, "No such page", "There is nothing at this address. Releases are listed at /releases."}
-	// One answer for what does not exist and for what may not be shown yet.
+	// errNotFound is also used for data that is not public yet, so that clients cannot tell
+	// the two cases apart.
 	errNotFound = &problem{
 		http.StatusNotFound, "Not found",
 		"There is no such release, file or log entry, or it is not public yet: digests are public once a release is decided and in the log.",
@@ -43,7 +44,8 @@ var (
 		http.StatusServiceUnavailable, "Dashboard too old",
 		"This dashboard cannot read the newest policy, which has a newer format. No data is lost; its operators have to install the same version as the coordinators.",
 	}
-	// For the metrics alone: there is nobody to read it. Proxies count it so, too.
+	// errClientGone appears only in the metrics, because no client is left to read it.
+	// Proxies use the status 499 in the same way.
 	errClientGone = &problem{499, "Request canceled", "The client closed the connection."}
 	errInternal   = &problem{http.StatusInternalServerError, "Internal error", "This page could not be created. The reason is in the log of the dashboard."}
 )
@@ -52,7 +54,8 @@ func badRequest(format string, args ...any) error {
 	return &problem{http.StatusBadRequest, "Invalid request", fmt.Sprintf(format, args...)}
 }
 
-// problemOf says what a client is told of an error.
+// problemOf returns the problem that a client gets for err. An unexpected error becomes
+// errInternal.
 func problemOf(err error) *problem {
 	if p, ok := errors.AsType[*problem](err); ok {
 		return p
@@ -61,7 +64,7 @@ func problemOf(err error) *problem {
 		return problemOf(badRequest("%s", text))
 	}
 	switch {
-	case errors.Is(err, rebuilderd.ErrNotFound): // in rebuilderd's words
+	case errors.Is(err, rebuilderd.ErrNotFound): // the same message as rebuilderd sends
 		return &problem{http.StatusNotFound, "Not found", "Not found"}
 	case errors.Is(err, coordinator.ErrNotFound):
 		return errNotFound
@@ -73,8 +76,8 @@ func problemOf(err error) *problem {
 	return errInternal
 }
 
-// fail answers with an error, in the kind of the URL. What is behind it goes to
-// the log alone.
+// fail sends the error response for err, in the format of the request's path. The cause of
+// a server error is only logged.
 func (b *Board) fail(w http.ResponseWriter, r *http.Request, err error) {
 	p := problemOf(err)
 	if p.Status >= http.StatusInternalServerError && r.Context().Err() == nil {
@@ -98,7 +101,7 @@ func (b *Board) fail(w http.ResponseWriter, r *http.Request, err error) {
 		body, err = []byte(p.Text+"\n"), nil
 	case kindPage:
 		h.Set("Content-Type", response.TypeHTML)
-		body, err = b.templates.render("problem", frame{Page: p}) // the database may be away
+		body, err = b.templates.render("problem", frame{Page: p}) // without the common data, because the database may be down
 	}
 	if err != nil {
 		b.log.ErrorContext(r.Context(), "rendering an error page failed", slog.String("path", r.URL.Path), slog.Any("reason", err))
@@ -107,9 +110,9 @@ func (b *Board) fail(w http.ResponseWriter, r *http.Request, err error) {
 	writeBody(w, r, body)
 }
 
-// writeBody writes a body to whoever still listens.
+// writeBody writes body, unless r is a HEAD request.
 func writeBody(w http.ResponseWriter, r *http.Request, body []byte) {
 	if r.Method != http.MethodHead {
-		_, _ = w.Write(body) // whoever asked has gone: there is nobody to tell
+		_, _ = w.Write(body) // an error means that the client has gone
 	}
 }

@@ -16,29 +16,31 @@ import (
 const (
 	// maxFilter bounds each parameter, in bytes. Names are shorter.
 	maxFilter = 256
-	// maxLimit bounds what one answer lists.
+	// maxLimit limits the items in one response.
 	maxLimit = 200
 	// maxNamed bounds the unknown parameters that an error names.
 	maxNamed = 5
 )
 
-// parameters are those that a route knows, each with its meaning for the description of
-// the API.
+// parameters maps the query parameters that a route accepts to their descriptions for the
+// OpenAPI document.
 type parameters map[string]string
 
-// and returns these parameters and more.
+// and returns the union of known and more.
 func (known parameters) and(more parameters) parameters {
 	all := maps.Clone(known)
 	maps.Copy(all, more)
 	return all
 }
 
-// query are the parameters of a request: each at most once, without blanks around it.
+// query holds the query parameters of a request, each with one value that is trimmed of
+// white space.
 type query map[string]string
 
-// read checks the parameters of a request. Unknown ones are an error for programs, which
-// would otherwise take an unfiltered answer for a filtered one. Pages ignore them, since
-// links often get parameters on their way.
+// read validates and returns the query parameters of r. On a JSON route an unknown
+// parameter is an error, so that a program does not mistake an unfiltered response for a
+// filtered one. Pages ignore unknown parameters, because other sites often add some to
+// links.
 func (known parameters) read(r *http.Request) (query, error) {
 	q := query{}
 	var unknown []string
@@ -60,7 +62,7 @@ func (known parameters) read(r *http.Request) (query, error) {
 	return q, nil
 }
 
-// encode writes parameters as a URL's query, without empty ones.
+// encode returns q as a query string that begins with "?". It omits empty values.
 func (q query) encode() string {
 	values := url.Values{}
 	for name, value := range q {
@@ -71,7 +73,7 @@ func (q query) encode() string {
 	return "?" + values.Encode()
 }
 
-// with returns a copy with another value.
+// with returns a copy of q in which name has value.
 func (q query) with(name, value string) query {
 	changed := maps.Clone(q)
 	if changed == nil {
@@ -103,7 +105,7 @@ func (q query) flag(name string) (bool, error) {
 	return false, badRequest("The parameter %s must be true or false.", name)
 }
 
-// limit reads how many items an answer may list.
+// limit returns the parameter "limit", or pageSize if it is absent.
 func (q query) limit() (int, error) {
 	if q["limit"] == "" {
 		return pageSize, nil
@@ -115,8 +117,9 @@ func (q query) limit() (int, error) {
 	return n, nil
 }
 
-// parseTime reads a time in RFC 3339 or a day (UTC). Of a day it returns the beginning or, if
-// wanted, the end.
+// parseTime parses the named parameter as an RFC 3339 time or as a date (UTC). For a date
+// it returns the start of that day or, if end is true, of the next day. An absent parameter
+// gives 0.
 func (q query) parseTime(name string, end bool) (attest.Time, error) {
 	if q[name] == "" {
 		return 0, nil
@@ -126,7 +129,7 @@ func (q query) parseTime(name string, end bool) (attest.Time, error) {
 		day = day.AddDate(0, 0, 1)
 	}
 	if err != nil {
-		// People forget that a + in a URL is a blank.
+		// An unescaped + in the zone offset arrives as a space.
 		day, err = time.Parse(time.RFC3339, strings.ToUpper(strings.ReplaceAll(q[name], " ", "+")))
 	}
 	at := attest.At(day)

@@ -17,7 +17,7 @@ import (
 const (
 	// mostIndexes bounds the indexes on the page.
 	mostIndexes = 50
-	// exemptionWarning is how long before its end an exemption is pointed out.
+	// exemptionWarning is how long before its end an exemption is highlighted.
 	exemptionWarning = 14 * 24 * time.Hour
 )
 
@@ -43,7 +43,8 @@ func endsSoon(e coordinator.Exemption) bool {
 	return e.Until < attest.At(time.Now()).Add(exemptionWarning)
 }
 
-// repositoriesPage is the page about indexes. Its JSON has only the decisions.
+// repositoriesPage holds the contents of the HTML page about indexes. The JSON route
+// returns only Decisions.
 type repositoriesPage struct {
 	Decisions Indexes
 	Users     enrol.Instructions
@@ -122,7 +123,7 @@ func (b *Board) repositories(r *http.Request) (any, error) {
 	}
 	page.policies = b.policies.history(policies)
 	newest := policies[0]
-	if _, err := b.policies.parse(newest); err != nil { // its error says that this program is outdated
+	if _, err := b.policies.parse(newest); err != nil { // fails with errOutdated if the policy's format is too new
 		return nil, err
 	}
 	first, err := b.policies.parse(policies[len(policies)-1])

@@ -11,14 +11,14 @@ import (
 const (
 	// mostChanges bounds each list of packages that have begun or ceased to reproduce.
 	mostChanges = 500
-	// changesFresh is how long these lists are remembered.
+	// changesFresh is how long these lists are cached.
 	changesFresh = time.Minute
 )
 
 // packageChanges are the two lists that admins read before they renew an exemption.
 type packageChanges struct{ reproduced, regressed coordinator.ChangedPackages }
 
-// changes returns the lists. They are remembered, because reading them goes through all packages.
+// changes returns both lists. They are cached, because reading them scans all packages.
 func (b *Board) changes(ctx context.Context) (*packageChanges, error) {
 	if b.changeReader == nil {
 		return &packageChanges{}, nil

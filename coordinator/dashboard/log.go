@@ -35,14 +35,14 @@ type Log struct {
 	Witnesses   []LogWitness `json:"witnesses"`
 	Quorum      int          `json:"quorum"`
 	Unwitnessed bool         `json:"unwitnessed"` // fewer than two operators besides the log's own must cosign
-	// Records tells how reliable the witnesses were lately.
+	// Records shows how reliably each witness has cosigned the recent checkpoints.
 	Records []WitnessRecord `json:"witnessRecords,omitzero"`
-	Newest  []LogLine       `json:"newest"` // entries, newest first, before the one that was asked for
+	Newest  []LogLine       `json:"newest"` // the newest entries below the parameter "before", newest first
 	Chart   Chart           `json:"chart"`
 }
 
-// Older returns the query part of the URL of the entries before those on the page, empty if
-// there are none.
+// Older returns the query string of the page with the preceding entries, or "" if there are
+// none.
 func (l Log) Older() string {
 	if n := len(l.Newest); n > 0 && l.Newest[n-1].Index > 0 {
 		return fmt.Sprintf("?before=%d", l.Newest[n-1].Index)
@@ -66,7 +66,7 @@ func (b *Board) logPage(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A checkpoint that its own key does not verify is shown to nobody.
+	// Never show a checkpoint that does not verify with the log's key.
 	c, err := translog.OpenCheckpoint(signed, newest.Log.Key)
 	if err != nil {
 		return nil, err
@@ -99,7 +99,8 @@ func (b *Board) logPage(r *http.Request) (any, error) {
 	}, nil
 }
 
-// witnessesOf tells which of a policy's witnesses cosigned a checkpoint.
+// witnessesOf returns the witnesses of w, each with the time at which it cosigned the
+// checkpoint signed, if it did.
 func witnessesOf(w policy.Witnesses, signed []byte) ([]LogWitness, error) {
 	seen, err := translog.WitnessesOf(w).Cosignatures(signed)
 	if err != nil {
@@ -124,8 +125,8 @@ type Entry struct {
 	// Statement is the digest of the statement. Its envelope is at /body/<digest>.
 	Statement attest.Digest `json:"statement"`
 	Bundle    string        `json:"bundle"` // URL of the entry bundle that holds it
-	What      string        `json:"what"`   // what the statement says, in a few words
-	Link      string        `json:"link"`   // URL of what it is about
+	What      string        `json:"what"`   // a short description of the statement
+	Link      string        `json:"link"`   // URL of the statement's subject
 }
 
 // Entries returns Size as an int, for templates.
@@ -217,8 +218,7 @@ func (b *Board) checkpoint(r *http.Request) (any, error) {
 	return response.File{Data: signed, ContentType: response.TypeText, Cache: response.CacheShort}, err
 }
 
-// errNoTile and errNoTilePath tell a program apart from a typing error what
-// the log does not hold, or not yet.
+// These errors distinguish a tile that the log does not have yet from a malformed path.
 var (
 	errNoTile = &problem{
 		http.StatusNotFound, "No such tile",
@@ -230,8 +230,8 @@ var (
 	}
 )
 
-// tile serves hashes and entry bundles. A path that no log can have is refused
-// before the database hears of it.
+// tile serves a tile of hashes or an entry bundle. It rejects a malformed path without
+// querying the database.
 func (b *Board) tile(r *http.Request) (any, error) {
 	t, err := translog.ParseTilePath(strings.TrimPrefix(r.URL.EscapedPath(), "/"))
 	if err != nil {
@@ -251,9 +251,9 @@ func (b *Board) tile(r *http.Request) (any, error) {
 	return f.Compressed(r)
 }
 
-// body serves an envelope beside the log.
+// body serves an envelope that a log entry refers to by digest.
 func (b *Board) body(r *http.Request) (any, error) {
-	d, err := attest.ParseDigest(r.PathValue("digest")) // one spelling, as it may be kept for ever
+	d, err := attest.ParseDigest(r.PathValue("digest")) // only the canonical spelling, because the response is cached indefinitely
 	if err != nil {
 		return nil, errNotFound
 	}
@@ -264,14 +264,15 @@ func (b *Board) body(r *http.Request) (any, error) {
 	return response.File{Data: data, ContentType: response.TypeJSON, Cache: response.CacheForever}.Compressed(r)
 }
 
-// readDigest reads a digest as people copy it from other programs: in upper case, with blanks
-// or colons, or behind "sha256:".
+// readDigest parses a SHA-256 leniently, as people copy it from other programs: in upper
+// case, with spaces or colons, or with the prefix "sha256:".
 func readDigest(text string) (attest.Digest, error) {
 	text = strings.Join(strings.Fields(strings.ToLower(text)), "")
 	return attest.ParseDigest(strings.ReplaceAll(strings.TrimPrefix(text, "sha256:"), ":", ""))
 }
 
-// digestIn reads a digest from the path. What is no digest names nothing.
+// digestIn parses the path value name as a digest. The error for a malformed digest wraps
+// [coordinator.ErrNotFound].
 func digestIn(r *http.Request, name string) (attest.Digest, error) {
 	d, err := readDigest(r.PathValue(name))
 	if err != nil {

@@ -22,7 +22,7 @@ type AnchorOf struct {
 	Bundle string      `json:"bundle"` // URL
 }
 
-// anchorOf returns nil for a decision that no other log holds yet.
+// anchorOf returns the anchor of release's decision, or nil if it has none yet.
 func (b *Board) anchorOf(ctx context.Context, release attest.Digest) (*AnchorOf, error) {
 	a, err := b.reader.Anchor(ctx, release)
 	if errors.Is(err, coordinator.ErrNotFound) {
@@ -34,8 +34,8 @@ func (b *Board) anchorOf(ctx context.Context, release attest.Digest) (*AnchorOf,
 	return &AnchorOf{Log: a.Log, Index: a.Index, At: a.At, Bundle: fmt.Sprintf("/api/v1/releases/%v/anchor", release)}, nil
 }
 
-// anchor serves a decision's Sigstore bundle with the other log's proof. There
-// is one, ever.
+// anchor serves the Sigstore bundle that proves a decision's inclusion in the external log.
+// The bundle never changes, so clients may cache it indefinitely.
 func (b *Board) anchor(r *http.Request) (any, error) {
 	id, err := digestIn(r, "id")
 	if err != nil {

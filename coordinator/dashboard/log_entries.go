@@ -20,18 +20,18 @@ import (
 // entriesOfPage is how many entries the page about the log lists.
 const entriesOfPage = 25
 
-// LogLine is an entry of the log in a few words.
+// LogLine is a short description of a log entry.
 type LogLine struct {
 	Index int64  `json:"index"`
 	What  string `json:"what"`
-	Link  string `json:"link"` // URL of what it is about
+	Link  string `json:"link"` // URL of the entry's subject
 
-	release    attest.Digest // that it is about, zero if it is about something else
-	withdrawal attest.Digest // that it brings into the log, or zero
-	approval   attest.Digest // of the admins, if the entry records a lift or an exemption
+	release    attest.Digest // the release that the entry is about, or zero
+	withdrawal attest.Digest // the withdrawal that the entry records, or zero
+	approval   attest.Digest // the admins' approval that the entry records, or zero
 }
 
-// newestEntries lists the entries before an index, newest first.
+// newestEntries describes up to entriesOfPage entries below the index before, newest first.
 func (b *Board) newestEntries(ctx context.Context, before int64) ([]LogLine, error) {
 	lines := []LogLine{}
 	for end := before; end > 0 && len(lines) < entriesOfPage; {
@@ -58,7 +58,7 @@ func (b *Board) newestEntries(ctx context.Context, before int64) ([]LogLine, err
 	return lines, b.nameReleases(ctx, lines)
 }
 
-// describeEntry says what an entry is about.
+// describeEntry describes the entry leaf, including the name of its release.
 func (b *Board) describeEntry(ctx context.Context, leaf []byte) (LogLine, error) {
 	line, err := b.readEntry(ctx, leaf)
 	if err != nil {
@@ -88,7 +88,7 @@ func (b *Board) nameReleases(ctx context.Context, lines []LogLine) error {
 	return err
 }
 
-// readEntry says what an entry is about, without the name of the release.
+// readEntry loads the statement of leaf and describes it, without the name of its release.
 func (b *Board) readEntry(ctx context.Context, leaf []byte) (LogLine, error) {
 	digest, err := statementOf(leaf)
 	if err != nil {
@@ -127,8 +127,8 @@ func (b *Board) readEntry(ctx context.Context, leaf []byte) (LogLine, error) {
 	return line, err
 }
 
-// describeStatement says what a statement in the log says, or returns the digest of the policy
-// that it is about. Only the types that are written into a log are told apart.
+// describeStatement describes the logged statement e. For the record of a policy, it
+// returns only that policy's digest as about, and the caller must describe it.
 func describeStatement(e *attest.Envelope) (line LogLine, about attest.Digest, err error) {
 	release := func(d attest.Digest, format string, args ...any) LogLine {
 		return LogLine{What: fmt.Sprintf(format, args...), Link: "/releases/" + d.String(), release: d}
@@ -199,7 +199,7 @@ func describeRevocation(e *attest.Envelope) (line LogLine, about attest.Digest, 
 	return LogLine{What: "Signing key " + certificate.Fingerprint() + " was revoked"}, about, nil
 }
 
-// wordsOfRecord say what the statements are that a coordinator brought into the log.
+// wordsOfRecord has the default description of each kind of record.
 var wordsOfRecord = map[attest.RecordKind]string{
 	attest.RecordWithdrawal:   "A release was withdrawn",
 	attest.RecordEquivocation: "Two builds of one operator differ",
@@ -207,7 +207,8 @@ var wordsOfRecord = map[attest.RecordKind]string{
 	attest.RecordApproval:     "The admins approved an exception",
 }
 
-// entriesBefore reads which part of the log is asked for; the newest if none is.
+// entriesBefore returns the parameter "before" of r, or size, the size of the log, if it is
+// absent.
 func entriesBefore(r *http.Request, size int64) (int64, error) {
 	text := r.URL.Query().Get("before")
 	if text == "" {
@@ -235,7 +236,8 @@ func (b *Board) chartOfLog(ctx context.Context) (Chart, error) {
 	return c, nil
 }
 
-// sizeOf returns the size of the log at the end of a day, 0 before its first one.
+// sizeOf returns the size of the log at the end of the day that was ago days before today,
+// or 0 if last does not reach back that far.
 func sizeOf(last []coordinator.CheckpointView, ago int) int64 {
 	if ago < len(last) {
 		return last[ago].Size

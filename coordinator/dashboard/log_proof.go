@@ -38,7 +38,8 @@ const (
 	proofNever
 )
 
-// proofChoiceOf reads the parameter proof. It ignores others, as these routes always have.
+// proofChoiceOf returns the choice in the parameter "proof", or usual if it is absent. For
+// compatibility, it does not reject unknown parameters.
 func proofChoiceOf(r *http.Request, usual proofChoice) (proofChoice, error) {
 	switch r.URL.Query().Get("proof") {
 	case "":
@@ -51,7 +52,8 @@ func proofChoiceOf(r *http.Request, usual proofChoice) (proofChoice, error) {
 	return 0, badRequest("The parameter proof is true or false.")
 }
 
-// evidenceFile answers with stored evidence, and with its proof as the client chose.
+// evidenceFile returns the evidence stored as a download with the given name. It adds a
+// proof as the parameter "proof" says, which defaults to usual.
 func (b *Board) evidenceFile(r *http.Request, stored []byte, name string, usual proofChoice) (response.File, error) {
 	choice, err := proofChoiceOf(r, usual)
 	if err != nil {
@@ -64,6 +66,8 @@ func (b *Board) evidenceFile(r *http.Request, stored []byte, name string, usual 
 	return response.File{Data: data, ContentType: response.TypeJSON, Cache: response.CacheCheck, Name: name}.Compressed(r)
 }
 
+// withProof adds the proof of [coordinator.ProveInTime] to stored, if its policy has ended
+// and choice calls for it. Otherwise it returns stored unchanged.
 func (b *Board) withProof(ctx context.Context, stored []byte, choice proofChoice) ([]byte, error) {
 	if choice == proofNever || b.proofs == nil {
 		return stored, nil
@@ -86,8 +90,9 @@ func (b *Board) withProof(ctx context.Context, stored []byte, choice proofChoice
 	return f.SetProof(proof)
 }
 
-// toProve returns evidence that gets a proof, or nil. policies are newest first. If a later
-// program wrote the evidence or the newest policy, the evidence is still served as it is stored.
+// toProve returns stored in parsed form if it should get a proof, and otherwise nil.
+// policies are newest first. It also returns nil for evidence or a policy in a format that
+// is too new, so that the evidence is still served as stored.
 func toProve(stored []byte, policies []*attest.Envelope, choice proofChoice) *evidencefile.File {
 	if len(policies) < 2 {
 		return nil

@@ -9,16 +9,16 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// watchedCheckpoints is how many checkpoints the record of a witness is about.
+// watchedCheckpoints is the number of recent checkpoints that a [WitnessRecord] covers.
 const watchedCheckpoints = 20
 
-// WitnessRecord is how reliably a witness cosigned the newest checkpoints.
+// WitnessRecord shows how reliably a witness has cosigned the newest checkpoints.
 type WitnessRecord struct {
 	Name        string         `json:"name"`
 	Operator    string         `json:"operator"`
 	Last        attest.Time    `json:"last,omitzero"` // its newest cosignature
-	Cosigned    int            `json:"cosigned"`      // checkpoints
-	Checkpoints int            `json:"checkpoints"`   // that were published
+	Cosigned    int            `json:"cosigned"`      // how many of Checkpoints it cosigned
+	Checkpoints int            `json:"checkpoints"`   // the number of checkpoints examined
 	Delay       policy.Seconds `json:"delaySeconds"`  // median, behind the fastest witness
 }
 

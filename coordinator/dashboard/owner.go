@@ -25,8 +25,8 @@ func (b *Board) SetOwner(name, address string) error {
 	return nil
 }
 
-// linkOwner names the owner in a header (RFC 8288). Answers such as the export have no place for
-// the owner in their body, because programs read every line as a package.
+// linkOwner names the owner in a Link header (RFC 8288). Responses such as the export have
+// no place for the owner in their body, because programs read every line as a package.
 func linkOwner(h http.Header, owner settings.Owner) {
 	if owner.URL == "" {
 		return

@@ -20,13 +20,12 @@ import (
 
 const (
 	typeSVG = "image/svg+xml"
-	// cacheBadge lets the servers of other sites, whose pages show badges, keep them for
-	// some minutes.
+	// cacheBadge lets other sites that embed badges cache them for five minutes.
 	cacheBadge = "public, max-age=300"
 	// maxBadge bounds the text of a badge, in characters.
 	maxBadge = 80
-	// tenLettersWidth is the width of ten characters. The text is fitted to the badge, whatever font
-	// the browser has.
+	// tenLettersWidth is the width of ten characters, in pixels. The text is scaled to fit
+	// the badge, whatever font the browser uses.
 	tenLettersWidth = 64
 )
 
@@ -58,8 +57,10 @@ func (c badgeContent) badness() int {
 	return slices.Index(results, c.result)*len(comparisons) + slices.Index(comparisons, c.compared)
 }
 
-// badge draws what is known of the published version of a source or a binary package, for pages
-// elsewhere. If nothing is published, it takes the newest version. If that version is in several suites or architectures, it shows the worst result.
+// badge serves an SVG badge for embedding in other sites. It shows the result for the
+// published version of a source or binary package or, if none is published, for the newest
+// version. If that version is in several suites or architectures, it shows the worst
+// result.
 func (b *Board) badge(r *http.Request) (any, error) {
 	if r.PathValue("file") != "badge.svg" {
 		return nil, errNoPage
@@ -137,7 +138,8 @@ var resultsOfRatings = map[standing.Rating]coordinator.Result{
 	standing.RatedFailed: coordinator.ResultFailed, standing.RatedNotRebuilt: coordinator.ResultWaiting,
 }
 
-// badgesOfPublished returns the results of those packages that have a published version.
+// badgesOfPublished returns the badge contents for those entries of published that have a
+// published version.
 func (b *Board) badgesOfPublished(ctx context.Context, published []standing.PublishedVersion) ([]badgeContent, error) {
 	var ids []attest.Digest
 	for _, v := range published {
@@ -186,7 +188,7 @@ func (b *Board) badgesOfFiles(ctx context.Context, q query) ([]badgeContent, err
 	return found, nil
 }
 
-// words says in a few words what is known of a package.
+// words returns the text and the color of the badge.
 func (c badgeContent) words() (text, color string) {
 	switch {
 	case c.state == coordinator.Withdrawn, c.rating == standing.RatedWithdrawn:
@@ -218,7 +220,7 @@ func (c badgeContent) draw() []byte {
 	}
 	text += markOf(c.insecure)
 	var escaped bytes.Buffer
-	_ = xml.EscapeText(&escaped, []byte(text)) // a buffer takes everything
+	_ = xml.EscapeText(&escaped, []byte(text)) // writing to a buffer cannot fail
 	width := tenLettersWidth * utf8.RuneCountInString(text) / 10
 	return fmt.Appendf(nil, `<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="20" role="img" aria-label="%[2]s"><title>%[2]s</title>`+
 		`<rect width="%[1]d" height="20" rx="3" fill="%[3]s"/>`+
