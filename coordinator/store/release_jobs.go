@@ -137,15 +137,15 @@ func (w *Writer) RetryJob(ctx context.Context, j coordinator.Job, reason string,
 			return err
 		}
 		if reason != "" {
-			err = showWait(ctx, tx, j, reason)
+			err = setWaitReason(ctx, tx, j, reason)
 		}
 		return errors.Join(err, suspend(ctx, tx, j.Release))
 	})
 }
 
-// showWait gives the reason to a job's release, and to later ones with the same bytes, whose jobs
+// setWaitReason gives the reason to a job's release, and to later ones with the same bytes, whose jobs
 // are not tried before this one is done.
-func showWait(ctx context.Context, tx pgx.Tx, j coordinator.Job, reason string) error {
+func setWaitReason(ctx context.Context, tx pgx.Tx, j coordinator.Job, reason string) error {
 	b := &pgx.Batch{}
 	exec(b, `UPDATE releases SET reason = $2 WHERE id = $1 AND state = 'logged'`, j.Release[:], attest.CleanReason(reason))
 	exec(b, `

@@ -80,7 +80,7 @@ func (r *reservation) reserve(ctx context.Context, tx pgx.Tx) (map[attest.Digest
 	if len(r.wanted) == 0 {
 		return nil, nil
 	}
-	c := r.distinct()
+	c := r.distinctNames()
 	owners := map[fileName]owner{}
 	rows, err := tx.Query(ctx, `
 		INSERT INTO names AS n (suite, name, sha256, source, release)
@@ -106,7 +106,7 @@ func (r *reservation) reserve(ctx context.Context, tx pgx.Tx) (map[attest.Digest
 // confirm is reserve for releases that have taken their names. They have them
 // still, unless they shared them with a release that ended meanwhile.
 func (r *reservation) confirm(ctx context.Context, tx pgx.Tx) (map[attest.Digest]problem, error) {
-	c := r.distinct()
+	c := r.distinctNames()
 	owners := map[fileName]owner{}
 	rows, err := tx.Query(ctx, `
 		SELECT n.suite, n.name, n.sha256, n.source, n.held, n.bound
@@ -185,7 +185,7 @@ func isDistributionPackage(name string) bool {
 // blocked returns the problems that a release can get even while it holds its names: a file is
 // withdrawn, or decided under another spelling of its name.
 func (r *reservation) blocked(ctx context.Context, tx pgx.Tx) (map[attest.Digest]problem, error) {
-	problems, err := r.misspelt(ctx, tx)
+	problems, err := r.spellingConflicts(ctx, tx)
 	if err != nil {
 		return nil, err
 	}
@@ -196,9 +196,9 @@ func (r *reservation) blocked(ctx context.Context, tx pgx.Tx) (map[attest.Digest
 	return problems, err
 }
 
-// distinct returns the wanted names with one for each name, in one order for all
+// distinctNames returns the wanted names with one for each name, in one order for all
 // transactions, so that they wait for and not on each other.
-func (r *reservation) distinct() columns {
+func (r *reservation) distinctNames() columns {
 	slices.SortFunc(r.wanted, func(a, b wantedName) int {
 		return cmp.Or(strings.Compare(a.suite, b.suite), strings.Compare(a.name, b.name),
 			strings.Compare(string(a.release[:]), string(b.release[:])))

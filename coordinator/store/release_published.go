@@ -22,8 +22,8 @@ const publishedRate = `
 func (w *Writer) rankPublished(ctx context.Context, limit int) (n int, err error) {
 	err = w.txAsync(ctx, "finding the published versions of packages", func(tx pgx.Tx) error {
 		n = 0
-		var mine bool
-		if err := tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock(hashtext('reprosign.published'))`).Scan(&mine); err != nil || !mine {
+		var locked bool
+		if err := tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock(hashtext('reprosign.published'))`).Scan(&locked); err != nil || !locked {
 			return err
 		}
 		rows, err := tx.Query(ctx, `DELETE FROM unrated WHERE ctid = ANY(ARRAY(SELECT ctid FROM unrated LIMIT $1)) RETURNING release`, limit)
@@ -46,7 +46,7 @@ func (w *Writer) rankPublished(ctx context.Context, limit int) (n int, err error
 }
 
 // findPublished returns the published version of each package, in the same order.
-func (w *Writer) findPublished(ctx context.Context, tx pgx.Tx, packages []*ranked) ([]standing.Published, error) {
+func (w *Writer) findPublished(ctx context.Context, tx pgx.Tx, packages []*rankedPackage) ([]standing.Published, error) {
 	facts, err := loadOffered(ctx, tx, packages)
 	if err != nil {
 		return nil, err
@@ -64,8 +64,8 @@ func (w *Writer) findPublished(ctx context.Context, tx pgx.Tx, packages []*ranke
 			if version == p.lastVersion() {
 				return newest[i], nil
 			}
-			earlier := ranked{suite: p.suite, source: p.source, architecture: p.architecture, versions: []string{version}}
-			tries, err := w.loadTries(ctx, tx, []*ranked{&earlier})
+			earlier := rankedPackage{suite: p.suite, source: p.source, architecture: p.architecture, versions: []string{version}}
+			tries, err := w.loadTries(ctx, tx, []*rankedPackage{&earlier})
 			if err != nil {
 				return nil, err
 			}
@@ -80,7 +80,7 @@ func (w *Writer) findPublished(ctx context.Context, tx pgx.Tx, packages []*ranke
 }
 
 // loadOffered returns what the indexes list of each package and what was stored for it, in the same order.
-func loadOffered(ctx context.Context, tx pgx.Tx, packages []*ranked) ([]standing.Package, error) {
+func loadOffered(ctx context.Context, tx pgx.Tx, packages []*rankedPackage) ([]standing.Package, error) {
 	suites, sources, architectures := packageColumns(packages)
 	rows, err := tx.Query(ctx, `
 		SELECT ARRAY(SELECT v.version FROM offered_versions v
@@ -108,7 +108,7 @@ func asDigests(values [][]byte) []attest.Digest {
 }
 
 // writePublished stores the published versions, and tells readers of one change in each suite that has any.
-func writePublished(ctx context.Context, tx pgx.Tx, packages []*ranked, published []standing.Published) error {
+func writePublished(ctx context.Context, tx pgx.Tx, packages []*rankedPackage, published []standing.Published) error {
 	b := &pgx.Batch{}
 	changed := map[string]attest.Digest{}
 	for i, p := range packages {
@@ -132,7 +132,7 @@ func writePublished(ctx context.Context, tx pgx.Tx, packages []*ranked, publishe
 }
 
 // queuePublished queues a statement that returns a row if it changes what is stored for a package.
-func queuePublished(b *pgx.Batch, p *ranked, v standing.Published) *pgx.QueuedQuery {
+func queuePublished(b *pgx.Batch, p *rankedPackage, v standing.Published) *pgx.QueuedQuery {
 	if v.Version == "" && v.Refused.IsZero() {
 		return b.Queue(`DELETE FROM published_versions WHERE (source, suite, architecture) = ($1, $2, $3) RETURNING true`, p.source, p.suite, p.architecture)
 	}

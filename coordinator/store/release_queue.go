@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// whileQueued is the next_at of a queued request.
-	whileQueued = `'9999-01-01 00:00Z'`
+	// queuedNextAt is the next_at of a queued request.
+	queuedNextAt = `'9999-01-01 00:00Z'`
 	// notQueued says that the row p of request_progress is not queued. An index has this condition.
-	notQueued = `(p.next_at IS NULL OR p.next_at < ` + whileQueued + `)`
+	notQueued = `(p.next_at IS NULL OR p.next_at < ` + queuedNextAt + `)`
 )
 
 // Enqueue is [Writer.Submit] for a coordinator that has a queue. It refuses nothing for the quota.
@@ -69,7 +69,7 @@ func joinQueue(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quota i
 		return nil
 	}
 	b := &pgx.Batch{}
-	exec(b, `UPDATE request_progress SET next_at = `+whileQueued+` WHERE request = $1`, s.Digest[:])
+	exec(b, `UPDATE request_progress SET next_at = `+queuedNextAt+` WHERE request = $1`, s.Digest[:])
 	exec(b, `INSERT INTO queue_lanes (suite, architecture, publisher) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`, r.Suite, r.Architecture, r.Publisher)
 	exec(b, `INSERT INTO queue (request, suite, architecture, publisher) VALUES ($1::bytea, $2, $3, $4)`, s.Digest[:], r.Suite, r.Architecture, r.Publisher)
 	return send(ctx, tx, b)
@@ -215,17 +215,17 @@ const selectRebuilders = `
 	       FROM agents GROUP BY rebuilder)
 	SELECT f.rebuilder AS "Name", f.slots AS "Slots", f.last_slots AS "LastSlots", f.scheduled AS "Scheduled", count(u.release) AS "Owes"
 	  FROM fleet f
-	  LEFT JOIN unanswered u ON u.rebuilder = f.rebuilder AND (f.caught_up_at IS NULL OR u.opened_at >= f.caught_up_at OR ` + inWork + `)
+	  LEFT JOIN unanswered u ON u.rebuilder = f.rebuilder AND (f.caught_up_at IS NULL OR u.opened_at >= f.caught_up_at OR ` + isBeingBuilt + `)
 	 GROUP BY 1, 2, 3, 4`
 
-// inWork says that an agent builds the release of the row u of unanswered.
-const inWork = `EXISTS (SELECT FROM agents a WHERE a.rebuilder = u.rebuilder AND NOT a.stopped AND u.release::bytea = ANY(a.releases))`
+// isBeingBuilt says that an agent builds the release of the row u of unanswered.
+const isBeingBuilt = `EXISTS (SELECT FROM agents a WHERE a.rebuilder = u.rebuilder AND NOT a.stopped AND u.release::bytea = ANY(a.releases))`
 
 // UrgentFor returns the urgent releases that a rebuilder has neither answered nor begun.
 func (w *Writer) UrgentFor(ctx context.Context, rebuilder string) ([]attest.Digest, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT u.release FROM request_progress p JOIN unanswered u ON u.request = p.request
-		 WHERE p.urgent_at IS NOT NULL AND p.open AND u.rebuilder = $1 AND NOT `+inWork+` ORDER BY p.urgent_at LIMIT $2`, rebuilder, bus.MaxWorking)
+		 WHERE p.urgent_at IS NOT NULL AND p.open AND u.rebuilder = $1 AND NOT `+isBeingBuilt+` ORDER BY p.urgent_at LIMIT $2`, rebuilder, bus.MaxWorking)
 	urgent, err := collect(rows, err, scanDigest)
 	return urgent, wrap("looking for urgent releases", err)
 }

@@ -90,7 +90,7 @@ func storeRequest(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quot
 		err = insertRequest(ctx, tx, s)
 	}
 	if err == nil && len(s.Files) > 0 {
-		err = nameFiles(ctx, tx, s)
+		err = referenceFiles(ctx, tx, s)
 	}
 	stored.created = err == nil && !known
 	stored.started = err == nil
@@ -184,9 +184,9 @@ func (w *Writer) Abandon(ctx context.Context, request attest.Digest, reason stri
 	})
 }
 
-// nameFiles stores which files belong to a release request. They stay while it is open,
+// referenceFiles stores which files belong to a release request. They stay while it is open,
 // and after each opening until the time that the opening gives.
-func nameFiles(ctx context.Context, tx pgx.Tx, s coordinator.Submission) error {
+func referenceFiles(ctx context.Context, tx pgx.Tx, s coordinator.Submission) error {
 	digests, sizes := fileColumns(s.Files)
 	b := &pgx.Batch{}
 	exec(b, `

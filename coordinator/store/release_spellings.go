@@ -24,10 +24,10 @@ type namesake struct {
 	wantedSource, wantedVersion string
 }
 
-// misspelt returns the problems of releases with a file that is decided with other content, under
+// spellingConflicts returns the problems of releases with a file that is decided with other content, under
 // another spelling of its name. Undecided names are not compared: if two such releases close at
 // once, the signer decides one, and [endBlocked] then ends the other.
-func (r *reservation) misspelt(ctx context.Context, tx pgx.Tx) (map[attest.Digest]problem, error) {
+func (r *reservation) spellingConflicts(ctx context.Context, tx pgx.Tx) (map[attest.Digest]problem, error) {
 	namesakes, err := r.namesakes(ctx, tx)
 	if err != nil {
 		return nil, err

@@ -13,8 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// ranked is a package whose standing is worked out.
-type ranked struct {
+// rankedPackage is a package whose standing is worked out.
+type rankedPackage struct {
 	suite, source, architecture string
 
 	order    func(a, b string) int
@@ -24,7 +24,7 @@ type ranked struct {
 	rerated  bool           // only the way in which the rate counts it has changed
 }
 
-func (p *ranked) lastVersion() string { return p.versions[len(p.versions)-1] }
+func (p *rankedPackage) lastVersion() string { return p.versions[len(p.versions)-1] }
 
 // Rank updates the standings and the published versions of the packages of up to limit releases that
 // have changed, and returns how many releases there were. One replica does it at a time; the others return 0.
@@ -41,8 +41,8 @@ func (w *Writer) Rank(ctx context.Context, limit int) (n int, err error) {
 func (w *Writer) rankNewest(ctx context.Context, limit int) (n int, err error) {
 	err = w.txAsync(ctx, "finding the newest versions of packages", func(tx pgx.Tx) error {
 		n = 0
-		var mine bool
-		if err := tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock(hashtext('reprosign.standings'))`).Scan(&mine); err != nil || !mine {
+		var locked bool
+		if err := tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock(hashtext('reprosign.standings'))`).Scan(&locked); err != nil || !locked {
 			return err
 		}
 		rows, err := tx.Query(ctx, `DELETE FROM unranked WHERE ctid = ANY(ARRAY(SELECT ctid FROM unranked LIMIT $1)) RETURNING release`, limit)
@@ -64,7 +64,7 @@ func (w *Writer) rankNewest(ctx context.Context, limit int) (n int, err error) {
 			for i, p := range left {
 				p.counted = standing.Counted(tries[i])
 			}
-			left = slices.DeleteFunc(left, func(p *ranked) bool { return len(p.counted) > 0 || len(p.versions) == 1 })
+			left = slices.DeleteFunc(left, func(p *rankedPackage) bool { return len(p.counted) > 0 || len(p.versions) == 1 })
 			for _, p := range left {
 				p.versions = p.versions[:len(p.versions)-1]
 			}
@@ -75,14 +75,14 @@ func (w *Writer) rankNewest(ctx context.Context, limit int) (n int, err error) {
 }
 
 // loadVersions returns the packages of some releases, with all their versions.
-func loadVersions(ctx context.Context, tx pgx.Tx, releases []attest.Digest) ([]*ranked, error) {
+func loadVersions(ctx context.Context, tx pgx.Tx, releases []attest.Digest) ([]*rankedPackage, error) {
 	rows, err := tx.Query(ctx, `
 		SELECT p.suite, p.source, p.architecture, p.id,
 		       ARRAY(SELECT DISTINCT l.version FROM listing l WHERE (l.source, l.suite, l.architecture) = (p.source, p.suite, p.architecture)),
 		       (SELECT q.envelope FROM openings o JOIN requests q ON q.digest = o.request WHERE o.id = p.id)
 		  FROM (SELECT DISTINCT ON (suite, source, architecture) suite, source, architecture, id FROM listing WHERE id = ANY($1)) p`, column(releases))
-	return collect(rows, err, func(row pgx.CollectableRow) (*ranked, error) {
-		var p ranked
+	return collect(rows, err, func(row pgx.CollectableRow) (*rankedPackage, error) {
+		var p rankedPackage
 		var request attest.Request
 		if err := row.Scan(&p.suite, &p.source, &p.architecture, digest{&p.changed}, &p.versions, asPayload(&request, attest.ParseRequest)); err != nil {
 			return nil, err
@@ -94,7 +94,7 @@ func loadVersions(ctx context.Context, tx pgx.Tx, releases []attest.Digest) ([]*
 }
 
 // packageColumns returns packages column by column.
-func packageColumns(packages []*ranked) (suites, sources, architectures []string) {
+func packageColumns(packages []*rankedPackage) (suites, sources, architectures []string) {
 	for _, p := range packages {
 		suites = append(suites, p.suite)
 		sources = append(sources, p.source)
@@ -105,7 +105,7 @@ func packageColumns(packages []*ranked) (suites, sources, architectures []string
 
 // loadTries returns the tries of the last version of each package, in the same order. Of each request
 // only the last attempt can count.
-func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*ranked) ([][]standing.Try, error) {
+func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*rankedPackage) ([][]standing.Try, error) {
 	suites, sources, architectures := packageColumns(packages)
 	var versions []string
 	for _, p := range packages {
@@ -153,7 +153,7 @@ func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*ranked) (
 	}
 	for _, ofPackage := range tries {
 		for i := range ofPackage {
-			ofPackage[i].Insecure, err = w.insecure(ctx, tx, ofPackage[i].Policy)
+			ofPackage[i].Insecure, err = w.isInsecure(ctx, tx, ofPackage[i].Policy)
 			if err != nil {
 				return nil, err
 			}
@@ -177,7 +177,7 @@ func resultOf(state coordinator.State, wanted, differs bool) standing.Result {
 }
 
 // writeStandings stores the standings, and tells readers of one change in each suite that has any.
-func writeStandings(ctx context.Context, tx pgx.Tx, packages []*ranked) error {
+func writeStandings(ctx context.Context, tx pgx.Tx, packages []*rankedPackage) error {
 	b := &pgx.Batch{}
 	changed := map[string]attest.Digest{}
 	for _, p := range packages {
@@ -198,7 +198,7 @@ func writeStandings(ctx context.Context, tx pgx.Tx, packages []*ranked) error {
 	// later try changes the comparison of a file without changing its row among the packages.
 	exec(b, `
 		UPDATE package_list SET changed_at = GREATEST(date_trunc('second', clock_timestamp()), changed_at + interval '1 second')
-		 WHERE $1`, slices.ContainsFunc(packages, func(p *ranked) bool { return p.rerated }))
+		 WHERE $1`, slices.ContainsFunc(packages, func(p *rankedPackage) bool { return p.rerated }))
 	recordListChanges(b, slices.Collect(maps.Values(changed)))
 	if err := send(ctx, tx, b); err != nil {
 		return err
@@ -231,7 +231,7 @@ const topicStandings coordinator.Topic = "standings"
 
 // queueStanding queues a statement that returns a row if it changes the standing of a package.
 // The row says whether the same releases are now rated differently.
-func queueStanding(b *pgx.Batch, p *ranked) *pgx.QueuedQuery {
+func queueStanding(b *pgx.Batch, p *rankedPackage) *pgx.QueuedQuery {
 	if len(p.counted) == 0 {
 		return b.Queue(`DELETE FROM standings WHERE (source, suite, architecture) = ($1, $2, $3) RETURNING false`, p.source, p.suite, p.architecture)
 	}
@@ -257,8 +257,8 @@ func queueStanding(b *pgx.Batch, p *ranked) *pgx.QueuedQuery {
 		worst.Result.String(), worst.Release[:], worst.Opened.Time(), column(releases), signed, insecure)
 }
 
-// insecure reports whether a stored policy is marked as insecure. It reads each policy once.
-func (w *Writer) insecure(ctx context.Context, q querier, d attest.Digest) (bool, error) {
+// isInsecure reports whether a stored policy is marked as insecure. It reads each policy once.
+func (w *Writer) isInsecure(ctx context.Context, q querier, d attest.Digest) (bool, error) {
 	if marked, known := w.insecureByPolicy.Load(d); known {
 		return marked == true, nil
 	}

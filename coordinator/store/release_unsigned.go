@@ -14,8 +14,8 @@ import (
 
 // Bounds of what one transaction looks through for decisions without evidence.
 const (
-	unsignedScan        = 10_000 // log entries
-	unsignedCheckpoints = 1_000
+	unsignedScan            = 10_000 // log entries
+	unsignedScanCheckpoints = 1_000
 )
 
 // ClaimUnsigned leases decisions that have been in the published log for a time,
@@ -23,7 +23,7 @@ const (
 func (w *Writer) ClaimUnsigned(ctx context.Context, after time.Duration, limit int, lease time.Duration) ([]coordinator.Unsigned, error) {
 	for more := true; more; {
 		var err error
-		if more, err = w.findUnsigned(ctx, after); err != nil {
+		if more, err = w.queueUnsigned(ctx, after); err != nil {
 			return nil, err
 		}
 	}
@@ -52,19 +52,19 @@ func (w *Writer) ClaimUnsigned(ctx context.Context, after time.Duration, limit i
 	return claimed, nil
 }
 
-// findUnsigned moves the mark to the end of what has been published for long
+// queueUnsigned moves the mark to the end of what has been published for long
 // enough, and notes the decisions it passes that have no evidence. It reports
 // whether there may be more; if another replica is at it, there is not.
-func (w *Writer) findUnsigned(ctx context.Context, after time.Duration) (more bool, err error) {
+func (w *Writer) queueUnsigned(ctx context.Context, after time.Duration) (more bool, err error) {
 	const what = "scanning the log for decisions without evidence"
-	var from, ripe int64
+	var from, oldEnough int64
 	if err := w.pool.QueryRow(ctx, `
 		SELECT p.next, COALESCE((SELECT max(c.size) FILTER (WHERE c.stored_at <= clock_timestamp() - $1::interval)
 		                           FROM (SELECT size, stored_at FROM log_checkpoints WHERE size > p.next ORDER BY size LIMIT $2) c), 0)
-		  FROM evidence_progress p WHERE p.id = 1`, after, unsignedCheckpoints).Scan(&from, &ripe); err != nil || ripe <= from {
+		  FROM evidence_progress p WHERE p.id = 1`, after, unsignedScanCheckpoints).Scan(&from, &oldEnough); err != nil || oldEnough <= from {
 		return false, wrap(what, err)
 	}
-	to := min(from+unsignedScan, ripe)
+	to := min(from+unsignedScan, oldEnough)
 	err = w.txAsync(ctx, what, func(tx pgx.Tx) error {
 		more = false
 		err := tx.QueryRow(ctx, `SELECT FROM evidence_progress WHERE id = 1 AND next = $1 FOR UPDATE SKIP LOCKED`, from).Scan()

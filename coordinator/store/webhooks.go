@@ -105,7 +105,7 @@ func (w *Writer) dueNotices(ctx context.Context, tx pgx.Tx, receiver string, lim
 		return n, err
 	})
 	for i := 0; i < len(notices) && err == nil; i++ {
-		notices[i].Insecure, err = w.insecure(ctx, tx, policies[i])
+		notices[i].Insecure, err = w.isInsecure(ctx, tx, policies[i])
 	}
 	return notices, err
 }
