@@ -25,7 +25,7 @@ func scanJobKey(row pgx.CollectableRow) (jobKey, error) {
 	return k, err
 }
 
-// jobColumns returns keys column by column.
+// jobColumns returns keys as parallel arrays for unnest.
 func jobColumns(keys []jobKey) (releases [][]byte, certificates []string) {
 	for i := range keys {
 		releases, certificates = append(releases, keys[i].release[:]), append(certificates, keys[i].certificate)
@@ -33,12 +33,15 @@ func jobColumns(keys []jobKey) (releases [][]byte, certificates []string) {
 	return releases, certificates
 }
 
-// jobIsReady holds for an open job k that may be taken. Asked job by job, so that
-// looking for some of them, in the order of claimable_at, ends when they are found.
+// jobIsReady is the SQL condition that the open job k may be leased. It is evaluated for
+// one job at a time, so that a scan in the order of claimable_at stops as soon as it has
+// found enough jobs.
 const jobIsReady = `EXISTS (SELECT FROM ready_jobs r WHERE r.release = k.release AND r.certificate = k.certificate OFFSET 0)`
 
-// ClaimJobs leases signing jobs, the longest waiting first: of one release one
-// at a time, and of equal bytes the earliest decision's.
+// ClaimJobs leases up to limit signing jobs for the duration lease, starting with those
+// that have been due longest. A job signs one release with one certificate. The jobs of a
+// release run one at a time. If several releases need a signature over the same bytes, the
+// job of the earliest decision runs first.
 func (w *Writer) ClaimJobs(ctx context.Context, limit int, lease time.Duration) ([]coordinator.Job, error) {
 	var jobs []coordinator.Job
 	err := w.txConfirmed(ctx, "leasing signing jobs", func(tx pgx.Tx) (bool, error) {
@@ -67,6 +70,8 @@ func (w *Writer) ClaimJobs(ctx context.Context, limit int, lease time.Duration) 
 	return jobs, nil
 }
 
+// loadJobs returns the jobs with the given keys, in log order. Each job's Missing lists the
+// artifacts that its certificate still has to sign.
 func loadJobs(ctx context.Context, tx pgx.Tx, keys []jobKey) ([]coordinator.Job, error) {
 	releases, certificates := jobColumns(keys)
 	rows, err := tx.Query(ctx, `
@@ -125,8 +130,9 @@ func scanJob(row pgx.CollectableRow) (coordinator.Job, error) {
 	return j, nil
 }
 
-// RetryJob moves the end of a lease, and notes why there are no signatures yet,
-// unless reason is empty. ErrFenced if the lease was lost before.
+// RetryJob moves the end of the job's lease to the time again. A non-empty reason becomes
+// the release's status text. If a file of the release has been withdrawn, RetryJob cancels
+// the release's jobs. It returns [coordinator.ErrFenced] if the lease is already lost.
 func (w *Writer) RetryJob(ctx context.Context, j coordinator.Job, reason string, again time.Time) error {
 	return w.txAsync(ctx, "ending the lease of a signing job of release "+j.Release.Short(), func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, `SELECT FROM releases WHERE id = $1 FOR NO KEY UPDATE`, j.Release[:]); err != nil {
@@ -143,8 +149,9 @@ func (w *Writer) RetryJob(ctx context.Context, j coordinator.Job, reason string,
 	})
 }
 
-// setWaitReason gives the reason to a job's release, and to later ones with the same bytes, whose jobs
-// are not tried before this one is done.
+// setWaitReason sets reason as the status text of the job's release. It also updates the
+// releases with the same bytes whose jobs have not been tried yet, because they wait for
+// this job.
 func setWaitReason(ctx context.Context, tx pgx.Tx, j coordinator.Job, reason string) error {
 	b := &pgx.Batch{}
 	exec(b, `UPDATE releases SET reason = $2 WHERE id = $1 AND state = 'logged'`, j.Release[:], attest.CleanReason(reason))
@@ -160,8 +167,10 @@ func setWaitReason(ctx context.Context, tx pgx.Tx, j coordinator.Job, reason str
 	return send(ctx, tx, b)
 }
 
-// RefuseJob ends a logged release that will not be signed. If its policy has been superseded, its
-// request gets another attempt. Signatures of other certificates stay. ErrFenced if the lease was lost.
+// RefuseJob expires a logged release that will not be signed, and cancels its open jobs.
+// Signatures by other certificates are kept. If the release's policy has been superseded,
+// its request gets another attempt. RefuseJob returns [coordinator.ErrFenced] if the lease
+// is already lost.
 func (w *Writer) RefuseJob(ctx context.Context, j coordinator.Job, reason string) error {
 	reason = attest.CleanReason(reason)
 	return w.tx(ctx, "ending release "+j.Release.Short(), func(tx pgx.Tx) error {
@@ -183,7 +192,7 @@ func (w *Writer) RefuseJob(ctx context.Context, j coordinator.Job, reason string
 		if err := end.apply(ctx, tx); err != nil {
 			return err
 		}
-		return notify(ctx, tx, coordinator.TopicSign) // releases of the same bytes have waited for this one
+		return notify(ctx, tx, coordinator.TopicSign) // releases with the same bytes may be waiting for this one
 	})
 }
 
@@ -193,8 +202,10 @@ func (w *Writer) Signing(ctx context.Context) (n int, err error) {
 	return n, wrap("counting the releases that wait for signatures", err)
 }
 
-// Unsignable describes at most limit logged releases that need a person, the oldest first: their
-// signatures still fail after a minute, or they were refused in the last week and not requested again.
+// Unsignable returns up to limit logged releases that need an operator's attention, oldest
+// first, and their total number. These are releases whose signing still fails a minute
+// after they were logged, and releases that were refused in the last week and have no later
+// try.
 func (w *Writer) Unsignable(ctx context.Context, limit int) (coordinator.Stuck, error) {
 	var stuck coordinator.Stuck
 	rows, err := w.pool.Query(ctx, `

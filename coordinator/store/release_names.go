@@ -22,14 +22,17 @@ type wantedName struct {
 	release             attest.Digest
 	suite, source, name string
 	sha256              attest.Digest
-	unversioned         bool // a Go program whose name is the same in every version
+	unversioned         bool // from a Go recipe whose file names do not include the version
 }
 
-// reservation is what the closing releases of one transaction ask for.
+// reservation collects the file names that the releases of one transaction need. Within a
+// suite, a file name may only ever have one content. A release holds its names from the
+// closing of its votes, and its decision binds them permanently. If it ends without a
+// decision, the names become free again.
 type reservation struct{ wanted []wantedName }
 
-// add asks for the names of a release. The recipe only improves the advice in a conflict,
-// and may be zero.
+// add adds the names of a release's artifacts to r. recipe only improves the advice in a
+// conflict, and may be zero.
 func (r *reservation) add(release attest.Digest, suite, source string, recipe attest.Recipe, artifacts attest.Artifacts) {
 	unversioned := recipe.Backend == "golang" && recipe.Parameters["names"] == ""
 	for _, a := range artifacts {
@@ -37,17 +40,19 @@ func (r *reservation) add(release attest.Digest, suite, source string, recipe at
 	}
 }
 
-// problem is why a release cannot have a name, or a file at all.
+// problem is the reason why a release cannot be decided with one of its files: the file's
+// name is taken, or the file is withdrawn.
 type problem struct {
 	name   string
-	bound  bool // for good; else an undecided release holds it
+	bound  bool // the problem is permanent; otherwise an undecided release holds the name
 	why    string
-	advice string // what to do if it is for good
+	advice string // appended to why if the problem is permanent
 
-	withdrawn bool // the file was withdrawn; else its name is taken
+	withdrawn bool // the file is withdrawn; otherwise its name is taken
 }
 
-// transition replaces a closing release's transition.
+// transition returns the transition that replaces the closing of the release: a conflict if
+// the problem is permanent, and otherwise another evaluation after reservationPause.
 func (p problem) transition(now attest.Time) coordinator.Transition {
 	if p.bound {
 		return coordinator.Transition{
@@ -62,7 +67,7 @@ func (p problem) transition(now attest.Time) coordinator.Transition {
 	}
 }
 
-// code is the code of a problem that is for good.
+// code returns the reason code of a permanent problem.
 func (p problem) code() policy.ReasonCode {
 	code := policy.ReasonCode{Kind: policy.ReasonFileBlocked}
 	if p.withdrawn {
@@ -71,11 +76,12 @@ func (p problem) code() policy.ReasonCode {
 	return code
 }
 
-// reserve takes the names and returns the releases that cannot have theirs, or whose
-// files were withdrawn. A
-// name is free if nobody has it, or a release had it that ended undecided. The
-// same content of the same source may be shared: that is what architecture
-// independent packages do.
+// reserve reserves the wanted names. It returns a problem for each release that cannot have
+// one of its names, or that has a withdrawn file.
+//
+// A name is free if it was never reserved, or if its release ended without a decision.
+// Releases of the same source may share a name if the content is equal, as
+// architecture-independent packages do.
 func (r *reservation) reserve(ctx context.Context, tx pgx.Tx) (map[attest.Digest]problem, error) {
 	if len(r.wanted) == 0 {
 		return nil, nil
@@ -92,7 +98,7 @@ func (r *reservation) reserve(ctx context.Context, tx pgx.Tx) (map[attest.Digest
 	if err := readOwners(rows, err, owners); err != nil {
 		return nil, err
 	}
-	if len(owners) < len(c.names) { // the others are somebody's; they are locked by now
+	if len(owners) < len(c.names) { // the other names were already held; the INSERT has locked their rows
 		rows, err := tx.Query(ctx, `
 			SELECT n.suite, n.name, n.sha256, n.source, n.held, n.bound
 			  FROM names n JOIN unnest($1::text[], $2::text[]) AS u (suite, name) ON n.suite = u.suite AND n.name = u.name`, c.suites, c.names)
@@ -103,8 +109,9 @@ func (r *reservation) reserve(ctx context.Context, tx pgx.Tx) (map[attest.Digest
 	return r.problems(ctx, tx, owners)
 }
 
-// confirm is reserve for releases that have taken their names. They have them
-// still, unless they shared them with a release that ended meanwhile.
+// confirm is like reserve, for releases that have already reserved their names. It locks
+// the names, and reserves them again if any has become free. That happens if a name was
+// shared with a release that has since ended.
 func (r *reservation) confirm(ctx context.Context, tx pgx.Tx) (map[attest.Digest]problem, error) {
 	c := r.distinctNames()
 	owners := map[fileName]owner{}
@@ -123,10 +130,11 @@ func (r *reservation) confirm(ctx context.Context, tx pgx.Tx) (map[attest.Digest
 	return r.problems(ctx, tx, owners)
 }
 
-// fileName is what the content of one file is bound to.
+// fileName is the primary key of the table names.
 type fileName struct{ suite, name string }
 
-// owner is who has a file name, and with what content.
+// owner is the content and source for which a file name is reserved. held is false once the
+// name is free again, and bound is true once a decision has made the reservation permanent.
 type owner struct {
 	sha256 attest.Digest
 	source string
@@ -134,6 +142,8 @@ type owner struct {
 	bound  bool
 }
 
+// readOwners adds the rows of a query on the table names to the map into. rows and err are
+// the results of the Query call.
 func readOwners(rows pgx.Rows, err error, into map[fileName]owner) error {
 	if err != nil {
 		return err
@@ -147,8 +157,9 @@ func readOwners(rows pgx.Rows, err error, into map[fileName]owner) error {
 	return err
 }
 
-// problems tells which of the releases that ask for names cannot have them, and whose files
-// were withdrawn.
+// problems compares the wanted names with their owners, and returns one problem for each
+// release that has any. It includes the problems from [reservation.blocked], and prefers
+// permanent problems.
 func (r *reservation) problems(ctx context.Context, tx pgx.Tx, owners map[fileName]owner) (map[attest.Digest]problem, error) {
 	problems := map[attest.Digest]problem{}
 	for _, w := range r.wanted {
@@ -182,8 +193,8 @@ func isDistributionPackage(name string) bool {
 	return ok && file.Kind != packaging.Wheel
 }
 
-// blocked returns the problems that a release can get even while it holds its names: a file is
-// withdrawn, or decided under another spelling of its name.
+// blocked returns the problems that can arise even while a release holds its names: a file
+// is withdrawn, or other content was decided under another spelling of its name.
 func (r *reservation) blocked(ctx context.Context, tx pgx.Tx) (map[attest.Digest]problem, error) {
 	problems, err := r.spellingConflicts(ctx, tx)
 	if err != nil {
@@ -196,8 +207,8 @@ func (r *reservation) blocked(ctx context.Context, tx pgx.Tx) (map[attest.Digest
 	return problems, err
 }
 
-// distinctNames returns the wanted names with one for each name, in one order for all
-// transactions, so that they wait for and not on each other.
+// distinctNames sorts r.wanted, and returns one entry for each suite and name. All
+// transactions lock names in this order, which prevents deadlocks.
 func (r *reservation) distinctNames() columns {
 	slices.SortFunc(r.wanted, func(a, b wantedName) int {
 		return cmp.Or(strings.Compare(a.suite, b.suite), strings.Compare(a.name, b.name),
@@ -206,7 +217,7 @@ func (r *reservation) distinctNames() columns {
 	return nameColumns(slices.CompactFunc(slices.Clone(r.wanted), func(a, b wantedName) bool { return a.suite == b.suite && a.name == b.name }))
 }
 
-// columns holds wanted names column by column.
+// columns holds wanted names as parallel arrays for unnest.
 type columns struct {
 	suites, names, sources []string
 	sha256s, releases      [][]byte
@@ -224,7 +235,8 @@ func nameColumns(wanted []wantedName) columns {
 	return c
 }
 
-// freeNames lets go of the names that releases held and ended without a decision.
+// freeNames adds a statement to b that frees the names that releases hold, except those
+// that a decision has bound.
 func freeNames(b *pgx.Batch, releases [][]byte) {
 	exec(b, `UPDATE names SET held = false WHERE release = ANY($1) AND held AND NOT bound`, releases)
 }

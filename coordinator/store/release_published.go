@@ -11,14 +11,16 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// publishedRate selects the rate of the published versions, unless some packages are not counted yet.
+// publishedRate is a query for the reproducibility rate of the published versions. It
+// returns no row while some packages are waiting to be rated.
 const publishedRate = `
 	SELECT COALESCE(sum(n) FILTER (WHERE rated = 'reproduced'), 0)::bigint AS reproduced, COALESCE(sum(n), 0)::bigint AS packages
 	  FROM published_counts WHERE rated IN ('reproduced', 'not-reproduced', 'publisher-differs', 'failed')
 	HAVING NOT EXISTS (SELECT FROM unrated)`
 
-// rankPublished updates the published versions of the packages of up to limit releases, and returns
-// how many releases there were. One replica does it at a time; the others return 0.
+// rankPublished takes up to limit releases from the table unrated, updates the published
+// versions of their packages, and returns the number of releases. Only one replica runs it
+// at a time; the others return 0.
 func (w *Writer) rankPublished(ctx context.Context, limit int) (n int, err error) {
 	err = w.txAsync(ctx, "finding the published versions of packages", func(tx pgx.Tx) error {
 		n = 0
@@ -51,7 +53,8 @@ func (w *Writer) findPublished(ctx context.Context, tx pgx.Tx, packages []*ranke
 	if err != nil {
 		return nil, err
 	}
-	// For most packages the newest version decides, so these tries are read in one query.
+	// Most packages need only the tries of their newest version, so load these in one
+	// query. Other versions are loaded on demand.
 	newest, err := w.loadTries(ctx, tx, packages)
 	if err != nil {
 		return nil, err
@@ -79,7 +82,8 @@ func (w *Writer) findPublished(ctx context.Context, tx pgx.Tx, packages []*ranke
 	return published, nil
 }
 
-// loadOffered returns what the indexes list of each package and what was stored for it, in the same order.
+// loadOffered returns, for each of packages in order, the versions that indexes list and
+// the previously stored published version.
 func loadOffered(ctx context.Context, tx pgx.Tx, packages []*rankedPackage) ([]standing.Package, error) {
 	suites, sources, architectures := packageColumns(packages)
 	rows, err := tx.Query(ctx, `
@@ -107,7 +111,8 @@ func asDigests(values [][]byte) []attest.Digest {
 	return digests
 }
 
-// writePublished stores the published versions, and tells readers of one change in each suite that has any.
+// writePublished stores the published version of each package, and records the rate. For
+// each suite in which something changed, it records one change for readers.
 func writePublished(ctx context.Context, tx pgx.Tx, packages []*rankedPackage, published []standing.Published) error {
 	b := &pgx.Batch{}
 	changed := map[string]attest.Digest{}
@@ -131,7 +136,8 @@ func writePublished(ctx context.Context, tx pgx.Tx, packages []*rankedPackage, p
 	return notify(ctx, tx, topicStandings)
 }
 
-// queuePublished queues a statement that returns a row if it changes what is stored for a package.
+// queuePublished adds a statement to b that stores v as the published version of p, or
+// deletes the row if v is empty. The statement returns a row if it changes anything.
 func queuePublished(b *pgx.Batch, p *rankedPackage, v standing.Published) *pgx.QueuedQuery {
 	if v.Version == "" && v.Refused.IsZero() {
 		return b.Queue(`DELETE FROM published_versions WHERE (source, suite, architecture) = ($1, $2, $3) RETURNING true`, p.source, p.suite, p.architecture)
@@ -140,7 +146,8 @@ func queuePublished(b *pgx.Batch, p *rankedPackage, v standing.Published) *pgx.Q
 	if !v.Refused.IsZero() {
 		refused = v.Refused[:]
 	}
-	// No release of a withdrawn version counts, so the row names the last release of that version.
+	// The row refers to the first release that counts. A withdrawn version has none, so its
+	// row refers to the version's last release.
 	return b.Queue(`
 		INSERT INTO published_versions AS p (source, suite, architecture, version, result, releases, insecure, refused, refused_because, release, opened_at)
 		SELECT $1, $2, $3, $4, $5, COALESCE($6::bytea[], '{}'), $7, $8::bytea, $9, l.id, l.opened_at

@@ -14,16 +14,26 @@ import (
 )
 
 const (
-	// queuedNextAt is the next_at of a queued request.
+	// queuedNextAt is the value of request_progress.next_at for a queued request. It is far
+	// in the future, so that the request is not opened until it leaves the queue.
 	queuedNextAt = `'9999-01-01 00:00Z'`
-	// notQueued says that the row p of request_progress is not queued. An index has this condition.
+	// notQueued is the SQL condition that the row p of request_progress is not queued. It
+	// matches the predicate of a partial index.
 	notQueued = `(p.next_at IS NULL OR p.next_at < ` + queuedNextAt + `)`
 )
 
-// Enqueue is [Writer.Submit] for a coordinator that has a queue. It refuses nothing for the quota.
-// Unless it returns a release or queued, the caller opens the request. A known request that is
-// submitted as urgent becomes urgent. The error is a denial of the bus if the publisher has too
-// many queued or urgent requests.
+// Enqueue stores a request like [Writer.Submit], but queues it instead of refusing it if
+// the publisher is at its quota. It returns the request's newest release if there is one,
+// and reports whether the request is queued. If there is no release and the request is not
+// queued, the caller must open it.
+//
+// The queue has one first-in, first-out lane for each suite, architecture and publisher. A
+// request waits in its lane, without a release or deadline, until [Writer.Dequeue] removes
+// it. An urgent request skips the queue, and a stored request that is submitted again as
+// urgent leaves it.
+//
+// Enqueue returns a [bus.KindDenied] error if the publisher has too many queued or urgent
+// requests.
 func (w *Writer) Enqueue(ctx context.Context, s coordinator.Submission, quota int, urgent bool) (newest *coordinator.Release, queued bool, err error) {
 	err = w.txAsync(ctx, "storing release request", func(tx pgx.Tx) error {
 		stored, err := storeRequest(ctx, tx, s, quota)
@@ -43,14 +53,16 @@ func (w *Writer) Enqueue(ctx context.Context, s coordinator.Submission, quota in
 		if err != nil || !queued {
 			return err
 		}
-		// No opening follows that would take the request to the disk before the publisher gets the reply.
+		// The commit is asynchronous, and no opening follows that would flush it. Make the
+		// queued request durable before the publisher gets the reply.
 		_, err = tx.Exec(ctx, awaitStandby)
 		return err
 	})
 	return newest, queued, err
 }
 
-// joinQueue gives a request its place, unless nothing could make it wait. The caller has the
+// joinQueue appends the request s to its lane, unless it can be opened at once. It returns
+// a [bus.KindDenied] error if the publisher's queue is full. The caller holds the
 // publisher's lock, so the limit is exact.
 func joinQueue(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quota int, withinQuota bool) error {
 	r := s.Request
@@ -65,6 +77,8 @@ func joinQueue(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quota i
 		return bus.Errorf(bus.KindDenied, "the queue is full: publisher %s has %d requests in it, and a quota of %d allows %d; "+
 			"submit again when some are opened, withdraw some, or use --urgent for a fix that cannot wait", r.Publisher, length, quota, quota*backlog.PerQuota)
 	}
+	// Skip the queue if nothing could make the request wait: the publisher is below its
+	// quota and has no queued requests, and no rebuilder reports its capacity.
 	if withinQuota && length == 0 && !slotsKnown {
 		return nil
 	}
@@ -75,8 +89,10 @@ func joinQueue(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quota i
 	return send(ctx, tx, b)
 }
 
-// markUrgent takes an unfinished request out of the queue, and has rebuilders take it first. A
-// request counts against the limit once. A request that a restore has paused is refused.
+// markUrgent marks an unfinished request as urgent and removes it from the queue.
+// Rebuilders take urgent releases first. Marking a request again has no effect, and does
+// not count against the publisher's limit. markUrgent returns an error if that limit is
+// exceeded, or if a restore has paused the request.
 func markUrgent(ctx context.Context, tx pgx.Tx, s coordinator.Submission) error {
 	var paused bool
 	if err := tx.QueryRow(ctx, `SELECT wanted AND paused FROM request_progress WHERE request = $1`, s.Digest[:]).Scan(&paused); err != nil {
@@ -90,6 +106,7 @@ func markUrgent(ctx context.Context, tx pgx.Tx, s coordinator.Submission) error 
 	if err != nil || marked.RowsAffected() == 0 {
 		return err
 	}
+	// The count includes this request. If it is too high, the error rolls the update back.
 	var recent int
 	var oldest time.Time
 	if err := tx.QueryRow(ctx, `
@@ -110,7 +127,8 @@ func isQueued(ctx context.Context, tx pgx.Tx, request attest.Digest) (queued boo
 	return queued, err
 }
 
-// IsQueued reports whether a request is in the queue. If it is, no crash or failover loses it.
+// IsQueued reports whether a request is in the queue. If it is, the request is durable: no
+// crash or failover can lose it.
 func (w *Writer) IsQueued(ctx context.Context, request attest.Digest) (queued bool, err error) {
 	err = w.tx(ctx, "looking for request "+request.Short()+" in the queue", func(tx pgx.Tx) error {
 		queued, err = isQueued(ctx, tx, request)
@@ -119,13 +137,17 @@ func (w *Writer) IsQueued(ctx context.Context, request attest.Digest) (queued bo
 	return queued, err
 }
 
-// Dequeue takes the request out of the queue that choose names, and returns nil if it names none.
-// The caller opens the request. After fresh, [Writer.Unopened] returns it, in case the caller has died.
+// Dequeue removes at most one request from the queue, and returns it. It passes the queue's
+// state to choose, which picks the head of a lane. Dequeue returns nil if choose picks
+// none, or if the picked request can no longer be opened.
 //
-// Coordinators choose one after the other, and each counts what the others have taken.
+// The caller must open the returned request. In case the caller crashes, [Writer.Unopened]
+// returns the request after the duration fresh.
 func (w *Writer) Dequeue(ctx context.Context, fresh time.Duration, choose func(backlog.State) (backlog.Head, bool)) (taken *coordinator.Submission, err error) {
 	err = w.txAsync(ctx, "taking a request out of the queue", func(tx pgx.Tx) error {
 		taken = nil
+		// Coordinators dequeue one at a time, so that the state that each reads includes
+		// the requests that the others have taken.
 		if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended('the queue', 0))`); err != nil {
 			return err
 		}
@@ -137,11 +159,13 @@ func (w *Writer) Dequeue(ctx context.Context, fresh time.Duration, choose func(b
 		if !chosen {
 			return nil
 		}
-		// The request may have been withdrawn, paused or marked as urgent since it was read.
+		// Remove the request from the queue, unless it was withdrawn or paused since the
+		// state was read. It may also have left the queue as urgent.
 		b := &pgx.Batch{}
 		exec(b, `
 			WITH due AS (UPDATE request_progress SET next_at = now() + $2::interval WHERE request = $1 AND wanted AND NOT paused RETURNING request)
 			DELETE FROM queue WHERE request = (SELECT request FROM due)`, head.Request[:], fresh)
+		// Updating served_at moves the lane, and its suite, to the back of the rotation.
 		exec(b, `UPDATE queue_lanes SET served_at = clock_timestamp() WHERE (suite, architecture, publisher) = ($1, $2, $3)`,
 			head.Suite, head.Architecture, head.Publisher)
 		if err := send(ctx, tx, b); err != nil {
@@ -157,7 +181,8 @@ func (w *Writer) Dequeue(ctx context.Context, fresh time.Duration, choose func(b
 	return taken, err
 }
 
-// Backlog returns what decides which request leaves the queue next.
+// Backlog returns the state from which [Writer.Dequeue] chooses: the heads of the lanes,
+// the publishers' loads and the rebuilders' capacity.
 func (w *Writer) Backlog(ctx context.Context) (state backlog.State, err error) {
 	err = w.txAsync(ctx, "reading what the queue waits for", func(tx pgx.Tx) error {
 		state, err = readBacklog(ctx, tx)
@@ -166,7 +191,12 @@ func (w *Writer) Backlog(ctx context.Context) (state backlog.State, err error) {
 	return state, err
 }
 
+// readBacklog reads the queue's state. If no lane has a head, it does not read the loads
+// and rebuilders.
 func readBacklog(ctx context.Context, tx pgx.Tx) (s backlog.State, err error) {
+	// The head of a lane is its oldest request that is not paused. The order implements
+	// taking turns: first the suite that was served longest ago, and within it the
+	// publisher that was served longest ago.
 	rows, err := tx.Query(ctx, `
 		SELECT l.suite, l.architecture, l.publisher, head.request
 		  FROM (SELECT *, max(served_at) OVER (PARTITION BY suite, architecture) AS suite_served_at FROM queue_lanes) l
@@ -190,7 +220,13 @@ func readBacklog(ctx context.Context, tx pgx.Tx) (s backlog.State, err error) {
 	return s, err
 }
 
-// selectLoads names its columns as the fields of [backlog.Load].
+// selectLoads is a query for the number of requests in each lane that count against the
+// publisher's quota. Its columns are named after the fields of [backlog.Load].
+//
+// The first branch finds the requests that are not queued and wait for an attempt to be
+// opened; they are starting unless they wait for a delayed retry. The second finds the
+// releases that are building, and for which fewer operators than the threshold have
+// reported.
 const selectLoads = `
 	WITH started (request, starting) AS (
 	     SELECT request, attempts = 0 OR next_at IS NULL OR next_at <= now()
@@ -203,10 +239,14 @@ const selectLoads = `
 	       count(*) AS "Started", count(*) FILTER (WHERE starting) AS "Starting"
 	  FROM started s JOIN requests q ON q.digest = s.request GROUP BY 1, 2, 3`
 
-// selectRebuilders names its columns as the fields of [backlog.Rebuilder]. $1 is the name of a scheduled
-// agent, and $2 is the time after which a silent agent is missing.
+// selectRebuilders is a query for each rebuilder's slots and unanswered releases. Its
+// columns are named after the fields of [backlog.Rebuilder]. $1 is the agent name that
+// scheduled rebuilders use, and $2 is the time without a heartbeat after which an agent is
+// missing.
 //
-// A task that a rebuilder has refused gets no answer. It must not take up room until its deadline.
+// A rebuilder never answers a task that it has refused, and that task must not take up its
+// capacity until the deadline. So a release that was opened before the rebuilder last
+// caught up (see [Writer.NoteWork]) counts only while an agent is building it.
 const selectRebuilders = `
 	WITH fleet AS (
 	     SELECT rebuilder, max(caught_up_at) AS caught_up_at,
@@ -218,10 +258,12 @@ const selectRebuilders = `
 	  LEFT JOIN unanswered u ON u.rebuilder = f.rebuilder AND (f.caught_up_at IS NULL OR u.opened_at >= f.caught_up_at OR ` + isBeingBuilt + `)
 	 GROUP BY 1, 2, 3, 4`
 
-// isBeingBuilt says that an agent builds the release of the row u of unanswered.
+// isBeingBuilt is the SQL condition that an agent of the rebuilder is building the release
+// in the row u of the view unanswered.
 const isBeingBuilt = `EXISTS (SELECT FROM agents a WHERE a.rebuilder = u.rebuilder AND NOT a.stopped AND u.release::bytea = ANY(a.releases))`
 
-// UrgentFor returns the urgent releases that a rebuilder has neither answered nor begun.
+// UrgentFor returns the urgent releases that rebuilder has neither answered nor started to
+// build, oldest first.
 func (w *Writer) UrgentFor(ctx context.Context, rebuilder string) ([]attest.Digest, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT u.release FROM request_progress p JOIN unanswered u ON u.request = p.request
@@ -243,12 +285,13 @@ func (w *Writer) Request(ctx context.Context, request attest.Digest) (coordinato
 	return found[0], nil
 }
 
-// WithdrawRequest stops a request and its undecided release, without an entry in the log. If the
-// request is opened afterwards, that release is withdrawn from its start. The error is
-// [coordinator.ErrTooLate] if a release of the request is decided, or if its last one has failed.
+// WithdrawRequest withdraws a request and its undecided release, without a log entry. If a
+// request that has no release yet is opened afterwards, that release is withdrawn from the
+// start. WithdrawRequest returns [coordinator.ErrTooLate] if the request's release is
+// decided, or if its last attempt has failed.
 func (w *Writer) WithdrawRequest(ctx context.Context, request attest.Digest, reason string) error {
 	return w.tx(ctx, "withdrawing request "+request.Short(), func(tx pgx.Tx) error {
-		// Releases before their request, the order in which verdicts lock them.
+		// Lock the releases before their request. Evaluations lock in the same order.
 		if _, err := tx.Exec(ctx, `
 			SELECT FROM releases WHERE id IN (SELECT id FROM openings WHERE request = $1) ORDER BY id FOR NO KEY UPDATE`, request[:]); err != nil {
 			return err

@@ -12,18 +12,23 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Submit stores a request, or finds what came of it before. quota bounds how
-// many requests of one publisher are open; repeating a known one costs nothing.
-// The error is a coordinator.MissingFiles if files of a new one are not there, and a
-// conflict of the bus if its version is open or decided with another Git commit.
-// It does not wait for the disk, so that one publisher's requests wait for each
-// other only a moment: the opening that follows takes it to the disk, and before
-// that nobody was told anything.
+// Submit stores the request s, and reports whether it is new. If the request already has
+// releases, Submit returns the newest. quota limits the publisher's unfinished requests;
+// repeating a request that is under way does not count.
+//
+// It returns [coordinator.ErrQuota] if the quota is reached, [coordinator.MissingFiles] if
+// files of the request are not uploaded, and a [bus.KindConflict] error if the version is
+// already open or decided with another Git commit.
+//
+// The commit is asynchronous, so that the publisher's lock is held only briefly. The
+// opening that follows makes the request durable, and the publisher gets no reply before
+// that.
 func (w *Writer) Submit(ctx context.Context, s coordinator.Submission, quota int) (newest *coordinator.Release, created bool, err error) {
 	err = w.txAsync(ctx, "storing release request", func(tx pgx.Tx) error {
 		stored, err := storeRequest(ctx, tx, s, quota)
 		newest, created = stored.newest, stored.created
-		// The publisher would upload missing files in vain.
+		// Report the quota before missing files, so that the publisher does not upload in
+		// vain.
 		if _, missing := errors.AsType[coordinator.MissingFiles](err); (stored.started || missing) && !stored.withinQuota {
 			return coordinator.ErrQuota
 		}
@@ -35,29 +40,35 @@ func (w *Writer) Submit(ctx context.Context, s coordinator.Submission, quota int
 	return newest, created, nil
 }
 
-// storedRequest is what [storeRequest] has found or done.
+// storedRequest is the result of [storeRequest].
 type storedRequest struct {
 	newest      *coordinator.Release // nil if the request has none
 	created     bool                 // the request is new
-	started     bool                 // it is new, or it was given up and is wanted again
+	started     bool                 // the request is new, or was abandoned and is now revived
 	withinQuota bool                 // its publisher had fewer unfinished requests than the quota
 }
 
-// storeRequest takes the publisher's lock, and stores a request unless it is under way.
+// storeRequest takes the publisher's lock, and stores the request s unless it is already
+// under way. It does not enforce the quota.
+//
+// The table request_progress tracks each request. The flag open means that the request is
+// unfinished, and wanted means that its next attempt has yet to be opened. attempts is the
+// number of its openings.
 func storeRequest(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quota int) (stored storedRequest, _ error) {
-	// Serialises one publisher's submissions, so that its limits are exact.
+	// Serialize the publisher's submissions, so that its limits are exact.
 	if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended($1, 0))`, "quota of "+s.Request.Publisher); err != nil {
 		return stored, err
 	}
 	release, err := newestOf(ctx, tx, s.Digest)
 	if err == nil {
-		_, err := tx.Exec(ctx, awaitStandby) // no opening follows that would wait
+		_, err := tx.Exec(ctx, awaitStandby) // no opening follows that would wait for the standby
 		return storedRequest{newest: release}, err
 	}
 	if !errors.Is(err, pgx.ErrNoRows) {
 		return stored, err
 	}
-	// Another replica may have opened it since that query. Its row then looks as if it was given up.
+	// Another replica may have opened the request since that query. wanted is then false,
+	// as for an abandoned request, so check attempts too.
 	var known, underWay bool
 	if err := tx.QueryRow(ctx, `
 		SELECT count(*) < $2, EXISTS (SELECT FROM requests WHERE digest = $3),
@@ -82,7 +93,7 @@ func storeRequest(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quot
 	} else if len(missing) > 0 {
 		return stored, coordinator.MissingFiles(missing)
 	}
-	if known { // given up before it was ever opened
+	if known { // abandoned before its first opening
 		_, err = tx.Exec(ctx, `
 			UPDATE request_progress SET wanted = true, open = true, reason = '', urgent_at = NULL WHERE request = $1 AND NOT withdrawn`, s.Digest[:])
 		err = errors.Join(err, notify(ctx, tx, coordinator.TopicRetry))
@@ -97,8 +108,9 @@ func storeRequest(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quot
 	return stored, err
 }
 
-// replaceSignature gives a stored request the signature with which it was submitted again, unless the request
-// has been opened. Its publisher may have a new key, and rebuilders would refuse a task with the old signature.
+// replaceSignature replaces the envelope of a stored request with the resubmitted one,
+// unless the request has been opened. The publisher may have a new key, and rebuilders
+// would refuse a task with the old signature.
 func replaceSignature(ctx context.Context, tx pgx.Tx, s coordinator.Submission) error {
 	encoded, err := s.Envelope.Encode()
 	if err != nil {
@@ -130,15 +142,15 @@ func insertRequest(ctx context.Context, tx pgx.Tx, s coordinator.Submission) err
 		}
 	}
 	exec(b, `INSERT INTO request_progress (request, publisher) VALUES ($1::bytea, $2)`, s.Digest[:], r.Publisher)
-	// No notification: whoever submits opens the first attempt right away. After
-	// a crash in between, the next look at what is wanted does.
+	// No notification is needed, because the submitting coordinator opens or queues the
+	// request itself. If it crashes first, Unopened returns the request.
 	return send(ctx, tx, b)
 }
 
-// Unopened returns requests whose next attempt must be opened, with the number
-// of that attempt. Whoever submits a request opens its first attempt right away,
-// so that one is left out until the request was stored for as long as fresh.
-// Requests in the queue are left out too.
+// Unopened returns up to limit requests whose next attempt is due to be opened, oldest
+// first, and the number of each attempt. It omits queued and paused requests. It also omits
+// a first attempt until the request is older than fresh, because the submitting coordinator
+// normally opens it at once.
 func (w *Writer) Unopened(ctx context.Context, limit int, fresh time.Duration) ([]coordinator.Submission, []int, error) {
 	rows, err := w.pool.Query(ctx, selectSubmission+`
 		 WHERE p.wanted AND NOT p.paused AND (p.next_at IS NULL OR p.next_at <= clock_timestamp()) AND `+notQueued+`
@@ -147,6 +159,8 @@ func (w *Writer) Unopened(ctx context.Context, limit int, fresh time.Duration) (
 	return submissions, attempts, wrap("reading requests that wait for an attempt", err)
 }
 
+// selectSubmission is the start of a query for the columns that [collectSubmissions]
+// expects.
 const selectSubmission = `
 	SELECT q.digest, q.envelope, p.attempts + 1, c.salt, c.set_digest, c.files
 	  FROM request_progress p JOIN requests q ON q.digest = p.request LEFT JOIN claims c ON c.request = p.request `
@@ -179,13 +193,14 @@ func (w *Writer) Abandon(ctx context.Context, request attest.Digest, reason stri
 			UPDATE request_progress SET wanted = false, open = false, reason = $2 WHERE request = $1 AND wanted`, request[:], attest.CleanReason(reason)); err != nil {
 			return err
 		}
-		// No state changed, but whoever waits for a next attempt waits in vain now.
+		// No release has changed its state, but clients may be waiting for the next
+		// attempt.
 		return notify(ctx, tx, coordinator.TopicEvents)
 	})
 }
 
-// referenceFiles stores which files belong to a release request. They stay while it is open,
-// and after each opening until the time that the opening gives.
+// referenceFiles records which uploaded files belong to the request s. They are kept while
+// the request is open, and at least until the time that its latest opening has set.
 func referenceFiles(ctx context.Context, tx pgx.Tx, s coordinator.Submission) error {
 	digests, sizes := fileColumns(s.Files)
 	b := &pgx.Batch{}
@@ -196,8 +211,9 @@ func referenceFiles(ctx context.Context, tx pgx.Tx, s coordinator.Submission) er
 	return send(ctx, tx, b)
 }
 
-// EarlierFiles returns the files of the newest request of the same publisher for the same
-// release that has these sources among them. They may not be kept any more.
+// EarlierFiles returns the files of the newest stored request that has the same publisher,
+// suite, source, version and architecture as r, and whose files include all of sources. The
+// files' contents may have been deleted since.
 func (w *Writer) EarlierFiles(ctx context.Context, r attest.Request, sources []attest.Source) ([]bus.RepositoryFile, error) {
 	digests := make([][]byte, len(sources))
 	for i := range sources {

@@ -10,11 +10,12 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Reword writes down what a judge now says of up to limit releases whose state no
-// vote changes any more, and that got statements since. Each is judged as of the
-// time at which its votes were closed or it ended. If that explains its state, its
-// explanation is the judge's; else something other than votes ended it, and the
-// reason that was given then stays.
+// Reword updates the explanations of up to limit releases that received statements after
+// voting closed or the release ended, and returns how many releases it processed. It never
+// changes a release's state.
+//
+// It calls judge with the time of that event. If the result does not match the stored
+// state, something other than votes ended the release, and the stored explanation is kept.
 func (w *Writer) Reword(ctx context.Context, limit int, judge func(coordinator.Case, attest.Time) coordinator.Transition) (n int, err error) {
 	err = w.txAsync(ctx, "updating explanations after late statements", func(tx pgx.Tx) error {
 		type settled struct {

@@ -11,22 +11,26 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/spelling"
 )
 
-// shortName is the name under which users get a file of a release.
+// shortName identifies a file of a release by the name under which users download it.
 type shortName struct {
 	release attest.Digest
 	name    string
 }
 
-// namesake is a decided file with the short name of a file that a release wants.
+// namesake is a decided file that has the same short name as a wanted file. wantedSource
+// and wantedVersion describe the release of the wanted file.
 type namesake struct {
 	spelling.File
 
 	wantedSource, wantedVersion string
 }
 
-// spellingConflicts returns the problems of releases with a file that is decided with other content, under
-// another spelling of its name. Undecided names are not compared: if two such releases close at
-// once, the signer decides one, and [endBlocked] then ends the other.
+// spellingConflicts returns a problem for each release with a file for which other content
+// was decided under another spelling of its name, such as the short name instead of the
+// qualified name.
+//
+// It does not compare undecided names. If two conflicting releases close at the same time,
+// the signer decides one, and [endBlocked] then ends the other.
 func (r *reservation) spellingConflicts(ctx context.Context, tx pgx.Tx) (map[attest.Digest]problem, error) {
 	namesakes, err := r.namesakes(ctx, tx)
 	if err != nil {
@@ -41,11 +45,13 @@ func (r *reservation) spellingConflicts(ctx context.Context, tx pgx.Tx) (map[att
 	return problems, nil
 }
 
-// contradiction says which decided file contradicts the wanted file, "" if none does.
+// contradiction returns a message that names a file in namesakes that conflicts with w, or
+// "" if there is none.
 func (w wantedName) contradiction(namesakes []namesake) (why string) {
 	for _, n := range namesakes {
 		file := spelling.File{Source: n.wantedSource, Version: n.wantedVersion, Name: w.name, SHA256: w.sha256}
-		// Earlier coordinators accepted both spellings. Each keeps its content, and may be signed again.
+		// Older coordinators accepted both spellings. A spelling that is already decided
+		// keeps its content, and may be signed again.
 		if n.Name == w.name && file.IsOfSameVersion(n.File) {
 			return ""
 		}
@@ -56,14 +62,18 @@ func (w wantedName) contradiction(namesakes []namesake) (why string) {
 	return why
 }
 
-// namesakes returns the decided files that have the short name of a wanted file: those whose
-// name is not qualified, and those that the same source has from Git.
+// namesakes returns the decided files of the same suite that have the short name of a
+// wanted file. These are files that were decided under the short name itself, and files
+// with a qualified name from Git releases of the same source.
 func (r *reservation) namesakes(ctx context.Context, tx pgx.Tx) (map[shortName][]namesake, error) {
 	c := nameColumns(r.wanted)
 	for i, name := range c.names {
 		c.names[i] = outputname.Short(name)
 	}
-	// OFFSET 0 has PostgreSQL use the indexes, also with a plan from when the tables were small.
+	// The two branches of the union find the two kinds of files. The regular expressions
+	// normalize the source's name, and strip the three qualifiers from a qualified name.
+	// OFFSET 0 makes PostgreSQL use the indexes, even with a plan from when the tables were
+	// small.
 	rows, err := tx.Query(ctx, `
 		SELECT u.release, q.source, q.version, n.name, n.sha256, holder.source, holder.version
 		  FROM (SELECT release, array_agg(name) AS names FROM unnest($1::bytea[], $2::text[]) AS w (release, name) GROUP BY release) u

@@ -13,21 +13,23 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// rankedPackage is a package whose standing is worked out.
+// rankedPackage is a package whose standing is being computed. The standing is the result
+// that the dashboard shows for the package's newest version.
 type rankedPackage struct {
 	suite, source, architecture string
 
 	order    func(a, b string) int
-	changed  attest.Digest  // one of its releases
-	versions []string       // that may be the newest, in ascending order
-	counted  []standing.Try // of the last of them
-	rerated  bool           // only the way in which the rate counts it has changed
+	changed  attest.Digest  // one of its releases that has changed
+	versions []string       // candidates for the newest version, in ascending order
+	counted  []standing.Try // the tries that count for the last of versions
+	rerated  bool           // its rating has changed, but not its releases or result
 }
 
 func (p *rankedPackage) lastVersion() string { return p.versions[len(p.versions)-1] }
 
-// Rank updates the standings and the published versions of the packages of up to limit releases that
-// have changed, and returns how many releases there were. One replica does it at a time; the others return 0.
+// Rank updates the standings and the published versions of the packages of up to limit
+// changed releases, and returns how many releases it processed. Only one replica runs it at
+// a time; the others return 0.
 func (w *Writer) Rank(ctx context.Context, limit int) (n int, err error) {
 	newest, err := w.rankNewest(ctx, limit)
 	if err != nil {
@@ -74,7 +76,8 @@ func (w *Writer) rankNewest(ctx context.Context, limit int) (n int, err error) {
 	return n, err
 }
 
-// loadVersions returns the packages of some releases, with all their versions.
+// loadVersions returns the distinct packages of releases, each with all its versions in
+// ascending order.
 func loadVersions(ctx context.Context, tx pgx.Tx, releases []attest.Digest) ([]*rankedPackage, error) {
 	rows, err := tx.Query(ctx, `
 		SELECT p.suite, p.source, p.architecture, p.id,
@@ -93,7 +96,7 @@ func loadVersions(ctx context.Context, tx pgx.Tx, releases []attest.Digest) ([]*
 	})
 }
 
-// packageColumns returns packages column by column.
+// packageColumns returns packages as parallel arrays for unnest.
 func packageColumns(packages []*rankedPackage) (suites, sources, architectures []string) {
 	for _, p := range packages {
 		suites = append(suites, p.suite)
@@ -103,8 +106,9 @@ func packageColumns(packages []*rankedPackage) (suites, sources, architectures [
 	return suites, sources, architectures
 }
 
-// loadTries returns the tries of the last version of each package, in the same order. Of each request
-// only the last attempt can count.
+// loadTries returns, for each of packages in order, the tries of its last version. It
+// includes only the last attempt of each request, and omits withdrawn requests and logged
+// releases with a withdrawn file.
 func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*rankedPackage) ([][]standing.Try, error) {
 	suites, sources, architectures := packageColumns(packages)
 	var versions []string
@@ -176,7 +180,8 @@ func resultOf(state coordinator.State, wanted, differs bool) standing.Result {
 	return standing.Failed
 }
 
-// writeStandings stores the standings, and tells readers of one change in each suite that has any.
+// writeStandings stores the standings of packages. If any has changed, it records the rate,
+// and one change for readers in each affected suite.
 func writeStandings(ctx context.Context, tx pgx.Tx, packages []*rankedPackage) error {
 	b := &pgx.Batch{}
 	changed := map[string]attest.Digest{}
@@ -194,8 +199,9 @@ func writeStandings(ctx context.Context, tx pgx.Tx, packages []*rankedPackage) e
 	}
 	b = &pgx.Batch{}
 	recordRate(b, "rate_history", newestRate)
-	// The lists for rebuilderd's clients are kept until this time changes. Only a late vote or a
-	// later try changes the comparison of a file without changing its row among the packages.
+	// The lists for rebuilderd's clients are cached until this time changes. A late vote or
+	// a later try can change a file's rating without changing its row in the table
+	// packages, so advance the time here.
 	exec(b, `
 		UPDATE package_list SET changed_at = GREATEST(date_trunc('second', clock_timestamp()), changed_at + interval '1 second')
 		 WHERE $1`, slices.ContainsFunc(packages, func(p *rankedPackage) bool { return p.rerated }))
@@ -206,13 +212,15 @@ func writeStandings(ctx context.Context, tx pgx.Tx, packages []*rankedPackage) e
 	return notify(ctx, tx, topicStandings)
 }
 
-// newestRate selects the rate of the newest versions.
+// newestRate is a query for the reproducibility rate of the newest versions.
 const newestRate = `
 	SELECT COALESCE(sum(n) FILTER (WHERE rated = 'reproduced'), 0)::bigint AS reproduced, COALESCE(sum(n), 0)::bigint AS packages
 	  FROM standing_counts WHERE rated <> 'built-once'`
 
-// recordRate adds the rate that a query selects to a history, if it has changed. Of a day that is long past,
-// only the last rate stays. The very first rate stays too, because the chart begins with it.
+// recordRate adds statements to b that append the result of the query rate to the table
+// history, if it differs from the last entry. They also thin out entries that are older
+// than 30 days to the last of each day. The very first entry is kept, because the chart
+// begins with it.
 func recordRate(b *pgx.Batch, history, rate string) {
 	exec(b, `
 		INSERT INTO `+history+`
@@ -226,11 +234,12 @@ func recordRate(b *pgx.Batch, history, rate string) {
 		        WHERE previous IS NOT NULL AND (at AT TIME ZONE 'UTC')::date = (next AT TIME ZONE 'UTC')::date))`)
 }
 
-// topicStandings is for dashboards, which read again after any notification.
+// topicStandings wakes dashboards, which reload after any notification.
 const topicStandings coordinator.Topic = "standings"
 
-// queueStanding queues a statement that returns a row if it changes the standing of a package.
-// The row says whether the same releases are now rated differently.
+// queueStanding adds a statement to b that stores the standing of p, or deletes it if no
+// try counts. The statement returns a row if it changes anything. That row is true if the
+// rating has changed while the releases and the result have not.
 func queueStanding(b *pgx.Batch, p *rankedPackage) *pgx.QueuedQuery {
 	if len(p.counted) == 0 {
 		return b.Queue(`DELETE FROM standings WHERE (source, suite, architecture) = ($1, $2, $3) RETURNING false`, p.source, p.suite, p.architecture)
@@ -257,7 +266,8 @@ func queueStanding(b *pgx.Batch, p *rankedPackage) *pgx.QueuedQuery {
 		worst.Result.String(), worst.Release[:], worst.Opened.Time(), column(releases), signed, insecure)
 }
 
-// isInsecure reports whether a stored policy is marked as insecure. It reads each policy once.
+// isInsecure reports whether the stored policy with the digest d is marked as insecure. It
+// caches the result.
 func (w *Writer) isInsecure(ctx context.Context, q querier, d attest.Digest) (bool, error) {
 	if marked, known := w.insecureByPolicy.Load(d); known {
 		return marked == true, nil

@@ -9,12 +9,14 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// publishMargin allows for a task that went to the lost stream, and was marked as published only when
-// the new one existed. The bus drops a task that it got so recently.
+// publishMargin covers a task that was sent to the lost stream, but was marked as published
+// only after the new stream was created. Republishing a recent task is harmless, because
+// the bus drops the duplicate.
 const publishMargin = 30 * time.Second
 
-// TasksLost has the tasks of open releases published again, if they are older than the stream
-// that should hold them.
+// TasksLost schedules tasks for republication after the bus has lost its stream. It affects
+// the open releases whose tasks were published before the current stream was created,
+// streamAge ago.
 func (w *Writer) TasksLost(ctx context.Context, streamAge time.Duration) error {
 	return w.txWithRetries(ctx, "marking tasks as lost", pgx.TxOptions{}, func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, `UPDATE releases SET announced_at = NULL WHERE id IN (

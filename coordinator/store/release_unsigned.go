@@ -12,14 +12,15 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Bounds of what one transaction looks through for decisions without evidence.
+// Limits on how much of the log one call of queueUnsigned scans.
 const (
 	unsignedScan            = 10_000 // log entries
 	unsignedScanCheckpoints = 1_000
 )
 
-// ClaimUnsigned leases decisions that have been in the published log for a time,
-// and have no evidence, the longest waiting first.
+// ClaimUnsigned leases up to limit decisions that still have no evidence bundle after being
+// published for the duration after, starting with those that have been due longest. The
+// caller builds evidence without signatures for them; see [Writer.StoreUnsigned].
 func (w *Writer) ClaimUnsigned(ctx context.Context, after time.Duration, limit int, lease time.Duration) ([]coordinator.Unsigned, error) {
 	for more := true; more; {
 		var err error
@@ -52,9 +53,10 @@ func (w *Writer) ClaimUnsigned(ctx context.Context, after time.Duration, limit i
 	return claimed, nil
 }
 
-// queueUnsigned moves the mark to the end of what has been published for long
-// enough, and notes the decisions it passes that have no evidence. It reports
-// whether there may be more; if another replica is at it, there is not.
+// queueUnsigned advances a cursor over one batch of the log entries that have been
+// published for the duration after, and queues the decisions among them that have no
+// evidence. It reports whether more entries may remain. It reports false if another replica
+// is scanning.
 func (w *Writer) queueUnsigned(ctx context.Context, after time.Duration) (more bool, err error) {
 	const what = "scanning the log for decisions without evidence"
 	var from, oldEnough int64
@@ -98,8 +100,8 @@ func scanUnsigned(row pgx.CollectableRow) (coordinator.Unsigned, error) {
 	return u, nil
 }
 
-// StoreUnsigned stores the evidence of a decision that nothing was signed on.
-// Evidence that is there stays: it holds signatures, or is the same.
+// StoreUnsigned stores the evidence bundle of a decision that has no signatures. An
+// existing bundle is kept, because it either has signatures or is equal.
 func (w *Writer) StoreUnsigned(ctx context.Context, release attest.Digest, bundle []byte) error {
 	return w.tx(ctx, "storing the evidence of release "+release.Short(), func(tx pgx.Tx) error {
 		b := &pgx.Batch{}
