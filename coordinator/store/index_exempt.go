@@ -16,7 +16,7 @@ import (
 // precedence for any of the files, and [coordinator.ErrExists] if a is already stored.
 func (w *Writer) Exempt(ctx context.Context, d attest.Digest, a attest.Approval, policy uint64, entry coordinator.Entry) error {
 	return w.tx(ctx, "exempting files by approval "+d.Short(), func(tx pgx.Tx) error {
-		if err := underNewest(ctx, tx, policy); err != nil {
+		if err := lockNewestPolicy(ctx, tx, policy); err != nil {
 			return err
 		}
 		for _, file := range a.Digests {

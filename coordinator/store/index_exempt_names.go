@@ -19,7 +19,7 @@ import (
 // precedence for any of the names, and [coordinator.ErrExists] if x is already stored.
 func (w *Writer) ExemptNames(ctx context.Context, d attest.Digest, x attest.NameExemption, policy uint64, entry coordinator.Entry) error {
 	return w.tx(ctx, "exempting packages by approval "+d.Short(), func(tx pgx.Tx) error {
-		if err := underNewest(ctx, tx, policy); err != nil {
+		if err := lockNewestPolicy(ctx, tx, policy); err != nil {
 			return err
 		}
 		if err := checkNotSuperseded(ctx, tx, x); err != nil {

@@ -16,7 +16,7 @@ import (
 // newest policy, and [coordinator.ErrExists] if the approval is already stored.
 func (w *Writer) PermitRollback(ctx context.Context, d attest.Digest, r attest.Rollback, under *policy.Version, entry coordinator.Entry) error {
 	return w.tx(ctx, "permitting a rollback by approval "+d.Short(), func(tx pgx.Tx) error {
-		if err := underNewest(ctx, tx, under.Serial); err != nil {
+		if err := lockNewestPolicy(ctx, tx, under.Serial); err != nil {
 			return err
 		}
 		var known bool

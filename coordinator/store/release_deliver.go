@@ -133,8 +133,8 @@ func (w *Writer) DropCopies(ctx context.Context, limit int64) error {
 		SELECT c.id FROM delivery_copies c JOIN embargoes e ON e.release = c.release
 		 WHERE c.until <= now() OR CASE c.state
 		       WHEN 'whole' THEN e.over
-		       WHEN 'failed' THEN c.used_at < now() - `+failureStays+`
-		       ELSE c.used_at < now() - `+partialStays+` OR EXISTS (SELECT FROM agreed_copies g WHERE g.release = c.release AND g.name = c.name)
+		       WHEN 'failed' THEN c.used_at < now() - `+failureRetention+`
+		       ELSE c.used_at < now() - `+partialRetention+` OR EXISTS (SELECT FROM agreed_copies g WHERE g.release = c.release AND g.name = c.name)
 		       END
 		EXCEPT SELECT k.id FROM kept k JOIN delivery_copies c ON c.id = k.id WHERE c.until > now()`, limit)
 	unneeded, err := collect(rows, err, pgx.RowTo[int64])

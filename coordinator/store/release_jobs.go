@@ -145,7 +145,7 @@ func (w *Writer) RetryJob(ctx context.Context, j coordinator.Job, reason string,
 		if reason != "" {
 			err = setWaitReason(ctx, tx, j, reason)
 		}
-		return errors.Join(err, suspend(ctx, tx, j.Release))
+		return errors.Join(err, suspendJobs(ctx, tx, j.Release))
 	})
 }
 

@@ -20,10 +20,10 @@ const (
 	// rebuilder is asked as well, so that one cannot delay a file for long by sending it slowly.
 	onSchedule = `(c.state = 'partial' AND LEAST(c.used_at, c.begun_at + c.pieces * interval '250 milliseconds') > now() - interval '3 seconds')`
 
-	// failureStays is how long a rebuilder is not asked again for a file that it did not have, or
-	// had wrong. partialStays is how long an interrupted upload can be continued.
-	failureStays = `interval '10 minutes'`
-	partialStays = `interval '1 hour'`
+	// failureRetention is how long a rebuilder is not asked again for a file that it did not have, or
+	// had wrong. partialRetention is how long an interrupted upload can be continued.
+	failureRetention = `interval '10 minutes'`
+	partialRetention = `interval '1 hour'`
 )
 
 // NextUpload implements [coordinator.DeliveryStore].
@@ -63,11 +63,11 @@ func chooseUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered) (a atte
 		o.Release[:], o.Keep).Scan(&state, &kept); err != nil {
 		return a, err
 	}
-	unasked := o.Leaving && o.FromGit && kept
+	unsolicited := o.Leaving && o.FromGit && kept
 	switch {
 	case state == coordinator.Logged || state == coordinator.Signed:
-		return agreedUpload(ctx, tx, o, unasked)
-	case unasked && slices.Contains([]coordinator.State{coordinator.Building, coordinator.Held, coordinator.Agreed}, state):
+		return agreedUpload(ctx, tx, o, unsolicited)
+	case unsolicited && slices.Contains([]coordinator.State{coordinator.Building, coordinator.Held, coordinator.Agreed}, state):
 		return embargoedUpload(ctx, tx, o)
 	}
 	return a, pgx.ErrNoRows
@@ -75,7 +75,7 @@ func chooseUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered) (a atte
 
 // agreedUpload returns an agreed file that is not stored. Unless it is uploaded unasked, a
 // publisher waits for it, and no other rebuilder is uploading it well.
-func agreedUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered, unasked bool) (a attest.Artifact, err error) {
+func agreedUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered, unsolicited bool) (a attest.Artifact, err error) {
 	err = tx.QueryRow(ctx, `
 		SELECT a.name, a.sha256, a.size FROM artifacts a
 		  LEFT JOIN delivery_copies own ON own.release = a.release AND own.name = a.name AND own.rebuilder = $2
@@ -88,7 +88,7 @@ func agreedUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered, unasked
 		   AND ($3 OR EXISTS (SELECT FROM delivery_requests q WHERE q.release = $1 AND q.name = a.name AND q.requested_at > now() - `+requestLifetime+`)
 		          AND (own.id IS NOT NULL OR NOT EXISTS (
 		              SELECT FROM delivery_copies c WHERE c.release = $1 AND c.name = a.name AND c.sha256 = a.sha256 AND `+onSchedule+`)))
-		 ORDER BY own.id IS NULL, a.name LIMIT 1`, o.Release[:], o.Rebuilder, unasked).Scan(&a.Name, digest{&a.SHA256}, &a.Size)
+		 ORDER BY own.id IS NULL, a.name LIMIT 1`, o.Release[:], o.Rebuilder, unsolicited).Scan(&a.Name, digest{&a.SHA256}, &a.Size)
 	return a, err
 }
 

@@ -15,8 +15,8 @@ import (
 const reasonWithPause = `reason || CASE WHEN EXISTS (SELECT FROM paused_releases p WHERE p.release = releases.id)
 	THEN '; after the restore it waits until an admin runs reprosign restore --resume on the coordinator' ELSE '' END`
 
-// lostAtOnce bounds one page of [Writer.LostAbout]. So many of the largest items fit into a message.
-const lostAtOnce = 4
+// lostPageSize bounds one page of [Writer.LostAbout]. So many of the largest items fit into a message.
+const lostPageSize = 4
 
 // Pause keeps all unfinished requests from getting another attempt, and refuses the waiting requests
 // for indexes. It does nothing once the policy with this serial, which begins the next log, is stored.
@@ -127,7 +127,7 @@ func (w *Writer) LostAbout(ctx context.Context, about, after attest.Digest) (att
 		            WHERE w.statement IS NOT NULL AND $1::bytea IN (w.id, w.request))
 		        OR id IN (SELECT withdrawal FROM covered_files WHERE sha256 = $1::bytea)
 		        OR $1::bytea = ANY(files) AND NOT EXISTS (SELECT FROM lifted_withdrawals l WHERE l.withdrawal = i.statement))
-		 ORDER BY id LIMIT $3`, about[:], after[:], lostAtOnce)
+		 ORDER BY id LIMIT $3`, about[:], after[:], lostPageSize)
 	items, err := collect(rows, err, pgx.RowTo[[]byte])
 	if err != nil {
 		return attest.Lost{}, wrap("looking for what a restore has lost", err)

@@ -24,9 +24,9 @@ const (
 	adminWithdrew = `EXISTS (SELECT FROM covered_files c WHERE c.sha256 = f.sha256 AND c.role = 'admin')`
 	// loggedDecision is the envelope of the decision d, if it has the log entry i.
 	loggedDecision = `(SELECT envelope FROM log_bodies WHERE digest = d.body AND i.index IS NOT NULL LIMIT 1)`
-	// followed says that a later release stands for the decided release o: its next attempt is under way,
+	// hasSuccessor says that a later release stands for the decided release o: its next attempt is under way,
 	// or the same files were decided again. A withdrawal of either one would stop both.
-	followed = `EXISTS (SELECT FROM openings n JOIN releases s ON s.id = n.id
+	hasSuccessor = `EXISTS (SELECT FROM openings n JOIN releases s ON s.id = n.id
 	                     WHERE n.request = o.request AND n.attempt > o.attempt AND s.state IN ('building', 'held', 'agreed'))
 	         OR EXISTS (SELECT FROM artifacts same
 	                      JOIN decisions n ON n.release = same.release JOIN releases s ON s.id = n.release JOIN openings u ON u.id = s.id
@@ -42,7 +42,7 @@ var itemQueries = map[bus.ItemKind]itemQuery{
 		position: `o.id`,
 		rest: `o.id, NULL::bytea, concat_ws(' ', q.source, q.version, q.architecture), q.suite, q.source, q.git_commit,
 		       r.state, COALESCE(d.stored_at, o.opened_at), i.index,
-		       CASE WHEN d.release IS NOT NULL THEN NOT EXISTS (SELECT FROM artifacts f WHERE f.release = o.id AND NOT ` + adminWithdrew + `) OR ` + followed + `
+		       CASE WHEN d.release IS NOT NULL THEN NOT EXISTS (SELECT FROM artifacts f WHERE f.release = o.id AND NOT ` + adminWithdrew + `) OR ` + hasSuccessor + `
 		            WHEN r.state IN ('expired', 'conflict') THEN NOT (p.wanted AND o.attempt = p.attempts)
 		            ELSE r.state = 'withdrawn' END,
 		       q.publisher, '', o.envelope, ` + loggedDecision + `, d.certificates, v.digests, v.rebuilders

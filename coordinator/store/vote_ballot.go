@@ -51,9 +51,9 @@ func (k *ballot) contradicted(s statement) (before statement, ok bool) {
 	if s.set.IsZero() {
 		return before, false
 	}
-	for _, said := range k.statements {
-		if said.operator == s.operator && !said.set.IsZero() && said.set != s.set && (!ok || said.vote) {
-			before, ok = said, true
+	for _, earlier := range k.statements {
+		if earlier.operator == s.operator && !earlier.set.IsZero() && earlier.set != s.set && (!ok || earlier.vote) {
+			before, ok = earlier, true
 		}
 	}
 	return before, ok
@@ -63,14 +63,14 @@ func (k *ballot) contradicted(s statement) (before statement, ok bool) {
 // kept. One that is stored already is known. The first that contradicts its
 // operator's vote comes with the statement that it contradicts.
 func (k *ballot) place(s *statement, now time.Time) (known bool, contradicted attest.Digest) {
-	said := 0
+	count := 0
 	for _, before := range k.statements {
 		if before.digest == s.digest {
 			s.disposition = before.disposition
 			return true, contradicted
 		}
 		if before.rebuilder == s.rebuilder {
-			said++
+			count++
 		}
 	}
 	invited := slices.Index(k.rebuilders, s.rebuilder)
@@ -84,7 +84,7 @@ func (k *ballot) place(s *statement, now time.Time) (known bool, contradicted at
 	case vote && now.After(k.deadline):
 		s.disposition = coordinator.AfterDeadline
 		return false, contradicted
-	case said >= maxStatements, said == maxStatements-1 && !vote:
+	case count >= maxStatements, count == maxStatements-1 && !vote:
 		s.disposition = coordinator.TooMany
 		return false, contradicted
 	}

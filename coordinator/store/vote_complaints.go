@@ -43,13 +43,13 @@ func (w *Writer) Disputed(ctx context.Context, release attest.Digest, rebuilder 
 func (w *Writer) Complain(ctx context.Context, c coordinator.Complaint, entry coordinator.Entry) (stored attest.Digest, created bool, err error) {
 	what := "storing a complaint about release " + c.Release.Short()
 	err = w.tx(ctx, what, func(tx pgx.Tx) error {
-		var there bool
+		var exists bool
 		if err := tx.QueryRow(ctx, `SELECT EXISTS (SELECT FROM complaints WHERE decision = $1 AND statement = $2)`,
-			c.Decision[:], c.Statement[:]).Scan(&there); err != nil {
+			c.Decision[:], c.Statement[:]).Scan(&exists); err != nil {
 			return err
 		}
-		created = !there
-		if there {
+		created = !exists
+		if exists {
 			return nil
 		}
 		leaf, err := appendEntry(ctx, tx, entry, attest.Digest{})

@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// depositsEnd is how long after its deadline a release takes deposits, and depositsStay how
+	// depositWindow is how long after its deadline a release takes deposits, and depositRetention how
 	// long they stay, as intervals. A deposit goes only when no other can take its place.
-	depositsEnd  = `interval '1 day'`
-	depositsStay = `interval '2 days'`
+	depositWindow    = `interval '1 day'`
+	depositRetention = `interval '2 days'`
 
-	removeOldDeposits = `DELETE FROM deposits WHERE deadline < now() - ` + depositsStay
+	removeOldDeposits = `DELETE FROM deposits WHERE deadline < now() - ` + depositRetention
 )
 
 // Deposit stores a sealed statement, unless it is empty or the rebuilder has a deposit or a
@@ -26,12 +26,12 @@ func (w *Writer) Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (
 	var stored bus.Deposited
 	err := w.tx(ctx, "storing a deposit of "+rebuilder+" for release "+d.Release.Short(), func(tx pgx.Tx) error {
 		var deadline time.Time
-		err := tx.QueryRow(ctx, `SELECT deadline FROM openings WHERE id = $1 AND $2 = ANY(rebuilders) AND deadline > now() - `+depositsEnd,
+		err := tx.QueryRow(ctx, `SELECT deadline FROM openings WHERE id = $1 AND $2 = ANY(rebuilders) AND deadline > now() - `+depositWindow,
 			d.Release[:], rebuilder).Scan(&deadline)
 		if err != nil {
 			return err
 		}
-		stored, err = statedBy(ctx, tx, rebuilder, d.Release)
+		stored, err = reportedBy(ctx, tx, rebuilder, d.Release)
 		if err != nil || stored.Answered {
 			return err
 		}
@@ -50,8 +50,8 @@ func (w *Writer) Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (
 	return stored, err
 }
 
-// statedBy says whether a final statement of a rebuilder is stored, or else which faults it reported.
-func statedBy(ctx context.Context, q querier, rebuilder string, release attest.Digest) (bus.Deposited, error) {
+// reportedBy says whether a final statement of a rebuilder is stored, or else which faults it reported.
+func reportedBy(ctx context.Context, q querier, rebuilder string, release attest.Digest) (bus.Deposited, error) {
 	rows, err := q.Query(ctx, `SELECT payload FROM statements WHERE release = $1 AND rebuilder = $2`, release[:], rebuilder)
 	payloads, err := collect(rows, err, pgx.RowTo[[]byte])
 	if err != nil {

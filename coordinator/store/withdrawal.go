@@ -28,7 +28,7 @@ func (w *Writer) Withdraw(ctx context.Context, d attest.Digest, withdrawal attes
 			SELECT FROM releases WHERE id IN (SELECT id FROM openings WHERE request = $1) ORDER BY id FOR NO KEY UPDATE`, request[:]); err != nil {
 			return err
 		}
-		more, err := adds(ctx, tx, d, withdrawal, request)
+		more, err := hasEffect(ctx, tx, d, withdrawal, request)
 		if err != nil {
 			return err
 		}
@@ -79,10 +79,10 @@ func dropWorkOfWithdrawn(b *pgx.Batch, request attest.Digest) {
 // byAdmin is the condition that an admin has signed the row w of the table withdrawals.
 const byAdmin = `convert_from(decode(convert_from(w.envelope, 'UTF8')::jsonb ->> 'payload', 'base64'), 'UTF8')::jsonb #>> '{predicate,role}' = 'admin'`
 
-// adds reports whether a withdrawal stops anything that is not stopped, or is the first by an admin. One that is
+// hasEffect reports whether a withdrawal stops anything that is not stopped, or is the first by an admin. One that is
 // stored adds nothing, even if it was lifted: anybody can deliver it again. Lost withdrawals do not
 // count, because repositories and older signers need a signed statement.
-func adds(ctx context.Context, tx pgx.Tx, d attest.Digest, w attest.Withdrawal, request attest.Digest) (more bool, err error) {
+func hasEffect(ctx context.Context, tx pgx.Tx, d attest.Digest, w attest.Withdrawal, request attest.Digest) (more bool, err error) {
 	err = tx.QueryRow(ctx, `
 		SELECT NOT EXISTS (SELECT FROM withdrawals WHERE digest = $1)
 		       AND ((SELECT state FROM releases WHERE id = $2) <> 'withdrawn'

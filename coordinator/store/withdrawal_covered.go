@@ -81,9 +81,9 @@ func (c covered) problem() problem {
 	return problem{name: c.name, bound: true, withdrawn: true, why: c.String()}
 }
 
-// suspend takes back the signing jobs of a decided release with a withdrawn file. The
+// suspendJobs takes back the signing jobs of a decided release with a withdrawn file. The
 // signer refuses them until the withdrawal is lifted; see [Writer.Lift].
-func suspend(ctx context.Context, tx pgx.Tx, release attest.Digest) error {
+func suspendJobs(ctx context.Context, tx pgx.Tx, release attest.Digest) error {
 	_, err := tx.Exec(ctx, `
 		UPDATE signing_jobs SET state = 'cancelled', claimable_at = NULL, finished_at = now()
 		 WHERE release = $1 AND state = 'open' AND EXISTS (SELECT FROM covered_artifacts WHERE release = $1)`, release[:])

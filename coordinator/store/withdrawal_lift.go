@@ -16,7 +16,7 @@ var _ coordinator.WithdrawalStore = (*Writer)(nil)
 // approval. What was decided before the withdrawal, and not signed for it, is signed then.
 func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, policy uint64, entry coordinator.Entry) error {
 	return w.tx(ctx, "lifting withdrawals by approval "+d.Short(), func(tx pgx.Tx) error {
-		if err := underNewest(ctx, tx, policy); err != nil {
+		if err := lockNewestPolicy(ctx, tx, policy); err != nil {
 			return err
 		}
 		var known, lifted int
@@ -75,10 +75,10 @@ func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, p
 	})
 }
 
-// underNewest has no newer policy than the one with this serial come before the end
+// lockNewestPolicy has no newer policy than the one with this serial come before the end
 // of the transaction: in the log, what its admins signed must stand before a policy
 // with other admins (see AddPolicy). ErrTooLate if there is a newer one.
-func underNewest(ctx context.Context, tx pgx.Tx, policy uint64) error {
+func lockNewestPolicy(ctx context.Context, tx pgx.Tx, policy uint64) error {
 	if err := lockPolicies(ctx, tx); err != nil {
 		return err
 	}
