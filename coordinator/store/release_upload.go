@@ -16,12 +16,14 @@ import (
 )
 
 const (
-	// onSchedule says that pieces of the copy c are arriving, at 2.5 MB a second. Otherwise the next
-	// rebuilder is asked as well, so that one cannot delay a file for long by sending it slowly.
+	// onSchedule is the SQL condition that the upload of the copy c is progressing at about
+	// 2.5 MB per second or more. If it is not, another rebuilder is asked as well, so that
+	// a slow sender cannot delay a file for long.
 	onSchedule = `(c.state = 'partial' AND LEAST(c.used_at, c.begun_at + c.pieces * interval '250 milliseconds') > now() - interval '3 seconds')`
 
-	// failureRetention is how long a rebuilder is not asked again for a file that it did not have, or
-	// had wrong. partialRetention is how long an interrupted upload can be continued.
+	// failureRetention is how long a rebuilder is not asked again for a file that it lacked
+	// or uploaded incorrectly. partialRetention is how long an interrupted upload can be
+	// resumed.
 	failureRetention = `interval '10 minutes'`
 	partialRetention = `interval '1 hour'`
 )
@@ -31,9 +33,11 @@ func (w *Writer) NextUpload(ctx context.Context, o coordinator.Offered) (next *b
 	err = w.txAsync(ctx, "choosing an artifact of release "+o.Release.Short()+" to upload", func(tx pgx.Tx) error {
 		next = nil
 		b := &pgx.Batch{}
-		// The first lock makes the quota exact. With the second, only one rebuilder is asked for a file.
+		// The first lock makes the rebuilder's quota exact. The second prevents two
+		// rebuilders from being assigned the same file concurrently.
 		exec(b, `SELECT pg_advisory_xact_lock(hashtextextended($1, 0))`, "copies of "+o.Rebuilder)
 		exec(b, `SELECT pg_advisory_xact_lock(hashtextextended($1, 0))`, "copies for "+o.Release.String())
+		// If the rebuilder has reported a file as missing, mark its upload as failed.
 		exec(b, `
 			WITH failed AS (
 			     UPDATE delivery_copies SET state = 'failed', used_at = now()
@@ -54,15 +58,20 @@ func (w *Writer) NextUpload(ctx context.Context, o coordinator.Offered) (next *b
 	return next, err
 }
 
-// chooseUpload returns a file that the rebuilder's own statement names; pgx.ErrNoRows if none is needed.
+// chooseUpload returns the next file that the rebuilder should upload, from among those in
+// its own statement. It returns [pgx.ErrNoRows] if none is needed.
 func chooseUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered) (a attest.Artifact, err error) {
 	var state coordinator.State
-	var kept bool // else an agent with a lasting spool would upload again what was removed
+	// kept is true while copies are still retained. After that, a rebuilder with a
+	// persistent spool must not upload deleted files again.
+	var kept bool
 	if err := tx.QueryRow(ctx, `
 		SELECT r.state, o.deadline + $2::interval > now() FROM releases r JOIN openings o ON o.id = r.id WHERE r.id = $1`,
 		o.Release[:], o.Keep).Scan(&state, &kept); err != nil {
 		return a, err
 	}
+	// A rebuilder that is about to exit uploads the files of a Git release without waiting
+	// for a request.
 	unsolicited := o.Leaving && o.FromGit && kept
 	switch {
 	case state == coordinator.Logged || state == coordinator.Signed:
@@ -73,8 +82,10 @@ func chooseUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered) (a atte
 	return a, pgx.ErrNoRows
 }
 
-// agreedUpload returns an agreed file that is not stored. Unless it is uploaded unasked, a
-// publisher waits for it, and no other rebuilder is uploading it well.
+// agreedUpload returns an agreed file that the rebuilder has built and that is not stored
+// yet, preferring a file whose upload it has begun. Unless unsolicited is true, a publisher
+// must be waiting for the file, and a new upload starts only if no other upload of the file
+// is on schedule.
 func agreedUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered, unsolicited bool) (a attest.Artifact, err error) {
 	err = tx.QueryRow(ctx, `
 		SELECT a.name, a.sha256, a.size FROM artifacts a
@@ -92,8 +103,9 @@ func agreedUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered, unsolic
 	return a, err
 }
 
-// embargoedUpload returns a file of the rebuilder's first vote that it has not uploaded. It must
-// read nothing of other rebuilders: to be spared a file would say that one of them built the same.
+// embargoedUpload returns a file from the rebuilder's first vote that it has not uploaded
+// yet. It must not depend on other rebuilders' data: skipping a file would reveal that
+// another rebuilder has built the same bytes.
 func embargoedUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered) (a attest.Artifact, err error) {
 	var set attest.Artifacts
 	var done []string
@@ -111,7 +123,9 @@ func embargoedUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered) (a a
 	return set[i], nil
 }
 
-// beginCopy makes room for the rebuilder's copy of a file, or continues it.
+// beginCopy creates or resumes the rebuilder's copy of a, and returns the next piece to
+// upload. It returns [coordinator.ErrQuota] if the rebuilder's incomplete or undecided
+// copies would exceed o.Quota.
 func beginCopy(ctx context.Context, tx pgx.Tx, o coordinator.Offered, a attest.Artifact) (*bus.ArtifactPiece, error) {
 	var unconfirmed int64
 	if err := tx.QueryRow(ctx, `
@@ -133,8 +147,9 @@ func beginCopy(ctx context.Context, tx pgx.Tx, o coordinator.Offered, a attest.A
 	return next, err
 }
 
-// StoreArtifactPiece implements [coordinator.DeliveryStore]. Only the last piece waits for the
-// disk, because an agent may end after it. What a crash loses before that is asked for again.
+// StoreArtifactPiece implements [coordinator.DeliveryStore]. Only the last piece is
+// committed synchronously, because the rebuilder may exit after it. Earlier pieces that a
+// crash loses are requested again.
 func (w *Writer) StoreArtifactPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) (wrong bool, err error) {
 	f, last := p.File, p.Number == p.File.File.Pieces()-1
 	transaction := w.txAsync
@@ -151,7 +166,7 @@ func (w *Writer) StoreArtifactPiece(ctx context.Context, rebuilder string, p bus
 			 WHERE release = $1 AND name = $2 AND rebuilder = $3 AND sha256 = $4 AND size = $5 AND state <> 'failed' AND pieces >= $6
 			   AND NOT EXISTS (SELECT FROM agreed_copies g WHERE g.release = $1 AND g.name = $2 AND g.id <> c.id)
 			   FOR NO KEY UPDATE`, f.Release[:], f.Name, rebuilder, f.File.SHA256[:], f.File.Size, p.Number).Scan(&id, &pieces, &state)
-		if err != nil || p.Number < pieces { // it was sent twice
+		if err != nil || p.Number < pieces { // a duplicate piece is ignored
 			return err
 		}
 		state, sum, err := continueHash(state, p.Data)
@@ -176,7 +191,8 @@ func (w *Writer) StoreArtifactPiece(ctx context.Context, rebuilder string, p bus
 	return wrong, err
 }
 
-// continueHash adds data to a state of SHA-256, which is nil at the beginning.
+// continueHash adds data to a marshaled SHA-256 state, which is nil for the first piece. It
+// returns the new state and the digest so far.
 func continueHash(state, data []byte) (next []byte, sum attest.Digest, err error) {
 	hash := sha256.New()
 	saved, ok := hash.(interface {

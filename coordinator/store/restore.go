@@ -11,15 +11,18 @@ import (
 	"github.com/reprosign/reprosign/internal/format/lostnames"
 )
 
-// reasonWithPause is the reason of a row of the public view releases, with the way out of a pause.
+// reasonWithPause is an SQL expression for the status text of a row of the public view
+// releases. If a restore has paused the release, it appends how to resume.
 const reasonWithPause = `reason || CASE WHEN EXISTS (SELECT FROM paused_releases p WHERE p.release = releases.id)
 	THEN '; after the restore it waits until an admin runs reprosign restore --resume on the coordinator' ELSE '' END`
 
-// lostPageSize bounds one page of [Writer.LostAbout]. So many of the largest items fit into a message.
+// lostPageSize is the page size of [Writer.LostAbout]. This many items of the largest size
+// fit into one bus message.
 const lostPageSize = 4
 
-// Pause keeps all unfinished requests from getting another attempt, and refuses the waiting requests
-// for indexes. It does nothing once the policy with this serial, which begins the next log, is stored.
+// Pause prepares a restored database for the next log. It prevents unfinished requests from
+// getting another attempt, and refuses the undecided requests for indexes. serial is that
+// of the policy that begins the next log; once this policy is stored, Pause does nothing.
 func (w *Writer) Pause(ctx context.Context, serial uint64) error {
 	return w.tx(ctx, "pausing the releases of a restored backup", func(tx pgx.Tx) error {
 		if err := lockPolicies(ctx, tx); err != nil {
@@ -30,13 +33,14 @@ func (w *Writer) Pause(ctx context.Context, serial uint64) error {
 			return err
 		}
 		b := &pgx.Batch{}
-		// A decided release is opened again when the signer refuses the decision of the ended log.
+		// Include decided but unsigned releases. The signer refuses a decision from the
+		// ended log, which would open the release again.
 		exec(b, `
 			UPDATE request_progress SET paused = true
 			 WHERE open OR request IN (
 			       SELECT o.request FROM releases r JOIN openings o ON o.id = r.id
 			        WHERE r.state = 'agreed' OR r.state = 'logged' AND r.id IN (SELECT release FROM signing_jobs WHERE state <> 'done'))`)
-		// The signer refuses a decided index by itself.
+		// Decided indexes need no update, because the signer refuses them.
 		exec(b, `
 			WITH refused AS (
 			     UPDATE index_progress SET state = 'refused', claimable_at = NULL, reads = false,
@@ -53,18 +57,21 @@ func (w *Writer) Paused(ctx context.Context) (n int, err error) {
 	return n, wrap("counting the paused releases", err)
 }
 
-// LoggedLost returns which of these IDs of lost items are in the log.
+// LoggedLost returns those of ids that identify a logged lost item.
 func (w *Writer) LoggedLost(ctx context.Context, ids []attest.Digest) ([]attest.Digest, error) {
 	rows, err := w.pool.Query(ctx, `SELECT id FROM lost_items WHERE id = ANY($1)`, column(ids))
 	logged, err := collect(rows, err, scanDigest)
 	return logged, wrap("looking for what a restore has lost", err)
 }
 
-// AddLost stores lost items with the log entry of their statement. The error is
-// [coordinator.ErrSuperseded] if a policy after this serial is stored, which may lack the author.
+// AddLost stores lost items with the log entry of their statement. Lost items are the
+// decided file names and the withdrawals that were missing from a restored backup. AddLost
+// returns [coordinator.ErrSuperseded] if policy is not the newest policy's serial, because
+// a newer policy may no longer include the statement's author.
 func (w *Writer) AddLost(ctx context.Context, lost attest.Lost, policy uint64, entry coordinator.Entry) error {
 	return w.tx(ctx, "storing what a restore has lost", func(tx pgx.Tx) error {
-		// Whoever opens a release holds the policy, and so either sees these items or is seen here.
+		// Open takes this lock in shared mode. So a concurrent opening either sees these
+		// items, or is visible here.
 		if err := lockPolicies(ctx, tx); err != nil {
 			return err
 		}
@@ -102,6 +109,8 @@ func (w *Writer) AddLost(ctx context.Context, lost attest.Lost, policy uint64, e
 	})
 }
 
+// insertLostName adds a statement to b that stores n. The column files holds the file's
+// digest and the key of its version, so that [Writer.LostAbout] finds the item by either.
 func insertLostName(b *pgx.Batch, n attest.LostName, leaf int64) error {
 	item, err := json.Marshal(attest.Lost{Names: []attest.LostName{n}})
 	if err != nil {
@@ -114,9 +123,10 @@ func insertLostName(b *pgx.Batch, n attest.LostName, leaf int64) error {
 	return nil
 }
 
-// LostAbout returns one page of the lost items that are not lifted, in the order of their IDs and
-// after the given ID. about is an item's ID, a withdrawal's digest or request, a file's SHA-256, or a
-// [lostnames.VersionKey]. The ID or the request of a lifted withdrawal finds the names of its files.
+// LostAbout returns one page of the lost items that relate to about and are not lifted,
+// ordered by ID and starting after the ID after. about may be an item's ID, a withdrawal's
+// digest or request, a file's SHA-256, or a [lostnames.VersionKey]. For the ID or request
+// of a lifted withdrawal, it returns the lost names of that withdrawal's files.
 func (w *Writer) LostAbout(ctx context.Context, about, after attest.Digest) (attest.Lost, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT item FROM lost_items i

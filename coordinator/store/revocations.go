@@ -12,7 +12,8 @@ import (
 
 var _ coordinator.RevocationStore = (*Writer)(nil)
 
-// AddRevocations stores binary OpenPGP revocations, unless it has them. It does not verify them.
+// AddRevocations stores binary OpenPGP revocations, and ignores those that are already
+// stored. It does not verify them.
 func (w *Writer) AddRevocations(ctx context.Context, revocations [][]byte) error {
 	_, err := w.pool.Exec(ctx, `
 		INSERT INTO revocations (digest, signature)
@@ -21,7 +22,7 @@ func (w *Writer) AddRevocations(ctx context.Context, revocations [][]byte) error
 	return wrap("storing revocations", err)
 }
 
-// Revocations returns all that [Writer.AddRevocations] has stored.
+// Revocations returns all stored OpenPGP revocations, in binary form.
 func (r *Reader) Revocations(ctx context.Context) ([][]byte, error) {
 	rows, err := r.pool.Query(ctx, `SELECT signature FROM revocations ORDER BY signature`)
 	all, err := collect(rows, err, pgx.RowTo[[]byte])
@@ -33,7 +34,7 @@ func (r *Reader) Revocations(ctx context.Context) ([][]byte, error) {
 func (w *Writer) LogRevocation(ctx context.Context, certificate *openpgp.Certificate, signature []byte, entry coordinator.Entry) error {
 	fingerprint := certificate.Fingerprint()
 	return w.tx(ctx, "logging the revocation of certificate "+fingerprint, func(tx pgx.Tx) error {
-		// Several signers and coordinators may bring the same revocation at the same time.
+		// Several signers and coordinators may submit the same revocation concurrently.
 		if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended('revocations', 0))`); err != nil {
 			return err
 		}
@@ -46,8 +47,9 @@ func (w *Writer) LogRevocation(ctx context.Context, certificate *openpgp.Certifi
 		if logged {
 			return coordinator.ErrExists
 		}
-		// The dashboard serves a revocation only with its certificate, which a restored database may
-		// lack, and which no signer offers once it is revoked.
+		// Store the certificate too, because the dashboard serves a revocation only with
+		// its certificate. A restored database may lack it, and signers do not send a
+		// revoked certificate.
 		if _, err := tx.Exec(ctx, `
 			INSERT INTO certificates (fingerprint, certificate) VALUES ($1, $2) ON CONFLICT DO NOTHING`,
 			fingerprint, certificate.Binary()); err != nil {

@@ -12,32 +12,40 @@ import (
 
 var _ search.ItemIndex = (*Writer)(nil)
 
-// itemQuery selects the items of one kind, with the columns of [scanItem].
+// itemQuery holds the SQL fragments that select the items of one kind. An item is something
+// that admins can look up in order to withdraw or review it, such as a release, an approval
+// or an index. Every kind yields the same columns, in the order that [scanItem] reads them.
 type itemQuery struct {
-	position   string // unique
-	rest       string // the other columns, and the tables
-	withDigest string // condition
+	position   string // first column: a unique key for ordering and paging
+	rest       string // the other columns, and the FROM clause
+	withDigest string // condition that one of the item's digests is in the range from $2 to $3
 }
 
 const (
-	inRange       = ` BETWEEN $2::bytea AND $3::bytea`
+	inRange = ` BETWEEN $2::bytea AND $3::bytea`
+	// adminWithdrew is the condition that an admin's withdrawal covers the file f.
 	adminWithdrew = `EXISTS (SELECT FROM covered_files c WHERE c.sha256 = f.sha256 AND c.role = 'admin')`
 	// loggedDecision is the envelope of the decision d, if it has the log entry i.
 	loggedDecision = `(SELECT envelope FROM log_bodies WHERE digest = d.body AND i.index IS NOT NULL LIMIT 1)`
-	// hasSuccessor says that a later release stands for the decided release o: its next attempt is under way,
-	// or the same files were decided again. A withdrawal of either one would stop both.
+	// hasSuccessor is the condition that a later release replaces the decided release o:
+	// its next attempt is under way, or the same files were decided again. A withdrawal of
+	// either release would stop both.
 	hasSuccessor = `EXISTS (SELECT FROM openings n JOIN releases s ON s.id = n.id
 	                     WHERE n.request = o.request AND n.attempt > o.attempt AND s.state IN ('building', 'held', 'agreed'))
 	         OR EXISTS (SELECT FROM artifacts same
 	                      JOIN decisions n ON n.release = same.release JOIN releases s ON s.id = n.release JOIN openings u ON u.id = s.id
 	                     WHERE same.sha256 = (SELECT sha256 FROM artifacts WHERE release = o.id LIMIT 1)
 	                       AND n.set_digest = d.set_digest AND n.leaf > d.leaf AND u.suite = o.suite AND s.state IN ('logged', 'signed'))`
+	// noVotes fills the last two columns for kinds that have no votes.
 	noVotes = `NULL::bytea[], NULL::text[]`
 )
 
+// itemQueries has the query for each kind of item. The boolean column after the log index
+// is the field Over, which takes an item off the list.
 var itemQueries = map[bus.ItemKind]itemQuery{
-	// A decision is under embargo until logged_at. From then on only an admin's withdrawal or a later release takes the
-	// release off the list: it may be signed in part, and a thief of the publisher's key can withdraw it too.
+	// A decision is under embargo until logged_at. After that, the release is over only if
+	// an admin has withdrawn its files or it has a successor. Its state does not suffice:
+	// it may be partly signed, and a thief of the publisher's key could have withdrawn it.
 	bus.ItemRelease: {
 		position: `o.id`,
 		rest: `o.id, NULL::bytea, concat_ws(' ', q.source, q.version, q.architecture), q.suite, q.source, q.git_commit,
@@ -86,8 +94,8 @@ var itemQueries = map[bus.ItemKind]itemQuery{
 		withDigest: `f.digest IN (SELECT digest FROM index_requests WHERE digest` + inRange + ` OR sha256` + inRange + `
 		                    UNION SELECT request FROM index_decisions WHERE digest` + inRange + `)`,
 	},
-	// Also after its end, since an index may keep a file that it listed before.
-	// An exemption by name is one item, without a file.
+	// An exemption is listed even after it has ended, because an index may keep a file that
+	// it listed before. An exemption by name is one item, without a file.
 	bus.ItemExemption: allowedFiles(`f.title`,
 		`(SELECT approval, sha256::bytea, leaf, stored_at, 'exempt file' AS title FROM index_exemptions
 		  UNION ALL SELECT DISTINCT approval, NULL::bytea, leaf, stored_at, 'exemption by name in suite ' || suite FROM exempt_names)`),
@@ -115,7 +123,9 @@ var itemQueries = map[bus.ItemKind]itemQuery{
 	},
 }
 
-// allowedFiles selects the files that approvals of the admins name.
+// allowedFiles returns the query for items that come from admins' approvals. title is an
+// SQL expression, and table is a subquery with the columns approval, sha256, leaf and
+// stored_at.
 func allowedFiles(title, table string) itemQuery {
 	return itemQuery{
 		position: `(f.approval || COALESCE(f.sha256::bytea, ''))`,
@@ -129,12 +139,14 @@ func allowedFiles(title, table string) itemQuery {
 	}
 }
 
-// ItemsWithDigest returns the items of a kind with an id, a request, a decision or a file from first to last.
+// ItemsWithDigest returns up to limit items of a kind whose id, request, decision or file
+// has a digest in the range from first to last.
 func (w *Writer) ItemsWithDigest(ctx context.Context, kind bus.ItemKind, first, last attest.Digest, limit int) ([]search.ItemRow, error) {
 	return w.items(ctx, kind, limit, itemQueries[kind].withDigest, first[:], last[:])
 }
 
-// ItemsAfter returns the items of a kind after a position, or the first ones for nil.
+// ItemsAfter returns up to limit items of a kind that follow position. A nil position
+// starts at the beginning.
 func (w *Writer) ItemsAfter(ctx context.Context, kind bus.ItemKind, position []byte, limit int) ([]search.ItemRow, error) {
 	return w.items(ctx, kind, limit, itemQueries[kind].position+` > COALESCE($2::bytea, '')`, position)
 }
@@ -144,9 +156,11 @@ func (w *Writer) ApprovedTags(ctx context.Context, source, name string, limit in
 	return w.items(ctx, bus.ItemApproval, limit, `f.kind = 'tag' AND f.source = $2 AND f.name = $3`, source, name)
 }
 
+// items returns up to limit items of a kind that satisfy the SQL condition where. The
+// placeholders for args start at $2.
 func (w *Writer) items(ctx context.Context, kind bus.ItemKind, limit int, where string, args ...any) ([]search.ItemRow, error) {
 	q := itemQueries[kind]
-	// Planned each time: only the values tell the planner how few rows match.
+	// Plan the query for each call, because its selectivity depends on the argument values.
 	rows, err := w.pool.Query(ctx, `SELECT `+q.position+`, `+q.rest+` WHERE `+where+` ORDER BY 1 LIMIT $1`,
 		append([]any{pgx.QueryExecModeCacheDescribe, limit}, args...)...)
 	found, err := collect(rows, err, scanItem)

@@ -9,23 +9,24 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// maxStatements bounds what one rebuilder may say about one release. An honest
-// one says one thing, and some more if its machines have faults. The last place is
-// kept for a vote.
+// maxStatements limits the statements that one rebuilder may store about one release. An
+// honest rebuilder makes one, plus a few reports if its machines have faults. The last of
+// the statements must be a vote, so that reports cannot crowd it out.
 const maxStatements = 16
 
-// ballot is a locked release with all statements on it, as ingest needs it.
+// ballot is the in-memory state of a locked release and its statements. [Writer.Ingest]
+// uses it to classify new statements.
 type ballot struct {
 	release    attest.Digest
-	rebuilders []string // who may vote
-	operatorOf []string // each of them
+	rebuilders []string // the invited rebuilders
+	operatorOf []string // the operator of each of rebuilders
 	threshold  int
 	deadline   time.Time
-	open       bool       // the vote set is
-	dueAt      *time.Time // when it is evaluated; nil once that is over
+	open       bool       // the vote set is still open
+	dueAt      *time.Time // time of the next evaluation; nil if there is none
 
 	statements  []statement
-	equivocated []string // operators
+	equivocated []string // operators that have voted for two different sets
 }
 
 // statement is one row of the table statements.
@@ -33,11 +34,13 @@ type statement struct {
 	digest      attest.Digest
 	rebuilder   string
 	operator    string
-	set         attest.Digest // zero in a report
+	set         attest.Digest // the artifact set; zero in a failure report
 	disposition coordinator.Disposition
-	vote        bool // its operator's first in time
+	vote        bool // this is the operator's first counted vote
 }
 
+// add appends s to the ballot, and records its operator as equivocating if s contradicts an
+// earlier statement.
 func (k *ballot) add(s statement) {
 	if _, contradicts := k.contradicted(s); contradicts && !slices.Contains(k.equivocated, s.operator) {
 		k.equivocated = append(k.equivocated, s.operator)
@@ -45,8 +48,8 @@ func (k *ballot) add(s statement) {
 	k.statements = append(k.statements, s)
 }
 
-// contradicted returns a statement by which its operator said that the build
-// gave another set: its vote, if that is one.
+// contradicted returns an earlier statement by the operator of s that names a different
+// artifact set, and reports whether there is one. It prefers the operator's counted vote.
 func (k *ballot) contradicted(s statement) (before statement, ok bool) {
 	if s.set.IsZero() {
 		return before, false
@@ -59,9 +62,10 @@ func (k *ballot) contradicted(s statement) (before statement, ok bool) {
 	return before, ok
 }
 
-// place gives a statement its disposition and adds it to the ballot if it is
-// kept. One that is stored already is known. The first that contradicts its
-// operator's vote comes with the statement that it contradicts.
+// place sets the disposition of s, which arrived at the time now. If s is to be stored,
+// place also sets its operator and vote flag, and adds it to the ballot. known reports that
+// s was already stored. If s is its operator's first equivocation, contradicted is the
+// digest of the statement that it contradicts.
 func (k *ballot) place(s *statement, now time.Time) (known bool, contradicted attest.Digest) {
 	count := 0
 	for _, before := range k.statements {
@@ -106,8 +110,9 @@ func (k *ballot) place(s *statement, now time.Time) (known bool, contradicted at
 	return false, contradicted
 }
 
-// enoughAnswered reports whether at least n operators have answered. It is only a hint
-// to evaluate without the delay of gathering. policy.Evaluate alone decides.
+// enoughAnswered reports whether at least threshold operators have made a statement. It is
+// only a hint to evaluate the release without the usual delay; policy.Evaluate alone
+// decides.
 func (k *ballot) enoughAnswered() bool {
 	answered := map[string]bool{}
 	for _, s := range k.statements {
@@ -116,6 +121,7 @@ func (k *ballot) enoughAnswered() bool {
 	return len(answered) >= k.threshold
 }
 
+// errMissing returns the error for a row that must exist but does not.
 func errMissing(what string, d attest.Digest) error {
 	return fmt.Errorf("%s %s is missing in the database: restore it from a backup or a mirror", what, d)
 }

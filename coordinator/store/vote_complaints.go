@@ -11,7 +11,9 @@ import (
 
 var _ coordinator.ComplaintStore = (*Writer)(nil)
 
-// Disputed returns what a rebuilder's complaint about a release is judged by.
+// Disputed returns the data needed to check a rebuilder's complaint about a release: the
+// opening, request and decision, and that rebuilder's statements. It returns
+// [coordinator.ErrNotFound] unless the decision is in the published log.
 func (w *Writer) Disputed(ctx context.Context, release attest.Digest, rebuilder string) (*coordinator.Disputed, error) {
 	what := "reading release " + release.Short() + " for a complaint"
 	d := &coordinator.Disputed{}
@@ -38,8 +40,9 @@ func (w *Writer) Disputed(ctx context.Context, release attest.Digest, rebuilder 
 	return d, nil
 }
 
-// Complain stores a justified complaint with its log entry. About one statement
-// there is one: if it is there, nothing is stored and its digest returned.
+// Complain stores a justified complaint with its log entry. There is at most one complaint
+// for each decision and omitted statement. Complain returns the digest of the stored
+// complaint, and reports whether this call created it.
 func (w *Writer) Complain(ctx context.Context, c coordinator.Complaint, entry coordinator.Entry) (stored attest.Digest, created bool, err error) {
 	what := "storing a complaint about release " + c.Release.Short()
 	err = w.tx(ctx, what, func(tx pgx.Tx) error {
@@ -75,13 +78,13 @@ func (w *Writer) Complain(ctx context.Context, c coordinator.Complaint, entry co
 	return stored, created, wrap(what, err)
 }
 
-// Complaints returns the complaints about a release that the log shows, in the
-// log's order.
+// Complaints returns the complaints about a release that are in the published log, in log
+// order.
 func (r *Reader) Complaints(ctx context.Context, release attest.Digest) ([]coordinator.ComplaintView, error) {
 	return r.complaints(ctx, `WHERE release = $1 ORDER BY log_index`, release[:])
 }
 
-// NewestComplaints returns at most limit complaints that the log shows, newest first.
+// NewestComplaints returns up to limit complaints from the published log, newest first.
 func (r *Reader) NewestComplaints(ctx context.Context, limit int) ([]coordinator.ComplaintView, error) {
 	return r.complaints(ctx, `ORDER BY log_index DESC LIMIT $1`, limit)
 }

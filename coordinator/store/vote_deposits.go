@@ -11,17 +11,21 @@ import (
 )
 
 const (
-	// depositWindow is how long after its deadline a release takes deposits, and depositRetention how
-	// long they stay, as intervals. A deposit goes only when no other can take its place.
+	// depositWindow is how long after its deadline a release accepts deposits, and
+	// depositRetention is how long after the deadline they are kept. The retention is
+	// longer, so that a deposit is deleted only when no other can replace it.
 	depositWindow    = `interval '1 day'`
 	depositRetention = `interval '2 days'`
 
 	removeOldDeposits = `DELETE FROM deposits WHERE deadline < now() - ` + depositRetention
 )
 
-// Deposit stores a sealed statement, unless it is empty or the rebuilder has a deposit or a
-// final statement about the release. It returns what is stored then. The error is
-// coordinator.ErrNotFound if the release is unknown, long over, or does not invite the rebuilder.
+// Deposit stores a rebuilder's encrypted statement about a release, and returns what is
+// stored afterwards. The first deposit wins: nothing is stored if the rebuilder already has
+// a deposit or a final statement for the release. An empty d.Sealed only queries.
+//
+// Deposit returns [coordinator.ErrNotFound] if the release is unknown, does not invite the
+// rebuilder, or no longer accepts deposits.
 func (w *Writer) Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (bus.Deposited, error) {
 	var stored bus.Deposited
 	err := w.tx(ctx, "storing a deposit of "+rebuilder+" for release "+d.Release.Short(), func(tx pgx.Tx) error {
@@ -36,7 +40,8 @@ func (w *Writer) Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (
 			return err
 		}
 		if len(d.Sealed) > 0 {
-			// This waits for a deposit that is being stored at the same time. The next statement sees it.
+			// The insert waits for a concurrent deposit to commit, and the query below then
+			// sees that deposit.
 			if _, err := tx.Exec(ctx, `INSERT INTO deposits (release, rebuilder, deadline, sealed) VALUES ($1::bytea, $2, $3, $4) ON CONFLICT DO NOTHING`,
 				d.Release[:], rebuilder, deadline, d.Sealed); err != nil {
 				return err
@@ -50,7 +55,8 @@ func (w *Writer) Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (
 	return stored, err
 }
 
-// reportedBy says whether a final statement of a rebuilder is stored, or else which faults it reported.
+// reportedBy sets Answered in its result if a final statement of rebuilder about release is
+// stored. Otherwise it lists the causes of the faults that the rebuilder has reported.
 func reportedBy(ctx context.Context, q querier, rebuilder string, release attest.Digest) (bus.Deposited, error) {
 	rows, err := q.Query(ctx, `SELECT payload FROM statements WHERE release = $1 AND rebuilder = $2`, release[:], rebuilder)
 	payloads, err := collect(rows, err, pgx.RowTo[[]byte])
@@ -71,8 +77,8 @@ func reportedBy(ctx context.Context, q querier, rebuilder string, release attest
 	return stored, nil
 }
 
-// NoteSchedule notes that a scheduled agent runs now, and how long it is until its next run.
-// It also removes the deposits that have stayed long enough.
+// NoteSchedule records that a scheduled rebuilder is running now, and will run again after
+// the duration next. It also deletes expired deposits.
 func (w *Writer) NoteSchedule(ctx context.Context, rebuilder string, next time.Duration) error {
 	return w.txAsync(ctx, "storing the schedule of "+rebuilder, func(tx pgx.Tx) error {
 		b := &pgx.Batch{}

@@ -9,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// UnloggedEquivocations returns proofs that still need their log entry. It skips the proofs for a
-// release under embargo, because their statements contain the release's digests.
+// UnloggedEquivocations returns up to limit proofs of equivocation that have no log entry
+// yet. It skips the proofs for a release under embargo, because their statements contain
+// the release's digests.
 func (w *Writer) UnloggedEquivocations(ctx context.Context, limit int) ([]coordinator.Equivocation, error) {
 	const doing = "reading unlogged equivocations"
 	rows, err := w.pool.Query(ctx, `
@@ -31,7 +32,7 @@ func (w *Writer) UnloggedEquivocations(ctx context.Context, limit int) ([]coordi
 	if err != nil || len(out) == 0 {
 		return nil, wrap(doing, err)
 	}
-	envelopes, err := envelopesOf(ctx, w.pool, statements) // which never change
+	envelopes, err := envelopesOf(ctx, w.pool, statements) // statements never change, so no transaction is needed
 	if err != nil {
 		return nil, wrap(doing, err)
 	}
@@ -41,7 +42,8 @@ func (w *Writer) UnloggedEquivocations(ctx context.Context, limit int) ([]coordi
 	return out, nil
 }
 
-// LogEquivocation stores the log entry of a proof. ErrExists if it has one.
+// LogEquivocation stores the log entry of the proof e. It returns [coordinator.ErrExists]
+// if the proof is already logged.
 func (w *Writer) LogEquivocation(ctx context.Context, e coordinator.Equivocation, entry coordinator.Entry) error {
 	err := w.tx(ctx, "logging an equivocation", func(tx pgx.Tx) error {
 		leaf, err := appendEntry(ctx, tx, entry, e.Release)

@@ -102,7 +102,7 @@ var statementColumns = []string{
 	"payload", "keyid", "signature",
 }
 
-// ingestWrites gathers what a batch adds to each table.
+// ingestWrites collects the rows that a batch of statements adds to each table.
 type ingestWrites struct {
 	now time.Time
 
@@ -116,7 +116,7 @@ type ingestWrites struct {
 	due map[attest.Digest]time.Time // when open releases are to be evaluated
 }
 
-// artifactList is an artifact list with its states.
+// artifactList is an artifact list with the SHA-512 states of its artifacts.
 type artifactList struct {
 	artifacts attest.Artifacts
 	states    []attest.State
@@ -255,7 +255,8 @@ func (w *ingestWrites) writeDue(b *pgx.Batch) {
 	exec(b, `SELECT pg_notify($1, $2)`, channel, string(coordinator.TopicEvaluate))
 }
 
-// envelopesOf reads the sealed statements with the given digests, in that order.
+// envelopesOf returns the envelopes of the statements with the given digests, in that
+// order.
 func envelopesOf(ctx context.Context, q querier, digests []attest.Digest) ([]*attest.Envelope, error) {
 	rows, err := q.Query(ctx, `SELECT digest, payload, keyid, signature FROM statements WHERE digest = ANY($1)`, column(digests))
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Reject stores rejections, and as dead letters the messages that nobody
-// awaits an answer to. Repeating one changes nothing.
+// Reject stores the signed rejections of statements. A message without such a rejection,
+// for which nobody awaits a reply, is stored as a dead letter. Reject is idempotent.
 func (w *Writer) Reject(ctx context.Context, rejected []coordinator.Rejected) error {
 	return w.tx(ctx, "storing rejections", func(tx pgx.Tx) error {
 		b := &pgx.Batch{}
@@ -35,8 +35,9 @@ func (w *Writer) Reject(ctx context.Context, rejected []coordinator.Rejected) er
 	})
 }
 
-// Statements tells what became of a rebuilder's statements. One that was
-// rejected first and accepted when it came again is in both answers.
+// Statements returns the dispositions of rebuilder's stored statements among digests, and
+// the signed rejections of the rejected ones. A statement that was first rejected and later
+// accepted appears in both results.
 func (w *Writer) Statements(ctx context.Context, rebuilder string, digests []attest.Digest) (map[attest.Digest]coordinator.Disposition, []*attest.Envelope, error) {
 	stored := map[attest.Digest]coordinator.Disposition{}
 	var rejections []*attest.Envelope

@@ -13,8 +13,9 @@ import (
 
 var _ coordinator.WebhookStore = (*Writer)(nil)
 
-// KeepWebhook has state changes kept for a receiver. The schema itself writes a
-// notice whenever a state changes.
+// KeepWebhook registers or renews a webhook receiver for suites. A trigger then queues a
+// notice for it at each change of state. KeepWebhook also deletes the undelivered notices
+// of all receivers that are too old, and returns their number as lost.
 func (w *Writer) KeepWebhook(ctx context.Context, receiver string, suites []string) (lost int, err error) {
 	if suites == nil {
 		suites = []string{}
@@ -32,7 +33,10 @@ func (w *Writer) KeepWebhook(ctx context.Context, receiver string, suites []stri
 	return lost, err
 }
 
-// ClaimNotices leases a receiver and returns what it is to get now.
+// ClaimNotices leases receiver for the duration lease, and returns up to limit of its due
+// notices and its number of consecutive failures. After a failure, it returns at most one
+// notice. If the receiver has notices but they are not due or it is leased, wait is the
+// time until the next try.
 func (w *Writer) ClaimNotices(ctx context.Context, receiver string, limit int, lease time.Duration) (notices []coordinator.Notice, failures int, wait time.Duration, err error) {
 	err = w.txConfirmed(ctx, "leasing a receiver of webhooks", func(tx pgx.Tx) (bool, error) {
 		notices, wait = nil, 0
@@ -69,7 +73,8 @@ func (w *Writer) ClaimNotices(ctx context.Context, receiver string, limit int, l
 	return notices, failures, wait, nil
 }
 
-// dueNotices returns the notices that are due, with what is public of their releases and approvals.
+// dueNotices returns up to limit due notices for receiver, with the public details of their
+// releases or approvals.
 func (w *Writer) dueNotices(ctx context.Context, tx pgx.Tx, receiver string, limit int) ([]coordinator.Notice, error) {
 	rows, err := tx.Query(ctx, `
 		SELECT n.sequence, n.attempts, n.state, n.at, CASE WHEN about.state = n.state THEN about.reason ELSE '' END, about.suite, about.policy,
@@ -110,7 +115,9 @@ func (w *Writer) dueNotices(ctx context.Context, tx pgx.Tx, receiver string, lim
 	return notices, err
 }
 
-// Delivered ends the lease of a receiver.
+// Delivered records the outcome d of a delivery, and ends the receiver's lease after
+// d.Pause. It deletes the notices that the receiver has accepted, and reschedules those in
+// d.Aside.
 func (w *Writer) Delivered(ctx context.Context, receiver string, d coordinator.Delivery) error {
 	var aside []int64
 	var pauses []time.Duration

@@ -9,9 +9,10 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Withdraw stores a withdrawal with its log entry and stops the release and
-// every later attempt at its request. ErrExists if the release is withdrawn and this
-// covers no more of its files than is covered: then the log need not grow.
+// Withdraw stores the withdrawal of a release with its log entry, and stops that release
+// and every later attempt at its request. d is the withdrawal's digest. It returns
+// [coordinator.ErrExists], and logs nothing, if the withdrawal would have no new effect;
+// see [hasEffect].
 func (w *Writer) Withdraw(ctx context.Context, d attest.Digest, withdrawal attest.Withdrawal, e *attest.Envelope, entry coordinator.Entry) error {
 	encoded, err := e.Encode()
 	if err != nil {
@@ -23,7 +24,7 @@ func (w *Writer) Withdraw(ctx context.Context, d attest.Digest, withdrawal attes
 		if err := tx.QueryRow(ctx, `SELECT request FROM openings WHERE id = $1`, release[:]).Scan(digest{&request}); err != nil {
 			return err
 		}
-		// Releases before their request, the order in which verdicts lock them.
+		// Lock the releases before their request. Evaluations lock in the same order.
 		if _, err := tx.Exec(ctx, `
 			SELECT FROM releases WHERE id IN (SELECT id FROM openings WHERE request = $1) ORDER BY id FOR NO KEY UPDATE`, request[:]); err != nil {
 			return err
@@ -35,7 +36,8 @@ func (w *Writer) Withdraw(ctx context.Context, d attest.Digest, withdrawal attes
 		if !more {
 			return coordinator.ErrExists
 		}
-		// From here on no attempt can be opened that was not there to be locked.
+		// This update locks the request, and prevents any further attempt from being
+		// opened.
 		if _, err := tx.Exec(ctx, `
 			UPDATE request_progress SET withdrawn = true, wanted = false, open = false WHERE request = $1`, request[:]); err != nil {
 			return err
@@ -47,6 +49,7 @@ func (w *Writer) Withdraw(ctx context.Context, d attest.Digest, withdrawal attes
 		b := &pgx.Batch{}
 		exec(b, `INSERT INTO withdrawals (digest, release, reason, envelope, leaf) VALUES ($1::bytea, $2::bytea, $3, $4, $5)`,
 			d[:], release[:], withdrawal.Reason, encoded, leaf)
+		// Withdraw the named release, and the later attempts that have not failed.
 		exec(b, `
 			UPDATE releases r
 			   SET state = 'withdrawn', reason = $3, ended_at = now(), due_at = NULL, claimable_at = NULL
@@ -55,16 +58,18 @@ func (w *Writer) Withdraw(ctx context.Context, d attest.Digest, withdrawal attes
 			   AND (o.id = $1 OR (o.attempt > named.attempt AND r.state NOT IN ('conflict', 'expired')))`,
 			release[:], request[:], attest.CleanReason("withdrawn: "+withdrawal.Reason))
 		dropWorkOfWithdrawn(b, request)
-		recordListChanges(b, []attest.Digest{release}) // perhaps only files are covered that were not
+		recordListChanges(b, []attest.Digest{release}) // the withdrawal may cover new files without changing any state
 		if err := send(ctx, tx, b); err != nil {
 			return err
 		}
-		// Whoever waits for another release with one of the files wants to know, too.
+		// TopicEvents also wakes the clients that wait for another release with one of
+		// these files.
 		return notify(ctx, tx, coordinator.TopicOutbox, coordinator.TopicSign, coordinator.TopicEvents)
 	})
 }
 
-// dropWorkOfWithdrawn cancels the signing jobs of a request's withdrawn releases, and frees the names that they only hold.
+// dropWorkOfWithdrawn adds statements to b that cancel the signing jobs of a request's
+// withdrawn releases, and free their names unless a decision has bound them.
 func dropWorkOfWithdrawn(b *pgx.Batch, request attest.Digest) {
 	exec(b, `
 		UPDATE signing_jobs j SET state = 'cancelled', claimable_at = NULL, finished_at = now()
@@ -79,9 +84,16 @@ func dropWorkOfWithdrawn(b *pgx.Batch, request attest.Digest) {
 // byAdmin is the condition that an admin has signed the row w of the table withdrawals.
 const byAdmin = `convert_from(decode(convert_from(w.envelope, 'UTF8')::jsonb ->> 'payload', 'base64'), 'UTF8')::jsonb #>> '{predicate,role}' = 'admin'`
 
-// hasEffect reports whether a withdrawal stops anything that is not stopped, or is the first by an admin. One that is
-// stored adds nothing, even if it was lifted: anybody can deliver it again. Lost withdrawals do not
-// count, because repositories and older signers need a signed statement.
+// hasEffect reports whether the withdrawal w with the digest d needs to be logged. That is
+// the case if it is not stored yet, and any of these is true:
+//
+//   - Its release is not withdrawn yet.
+//   - The request has no withdrawal yet, or w is the first by an admin.
+//   - It covers a file that no withdrawal by an admin or by the same author covers yet.
+//
+// A stored withdrawal has no effect even if it was lifted, because anybody can replay it.
+// Lost withdrawals do not count as earlier ones, because repositories and older signers
+// need a signed statement.
 func hasEffect(ctx context.Context, tx pgx.Tx, d attest.Digest, w attest.Withdrawal, request attest.Digest) (more bool, err error) {
 	err = tx.QueryRow(ctx, `
 		SELECT NOT EXISTS (SELECT FROM withdrawals WHERE digest = $1)
@@ -96,9 +108,11 @@ func hasEffect(ctx context.Context, tx pgx.Tx, d attest.Digest, w attest.Withdra
 	return more, err
 }
 
-// WithdrawFile stores an admin's withdrawal of a file with its log entry. ErrExists if a
-// withdrawal in force names the file already; else ErrTooLate if this one was lifted. The withdrawal
-// of a release is not enough, because the admins may lift it for another file's sake.
+// WithdrawFile stores an admin's withdrawal of a file with its log entry. It returns
+// [coordinator.ErrExists] if a withdrawal of that file is already in force, and otherwise
+// [coordinator.ErrTooLate] if this same withdrawal was lifted. The withdrawal of a release
+// with the file does not count as in force, because the admins may lift it for the sake of
+// another file.
 func (w *Writer) WithdrawFile(ctx context.Context, withdrawal attest.Withdrawal, e *attest.Envelope, entry coordinator.Entry) error {
 	encoded, err := e.Encode()
 	if err != nil {
@@ -106,7 +120,7 @@ func (w *Writer) WithdrawFile(ctx context.Context, withdrawal attest.Withdrawal,
 	}
 	d, file := e.Digest(), withdrawal.File
 	return w.tx(ctx, "withdrawing file "+file.Short(), func(tx pgx.Tx) error {
-		// A file has no row to lock. Lifts take this lock too.
+		// A file has no row to lock, so take the policy lock, as lifts do.
 		if err := lockPolicies(ctx, tx); err != nil {
 			return err
 		}

@@ -11,15 +11,16 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// covered is a file that a withdrawal covers, and whose withdrawal that is.
+// covered is a file that a withdrawal covers, with the details of that withdrawal.
 type covered struct {
-	release              attest.Digest // that holds the file
+	release              attest.Digest // the release that has the file
 	name, role, author   string
-	source, version, why string // the withdrawn release, empty if there is none, and why it was withdrawn
+	source, version, why string // the withdrawn release, if any, and the reason
 }
 
-// String says what was withdrawn, by whom and why, the longest last: reasons are cut.
-// Released versions of reprosign withdraw lift search for the words up to "by", so these must stay.
+// String describes what was withdrawn, by whom and why. The reason comes last, because
+// status texts are truncated. Released versions of `reprosign withdraw lift` search for the
+// words up to "by", so do not change them.
 func (c covered) String() string {
 	if c.source == "" {
 		return fmt.Sprintf("the file %s was withdrawn by %s %s: %s", outputname.Short(c.name), c.role, c.author, c.why)
@@ -33,11 +34,11 @@ func scanCovered(row pgx.CollectableRow) (covered, error) {
 	return c, err
 }
 
-// coveredFiles returns for releases that are to be decided the first of their
-// files that a withdrawal covers.
+// coveredFiles returns, for each release in r, its first file that is covered by a
+// withdrawal of an admin or of the release's own publisher.
 func (r *reservation) coveredFiles(ctx context.Context, tx pgx.Tx) ([]covered, error) {
 	c := nameColumns(r.wanted)
-	// Nearly always there is none, which is told for less.
+	// Usually no file is withdrawn, which a cheaper query can establish.
 	var some bool
 	if err := tx.QueryRow(ctx, `SELECT EXISTS (SELECT FROM withdrawn_files WHERE sha256 = ANY($1))`, c.sha256s).Scan(&some); err != nil || !some {
 		return nil, err
@@ -53,8 +54,9 @@ func (r *reservation) coveredFiles(ctx context.Context, tx pgx.Tx) ([]covered, e
 	return collect(rows, err, scanCovered)
 }
 
-// endBlocked ends releases that closed before a file of theirs was withdrawn, or decided under another
-// spelling. It returns the others: a signer would refuse them until their deadline.
+// endBlocked moves releases in closed to the state conflict if, since their votes closed,
+// one of their files was withdrawn or decided under another spelling. The signer would
+// otherwise refuse them until their deadline. It returns the remaining releases.
 func endBlocked(ctx context.Context, tx pgx.Tx, closed []coordinator.Undecided) ([]coordinator.Undecided, error) {
 	r := &reservation{}
 	for _, u := range closed {
@@ -76,13 +78,13 @@ func endBlocked(ctx context.Context, tx pgx.Tx, closed []coordinator.Undecided) 
 	return left, ended.apply(ctx, tx)
 }
 
-// problem keeps a release from being decided for good.
+// problem returns the permanent problem that c causes for its release.
 func (c covered) problem() problem {
 	return problem{name: c.name, bound: true, withdrawn: true, why: c.String()}
 }
 
-// suspendJobs takes back the signing jobs of a decided release with a withdrawn file. The
-// signer refuses them until the withdrawal is lifted; see [Writer.Lift].
+// suspendJobs cancels the open signing jobs of release if it has a withdrawn file, because
+// the signer would refuse them. [Writer.Lift] reopens them.
 func suspendJobs(ctx context.Context, tx pgx.Tx, release attest.Digest) error {
 	_, err := tx.Exec(ctx, `
 		UPDATE signing_jobs SET state = 'cancelled', claimable_at = NULL, finished_at = now()
@@ -90,9 +92,10 @@ func suspendJobs(ctx context.Context, tx pgx.Tx, release attest.Digest) error {
 	return err
 }
 
-// UnpublishedWithdrawal reports whether no published checkpoint covers an admin's withdrawal of
-// files yet, a lift, a rollback, a revocation, or what a restore has lost. Withdrawals of publishers do not count:
-// with a stream of them, one publisher could keep everything from being signed.
+// UnpublishedWithdrawal reports whether any of these is not covered by a published
+// checkpoint yet: an admin's withdrawal of files, a lift, a rollback, a revocation, or a
+// lost item. Publishers' withdrawals do not count, because one publisher could otherwise
+// block all signing with a steady stream of them.
 func (w *Writer) UnpublishedWithdrawal(ctx context.Context) (waits bool, err error) {
 	err = w.pool.QueryRow(ctx, `
 		WITH unpublished AS (

@@ -12,13 +12,20 @@ import (
 
 var _ coordinator.WithdrawalStore = (*Writer)(nil)
 
-// Lift stores that the admins lifted withdrawals or lost items, with the log entry of their
-// approval. What was decided before the withdrawal, and not signed for it, is signed then.
+// Lift stores the admins' approval a, which lifts withdrawals or lost items, and its log
+// entry. d is the approval's digest. Lift reopens the signing jobs of logged releases that
+// the withdrawals had suspended.
+//
+// It returns [coordinator.ErrTooLate] if policy is not the newest policy's serial, and
+// [coordinator.ErrNotFound] if a names an unknown withdrawal or item. If everything in a is
+// already lifted, see [renewLift].
 func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, policy uint64, entry coordinator.Entry) error {
 	return w.tx(ctx, "lifting withdrawals by approval "+d.Short(), func(tx pgx.Tx) error {
 		if err := lockNewestPolicy(ctx, tx, policy); err != nil {
 			return err
 		}
+		// Count how many of the approval's digests are known, and how many are already
+		// lifted.
 		var known, lifted int
 		var firstLift int64
 		if err := tx.QueryRow(ctx, `
@@ -27,7 +34,9 @@ func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, p
 			        UNION ALL
 			        SELECT l.leaf FROM lost_items i LEFT JOIN lifted_lost_items l ON l.id = i.id WHERE i.id = ANY($1)
 			        UNION ALL
-			        -- The statement of a lost withdrawal counts only with the IDs of all its items, which do the lifting here.
+			        -- The statement digest of a lost withdrawal counts as known
+			        -- only if all its items are named too or already lifted,
+			        -- because the lift is recorded by item ID.
 			        SELECT max(leaf) FROM lost_items WHERE statement = ANY($1) AND statement NOT IN (SELECT digest FROM withdrawals)
 			         GROUP BY statement HAVING bool_and(id = ANY($1) OR id IN (SELECT id FROM lifted_lost_items))) AS named (lifted)`, column(a.Digests)).Scan(&known, &lifted, &firstLift); err != nil {
 			return err
@@ -38,7 +47,8 @@ func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, p
 		case lifted == known:
 			return renewLift(ctx, tx, d, firstLift, entry)
 		}
-		// A signing job that is being taken back is to be seen as such below.
+		// Lock the affected releases, so that the update below sees a signing job that is
+		// being canceled concurrently.
 		rows, err := tx.Query(ctx, `
 			SELECT id FROM releases
 			 WHERE id IN (SELECT a.release FROM withdrawn_files f JOIN artifacts a ON a.sha256 = f.sha256
@@ -75,9 +85,10 @@ func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, p
 	})
 }
 
-// lockNewestPolicy has no newer policy than the one with this serial come before the end
-// of the transaction: in the log, what its admins signed must stand before a policy
-// with other admins (see AddPolicy). ErrTooLate if there is a newer one.
+// lockNewestPolicy takes the policy lock, and returns [coordinator.ErrTooLate] unless
+// policy is the newest policy's serial. No newer policy can be stored until the transaction
+// ends. This ensures that a statement by admins precedes, in the log, any policy that
+// replaces these admins.
 func lockNewestPolicy(ctx context.Context, tx pgx.Tx, policy uint64) error {
 	if err := lockPolicies(ctx, tx); err != nil {
 		return err
@@ -89,14 +100,18 @@ func lockNewestPolicy(ctx context.Context, tx pgx.Tx, policy uint64) error {
 	return err
 }
 
-// lockPolicies puts the transaction in one order with all others that store what admins signed.
+// lockPolicies takes the policy lock exclusively. It serializes the transactions that store
+// policies and other statements of admins, and excludes those that have called
+// [holdPolicy].
 func lockPolicies(ctx context.Context, tx pgx.Tx) error {
 	_, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended('policies', 0))`)
 	return err
 }
 
-// Withdrawable returns what there is to withdraw or to lift about a file, a release
-// or a withdrawal. For a lift, it returns what that has lifted. What the log does not show yet is left out.
+// Withdrawable returns the logged releases that have the file with the digest about, and
+// the withdrawals in force that relate to about, which may be a file, a release or a
+// withdrawal. If about is the approval of a lift, it returns the withdrawals that this
+// approval has lifted.
 func (w *Writer) Withdrawable(ctx context.Context, about attest.Digest) (*bus.Withdrawable, error) {
 	const what = "looking for withdrawals"
 	var out bus.Withdrawable

@@ -27,7 +27,8 @@ func lockStoppedBy(ctx context.Context, tx pgx.Tx, withdrawals []attest.LostWith
 	return collect(rows, err, scanDigest)
 }
 
-// insertLostWithdrawal stores a lost withdrawal, and stops what the signers refuse because of it.
+// insertLostWithdrawal adds statements to b that store a lost withdrawal, cover its files
+// and withdraw its request. Signers would refuse these anyway.
 func insertLostWithdrawal(b *pgx.Batch, w attest.LostWithdrawal, leaf int64) error {
 	item, err := json.Marshal(attest.Lost{Withdrawals: []attest.LostWithdrawal{w}})
 	if err != nil {
@@ -71,7 +72,8 @@ func stopIfWithdrawnBefore(ctx context.Context, tx pgx.Tx, b *pgx.Batch, request
 	return err
 }
 
-// stopRequest withdraws the newest attempt at a request, and the earlier attempts that have not failed.
+// stopRequest adds statements to b that withdraw the newest attempt at a request, and the
+// earlier attempts that have not failed.
 func stopRequest(b *pgx.Batch, request attest.Digest, reason string) {
 	exec(b, `UPDATE request_progress SET withdrawn = true, wanted = false, open = false WHERE request = $1 AND attempts > 0`, request[:])
 	exec(b, `

@@ -10,8 +10,10 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// renewLift logs an approval whose withdrawals are all lifted, the earliest at the leaf firstLift. It returns
-// ErrExists if the log has the approval, or if no policy since that leaf can have changed the admins.
+// renewLift logs the approval of a lift although its withdrawals are all lifted already,
+// the earliest at the leaf firstLift. That is useful only if the admins may have changed
+// since. So it returns [coordinator.ErrExists] if no policy was stored after firstLift, or
+// if the approval is already logged.
 func renewLift(ctx context.Context, tx pgx.Tx, approval attest.Digest, firstLift int64, entry coordinator.Entry) error {
 	var isNeedless bool
 	if err := tx.QueryRow(ctx, `
