@@ -42,7 +42,7 @@ func planCoordinator(ctx context.Context, g joiner) (m rolePlan, err error) {
 		return m, err
 	}
 	c.layout = Installation{Place: g.Place, Answers: a}
-	return c.member()
+	return c.buildPlan()
 }
 
 func (c furtherCoordinator) settingsFile() string { return c.Public("coordinator.toml") }
@@ -69,7 +69,7 @@ func (c *furtherCoordinator) useInvitationSecrets(ctx context.Context) error {
 		"on a coordinator, run reprosign invite coordinator --to FILE, with a public key of this machine")
 }
 
-func (c furtherCoordinator) member() (rolePlan, error) {
+func (c furtherCoordinator) buildPlan() (rolePlan, error) {
 	s, err := c.settings()
 	if err != nil {
 		return rolePlan{}, err

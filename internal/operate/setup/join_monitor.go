@@ -65,7 +65,7 @@ func planMonitor(ctx context.Context, g joiner) (m rolePlan, err error) {
 	if err != nil {
 		return m, err
 	}
-	return w.member(net.JoinHostPort(loopback, strconv.Itoa(port))), nil
+	return w.buildPlan(net.JoinHostPort(loopback, strconv.Itoa(port))), nil
 }
 
 func commaList(list string) []string {
@@ -109,7 +109,7 @@ func (w monitorInstall) webhookFile() string { return w.Private(monitorName, "we
 
 func (w monitorInstall) webhookSetting() string { return w.secret(monitorName, "webhook", "webhook") }
 
-func (w monitorInstall) member(metrics string) rolePlan {
+func (w monitorInstall) buildPlan(metrics string) rolePlan {
 	s := settings.Monitor{
 		Name: w.options.Name, State: w.state(monitorName), Trust: w.Public(policyFile), Metrics: metrics, HSMCount: w.hsmCount,
 		NATS: settings.Bus{URL: w.invitation.Bus, Seed: w.secret(monitorName, seedFile, "nats"), CA: w.caFile()},

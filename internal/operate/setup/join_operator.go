@@ -57,7 +57,7 @@ func planRebuilder(ctx context.Context, g joiner) (m rolePlan, err error) {
 	if o.Instance != "" {
 		g.installer.Note("the rebuilder for %s is the service %s, with its own keys in %s", o.Instance, o.RebuilderUnit(), o.Public(""))
 	}
-	m = o.member()
+	m = o.buildPlan()
 	if o.Admin { // earlier versions wrote no settings for an admin
 		m.update = func(ctx context.Context) ([]content, error) {
 			return nil, g.installer.create(ctx, Plan{Files: []File{o.adminSettings()}}, "reprosign join")
@@ -66,7 +66,7 @@ func planRebuilder(ctx context.Context, g joiner) (m rolePlan, err error) {
 	return m, nil
 }
 
-func (o Operator) member() rolePlan {
+func (o Operator) buildPlan() rolePlan {
 	s := o.RebuilderSettings(o.Name, o.Bus, o.CA, o.Tools)
 	s.Sandbox.UIDBase = o.UIDBase
 	p := o.rebuilder(s, net.JoinHostPort(loopback, strconv.Itoa(o.Port)))

@@ -128,7 +128,7 @@ func TestRolesShareAPlaceAndMoveTogether(t *testing.T) {
 	i := invitationTo(t, installed(t))
 	place := Place{Dir: t.TempDir()}
 	g := joiner{Place: place, invitation: i, options: JoinOptions{Role: rebuilderName}}
-	rebuilder := Operator{Place: place, Name: "gamma", Admin: true, Bus: i.Bus}.member()
+	rebuilder := Operator{Place: place, Name: "gamma", Admin: true, Bus: i.Bus}.buildPlan()
 	rebuilder.request = nil
 	testkit.Must(g.plan(rebuilder).Make(t.Context()))
 	mustJoin(t, i, JoinOptions{Role: publisherName, Name: "gamma", Dir: place.Dir})

@@ -26,7 +26,7 @@ func TestARebuilderFollowsOnlyItsOwnInstallationToANewAddress(t *testing.T) {
 			return nil, err
 		}
 		op.Bus = g.invitation.Bus
-		_, err = g.plan(op.member()).Make(t.Context())
+		_, err = g.plan(op.buildPlan()).Make(t.Context())
 		testkit.Check(t, err)
 		files, err := g.followBus(op.rebuilderFile())
 		testkit.Check(t, err)
