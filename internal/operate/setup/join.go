@@ -25,6 +25,7 @@ type JoinOptions struct {
 	Dir        string             // as in [InitOptions]
 	DryRun     bool
 
+	// Admin makes the rebuilder's operator an admin too.
 	Admin bool
 	// Key and AdminKey are files with OpenSSH public keys, for keys that are in ssh-agent. AdminKey
 	// implies Admin.

@@ -38,6 +38,7 @@ func (p Place) BusAccounts() string { return p.state(busName, bushost.AccountsFi
 type busHost struct {
 	joiner
 
+	// own is this host's server, and others are the remaining servers of the cluster.
 	own           *url.URL
 	others        []*url.URL
 	health        string
