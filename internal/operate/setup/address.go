@@ -200,7 +200,7 @@ func (m *move) moveBus() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("reading the TLS key of the bus: %w", err)
 	}
-	ours := m.secret(coordinatorName, "bus.pem", "bus")
+	ours := m.secretSetting(coordinatorName, "bus.pem", "bus")
 	named := c.input("nats.certificate")
 	provided := named != "" && (named != ours || key != nil && generatedBusCertificate(key) == nil)
 	host := listenHost(m.Address)

@@ -57,7 +57,7 @@ func (in Installation) checkTagKeys() error {
 	if err != nil {
 		return err
 	}
-	if hasGitSuite(policies.Newest(), policyedit.Git{Suite: in.Suite, TagKeys: in.tagKeys}, false) != nil {
+	if checkGitSuite(policies.Newest(), policyedit.Git{Suite: in.Suite, TagKeys: in.tagKeys}, false) != nil {
 		return failure.Advise(failure.Usagef("--tag-key differs from the tag keys in %s", in.PolicyFile()),
 			"omit the flag here, and pass it to reprosign policy edit --suite %s --key ADMINKEY", in.Suite)
 	}

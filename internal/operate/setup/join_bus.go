@@ -106,8 +106,8 @@ func (h busHost) follower() rolePlan {
 	p := part{
 		name: busName, program: "reprosign bus", file: h.Public(busSettings), example: busSettings,
 		settings: settings.BusHost{
-			Policy: h.Public(policyFile), State: h.state(busName), Listen: h.health, ReloadSeed: h.secret(busName, reloadSeedFile, "reload"),
-			NATS: settings.Bus{URL: h.own.String(), Seed: h.secret(busName, seedFile, "nats"), CA: h.caFile()},
+			Policy: h.Public(policyFile), State: h.state(busName), Listen: h.health, ReloadSeed: h.secretSetting(busName, reloadSeedFile, "reload"),
+			NATS: settings.Bus{URL: h.own.String(), Seed: h.secretSetting(busName, seedFile, "nats"), CA: h.caFile()},
 		},
 	}
 	return rolePlan{

@@ -107,12 +107,14 @@ func readWebhook(file string) ([]byte, error) {
 
 func (w monitorInstall) webhookFile() string { return w.Private(monitorName, "webhook") }
 
-func (w monitorInstall) webhookSetting() string { return w.secret(monitorName, "webhook", "webhook") }
+func (w monitorInstall) webhookSetting() string {
+	return w.secretSetting(monitorName, "webhook", "webhook")
+}
 
 func (w monitorInstall) buildPlan(metrics string) rolePlan {
 	s := settings.Monitor{
 		Name: w.options.Name, State: w.state(monitorName), Trust: w.Public(policyFile), Metrics: metrics, HSMCount: w.hsmCount,
-		NATS: settings.Bus{URL: w.invitation.Bus, Seed: w.secret(monitorName, seedFile, "nats"), CA: w.caFile()},
+		NATS: settings.Bus{URL: w.invitation.Bus, Seed: w.secretSetting(monitorName, seedFile, "nats"), CA: w.caFile()},
 		Logs: []settings.WatchedLog{{Name: w.trusted.Log.Origin, URL: strings.Join(w.dashboards, ",")}},
 	}
 	if w.webhook != nil {

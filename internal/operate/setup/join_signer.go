@@ -51,8 +51,8 @@ func (g joiner) signerSettings(ctx context.Context) (*Signer, error) {
 func (g joiner) newSignerSettings(ctx context.Context) (s *Signer, err error) {
 	s = &Signer{file: g.Public(SignerFile), Signer: settings.Signer{
 		Name: g.options.Name, Policy: g.Public(policyFile), State: g.state(signerName), Listen: g.options.Listen,
-		Key:  g.secret(signerName, statementFile, "statement"),
-		NATS: settings.Bus{URL: g.invitation.Bus, Seed: g.secret(signerName, seedFile, "nats"), CA: g.caFile()},
+		Key:  g.secretSetting(signerName, statementFile, "statement"),
+		NATS: settings.Bus{URL: g.invitation.Bus, Seed: g.secretSetting(signerName, seedFile, "nats"), CA: g.caFile()},
 	}}
 	if s.Listen == "" {
 		s.Listen, err = freeLoopback(ctx, DefaultPorts.Signer)

@@ -146,7 +146,7 @@ func (g joiner) useInvitedDevice(ctx context.Context, s *Signer) (err error) {
 	x := g.invitation.Signer
 	o := g.options.Signer
 	device := Answers{HSM: x.HSM}
-	secret := g.secret(signerName, "passphrase", "passphrase")
+	secret := g.secretSetting(signerName, "passphrase", "passphrase")
 	if osfile.NameExists(s.file) && s.Kind() != device.Kind() {
 		return failure.Advise(failure.Usagef("the invitation has another kind of device than signer %s", s.Name), "let a new signer join with it")
 	}
@@ -205,6 +205,6 @@ func (g joiner) useInvitedKeys(s *settings.Signer) {
 	s.NextLog = cmp.Or(x.NextLog, s.NextLog)
 	s.ShortRPMSignaturesFrom = cmp.Or(x.ShortFrom, s.ShortRPMSignaturesFrom)
 	if x.has(linkKeyItem) {
-		s.LinkKey = g.secret(signerName, linkKeyItem, "link")
+		s.LinkKey = g.secretSetting(signerName, linkKeyItem, "link")
 	}
 }

@@ -32,8 +32,8 @@ const (
 	witnessMetricsPort = 9581
 )
 
-// cosigner is the installation of a witness that joins an [Installation].
-type cosigner struct {
+// witnessInstall is the installation of a witness that joins an [Installation].
+type witnessInstall struct {
 	Place
 
 	name, operator  string
@@ -59,7 +59,7 @@ func (p Place) hasOnlyWitness() bool {
 
 func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) (Joined, error) {
 	j := Joined{Place: place, Role: witnessName, Settings: place.Public(witnessSettings)}
-	offered, bus, err := readOffer(o)
+	offered, bus, err := readOfferedPolicies(o)
 	if err != nil {
 		return j, err
 	}
@@ -67,7 +67,7 @@ func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) 
 	if err != nil {
 		return j, err
 	}
-	pinned, newest, err := w.accept(offered)
+	pinned, newest, err := w.verifyOffered(offered)
 	if err != nil {
 		return j, err
 	}
@@ -95,7 +95,7 @@ func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) 
 	if err := i.create(ctx, j.Outcome.Plan, "reprosign join"); err != nil {
 		return j, err
 	}
-	if j.Changed, err = w.follow(pinned, offered); err != nil {
+	if j.Changed, err = w.applyPolicy(pinned, offered); err != nil {
 		return j, err
 	}
 	if err := j.readRequest(w.witnessFile(requestFile)); err != nil || !place.System() {
@@ -104,9 +104,9 @@ func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) 
 	return j, i.startServices(ctx, j.Outcome.Plan)
 }
 
-// readOffer reads the policies in an invitation, a signed policy or a trust file. Only an
+// readOfferedPolicies reads the policies in an invitation, a signed policy or a trust file. Only an
 // invitation has the URL of a bus.
-func readOffer(o JoinOptions) (offered *policy.Chain, bus string, err error) {
+func readOfferedPolicies(o JoinOptions) (offered *policy.Chain, bus string, err error) {
 	i, _, err := o.readInvitation()
 	if err == nil {
 		offered, err = policy.Pin(i.Policy)
@@ -120,7 +120,7 @@ func readOffer(o JoinOptions) (offered *policy.Chain, bus string, err error) {
 }
 
 // planWitness checks the options, and fills in their defaults.
-func planWitness(ctx context.Context, place Place, o JoinOptions, offered *policy.Policy, bus string) (w cosigner, err error) {
+func planWitness(ctx context.Context, place Place, o JoinOptions, offered *policy.Policy, bus string) (w witnessInstall, err error) {
 	if err := checkWitnessPlace(place); err != nil {
 		return w, err
 	}
@@ -128,7 +128,7 @@ func planWitness(ctx context.Context, place Place, o JoinOptions, offered *polic
 	if err != nil {
 		return w, err
 	}
-	w = cosigner{Place: place, name: cmp.Or(o.Name, earlier.Key.Name()), url: cmp.Or(strings.TrimSuffix(o.URL, "/"), earlier.URL), listen: o.Listen}
+	w = witnessInstall{Place: place, name: cmp.Or(o.Name, earlier.Key.Name()), url: cmp.Or(strings.TrimSuffix(o.URL, "/"), earlier.URL), listen: o.Listen}
 	w.operator = cmp.Or(o.Operator, earlier.Operator, policyedit.OperatorIn(offered, w.name))
 	if err := checkLogName(w.name); err != nil {
 		return w, failure.Usagef("--name: %w", err)
@@ -142,7 +142,7 @@ func planWitness(ctx context.Context, place Place, o JoinOptions, offered *polic
 		}
 	}
 	if o.Address != "" {
-		if err := w.beKnownAt(ctx, o); err != nil {
+		if err := w.deriveURL(ctx, o); err != nil {
 			return w, err
 		}
 	}
@@ -173,8 +173,8 @@ func checkWitnessPlace(p Place) error {
 	return nil
 }
 
-// beKnownAt derives the URL from the address in the options, and the listener if there is none yet.
-func (w *cosigner) beKnownAt(ctx context.Context, o JoinOptions) error {
+// deriveURL derives the URL from the address in the options, and the listener if there is none yet.
+func (w *witnessInstall) deriveURL(ctx context.Context, o JoinOptions) error {
 	if o.URL != "" {
 		return failure.Usagef("pass either --address or --url")
 	}
@@ -198,7 +198,7 @@ func (w *cosigner) beKnownAt(ctx context.Context, o JoinOptions) error {
 
 // chooseAddresses checks or chooses where a new witness listens. Without a proxy, the default
 // is the address from which this machine reaches the installation.
-func (w *cosigner) chooseAddresses(ctx context.Context, bus string) error {
+func (w *witnessInstall) chooseAddresses(ctx context.Context, bus string) error {
 	given := w.listen != ""
 	if !given {
 		host := loopback
@@ -247,11 +247,11 @@ func addressTowards(ctx context.Context, target string) string {
 	return host
 }
 
-func (w cosigner) plan() Plan {
+func (w witnessInstall) plan() Plan {
 	p := part{
 		name: witnessName, program: "reprosign witness", file: w.Public(witnessSettings), example: witnessSettings,
 		settings: settings.Witness{
-			Name: w.name, Key: w.secret(witnessName, "witness.pem", witnessName), Logs: []string{w.trusted.Log.Key.String()},
+			Name: w.name, Key: w.secretSetting(witnessName, "witness.pem", witnessName), Logs: []string{w.trusted.Log.Key.String()},
 			State: w.state(witnessName), Listen: w.listen, Metrics: w.metrics,
 		},
 	}
@@ -282,7 +282,7 @@ func (w cosigner) plan() Plan {
 // createState is called only before the settings exist, when the key cannot have cosigned
 // anything: a witness that has lost its state must not get an empty one. Under systemd the
 // directory gets its owner at the start of the unit.
-func (w cosigner) createState() error {
+func (w witnessInstall) createState() error {
 	if entries, _ := os.ReadDir(w.state(witnessName)); len(entries) > 0 {
 		return nil // the witness checks that it belongs to its key
 	}
@@ -293,7 +293,7 @@ func (w cosigner) createState() error {
 	return witness.Create(w.state(witnessName), key.VerifierKey)
 }
 
-func (w cosigner) request(context.Context) ([]byte, error) {
+func (w witnessInstall) request(context.Context) ([]byte, error) {
 	key, err := config.LoadWitnessKey(w.witnessKey(), w.name)
 	if err != nil {
 		return nil, err
@@ -301,9 +301,9 @@ func (w cosigner) request(context.Context) ([]byte, error) {
 	return policydiff.JoinRequest{Key: key.VerifierKey, Operator: w.operator, URL: cmp.Or(w.url, "http://"+w.listen)}.To(&w.trusted.Policy).Encode()
 }
 
-// accept verifies that the offered policies follow from the one that the witness has pinned. A new
+// verifyOffered verifies that the offered policies follow from the one that the witness has pinned. A new
 // witness pins the newest of them.
-func (w cosigner) accept(offered *policy.Chain) (pinned, newest *policy.Version, err error) {
+func (w witnessInstall) verifyOffered(offered *policy.Chain) (pinned, newest *policy.Version, err error) {
 	if !osfile.NameExists(w.witnessFile(policyFile)) {
 		return offered.Newest(), offered.Newest(), nil
 	}
@@ -328,9 +328,9 @@ func (w cosigner) accept(offered *policy.Chain) (pinned, newest *policy.Version,
 	return pinned, newest, w.checkDescent(pinned, offered)
 }
 
-// follow has the witness cosign the log of the accepted policy. The witness keeps its other log keys, because
+// applyPolicy has the witness cosign the log of the accepted policy. The witness keeps its other log keys, because
 // that policy may not be in force yet. It drops only the keys of logs that a restore has ended.
-func (w cosigner) follow(pinned *policy.Version, offered *policy.Chain) (changed []string, err error) {
+func (w witnessInstall) applyPolicy(pinned *policy.Version, offered *policy.Chain) (changed []string, err error) {
 	if w.trusted.Digest == pinned.Digest {
 		return nil, nil
 	}

@@ -53,9 +53,9 @@ func publicSeed(path string) (string, error) {
 	return seed.Public(), err
 }
 
-// busLife is how long the certificate of the bus is valid. Clients trust this very certificate,
+// busCertificateLifetime is how long the certificate of the bus is valid. Clients trust this very certificate,
 // so a short life would protect nothing.
-const busLife = 20 * 365 * 24 * time.Hour
+const busCertificateLifetime = 20 * 365 * 24 * time.Hour
 
 const (
 	certificateBlock = "CERTIFICATE"
@@ -76,7 +76,7 @@ func NewBusKey(address string) ([]byte, error) {
 	now := time.Now()
 	template := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: busSubject},
-		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(busLife),
+		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(busCertificateLifetime),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 		IPAddresses: []net.IP{net.ParseIP(localHost(address))},
 	}

@@ -42,8 +42,8 @@ type SigningKey struct {
 	forRPM bool // it signs rpm packages or their index
 }
 
-// certificateLife is the same lifetime that reprosign-signer certify gives a certificate.
-const certificateLife = 2 * 365 * 24 * time.Hour
+// certificateLifetime is the same lifetime that reprosign-signer certify gives a certificate.
+const certificateLifetime = 2 * 365 * 24 * time.Hour
 
 // lifetime returns how long a new certificate for k is valid, or 0 if it does not expire. A key for
 // rpm does not expire, because dnf and rpm keep the first version of a certificate that they import.
@@ -51,7 +51,7 @@ func (k SigningKey) lifetime() time.Duration {
 	if k.forRPM {
 		return 0
 	}
-	return certificateLife
+	return certificateLifetime
 }
 
 // suiteKey returns the key that signs the files of a suite.

@@ -45,8 +45,8 @@ func (p Place) Private(of, name string) string { return p.Public(filepath.Join("
 // relative returns a path of [Place.Public] or [Place.Private] as seen from the settings files.
 func (p Place) relative(path string) string { return strings.TrimPrefix(path, p.Public("")+"/") }
 
-// secret returns a secret file as the settings of a process name it.
-func (p Place) secret(of, name, credential string) string {
+// secretSetting returns a secret file as the settings of a process name it.
+func (p Place) secretSetting(of, name, credential string) string {
 	if p.System() {
 		return "credential:" + credential
 	}
@@ -62,13 +62,13 @@ func (p Place) state(process string, name ...string) string {
 	return filepath.Join(append([]string{dir}, name...)...)
 }
 
-// systemdRuns exists if systemd manages the machine (sd_booted(3)).
-const systemdRuns = "/run/systemd/system"
+// systemdRunDir exists if systemd manages the machine (sd_booted(3)).
+const systemdRunDir = "/run/systemd/system"
 
 // placeOf returns where to install. A directory must be empty, or contain an installation.
 func placeOf(dir string) (Place, error) {
 	if dir == "" {
-		if _, err := os.Stat(systemdRuns); err == nil && os.Geteuid() == 0 {
+		if _, err := os.Stat(systemdRunDir); err == nil && os.Geteuid() == 0 {
 			return Place{}, nil
 		}
 		dir = "reprosign"

@@ -21,7 +21,7 @@ const (
 
 // policy makes the first policy and signs it.
 func (in Installation) policy(context.Context) ([]byte, error) {
-	p, err := in.rules(attest.At(time.Now()))
+	p, err := in.firstPolicy(attest.At(time.Now()))
 	if err != nil {
 		return nil, err
 	}
@@ -39,8 +39,8 @@ func (in Installation) policy(context.Context) ([]byte, error) {
 	return encodePolicy(e)
 }
 
-// rules is the policy of an installation with one operator. It is always insecure.
-func (in Installation) rules(now attest.Time) (policy.Policy, error) {
+// firstPolicy is the policy of an installation with one operator. It is always insecure.
+func (in Installation) firstPolicy(now attest.Time) (policy.Policy, error) {
 	parties := publicKeyReader{place: in.Place}
 	end := now.Add(policyedit.Validity)
 	p := policy.Policy{
@@ -115,21 +115,21 @@ type publicKeyReader struct {
 func (r *publicKeyReader) key(of, file, name string) attest.VerifierKey {
 	private, err := config.OpenKey(r.place.Private(of, file))
 	if err != nil {
-		r.keep(err)
+		r.recordErr(err)
 		return attest.VerifierKey{}
 	}
 	key, err := attest.NewVerifierKey(name, private.Public())
-	r.keep(err)
+	r.recordErr(err)
 	return key
 }
 
 func (r *publicKeyReader) seed(of string) string {
 	public, err := publicSeed(r.place.Private(of, seedFile))
-	r.keep(err)
+	r.recordErr(err)
 	return public
 }
 
-func (r *publicKeyReader) keep(err error) {
+func (r *publicKeyReader) recordErr(err error) {
 	if err != nil && r.err == nil {
 		r.err = fmt.Errorf("reading the keys of the parties: %w", err)
 	}

@@ -68,14 +68,14 @@ func (i Installer) AddSuite(ctx context.Context, a Addition, name, like string) 
 	return i.add(ctx, a, it)
 }
 
-func suiteItem(a Addition, name, like string) (item, error) {
+func suiteItem(a Addition, name, like string) (policyItem, error) {
 	current := a.Proposal.Current
 	like = cmp.Or(like, current.Suites[0].Name)
 	model, err := current.Suite(like)
 	if err != nil {
-		return item{}, failure.Usagef("--like: %w", err)
+		return policyItem{}, failure.Usagef("--like: %w", err)
 	}
-	it := item{
+	it := policyItem{
 		what: "suite " + name, suite: name, key: func(owner string) SigningKey { return suiteKey(name, owner) },
 		apply: func(next *policy.Policy, key additionKey) error {
 			rules, err := next.Suite(like) // of the copy, whose lists may be changed
@@ -101,7 +101,7 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 	if err != nil {
 		return Added{}, err
 	}
-	it := item{
+	it := policyItem{
 		what: fmt.Sprintf("index %s of suite %s", x.Name, s.Name), suite: s.Name,
 		key: func(owner string) SigningKey { return indexKey(s.Name, x.Name, owner) },
 		apply: func(next *policy.Policy, key additionKey) error {
@@ -180,8 +180,8 @@ func fileKeys(s *policy.Suite) []string {
 	return all
 }
 
-// item is what is added.
-type item struct {
+// policyItem is what is added.
+type policyItem struct {
 	what         string // for people
 	suite        string
 	present      []string // fingerprints of its certificates, if the policy in force has it
@@ -190,7 +190,7 @@ type item struct {
 	needsUpgrade bool     // it raises the policy to [rpmIndexFormat]
 	key          func(owner string) SigningKey
 	apply        func(*policy.Policy, additionKey) error
-	access       *access // nil if the item has no publishers of its own
+	access       *publisherAccess // nil if the item has no publishers of its own
 }
 
 // additionKey is the key of an item.
@@ -201,14 +201,14 @@ type additionKey struct {
 }
 
 // add gives the signer the key, then proposes the next policy.
-func (i Installer) add(ctx context.Context, a Addition, it item) (Added, error) {
+func (i Installer) add(ctx context.Context, a Addition, it policyItem) (Added, error) {
 	c, old, err := i.existingKey(a)
 	if err != nil {
 		return Added{}, err
 	}
 	defer old.Forget()
 	if it.present != nil {
-		return addedBefore(ctx, a, it, c)
+		return addExisting(ctx, a, it, c)
 	}
 	change := func(c Certificate) policyedit.Change {
 		key := additionKey{policyedit.Signing{Fingerprint: strings.Repeat("0", 40), Shared: a.Shared}, c.Certificate}
@@ -256,12 +256,12 @@ func (i Installer) add(ctx context.Context, a Addition, it item) (Added, error) 
 // shareKeysAdvice says how a change of the keys reaches further signers.
 const shareKeysAdvice = "the other signers get a new key when they join again, with the output of reprosign invite signer --to KEY from the signer that has the key"
 
-// wouldCreate is what a dry run says of a key that does not exist yet.
-const wouldCreate = "the signer would get the new key %s; a placeholder stands for its fingerprint"
+// dryRunKeyNote is what a dry run says of a key that does not exist yet.
+const dryRunKeyNote = "the signer would get the new key %s; a placeholder stands for its fingerprint"
 
 // previewKey returns the certificate that an item would get, without asking the device. It is empty
 // for a key that must still be created.
-func (i Installer) previewKey(a Addition, it item, given Certificate) Certificate {
+func (i Installer) previewKey(a Addition, it policyItem, given Certificate) Certificate {
 	if a.hasKey() {
 		return given
 	}
@@ -271,7 +271,7 @@ func (i Installer) previewKey(a Addition, it item, given Certificate) Certificat
 			return c
 		}
 	}
-	i.Note(wouldCreate, id)
+	i.Note(dryRunKeyNote, id)
 	return Certificate{}
 }
 
@@ -289,9 +289,9 @@ func (i Installer) existingKey(a Addition) (Certificate, *signingkey.Existing, e
 	return Certificate{Certificate: old.Certificate()}, old, nil
 }
 
-// addedBefore is the result for an item that the policy in force has already. It must have the
+// addExisting is the result for an item that the policy in force has already. It must have the
 // key of c, unless that is empty. Only its publishers can change.
-func addedBefore(ctx context.Context, a Addition, it item, c Certificate) (Added, error) {
+func addExisting(ctx context.Context, a Addition, it policyItem, c Certificate) (Added, error) {
 	current := a.Proposal.Current
 	if a.hasKey() && !slices.Contains(it.present, c.Fingerprint()) {
 		err := failure.Usagef("policy %d has %s already, with another key than %s", current.Serial, it.what, c.Fingerprint())
@@ -324,7 +324,7 @@ func (e *RemoteSignerError) Error() string {
 }
 
 // keyFor gives the signer the key of an item, or returns a [RemoteSignerError].
-func (i Installer) keyFor(ctx context.Context, a Addition, it item, old *signingkey.Existing) (Certificate, error) {
+func (i Installer) keyFor(ctx context.Context, a Addition, it policyItem, old *signingkey.Existing) (Certificate, error) {
 	answers, _ := readAnswers(Place{Dir: filepath.Dir(a.Signer)}) // they are there only after init
 	k := it.key(answers.UserID)
 	k.UserID = cmp.Or(a.UserID, k.UserID)
@@ -377,7 +377,7 @@ func remoteSigner(s *Signer, command []string, what, file string) error {
 
 // heldKeyFor gives a signer on this machine the key of a certificate, if its device is one whose
 // keys are made with other tools. Any other signer must have the certificate already.
-func (i Installer) heldKeyFor(ctx context.Context, a Addition, it item, c Certificate) (Certificate, error) {
+func (i Installer) heldKeyFor(ctx context.Context, a Addition, it policyItem, c Certificate) (Certificate, error) {
 	s, err := ReadSigner(a.Signer)
 	held := err == nil && s.Kind() != NetHSM
 	if held && !a.SignerIsHere {

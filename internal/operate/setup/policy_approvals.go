@@ -39,7 +39,7 @@ func (i Installer) EnableApprovals(ctx context.Context, a Addition, x Approvals)
 		return Added{}, err
 	}
 	x.Suite = s.Name
-	it := item{
+	it := policyItem{
 		what: "approvals in suite " + s.Name, suite: s.Name, noClients: true,
 		key: func(owner string) SigningKey { return approvedKey(s.Name, owner) },
 		apply: func(next *policy.Policy, key additionKey) error {
@@ -81,7 +81,7 @@ func (x Approvals) check(s *policy.Suite) error {
 }
 
 // amend proposes the rules and tag keys for a suite that has its key. given may be empty.
-func (x Approvals) amend(ctx context.Context, a Addition, it item, given Certificate) (policyedit.Result, error) {
+func (x Approvals) amend(ctx context.Context, a Addition, it policyItem, given Certificate) (policyedit.Result, error) {
 	current := a.Proposal.Current
 	var certificates []*openpgp.Certificate
 	for _, fingerprint := range it.present { // two while the key is replaced

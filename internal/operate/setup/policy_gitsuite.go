@@ -30,7 +30,7 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 		return Added{}, err
 	}
 	if it.present != nil {
-		if err := hasGitSuite(current, git, rpm); err != nil {
+		if err := checkGitSuite(current, git, rpm); err != nil {
 			return Added{}, err
 		}
 		return i.add(ctx, a, it)
@@ -53,7 +53,7 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 		*s = policyedit.ForGit(*s)
 		s.Archives = aptArchives(next, like)
 		if rpm {
-			if err := forRPM(s, key); err != nil {
+			if err := restrictToRPM(s, key); err != nil {
 				return err
 			}
 		}
@@ -69,8 +69,8 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 	return i.add(ctx, a, it)
 }
 
-// forRPM allows no other files than packages, so even older rebuilders cannot get a repomd.xml signed.
-func forRPM(s *policy.Suite, key additionKey) error {
+// restrictToRPM allows no other files than packages, so even older rebuilders cannot get a repomd.xml signed.
+func restrictToRPM(s *policy.Suite, key additionKey) error {
 	if key.certificate != nil {
 		if err := key.certificate.CheckRPM(); err != nil {
 			return failure.Advise(failure.New(failure.Usage, err), "use another key for suite %s", s.Name)
@@ -123,8 +123,8 @@ func (i Installer) localArchives(suite string) ([]policy.Archive, error) {
 	return tools.Archives, nil
 }
 
-// hasGitSuite reports why a suite of the policy is not the one that is to be added.
-func hasGitSuite(current *policy.Version, git policyedit.Git, rpm bool) error {
+// checkGitSuite reports why a suite of the policy is not the one that is to be added.
+func checkGitSuite(current *policy.Version, git policyedit.Git, rpm bool) error {
 	s, err := current.Suite(git.Suite)
 	if err != nil || !slices.Contains(s.Backends, attest.GitBackend) {
 		return failure.Advise(failure.Usagef("policy %d has suite %s already, without the back-end git", current.Serial, git.Suite), "choose another name")

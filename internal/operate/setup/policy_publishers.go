@@ -8,15 +8,15 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
-// access says which publishers may request a suite or an index, and how others get that right.
-type access struct {
+// publisherAccess says which publishers may request a suite or an index, and how others get that right.
+type publisherAccess struct {
 	allowed []string // by the policy in force
 	allow   func(next *policy.Policy, publishers []string) error
 	command string // allows a further publisher if --publisher follows it
 }
 
-func suiteAccess(current *policy.Version, suite string) *access {
-	a := &access{
+func suiteAccess(current *policy.Version, suite string) *publisherAccess {
+	a := &publisherAccess{
 		command: "reprosign suite add " + suite,
 		allow: func(next *policy.Policy, publishers []string) error {
 			return policyedit.AllowSuite(next, suite, publishers)
@@ -30,8 +30,8 @@ func suiteAccess(current *policy.Version, suite string) *access {
 	return a
 }
 
-func indexAccess(s *policy.Suite, x policy.Index) *access {
-	a := &access{
+func indexAccess(s *policy.Suite, x policy.Index) *publisherAccess {
+	a := &publisherAccess{
 		command: fmt.Sprintf("reprosign index add %s --repository %s --suite %s", x.Name, x.Format, s.Name),
 		allow: func(next *policy.Policy, publishers []string) error {
 			return policyedit.AllowIndex(next, s.Name, x.Name, publishers)
@@ -43,12 +43,12 @@ func indexAccess(s *policy.Suite, x policy.Index) *access {
 	return a
 }
 
-func (a *access) lacksAny(publishers []string) bool {
+func (a *publisherAccess) lacksAny(publishers []string) bool {
 	return slices.ContainsFunc(publishers, func(name string) bool { return !slices.Contains(a.allowed, name) })
 }
 
 // noteLeftOut names the publishers that may not request a new item, so that the admin learns it before CI is refused.
-func (i Installer) noteLeftOut(a Addition, it item) {
+func (i Installer) noteLeftOut(a Addition, it policyItem) {
 	if it.access == nil {
 		return
 	}

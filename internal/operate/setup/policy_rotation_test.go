@@ -29,7 +29,7 @@ func TestOnlyACertificateThatCanSignTakesOverFromAnother(t *testing.T) {
 	old, held := in.certificateOf(in.FilesKey().ID), write("next.asc", next.Armor())
 	editFile(t, in.Public(SignerFile), "[[certificate]]", "[[certificate]]\nfile = '"+held+"'\nkey = 'next'\n[[certificate]]")
 	apply := func(r Rotation, at time.Time) (policy.Policy, error) {
-		p, err := in.rules(attest.At(at))
+		p, err := in.firstPolicy(attest.At(at))
 		testkit.Check(t, err)
 		r.Signer, r.Warn = in.Public(SignerFile), func(string, ...any) {}
 		if err := r.Apply(&p); err != nil {

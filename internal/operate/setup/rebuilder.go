@@ -47,8 +47,8 @@ func (p Place) rebuilderFile() string {
 func (p Place) RebuilderSettings(name, busURL, ca string, tools Tools) settings.Rebuilder {
 	s := settings.Rebuilder{
 		Name: name, Policy: p.Public(policyFile), Spool: p.rebuilderState("spool"),
-		Key:  p.secret(rebuilderName, "attestation.pem", "attestation"),
-		NATS: settings.Bus{URL: busURL, Seed: p.secret(rebuilderName, seedFile, "nats"), CA: ca},
+		Key:  p.secretSetting(rebuilderName, "attestation.pem", "attestation"),
+		NATS: settings.Bus{URL: busURL, Seed: p.secretSetting(rebuilderName, seedFile, "nats"), CA: ca},
 	}
 	s.Sandbox.WorkDir = p.rebuilderState("work")
 	s.Sandbox.Secrets = []string{p.Public("private")}

@@ -51,7 +51,7 @@ func endedLogs(policies []*policy.Version) (keys []attest.VerifierKey) {
 
 // checkDescent refuses newer policies that leave out the witness's own, as those from the restore
 // of an older backup do. Signatures do not show that, because serials may be skipped.
-func (w cosigner) checkDescent(pinned *policy.Version, offered *policy.Chain) error {
+func (w witnessInstall) checkDescent(pinned *policy.Version, offered *policy.Chain) error {
 	oldest := offered.Oldest()
 	newest := offered.Newest()
 	if _, has := offered.ByDigest(pinned.Digest); has || oldest.Previous == pinned.Digest {

@@ -49,7 +49,7 @@ func (p Place) ReplaceLogKey(key []byte) error {
 		return err
 	}
 	return p.edit(coordinatorName+settingsEnding, func(f *settingsFile) {
-		f.set("log_key", p.secret(coordinatorName, "log.pem", "log"))
+		f.set("log_key", p.secretSetting(coordinatorName, "log.pem", "log"))
 		f.set("next_log_key", "")
 	})
 }
@@ -81,7 +81,7 @@ func (e Existing) RenewWitness(ctx context.Context) (string, error) {
 		return "", err
 	}
 	err = e.edit(witnessSettings, func(f *settingsFile) {
-		f.set("key", e.secret(witnessName, "witness.pem", witnessName))
+		f.set("key", e.secretSetting(witnessName, "witness.pem", witnessName))
 		f.set("state", state)
 	})
 	if err != nil {

@@ -93,7 +93,7 @@ func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite 
 		if c.Certificate != nil {
 			return c.Fingerprint(), nil
 		}
-		i.Note(wouldCreate, k.ID)
+		i.Note(dryRunKeyNote, k.ID)
 		return noX509, nil
 	}
 	if c, err = i.holdX509(ctx, s, k, c); err != nil {

@@ -66,11 +66,11 @@ func (in Installation) coordinator() part {
 func (in Installation) CoordinatorSettings() settings.Coordinator {
 	s := settings.Coordinator{
 		Name: coordinatorName, Policy: in.PolicyFile(), State: in.state(coordinatorName), Listen: in.internalAddr(in.Ports.Coordinator),
-		OpeningKey: in.secret(coordinatorName, "opening.pem", "opening"),
-		LogKey:     in.secret(coordinatorName, "log.pem", "log"),
+		OpeningKey: in.secretSetting(coordinatorName, "opening.pem", "opening"),
+		LogKey:     in.secretSetting(coordinatorName, "log.pem", "log"),
 		PublicURL:  in.PagesURL(),
 	}
-	s.NATS.Bus = settings.Bus{Seed: in.secret(coordinatorName, seedFile, "nats"), CA: in.busCertificate()}
+	s.NATS.Bus = settings.Bus{Seed: in.secretSetting(coordinatorName, seedFile, "nats"), CA: in.busCertificate()}
 	if !in.OwnDatabase() {
 		s.Database.DSN = in.dsn(in.Database, coordinatorName)
 	}
@@ -81,7 +81,7 @@ func (in Installation) CoordinatorSettings() settings.Coordinator {
 	}
 	s.NATS.Listen = in.listenAt(in.Ports.Bus)
 	if !in.Local() {
-		s.NATS.Certificate = in.secret(coordinatorName, "bus.pem", "bus")
+		s.NATS.Certificate = in.secretSetting(coordinatorName, "bus.pem", "bus")
 	}
 	return s
 }
@@ -90,8 +90,8 @@ func (in Installation) CoordinatorSettings() settings.Coordinator {
 func (in Installation) SignerSettings() settings.Signer {
 	s := settings.Signer{
 		Name: signerName, Policy: in.PolicyFile(), State: in.state(signerName), Listen: in.internalAddr(in.Ports.Signer),
-		Key:  in.secret(signerName, statementFile, "statement"),
-		NATS: settings.Bus{URL: in.localBusURL(), Seed: in.secret(signerName, seedFile, "nats"), CA: in.busCertificate()},
+		Key:  in.secretSetting(signerName, statementFile, "statement"),
+		NATS: settings.Bus{URL: in.localBusURL(), Seed: in.secretSetting(signerName, seedFile, "nats"), CA: in.busCertificate()},
 
 		ShortRPMSignaturesFrom: shortFromTheStart,
 	}
@@ -113,7 +113,7 @@ func (in Installation) setTable(s *settings.Signer) {
 	if !in.HasSigner() {
 		return
 	}
-	secret := in.secret(signerName, "passphrase", "passphrase")
+	secret := in.secretSetting(signerName, "passphrase", "passphrase")
 	if in.Kind() == NetHSM {
 		s.NetHSM = in.netHSM(secret)
 		return

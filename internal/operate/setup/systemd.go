@@ -85,7 +85,7 @@ var ErrNoService = errors.New("the signer is not a service of this machine")
 
 // Restart asks systemd to restart the signer if it runs, and does not wait for that. The error may be [ErrNoService].
 func (s *Signer) Restart(ctx context.Context) error {
-	if s.Place().Dir != SystemSettings || !osfile.NameExists(systemdRuns) {
+	if s.Place().Dir != SystemSettings || !osfile.NameExists(systemdRunDir) {
 		return ErrNoService
 	}
 	return process.Run(ctx, process.Streams{}, "systemctl", "try-restart", "--no-block", signerUnit)
