@@ -27,12 +27,12 @@ const (
 	witnessSettings = "witness.toml"
 
 	witnessPort = 8081 // as in the annotated settings
-	// witnessMetricsPort is far from [DefaultPorts]. A rebuilder that has joined on this machine and
-	// does not run yet may have chosen one of the ports after those.
+	// witnessMetricsPort is far from [DefaultPorts], because a rebuilder that has joined on
+	// this machine, but is not running yet, may have chosen a port just above them.
 	witnessMetricsPort = 9581
 )
 
-// witnessInstall is the installation of a witness that joins an [Installation].
+// witnessInstall plans the installation of a witness that joins an [Installation].
 type witnessInstall struct {
 	Place
 
@@ -42,8 +42,9 @@ type witnessInstall struct {
 	trusted         *policy.Version
 }
 
-// witnessFile returns a file of a witness. The system's directory may also have a rebuilder or
-// another installation, which have files with these names.
+// witnessFile returns the path of the witness's file name. In the system's directory the
+// name gets a prefix, because a rebuilder or another installation there has files with the
+// same names.
 func (p Place) witnessFile(name string) string {
 	if p.System() {
 		name = witnessName + "-" + name
@@ -57,6 +58,8 @@ func (p Place) hasOnlyWitness() bool {
 	return osfile.NameExists(p.Public(witnessSettings)) && !osfile.NameExists(p.Private(rebuilderName, seedFile))
 }
 
+// joinWitness implements [Installer.Join] for a witness. If the witness exists, it updates
+// its pinned policy and log keys.
 func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) (Joined, error) {
 	j := Joined{Place: place, Role: witnessName, Settings: place.Public(witnessSettings)}
 	offered, bus, err := readOfferedPolicies(o)
@@ -104,8 +107,9 @@ func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) 
 	return j, i.startServices(ctx, j.Outcome.Plan)
 }
 
-// readOfferedPolicies reads the policies in an invitation, a signed policy or a trust file. Only an
-// invitation has the URL of a bus.
+// readOfferedPolicies reads the policies in o.Invitation, which is an invitation, a signed
+// policy or a trust file. bus is the URL of the bus, and is empty unless the file is an
+// invitation.
 func readOfferedPolicies(o JoinOptions) (offered *policy.Chain, bus string, err error) {
 	i, _, err := o.readInvitation()
 	if err == nil {
@@ -173,7 +177,8 @@ func checkWitnessPlace(p Place) error {
 	return nil
 }
 
-// deriveURL derives the URL from the address in the options, and the listener if there is none yet.
+// deriveURL sets w.url from o.Address. It also chooses the listen address if there is none
+// yet.
 func (w *witnessInstall) deriveURL(ctx context.Context, o JoinOptions) error {
 	if o.URL != "" {
 		return failure.Usagef("pass either --address or --url")
@@ -224,14 +229,15 @@ func (w *witnessInstall) chooseAddresses(ctx context.Context, bus string) error 
 	if err := tryListen(ctx, w.listen); given && err != nil {
 		return failure.Usagef("--listen: %w", err)
 	}
-	// The ports keep their distance, so that two witnesses of a machine do not get the same one.
+	// Derive the metrics port from the listen port, so that two witnesses on one machine
+	// get different ports.
 	port, err := freePort(ctx, loopback, int(uint16(port+witnessMetricsPort-witnessPort)))
 	w.metrics = net.JoinHostPort(loopback, strconv.Itoa(port))
 	return err
 }
 
-// addressTowards returns the IP address from which this machine would connect to a URL, or "".
-// Nothing is sent there.
+// addressTowards returns the local IP address from which this machine would connect to the
+// URL target, or "". It sends nothing to target.
 func addressTowards(ctx context.Context, target string) string {
 	first, _, _ := strings.Cut(target, ",") // a bus may have several servers
 	u, err := url.Parse(first)
@@ -279,9 +285,10 @@ func (w witnessInstall) plan() Plan {
 	return plan
 }
 
-// createState is called only before the settings exist, when the key cannot have cosigned
-// anything: a witness that has lost its state must not get an empty one. Under systemd the
-// directory gets its owner at the start of the unit.
+// createState creates the witness's initial state, unless it has one. Call it only before
+// the settings exist, when the key cannot have cosigned anything: a witness that has lost
+// its state must not get an empty one. Under systemd the directory gets its owner when the
+// unit starts.
 func (w witnessInstall) createState() error {
 	if entries, _ := os.ReadDir(w.state(witnessName)); len(entries) > 0 {
 		return nil // the witness checks that it belongs to its key
@@ -301,8 +308,9 @@ func (w witnessInstall) request(context.Context) ([]byte, error) {
 	return policydiff.JoinRequest{Key: key.VerifierKey, Operator: w.operator, URL: cmp.Or(w.url, "http://"+w.listen)}.To(&w.trusted.Policy).Encode()
 }
 
-// verifyOffered verifies that the offered policies follow from the one that the witness has pinned. A new
-// witness pins the newest of them.
+// verifyOffered verifies that the offered policies follow from the witness's pinned policy.
+// It returns the pinned policy, and the newest policy that results. For a new witness, both
+// are the newest offered policy.
 func (w witnessInstall) verifyOffered(offered *policy.Chain) (pinned, newest *policy.Version, err error) {
 	if !osfile.NameExists(w.witnessFile(policyFile)) {
 		return offered.Newest(), offered.Newest(), nil
@@ -328,8 +336,10 @@ func (w witnessInstall) verifyOffered(offered *policy.Chain) (pinned, newest *po
 	return pinned, newest, w.checkDescent(pinned, offered)
 }
 
-// applyPolicy has the witness cosign the log of the accepted policy. The witness keeps its other log keys, because
-// that policy may not be in force yet. It drops only the keys of logs that a restore has ended.
+// applyPolicy adds the log key of w.trusted to the witness's settings, and pins that
+// policy. It returns the settings file if that changed. The witness keeps its other log
+// keys, because the policy may not be in force yet. It drops only the keys of logs that a
+// restore has ended.
 func (w witnessInstall) applyPolicy(pinned *policy.Version, offered *policy.Chain) (changed []string, err error) {
 	if w.trusted.Digest == pinned.Digest {
 		return nil, nil

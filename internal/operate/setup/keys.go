@@ -18,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// newKey makes a private key for statements.
+// newKey returns a [File].Make function that generates a private key for alg, in PEM.
 func newKey(alg attest.Algorithm) func(context.Context) ([]byte, error) {
 	return func(context.Context) ([]byte, error) {
 		key, err := config.GenerateKey(alg)
@@ -29,7 +29,7 @@ func newKey(alg attest.Algorithm) func(context.Context) ([]byte, error) {
 	}
 }
 
-// encodeKey returns a private key as [config.LoadKey] reads it.
+// encodeKey returns key in PKCS #8 PEM, the form that [config.LoadKey] reads.
 func encodeKey(key crypto.Signer) ([]byte, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
@@ -38,23 +38,23 @@ func encodeKey(key crypto.Signer) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
 }
 
-// newSeed makes the key that a party connects to the bus with.
+// newSeed generates the NATS seed with which a party connects to the bus.
 func newSeed(context.Context) ([]byte, error) {
 	seed, _, err := bus.GenerateNKey()
 	return append(seed, '\n'), err
 }
 
-// newPassphrase makes a passphrase that nobody has to remember.
+// newPassphrase generates a random passphrase, to be stored in a file.
 func newPassphrase(context.Context) ([]byte, error) { return []byte(rand.Text() + "\n"), nil }
 
-// publicSeed returns the public half of a seed in a file.
+// publicSeed returns the public key of the NATS seed in the file at path.
 func publicSeed(path string) (string, error) {
 	seed, err := bus.LoadSeed(path)
 	return seed.Public(), err
 }
 
-// busCertificateLifetime is how long the certificate of the bus is valid. Clients trust this very certificate,
-// so a short life would protect nothing.
+// busCertificateLifetime is how long the bus's certificate is valid. Clients pin this exact
+// certificate, so a short lifetime would protect nothing.
 const busCertificateLifetime = 20 * 365 * 24 * time.Hour
 
 const (
@@ -62,8 +62,9 @@ const (
 	busSubject       = "message bus of reprosign"
 )
 
-// NewBusKey makes a TLS key for the message bus and its certificate for an address, in one
-// file. Clients get the certificate with the invitation, so no authority is needed.
+// NewBusKey generates a TLS key for the message bus and a self-signed certificate for
+// address, and returns both in PEM. Clients get the certificate with the invitation, so no
+// CA is needed.
 func NewBusKey(address string) ([]byte, error) {
 	key, err := config.GenerateKey(attest.ECDSAP256)
 	if err != nil {
@@ -91,7 +92,8 @@ func NewBusKey(address string) ([]byte, error) {
 	return append(text, pem.EncodeToMemory(&pem.Block{Type: certificateBlock, Bytes: der})...), err
 }
 
-// BusCertificate returns the certificate in what [NewBusKey] made.
+// BusCertificate returns the first certificate, in PEM, from data, which is the output of
+// [NewBusKey].
 func BusCertificate(data []byte) ([]byte, error) {
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == certificateBlock {

@@ -8,14 +8,16 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// KeyOwner is a party whose keys do not work.
+// KeyOwner identifies a party in advice about its lost or rejected keys.
 type KeyOwner struct {
 	Role, Name string
-	Dir        string // has its configuration; empty if that is not known
+	Dir        string // the directory with its configuration; empty if unknown
 }
 
-// UnknownKeysAdvice says what to do if the bus does not know the party. The party cannot ask why.
-// The step for a new party states its condition first, because it would bring retired keys back.
+// UnknownKeysAdvice returns advice for a party that the bus does not know. It covers
+// several causes, because the party cannot find out which one applies. The advice for a new
+// party states its condition first, because following it wrongly would bring retired keys
+// back.
 func (o KeyOwner) UnknownKeysAdvice() []string {
 	request := Place{Dir: o.Dir}.requestOf(o.Role)
 	if o.Dir == "" || !osfile.NameExists(request) {

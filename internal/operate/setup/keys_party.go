@@ -32,8 +32,8 @@ func KeyRoles() []string { return slices.Sorted(maps.Keys(keyAlgorithms)) }
 // PartyKey is a key of a party in the policy. Without a role it is an nkey for the bus, which has no name.
 type PartyKey struct{ Role, Name string }
 
-// Create writes a new private key to a file that must not exist, and returns its public key as
-// it stands in a policy.
+// Create writes a new private key to file, which must not exist, and returns its public key
+// in the form that a policy uses.
 func (k PartyKey) Create(file string) (string, error) {
 	if k.Role == "" {
 		seed, public, err := bus.GenerateNKey()
@@ -58,8 +58,8 @@ func (k PartyKey) Create(file string) (string, error) {
 	return public.String(), config.WriteKey(file, key)
 }
 
-// Public returns the public key of the private key in a file, or of the key in ssh-agent that the
-// file selects, as it stands in a policy.
+// Public returns the public key for file in the form that a policy uses. file contains a
+// private key, or selects a key in ssh-agent.
 func (k PartyKey) Public(file string) (string, error) {
 	if k.Role == "" {
 		return publicSeed(file)

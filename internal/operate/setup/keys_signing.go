@@ -9,7 +9,7 @@ import (
 // KeyType is the type of a signing key. Empty means any type, and Ed25519 for a new key.
 type KeyType string
 
-// The types of keys that an HSM can be asked to create.
+// The types of keys that an HSM can create.
 const (
 	Ed25519 KeyType = "ed25519"
 	RSA4096 KeyType = "rsa4096"
@@ -27,8 +27,9 @@ func (t KeyType) Check() error {
 	return nil
 }
 
-// impliesRPM reports whether a key of this type counts as a key for rpm while its purpose is still
-// unknown. rpm is the usual reason to choose RSA, and its customers cannot be told of an extension later.
+// impliesRPM reports whether a key of this type is treated as a key for rpm while its
+// purpose is still unknown. rpm is the usual reason to choose RSA, and rpm clients never
+// learn that a key's validity was extended.
 func (t KeyType) impliesRPM() bool { return t == RSA4096 }
 
 // SigningKey is an OpenPGP key in the HSM.
@@ -36,13 +37,14 @@ type SigningKey struct {
 	ID       string // in the device; also the name of its certificate's file
 	UserID   string // of a new certificate
 	Type     KeyType
-	Approved bool // it signs what was approved and not rebuilt; the user id of a new one says so
+	Approved bool // it signs approved files and tags; a new key's user id notes this
 	Imported bool // it is a key that users trust already, with its certificate
 
 	forRPM bool // it signs rpm packages or their index
 }
 
-// certificateLifetime is the same lifetime that reprosign-signer certify gives a certificate.
+// certificateLifetime is the lifetime of a new OpenPGP certificate, the same as with
+// reprosign-signer certify.
 const certificateLifetime = 2 * 365 * 24 * time.Hour
 
 // lifetime returns how long a new certificate for k is valid, or 0 if it does not expire. A key for
@@ -57,8 +59,9 @@ func (k SigningKey) lifetime() time.Duration {
 // suiteKey returns the key that signs the files of a suite.
 func suiteKey(suite, owner string) SigningKey { return SigningKey{ID: suite, UserID: owner} }
 
-// indexKey returns the key that signs an index. Names have no dots, so no other key has its id.
-// Its user id has a comment, by which users can tell it from the key of the files.
+// indexKey returns the key that signs an index. Its id cannot collide with another key's,
+// because names contain no dots. Its user id has a comment, by which users can distinguish
+// it from the key for the files.
 func indexKey(suite, index, owner string) SigningKey {
 	k := SigningKey{ID: suite + "." + index}
 	if owner != "" {
@@ -70,8 +73,9 @@ func indexKey(suite, index, owner string) SigningKey {
 // approvedComment is in the user id of a key for approvals. gpg and git show it with each signature.
 const approvedComment = "approved, not rebuilt"
 
-// approvedKey returns the key that signs on an approval. Names have no underscores, so no other key
-// has the same id, not even the key of an index with the name approved.
+// approvedKey returns the key that signs approved files and tags. Its id cannot collide
+// with another key's, not even that of an index called approved, because names contain no
+// underscores.
 func approvedKey(suite, owner string) SigningKey {
 	return SigningKey{ID: suite + "_approved", UserID: owner, Approved: true}
 }

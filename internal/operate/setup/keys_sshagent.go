@@ -11,8 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/sshagent"
 )
 
-// keyFile is the file of a party's key: a new private key, or the OpenSSH public key of held, if
-// that is not nil. The path is the same, so units, settings and backups are too.
+// keyFile returns the file for a party's key: a new private key or, if held is not nil, the
+// OpenSSH public key of that key in ssh-agent. The path is the same in both cases, so
+// units, settings and backups need not distinguish them.
 func keyFile(path, what string, held *sshagent.Key) File {
 	if held == nil {
 		return File{path, what, private, newKey(attest.Ed25519)}
@@ -20,8 +21,9 @@ func keyFile(path, what string, held *sshagent.Key) File {
 	return File{path, what + "; only its public half, the key is in ssh-agent", public, func(context.Context) ([]byte, error) { return held.PublicFile(), nil }}
 }
 
-// agentKey reads the OpenSSH public key that a flag names, and returns nil if it names none. It
-// refuses to replace another key that is installed already.
+// agentKey reads the OpenSSH public key in file, which selects a key in ssh-agent. It
+// returns nil if file is empty, and an error if the file installed already contains a
+// different key. flag is the flag that named file, for errors.
 func agentKey(flag, file, installed string) (*sshagent.Key, error) {
 	if file == "" {
 		return nil, nil
@@ -47,7 +49,7 @@ func agentKey(flag, file, installed string) (*sshagent.Key, error) {
 	return held, nil
 }
 
-// useAgent takes over the keys in ssh-agent that the options name.
+// useAgent sets o.heldKey and o.heldAdminKey to the keys in ssh-agent that given names.
 func (o *Operator) useAgent(given JoinOptions) (err error) {
 	if o.heldKey, err = agentKey("--key", given.Key, o.Private(rebuilderName, "attestation.pem")); err != nil {
 		return err

@@ -17,15 +17,17 @@ import (
 	"github.com/reprosign/reprosign/internal/base/workdir"
 )
 
-// Departure is what ends the work of this machine's rebuilder for an installation.
+// Departure lists the steps that remove this machine's rebuilder for an installation.
 type Departure struct {
 	Units []string // to stop and disable
 	Paths []string // to delete, in this order
-	// AdminKeys is a directory that stays, or "". The policy may be unable to change without them.
+	// AdminKeys is the directory with the operator's admin keys, or "". It is not deleted,
+	// because the policy may be unable to change without these keys.
 	AdminKeys string
 }
 
-// PlanDeparture looks for the rebuilder that has joined an installation as a service. It changes nothing.
+// PlanDeparture finds the rebuilder service that has joined the named installation, and
+// returns the steps that remove it. It changes nothing.
 func PlanDeparture(installation string) (Departure, error) {
 	var names []string
 	for _, p := range append(Instances(), Place{}) {
@@ -44,7 +46,8 @@ func PlanDeparture(installation string) (Departure, error) {
 	return Departure{}, failure.Advise(err, "name %s", words.Or(names))
 }
 
-// InstallationName returns what this machine calls the installation of a place, or "" if it has none.
+// InstallationName returns the local name of the installation at p: the instance's name, or
+// else a name derived from the log's origin. It returns "" if p has no installation.
 func (p Place) InstallationName() string {
 	pinned, err := config.LoadPolicy(p.Public(policyFile))
 	if err != nil || p.Instance != "" {
@@ -53,6 +56,8 @@ func (p Place) InstallationName() string {
 	return instanceName(pinned.Newest().Log.Origin)
 }
 
+// departure returns the steps that remove the rebuilder at p. The pinned policy and the
+// bus's certificate are kept if another role uses them.
 func (p Place) departure() (Departure, error) {
 	d := Departure{Units: []string{p.RebuilderUnit()}, Paths: []string{p.rebuilderState(""), p.Private(rebuilderName, "")}}
 	if osfile.NameExists(p.Private("admin", "")) {
@@ -80,7 +85,8 @@ func (p Place) departure() (Departure, error) {
 	if last && osfile.NameExists(filepath.Join(unitPath, "timers.target.wants", backups)) {
 		d.Units = append(d.Units, backups) // it would find nothing to back up
 	}
-	// Request and policy come last: by them an interrupted call finds the rest.
+	// Delete the request and the policy last, because a repeated call needs them to find
+	// the rest.
 	d.Paths = slices.Concat(d.Paths, []string{p.requestOf(rebuilderName)}, shared)
 	if p.Instance != "" && d.AdminKeys == "" {
 		d.Paths = append(d.Paths, p.Public(""))

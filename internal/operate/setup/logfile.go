@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
-// maxLogFile is the size in bytes at which a [LogFile] begins anew.
+// maxLogFile is the size in bytes at which a [LogFile] is rotated.
 const maxLogFile = 16 << 20
 
 // LogFile is the path of a log that only its owner can read. A full log is renamed to PATH.1, which

@@ -13,12 +13,14 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// Place says where an installation keeps its files.
+// Place determines where an installation keeps its files. The zero value is the system's
+// directories.
 type Place struct {
 	// Dir holds everything, as an absolute path. If it is empty, files are where the systemd
 	// units expect them: in /etc/reprosign and /var/lib.
 	Dir string
-	// Instance, if Dir is empty, names a further installation for which this machine runs a rebuilder.
+	// Instance, if Dir is empty, names an additional installation for which this machine
+	// runs a rebuilder.
 	Instance string
 }
 
@@ -28,7 +30,8 @@ const SystemSettings = "/etc/reprosign"
 // System reports whether systemd runs the processes.
 func (p Place) System() bool { return p.Dir == "" }
 
-// Public returns the path of a file without secrets.
+// Public returns the path of the file name in the settings directory, or that directory
+// itself if name is empty. It is for files without secrets.
 func (p Place) Public(name string) string {
 	if p.Instance != "" {
 		return filepath.Join(instanceSettings, p.Instance, name)
@@ -39,13 +42,16 @@ func (p Place) Public(name string) string {
 	return filepath.Join(p.Dir, name)
 }
 
-// Private returns the path of a file that only its owner can read.
+// Private returns the path of the secret file name in the private subdirectory called of,
+// which is usually a role. If name is empty, it returns that subdirectory.
 func (p Place) Private(of, name string) string { return p.Public(filepath.Join("private", of, name)) }
 
-// relative returns a path of [Place.Public] or [Place.Private] as seen from the settings files.
+// relative converts a result of [Place.Public] or [Place.Private] to a path relative to the
+// settings directory.
 func (p Place) relative(path string) string { return strings.TrimPrefix(path, p.Public("")+"/") }
 
-// secretSetting returns a secret file as the settings of a process name it.
+// secretSetting returns the value by which a process's settings refer to a secret: the
+// named systemd credential under systemd, and otherwise the path Private(of, name).
 func (p Place) secretSetting(of, name, credential string) string {
 	if p.System() {
 		return "credential:" + credential
@@ -53,7 +59,7 @@ func (p Place) secretSetting(of, name, credential string) string {
 	return p.Private(of, name)
 }
 
-// state returns the path of data that a process keeps for itself.
+// state returns the state directory of process, joined with the elements of name.
 func (p Place) state(process string, name ...string) string {
 	dir := filepath.Join(p.Dir, "state", process)
 	if p.System() {
@@ -65,7 +71,9 @@ func (p Place) state(process string, name ...string) string {
 // systemdRunDir exists if systemd manages the machine (sd_booted(3)).
 const systemdRunDir = "/run/systemd/system"
 
-// placeOf returns where to install. A directory must be empty, or contain an installation.
+// placeOf returns the place for the value dir of the flag --dir. An empty dir means the
+// system's directories for root under systemd, and otherwise ./reprosign. A directory must
+// be missing, be empty, or contain an installation.
 func placeOf(dir string) (Place, error) {
 	if dir == "" {
 		if _, err := os.Stat(systemdRunDir); err == nil && os.Geteuid() == 0 {
@@ -90,8 +98,8 @@ func placeOf(dir string) (Place, error) {
 	return Place{Dir: dir}, nil
 }
 
-// SettingsOfKey returns the settings of the command reprosign in the installation that has an
-// admin's key. It returns "" if the key is not where init or join put it.
+// SettingsOfKey returns the settings file of the command reprosign that belongs to the
+// admin key in the file key. It returns "" if the key is not where init or join put it.
 func SettingsOfKey(key string) string {
 	dir, err := filepath.Abs(filepath.Dir(key))
 	p := Place{Dir: filepath.Dir(filepath.Dir(dir))}
@@ -110,8 +118,9 @@ func KeyOfSettings(settings string) string {
 	return ""
 }
 
-// DirOfSettings returns the directory of the installation that has these settings of the command
-// reprosign, as [InitOptions] takes it. It is empty unless init created them in a directory.
+// DirOfSettings returns the directory of the settings file settings, in the form of
+// [InitOptions].Dir. It returns "" unless init created that directory, and for the system's
+// directory.
 func DirOfSettings(settings string) string {
 	dir := filepath.Dir(settings)
 	if settings == "" || dir == SystemSettings || !osfile.NameExists(filepath.Join(dir, AnswersFile)) {
@@ -142,7 +151,8 @@ func (p Place) HSMDeviceID() string { return p.Public("hsm-device-id") }
 // HSMAdmin returns the file with the passphrase of the software HSM's administrator.
 func (p Place) HSMAdmin() string { return p.Private("hsm", "admin") }
 
-// HSMNamespaceAdmin returns the file with the passphrase of the one who manages the signing keys.
+// HSMNamespaceAdmin returns the file with the passphrase of the HSM user who manages the
+// signing keys.
 func (p Place) HSMNamespaceAdmin() string { return p.Private("hsm", "namespace-admin") }
 
 // HSMOperator returns the file with the passphrase that the signer uses.

@@ -26,7 +26,7 @@ func placeWithTrustFile(settingsFile, trustFile string) (Place, bool) {
 		return Place{}, false
 	}
 	p := Place{Dir: filepath.Dir(settingsFile)}
-	// Lstat, because a symlink leads to a file that somebody else maintains.
+	// Use Lstat, because a symlink points to a file that somebody else maintains.
 	written, err := os.Lstat(p.Public(policyFile))
 	if err != nil {
 		return Place{}, false

@@ -19,15 +19,15 @@ const (
 
 	publicDir  fs.FileMode = 0o755
 	privateDir fs.FileMode = 0o700
-	// passableDir lets PostgreSQL and builds, which run as others if root starts them, through
-	// to their own directories. They cannot list it.
+	// passableDir can be traversed but not listed. PostgreSQL and builds run as other users
+	// if root starts them, and must reach their own subdirectories.
 	passableDir fs.FileMode = 0o711
 )
 
 // File is one file of an installation.
 type File struct {
 	Path string
-	What string // for people: what it is
+	What string // a description for the user
 	Mode fs.FileMode
 	// Make returns the content. It is called only if the file is missing.
 	Make func(ctx context.Context) ([]byte, error)
@@ -47,12 +47,13 @@ func (f File) create(ctx context.Context) error {
 	return nil
 }
 
-// fixed returns a [File].Make for content that is known already.
+// fixed returns a [File].Make function that returns data.
 func fixed[T string | []byte](data T) func(context.Context) ([]byte, error) {
 	return func(context.Context) ([]byte, error) { return []byte(data), nil }
 }
 
-// contentsOf makes files in memory, for [rewrite].
+// contentsOf calls Make for each of files, and returns the results for [rewrite]. It writes
+// nothing itself.
 func contentsOf(ctx context.Context, files []File) ([]content, error) {
 	list := make([]content, len(files))
 	for i, f := range files {
@@ -78,7 +79,8 @@ type Service struct {
 	Addresses []string // on which it listens
 }
 
-// Template returns the file that describes the unit.
+// Template returns the name of the unit file, which for an instantiated unit is its
+// template, NAME@.service.
 func (s Service) Template() string {
 	before, _, ok := strings.Cut(s.Unit, "@")
 	if !ok {
@@ -87,17 +89,20 @@ func (s Service) Template() string {
 	return before + "@.service"
 }
 
-// Plan is an installation, whether it is there already or not.
+// Plan lists the directories, files and services of an installation, whether or not they
+// exist yet.
 type Plan struct {
 	Directories []Directory
-	Files       []File // in the order in which they are made; the last one completes the installation
+	Files       []File // in order of creation; the last file marks the installation as complete
 	Services    []Service
-	// BeforeLast, if set, does work outside this machine, without which the installation is not complete.
+	// BeforeLast, if set, is called before the last missing file is created. It does the
+	// work outside this machine that the installation needs to be complete.
 	BeforeLast func(ctx context.Context) error
 }
 
-// Missing returns the files that are still to be made. There are none as soon as the last one
-// is there: what is missing then, a person has moved away, such as the admin's key.
+// Missing returns the files that still have to be created. It returns none once the last
+// file exists, because a file that is missing then, such as the admin's key, was moved away
+// on purpose.
 func (p Plan) Missing() ([]File, error) {
 	if _, err := os.Lstat(p.Files[len(p.Files)-1].Path); err == nil {
 		return nil, nil
@@ -114,7 +119,8 @@ func (p Plan) Missing() ([]File, error) {
 	return missing, nil
 }
 
-// Make makes what is missing and returns the files that it made.
+// Make creates the missing directories and files, in order. It returns the files that it
+// created, even if an error follows.
 func (p Plan) Make(ctx context.Context) ([]File, error) {
 	missing, err := p.Missing()
 	if err != nil || len(missing) == 0 {
@@ -146,7 +152,8 @@ func (p Plan) MakeDirectories() error {
 	return nil
 }
 
-// makeDirectory makes a directory with its mode, whatever the umask. One that is there stays as it is.
+// makeDirectory creates d with its mode, regardless of the umask. An existing directory is
+// left unchanged.
 func makeDirectory(d Directory) error {
 	err := durable.InstallDirectory(filepath.Dir(d.Path), publicDir)
 	if err == nil {

@@ -19,7 +19,7 @@ const (
 	retries  = 3
 )
 
-// policy makes the first policy and signs it.
+// policy returns the first policy, signed with the admin's key and encoded.
 func (in Installation) policy(context.Context) ([]byte, error) {
 	p, err := in.firstPolicy(attest.At(time.Now()))
 	if err != nil {
@@ -39,7 +39,8 @@ func (in Installation) policy(context.Context) ([]byte, error) {
 	return encodePolicy(e)
 }
 
-// firstPolicy is the policy of an installation with one operator. It is always insecure.
+// firstPolicy returns the unsigned first policy of an installation with one operator. It is
+// always marked insecure.
 func (in Installation) firstPolicy(now attest.Time) (policy.Policy, error) {
 	parties := publicKeyReader{place: in.Place}
 	end := now.Add(policyedit.Validity)
@@ -57,7 +58,8 @@ func (in Installation) firstPolicy(now attest.Time) (policy.Policy, error) {
 	suite := policy.Suite{
 		Name: in.Suite, Mode: policy.ModeEnforce, Threshold: 1, ConfirmedBuilds: in.ConfirmedBuilds,
 		Settle: settle, SettleFromQuorum: true, Deadline: deadline, Retries: retries, MinIsolation: attest.IsolationUID,
-		// A choice, not a list of all back-ends. Other operators may have tools that this machine lacks.
+		// This is a deliberate selection. It does not depend on this machine's tools,
+		// because other operators may have more.
 		Backends: []string{"debian", "golang"}, Kinds: []string{packaging.Deb, packaging.Executable},
 	}
 	for _, a := range in.Archives {

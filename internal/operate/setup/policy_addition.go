@@ -17,23 +17,27 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
-// Addition is how a suite, an index or approvals come into the policy, with one key. The key comes
-// from Certificate if that field is set. Otherwise it is the key to import, or else a new key.
+// Addition holds the options for adding a suite, an index or approvals to the policy,
+// together with one signing key. The key comes from Certificate if that field is set.
+// Otherwise it is the key to import, or else a new key.
 type Addition struct {
 	NewKey
 
 	Proposal policyedit.Proposal // for the next policy
-	// SignerIsHere says that the person has named the signer's settings. Otherwise the signer
-	// counts as being on another machine if its settings or its secrets are missing.
+	// SignerIsHere is true if the user has named the signer's settings. Otherwise the
+	// signer is assumed to be on another machine if its settings or its secrets are
+	// missing.
 	SignerIsHere bool
 	Certificate  string   // file with the certificate of a key that the signer has already
 	Shared       bool     // the key may have other uses in the policy
 	Publishers   []string // who may request the suite or index
-	// PublishersAreNamed says that the person has named Publishers. Only then does an existing suite or index get them.
+	// PublishersAreNamed is true if the user has named Publishers explicitly. Only then are
+	// they added to an existing suite or index.
 	PublishersAreNamed bool
 
-	// AcceptsUpgrade says that the person has agreed in advance to a policy that older programs cannot read.
-	// Otherwise ConfirmUpgrade asks for that. If it is nil, nobody can be asked, and the addition is refused.
+	// AcceptsUpgrade is true if the user has agreed in advance to a policy that older
+	// programs cannot read. Otherwise ConfirmUpgrade prompts for that. If ConfirmUpgrade is
+	// nil, such an addition fails.
 	AcceptsUpgrade bool
 	ConfirmUpgrade func(ctx context.Context, question string) (bool, error)
 }
@@ -58,8 +62,9 @@ type Added struct {
 	Repository Repository
 }
 
-// AddSuite proposes a policy with one more suite, which gets the rules of the suite like, or of
-// the first one if like is empty. It can be called again after an interruption.
+// AddSuite proposes a policy with the additional suite name. That suite gets the rules of
+// the suite like, or of the first suite if like is empty. AddSuite can be called again
+// after an interruption.
 func (i Installer) AddSuite(ctx context.Context, a Addition, name, like string) (Added, error) {
 	it, err := suiteItem(a, name, like)
 	if err != nil {
@@ -78,7 +83,7 @@ func suiteItem(a Addition, name, like string) (policyItem, error) {
 	it := policyItem{
 		what: "suite " + name, suite: name, key: func(owner string) SigningKey { return suiteKey(name, owner) },
 		apply: func(next *policy.Policy, key additionKey) error {
-			rules, err := next.Suite(like) // of the copy, whose lists may be changed
+			rules, err := next.Suite(like) // from the copy, whose lists may be modified
 			if err != nil {
 				return err
 			}
@@ -93,8 +98,8 @@ func suiteItem(a Addition, name, like string) (policyItem, error) {
 	return it, a.checkPublishers()
 }
 
-// AddIndex proposes a policy with one more index in a suite, whose name may be empty if the
-// policy has only one. It can be called again after an interruption.
+// AddIndex proposes a policy in which suite has the additional index x. suite may be empty
+// if the policy has only one suite. AddIndex can be called again after an interruption.
 func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x policy.Index) (Added, error) {
 	current := a.Proposal.Current
 	s, err := chooseSuite(current, suite)
@@ -151,7 +156,7 @@ const (
 	rpmIndexFormat     = 6
 )
 
-// chooseSuite returns the suite with a name, which may be empty if the policy has only one.
+// chooseSuite returns the named suite. name may be empty if the policy has only one suite.
 func chooseSuite(current *policy.Version, name string) (*policy.Suite, error) {
 	if name == "" && len(current.Suites) > 1 {
 		return nil, failure.Usagef("policy %d has %d suites; name one with --suite", current.Serial, len(current.Suites))
@@ -163,7 +168,8 @@ func chooseSuite(current *policy.Version, name string) (*policy.Suite, error) {
 	return s, nil
 }
 
-// matches reports whether an index has all settings that are not empty in the flags.
+// matches reports whether x agrees with the format and the other non-empty settings in
+// flags.
 func matches(x, flags policy.Index) bool {
 	return x.Format == flags.Format && x.Rule == cmp.Or(flags.Rule, x.Rule) &&
 		x.PublishedAs == cmp.Or(flags.PublishedAs, x.PublishedAs) && x.Architecture == cmp.Or(flags.Architecture, x.Architecture)
@@ -180,12 +186,14 @@ func fileKeys(s *policy.Suite) []string {
 	return all
 }
 
-// policyItem is what is added.
+// policyItem is the suite, index or approvals that [Installer.add] adds. Its function key
+// describes the signing key for a given user id, and apply adds the item to the next
+// policy.
 type policyItem struct {
-	what         string // for people
+	what         string // a description for the user
 	suite        string
 	present      []string // fingerprints of its certificates, if the policy in force has it
-	noClients    bool     // it takes over no repository
+	noClients    bool     // no existing clients must trust its key
 	signsRPMs    bool     // rpm must be able to use its key
 	needsUpgrade bool     // it raises the policy to [rpmIndexFormat]
 	key          func(owner string) SigningKey
@@ -193,14 +201,15 @@ type policyItem struct {
 	access       *publisherAccess // nil if the item has no publishers of its own
 }
 
-// additionKey is the key of an item.
+// additionKey is the signing key of a [policyItem].
 type additionKey struct {
 	policyedit.Signing
 
 	certificate *openpgp.Certificate // nil while the change is tried without a key
 }
 
-// add gives the signer the key, then proposes the next policy.
+// add gives the signer the key for it, and then proposes the next policy. If the policy in
+// force already has the item, at most its publishers change. A dry run creates no key.
 func (i Installer) add(ctx context.Context, a Addition, it policyItem) (Added, error) {
 	c, old, err := i.existingKey(a)
 	if err != nil {
@@ -217,7 +226,7 @@ func (i Installer) add(ctx context.Context, a Addition, it policyItem) (Added, e
 		}
 		return func(next *policy.Policy) error { return it.apply(next, key) }
 	}
-	// Mistakes are found before the HSM gets a key that nothing would use.
+	// Try the change first, so that a mistake does not leave an unused key in the HSM.
 	if err := a.Proposal.Try(change(c)); err != nil {
 		return Added{}, err
 	}
@@ -253,14 +262,15 @@ func (i Installer) add(ctx context.Context, a Addition, it policyItem) (Added, e
 	return Added{Result: result, Certificate: c}, err
 }
 
-// shareKeysAdvice says how a change of the keys reaches further signers.
+// shareKeysAdvice explains how additional signers get a new key.
 const shareKeysAdvice = "the other signers get a new key when they join again, with the output of reprosign invite signer --to KEY from the signer that has the key"
 
-// dryRunKeyNote is what a dry run says of a key that does not exist yet.
+// dryRunKeyNote is the format of the note that a dry run prints for a key that does not
+// exist yet.
 const dryRunKeyNote = "the signer would get the new key %s; a placeholder stands for its fingerprint"
 
-// previewKey returns the certificate that an item would get, without asking the device. It is empty
-// for a key that must still be created.
+// previewKey returns the certificate that it would get, without contacting the device. The
+// result is empty if the key must still be created.
 func (i Installer) previewKey(a Addition, it policyItem, given Certificate) Certificate {
 	if a.hasKey() {
 		return given
@@ -275,8 +285,8 @@ func (i Installer) previewKey(a Addition, it policyItem, given Certificate) Cert
 	return Certificate{}
 }
 
-// existingKey returns the certificate of the key that an addition names, which is empty if it
-// names none, and the key itself if it is to be imported.
+// existingKey returns the certificate of the existing key that a names, or an empty
+// certificate if it names none. For a key that is to be imported, it also returns that key.
 func (i Installer) existingKey(a Addition) (Certificate, *signingkey.Existing, error) {
 	if a.Certificate != "" {
 		c, err := readCertificate(a.Certificate)
@@ -289,8 +299,9 @@ func (i Installer) existingKey(a Addition) (Certificate, *signingkey.Existing, e
 	return Certificate{Certificate: old.Certificate()}, old, nil
 }
 
-// addExisting is the result for an item that the policy in force has already. It must have the
-// key of c, unless that is empty. Only its publishers can change.
+// addExisting implements [Installer.add] for an item that the policy in force already has.
+// If a names a key, c is its certificate, and the item must already use it. The only
+// possible change is to add publishers.
 func addExisting(ctx context.Context, a Addition, it policyItem, c Certificate) (Added, error) {
 	current := a.Proposal.Current
 	if a.hasKey() && !slices.Contains(it.present, c.Fingerprint()) {
@@ -311,7 +322,8 @@ func addExisting(ctx context.Context, a Addition, it policyItem, c Certificate) 
 	return Added{Result: a.Proposal.InForce(it.what), Certificate: c}, nil
 }
 
-// RemoteSignerError says that the key of an [Addition] must first be created on another machine.
+// RemoteSignerError is returned if the key of an [Addition] must first be created on the
+// signer's machine.
 type RemoteSignerError struct {
 	Arguments []string // of the reprosign command to run on the signer's machine
 
@@ -323,9 +335,10 @@ func (e *RemoteSignerError) Error() string {
 	return fmt.Sprintf("the signer is not on this machine, so there is no key for %s yet", e.what)
 }
 
-// keyFor gives the signer the key of an item, or returns a [RemoteSignerError].
+// keyFor creates the key for it, or imports old, in the signer on this machine, and returns
+// its certificate. If the signer is elsewhere, it returns a [RemoteSignerError].
 func (i Installer) keyFor(ctx context.Context, a Addition, it policyItem, old *signingkey.Existing) (Certificate, error) {
-	answers, _ := readAnswers(Place{Dir: filepath.Dir(a.Signer)}) // they are there only after init
+	answers, _ := readAnswers(Place{Dir: filepath.Dir(a.Signer)}) // the file exists only after init
 	k := it.key(answers.UserID)
 	k.UserID = cmp.Or(a.UserID, k.UserID)
 	k.Type = a.Type
@@ -367,7 +380,9 @@ func (a Addition) signer() (s *Signer, here bool, err error) {
 	return s, here || a.SignerIsHere, nil
 }
 
-// remoteSigner returns the [RemoteSignerError] for a command that writes a certificate to a file. s may be nil.
+// remoteSigner returns the [RemoteSignerError] that advises running command on the signer's
+// machine. what describes the key's purpose, and file is the certificate to copy back. s
+// may be nil.
 func remoteSigner(s *Signer, command []string, what, file string) error {
 	if s != nil && s.file != (Place{}).Public(SignerFile) { // it has moved with its directory
 		command = append(command, "--signer-config", s.file)
@@ -375,8 +390,9 @@ func remoteSigner(s *Signer, command []string, what, file string) error {
 	return failure.Advise(&RemoteSignerError{command, what}, "copy %s from there, and run this command again with --certificate %[1]s", file)
 }
 
-// heldKeyFor gives a signer on this machine the key of a certificate, if its device is one whose
-// keys are made with other tools. Any other signer must have the certificate already.
+// heldKeyFor handles a key that is given by its certificate c. If the signer is on this
+// machine and its device is not a NetHSM, so that keys are created with other tools, it
+// adds that key to the signer. Any other signer must already have the certificate.
 func (i Installer) heldKeyFor(ctx context.Context, a Addition, it policyItem, c Certificate) (Certificate, error) {
 	s, err := ReadSigner(a.Signer)
 	held := err == nil && s.Kind() != NetHSM

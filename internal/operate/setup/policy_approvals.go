@@ -17,19 +17,19 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// Approvals says what a suite signs on an approval, and who approves.
+// Approvals describes which kinds of approved objects a suite signs, and who approves them.
 type Approvals struct {
 	Suite string // may be empty if the policy has only one
 	Kinds []attest.ApprovedKind
-	// Approvers are names in the policy, public keys, or files with one. Without them a rule keeps
-	// its approvers, and a new one has the admins.
+	// Approvers lists names in the policy, public keys, or files with a public key. If it
+	// is empty, an existing rule keeps its approvers, and a new rule applies to the admins.
 	Approvers []string
 	Threshold int      // 0 means more than half of Approvers, or no change if there are none
-	TagKeyFor []string // sources whose tag key the certificate becomes
+	TagKeyFor []string // the sources for which the certificate becomes a tag key
 }
 
-// EnableApprovals proposes a policy in which a suite has rules for approvals, and a key for them
-// unless it has one. It can be called again after an interruption.
+// EnableApprovals proposes a policy in which a suite has the approval rules in x, and a key
+// for approvals unless it already has one. It can be called again after an interruption.
 func (i Installer) EnableApprovals(ctx context.Context, a Addition, x Approvals) (Added, error) {
 	s, err := chooseSuite(a.Proposal.Current, x.Suite)
 	if err != nil {
@@ -63,7 +63,7 @@ func (i Installer) EnableApprovals(ctx context.Context, a Addition, x Approvals)
 	return added, err
 }
 
-// check refuses what makes no sense for a suite.
+// check returns a usage error if x is incomplete or does not apply to s.
 func (x Approvals) check(s *policy.Suite) error {
 	switch {
 	case x.Kinds == nil && (x.TagKeyFor == nil || x.Approvers != nil || x.Threshold != 0):
@@ -80,7 +80,8 @@ func (x Approvals) check(s *policy.Suite) error {
 	return nil
 }
 
-// amend proposes the rules and tag keys for a suite that has its key. given may be empty.
+// amend proposes the rules and tag keys of x for a suite that already has its key for
+// approvals. given is that key's certificate, and may be empty.
 func (x Approvals) amend(ctx context.Context, a Addition, it policyItem, given Certificate) (policyedit.Result, error) {
 	current := a.Proposal.Current
 	var certificates []*openpgp.Certificate
@@ -108,7 +109,8 @@ func (x Approvals) amend(ctx context.Context, a Addition, it policyItem, given C
 
 // findCertificate returns a certificate that the policy names and that is not revoked, or nil.
 func findCertificate(a Addition, given Certificate, fingerprint string) *openpgp.Certificate {
-	// First, because an outdated file must not undo an extension or a revocation.
+	// Prefer the policy's own copy, because an outdated file must not undo an extension or
+	// a revocation.
 	if copies := signingkey.TagKeys(&a.Proposal.Current.Policy, fingerprint); len(copies) > 0 {
 		if _, revoked := copies[0].Revocation(); revoked {
 			return nil
@@ -144,8 +146,8 @@ func (x Approvals) apply(p *policy.Policy, certificates ...*openpgp.Certificate)
 	return git.Apply(p)
 }
 
-// tagKeysOf returns a certificate as a policy stores it. For nil it returns a key that lets the
-// rest of a change be tried.
+// tagKeysOf converts c to tag keys as a policy stores them. For nil it returns a
+// placeholder, so that a change can be tried before the key exists.
 func tagKeysOf(c *openpgp.Certificate) ([]policy.TagKey, error) {
 	if c == nil {
 		return []policy.TagKey{{OpenPGP: []byte{0}}}, nil
@@ -175,7 +177,8 @@ func (x Approvals) setRules(p *policy.Policy) error {
 	return nil
 }
 
-// addApprovers returns the names of approvers, and adds those that are given by their keys.
+// addApprovers returns the names of approvers. It adds to p each approver that is given as
+// a key or a key file.
 func addApprovers(p *policy.Policy, approvers []string) (names []string, err error) {
 	for _, arg := range approvers {
 		named := func(k attest.VerifierKey) bool { return k.Name() == arg }

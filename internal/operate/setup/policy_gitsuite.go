@@ -12,13 +12,15 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
-// AddGitSuite is [Installer.AddSuite] for a suite that releases from Git tags. git names the
-// suite, and its first tag keys and images. With tag keys it releases only signed tags, unless git says otherwise.
+// AddGitSuite is like [Installer.AddSuite] for a suite that releases from Git tags. git
+// names the suite, and its first tag keys and images. A suite with tag keys releases only
+// signed tags, unless git.SignedTagsOnly is set to false.
 func (i Installer) AddGitSuite(ctx context.Context, a Addition, git policyedit.Git, like string) (Added, error) {
 	return i.addGitSuite(ctx, a, git, like, false)
 }
 
-// AddRPMSuite is [Installer.AddGitSuite] for a suite that signs only rpm packages, also inside.
+// AddRPMSuite is like [Installer.AddGitSuite] for a suite that signs only rpm packages,
+// including their headers.
 func (i Installer) AddRPMSuite(ctx context.Context, a Addition, git policyedit.Git, like string) (Added, error) {
 	return i.addGitSuite(ctx, a, git, like, true)
 }
@@ -60,7 +62,8 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 		if err := git.Apply(next); err != nil {
 			return err
 		}
-		// With a rule for * the member would change nothing, but older programs could not read the policy.
+		// With a rule for *, SignedTagsOnly would change nothing, but older programs could
+		// not read the policy.
 		if git.SignedTagsOnly == nil && s.Tags != nil && !s.RequiresSignedTags() {
 			s.SignedTagsOnly = true
 		}
@@ -69,7 +72,9 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 	return i.add(ctx, a, it)
 }
 
-// restrictToRPM allows no other files than packages, so even older rebuilders cannot get a repomd.xml signed.
+// restrictToRPM makes s sign rpm headers, and allows no files other than rpm packages, so
+// that even older rebuilders cannot get a repomd.xml signed. It returns an error if rpm
+// cannot use key.
 func restrictToRPM(s *policy.Suite, key additionKey) error {
 	if key.certificate != nil {
 		if err := key.certificate.CheckRPM(); err != nil {
@@ -81,8 +86,9 @@ func restrictToRPM(s *policy.Suite, key additionKey) error {
 	return nil
 }
 
-// aptArchives returns the archives for a new suite's lists of packages, which only apt resolves. It prefers
-// the apt archives of the suite that like names, then the first suite that has any, and else returns all.
+// aptArchives returns the names of the archives for a new suite's package lists, which only
+// apt can resolve. It prefers the apt archives of the suite like, then those of the first
+// suite that has any, and otherwise returns all apt archives of p.
 func aptArchives(p *policy.Policy, like string) []string {
 	apt := func(archives []policy.Archive) (names []string) {
 		for _, a := range archives {
@@ -105,11 +111,13 @@ func aptArchives(p *policy.Policy, like string) []string {
 	return apt(p.Archives)
 }
 
-// noArchivesWarning takes the name of a suite that releases from Git.
+// noArchivesWarning is a format string. Its argument is the name of a suite that releases
+// from Git.
 const noArchivesWarning = "the policy has no apt archives, so suite %s builds only in an image, or with submit --no-environment; " +
 	"for lists of packages, install debian-archive-keyring and run: reprosign policy edit --suite %[1]s --debian trixie --key ADMINKEY"
 
-// localArchives returns the archives of this machine's distribution, as init takes them.
+// localArchives returns the archives of this machine's distribution, the same that init
+// uses. It prints a note for suite, or a warning if there are none.
 func (i Installer) localArchives(suite string) ([]policy.Archive, error) {
 	tools, err := findTools()
 	switch {
@@ -123,7 +131,8 @@ func (i Installer) localArchives(suite string) ([]policy.Archive, error) {
 	return tools.Archives, nil
 }
 
-// checkGitSuite reports why a suite of the policy is not the one that is to be added.
+// checkGitSuite returns an error unless the suite git.Suite in current releases from Git
+// and already has the settings in git. If rpm is true, it must also sign rpm headers.
 func checkGitSuite(current *policy.Version, git policyedit.Git, rpm bool) error {
 	s, err := current.Suite(git.Suite)
 	if err != nil || !slices.Contains(s.Backends, attest.GitBackend) {

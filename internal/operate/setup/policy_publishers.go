@@ -8,11 +8,12 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
-// publisherAccess says which publishers may request a suite or an index, and how others get that right.
+// publisherAccess describes which publishers may request a suite or an index, and how to
+// grant that right to others.
 type publisherAccess struct {
 	allowed []string // by the policy in force
 	allow   func(next *policy.Policy, publishers []string) error
-	command string // allows a further publisher if --publisher follows it
+	command string // the command that allows another publisher, without its --publisher
 }
 
 func suiteAccess(current *policy.Version, suite string) *publisherAccess {
@@ -47,7 +48,8 @@ func (a *publisherAccess) lacksAny(publishers []string) bool {
 	return slices.ContainsFunc(publishers, func(name string) bool { return !slices.Contains(a.allowed, name) })
 }
 
-// noteLeftOut names the publishers that may not request a new item, so that the admin learns it before CI is refused.
+// noteLeftOut prints a note for each publisher that may not request the new item, so that
+// the admin learns of it before a CI job is refused.
 func (i Installer) noteLeftOut(a Addition, it policyItem) {
 	if it.access == nil {
 		return

@@ -22,8 +22,9 @@ type Rotation struct {
 	Beside string // the old certificate whose uses Add gets
 	Remove []string
 
-	// Signer is the file with the signer's settings. If the signer is on this machine, it must
-	// have the certificates that are to sign. Otherwise Warn says that this was not checked.
+	// Signer is the file with the signer's settings. If the signer is on this machine, it
+	// must have the certificates that are to sign. Otherwise Warn is called to report that
+	// this was not checked.
 	Signer string
 	Warn   func(format string, args ...any)
 }
@@ -56,7 +57,8 @@ func (r Rotation) Apply(p *policy.Policy) error {
 	return nil
 }
 
-// refusedWithout says what clients refuse if they lack the successor of a certificate.
+// refusedWithout describes what clients will refuse if they trust only the certificate with
+// fingerprint, and not its successor.
 func refusedWithout(p *policy.Policy, fingerprint string) string {
 	if p.ApprovedUses(fingerprint) > 0 {
 		return "what is approved from now on"
@@ -91,8 +93,8 @@ func (r Rotation) add(p *policy.Policy) error {
 	return r.checkSigner(c.Fingerprint(), p.Issued)
 }
 
-// addTagKeysBeside makes a certificate a tag key wherever an old one is. Otherwise no release
-// could be made from the tags that it signs.
+// addTagKeysBeside adds c as a tag key to each rule that has the certificate with the
+// fingerprint old. Otherwise no release could be made from the tags that c signs.
 func addTagKeysBeside(p *policy.Policy, c *openpgp.Certificate, old string) error {
 	for _, k := range signingkey.TagKeys(p, old) {
 		keys, err := tagKeysOf(c)
@@ -106,8 +108,9 @@ func addTagKeysBeside(p *policy.Policy, c *openpgp.Certificate, old string) erro
 	return nil
 }
 
-// removeTagKeys removes the copies of a certificate from the tag keys. One that stayed would go on
-// admitting tags, even if its key was stolen.
+// removeTagKeys removes the certificate with the fingerprint old from all tag rules. A
+// remaining copy would keep admitting tags, even if its key was stolen. It fails if a rule
+// would have no key left.
 func (r Rotation) removeTagKeys(p *policy.Policy, old string) error {
 	for _, k := range signingkey.TagKeys(p, old) {
 		k.Rule.Keys = slices.DeleteFunc(k.Rule.Keys, k.Key.Equal)
@@ -120,7 +123,9 @@ func (r Rotation) removeTagKeys(p *policy.Policy, old string) error {
 	return nil
 }
 
-// checkSigner reports why the signer could not sign with a certificate at a time.
+// checkSigner returns an error if the signer lacks the certificate with fingerprint, or if
+// that certificate is not valid at the time at. If the signer's files are not accessible
+// from here, it only warns.
 func (r Rotation) checkSigner(fingerprint string, at attest.Time) error {
 	here := false
 	s, err := ReadSigner(r.Signer)
@@ -143,7 +148,7 @@ func (r Rotation) checkSigner(fingerprint string, at attest.Time) error {
 		"reprosign signer add-key gives the signer a key and its certificate")
 }
 
-// checkValid reports why a certificate cannot sign at a time.
+// checkValid returns an error if c is revoked, or has expired by the time at.
 func checkValid(c signingkey.Certificate, at attest.Time) error {
 	if err := c.CheckNotRevoked(); err != nil {
 		return err
@@ -154,7 +159,8 @@ func checkValid(c signingkey.Certificate, at attest.Time) error {
 	return nil
 }
 
-// fingerprintOf returns the fingerprint that a person names directly, or by a certificate's file.
+// fingerprintOf returns the OpenPGP fingerprint for name, which is either a fingerprint or
+// the file of a certificate.
 func fingerprintOf(name string) (string, error) {
 	if plain := strings.ToUpper(strings.ReplaceAll(name, " ", "")); attest.CheckFingerprint(plain) == nil { // gpg shows it in groups
 		return plain, nil
