@@ -121,7 +121,7 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 			return Added{}, err
 		}
 		x.Publishers = a.Publishers
-		x.Rule = cmp.Or(x.Rule, firstRule)
+		x.Rule = cmp.Or(x.Rule, defaultIndexRule)
 		x.Relations = x.Format != policy.IndexRPM
 		// An addition must not halt the programs of an installation that cannot read format 5 yet.
 		x.KeepExempted = current.Format() >= keepExemptedFormat || it.needsUpgrade

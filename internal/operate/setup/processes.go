@@ -168,13 +168,13 @@ func Programs(ctx context.Context, dir string, names []string) ([]process.Kept, 
 		if err != nil {
 			return nil, err
 		}
-		programs = append(programs, process.Kept{Name: p.Name, Program: path, Args: p.Args, Env: env, Health: p.Health, Serves: p.serves()})
+		programs = append(programs, process.Kept{Name: p.Name, Program: path, Args: p.Args, Env: env, Health: p.Health, Serves: p.readinessCheck()})
 	}
 	return programs, nil
 }
 
-// serves returns the check that later processes wait for, or nil if no process connects to this one.
-func (p Process) serves() func(context.Context) bool {
+// readinessCheck returns the check that later processes wait for, or nil if no process connects to this one.
+func (p Process) readinessCheck() func(context.Context) bool {
 	listen := slices.Index(p.Args, "--listen") + 1
 	switch {
 	case p.Program == softHSMProgram && listen > 0 && listen < len(p.Args):

@@ -12,9 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// firstRule is the rule of a new index unless somebody names another. The stricter ones would
+// defaultIndexRule is the rule of a new index unless somebody names another. The stricter ones would
 // refuse the first index of a repository that exists, because nothing in it is rebuilt yet.
-const firstRule = attest.IndexReport
+const defaultIndexRule = attest.IndexReport
 
 // usualRule returns the rule of the first index if no flag names one. With tag keys, any other rule
 // than all could admit packages that come from no signed tag.
@@ -22,7 +22,7 @@ func (a Answers) usualRule() attest.IndexRule {
 	if a.Git {
 		return attest.IndexAll
 	}
-	return firstRule
+	return defaultIndexRule
 }
 
 // checkRepository says which answer about the repository cannot be used.

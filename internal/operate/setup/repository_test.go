@@ -42,7 +42,7 @@ func TestTheFirstPolicyAndTheSignerHaveTheKeysOfTheRepository(t *testing.T) {
 			t.Errorf("%s: keys %s, want %s", name, got, c.want)
 		}
 		suite, index, err := p.AdmitIndex(publisherName, "stable", c.repository)
-		if err != nil || index.Rule != firstRule || !index.Relations || slices.Contains(suite.Backends, "archlinux") != (c.repository == "pacman") {
+		if err != nil || index.Rule != defaultIndexRule || !index.Relations || slices.Contains(suite.Backends, "archlinux") != (c.repository == "pacman") {
 			t.Fatalf("%s: index %+v of %+v, %v", name, index, suite, err)
 		}
 		if !index.KeepExempted {

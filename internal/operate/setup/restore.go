@@ -24,7 +24,7 @@ import (
 // Restorable returns the machine that the settings files of a backup describe, as it will be at a
 // place. It changes nothing.
 func Restorable(p Place, texts map[string][]byte) (Existing, error) {
-	e, err := describe(p, texts)
+	e, err := parseExisting(p, texts)
 	e.Data = p.DefaultData()
 	e.Go = process.Find("go")
 	return e, err
@@ -76,7 +76,7 @@ func (e Existing) Adopt(ctx context.Context, from Place, hasUnits bool) error {
 	// init knows its own files well enough to change them between a directory and systemd.
 	others := maps.Clone(e.files)
 	if e.FromInit() {
-		if err := e.adoptInitial(ctx, from, hasUnits); err != nil {
+		if err := e.adoptInitFiles(ctx, from, hasUnits); err != nil {
 			return err
 		}
 		delete(others, AnswersFile)
@@ -96,18 +96,18 @@ func (e Existing) Adopt(ctx context.Context, from Place, hasUnits bool) error {
 // adoptPaths has a settings file name the places where its files and data were restored.
 func (e Existing) adoptPaths(from Place, f *settingsFile) {
 	for _, s := range slices.Backward(f.values) { // so that the earlier ones keep their offsets
-		if value := e.movedSetting(from, s); value != s.value {
+		if value := e.relocateSetting(from, s); value != s.value {
 			f.splice(s.start, s.end, "", value)
 		}
 	}
 	for _, s := range e.stateSettings(&e.Data) {
-		if filepath.Base(f.path) == s.process+settingsEnding && f.get(s.name) != "" {
+		if filepath.Base(f.path) == s.process+settingsSuffix && f.get(s.name) != "" {
 			f.set(s.name, *s.dir)
 		}
 	}
 }
 
-func (e Existing) adoptInitial(ctx context.Context, from Place, hasUnits bool) error {
+func (e Existing) adoptInitFiles(ctx context.Context, from Place, hasUnits bool) error {
 	in := e.Installation
 	old := in
 	old.Place = from
@@ -149,17 +149,17 @@ func (in Installation) adoptSettings(ctx context.Context, from Place, was, now p
 	if err := os.Rename(in.Public(filepath.Base(was.file)), now.file); err != nil {
 		return osfile.IgnoreMissing(err)
 	}
-	there, err := was.initial(ctx)
+	oldDefaults, err := was.initialSettings(ctx)
 	if err != nil {
 		return err
 	}
-	here, err := now.initial(ctx)
+	newDefaults, err := now.initialSettings(ctx)
 	if err != nil {
 		return err
 	}
 	return in.edit(filepath.Base(now.file), func(f *settingsFile) {
 		for _, s := range slices.Backward(f.values) { // so that the earlier ones keep their offsets
-			value := in.movedSetting(from, s)
+			value := in.relocateSetting(from, s)
 			switch {
 			case s.value == readerDSN, s.value == from.dashboardDSN():
 				in.adoptDatabase(f, s)
@@ -169,9 +169,9 @@ func (in Installation) adoptSettings(ctx context.Context, from Place, was, now p
 					value = in.Go
 				}
 			case s.name == "state", s.name == "spool": // that is where the data was restored
-				value = here.get(s.name)
-			case s.value == there.get(s.name): // also a secret, which is a credential only under systemd
-				value = here.get(s.name)
+				value = newDefaults.get(s.name)
+			case s.value == oldDefaults.get(s.name): // also a secret, which is a credential only under systemd
+				value = newDefaults.get(s.name)
 			}
 			if value != s.value {
 				f.splice(s.start, s.end, "", value)
@@ -191,10 +191,10 @@ func (in Installation) adoptDatabase(f *settingsFile, s setting) {
 	f.splice(bytes.LastIndex(f.text[:s.start], []byte("dsn")), s.end, name+" = ", value)
 }
 
-// movedSetting is [Installation.moved], also for the files in a connection string.
-func (in Installation) movedSetting(from Place, s setting) string {
+// relocateSetting is [Installation.relocatePath], also for the files in a connection string.
+func (in Installation) relocateSetting(from Place, s setting) string {
 	if s.name != "database.dsn" {
-		return in.moved(from, s.value)
+		return in.relocatePath(from, s.value)
 	}
 	return strings.NewReplacer(
 		from.credentials(coordinatorName), in.credentials(coordinatorName),
@@ -203,8 +203,8 @@ func (in Installation) movedSetting(from Place, s setting) string {
 	).Replace(s.value)
 }
 
-// moved returns what a value in the settings of another place is here.
-func (in Installation) moved(from Place, value string) string {
+// relocatePath returns what a value in the settings of another place is here.
+func (in Installation) relocatePath(from Place, value string) string {
 	for _, dirs := range [][2]string{
 		{from.rebuilderState(""), in.rebuilderState("")},
 		{from.state(coordinatorName), in.state(coordinatorName)},
@@ -232,7 +232,7 @@ func (in Installation) adoptProcesses(from Place) error {
 		}
 		for _, p := range list {
 			for i, arg := range p.Args {
-				p.Args[i] = in.moved(from, arg)
+				p.Args[i] = in.relocatePath(from, arg)
 			}
 		}
 	}
@@ -243,8 +243,8 @@ func (in Installation) adoptProcesses(from Place) error {
 	return durable.Install(file, data, public)
 }
 
-// initial returns the settings of a part as init writes them.
-func (p part) initial(ctx context.Context) (*settingsFile, error) {
+// initialSettings returns the settings of a part as init writes them.
+func (p part) initialSettings(ctx context.Context) (*settingsFile, error) {
 	text, err := p.encode(ctx)
 	if err != nil {
 		return nil, err

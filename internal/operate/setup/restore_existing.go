@@ -50,11 +50,11 @@ func (p Place) DefaultData() Data {
 	}
 }
 
-const settingsEnding = ".toml"
+const settingsSuffix = ".toml"
 
 // IsSettings reports whether a path in the directory of the settings is a settings file.
 func IsSettings(path string) bool {
-	return filepath.Ext(path) == settingsEnding && filepath.Base(path) == path
+	return filepath.Ext(path) == settingsSuffix && filepath.Base(path) == path
 }
 
 // Existing is a machine in any role as its settings describe it today, whether init, join or a
@@ -89,11 +89,11 @@ func ReadExisting(p Place) (Existing, error) {
 	if len(texts) == 0 {
 		return Existing{}, failure.Advise(failure.Usagef("%s contains %w of reprosign", p.Public(""), ErrNoInstallation), "name its directory with --dir")
 	}
-	return describe(p, texts)
+	return parseExisting(p, texts)
 }
 
-// describe gets the content of the settings files by their names.
-func describe(p Place, texts map[string][]byte) (e Existing, err error) {
+// parseExisting gets the content of the settings files by their names.
+func parseExisting(p Place, texts map[string][]byte) (e Existing, err error) {
 	e = Existing{Installation: Installation{Place: p}, Data: p.DefaultData(), files: map[string]*settingsFile{}}
 	for _, name := range slices.Sorted(maps.Keys(texts)) {
 		f := &settingsFile{path: p.Public(name)}
@@ -109,13 +109,13 @@ func describe(p Place, texts map[string][]byte) (e Existing, err error) {
 		}
 	}
 	for _, s := range p.stateSettings(&e.Data) {
-		*s.dir = cmp.Or(e.data(s.process, e.get(s.process, s.name)), *s.dir)
+		*s.dir = cmp.Or(e.dataPath(s.process, e.get(s.process, s.name)), *s.dir)
 	}
-	e.Pinned = cmp.Or(e.input(coordinatorName, "policy"), e.input(signerName, "policy"), e.PolicyFile())
+	e.Pinned = cmp.Or(e.inputPath(coordinatorName, "policy"), e.inputPath(signerName, "policy"), e.PolicyFile())
 	if !e.RunsCoordinator() {
 		return e, nil
 	}
-	f := e.files[coordinatorName+settingsEnding]
+	f := e.files[coordinatorName+settingsSuffix]
 	e.Witnesses = witnessAddresses(f)
 	if e.PrivateDatabase() && !e.FromInit() && f.get("state") == "" {
 		return e, failure.Advise(failure.Usagef("%s names no database", f.path), "set database.dsn there, not in the environment")
@@ -135,28 +135,28 @@ func (p Place) stateSettings(d *Data) []stateSetting {
 		{signerName, "state", &d.Signer},
 		{witnessName, "state", &d.Witness},
 		{monitorName, "state", &d.Monitor},
-		{strings.TrimSuffix(filepath.Base(p.rebuilderFile()), settingsEnding), "spool", &d.Spool},
+		{strings.TrimSuffix(filepath.Base(p.rebuilderFile()), settingsSuffix), "spool", &d.Spool},
 	}
 }
 
-func (e Existing) has(process string) bool { return e.files[process+settingsEnding] != nil }
+func (e Existing) has(process string) bool { return e.files[process+settingsSuffix] != nil }
 
 // get returns a setting, or "" if the machine does not have the process.
 func (e Existing) get(process, name string) string {
 	if !e.has(process) {
 		return ""
 	}
-	return e.files[process+settingsEnding].get(name)
+	return e.files[process+settingsSuffix].get(name)
 }
 
-// input is [Existing.get] for a setting that names a file which the process reads.
-func (e Existing) input(process, name string) string {
-	return config.InputPath(e.Public(process+settingsEnding), e.get(process, name))
+// inputPath is [Existing.get] for a setting that names a file which the process reads.
+func (e Existing) inputPath(process, name string) string {
+	return config.InputPath(e.Public(process+settingsSuffix), e.get(process, name))
 }
 
-// data returns where a process finds the data that a path in its settings names.
-func (e Existing) data(process, path string) string {
-	return config.DataPath(e.Public(process+settingsEnding), path)
+// dataPath returns where a process finds the data that a path in its settings names.
+func (e Existing) dataPath(process, path string) string {
+	return config.DataPath(e.Public(process+settingsSuffix), path)
 }
 
 // FromInit reports whether init has set up the machine.
@@ -173,9 +173,9 @@ func (e Existing) SigningKeys() (keys []signingkey.Key) {
 	if !e.RunsSigner() {
 		return nil
 	}
-	for _, s := range e.files[signerName+settingsEnding].values {
+	for _, s := range e.files[signerName+settingsSuffix].values {
 		if s.name == "certificate.file" {
-			keys = append(keys, signingkey.Key{File: e.data(signerName, s.value)})
+			keys = append(keys, signingkey.Key{File: e.dataPath(signerName, s.value)})
 		}
 	}
 	return keys

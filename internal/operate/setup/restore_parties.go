@@ -32,7 +32,7 @@ func (p Place) Pin(trust []byte) error {
 	if err := durable.Install(file, trust, public); err != nil {
 		return err
 	}
-	for _, name := range []string{coordinatorName + settingsEnding, SignerFile, filepath.Base(p.rebuilderFile())} {
+	for _, name := range []string{coordinatorName + settingsSuffix, SignerFile, filepath.Base(p.rebuilderFile())} {
 		if err := p.edit(name, func(f *settingsFile) { f.set("policy", file) }); err != nil {
 			return err
 		}
@@ -48,7 +48,7 @@ func (p Place) ReplaceLogKey(key []byte) error {
 	if err := durable.Install(p.Private(coordinatorName, "log.pem"), key, private); err != nil {
 		return err
 	}
-	return p.edit(coordinatorName+settingsEnding, func(f *settingsFile) {
+	return p.edit(coordinatorName+settingsSuffix, func(f *settingsFile) {
 		f.set("log_key", p.secretSetting(coordinatorName, "log.pem", "log"))
 		f.set("next_log_key", "")
 	})

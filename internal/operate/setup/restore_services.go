@@ -82,7 +82,7 @@ func (p Place) Runs(ctx context.Context, names ...string) bool {
 
 // Block keeps the services of the machine from starting. The reason says what to do.
 func (e Existing) Block(reason string) error {
-	for _, dir := range e.blockable() {
+	for _, dir := range e.blockDirs() {
 		if err := errors.Join(durable.InstallDirectory(dir, passableDir), config.Block(dir, reason)); err != nil {
 			return err
 		}
@@ -93,7 +93,7 @@ func (e Existing) Block(reason string) error {
 // Unblock lets them start again.
 func (e Existing) Unblock() error {
 	// The database may have been a private one when it was blocked.
-	for _, dir := range append(e.blockable(), e.Data.Coordinator) {
+	for _, dir := range append(e.blockDirs(), e.Data.Coordinator) {
 		if err := osfile.IgnoreMissing(config.Unblock(dir)); err != nil {
 			return err
 		}
@@ -101,7 +101,7 @@ func (e Existing) Unblock() error {
 	return nil
 }
 
-func (e Existing) blockable() []string {
+func (e Existing) blockDirs() []string {
 	dirs := []string{e.Public("")}
 	if e.PrivateDatabase() { // whatever settings the coordinator gets
 		dirs = append(dirs, e.Data.Coordinator)

@@ -37,7 +37,7 @@ func (e Existing) Party() (party Party, keyFile string) {
 		{SignerParty, signerName, "key", statementFile},
 		{RebuilderParty, rebuilderName, "key", "attestation.pem"},
 		{RebuilderParty, rebuilderName + "-1", "key", "attestation.pem"},
-		{PublisherParty, strings.TrimSuffix(commandSettings, settingsEnding), "key", "publisher.pem"},
+		{PublisherParty, strings.TrimSuffix(commandSettings, settingsSuffix), "key", "publisher.pem"},
 	} {
 		if e.has(p.settings) {
 			return p.party, e.keyFile(p.party, p.settings, p.name, p.stored)
@@ -48,14 +48,14 @@ func (e Existing) Party() (party Party, keyFile string) {
 
 // RebuilderKey returns the file with the key of the machine's rebuilder, or "" if it has no rebuilder.
 func (e Existing) RebuilderKey() string {
-	process := strings.TrimSuffix(filepath.Base(e.rebuilderFile()), settingsEnding)
+	process := strings.TrimSuffix(filepath.Base(e.rebuilderFile()), settingsSuffix)
 	return e.keyFile(RebuilderParty, process, "key", "attestation.pem")
 }
 
 // keyFile returns the file that a setting of a process names. If the setting names a systemd credential,
 // keyFile returns the file from which the unit loads it. stored is the name of that file.
 func (e Existing) keyFile(party Party, process, name, stored string) string {
-	file := e.input(process, name)
+	file := e.inputPath(process, name)
 	if strings.HasPrefix(file, "credential:") {
 		return e.Private(string(party), stored)
 	}

@@ -21,8 +21,8 @@ import (
 // no underscores, so no other key has that id.
 const secureBootSuffix = "_secureboot"
 
-// noX509 stands for the fingerprint of a certificate that does not exist yet.
-var noX509 = strings.Repeat("00", sha256.Size)
+// placeholderX509 stands for the fingerprint of a certificate that does not exist yet.
+var placeholderX509 = strings.Repeat("00", sha256.Size)
 
 // EnableSecureBoot proposes a policy in which a suite signs EFI programs. A suite that has a
 // certificate gets a second one only if k names a key or a certificate. Of a, only the proposal and
@@ -94,7 +94,7 @@ func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite 
 			return c.Fingerprint(), nil
 		}
 		i.Note(dryRunKeyNote, k.ID)
-		return noX509, nil
+		return placeholderX509, nil
 	}
 	if c, err = i.holdX509(ctx, s, k, c); err != nil {
 		return "", err
@@ -106,7 +106,7 @@ func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite 
 // trySecureBoot finds mistakes before the signer gets a key that nothing would use.
 func trySecureBoot(p policyedit.Proposal, s *Signer, suite *policy.Suite, c signingkey.X509) error {
 	if c.Certificate == nil {
-		return p.Try(addSecureBoot(suite, noX509))
+		return p.Try(addSecureBoot(suite, placeholderX509))
 	}
 	// A policy has only fingerprints, so it cannot see that two certificates have one key.
 	for i := range p.Current.Suites {
