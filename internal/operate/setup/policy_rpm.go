@@ -12,9 +12,10 @@ import (
 	"github.com/reprosign/reprosign/internal/service/keyhealth"
 )
 
-// WarnOfRPMKeys returns a step that changes nothing. It reviews each key that signs rpm headers in the
-// next policy, but not in the current policy, and each key that dnf begins to use. A policy has only fingerprints, so the certificates
-// come from the signer whose settings are in signerFile.
+// WarnOfRPMKeys returns a change that only warns, and does not modify the policy. It checks
+// each key that signs rpm headers under the next policy but not under current, and each key
+// that dnf begins to use. A policy contains only fingerprints, so the certificates come
+// from the signer whose settings are in signerFile.
 func WarnOfRPMKeys(current *policy.Policy, signerFile string, warn func(string, ...any)) policyedit.Change {
 	return func(next *policy.Policy) error {
 		known := keyhealth.RPMKeys(current)
@@ -33,8 +34,9 @@ func WarnOfRPMKeys(current *policy.Policy, signerFile string, warn func(string, 
 	}
 }
 
-// warnOfExpiringKeys returns a step that changes nothing. It warns of each expiring key that dnf uses under the
-// next policy, but not under current, because a key costs least to replace before customers have imported it.
+// warnOfExpiringKeys returns a change that only warns. It reports each expiring key that
+// dnf uses under the next policy but not under current, because a key is easiest to replace
+// before customers have imported it.
 func warnOfExpiringKeys(current *policy.Policy, signerFile string, warn func(string, ...any)) policyedit.Change {
 	return func(next *policy.Policy) error {
 		known := keyhealth.DNFKeys(current)
@@ -69,7 +71,8 @@ func warnOfRPMKey(suite string, c Certificate, warn func(string, ...any)) {
 	}
 }
 
-// warnOfFileKeys is for a suite that gets an index for rpm, and so begins to sign rpm headers.
+// warnOfFileKeys warns of the keys for the files of s that rpm cannot use. It is called
+// when s gets an index for rpm, and so begins to sign rpm headers.
 func (i Installer) warnOfFileKeys(a Addition, s *policy.Suite) {
 	signer, err := ReadSigner(a.Signer)
 	if err != nil || s.RPMHeaders {
@@ -82,8 +85,9 @@ func (i Installer) warnOfFileKeys(a Addition, s *policy.Suite) {
 	}
 }
 
-// confirmUpgrade asks before the first index for rpm. Unlike other changes of the policy, this change needs the
-// answer in a script too: it stops the installations of customers who never use that index.
+// confirmUpgrade warns that the first index for rpm raises the policy format, and requires
+// the user's confirmation. Unlike for other policy changes, a script must confirm too,
+// because the change breaks older verifiers even for customers who never use that index.
 func (i Installer) confirmUpgrade(ctx context.Context, a Addition) error {
 	i.Warn("an index for rpm requires policy format %d, and that cannot be undone. Older programs halt at such a policy, so first upgrade "+
 		"all servers, rebuilders, monitors and CI jobs of this installation. Customers who use reprosign-verify must upgrade it first too, "+

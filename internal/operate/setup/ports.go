@@ -19,14 +19,16 @@ type Ports struct {
 	Coordinator int `toml:"coordinator"` // this and the following are for health checks and metrics
 	Signer      int `toml:"signer"`
 	Rebuilder   int `toml:"rebuilder"`
-	Pages       int `toml:"pages"`
-	HSM         int `toml:"hsm"` // of the software HSM
+	// for the dashboard
+	Pages int `toml:"pages"`
+	HSM   int `toml:"hsm"` // of the software HSM
 }
 
 // DefaultPorts are the ports that the annotated settings use.
 var DefaultPorts = Ports{Bus: 4222, Dashboard: 8080, Coordinator: 9464, Signer: 9465, Rebuilder: 9466, Pages: 9467, HSM: 8443}
 
-// freePorts returns the usual ports, or for those that are in use the next free ones.
+// freePorts returns [DefaultPorts], with each port that is in use replaced by the next free
+// port.
 func freePorts(ctx context.Context, address string) (p Ports, err error) {
 	p = DefaultPorts
 	var taken []int
@@ -39,7 +41,8 @@ func freePorts(ctx context.Context, address string) (p Ports, err error) {
 	return p, nil
 }
 
-// freePort returns the first port from the usual one on that is neither in use nor taken.
+// freePort returns the lowest port, starting at usual, that is free at address and not
+// listed in taken.
 func freePort(ctx context.Context, address string, usual int, taken ...int) (int, error) {
 	for port := usual; ; port++ {
 		if slices.Contains(taken, port) {
@@ -56,7 +59,7 @@ func freePort(ctx context.Context, address string, usual int, taken ...int) (int
 	}
 }
 
-// tryListen reports why no server could listen at an address.
+// tryListen opens and closes a TCP listener on address, and returns any error.
 func tryListen(ctx context.Context, address string) error {
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
 	if err != nil {

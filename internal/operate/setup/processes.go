@@ -27,15 +27,17 @@ import (
 	"github.com/reprosign/reprosign/internal/service/observe"
 )
 
-// ProcessesFile is the name of the file that says what `reprosign run` starts.
+// ProcessesFile is the name of the file that lists the processes that `reprosign run`
+// starts.
 const ProcessesFile = "processes.toml"
 
 const processesHeader = `# What "reprosign run" starts, in this order. Remove a process that runs elsewhere.
 `
 
-// Process is one of an installation's processes without systemd.
+// Process is an entry of [ProcessesFile]: a process of an installation that runs without
+// systemd.
 type Process struct {
-	Name    string   `toml:"name"`    // before each line of its log
+	Name    string   `toml:"name"`    // the prefix of its log lines
 	Program string   `toml:"program"` // a program of reprosign, or nats-server
 	Args    []string `toml:"args"`
 	Health  string   `toml:"health,omitempty"` // address of its health checks
@@ -81,7 +83,8 @@ func (p part) process() Process {
 // softHSMProgram is the program that simulates a NetHSM.
 const softHSMProgram = "reprosign-softhsm"
 
-// softHSMArgs are its arguments. Only this machine can reach it, so it needs no TLS.
+// softHSMArgs returns the arguments of the software HSM. Only this machine can reach it, so
+// it needs no TLS.
 func (in Installation) softHSMArgs() []string { return in.softHSMArgsAt(in.internalAddr(in.Ports.HSM)) }
 
 func (p Place) softHSMArgsAt(address string) []string {
@@ -94,10 +97,11 @@ func (in Installation) HSMUser() string { return in.HSMNamespace() + "~signer" }
 // HSMNamespace returns the namespace of the signing keys.
 func (in Installation) HSMNamespace() string { return in.Operator() }
 
-// ErrNoInstallation says that a directory contains no installation.
+// ErrNoInstallation means that a directory contains no installation.
 var ErrNoInstallation = errors.New("no installation")
 
-// ReadProcesses reads what belongs to the installation in a directory.
+// ReadProcesses reads [ProcessesFile] in dir. If that file is missing, the error wraps
+// [ErrNoInstallation]. It rejects programs other than reprosign's own and nats-server.
 func ReadProcesses(dir string) ([]Process, error) {
 	file := filepath.Join(dir, ProcessesFile)
 	data, err := userfile.ReadSaved(file, maxSettings)
@@ -141,9 +145,9 @@ func selectProcesses(dir string, names []string) ([]Process, error) {
 	return slices.DeleteFunc(list, func(p Process) bool { return !slices.Contains(names, p.Name) }), nil
 }
 
-// Programs returns the processes of the installation in a directory, for [process.Keep]: those
-// with these names, or all if there are no names. It fails if one of their ports is in use.
-// Call [LockRun] first.
+// Programs returns the named processes of the installation in dir, or all processes if
+// names is empty, for [process.Keep]. It fails if the installation is blocked or was moved,
+// or if the health address of a process is in use. Call [LockRun] first.
 func Programs(ctx context.Context, dir string, names []string) ([]process.Kept, error) {
 	list, err := selectProcesses(dir, names)
 	if err != nil {
@@ -173,7 +177,8 @@ func Programs(ctx context.Context, dir string, names []string) ([]process.Kept, 
 	return programs, nil
 }
 
-// readinessCheck returns the check that later processes wait for, or nil if no process connects to this one.
+// readinessCheck returns the check that must pass before later processes start, or nil if
+// they need not wait for p.
 func (p Process) readinessCheck() func(context.Context) bool {
 	listen := slices.Index(p.Args, "--listen") + 1
 	switch {
@@ -197,8 +202,9 @@ func listens(ctx context.Context, address string) bool {
 	return err == nil
 }
 
-// checkNotMoved fails if the settings of the process are in dir, but are expected in a directory that
-// no longer exists. All settings have absolute paths, so no process could start.
+// checkNotMoved returns an error if the installation was moved to dir: the settings file of
+// p is in dir, but its arguments name a directory that no longer exists. The settings
+// contain absolute paths, so no process could start.
 func (p Process) checkNotMoved(dir string) error {
 	former, name := filepath.Split(p.settings())
 	if !filepath.IsAbs(former) || osfile.NameExists(former) || !osfile.NameExists(filepath.Join(dir, name)) {
@@ -220,12 +226,12 @@ func (p Process) checkStopped(ctx context.Context, dir string) error {
 	return nil
 }
 
-// LockRun reserves the named processes of the installation in a directory, or all if there are no
-// names, until release is called or this process ends. The error wraps [durable.ErrInUse] if
-// reprosign run has started one of them.
+// LockRun locks the named processes of the installation in dir, or all processes if names
+// is empty, until release is called or this process ends. The error wraps
+// [durable.ErrInUse] if reprosign run has started one of them.
 //
-// A test of their ports is not enough: it misses processes that are still starting, have no port,
-// or run in another network namespace.
+// Testing their ports would not be enough: it misses processes that are still starting,
+// have no port, or run in another network namespace.
 func LockRun(dir string, names []string) (release func(), err error) {
 	list, err := selectProcesses(dir, names)
 	if err != nil {
@@ -263,20 +269,21 @@ func (p Process) lockFile(dir string) string {
 	return filepath.Join(lockDir(dir), url.PathEscape(p.Name)+".lock")
 }
 
-// takeLock retries briefly, because [Process.MayRun] holds the lock for a moment.
+// takeLock locks file. It retries briefly, because [Process.MayRun] holds the lock for a
+// moment.
 func takeLock(file string) (*durable.Locked, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 250*time.Millisecond)
 	defer cancel()
 	lock, err := durable.Lock(ctx, file, private, nil)
 	if errors.Is(err, durable.ErrInUse) {
-		return durable.TryLock(file, private) // its error says nothing of a time-out
+		return durable.TryLock(file, private) // its error does not mention a timeout
 	}
 	return lock, err
 }
 
-// MayRun is false if reprosign run has not started the process of the installation in a directory,
-// and no process of this machine has its settings file as --config. Whatever answers at its
-// address is then something else.
+// MayRun reports whether p, a process of the installation in dir, may be running. It
+// returns false only if reprosign run has not locked p, and no process on this machine has
+// p's settings file as --config. Any server at p's address is then a different program.
 func (p Process) MayRun(dir string) bool {
 	if err := durable.CheckUnlocked(p.lockFile(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return true // it is locked, or this user cannot tell
@@ -289,7 +296,8 @@ func (p Process) MayRun(dir string) bool {
 	return slices.ContainsFunc(all, func(proc string) bool { return runsWith(proc, settings) })
 }
 
-// runsWith reports whether the process with a directory in /proc was given a settings file.
+// runsWith reports whether the process with the /proc directory proc was started with the
+// file settings as its --config.
 func runsWith(proc string, settings fs.FileInfo) bool {
 	line, _ := os.ReadFile(filepath.Join(proc, "cmdline")) // it may have ended
 	file := Process{Args: strings.Split(string(line), "\x00")}.settings()
@@ -297,7 +305,7 @@ func runsWith(proc string, settings fs.FileInfo) bool {
 		return false
 	}
 	if !filepath.IsAbs(file) {
-		file = proc + "/cwd/" + file // filepath.Join would resolve ".." before the link
+		file = proc + "/cwd/" + file // filepath.Join would resolve ".." before the symlink
 	} else if _, err := os.Stat(proc + "/root/"); err == nil {
 		file = proc + "/root" + file // In a container, the same path leads to another installation's file.
 	}

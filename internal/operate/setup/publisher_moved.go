@@ -9,14 +9,15 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// filesOf returns the settings of the command reprosign that name files.
+// filesOf returns pointers to the fields of s that contain paths.
 func filesOf(s *settings.CLI) []*string {
 	return []*string{&s.Key, &s.Trust, &s.NATS.Seed, &s.NATS.CA}
 }
 
-// FollowMovedPublisher lets a publisher's directory work after a move, although its settings have
-// absolute paths, as earlier versions of join wrote them. File is where the settings were read from.
-// Nothing changes while the former directory still has the publisher's seed.
+// FollowMovedPublisher adjusts the paths in s if a publisher's directory was moved, and its
+// settings have absolute paths, as earlier versions of join wrote them. file is the file
+// from which s was read. It changes nothing while the former directory still has the
+// publisher's seed.
 func FollowMovedPublisher(file string, s *settings.CLI) {
 	seed := filepath.Join("private", publisherName, seedFile)
 	former, isUsual := strings.CutSuffix(s.NATS.Seed, "/"+seed)

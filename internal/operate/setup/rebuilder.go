@@ -9,7 +9,7 @@ import (
 // rebuilderSettings is the name of a rebuilder's settings file.
 const rebuilderSettings = "rebuilder.toml"
 
-// rebuilderState returns a directory of the rebuilder.
+// rebuilderState returns the subdirectory name of the rebuilder's state directory.
 func (p Place) rebuilderState(name string) string {
 	if p.Instance != "" {
 		return filepath.Join(instanceState, p.Instance, name)
@@ -20,7 +20,8 @@ func (p Place) rebuilderState(name string) string {
 	return p.state(rebuilderName, name)
 }
 
-// rebuilderDirectories are those that nobody else makes; systemd makes them for a unit.
+// rebuilderDirectories returns the rebuilder's state directories to create. It returns none
+// under systemd, which creates them for the unit.
 func (p Place) rebuilderDirectories() []Directory {
 	if p.System() {
 		return nil
@@ -43,7 +44,8 @@ func (p Place) rebuilderFile() string {
 	return p.Public(rebuilderSettings)
 }
 
-// RebuilderSettings returns what init and join write to rebuilder.toml, but for the address of the health checks.
+// RebuilderSettings returns the settings that init and join write to rebuilder.toml, except
+// for the address of the health checks.
 func (p Place) RebuilderSettings(name, busURL, ca string, tools Tools) settings.Rebuilder {
 	s := settings.Rebuilder{
 		Name: name, Policy: p.Public(policyFile), Spool: p.rebuilderState("spool"),

@@ -56,8 +56,9 @@ func RebuilderSecret(file string) (string, error) {
 	return line, nil
 }
 
-// portableSettings returns the settings that say who the rebuilder is, what it builds and what it uploads.
-// It drops those that describe this machine, such as directories and limits, which the job sets for its runner.
+// portableSettings returns the subset of s that determines who the rebuilder is, what it
+// builds and what it uploads. It drops the settings that describe this machine, such as
+// directories and limits, which the job sets for its runner.
 func portableSettings(s settings.Rebuilder) settings.Rebuilder {
 	portable := settings.Rebuilder{Name: s.Name, Explain: s.Explain, Backends: s.Backends}
 	portable.Golang.Go = ""

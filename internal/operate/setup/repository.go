@@ -12,12 +12,14 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// defaultIndexRule is the rule of a new index unless somebody names another. The stricter ones would
-// refuse the first index of a repository that exists, because nothing in it is rebuilt yet.
+// defaultIndexRule is the rule of a new index unless the user names another. A stricter
+// rule would refuse the first index of an existing repository, because none of its packages
+// is rebuilt yet.
 const defaultIndexRule = attest.IndexReport
 
-// usualRule returns the rule of the first index if no flag names one. With tag keys, any other rule
-// than all could admit packages that come from no signed tag.
+// usualRule returns the rule of the first index if no flag names one. With tag keys it is
+// the rule all, because any other rule could admit packages that do not come from a signed
+// tag.
 func (a Answers) usualRule() attest.IndexRule {
 	if a.Git {
 		return attest.IndexAll
@@ -25,7 +27,7 @@ func (a Answers) usualRule() attest.IndexRule {
 	return defaultIndexRule
 }
 
-// checkRepository says which answer about the repository cannot be used.
+// checkRepository returns an error if an answer about the repository is invalid.
 func (a Answers) checkRepository() error {
 	if a.Repository == "" {
 		if a.Rule != "" || a.PublishedAs != "" || a.Shared {
@@ -56,7 +58,8 @@ func (a Answers) checkRepository() error {
 
 func (a Answers) rule() attest.IndexRule { return cmp.Or(attest.IndexRule(a.Rule), a.usualRule()) }
 
-// formats returns the formats of the first suite's indexes. [Answers.Check] refuses the names that it leaves out.
+// formats returns the formats of the first suite's indexes. It skips unknown names, which
+// [Answers.Check] rejects.
 func (a Answers) formats() []*indexformat.Format {
 	var formats []*indexformat.Format
 	for name := range strings.SplitSeq(a.Repository, ",") {
@@ -81,7 +84,8 @@ func (a Answers) Indexes() []policy.Index {
 			x.Relations = true
 			x.PublishedAs = a.PublishedAs
 		}
-		// A database does not state its own name, and would otherwise be published under the format's.
+		// A pacman database does not state its own name, and would otherwise be published
+		// under the name of the format.
 		if format.SelfContained {
 			x.PublishedAs = cmp.Or(a.PublishedAs, a.Suite)
 		}
@@ -108,8 +112,8 @@ func (a Answers) OneKey() bool {
 // signsRPMHeaders reports whether the first suite signs the headers of rpm packages.
 func (a Answers) signsRPMHeaders() bool { return a.Git || a.HasIndex(policy.IndexRPM) }
 
-// FilesKey returns the key that signs the files of the first suite. If clients know only the
-// key of the index, an imported key is for that, and the files get a new one.
+// FilesKey returns the key that signs the files of the first suite. If clients verify only
+// the index, an imported key is used for the index, and the files get a new key.
 func (a Answers) FilesKey() SigningKey {
 	k := suiteKey(a.Suite, a.UserID)
 	k.Type = a.KeyType
@@ -136,7 +140,8 @@ func (a Answers) IndexKey(x policy.Index) SigningKey {
 	return k
 }
 
-// Keys returns the keys that the HSM gets.
+// Keys returns the signing keys that init creates or imports, beginning with
+// [Answers.FilesKey].
 func (a Answers) Keys() []SigningKey {
 	if !a.HasSigner() {
 		return nil
@@ -148,7 +153,8 @@ func (a Answers) Keys() []SigningKey {
 	return slices.Compact(keys)
 }
 
-// Repository is what the owner of an index needs to know about its clients.
+// Repository holds the information that the owner of an index needs to configure its
+// clients.
 type Repository struct {
 	Suite       string
 	Index       policy.Index
@@ -156,14 +162,14 @@ type Repository struct {
 
 	ClientConfig []string // lines for the configuration of clients; nil if only reprosign trust export can write them
 
-	// KeepsClients says that clients which trust the key need no change.
+	// KeepsClients is true if clients that already trust the key need no change.
 	KeepsClients bool
-	// SharesKey says that the key had another use before, after which its file is named.
+	// SharesKey is true if the key already had another use, after which its file is named.
 	SharesKey bool
 }
 
-// newRepository describes an index with its certificate. Existing says that the key is not new, and
-// signsPackages that it signs the files of the suite too.
+// newRepository describes the index x, which is signed with c. existing is true if the key
+// is not new, and signsPackages if it signs the files of the suite too.
 func newRepository(suite string, x policy.Index, c Certificate, existing, signsPackages bool) (Repository, error) {
 	format, err := indexformat.Lookup(x.Format)
 	if err != nil {

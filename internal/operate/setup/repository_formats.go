@@ -8,15 +8,16 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// instructions are the texts for people that depend on the format of an index.
+// instructions holds the user-facing texts that depend on the format of an index.
 type instructions struct {
-	// nameQuestion asks for the name that clients know the index by. It is empty if there is no such name.
+	// nameQuestion is the prompt for the name by which clients know the index. It is empty
+	// if the format has no such name.
 	nameQuestion string
 	// clientConfig returns the lines that users add to the configuration of their client.
 	clientConfig func(client) []string
 }
 
-// client is what the configuration of a client depends on.
+// client holds the values from which a client's configuration is generated.
 type client struct {
 	suite         string
 	index         policy.Index
@@ -46,7 +47,8 @@ func aptConfig(c client) []string {
 }
 
 func pacmanConfig(c client) []string {
-	// Unless it is told never to look, pacman refuses a package that an unknown key has signed.
+	// Unless package signatures are turned off, pacman refuses a package that an unknown
+	// key has signed.
 	packages := "PackageNever"
 	why := "pacman needs no other signature"
 	if c.signsPackages {

@@ -21,8 +21,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/process"
 )
 
-// Restorable returns the machine that the settings files of a backup describe, as it will be at a
-// place. It changes nothing.
+// Restorable describes the machine in a backup as it will be after a restore to p. texts
+// maps the names of the backup's settings files to their contents. It changes nothing.
 func Restorable(p Place, texts map[string][]byte) (Existing, error) {
 	e, err := parseExisting(p, texts)
 	e.Data = p.DefaultData()
@@ -30,7 +30,9 @@ func Restorable(p Place, texts map[string][]byte) (Existing, error) {
 	return e, err
 }
 
-// CheckInstalled says what this machine lacks to run what ran at another place, with these units.
+// CheckInstalled returns an error if this machine lacks a program or a systemd unit that
+// the backup needs, or if the backup cannot be restored to this kind of place. from is the
+// backup's original place, and units are its systemd units.
 func (e Existing) CheckInstalled(from Place, units []string) error {
 	switch {
 	case e.FromInit():
@@ -40,7 +42,7 @@ func (e Existing) CheckInstalled(from Place, units []string) error {
 	case !from.System() && e.System():
 		return failure.Advise(failure.Usagef("the backup is of the directory %s", from.Dir), "name a new directory with --dir")
 	}
-	return checkUnits(planOfUnits(slices.DeleteFunc(slices.Clone(units), IsUnitFile))) // the backup has those
+	return checkUnits(planOfUnits(slices.DeleteFunc(slices.Clone(units), IsUnitFile))) // the backup contains the deleted units
 }
 
 // MakeDirectories creates the directories of the machine, for files from a backup.
@@ -66,14 +68,16 @@ func (e Existing) MakeDirectories() error {
 	if err := (Plan{Directories: list}).MakeDirectories(); err != nil || !e.PrivateDatabase() {
 		return err
 	}
-	// systemd closes the directory. PostgreSQL runs as another user until HandOver.
+	// systemd makes the directory private, but PostgreSQL runs as another user until
+	// HandOver.
 	return os.Chmod(e.Data.Coordinator, passableDir)
 }
 
-// Adopt makes the settings that were copied from another place work here, and creates the files
-// that a backup omits. hasUnits says that the drop-ins were copied too.
+// Adopt adapts the settings that were copied from the place from to this place, and creates
+// the files that a backup omits. hasUnits is true if the systemd drop-ins were copied too.
 func (e Existing) Adopt(ctx context.Context, from Place, hasUnits bool) error {
-	// init knows its own files well enough to change them between a directory and systemd.
+	// The files that init wrote are known well enough to convert them between a directory
+	// and systemd. In other files, only paths are changed.
 	others := maps.Clone(e.files)
 	if e.FromInit() {
 		if err := e.adoptInitFiles(ctx, from, hasUnits); err != nil {
@@ -93,7 +97,8 @@ func (e Existing) Adopt(ctx context.Context, from Place, hasUnits bool) error {
 	return nil
 }
 
-// adoptPaths has a settings file name the places where its files and data were restored.
+// adoptPaths rewrites the paths in f to the locations where the files and data were
+// restored.
 func (e Existing) adoptPaths(from Place, f *settingsFile) {
 	for _, s := range slices.Backward(f.values) { // so that the earlier ones keep their offsets
 		if value := e.relocateSetting(from, s); value != s.value {
@@ -107,6 +112,7 @@ func (e Existing) adoptPaths(from Place, f *settingsFile) {
 	}
 }
 
+// adoptInitFiles implements [Existing.Adopt] for the files that init wrote.
 func (e Existing) adoptInitFiles(ctx context.Context, from Place, hasUnits bool) error {
 	in := e.Installation
 	old := in
@@ -132,7 +138,8 @@ func (e Existing) adoptInitFiles(ctx context.Context, from Place, hasUnits bool)
 	return nil
 }
 
-// dropIns is [Installation.units], also for a database that a person has moved without the answers.
+// dropIns is like [Installation.units], but also handles a database that was moved to a
+// separate server without updating the answers.
 func (e Existing) dropIns() []File {
 	files := e.units()
 	if e.PrivateDatabase() {
@@ -144,7 +151,10 @@ func (e Existing) dropIns() []File {
 	return append(files, backupDropIn())
 }
 
-// adoptSettings gets a part as init writes it at the old place, and as it would here.
+// adoptSettings renames and converts the settings file of one process. was is the process
+// as init writes it at from, and now as init would write it here. Values that init wrote
+// become those for this place; in values that the operator has changed, paths are
+// relocated.
 func (in Installation) adoptSettings(ctx context.Context, from Place, was, now part) error {
 	if err := os.Rename(in.Public(filepath.Base(was.file)), now.file); err != nil {
 		return osfile.IgnoreMissing(err)
@@ -191,7 +201,8 @@ func (in Installation) adoptDatabase(f *settingsFile, s setting) {
 	f.splice(bytes.LastIndex(f.text[:s.start], []byte("dsn")), s.end, name+" = ", value)
 }
 
-// relocateSetting is [Installation.relocatePath], also for the files in a connection string.
+// relocateSetting is like [Installation.relocatePath] for the value of s, but also handles
+// the paths inside a connection string.
 func (in Installation) relocateSetting(from Place, s setting) string {
 	if s.name != "database.dsn" {
 		return in.relocatePath(from, s.value)
@@ -203,7 +214,8 @@ func (in Installation) relocateSetting(from Place, s setting) string {
 	).Replace(s.value)
 }
 
-// relocatePath returns what a value in the settings of another place is here.
+// relocatePath maps value, if it is a path in one of the directories of from, to the
+// corresponding path in this installation. Any other value is returned unchanged.
 func (in Installation) relocatePath(from Place, value string) string {
 	for _, dirs := range [][2]string{
 		{from.rebuilderState(""), in.rebuilderState("")},
@@ -254,8 +266,9 @@ func (p part) initialSettings(ctx context.Context) (*settingsFile, error) {
 	return f, f.err
 }
 
-// HandOver gives restored data to the users of the services, whose ids differ between machines.
-// For the directories of the other services systemd does it.
+// HandOver changes the owner of the restored data of the coordinator, the signer and the
+// rebuilder to the users of these services, whose ids differ between machines. systemd does
+// this for the other services. Without systemd, HandOver does nothing.
 func (in Installation) HandOver() error {
 	if !in.System() {
 		return nil
@@ -290,7 +303,7 @@ func chownAll(dir, name string) error {
 	})
 }
 
-// HasAddress reports whether the address of the installation is one of this machine.
+// HasAddress reports whether the installation's address belongs to this machine.
 func (in Installation) HasAddress(ctx context.Context) bool {
 	return !errors.Is(tryListen(ctx, in.listenAt(0)), syscall.EADDRNOTAVAIL)
 }

@@ -57,16 +57,16 @@ func IsSettings(path string) bool {
 	return filepath.Ext(path) == settingsSuffix && filepath.Base(path) == path
 }
 
-// Existing is a machine in any role as its settings describe it today, whether init, join or a
-// person has written them. Its [Answers] are empty unless init has.
+// Existing describes a machine in any role according to its current settings files, whether
+// init, join or the operator wrote them. Its [Answers] are empty unless init set it up.
 type Existing struct {
 	Installation
 	Data Data
 
 	Pinned    string            // file with the pinned policy of the coordinator, or else the signer
 	Witnesses map[string]string // addresses in the coordinator's settings, by name
-	// Outside are keys, policies and certificates that the settings name, and that are not in
-	// the directory of the settings.
+	// Outside lists the keys, policies and certificates that the settings name, but that
+	// are outside the settings directory.
 	Outside []string
 
 	files map[string]*settingsFile // by name
@@ -92,7 +92,8 @@ func ReadExisting(p Place) (Existing, error) {
 	return parseExisting(p, texts)
 }
 
-// parseExisting gets the content of the settings files by their names.
+// parseExisting builds the description of the machine at p from texts, which maps the names
+// of its settings files to their contents.
 func parseExisting(p Place, texts map[string][]byte) (e Existing, err error) {
 	e = Existing{Installation: Installation{Place: p}, Data: p.DefaultData(), files: map[string]*settingsFile{}}
 	for _, name := range slices.Sorted(maps.Keys(texts)) {
@@ -149,12 +150,13 @@ func (e Existing) get(process, name string) string {
 	return e.files[process+settingsSuffix].get(name)
 }
 
-// inputPath is [Existing.get] for a setting that names a file which the process reads.
+// inputPath is like [Existing.get] for a setting that names an input file, and resolves the
+// path as the process would.
 func (e Existing) inputPath(process, name string) string {
 	return config.InputPath(e.Public(process+settingsSuffix), e.get(process, name))
 }
 
-// dataPath returns where a process finds the data that a path in its settings names.
+// dataPath resolves path, a data path in the settings of process, as that process would.
 func (e Existing) dataPath(process, path string) string {
 	return config.DataPath(e.Public(process+settingsSuffix), path)
 }
@@ -165,7 +167,7 @@ func (e Existing) FromInit() bool { return e.files[AnswersFile] != nil }
 // RunsCoordinator reports whether the machine has a coordinator.
 func (e Existing) RunsCoordinator() bool { return e.has(coordinatorName) }
 
-// RunsSigner reports whether it has a signer.
+// RunsSigner reports whether the machine has a signer.
 func (e Existing) RunsSigner() bool { return e.has(signerName) }
 
 // SigningKeys returns the files of the OpenPGP certificates in the signer's settings, without the keys' ids.
@@ -181,13 +183,15 @@ func (e Existing) SigningKeys() (keys []signingkey.Key) {
 	return keys
 }
 
-// RunsWitness reports whether it has a witness.
+// RunsWitness reports whether the machine has a witness.
 func (e Existing) RunsWitness() bool { return e.has(witnessName) }
 
-// PrivateDatabase reports whether it has a coordinator that runs its own PostgreSQL.
+// PrivateDatabase reports whether the machine has a coordinator that runs its own
+// PostgreSQL.
 func (e Existing) PrivateDatabase() bool { return e.RunsCoordinator() && e.DSN() == "" }
 
-// DSN returns the coordinator's connection string for a separate database, as it works outside its unit.
+// DSN returns the coordinator's connection string for a separate database, with credential
+// paths replaced so that it works outside the systemd unit.
 func (e Existing) DSN() string {
 	return strings.ReplaceAll(e.get(coordinatorName, "database.dsn"), Place{}.credentials(coordinatorName), e.Private(coordinatorName, ""))
 }
@@ -200,7 +204,8 @@ func (p Place) credentials(process string) string {
 	return p.Private(process, "")
 }
 
-// Device returns where the signing keys are, or "" if the machine has no signer, or the software HSM.
+// Device returns the location of the signing device. It returns "" if the machine has no
+// signer, or uses the software HSM.
 func (e Existing) Device() string {
 	if e.HSM == SoftwareHSM || osfile.NameExists(e.HSMState()) {
 		return ""
@@ -228,9 +233,11 @@ func witnessAddresses(f *settingsFile) map[string]string {
 	return addresses
 }
 
-// allParts returns everything that has a settings file.
+// allParts returns [Installation.parts] and the settings of the command reprosign.
 func (in Installation) allParts() []part { return append(in.parts(), in.publisher()) }
 
+// findOutside adds to e.Outside the files outside the settings directory that f names. It
+// recognizes such settings by the last word of their names.
 func (e *Existing) findOutside(f *settingsFile) {
 	for _, s := range f.values {
 		switch s.name[strings.LastIndexAny(s.name, "._")+1:] {

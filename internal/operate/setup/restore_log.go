@@ -34,8 +34,8 @@ func restoredAt(v *policy.Version) uint64 {
 	return 0
 }
 
-// endedLogs returns the log keys of the policies before the last restore. Only an old copy of
-// the installation still signs with them.
+// endedLogs returns the log keys of the policies before the last restore. Only an old copy
+// of the installation would still sign with them.
 func endedLogs(policies []*policy.Version) (keys []attest.VerifierKey) {
 	var last uint64
 	for _, v := range policies {
@@ -49,8 +49,9 @@ func endedLogs(policies []*policy.Version) (keys []attest.VerifierKey) {
 	return keys
 }
 
-// checkDescent refuses newer policies that leave out the witness's own, as those from the restore
-// of an older backup do. Signatures do not show that, because serials may be skipped.
+// checkDescent returns an error if the offered policies are newer than pinned but do not
+// descend from it, as after the restore of an older backup. Signatures alone do not reveal
+// this, because serials may be skipped.
 func (w witnessInstall) checkDescent(pinned *policy.Version, offered *policy.Chain) error {
 	oldest := offered.Oldest()
 	newest := offered.Newest()

@@ -13,7 +13,8 @@ import (
 	"github.com/reprosign/reprosign/witness"
 )
 
-// edit changes a settings file, if the machine has it.
+// edit applies change to the settings file name, and writes it. It does nothing if the file
+// does not exist.
 func (p Place) edit(name string, change func(*settingsFile)) error {
 	f, err := readSettings(p.Public(name))
 	if err != nil {
@@ -26,7 +27,8 @@ func (p Place) edit(name string, change func(*settingsFile)) error {
 	return Rewrite(f.content())
 }
 
-// Pin replaces the pinned policy of a coordinator's machine, and has its parties read it there.
+// Pin replaces the pinned policy on a coordinator's machine with trust, and points the
+// settings of the local parties to that file.
 func (p Place) Pin(trust []byte) error {
 	file := p.Public(policyFile)
 	if err := durable.Install(file, trust, public); err != nil {
@@ -40,7 +42,8 @@ func (p Place) Pin(trust []byte) error {
 	return p.edit(commandSettings, func(f *settingsFile) { f.set("trust", file) })
 }
 
-// ReplaceLogKey gives the coordinator a log key, in PEM, and leaves it no other.
+// ReplaceLogKey installs key, in PEM, as the coordinator's log key, and clears the setting
+// next_log_key.
 func (p Place) ReplaceLogKey(key []byte) error {
 	if err := durable.InstallDirectory(p.Private(coordinatorName, ""), privateDir); err != nil {
 		return err
@@ -54,17 +57,19 @@ func (p Place) ReplaceLogKey(key []byte) error {
 	})
 }
 
-// ConfirmedLog returns what [Place.ConfirmLog] has stored.
+// ConfirmedLog returns the origin that [Place.ConfirmLog] has stored, or "".
 func (e Existing) ConfirmedLog() string { return e.get(signerName, "next_log") }
 
-// ConfirmLog lets the signer follow a next log that lacks entries which it has verified.
+// ConfirmLog permits the signer to follow the next log origin, even though that log lacks
+// entries that the signer has verified.
 func (p Place) ConfirmLog(origin string) error {
 	return p.edit(SignerFile, func(f *settingsFile) { f.set("next_log", origin) })
 }
 
-// RenewWitness gives the witness a new key and an empty state: with the old key and anything but
-// the newest state it could cosign a second history. It returns the file with its request to the
-// admins, or the new public key of a witness that was set up by hand.
+// RenewWitness gives the witness a new key and an empty state. With the old key and an
+// outdated state, it could cosign a second history. It returns the path of the witness's
+// updated request to the admins or, for a witness that was set up by hand, the new public
+// key.
 func (e Existing) RenewWitness(ctx context.Context) (string, error) {
 	if err := durable.InstallDirectory(e.Private(witnessName, ""), privateDir); err != nil {
 		return "", err

@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/process"
 )
 
-// UnitDirectory has the changes to our units, of which [IsUnitFile] tells.
+// UnitDirectory is the directory with the local changes to our units. [IsUnitFile]
+// identifies these files.
 const UnitDirectory = unitPath
 
 const unitForm = `reprosign-[\w@.-]*\.(service|timer)`
@@ -27,8 +28,8 @@ var (
 // IsUnit reports whether a name belongs to one of our units.
 func IsUnit(name string) bool { return unitName.MatchString(name) }
 
-// IsUnitFile reports whether a path in [UnitDirectory] is a drop-in of one of our units, its
-// directory, or the unit that no package has.
+// IsUnitFile reports whether path, relative to [UnitDirectory], is a drop-in of one of our
+// units, the directory of such drop-ins, or the unit of the software HSM.
 func IsUnitFile(path string) bool { return unitFile.MatchString(path) || path == softHSMUnit }
 
 // EnabledUnits returns our units that systemd starts at boot.
@@ -80,7 +81,8 @@ func (p Place) Runs(ctx context.Context, names ...string) bool {
 	return strings.Contains(out, ".service")
 }
 
-// Block keeps the services of the machine from starting. The reason says what to do.
+// Block prevents the services of the machine from starting. reason is shown to the user,
+// and should name the next step.
 func (e Existing) Block(reason string) error {
 	for _, dir := range e.blockDirs() {
 		if err := errors.Join(durable.InstallDirectory(dir, passableDir), config.Block(dir, reason)); err != nil {
@@ -90,7 +92,7 @@ func (e Existing) Block(reason string) error {
 	return nil
 }
 
-// Unblock lets them start again.
+// Unblock undoes [Existing.Block].
 func (e Existing) Unblock() error {
 	// The database may have been a private one when it was blocked.
 	for _, dir := range append(e.blockDirs(), e.Data.Coordinator) {
@@ -101,9 +103,10 @@ func (e Existing) Unblock() error {
 	return nil
 }
 
+// blockDirs returns the directories that [Existing.Block] marks.
 func (e Existing) blockDirs() []string {
 	dirs := []string{e.Public("")}
-	if e.PrivateDatabase() { // whatever settings the coordinator gets
+	if e.PrivateDatabase() { // blocks the database even if the coordinator gets other settings
 		dirs = append(dirs, e.Data.Coordinator)
 	}
 	if e.System() {
@@ -114,7 +117,8 @@ func (e Existing) blockDirs() []string {
 	return dirs
 }
 
-// CheckBlocked returns the reason that [Existing.Block] got.
+// CheckBlocked returns an error with the reason given to [Existing.Block] if the services
+// at p are blocked.
 func (p Place) CheckBlocked() error {
 	if err := config.CheckBlocked(p.Public("")); err != nil {
 		return err

@@ -62,9 +62,11 @@ func (e Existing) keyFile(party Party, process, name, stored string) string {
 	return file
 }
 
-// Programs returns the parts of a settings file that run or load a program of the writer's choice.
-// They are empty for what init and join write, except for the code of a signing device. Name is the path of
-// the file below the place that it was written for.
+// Programs returns the entries of a settings file that would run or load a program of its
+// author's choice. name is the file's path relative to p, the place for which it was
+// written, and text is its content. The result is empty for files as init and join write
+// them, except for the code of a signing device. If text cannot be parsed, all its lines
+// are returned.
 func (p Place) Programs(name string, text []byte) []string {
 	var values map[string]any
 	var processes processesDocument
@@ -85,7 +87,8 @@ func (p Place) Programs(name string, text []byte) []string {
 	return found
 }
 
-// programSettings searches a value of a settings file, and all values in it.
+// programSettings returns the settings in the TOML value that name a program, searching
+// recursively. name is the dotted name of value.
 func programSettings(name string, value any) (found []string) {
 	switch value := value.(type) {
 	case map[string]any:
@@ -119,8 +122,8 @@ func namesProgram(setting, value string) bool {
 	}
 }
 
-// isUsual reports whether init or join could have written a process. Other arguments could override
-// the settings, or name settings that nobody has looked at.
+// isUsual reports whether init or join could have written process. Other arguments could
+// override the settings, or name a settings file that has not been checked.
 func (p Place) isUsual(process Process) bool {
 	args := process.Args
 	if process.Program == softHSMProgram {

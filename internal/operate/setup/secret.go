@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// MaxCISecret is the most characters that a variable of GitLab can have. A secret of GitHub can
-// have 48 KB.
+// MaxCISecret is the maximum length of a GitLab CI variable, in characters. A GitHub secret
+// can have 48 KB.
 const MaxCISecret = 10_000
 
 // ciSecret collects the files that a CI job needs to act as one party. It takes single files and never

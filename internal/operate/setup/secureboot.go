@@ -24,9 +24,10 @@ const secureBootSuffix = "_secureboot"
 // placeholderX509 stands for the fingerprint of a certificate that does not exist yet.
 var placeholderX509 = strings.Repeat("00", sha256.Size)
 
-// EnableSecureBoot proposes a policy in which a suite signs EFI programs. A suite that has a
-// certificate gets a second one only if k names a key or a certificate. Of a, only the proposal and
-// the signer count. It can be called again after an interruption.
+// EnableSecureBoot proposes a policy in which suite signs EFI programs. A suite that
+// already has a certificate gets a second one only if k names a key or a certificate. Of a,
+// it uses only the fields about the proposal and the signer. It can be called again after
+// an interruption.
 func (i Installer) EnableSecureBoot(ctx context.Context, a Addition, suite string, k SecureBootKey) (policyedit.Result, error) {
 	s, err := chooseSuite(a.Proposal.Current, suite)
 	if err != nil {
@@ -53,7 +54,9 @@ func addSecureBoot(s *policy.Suite, fingerprint string) policyedit.Change {
 	return func(next *policy.Policy) error { return policyedit.AddSecureBoot(next, s.Name, fingerprint) }
 }
 
-// secureBootCertificate returns the fingerprint for the policy. A signer on this machine then has that certificate.
+// secureBootCertificate returns the fingerprint of the Secure Boot certificate to put into
+// the policy. If k calls for a certificate and the signer is on this machine, it first
+// installs the key and the certificate there, except in a dry run.
 func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite *policy.Suite, k SecureBootKey) (string, error) {
 	if suite.SecureBoot != nil && k.ID == "" && k.Certificate == "" && k.Import == "" {
 		return suite.SecureBoot[0], nil
@@ -103,7 +106,8 @@ func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite 
 	return c.Fingerprint(), nil
 }
 
-// trySecureBoot finds mistakes before the signer gets a key that nothing would use.
+// trySecureBoot returns an error if c cannot be added to suite. It runs before the signer
+// gets the key, so that a mistake leaves no unused key.
 func trySecureBoot(p policyedit.Proposal, s *Signer, suite *policy.Suite, c signingkey.X509) error {
 	if c.Certificate == nil {
 		return p.Try(addSecureBoot(suite, placeholderX509))
@@ -120,8 +124,9 @@ func trySecureBoot(p policyedit.Proposal, s *Signer, suite *policy.Suite, c sign
 	return p.Try(addSecureBoot(suite, c.Fingerprint()))
 }
 
-// RemoveSecureBoot proposes a policy without a certificate for Secure Boot, which is named by its
-// file or its fingerprint. The signer keeps it, so that monitors go on counting for its key.
+// RemoveSecureBoot proposes a policy without the Secure Boot certificate name, which is a
+// file or a fingerprint. The signer keeps the certificate, so that monitors keep counting
+// the signatures of its key.
 func RemoveSecureBoot(ctx context.Context, p policyedit.Proposal, name string) (policyedit.Result, error) {
 	fingerprint := strings.ToUpper(strings.ReplaceAll(name, ":", "")) // openssl shows it with colons
 	if !attest.IsX509(fingerprint) {
