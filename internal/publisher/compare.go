@@ -42,13 +42,13 @@ func (c Comparison) Lines() (lines []string) {
 
 // SignedOtherwiseError says that a commit is signed already, with other files than are claimed.
 type SignedOtherwiseError struct {
-	Release *query.Release
-	how     error
+	Release    *query.Release
+	difference error
 }
 
 // Error implements error.
 func (e *SignedOtherwiseError) Error() string {
-	return fmt.Sprintf("this commit is signed already, as release %v, and %v", e.Release.Release, e.how)
+	return fmt.Sprintf("this commit is signed already, as release %v, and %v", e.Release.Release, e.difference)
 }
 
 // CompareClaim compares some claimed files with the rebuilders' files of a release that is signed or in

@@ -110,7 +110,7 @@ type move struct {
 	localBus        string // URL for the processes of this machine
 	ca              string // file with the certificate of the bus; empty without TLS
 	certificate     []byte // the content of ca, unless the operator provides the certificate
-	files           []content
+	files           []fileContent
 }
 
 // openMove reads the installation in a directory.
@@ -201,7 +201,7 @@ func (m *move) moveBus() error {
 		return fmt.Errorf("reading the TLS key of the bus: %w", err)
 	}
 	ours := m.secretSetting(coordinatorName, "bus.pem", "bus")
-	named := c.input("nats.certificate")
+	named := c.inputPath("nats.certificate")
 	provided := named != "" && (named != ours || key != nil && generatedBusCertificate(key) == nil)
 	host := listenHost(m.Address)
 	if provided {
@@ -215,7 +215,7 @@ func (m *move) moveBus() error {
 	switch {
 	case provided:
 		m.warn("the bus keeps your own TLS certificate, %s; it must be valid for %s, and that must be an address of this machine", named, m.Address)
-		m.ca = c.input("nats.ca")
+		m.ca = c.inputPath("nats.ca")
 	case m.Local():
 		scheme = "nats://"
 		c.set("nats.certificate", "")
@@ -244,7 +244,7 @@ func (m *move) ensureBusKey(key []byte) (err error) {
 		return err
 	}
 	m.ca = m.busCertificate()
-	m.files = append(m.files, content{Path: m.busKey(), Data: key, Mode: private}, content{Path: m.ca, Data: m.certificate, Mode: public})
+	m.files = append(m.files, fileContent{Path: m.busKey(), Data: key, Mode: private}, fileContent{Path: m.ca, Data: m.certificate, Mode: public})
 	if m.System() {
 		m.files = append(m.files, m.busKeyDropIn())
 	}
@@ -362,7 +362,7 @@ func (m *move) renewInvitations() error {
 	if m.Bus == "" {
 		return nil
 	}
-	pinned, err := config.LoadPolicy(m.coordinator.input("policy"))
+	pinned, err := config.LoadPolicy(m.coordinator.inputPath("policy"))
 	if err != nil {
 		return err
 	}
@@ -382,7 +382,7 @@ func (m *move) renewInvitations() error {
 		if err != nil {
 			return err
 		}
-		m.files = append(m.files, content{Path: m.InvitationFor(role), Data: data, Mode: public})
+		m.files = append(m.files, fileContent{Path: m.InvitationFor(role), Data: data, Mode: public})
 	}
 	return nil
 }

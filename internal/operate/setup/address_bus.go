@@ -32,7 +32,7 @@ func (m *move) planServers(caFile string) (err error) {
 	}
 	m.ca = m.busCertificate()
 	if m.ca != "" {
-		m.files = append(m.files, content{Path: m.ca, Data: m.certificate, Mode: public})
+		m.files = append(m.files, fileContent{Path: m.ca, Data: m.certificate, Mode: public})
 	}
 	clients, err := m.readExisting(m.busClients())
 	if err != nil {

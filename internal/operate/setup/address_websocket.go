@@ -65,9 +65,9 @@ func (m *move) permitLowPorts(permit bool) {
 	switch {
 	case !m.System():
 	case permit:
-		m.files = append(m.files, content{Path: file, Data: []byte(lowPortDropIn), Mode: public})
+		m.files = append(m.files, fileContent{Path: file, Data: []byte(lowPortDropIn), Mode: public})
 	case osfile.NameExists(file):
-		m.files = append(m.files, content{Path: file, Data: []byte("# The bus needs no port below 1024.\n"), Mode: public})
+		m.files = append(m.files, fileContent{Path: file, Data: []byte("# The bus needs no port below 1024.\n"), Mode: public})
 	}
 }
 

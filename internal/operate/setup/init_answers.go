@@ -170,7 +170,7 @@ func (a Answers) save(file string) error {
 	if err != nil {
 		return err
 	}
-	return Rewrite(content{Path: file, Data: data, Mode: public})
+	return Rewrite(fileContent{Path: file, Data: data, Mode: public})
 }
 
 // parseAnswers reads what Encode wrote.
@@ -199,12 +199,12 @@ func readAnswersFile(file string) (Answers, error) {
 
 // editAnswers applies change to the stored answers, and returns the new content of
 // [AnswersFile] without writing it. It returns no file if init did not create p.
-func (p Place) editAnswers(change func(*Answers)) ([]content, error) {
+func (p Place) editAnswers(change func(*Answers)) ([]fileContent, error) {
 	a, err := readAnswers(p)
 	if err != nil {
 		return nil, osfile.IgnoreMissing(err)
 	}
 	change(&a)
 	data, err := a.Encode()
-	return []content{{Path: p.Public(AnswersFile), Data: data, Mode: public}}, err
+	return []fileContent{{Path: p.Public(AnswersFile), Data: data, Mode: public}}, err
 }

@@ -84,9 +84,9 @@ func ownDatabaseDropIns() []File {
 	}
 }
 
-func (in Installation) busKeyDropIn() content {
+func (in Installation) busKeyDropIn() fileContent {
 	text := "# The TLS key of the bus, for other machines.\n[Service]\nLoadCredential=bus:" + in.busKey() + "\n"
-	return content{Path: filepath.Join(unitPath, "reprosign-coordinator.service.d", busDropIn), Data: []byte(text), Mode: public}
+	return fileContent{Path: filepath.Join(unitPath, "reprosign-coordinator.service.d", busDropIn), Data: []byte(text), Mode: public}
 }
 
 func softHSMUnitFile(args []string) File {

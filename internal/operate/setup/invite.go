@@ -146,11 +146,11 @@ func (p Place) invitationFromSettings(role string) (Invitation, error) {
 	if err != nil {
 		return Invitation{}, err
 	}
-	pinned, err := config.LoadPolicy(f.input("policy"))
+	pinned, err := config.LoadPolicy(f.inputPath("policy"))
 	if err != nil {
 		return Invitation{}, err
 	}
-	i, err := NewInvitation(pinned.Newest().Envelope, p.PublicBus(f.get("nats.url")), f.input("nats.ca"))
+	i, err := NewInvitation(pinned.Newest().Envelope, p.PublicBus(f.get("nats.url")), f.inputPath("nats.ca"))
 	i.Dashboard = f.get("public_url")
 	return i, err
 }

@@ -31,7 +31,7 @@ func inviteRebuilder(_ context.Context, i Installer, p Place, to *Invitation) er
 		return err
 	}
 	const advice = "the invitation needs the rebuilder's keys, which only their owner can read"
-	key, held, err := config.ReadKeyFile(p.rebuilderSecret(f.input("key"), attestationFile))
+	key, held, err := config.ReadKeyFile(p.rebuilderSecret(f.inputPath("key"), attestationFile))
 	if err != nil {
 		return failure.Advise(err, advice)
 	}
@@ -40,7 +40,7 @@ func inviteRebuilder(_ context.Context, i Installer, p Place, to *Invitation) er
 		key = held.PublicFile()
 		i.Warn("the rebuilder's key is in ssh-agent, so the invitation has only its public half; the new machine needs the same key in its ssh-agent")
 	}
-	seed, err := config.ReadSecretFile(p.rebuilderSecret(f.input("nats.seed"), seedFile))
+	seed, err := config.ReadSecretFile(p.rebuilderSecret(f.inputPath("nats.seed"), seedFile))
 	if err != nil {
 		return failure.Advise(err, advice)
 	}

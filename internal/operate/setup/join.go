@@ -243,7 +243,7 @@ func (g joiner) checkMachine(m rolePlan) error {
 
 // update writes moved, the files with the invitation's bus address, and then the files from
 // m.update. It returns the paths of the files that changed.
-func (g joiner) update(ctx context.Context, m rolePlan, moved []content) ([]string, error) {
+func (g joiner) update(ctx context.Context, m rolePlan, moved []fileContent) ([]string, error) {
 	changed, err := rewrite(moved...)
 	if err != nil || m.update == nil {
 		return changed, err

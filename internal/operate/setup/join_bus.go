@@ -53,14 +53,14 @@ func planBus(ctx context.Context, g joiner) (rolePlan, error) {
 		return rolePlan{}, err
 	}
 	m := h.follower()
-	var server []content
+	var server []fileContent
 	var err error
 	if g.options.Bus.Certificate != "" || g.RunsNATS() {
 		server, err = h.addServer(ctx, &m)
 	} else if !h.alreadyJoined {
 		err = h.checkExistingServer(ctx)
 	}
-	m.update = func(context.Context) ([]content, error) {
+	m.update = func(context.Context) ([]fileContent, error) {
 		files, err := h.followInvitation()
 		return append(files, server...), err
 	}
@@ -137,7 +137,7 @@ func (h busHost) accounts(context.Context) ([]byte, error) {
 
 // followInvitation returns the settings and the CA file of reprosign bus, updated from the
 // invitation. Unlike the parties, that process connects only to its own server.
-func (h busHost) followInvitation() ([]content, error) {
+func (h busHost) followInvitation() ([]fileContent, error) {
 	f, err := readSettings(h.Public(busSettings))
 	if err != nil {
 		return nil, err
@@ -145,9 +145,9 @@ func (h busHost) followInvitation() ([]content, error) {
 	f.set("nats.url", h.own.String())
 	f.set("nats.ca", h.caFile())
 	if h.caFile() == "" {
-		return []content{f.content()}, f.err
+		return []fileContent{f.content()}, f.err
 	}
-	return []content{{Path: h.caFile(), Data: []byte(h.invitation.CA), Mode: public}, f.content()}, f.err
+	return []fileContent{{Path: h.caFile(), Data: []byte(h.invitation.CA), Mode: public}, f.content()}, f.err
 }
 
 // checkExistingServer checks the server that the operator runs. It returns an error if no

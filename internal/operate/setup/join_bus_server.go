@@ -39,7 +39,7 @@ func (p Place) natsKey() string { return p.Private(busName, "server.pem") }
 
 // addServer adds nats-server to m. It also returns the current content of the server's
 // files, for updating an existing installation.
-func (h busHost) addServer(ctx context.Context, m *rolePlan) ([]content, error) {
+func (h busHost) addServer(ctx context.Context, m *rolePlan) ([]fileContent, error) {
 	o, err := h.serverOptions(ctx)
 	if err != nil {
 		return nil, err
@@ -68,7 +68,7 @@ func (h busHost) addServer(ctx context.Context, m *rolePlan) ([]content, error) 
 		File{file, "settings of " + natsProgram, public, func(context.Context) ([]byte, error) { return []byte(text), nil }})
 	m.Services = slices.Insert(m.Services, 0, Service{natsName, natsUnit, addresses})
 	m.processes = slices.Insert(m.processes, 0, Process{Name: natsName, Program: natsProgram, Args: []string{"--config", file}})
-	return []content{{Path: h.natsKey(), Data: key, Mode: private}, {Path: file, Data: []byte(text), Mode: public}}, nil
+	return []fileContent{{Path: h.natsKey(), Data: key, Mode: private}, {Path: file, Data: []byte(text), Mode: public}}, nil
 }
 
 func (h busHost) serverOptions(ctx context.Context) (o bus.HostOptions, err error) {

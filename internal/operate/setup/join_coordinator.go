@@ -122,7 +122,7 @@ func (c furtherCoordinator) request() (policydiff.JoinRequest, error) {
 
 // update returns the files that apply a new --address, a moved database, or the next log
 // after a restore.
-func (c furtherCoordinator) update(ctx context.Context) ([]content, error) {
+func (c furtherCoordinator) update(ctx context.Context) ([]fileContent, error) {
 	coordinator, err := readSettings(c.settingsFile())
 	if err != nil {
 		return nil, err
@@ -132,7 +132,7 @@ func (c furtherCoordinator) update(ctx context.Context) ([]content, error) {
 		return nil, err
 	}
 	c.followAddress(coordinator, dashboard)
-	var access, log []content
+	var access, log []fileContent
 	if c.invitation.Coordinator != nil {
 		coordinator.setDSN(c.dsn(c.secrets.Database.Address, coordinatorName))
 		dashboard.setDSN(c.dsn(c.secrets.Database.Address, dashboardName))
@@ -143,7 +143,7 @@ func (c furtherCoordinator) update(ctx context.Context) ([]content, error) {
 			return nil, err
 		}
 	}
-	contents := slices.Concat(access, []content{coordinator.content(), dashboard.content()}, log)
+	contents := slices.Concat(access, []fileContent{coordinator.content(), dashboard.content()}, log)
 	if coordinator.err != nil {
 		return contents, coordinator.err
 	}
@@ -165,7 +165,7 @@ func (c furtherCoordinator) followAddress(coordinator, dashboard *settingsFile) 
 // in the coordinator's settings. It does so only if the policy is newer than the pinned
 // policy, so that an old invitation cannot undo a change of the key. The policy comes last,
 // so that an interrupted run is repeated.
-func (c furtherCoordinator) followLog(coordinator *settingsFile) ([]content, error) {
+func (c furtherCoordinator) followLog(coordinator *settingsFile) ([]fileContent, error) {
 	pinned, err := config.LoadPolicy(c.layout.PolicyFile())
 	if err != nil || c.trusted.Serial <= pinned.Newest().Serial {
 		return nil, err
@@ -173,7 +173,7 @@ func (c furtherCoordinator) followLog(coordinator *settingsFile) ([]content, err
 	coordinator.set("log_key", c.layout.CoordinatorSettings().LogKey)
 	coordinator.set("next_log_key", "")
 	signed, err := encodePolicy(c.invitation.Policy)
-	return []content{
+	return []fileContent{
 		{Path: c.Private(coordinatorName, "log.pem"), Data: []byte(c.secrets.LogKey), Mode: private},
 		{Path: c.layout.PolicyFile(), Data: signed, Mode: public},
 	}, err

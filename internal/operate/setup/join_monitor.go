@@ -148,7 +148,7 @@ func (w monitorInstall) request() (policydiff.JoinRequest, error) {
 	return policydiff.JoinRequest{Name: w.options.Name, NATS: nkey}, err
 }
 
-func (w monitorInstall) update(context.Context) ([]content, error) {
+func (w monitorInstall) update(context.Context) ([]fileContent, error) {
 	f, err := readSettings(w.Public(monitorSettings))
 	if err != nil {
 		return nil, err
@@ -163,10 +163,10 @@ func (w monitorInstall) update(context.Context) ([]content, error) {
 	if w.hsmCount != "" {
 		f.set("hsm_count", w.hsmCount)
 	}
-	var files []content
+	var files []fileContent
 	if w.webhook != nil {
 		f.set("webhook", w.webhookSetting())
-		files = append(files, content{Path: w.webhookFile(), Data: w.webhook, Mode: private})
+		files = append(files, fileContent{Path: w.webhookFile(), Data: w.webhook, Mode: private})
 	}
 	return append(files, f.content()), f.err
 }

@@ -59,7 +59,7 @@ func planRebuilder(ctx context.Context, g joiner) (m rolePlan, err error) {
 	}
 	m = o.buildPlan()
 	if o.Admin { // earlier versions wrote no settings for an admin
-		m.update = func(ctx context.Context) ([]content, error) {
+		m.update = func(ctx context.Context) ([]fileContent, error) {
 			return nil, g.installer.create(ctx, Plan{Files: []File{o.adminSettings()}}, "reprosign join")
 		}
 	}

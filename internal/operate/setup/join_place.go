@@ -37,7 +37,7 @@ func (p Place) errAnotherInstallation() error {
 func (p Place) isForeign(invited *policy.Version) (bool, error) {
 	file := p.Public(policyFile)
 	if f, err := readSettings(p.rebuilderFile()); err == nil && !osfile.NameExists(file) {
-		file = f.input("policy") // it was set up by hand
+		file = f.inputPath("policy") // it was set up by hand
 	}
 	if !osfile.NameExists(file) {
 		return false, nil
@@ -80,7 +80,7 @@ func rebuilderKeys(p *policy.Version) (keys []string) {
 // followBus returns the files that switch the place to the invitation's bus. It changes the
 // settings of each role that uses the same bus as the settings file own. The pinned policy
 // stays, because newer policies arrive over the bus.
-func (g joiner) followBus(own string) ([]content, error) {
+func (g joiner) followBus(own string) ([]fileContent, error) {
 	clients, err := g.readExisting(append(g.busClients(), "coordinator.toml"))
 	clients = slices.DeleteFunc(clients, func(f *settingsFile) bool { return f.get("nats.url") == "" })
 	if err != nil || len(clients) == 0 || g.invitation.Bus == "" {
@@ -93,16 +93,16 @@ func (g joiner) followBus(own string) ([]content, error) {
 		clients[i], clients[last] = clients[last], clients[i]
 	}
 	former := clients[last].get("nats.url")
-	if ca, _ := os.ReadFile(clients[last].input("nats.ca")); former == g.invitation.Bus && string(ca) == g.invitation.CA {
+	if ca, _ := os.ReadFile(clients[last].inputPath("nats.ca")); former == g.invitation.Bus && string(ca) == g.invitation.CA {
 		return nil, nil
 	}
 	if osfile.NameExists(g.Public(AnswersFile)) {
 		return nil, failure.Advise(failure.Usagef("the invitation has another address or certificate of the bus than the installation in %s", g.Public("")),
 			"nothing was changed; reprosign invite %s prints a current invitation", g.options.Role)
 	}
-	var files []content
+	var files []fileContent
 	if g.caFile() != "" {
-		files = append(files, content{Path: g.caFile(), Data: []byte(g.invitation.CA), Mode: public})
+		files = append(files, fileContent{Path: g.caFile(), Data: []byte(g.invitation.CA), Mode: public})
 	}
 	for _, f := range clients {
 		if f.get("nats.url") != former {
@@ -148,5 +148,5 @@ func (p Place) addProcesses(list []Process) error {
 	if err != nil {
 		return err
 	}
-	return Rewrite(content{Path: p.Public(ProcessesFile), Data: slices.Concat(text, []byte("\n"), more), Mode: public})
+	return Rewrite(fileContent{Path: p.Public(ProcessesFile), Data: slices.Concat(text, []byte("\n"), more), Mode: public})
 }

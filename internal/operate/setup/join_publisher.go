@@ -62,7 +62,7 @@ func planPublisher(_ context.Context, g joiner) (rolePlan, error) {
 // newer than the pinned policy and follows from it. Services fetch new policies by
 // themselves, but a publisher's verdicts depend on this file: they take the insecure flag
 // and the stolen keys from it.
-func (g joiner) updatePinnedPolicy(context.Context) ([]content, error) {
+func (g joiner) updatePinnedPolicy(context.Context) ([]fileContent, error) {
 	pinned, err := config.LoadPolicy(g.Public(policyFile))
 	if err != nil || pinned.Newest().Serial >= g.trusted.Serial {
 		return nil, err
@@ -77,7 +77,7 @@ func (g joiner) updatePinnedPolicy(context.Context) ([]content, error) {
 	}
 	if bytes.Equal(text, written) && pinned.Add(g.invitation.Policy) == nil {
 		data, err := encodePolicy(g.invitation.Policy)
-		return []content{{Path: g.Public(policyFile), Data: data, Mode: public}}, err
+		return []fileContent{{Path: g.Public(policyFile), Data: data, Mode: public}}, err
 	}
 	g.installer.Warn("you still trust policy %d, which the invitation cannot replace; copy the admins' newest trust.json to %s", own.Serial, g.Public(policyFile))
 	return nil, nil

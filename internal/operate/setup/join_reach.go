@@ -96,7 +96,7 @@ func (g joiner) storeProxy(j *Joined) error {
 	if variables == nil || j.Role != rebuilderName && j.Role != monitorName {
 		return nil
 	}
-	changed, err := rewrite(content{Path: g.ProxyFile(j.Role), Data: variables.Encode(), Mode: private})
+	changed, err := rewrite(fileContent{Path: g.ProxyFile(j.Role), Data: variables.Encode(), Mode: private})
 	if len(j.Outcome.Missing) == 0 {
 		j.Changed = append(j.Changed, changed...)
 	} else if err == nil {

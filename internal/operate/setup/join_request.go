@@ -45,7 +45,7 @@ func (j *Joined) readRequest(file string) (err error) {
 		if err != nil {
 			return err
 		}
-		if err := Rewrite(content{Path: file, Data: line, Mode: public}); err != nil {
+		if err := Rewrite(fileContent{Path: file, Data: line, Mode: public}); err != nil {
 			return err
 		}
 		j.Line = strings.TrimSpace(string(line))

@@ -93,7 +93,7 @@ type rolePlan struct {
 	// update returns the content that files must have for the invitation and the options.
 	// It is called once the plan's files exist. Join itself updates nats.url and nats.ca in
 	// [Place.busClients].
-	update func(ctx context.Context) ([]content, error)
+	update func(ctx context.Context) ([]fileContent, error)
 	// close releases the resources that were opened to create the plan's files.
 	close func()
 }

@@ -54,7 +54,7 @@ func (g joiner) planFirstSigner(ctx context.Context, s *Signer) (rolePlan, error
 	}
 	in.setDevice(&s.Signer)
 	if len(fileKeys(&g.trusted.Suites[0])) == 0 { // nothing was signed yet
-		s.ShortRPMSignaturesFrom = shortFromTheStart
+		s.ShortRPMSignaturesFrom = shortRPMSignaturesAlways
 	}
 	m := g.signerMember(s, in.HSM == SoftwareHSM, in.Kind() == NetHSM)
 	if !g.options.DryRun && !osfile.NameExists(s.file) {

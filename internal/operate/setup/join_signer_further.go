@@ -52,7 +52,7 @@ func (g joiner) planFurtherSigner(ctx context.Context, s *Signer) (rolePlan, err
 		}
 	}
 	m.Files = slices.Concat(m.Files, files, []File{{s.file, "settings of reprosign-signer", public, s.encode}})
-	m.update = func(ctx context.Context) ([]content, error) {
+	m.update = func(ctx context.Context) ([]fileContent, error) {
 		stored, err := ReadSigner(s.file)
 		if err != nil {
 			return nil, err
@@ -79,7 +79,7 @@ func (x *signerSecrets) remainingMoveFiles(s *Signer, files []File) ([]File, err
 		return nil, err
 	}
 	same := x.Move && slices.Equal(own.Keys, x.Keys) && (own.HSM == x.HSM || x.has(softHSMItem))
-	for name, data := range own.lasting().Items {
+	for name, data := range own.withoutVolatile().Items {
 		same = same && bytes.Equal(data, x.Items[name])
 	}
 	if !same {
@@ -156,7 +156,7 @@ func (g joiner) useInvitedDevice(ctx context.Context, s *Signer) (err error) {
 			device.HSM = o.Answers.HSM
 			o.Answers.HSM = ""
 		} else if s.Kind() == kind {
-			device.HSM = s.answer()
+			device.HSM = s.hsmAnswer()
 		} else if kind == settings.KeyProgramKind {
 			// Anybody can write an invitation, so it must not choose a command for this machine.
 			return failure.Advise(failure.Usagef("the signers use a key program, and join takes no command from an invitation"),

@@ -90,7 +90,7 @@ func TestAFurtherSignerGetsOnlyWhatSigningNeedsAndFollowsChanges(t *testing.T) {
 
 	s, err := ReadSigner(in.Public(SignerFile))
 	testkit.Check(t, err)
-	testkit.Check(t, s.list("secure_boot", settings.KeyFile{File: in.certificateFile("boot.crt"), Key: "boot"}))
+	testkit.Check(t, s.addTable("secure_boot", settings.KeyFile{File: in.certificateFile("boot.crt"), Key: "boot"}))
 	testkit.Check(t, os.WriteFile(in.certificateFile("boot.crt"), []byte("X.509"), public))
 	testkit.Check(t, os.WriteFile(in.HSMOperator(), []byte("the next"), private))
 	if changed, err := joinSigner(t, in, p, secretsOf(t, in, false)); len(changed) != 3 || err != nil {

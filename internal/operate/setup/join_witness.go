@@ -89,7 +89,7 @@ func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) 
 	if len(j.Outcome.Missing) == 0 && o.URL+o.Address+o.Operator != "" {
 		request, err := w.request(ctx)
 		if err == nil {
-			_, err = rewrite(content{Path: w.witnessFile(requestFile), Data: request, Mode: public})
+			_, err = rewrite(fileContent{Path: w.witnessFile(requestFile), Data: request, Mode: public})
 		}
 		if err != nil {
 			return j, err
@@ -348,9 +348,9 @@ func (w witnessInstall) applyPolicy(pinned *policy.Version, offered *policy.Chai
 	if err != nil {
 		return nil, err
 	}
-	f.include("logs", w.trusted.Log.Key.String())
+	f.addToList("logs", w.trusted.Log.Key.String())
 	for _, key := range endedLogs(append(offered.Since(0), pinned)) {
-		f.exclude("logs", key.String())
+		f.removeFromList("logs", key.String())
 	}
 	pin, err := encodePolicy(w.trusted.Envelope)
 	if f.err != nil {
@@ -360,7 +360,7 @@ func (w witnessInstall) applyPolicy(pinned *policy.Version, offered *policy.Chai
 		changed, err = rewrite(f.content())
 	}
 	if err == nil {
-		_, err = rewrite(content{Path: w.witnessFile(policyFile), Data: pin, Mode: public})
+		_, err = rewrite(fileContent{Path: w.witnessFile(policyFile), Data: pin, Mode: public})
 	}
 	return changed, err
 }

@@ -73,7 +73,7 @@ func (p Place) departure() (Departure, error) {
 		switch number, further := strings.CutPrefix(strings.TrimSuffix(f.path, ".toml"), p.Public("rebuilder-")); {
 		case f.path == p.rebuilderFile(), f.get("role") == rebuilderName:
 			d.Paths = append(d.Paths, f.path)
-		case further && f.input("policy") == p.Public(policyFile): // another process with the same keys
+		case further && f.inputPath("policy") == p.Public(policyFile): // another process with the same keys
 			d.Units = append(d.Units, "reprosign-rebuilder@"+number+".service")
 			d.Paths = append(d.Paths, p.state(rebuilderName, number), f.path)
 		case f.path != p.Public(witnessSettings): // another role; a witness has its own policy

@@ -54,14 +54,14 @@ func fixed[T string | []byte](data T) func(context.Context) ([]byte, error) {
 
 // contentsOf calls Make for each of files, and returns the results for [rewrite]. It writes
 // nothing itself.
-func contentsOf(ctx context.Context, files []File) ([]content, error) {
-	list := make([]content, len(files))
+func contentsOf(ctx context.Context, files []File) ([]fileContent, error) {
+	list := make([]fileContent, len(files))
 	for i, f := range files {
 		data, err := f.Make(ctx)
 		if err != nil {
 			return nil, err
 		}
-		list[i] = content{Path: f.Path, Data: data, Mode: f.Mode}
+		list[i] = fileContent{Path: f.Path, Data: data, Mode: f.Mode}
 	}
 	return list, nil
 }

@@ -372,7 +372,7 @@ func (i Installer) keyFor(ctx context.Context, a Addition, it policyItem, old *s
 func (a Addition) signer() (s *Signer, here bool, err error) {
 	s, err = ReadSigner(a.Signer)
 	if err == nil {
-		here, err = s.here()
+		here, err = s.isOnThisMachine()
 	}
 	if err != nil && (a.SignerIsHere || !errors.Is(err, fs.ErrNotExist)) {
 		return nil, false, err
@@ -397,7 +397,7 @@ func (i Installer) heldKeyFor(ctx context.Context, a Addition, it policyItem, c 
 	s, err := ReadSigner(a.Signer)
 	held := err == nil && s.Kind() != NetHSM
 	if held && !a.SignerIsHere {
-		held, err = s.here()
+		held, err = s.isOnThisMachine()
 	}
 	if held {
 		return i.addKey(ctx, s, it.key(""), signingkey.ExistingOnDevice(c.Certificate))

@@ -130,7 +130,7 @@ func (r Rotation) checkSigner(fingerprint string, at attest.Time) error {
 	here := false
 	s, err := ReadSigner(r.Signer)
 	if err == nil {
-		here, err = s.here()
+		here, err = s.isOnThisMachine()
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
 		return err

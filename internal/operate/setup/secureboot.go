@@ -62,7 +62,7 @@ func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite 
 		return suite.SecureBoot[0], nil
 	}
 	k.ID = cmp.Or(k.ID, suite.Name+secureBootSuffix)
-	c, err := k.given()
+	c, err := k.readFiles()
 	if err != nil {
 		return "", err
 	}
@@ -83,7 +83,7 @@ func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite 
 		command := []string{"secure-boot", "add-key", k.ID, "--subject", cmp.Or(k.subject(a.Signer), "NAME")}
 		return "", remoteSigner(s, command, "Secure Boot in suite "+suite.Name, k.ID+signingkey.X509Ending)
 	}
-	if k, c, err = i.resolve(s, k, c); err != nil {
+	if k, c, err = i.resolveX509(s, k, c); err != nil {
 		return "", err
 	}
 	if err := trySecureBoot(a.Proposal, s, suite, c); err != nil {
@@ -99,7 +99,7 @@ func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite 
 		i.Note(dryRunKeyNote, k.ID)
 		return placeholderX509, nil
 	}
-	if c, err = i.holdX509(ctx, s, k, c); err != nil {
+	if c, err = i.installX509(ctx, s, k, c); err != nil {
 		return "", err
 	}
 	i.Note("the certificate is in %s; reprosign trust export writes it for firmware and mokutil", c.File)

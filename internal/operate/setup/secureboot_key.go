@@ -27,8 +27,8 @@ type SecureBootKey struct {
 	private crypto.Signer // what Import contains, once it is read
 }
 
-// given reads the files of Certificate and Import. Without them the result is zero.
-func (k *SecureBootKey) given() (signingkey.X509, error) {
+// readFiles reads the files of Certificate and Import. Without them the result is zero.
+func (k *SecureBootKey) readFiles() (signingkey.X509, error) {
 	switch {
 	case k.Certificate == "" && k.Import != "":
 		return signingkey.X509{}, failure.Usagef("--import-key requires --certificate, with the certificate that machines have enrolled")
@@ -88,20 +88,20 @@ func (i Installer) AddSecureBootKey(ctx context.Context, signerFile string, k Se
 	if err != nil {
 		return signingkey.X509{}, err
 	}
-	c, err := k.given()
+	c, err := k.readFiles()
 	if err != nil {
 		return c, err
 	}
-	if k, c, err = i.resolve(s, k, c); err != nil {
+	if k, c, err = i.resolveX509(s, k, c); err != nil {
 		return c, err
 	}
-	return i.holdX509(ctx, s, k, c)
+	return i.installX509(ctx, s, k, c)
 }
 
-// resolve adds what the signer's files say to a key and its given certificate, which may be zero. It
+// resolveX509 adds what the signer's files say to a key and its given certificate, which may be zero. It
 // changes nothing. The result has the file that the signer is to read, and no certificate if one
 // must still be made.
-func (i Installer) resolve(s *Signer, k SecureBootKey, given signingkey.X509) (SecureBootKey, signingkey.X509, error) {
+func (i Installer) resolveX509(s *Signer, k SecureBootKey, given signingkey.X509) (SecureBootKey, signingkey.X509, error) {
 	if err := i.Driver.CheckID(k.ID); err != nil {
 		return k, given, failure.New(failure.Usage, err)
 	}
@@ -147,11 +147,11 @@ func (p Place) x509Of(name string) string {
 	return p.Public("certificates/" + name + signingkey.X509Ending)
 }
 
-// holdX509 takes the results of [Installer.resolve]. First the device gets the key, then the
+// installX509 takes the results of [Installer.resolveX509]. First the device gets the key, then the
 // certificate is written, then the settings name it.
-func (i Installer) holdX509(ctx context.Context, s *Signer, k SecureBootKey, c signingkey.X509) (signingkey.X509, error) {
+func (i Installer) installX509(ctx context.Context, s *Signer, k SecureBootKey, c signingkey.X509) (signingkey.X509, error) {
 	file := c.File
-	id, c, err := i.askForX509(ctx, s, k, c)
+	id, c, err := i.obtainX509(ctx, s, k, c)
 	if err != nil {
 		return c, err
 	}
@@ -162,7 +162,7 @@ func (i Installer) holdX509(ctx context.Context, s *Signer, k SecureBootKey, c s
 	}
 	_, err = plan.Make(ctx)
 	if _, _, listed := s.findX509(c.Fingerprint()); err == nil && !listed {
-		err = s.list("secure_boot", settings.KeyFile{File: file, Key: id})
+		err = s.addTable("secure_boot", settings.KeyFile{File: file, Key: id})
 	}
 	if err != nil {
 		return c, failure.Advise(err, "nothing is lost: fix the cause and run the command again, and it continues")
@@ -170,9 +170,9 @@ func (i Installer) holdX509(ctx context.Context, s *Signer, k SecureBootKey, c s
 	return c, i.awaitSigner(ctx, s, c.Fingerprint())
 }
 
-// askForX509 has the device make a certificate, import the key of one, or show that it has that key.
+// obtainX509 has the device make a certificate, import the key of one, or show that it has that key.
 // It returns the key's id.
-func (i Installer) askForX509(ctx context.Context, s *Signer, k SecureBootKey, c signingkey.X509) (string, signingkey.X509, error) {
+func (i Installer) obtainX509(ctx context.Context, s *Signer, k SecureBootKey, c signingkey.X509) (string, signingkey.X509, error) {
 	stop, err := s.wakeSoftHSM(ctx)
 	if err != nil {
 		return "", c, err

@@ -16,9 +16,9 @@ import (
 // when the parties change.
 const busTimeout = config.Duration(30 * time.Second)
 
-// shortFromTheStart is short_rpm_signatures_from for a new installation: 2000-01-01T00:00:00Z. A fixed
+// shortRPMSignaturesAlways is short_rpm_signatures_from for a new installation: 2000-01-01T00:00:00Z. A fixed
 // time precedes every decision, even if the clock is corrected later.
-const shortFromTheStart config.Time = 946684800
+const shortRPMSignaturesAlways config.Time = 946684800
 
 // part is a process with its settings.
 type part struct {
@@ -93,7 +93,7 @@ func (in Installation) SignerSettings() settings.Signer {
 		Key:  in.secretSetting(signerName, statementFile, "statement"),
 		NATS: settings.Bus{URL: in.localBusURL(), Seed: in.secretSetting(signerName, seedFile, "nats"), CA: in.busCertificate()},
 
-		ShortRPMSignaturesFrom: shortFromTheStart,
+		ShortRPMSignaturesFrom: shortRPMSignaturesAlways,
 	}
 	in.setDevice(&s)
 	return s

@@ -124,8 +124,8 @@ func (f *settingsFile) get(name string) string {
 	return s.value
 }
 
-// input returns the file that a setting names, as the program finds it; see [config.InputPath].
-func (f *settingsFile) input(name string) string { return config.InputPath(f.path, f.get(name)) }
+// inputPath returns the file that a setting names, as the program finds it; see [config.InputPath].
+func (f *settingsFile) inputPath(name string) string { return config.InputPath(f.path, f.get(name)) }
 
 // set changes a string. One that is missing is added to its table, which must have another string.
 func (f *settingsFile) set(name, value string) {
@@ -165,8 +165,8 @@ func (f *settingsFile) insert(name, value string) {
 	f.splice(at, at, separator+before.prefix+strings.TrimPrefix(name, section)+" = ", value)
 }
 
-// include adds a string to a list that is not empty, unless the list has it.
-func (f *settingsFile) include(name, value string) {
+// addToList adds a string to a list that is not empty, unless the list has it.
+func (f *settingsFile) addToList(name, value string) {
 	last, found := f.find(name)
 	switch {
 	case !found:
@@ -176,8 +176,8 @@ func (f *settingsFile) include(name, value string) {
 	}
 }
 
-// exclude removes a string from a list, with the comma after it.
-func (f *settingsFile) exclude(name, value string) {
+// removeFromList removes a string from a list, with the comma after it.
+func (f *settingsFile) removeFromList(name, value string) {
 	for _, s := range slices.Backward(f.values) {
 		if s.name == name && s.value == value {
 			rest := f.text[s.end:]
@@ -204,14 +204,16 @@ func (f *settingsFile) splice(start, end int, syntax, value string) {
 	f.parse(slices.Concat(f.text[:start], []byte(syntax), quoted, f.text[end:]))
 }
 
-// content is what a file is to contain. Its mode is for a file that does not exist yet.
-type content = durable.File
+// fileContent is what a file is to contain. Its mode is for a file that does not exist yet.
+type fileContent = durable.File
 
-func (f *settingsFile) content() content { return content{Path: f.path, Data: f.text, Mode: public} }
+func (f *settingsFile) content() fileContent {
+	return fileContent{Path: f.path, Data: f.text, Mode: public}
+}
 
 // rewrite gives files their contents in this order, and returns those that differed. Mode and
 // owner of a file stay, and so does a symbolic link to it.
-func rewrite(files ...content) (changed []string, err error) {
+func rewrite(files ...fileContent) (changed []string, err error) {
 	for _, f := range files {
 		if old, err := os.ReadFile(f.Path); err == nil && bytes.Equal(old, f.Data) {
 			continue

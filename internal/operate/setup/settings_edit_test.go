@@ -34,8 +34,8 @@ func TestASettingIsChangedInEveryFormThatTOMLHas(t *testing.T) {
 
 func TestAListGetsAnItemOnce(t *testing.T) {
 	f := settingsOf("logs = [\n  'a', # ours\n]\n")
-	f.include("logs", "b")
-	f.include("logs", "b")
+	f.addToList("logs", "b")
+	f.addToList("logs", "b")
 	if want := "logs = [\n  'a', 'b', # ours\n]\n"; string(f.text) != want || f.err != nil {
 		t.Errorf("got %q, %v", f.text, f.err)
 	}
@@ -46,7 +46,7 @@ func TestARewrittenFileKeepsItsModeAndItsLink(t *testing.T) {
 	file, link := filepath.Join(dir, "file"), filepath.Join(dir, "link")
 	testkit.Check(t, os.WriteFile(file, nil, 0o600))
 	testkit.Check(t, os.Symlink(file, link))
-	_, err := rewrite(content{Path: link, Data: []byte("new"), Mode: public})
+	_, err := rewrite(fileContent{Path: link, Data: []byte("new"), Mode: public})
 	testkit.Check(t, err)
 	if info, err := os.Lstat(file); err != nil || info.Mode() != 0o600 || info.Size() != 3 {
 		t.Errorf("got %v, %v", info, err)

@@ -90,9 +90,9 @@ func (s *Signer) OperatorPassphrase() string {
 	return file
 }
 
-// here reports whether the signer is on this machine. When it moves, its settings may stay
+// isOnThisMachine reports whether the signer is on this machine. When it moves, its settings may stay
 // behind, but its secrets do not.
-func (s *Signer) here() (bool, error) {
+func (s *Signer) isOnThisMachine() (bool, error) {
 	_, err := os.Stat(cmp.Or(s.OperatorPassphrase(), s.GPGAgent.Socket))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -125,8 +125,8 @@ func (s *Signer) dataPlace() Place {
 	return Place{}
 }
 
-// answer returns the signer's device as [Answers].HSM names it.
-func (s *Signer) answer() string {
+// hsmAnswer returns the signer's device as [Answers].HSM names it.
+func (s *Signer) hsmAnswer() string {
 	return s.Kind().Device().Prefix + s.location()
 }
 
@@ -200,7 +200,7 @@ func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(c
 	}
 	entry := s.entryOf(id)
 	if s.keyID != nil && slices.Contains(s.Certificates, entry) {
-		certify = s.onlyFor(id, entry, certify)
+		certify = s.restrictToKey(id, entry, certify)
 	}
 	plan := Plan{
 		Directories: []Directory{{filepath.Dir(entry.File), publicDir}},
@@ -225,15 +225,15 @@ func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(c
 	if err := s.Uses().CheckOpenPGP(entry.Key, c.SigningKey()); err != nil {
 		return c, err
 	}
-	if err := s.list("certificate", settings.KeyFile{File: entry.File, Key: entry.Key}); err != nil {
+	if err := s.addTable("certificate", settings.KeyFile{File: entry.File, Key: entry.Key}); err != nil {
 		return c, err
 	}
 	s.Certificates = append(s.Certificates, entry)
 	return c, nil
 }
 
-// onlyFor lets certify replace a lost certificate only by one of the key that its table names.
-func (s *Signer) onlyFor(name string, entry settings.Certificate, certify func(context.Context) ([]byte, error)) func(context.Context) ([]byte, error) {
+// restrictToKey lets certify replace a lost certificate only by one of the key that its table names.
+func (s *Signer) restrictToKey(name string, entry settings.Certificate, certify func(context.Context) ([]byte, error)) func(context.Context) ([]byte, error) {
 	return func(ctx context.Context) ([]byte, error) {
 		data, err := certify(ctx)
 		if err != nil {
@@ -247,8 +247,8 @@ func (s *Signer) onlyFor(name string, entry settings.Certificate, certify func(c
 	}
 }
 
-// list appends a table to the settings. Comments, mode and owner of the file stay.
-func (s *Signer) list(name string, entry settings.KeyFile) error {
+// addTable appends a table to the settings. Comments, mode and owner of the file stay.
+func (s *Signer) addTable(name string, entry settings.KeyFile) error {
 	if err := s.appendTable(name, entry); err != nil {
 		return fmt.Errorf("adding a table [[%s]] with file = %q and key = %q to %s: %w", name, entry.File, entry.Key, s.file, err)
 	}
@@ -269,7 +269,7 @@ func (s *Signer) appendTable(name string, entry settings.KeyFile) error {
 	if err := toml.Unmarshal(text, &settings.Signer{}); err != nil {
 		return err
 	}
-	return Rewrite(content{Path: s.file, Data: text, Mode: public})
+	return Rewrite(fileContent{Path: s.file, Data: text, Mode: public})
 }
 
 // HSMBackups returns the directory with the backups of the signer's NetHSM.

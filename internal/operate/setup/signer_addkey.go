@@ -151,10 +151,10 @@ func (s *Signer) metrics(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	answer, err := httpclient.New(httpclient.Options{Redirects: true}).Do(request)
+	resp, err := httpclient.New(httpclient.Options{Redirects: true}).Do(request)
 	if err != nil {
 		return nil, err
 	}
-	defer answer.Body.Close()
-	return io.ReadAll(io.LimitReader(answer.Body, maxMetrics))
+	defer resp.Body.Close()
+	return io.ReadAll(io.LimitReader(resp.Body, maxMetrics))
 }

@@ -117,7 +117,7 @@ func (p Place) readSignerSecrets(move bool) (*signerSecrets, error) {
 		return nil, failure.Advise(errors.New("a rotation of the HSM's passphrases is unfinished"), "run reprosign hsm rotate first")
 	}
 	x := &signerSecrets{
-		HSM: s.answer(), Trust: s.NetHSM.Trust, User: s.NetHSM.User, Tag: s.NetHSM.Tag, Boot: s.NetHSM.Boot, NextLog: s.NextLog, Move: move,
+		HSM: s.hsmAnswer(), Trust: s.NetHSM.Trust, User: s.NetHSM.User, Tag: s.NetHSM.Tag, Boot: s.NetHSM.Boot, NextLog: s.NextLog, Move: move,
 		ShortFrom: s.ShortRPMSignaturesFrom, Certificates: namedFiles{}, Revocations: namedFiles{}, Items: namedFiles{},
 	}
 	if err := x.readKeys(s.Uses()); err != nil {

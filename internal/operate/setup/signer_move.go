@@ -43,11 +43,11 @@ func inviteSuccessor(_ context.Context, _ Installer, p Place, to *Invitation) (e
 	if err := makeDirectory(Directory{p.Private(signerName, ""), privateDir}); err != nil {
 		return err
 	}
-	return Rewrite(content{Path: p.handedOverFile(), Data: digest, Mode: private})
+	return Rewrite(fileContent{Path: p.handedOverFile(), Data: digest, Mode: private})
 }
 
-// lasting returns the secrets without what signatures change.
-func (x *signerSecrets) lasting() signerSecrets {
+// withoutVolatile returns the secrets without what signatures change.
+func (x *signerSecrets) withoutVolatile() signerSecrets {
 	rest := *x
 	rest.Items = maps.Clone(x.Items)
 	delete(rest.Items, softHSMItem)
@@ -56,7 +56,7 @@ func (x *signerSecrets) lasting() signerSecrets {
 }
 
 func (x *signerSecrets) digest() ([]byte, error) {
-	data, err := attest.MarshalCanonical(x.lasting())
+	data, err := attest.MarshalCanonical(x.withoutVolatile())
 	defer clear(data)
 	return fmt.Appendln(nil, attest.SHA256(data)), err
 }
@@ -125,7 +125,7 @@ func (i Installer) RemoveSigner(ctx context.Context, r SignerRemoval) error {
 	if err != nil {
 		return err
 	}
-	if _, err := rewrite(append(files, content{Path: r.removingFile(), Mode: public})...); err != nil {
+	if _, err := rewrite(append(files, fileContent{Path: r.removingFile(), Mode: public})...); err != nil {
 		return err
 	}
 	if r.System() {
@@ -146,7 +146,7 @@ func (i Installer) RemoveSigner(ctx context.Context, r SignerRemoval) error {
 }
 
 // withoutSigner returns the files that name the signer, as they are without it.
-func (p Place) withoutSigner() ([]content, error) {
+func (p Place) withoutSigner() ([]fileContent, error) {
 	dashboard := ""
 	files, err := p.editAnswers(func(a *Answers) {
 		a.Rebuilder = a.HasRebuilder()
@@ -182,7 +182,7 @@ func (p Place) withoutSigner() ([]content, error) {
 		return nil, failure.Advise(running, "nothing was changed; stop reprosign run, and start only the others: %s", runOnly(p.Dir, others))
 	}
 	data, err := encodeProcesses(others)
-	return append(files, content{Path: p.Public(ProcessesFile), Data: data, Mode: public}), err
+	return append(files, fileContent{Path: p.Public(ProcessesFile), Data: data, Mode: public}), err
 }
 
 // runOnly returns the command that starts some processes of the installation in a directory.
