@@ -1,21 +1,22 @@
-// Package publisher does what a publisher asks of the coordinators. It prints nothing: a [Client]
-// reports its progress through a callback. Errors have a status and advice, see [failure].
+// Package publisher implements a publisher's requests to the coordinators. It prints
+// nothing: a [Client] reports its progress through a callback. Errors have a status and
+// advice, see [failure].
 //
 // # Releases
 //
-// [Client.Prepare] reads what is to be built. [Client.SubmitSource] requests its releases, with their
-// claims and files. [Client.Wait] follows releases and verifies their evidence. The same request is
-// always the same release, so it is safe to call any of them again.
+// [Client.Prepare] reads the source to build. [Client.SubmitSource] requests its releases,
+// with their claims and files. [Client.Wait] follows releases and verifies their evidence.
+// The same request is always the same release, so it is safe to call any of them again.
 //
 // # Indexes
 //
 // Read a file with [ReadIndex], find it in the policy with [Client.ChooseIndex], and call
-// [Client.SignIndex], which verifies the evidence and writes the signatures. [Client.Publish] does
-// all this for a repository that it manages itself.
+// [Client.SignIndex], which verifies the evidence and writes the signatures.
+// [Client.Publish] does all this for a repository that it manages itself.
 //
-// Only [ErrRefused] is a final answer. After any other error the index may still be signed, and
-// then counts for the indexes after it. So keep the file, and call [Client.SignIndex] again before
-// you write the next one.
+// Only [ErrRefused] is final. After any other error the index may still be signed, and then
+// affects the indexes after it. So keep the file, and call [Client.SignIndex] again before
+// you write the next index.
 package publisher
 
 import (
@@ -46,19 +47,21 @@ type Client struct {
 	// Sources, if not nil, checks the URLs of a release's sources before it is requested.
 	Sources *SourceCheck
 
-	// Urgent has the requested releases opened at once, and built before others.
+	// Urgent requests that releases are opened at once, and built before others.
 	Urgent bool
 
-	// Deadline ends all waiting. A request that is under way still gets its answer.
+	// Deadline ends all waiting. It does not cancel a request in flight.
 	Deadline time.Time
-	// AwaitPackages has an index requested again while it lists packages that it may not list.
+	// AwaitPackages makes the client request an index again for as long as it is refused
+	// because of packages that it may not list.
 	AwaitPackages bool
 
-	// Invocation writes the commands that errors and hints advise.
+	// Invocation formats the commands that errors and hints suggest.
 	Invocation invocation.Invocation
 
 	Progress Progress
-	// WatchWork adds to [Waiting] events what the rebuilders are doing, if the coordinator tells.
+	// WatchWork adds the rebuilders' activity to [Waiting] events, if the coordinator
+	// reports it.
 	WatchWork bool
 	// Agents, if not nil, warns of missing rebuilders that a release waits for.
 	Agents *query.MissingAgents
@@ -72,8 +75,9 @@ func (c *Client) SetTimeout(d time.Duration) {
 	c.Conn.RepeatUntil(c.Deadline)
 }
 
-// poll calls try until it returns an error, or no reason to wait. It reports the reason, and
-// ends with [ErrPending] at the deadline.
+// poll calls try until it returns an error or an empty reason. A non-empty reason describes
+// the wait, and is reported to c.Progress. At the deadline, poll returns an error that
+// wraps [ErrPending].
 func (c *Client) poll(ctx context.Context, try func() (reason string, err error)) error {
 	const pause = 100 * time.Millisecond
 	for {

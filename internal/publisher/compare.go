@@ -22,12 +22,13 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// Comparison says how a local file differs from the rebuilders' file.
+// Comparison describes how a local file differs from the rebuilders' file.
 type Comparison struct {
 	Path string
 	// OtherName is the name of the rebuilders' file, if it is not the local file's name.
 	OtherName string
-	// Difference is nil if only the name differs, or if Err says why the members are not compared.
+	// Difference is nil if only the name differs, or if Err explains why the members could
+	// not be compared.
 	Difference *archivediff.Difference
 	Err        error
 }
@@ -40,7 +41,8 @@ func (c Comparison) Lines() (lines []string) {
 	return append(lines, archivediff.Describe(c.Difference, c.Err)...)
 }
 
-// SignedOtherwiseError says that a commit is signed already, with other files than are claimed.
+// SignedOtherwiseError reports that a commit is already signed, with files that differ from
+// the claimed files.
 type SignedOtherwiseError struct {
 	Release    *query.Release
 	difference error
@@ -51,15 +53,17 @@ func (e *SignedOtherwiseError) Error() string {
 	return fmt.Sprintf("this commit is signed already, as release %v, and %v", e.Release.Release, e.difference)
 }
 
-// CompareClaim compares some claimed files with the rebuilders' files of a release that is signed or in
-// conflict. It leaves out the files that are equal, and those that have no counterpart. In a conflict,
-// a counterpart must have the same name.
+// CompareClaim compares the local files paths, which are part of a claim, with the
+// rebuilders' files of the release d, which is signed or in conflict. It omits the files
+// that are equal or have no counterpart. In a conflict, a counterpart must have the same
+// name.
 func (c *Client) CompareClaim(ctx context.Context, d *query.Release, paths []string) ([]Comparison, error) {
 	return c.compareClaim(ctx, d, paths, false)
 }
 
-// CompareWholeClaim is [Client.CompareClaim] for all files of a claim. Only then is it known which
-// files of a conflict are not claimed, so it also compares files whose names differ.
+// CompareWholeClaim is like [Client.CompareClaim], but paths must be all files of the
+// claim. That reveals which rebuilt files of a conflict are unclaimed, so it also compares
+// files whose names differ.
 func (c *Client) CompareWholeClaim(ctx context.Context, d *query.Release, paths []string) ([]Comparison, error) {
 	return c.compareClaim(ctx, d, paths, true)
 }
@@ -104,7 +108,8 @@ func (c *Client) compareClaim(ctx context.Context, d *query.Release, paths []str
 	return all, nil
 }
 
-// otherName returns the name of a built file, or "" if a local file has that name.
+// otherName returns the built file's name built, or "" if the local file at path has that
+// name.
 func otherName(path, built string) string {
 	if name := filepath.Base(path); built == name || built == verify.ArchiveName(name) {
 		return ""
@@ -117,8 +122,10 @@ func indexByName(paths []string, built string) int {
 	return slices.IndexFunc(paths, func(path string) bool { return otherName(path, built) == "" })
 }
 
-// pairRebuilt finds the local file that each rebuilt file contradicts. It starts from the rebuilt
-// files, because the coordinators do not list the counterparts of local files that are right.
+// pairRebuilt pairs each rebuilt file with the local file that it contradicts. It returns
+// the pairs by local path, and the names of the rebuilt files without a counterpart. It
+// starts from the rebuilt files, because the coordinators list only the files that
+// contradict the claim.
 func pairRebuilt(rebuilt []bus.RebuiltFile, paths []string) (byPath map[string]bus.RebuiltFile, unpaired []string) {
 	var names []string
 	for _, f := range rebuilt {
@@ -141,7 +148,8 @@ func pairRebuilt(rebuilt []bus.RebuiltFile, paths []string) (byPath map[string]b
 	return byPath, unpaired
 }
 
-// signedCounterpart returns the file of a signed release with which one of some files is compared, or nil.
+// signedCounterpart returns the artifact of d that corresponds to path, which is one of
+// paths. It returns nil if there is none, or if d is not signed.
 func signedCounterpart(d *query.Release, path string, paths []string) *query.Artifact {
 	if d.State != "signed" {
 		return nil
@@ -197,8 +205,8 @@ func (c *Client) compareWithRebuilt(ctx context.Context, release attest.Digest, 
 	return compareWithDownload(ctx, path, c.Progress.Reading(ctx, "downloading "+outputname.Short(f.Name), f.File.Size, from))
 }
 
-// CompareWithSigned downloads a file of a signed release, and compares a local file with it. Which
-// file is signed is the coordinator's word.
+// CompareWithSigned downloads the artifact signed of release, and compares the local file
+// at path with it. It trusts the coordinator about which file is signed.
 func (c *Client) CompareWithSigned(ctx context.Context, release attest.Digest, signed query.Artifact, path string) (*archivediff.Difference, error) {
 	defer c.Progress.Idle()
 	a := attest.Artifact{Name: cmp.Or(signed.Qualified, signed.Name), Size: signed.Size, SHA256: signed.SHA256}
@@ -216,7 +224,8 @@ func (c *Client) CompareWithSigned(ctx context.Context, release attest.Digest, s
 	return compareWithDownload(ctx, path, c.Progress.Reading(ctx, "downloading "+signed.Name, a.Size, from))
 }
 
-// compareWithDownload needs a temporary file, because a zip file is read from its end.
+// compareWithDownload compares the file at path with the data read from the reader from. It
+// stores the data in a temporary file, because a zip file is read from its end.
 func compareWithDownload(ctx context.Context, path string, from io.Reader) (_ *archivediff.Difference, err error) {
 	dir, err := os.MkdirTemp("", "reprosign-compare-")
 	if err != nil {
@@ -230,8 +239,9 @@ func compareWithDownload(ctx context.Context, path string, from io.Reader) (_ *a
 	return archivediff.CompareFiles(ctx, path, reference)
 }
 
-// awaitUpload returns when the coordinators have an artifact. A comparison only adds to an answer
-// that is known, so it waits briefly unless an upload advances.
+// awaitUpload requests the artifact a, and waits until the coordinators have it. A
+// comparison only adds detail to a known result, so it gives up soon unless an upload makes
+// progress.
 func (c *Client) awaitUpload(ctx context.Context, release attest.Digest, a attest.Artifact) error {
 	const startTimeout = 5 * time.Second
 	pauses := retry.Pauses{First: 20 * time.Millisecond, Longest: 500 * time.Millisecond}

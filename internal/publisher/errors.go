@@ -16,19 +16,22 @@ import (
 )
 
 var (
-	// ErrRefused says that an index is not signed, and will not be unless it is requested again.
+	// ErrRefused means that an index is not signed, and will not be unless it is requested
+	// again.
 	ErrRefused = errors.New("refused")
-	// ErrPending says that the deadline has passed. The release or index may still be signed.
+	// ErrPending means that the deadline has passed. The release or index may still be
+	// signed.
 	ErrPending = failure.Newf(failure.Timeout, "still pending")
 )
 
-// Pendingf returns an error that wraps [ErrPending] and says what was waited for.
+// Pendingf returns an error that wraps [ErrPending]. The formatted message describes what
+// was being waited for.
 func Pendingf(format string, args ...any) error {
 	return failure.Advise(fmt.Errorf("%w: %w", ErrPending, fmt.Errorf(format, args...)),
 		"run the command again to continue; --timeout sets how long it waits")
 }
 
-// refusal matches [ErrRefused], and has the text of its cause alone.
+// refusal wraps an error so that it also matches [ErrRefused], without changing its text.
 type refusal struct{ error }
 
 // Unwrap implements errors.Unwrap.
@@ -38,18 +41,20 @@ func refusedf(format string, args ...any) error {
 	return failure.New(failure.Refused, refusal{fmt.Errorf(format, args...)})
 }
 
-// IsRefusal reports whether a server has answered that it does not accept a request.
+// IsRefusal reports whether err is a server's reply that rejects a request as denied,
+// invalid or conflicting.
 func IsRefusal(err error) bool {
 	kind := bus.KindOf(err)
 	return bus.Answered(err) && (kind == bus.KindDenied || kind == bus.KindInvalid || kind == bus.KindConflict)
 }
 
-// refusalOf returns why an index is refused, with its code.
+// refusalOf returns the reason and the code of the refused index s as an error.
 func refusalOf(s *bus.IndexStatus) error {
 	return &bus.Error{Kind: bus.KindDenied, Message: reason.TrimRelayPrefix(s.Reason), Code: s.Code}
 }
 
-// AdviseRetry adds what a publisher can do if a server did not answer in time.
+// AdviseRetry adds the advice to run the command again if err means that a server was
+// unavailable. It returns other errors unchanged.
 func AdviseRetry(err error) error {
 	if bus.KindOf(err) != bus.KindUnavailable {
 		return err
@@ -58,19 +63,21 @@ func AdviseRetry(err error) error {
 }
 
 var (
-	// ErrNoSuite says that a source was submitted without a suite.
+	// ErrNoSuite means that a source was submitted without a suite.
 	ErrNoSuite = errors.New("--suite is required; the policy lists the suites")
-	// ErrOtherDirectory says that the submitted directory is no source.
+	// ErrOtherDirectory means that the submitted directory is not a source.
 	ErrOtherDirectory = errors.New("a directory, but not the top of a Git checkout, and has no PKGBUILD")
 )
 
-// NotPackageError says that a file cannot be published, because its name does not end as a package's name does.
+// NotPackageError reports that a file cannot be published, because its name lacks the
+// suffix of a package.
 type NotPackageError struct {
 	File    string
 	endings []string
 }
 
-// PatternsIn returns the patterns with which a shell finds the packages in a directory.
+// PatternsIn returns the shell patterns that match the packages in dir, separated by
+// spaces.
 func (e *NotPackageError) PatternsIn(dir string) string {
 	files, _ := os.ReadDir(dir) // Without any files, the first ending serves as an example.
 	everyFile := words.Shell(filepath.Clean(dir)) + "/*"

@@ -17,17 +17,18 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// SecureBootKey says how a signer gets a certificate for Secure Boot.
+// SecureBootKey describes how a signer gets a key and a certificate for Secure Boot.
 type SecureBootKey struct {
 	ID          string // the key's name; the device creates it unless Certificate is set
 	Subject     string // of a new certificate; empty means the installation's owner and ID
 	Certificate string // file with a certificate of a key that the device has already, or gets from Import
 	Import      string // file with the private key of Certificate
 
-	private crypto.Signer // what Import contains, once it is read
+	private crypto.Signer // the content of Import, once it is read
 }
 
-// readFiles reads the files of Certificate and Import. Without them the result is zero.
+// readFiles reads the certificate in k.Certificate, and the matching key in k.Import into
+// k.private. It returns the zero certificate if neither is set.
 func (k *SecureBootKey) readFiles() (signingkey.X509, error) {
 	switch {
 	case k.Certificate == "" && k.Import != "":
@@ -61,7 +62,7 @@ func (k SecureBootKey) subject(signerFile string) string {
 
 // ownerOf returns the name of the installation's owner, or "" if a signer's files do not have it.
 func ownerOf(signerFile string) string {
-	answers, _ := readAnswers(Place{Dir: filepath.Dir(signerFile)}) // they are there only after init
+	answers, _ := readAnswers(Place{Dir: filepath.Dir(signerFile)}) // the file exists only after init
 	if answers.UserID != "" {
 		owner, _, _ := strings.Cut(answers.UserID, " <")
 		return owner
@@ -74,15 +75,16 @@ func ownerOf(signerFile string) string {
 	for _, held := range s.Certificates {
 		if c, err := readCertificate(held.File); err == nil {
 			owner, _, _ := strings.Cut(c.UserIDs()[0], " <")
-			owner, _, _ = strings.Cut(owner, " (") // the comment says what this key signs
+			owner, _, _ = strings.Cut(owner, " (") // the comment describes what this key signs
 			return owner
 		}
 	}
 	return ""
 }
 
-// AddSecureBootKey gives the signer with the settings in a file a certificate for Secure Boot, and
-// waits until a running signer has loaded it. It can be called again after an interruption.
+// AddSecureBootKey gives the signer whose settings are in signerFile a certificate for
+// Secure Boot, and waits until a running signer has loaded it. It can be called again after
+// an interruption.
 func (i Installer) AddSecureBootKey(ctx context.Context, signerFile string, k SecureBootKey) (signingkey.X509, error) {
 	s, err := RequireSigner(signerFile)
 	if err != nil {
@@ -98,9 +100,9 @@ func (i Installer) AddSecureBootKey(ctx context.Context, signerFile string, k Se
 	return i.installX509(ctx, s, k, c)
 }
 
-// resolveX509 adds what the signer's files say to a key and its given certificate, which may be zero. It
-// changes nothing. The result has the file that the signer is to read, and no certificate if one
-// must still be made.
+// resolveX509 completes k and the certificate given, which may be zero, from the signer's
+// files. It changes nothing. The File of the returned certificate is the file that the
+// signer will read. Its Certificate is nil if a certificate must still be created.
 func (i Installer) resolveX509(s *Signer, k SecureBootKey, given signingkey.X509) (SecureBootKey, signingkey.X509, error) {
 	if err := i.Driver.CheckID(k.ID); err != nil {
 		return k, given, failure.New(failure.Usage, err)
@@ -127,8 +129,9 @@ func (i Installer) resolveX509(s *Signer, k SecureBootKey, given signingkey.X509
 	return k, signingkey.X509{File: file}, nil
 }
 
-// placeX509 returns the key's name and the file for a given certificate. A key that the signer has
-// keeps its name, because the device's count is right only for one copy.
+// placeX509 returns the key name and the file for the certificate c. A key that the signer
+// already has keeps its name, because the device's signature count is correct only if it
+// has a single copy of the key.
 func (s *Signer) placeX509(name string, c signingkey.X509) (id, file string) {
 	if t, _, ok := s.findX509(c.Fingerprint()); ok {
 		return t.ID, t.File
@@ -147,8 +150,9 @@ func (p Place) x509Of(name string) string {
 	return p.Public("certificates/" + name + signingkey.X509Ending)
 }
 
-// installX509 takes the results of [Installer.resolveX509]. First the device gets the key, then the
-// certificate is written, then the settings name it.
+// installX509 gives the signer the key k and the certificate c, which are the results of
+// [Installer.resolveX509]. First the device gets the key, then the certificate is written,
+// and then the settings name it. Finally it waits until a running signer has loaded it.
 func (i Installer) installX509(ctx context.Context, s *Signer, k SecureBootKey, c signingkey.X509) (signingkey.X509, error) {
 	file := c.File
 	id, c, err := i.obtainX509(ctx, s, k, c)
@@ -170,8 +174,9 @@ func (i Installer) installX509(ctx context.Context, s *Signer, k SecureBootKey, 
 	return c, i.awaitSigner(ctx, s, c.Fingerprint())
 }
 
-// obtainX509 has the device make a certificate, import the key of one, or show that it has that key.
-// It returns the key's id.
+// obtainX509 makes sure that the device has the key k, and returns its id and its
+// certificate. If c has no certificate, it creates both. Otherwise it imports the key of c,
+// or checks that the device already has it.
 func (i Installer) obtainX509(ctx context.Context, s *Signer, k SecureBootKey, c signingkey.X509) (string, signingkey.X509, error) {
 	stop, err := s.wakeSoftHSM(ctx)
 	if err != nil {

@@ -12,25 +12,26 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// busTimeout is how long commands wait for the bus, which in a small installation starts again
+// busTimeout is how long commands wait for the bus, which in a small installation restarts
 // when the parties change.
 const busTimeout = config.Duration(30 * time.Second)
 
-// shortRPMSignaturesAlways is short_rpm_signatures_from for a new installation: 2000-01-01T00:00:00Z. A fixed
-// time precedes every decision, even if the clock is corrected later.
+// shortRPMSignaturesAlways is the value of short_rpm_signatures_from for a new
+// installation: 2000-01-01T00:00:00Z. This fixed time precedes every decision, even if the
+// clock is corrected later.
 const shortRPMSignaturesAlways config.Time = 946684800
 
-// part is a process with its settings.
+// part is a program of the installation, together with the settings to write for it.
 type part struct {
-	name     string // in the log
+	name     string // the process's name in the output of reprosign run
 	program  string
-	file     string // of its settings
-	example  string // that explains them
+	file     string // path of its settings file
+	example  string // name of the annotated example of these settings
 	health   string // address of its health checks
 	settings any    // a struct of package settings
 }
 
-// encode writes the settings file.
+// encode returns the content of the settings file.
 func (p part) encode(context.Context) ([]byte, error) {
 	var keep []string // written even if empty, for the operator to fill in
 	if p.name != coordinatorName {
@@ -41,7 +42,7 @@ func (p part) encode(context.Context) ([]byte, error) {
 		"# The example %s explains these and all others.\n\n%s", p.program, p.example, text), err
 }
 
-// parts are the processes that have settings.
+// parts returns the installation's processes that have a settings file.
 func (in Installation) parts() []part {
 	s := in.SignerSettings()
 	r := in.RebuilderSettings(in.Operator(), in.localBusURL(), in.busCertificate(), in.Tools)
@@ -99,7 +100,7 @@ func (in Installation) SignerSettings() settings.Signer {
 	return s
 }
 
-// setDevice sets the tables of the device and its first keys.
+// setDevice sets the device and its initial keys in the signer's settings s.
 func (in Installation) setDevice(s *settings.Signer) {
 	in.setTable(s)
 	s.Certificates = nil
@@ -108,7 +109,7 @@ func (in Installation) setDevice(s *settings.Signer) {
 	}
 }
 
-// setTable sets the table of the device.
+// setTable fills in the table of s that configures the device.
 func (in Installation) setTable(s *settings.Signer) {
 	if !in.HasSigner() {
 		return
@@ -127,7 +128,8 @@ func (in Installation) netHSM(passphrase string) settings.NetHSM {
 	return settings.NetHSM{URL: in.HSMURL(), Trust: in.HSMTrust, User: in.HSMUser(), Passphrase: passphrase}
 }
 
-// Signer returns what the settings of the installation's signer will say about its NetHSM, without the keys.
+// Signer returns the settings that the installation's signer will have for its NetHSM,
+// without the keys.
 func (in Installation) Signer() *Signer {
 	return &Signer{Signer: settings.Signer{State: in.state(signerName), NetHSM: in.netHSM(in.HSMOperator())}, file: in.Public(SignerFile)}
 }
@@ -165,10 +167,11 @@ func (a Answers) owner() settings.Owner {
 	return settings.Owner{Name: a.Operator()}
 }
 
-// publisher is the settings of the person who submits packages.
+// publisher returns the settings of the command reprosign, for the user who submits
+// packages.
 func (in Installation) publisher() part {
 	s := settings.CLI{Name: publisherName, Key: in.Private(publisherName, "publisher.pem")}
-	if !in.HasSigner() { // the certificates come from there
+	if !in.HasSigner() { // without a local signer, the certificates come from the dashboard
 		s.Dashboard = in.PagesURL()
 	}
 	return in.cli(s, publisherName, in.localBusURL(), in.busCertificate())

@@ -21,8 +21,9 @@ import (
 // maxSettings is the largest size of a settings file that is edited, in bytes.
 const maxSettings = 1 << 20
 
-// settingsFile edits strings and integers in a TOML file. Everything else stays as its operator wrote it,
-// comments too. The first error of an edit is kept in err.
+// settingsFile edits strings and integers in a TOML file, in memory. The rest of the text,
+// including comments, stays as the operator wrote it. The first error of an edit is kept in
+// err.
 type settingsFile struct {
 	path   string
 	text   []byte
@@ -30,12 +31,13 @@ type settingsFile struct {
 	err    error
 }
 
-// setting is a string or an integer in a settings file. A list has one for each item.
+// setting is a string or an integer in a settings file. A list has one setting for each
+// element.
 type setting struct {
 	name, value string // the name has dots: nats.url
-	start, end  int    // of the value in the text, with its quotes
+	start, end  int    // byte offsets of the value in the text, including its quotes
 	prefix      string // of its key, as written: "nats." in a dotted key
-	inline      bool   // it is between braces
+	inline      bool   // it is in an inline table
 }
 
 func readSettings(path string) (*settingsFile, error) {
@@ -48,6 +50,7 @@ func readSettings(path string) (*settingsFile, error) {
 	return f, f.err
 }
 
+// parse replaces the text of f with saved, and finds the settings in it.
 func (f *settingsFile) parse(saved []byte) {
 	text := savedtext.Normalize(saved)
 	f.text = text
@@ -118,16 +121,18 @@ func (f *settingsFile) find(name string) (setting, bool) {
 	return f.last(func(other string) bool { return other == name })
 }
 
-// get returns a string, which is empty if the file does not have it.
+// get returns the value of the setting name, or "" if the file does not have it.
 func (f *settingsFile) get(name string) string {
 	s, _ := f.find(name)
 	return s.value
 }
 
-// inputPath returns the file that a setting names, as the program finds it; see [config.InputPath].
+// inputPath returns the path in the setting name, resolved as the program would; see
+// [config.InputPath].
 func (f *settingsFile) inputPath(name string) string { return config.InputPath(f.path, f.get(name)) }
 
-// set changes a string. One that is missing is added to its table, which must have another string.
+// set sets the setting name to the string value. A missing setting is added to its table,
+// which must already have another string or integer, unless value is empty.
 func (f *settingsFile) set(name, value string) {
 	s, found := f.find(name)
 	switch {
@@ -147,7 +152,8 @@ func (f *settingsFile) setNumber(name string, n int) {
 	}
 }
 
-// insert adds a setting in the form that the last one of its table has.
+// insert adds a setting after the last setting of its table, in the same syntax: on its own
+// line, as a dotted key, or inline.
 func (f *settingsFile) insert(name, value string) {
 	section := name[:strings.LastIndex(name, ".")+1]
 	before, found := f.last(func(other string) bool { return other[:strings.LastIndex(other, ".")+1] == section })
@@ -165,7 +171,8 @@ func (f *settingsFile) insert(name, value string) {
 	f.splice(at, at, separator+before.prefix+strings.TrimPrefix(name, section)+" = ", value)
 }
 
-// addToList adds a string to a list that is not empty, unless the list has it.
+// addToList appends value to the list name, unless the list already has it. The list must
+// not be empty.
 func (f *settingsFile) addToList(name, value string) {
 	last, found := f.find(name)
 	switch {
@@ -189,7 +196,8 @@ func (f *settingsFile) removeFromList(name, value string) {
 	}
 }
 
-// splice replaces a part of the text by some syntax and a quoted value.
+// splice replaces the bytes from start to end with syntax, followed by value as a quoted
+// TOML string, and parses the text again.
 func (f *settingsFile) splice(start, end int, syntax, value string) {
 	if !utf8.ValidString(value) { // the encoder would write another string
 		f.fail(fmt.Errorf("%q is not UTF-8, which TOML requires", value))
@@ -204,15 +212,17 @@ func (f *settingsFile) splice(start, end int, syntax, value string) {
 	f.parse(slices.Concat(f.text[:start], []byte(syntax), quoted, f.text[end:]))
 }
 
-// fileContent is what a file is to contain. Its mode is for a file that does not exist yet.
+// fileContent is a path with the data to write to it. Its mode applies only if the file
+// does not exist yet.
 type fileContent = durable.File
 
 func (f *settingsFile) content() fileContent {
 	return fileContent{Path: f.path, Data: f.text, Mode: public}
 }
 
-// rewrite gives files their contents in this order, and returns those that differed. Mode and
-// owner of a file stay, and so does a symbolic link to it.
+// rewrite writes files in order, skipping those that already have the right content, and
+// returns the paths that it wrote. An existing file keeps its mode and owner, and a symlink
+// to it is preserved.
 func rewrite(files ...fileContent) (changed []string, err error) {
 	for _, f := range files {
 		if old, err := os.ReadFile(f.Path); err == nil && bytes.Equal(old, f.Data) {
@@ -228,8 +238,8 @@ func rewrite(files ...fileContent) (changed []string, err error) {
 	return changed, nil
 }
 
-// Rewrite gives a file its content in one step. If it exists, its mode and owner stay, and so does
-// a symbolic link to it.
+// Rewrite replaces the content of a file atomically. An existing file keeps its mode and
+// owner, and a symlink to it is preserved.
 func Rewrite(f durable.File) error {
 	_, err := rewrite(f)
 	return err

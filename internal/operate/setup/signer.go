@@ -28,7 +28,7 @@ import (
 // SignerFile is the name of the file with the signer's settings.
 const SignerFile = "signer.toml"
 
-// Signer is the settings of a signer, as its file has them: without defaults.
+// Signer holds a signer's settings as they are in its file, without defaults.
 type Signer struct {
 	settings.Signer
 
@@ -57,7 +57,8 @@ func ReadSigner(file string) (*Signer, error) {
 	return s, nil
 }
 
-// RequireSigner is [ReadSigner] for a command that works only on a signer's machine.
+// RequireSigner is like [ReadSigner], but adds advice if the file is missing. It is for
+// commands that work only on a signer's machine.
 func RequireSigner(file string) (*Signer, error) {
 	s, err := ReadSigner(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -66,7 +67,8 @@ func RequireSigner(file string) (*Signer, error) {
 	return s, err
 }
 
-// hsmSettings returns the settings for the location of each device that init can set up.
+// hsmSettings returns the name of the location setting for each device that init can set
+// up.
 func hsmSettings() []string {
 	var names []string
 	for _, d := range settings.Devices() {
@@ -77,7 +79,8 @@ func hsmSettings() []string {
 	return names
 }
 
-// Place returns where the files beside the settings are.
+// Place returns the directory of the settings file as a [Place]. Its Dir is set even for
+// the system's directory.
 func (s *Signer) Place() Place { return Place{Dir: filepath.Dir(s.file)} }
 
 // OperatorPassphrase returns the file with the signer's passphrase or PIN. For a credential,
@@ -90,8 +93,9 @@ func (s *Signer) OperatorPassphrase() string {
 	return file
 }
 
-// isOnThisMachine reports whether the signer is on this machine. When it moves, its settings may stay
-// behind, but its secrets do not.
+// isOnThisMachine reports whether the signer is on this machine, judging by its passphrase
+// file or gpg-agent socket. When a signer moves, its settings may stay behind, but its
+// secrets do not.
 func (s *Signer) isOnThisMachine() (bool, error) {
 	_, err := os.Stat(cmp.Or(s.OperatorPassphrase(), s.GPGAgent.Socket))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -103,8 +107,9 @@ func (s *Signer) isOnThisMachine() (bool, error) {
 	return true, nil
 }
 
-// Administers is false for a signer that has joined beside another one, which changes their
-// NetHSM and backs it up.
+// Administers reports whether this signer is responsible for changing and backing up its
+// NetHSM. It returns false for a signer that has joined without any of the administrative
+// secrets.
 func (s *Signer) Administers() bool {
 	return !osfile.NameExists(s.Place().requestOf(signerName)) || s.hasAdminSecrets()
 }
@@ -125,7 +130,7 @@ func (s *Signer) dataPlace() Place {
 	return Place{}
 }
 
-// hsmAnswer returns the signer's device as [Answers].HSM names it.
+// hsmAnswer returns the signer's device in the form of [Answers].HSM.
 func (s *Signer) hsmAnswer() string {
 	return s.Kind().Device().Prefix + s.location()
 }
@@ -133,7 +138,8 @@ func (s *Signer) hsmAnswer() string {
 // KeyState returns the signer's state directory.
 func (s *Signer) KeyState() signingkey.State { return signingkey.State(s.State) }
 
-// Uses returns the tables of both kinds.
+// Uses returns the signer's OpenPGP keys and Secure Boot keys, each with the file of its
+// certificate.
 func (s *Signer) Uses() signingkey.Uses {
 	var u signingkey.Uses
 	for _, held := range s.Certificates {
@@ -152,7 +158,8 @@ type Certificate struct {
 	File string
 }
 
-// readCertificate reads the file of a certificate, armored or binary. A revoked one is an error.
+// readCertificate reads an armored or binary OpenPGP certificate from file. It returns an
+// error if the certificate is revoked.
 func readCertificate(file string) (Certificate, error) {
 	c, err := signingkey.Read(file)
 	if err == nil {
@@ -167,7 +174,7 @@ func readCertificate(file string) (Certificate, error) {
 // find returns the certificate with this fingerprint if the settings name it.
 func (s *Signer) find(fingerprint string) (Certificate, bool) {
 	for _, held := range s.Certificates {
-		// The settings may name files that are still to be made.
+		// The settings may name files that do not exist yet.
 		if c, err := readCertificate(held.File); err == nil && c.Fingerprint() == fingerprint {
 			return c, true
 		}
@@ -175,7 +182,8 @@ func (s *Signer) find(fingerprint string) (Certificate, bool) {
 	return Certificate{}, false
 }
 
-// entryOf returns the table of the settings for the key with this id, or the one that it would get.
+// entryOf returns the [[certificate]] table for the key id, or the table that the key would
+// get.
 func (s *Signer) entryOf(id string) settings.Certificate {
 	entry := settings.Certificate{File: s.Place().certificateOf(id), Key: id}
 	for _, held := range s.Certificates {
@@ -186,11 +194,13 @@ func (s *Signer) entryOf(id string) settings.Certificate {
 	return entry
 }
 
-// addKey gives the signer the key with this id: certify has the HSM make or import it, then the
-// certificate is written, then the settings name it. Steps that are done already are left out.
+// addKey gives the signer the key id, and returns its certificate. First certify creates or
+// imports the key in the HSM, then the certificate is written, and then the settings name
+// it. Steps that are already done are skipped.
 //
-// Imported is the fingerprint of the key that certify would import, or empty. If the signer has
-// this key under another id, that one is used: the HSM's count is right only for one copy.
+// imported is the fingerprint of the key that certify would import, or empty. If the signer
+// has this key under another id, that id is used, because the HSM's signature count is
+// correct only if it has a single copy of the key.
 func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(context.Context) ([]byte, error)) (Certificate, error) {
 	if c, ok := s.find(imported); ok {
 		return c, nil
@@ -232,7 +242,9 @@ func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(c
 	return c, nil
 }
 
-// restrictToKey lets certify replace a lost certificate only by one of the key that its table names.
+// restrictToKey wraps certify so that it fails unless the certificate is for the key that
+// entry names. This keeps a lost certificate from being replaced with the certificate of
+// another key.
 func (s *Signer) restrictToKey(name string, entry settings.Certificate, certify func(context.Context) ([]byte, error)) func(context.Context) ([]byte, error) {
 	return func(ctx context.Context) ([]byte, error) {
 		data, err := certify(ctx)
@@ -247,7 +259,8 @@ func (s *Signer) restrictToKey(name string, entry settings.Certificate, certify 
 	}
 }
 
-// addTable appends a table to the settings. Comments, mode and owner of the file stay.
+// addTable appends entry to the settings file as a table [[name]]. The file keeps its
+// comments, mode and owner.
 func (s *Signer) addTable(name string, entry settings.KeyFile) error {
 	if err := s.appendTable(name, entry); err != nil {
 		return fmt.Errorf("adding a table [[%s]] with file = %q and key = %q to %s: %w", name, entry.File, entry.Key, s.file, err)
@@ -260,7 +273,8 @@ func (s *Signer) appendTable(name string, entry settings.KeyFile) error {
 	if err != nil {
 		return err
 	}
-	// Again: another command may have added a table while this one waited for the HSM.
+	// Read the file again, because another command may have added a table while this
+	// command waited for the HSM.
 	text, err := userfile.ReadSaved(s.file, maxSettings)
 	if err != nil {
 		return err
@@ -275,7 +289,8 @@ func (s *Signer) appendTable(name string, entry settings.KeyFile) error {
 // HSMBackups returns the directory with the backups of the signer's NetHSM.
 func (s *Signer) HSMBackups() hsmbackup.Dir { return s.dataPlace().DefaultData().HSMBackups }
 
-// DeviceReplaced reports whether the file of the settings has another nethsm.url or nethsm.trust by now.
+// DeviceReplaced reports whether nethsm.url or nethsm.trust in the settings file now
+// differs from s.
 func (s *Signer) DeviceReplaced() bool {
 	now, err := ReadSigner(s.file)
 	return err == nil && (now.NetHSM.URL != s.NetHSM.URL || now.NetHSM.Trust != s.NetHSM.Trust)

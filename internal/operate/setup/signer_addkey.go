@@ -22,17 +22,18 @@ import (
 // signerTimeout is how long a running signer gets to load a certificate.
 const signerTimeout = 15 * time.Second
 
-// NewKey says how a signer gets one more key.
+// NewKey describes an additional key for a signer.
 type NewKey struct {
 	Signer string  // file with the signer's settings
 	UserID string  // of a key that the HSM creates
 	Type   KeyType // of that key
-	// Approved says that this key is for approvals. Its user id then says so.
+	// Approved is true if the key is for approvals. The user id of a new key then notes
+	// this.
 	Approved bool
 	Import   KeyImport
 }
 
-// AddKey has the HSM of the signer on this machine create or import a key with an id, adds its
+// AddKey creates or imports the key id in the HSM of the signer on this machine, adds its
 // certificate to the signer's settings, and waits until a running signer has loaded it.
 func (i Installer) AddKey(ctx context.Context, id string, k NewKey) (Certificate, error) {
 	s, err := RequireSigner(k.Signer)
@@ -49,7 +50,8 @@ func (i Installer) AddKey(ctx context.Context, id string, k NewKey) (Certificate
 	return i.addKey(ctx, s, key, old)
 }
 
-// addKey gives a signer the old key, or a new one if that is nil.
+// addKey implements [Installer.AddKey] for the signer s. It imports the existing key old,
+// or creates a new key if old is nil.
 func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *signingkey.Existing) (Certificate, error) {
 	if err := i.Driver.CheckID(k.ID); err != nil {
 		return Certificate{}, failure.New(failure.Usage, err)
@@ -71,7 +73,7 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *sig
 	k.Imported = old != nil
 	if k.Imported {
 		imported = old.Certificate().Fingerprint()
-		if err := s.Uses().CheckOpenPGP(k.ID, old.Certificate().SigningKey()); err != nil { // before its test signature
+		if err := s.Uses().CheckOpenPGP(k.ID, old.Certificate().SigningKey()); err != nil { // before the import makes a test signature
 			return Certificate{}, err
 		}
 	} else if strings.TrimSpace(k.UserID) == "" {
@@ -99,7 +101,9 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *sig
 	return c, i.awaitSigner(ctx, s, c.Fingerprint())
 }
 
-// awaitSigner waits until a running signer has loaded a certificate. It fails only if ctx ends.
+// awaitSigner waits up to signerTimeout until a running signer has loaded the certificate
+// with fingerprint. It returns an error only if ctx ends, and reports other problems as a
+// note or a warning.
 func (i Installer) awaitSigner(ctx context.Context, s *Signer, fingerprint string) error {
 	within, cancel := context.WithTimeout(ctx, signerTimeout)
 	defer cancel()
@@ -112,8 +116,8 @@ func (i Installer) awaitSigner(ctx context.Context, s *Signer, fingerprint strin
 	return ctx.Err()
 }
 
-// CreateKey has an HSM create a key that the settings name, unless it has it. It writes the key's
-// revocation certificate, and then its certificate.
+// CreateKey creates the key of held, a table of the signer's settings, in hsm, unless it
+// already exists. It writes the key's revocation certificate, and then its certificate.
 func (s *Signer) CreateKey(ctx context.Context, hsm HSM, held settings.Certificate, hint func(format string, args ...any)) (Certificate, error) {
 	k := SigningKey{ID: held.Key, UserID: held.UserID, Type: KeyType(held.Type)}
 	k.forRPM = k.Type.impliesRPM()
@@ -125,8 +129,9 @@ func (s *Signer) CreateKey(ctx context.Context, hsm HSM, held settings.Certifica
 // maxMetrics bounds the signer's metrics, in bytes.
 const maxMetrics = 4 << 20
 
-// awaitCertificate returns when the running signer has loaded a certificate: its metrics then
-// count the key's signatures. Without an address for them it returns at once.
+// awaitCertificate polls the signer's metrics until they count the signatures of the
+// certificate with fingerprint, which shows that the signer has loaded it. It returns at
+// once if the signer has no listen address.
 func (s *Signer) awaitCertificate(ctx context.Context, fingerprint string) error {
 	if s.Listen == "" {
 		return nil

@@ -20,7 +20,8 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 )
 
-// signerSecrets is what a further signer cannot make itself.
+// signerSecrets is the part of an invitation that an additional signer cannot generate
+// itself: access to the device, and the certificates of the keys.
 type signerSecrets struct {
 	HSM string `json:"hsm"` // as in [Answers], but a URL for the software HSM
 	// These are as in the table [nethsm].
@@ -49,10 +50,10 @@ type invitedKey struct {
 type signerItem struct {
 	name, path, what string
 	mode             fs.FileMode
-	onlyMoved        bool // signing does not need it
+	onlyMoved        bool // sent only in a move, because signing does not need it
 }
 
-// The items that code asks for.
+// The names of the items that other code refers to.
 const (
 	passphraseItem = "passphrase"
 	linkKeyItem    = "link.pem"
@@ -61,8 +62,8 @@ const (
 	backupUserItem = "backup-user"
 )
 
-// signerItems returns the items of a signer with a state directory. Those in that directory are
-// public, because root writes them for the signer's user.
+// signerItems returns the items of a signer whose state directory is state. The items in
+// that directory are world-readable, because root writes them for the signer's user.
 func (p Place) signerItems(state string) []signerItem {
 	return []signerItem{
 		{passphraseItem, p.HSMOperator(), "passphrase or PIN of the signer in the device", private, false},
@@ -84,7 +85,8 @@ func (x *signerSecrets) has(item string) bool {
 	return found
 }
 
-// check refuses secrets that are incomplete, or name files outside their directories.
+// check returns an error if the secrets are incomplete, or contain a file name that could
+// escape its directory.
 func (x *signerSecrets) check() error {
 	if x.HSM == "" || x.HSM == NoHSM || !x.has(passphraseItem) || len(x.Keys) == 0 {
 		return errors.New("it lacks the device, its passphrase or its keys")
@@ -107,7 +109,9 @@ func inviteSigner(_ context.Context, _ Installer, p Place, to *Invitation) (err 
 	return err
 }
 
-// readSignerSecrets reads what a signer needs to sign. For a move it adds what administers the device.
+// readSignerSecrets reads the settings and files that another signer needs in order to
+// sign. If move is true, it adds the secrets that administer the device, and the revocation
+// certificates.
 func (p Place) readSignerSecrets(move bool) (*signerSecrets, error) {
 	s, err := ReadSigner(p.Public(SignerFile))
 	if err != nil {
@@ -147,7 +151,8 @@ func (x *signerSecrets) readKeys(uses signingkey.Uses) error {
 	return nil
 }
 
-// readItem reads an item. Only those that the settings name must exist.
+// readItem reads the file of it into x.Items. A missing file is an error only for the
+// passphrase and the link key, and only if the settings name them.
 func (x *signerSecrets) readItem(s *Signer, it signerItem) error {
 	switch {
 	case it.name == passphraseItem && s.OperatorPassphrase() == "": // the device needs none
@@ -164,7 +169,7 @@ func (x *signerSecrets) readItem(s *Signer, it signerItem) error {
 		"run this as the user who installed the signer; decrypt an encrypted credential first (docs/operate/signer-host.md)")
 }
 
-// namedFiles are the contents of files by their names.
+// namedFiles maps file names to their contents.
 type namedFiles map[string][]byte
 
 func (f namedFiles) read(name, path string) error {
@@ -179,7 +184,7 @@ func (f namedFiles) read(name, path string) error {
 	return nil
 }
 
-// readAll reads the files with an ending in a directory, which need not exist.
+// readAll adds the files in dir whose names end in ending. dir need not exist.
 func (f namedFiles) readAll(dir, ending string) error {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {

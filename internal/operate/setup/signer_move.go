@@ -19,19 +19,23 @@ import (
 	"github.com/reprosign/reprosign/internal/base/process"
 )
 
-// A signer moves in three steps, so that no mistake loses the only copy of a secret: it invites its
-// successor with all that it has, the admins replace it in the policy, and then it is removed.
+// A signer moves in three steps, so that no mistake loses the only copy of a secret: it
+// invites its successor with all its secrets, the admins replace it in the policy, and then
+// it is removed.
 
-// handedOverFile has the [signerSecrets.digest] of the last invitation for a move.
+// handedOverFile returns the file that stores the [signerSecrets.digest] of the last
+// invitation for a move.
 func (p Place) handedOverFile() string { return p.Private(signerName, "handed-over") }
 
 // HasHandedOverSigner reports whether reprosign invite signer --move has run here.
 func (p Place) HasHandedOverSigner() bool { return osfile.NameExists(p.handedOverFile()) }
 
-// removingFile exists from the first deletion of a signer's files until the last.
+// removingFile returns the marker file that exists while the removal of a signer's files is
+// unfinished.
 func (p Place) removingFile() string { return p.Public("signer-removal-unfinished") }
 
-// inviteSuccessor is [inviteSigner] for a move.
+// inviteSuccessor is like [inviteSigner] for a move. It includes all secrets, and records
+// their digest for [PlanSignerRemoval].
 func inviteSuccessor(_ context.Context, _ Installer, p Place, to *Invitation) (err error) {
 	if to.Signer, err = p.readSignerSecrets(true); err != nil {
 		return err
@@ -46,7 +50,8 @@ func inviteSuccessor(_ context.Context, _ Installer, p Place, to *Invitation) (e
 	return Rewrite(fileContent{Path: p.handedOverFile(), Data: digest, Mode: private})
 }
 
-// withoutVolatile returns the secrets without what signatures change.
+// withoutVolatile returns a copy of x without the items that signing changes: the software
+// HSM's state and the record of signatures.
 func (x *signerSecrets) withoutVolatile() signerSecrets {
 	rest := *x
 	rest.Items = maps.Clone(x.Items)
@@ -68,8 +73,10 @@ type SignerRemoval struct {
 	Paths []string // the files and directories to delete; none if there is no signer
 }
 
-// PlanSignerRemoval checks that the signer beside a settings file has a successor under the newest
-// policy, which has got all its secrets. It changes nothing.
+// PlanSignerRemoval returns the files to delete for the signer in the directory of the file
+// settings. It returns an error unless newest has replaced that signer, and all its current
+// secrets were put into an invitation for a move. If a removal has already begun, it skips
+// these checks. It changes nothing.
 func PlanSignerRemoval(settings string, newest *policy.Version) (r SignerRemoval, err error) {
 	if r.Place, err = Locate(filepath.Dir(settings)); err != nil {
 		return r, err
@@ -87,7 +94,7 @@ func PlanSignerRemoval(settings string, newest *policy.Version) (r SignerRemoval
 		r.Private(signerName, ""), r.Private("hsm", ""), filepath.Dir(r.HSMBackupUser()), r.Private(revocationsDir, ""), r.HSMDeviceID(),
 		r.state(signerName), r.state(hsmName), r.requestOf(signerName), r.Public(signerAnswersFile), r.Public(SignerFile), r.removingFile(),
 	}
-	if r.System() { // the state of a unit with DynamicUser is a link to this directory
+	if r.System() { // the state directory of a unit with DynamicUser is a symlink to this directory
 		paths = slices.Insert(paths, 0, filepath.Join(unitPath, softHSMUnit), "/var/lib/private/reprosign-"+hsmName)
 	}
 	r.Paths = slices.DeleteFunc(paths, func(path string) bool { return !osfile.NameExists(path) })
@@ -145,7 +152,9 @@ func (i Installer) RemoveSigner(ctx context.Context, r SignerRemoval) error {
 	return nil
 }
 
-// withoutSigner returns the files that name the signer, as they are without it.
+// withoutSigner returns the new content of the answers, the command's settings and
+// [ProcessesFile] once the signer is gone. It fails if reprosign run still runs the signer
+// or the software HSM.
 func (p Place) withoutSigner() ([]fileContent, error) {
 	dashboard := ""
 	files, err := p.editAnswers(func(a *Answers) {
@@ -157,7 +166,8 @@ func (p Place) withoutSigner() ([]fileContent, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Later certificates come from there. Settings that cannot be edited only cost a flag.
+	// From now on, certificates come from the dashboard. If the settings cannot be edited,
+	// the user merely has to pass a flag.
 	if cli, err := readSettings(p.Public(commandSettings)); err == nil && cli.get("dashboard") == "" {
 		cli.set("dashboard", dashboard)
 		files = append(files, cli.content())
@@ -185,7 +195,7 @@ func (p Place) withoutSigner() ([]fileContent, error) {
 	return append(files, fileContent{Path: p.Public(ProcessesFile), Data: data, Mode: public}), err
 }
 
-// runOnly returns the command that starts some processes of the installation in a directory.
+// runOnly returns the command that starts the processes in list of the installation in dir.
 func runOnly(dir string, list []Process) string {
 	command := []string{"run", dir}
 	for _, p := range list {

@@ -48,7 +48,7 @@ func (in Installation) deviceFiles() []File {
 		}
 		files = append(files, File{in.certificateOf(k.ID), what, public, func(ctx context.Context) ([]byte, error) { return in.Certify(ctx, k) }})
 	}
-	if in.Kind() != NetHSM { // after the certificates, for which the device has accepted it
+	if in.Kind() != NetHSM { // after the certificates, so that only a PIN that the device has accepted is stored
 		files = append(files, File{in.HSMOperator(), "PIN of the device or token of the key service, if it needs one", private, func(context.Context) ([]byte, error) { return in.pin() }})
 	}
 	return files
@@ -66,7 +66,8 @@ func (p Place) signerDirectories(software bool) []Directory {
 	return list
 }
 
-// certifier creates the first keys of an installation. It prepares the device only when one is needed.
+// certifier creates the first keys of an installation. It prepares the device only when a
+// key is needed.
 type certifier struct {
 	installer Installer
 	in        Installation
@@ -80,7 +81,7 @@ func (i Installer) newCertifier(in Installation, key KeyImport) (*certifier, err
 	return &certifier{installer: i, in: in, old: old}, err
 }
 
-// certify is an [Installation].Certify.
+// certify implements [Installation].Certify.
 func (c *certifier) certify(ctx context.Context, k SigningKey) (certificate []byte, err error) {
 	if k.Imported && c.old == nil {
 		return nil, failure.Usagef("this installation was started with --import-key; pass the flag again, or --certificate if the device has the key")

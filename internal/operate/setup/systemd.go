@@ -16,7 +16,8 @@ import (
 // unitPaths are where packages and people install units.
 var unitPaths = []string{unitPath, "/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"}
 
-// checkUnits makes sure that the package of reprosign has installed its units.
+// checkUnits returns an error if a systemd unit of plan is neither installed nor among the
+// files of plan.
 func checkUnits(plan Plan) error {
 	planned := map[string]bool{}
 	for _, f := range plan.Files {
@@ -36,8 +37,9 @@ func checkUnits(plan Plan) error {
 // servicesTimeout is how long init waits for services. The database needs some seconds.
 const servicesTimeout = time.Minute
 
-// startServices enables the units, starts them, and waits until they are ready: the command that
-// init names next needs them. Units that run are left alone.
+// startServices enables and starts the units of plan, and waits up to servicesTimeout until
+// they are ready, because the user's next command needs them. It only warns if they are
+// not. Running units are left alone.
 func (i Installer) startServices(ctx context.Context, plan Plan) error {
 	var units []string
 	for _, s := range plan.Services {
@@ -80,10 +82,11 @@ func (in Installation) HSMTimers() []string {
 	return []string{hsmBackupTimer}
 }
 
-// ErrNoService says that the signer is not the systemd service of this machine.
+// ErrNoService means that the signer is not a systemd service on this machine.
 var ErrNoService = errors.New("the signer is not a service of this machine")
 
-// Restart asks systemd to restart the signer if it runs, and does not wait for that. The error may be [ErrNoService].
+// Restart makes systemd restart the signer if it is running, and does not wait for that. It
+// returns [ErrNoService] if systemd does not manage the signer.
 func (s *Signer) Restart(ctx context.Context) error {
 	if s.Place().Dir != SystemSettings || !osfile.NameExists(systemdRunDir) {
 		return ErrNoService

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/process"
 )
 
-// Tools is what this machine can build.
+// Tools describes this machine's build tools, and the archives of its distribution.
 type Tools struct {
 	Architecture string // as Debian calls it
 	Go           string // path of the go command; empty if there is none
@@ -18,7 +18,7 @@ type Tools struct {
 	Archives     []policy.Archive
 }
 
-// findTools looks at this machine.
+// findTools detects the [Tools] of this machine.
 func findTools() (Tools, error) {
 	t := Tools{Architecture: packaging.Architecture(runtime.GOARCH), Go: process.Find("go"), Debian: process.Find("dpkg-buildpackage") != ""}
 	codename, err := DebianRelease()
