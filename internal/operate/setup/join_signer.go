@@ -26,7 +26,7 @@ func planSigner(ctx context.Context, g joiner) (rolePlan, error) {
 	case g.invitation.Signer != nil:
 		return g.planFurtherSigner(ctx, s)
 	case osfile.NameExists(s.file) && !osfile.NameExists(g.Public(signerAnswersFile)): // only the bus may be new
-		return g.signerMember(s, s.simulatesHSM(), s.backsUpHSM()), g.options.Signer.checkUnused()
+		return g.baseSignerPlan(s, s.simulatesHSM(), s.backsUpHSM()), g.options.Signer.checkUnused()
 	}
 	return g.planFirstSigner(ctx, s)
 }
@@ -73,10 +73,10 @@ func freeLoopback(ctx context.Context, usual int) (string, error) {
 	return net.JoinHostPort(loopback, strconv.Itoa(port)), err
 }
 
-// signerMember returns the plan that all signers share, without the settings file and the
+// baseSignerPlan returns the plan that all signers share, without the settings file and the
 // files of the device. simulates is true if the machine also runs the software HSM, and
 // backsUp if it makes the backups of a NetHSM.
-func (g joiner) signerMember(s *Signer, simulates, backsUp bool) rolePlan {
+func (g joiner) baseSignerPlan(s *Signer, simulates, backsUp bool) rolePlan {
 	m := rolePlan{settings: s.file, request: g.signerRequest}
 	m.Directories = append(g.signerDirectories(simulates), Directory{s.State, privateDir})
 	m.Files = g.signerKeys()

@@ -56,7 +56,7 @@ func (g joiner) planFirstSigner(ctx context.Context, s *Signer) (rolePlan, error
 	if len(fileKeys(&g.trusted.Suites[0])) == 0 { // nothing was signed yet
 		s.ShortRPMSignaturesFrom = shortRPMSignaturesAlways
 	}
-	m := g.signerMember(s, in.HSM == SoftwareHSM, in.Kind() == NetHSM)
+	m := g.baseSignerPlan(s, in.HSM == SoftwareHSM, in.Kind() == NetHSM)
 	if !g.options.DryRun && !osfile.NameExists(s.file) {
 		c, err := i.newCertifier(in, o.Import)
 		if err != nil {

@@ -39,7 +39,7 @@ func (g joiner) planFurtherSigner(ctx context.Context, s *Signer) (rolePlan, err
 		return rolePlan{}, err
 	}
 	g.useInvitedKeys(&s.Signer)
-	m := g.signerMember(s, x.has(softHSMItem), x.has(backupUserItem))
+	m := g.baseSignerPlan(s, x.has(softHSMItem), x.has(backupUserItem))
 	if x.has(linkKeyItem) && g.System() {
 		dir := filepath.Join(unitPath, signerUnit+".d")
 		text := "[Service]\nLoadCredential=link:" + g.Private(signerName, linkKeyItem) + "\n"
