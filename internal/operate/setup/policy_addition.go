@@ -208,7 +208,7 @@ type additionKey struct {
 	certificate *openpgp.Certificate // nil while the change is tried without a key
 }
 
-// add gives the signer the key for it, and then proposes the next policy. If the policy in
+// add gives the signer the item's key, and then proposes the next policy. If the policy in
 // force already has the item, at most its publishers change. A dry run creates no key.
 func (i Installer) add(ctx context.Context, a Addition, it policyItem) (Added, error) {
 	c, old, err := i.existingKey(a)
@@ -269,8 +269,8 @@ const shareKeysAdvice = "the other signers get a new key when they join again, w
 // exist yet.
 const dryRunKeyNote = "the signer would get the new key %s; a placeholder stands for its fingerprint"
 
-// previewKey returns the certificate that it would get, without contacting the device. The
-// result is empty if the key must still be created.
+// previewKey returns the certificate that the item would get, without contacting the
+// device. The result is empty if the key must still be created.
 func (i Installer) previewKey(a Addition, it policyItem, given Certificate) Certificate {
 	if a.hasKey() {
 		return given
@@ -335,8 +335,9 @@ func (e *RemoteSignerError) Error() string {
 	return fmt.Sprintf("the signer is not on this machine, so there is no key for %s yet", e.what)
 }
 
-// keyFor creates the key for it, or imports old, in the signer on this machine, and returns
-// its certificate. If the signer is elsewhere, it returns a [RemoteSignerError].
+// keyFor creates the item's key, or imports the existing key old, in the signer on this
+// machine, and returns its certificate. If the signer is elsewhere, it returns a
+// [RemoteSignerError].
 func (i Installer) keyFor(ctx context.Context, a Addition, it policyItem, old *signingkey.Existing) (Certificate, error) {
 	answers, _ := readAnswers(Place{Dir: filepath.Dir(a.Signer)}) // the file exists only after init
 	k := it.key(answers.UserID)

@@ -42,7 +42,7 @@ func (e Existing) CheckInstalled(from Place, units []string) error {
 	case !from.System() && e.System():
 		return failure.Advise(failure.Usagef("the backup is of the directory %s", from.Dir), "name a new directory with --dir")
 	}
-	return checkUnits(planOfUnits(slices.DeleteFunc(slices.Clone(units), IsUnitFile))) // the backup contains the deleted units
+	return checkUnits(planOfUnits(slices.DeleteFunc(slices.Clone(units), IsUnitFile))) // skip units whose files are in the backup
 }
 
 // MakeDirectories creates the directories of the machine, for files from a backup.

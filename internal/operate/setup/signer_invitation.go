@@ -151,7 +151,7 @@ func (x *signerSecrets) readKeys(uses signingkey.Uses) error {
 	return nil
 }
 
-// readItem reads the file of it into x.Items. A missing file is an error only for the
+// readItem reads an item's file into x.Items. A missing file is an error only for the
 // passphrase and the link key, and only if the settings name them.
 func (x *signerSecrets) readItem(s *Signer, it signerItem) error {
 	switch {
