@@ -20,13 +20,13 @@ type release struct {
 
 // phase is what somebody has been doing since a time.
 type phase struct {
-	what  string
-	since time.Time
+	activity string
+	since    time.Time
 }
 
-// then returns the phase that follows, which is p itself if nothing has changed.
-func (p phase) then(what string) phase {
-	if what == p.what {
+// advance returns the phase that follows, which is p itself if nothing has changed.
+func (p phase) advance(what string) phase {
+	if what == p.activity {
 		return p
 	}
 	return phase{what, time.Now()}
@@ -39,13 +39,13 @@ func (r *release) update(now *query.Release) {
 		*r = release{rebuilders: map[string]phase{}}
 	}
 	r.last = now
-	r.state = r.state.then(now.State)
+	r.state = r.state.advance(now.State)
 	for _, v := range now.Votes {
 		what := v.View
 		if pending(v) {
 			what = cmp.Or(v.Now, "no answer")
 		}
-		r.rebuilders[v.Rebuilder] = r.rebuilders[v.Rebuilder].then(what)
+		r.rebuilders[v.Rebuilder] = r.rebuilders[v.Rebuilder].advance(what)
 	}
 }
 
@@ -53,14 +53,14 @@ func pending(v query.Vote) bool { return policy.View(v.View) == policy.ViewPendi
 
 // lines returns the state, a line for each rebuilder, and the reason for the wait.
 func (r *release) lines(width int) []string {
-	lines := []string{fmt.Sprintf("%s %s: %s for %v", r.last.Release.Short(), r.last.Title(), r.state.what, r.state.age())}
+	lines := []string{fmt.Sprintf("%s %s: %s for %v", r.last.Release.Short(), r.last.Title(), r.state.activity, r.state.age())}
 	longest := 0
 	for _, v := range r.last.Votes {
 		longest = max(longest, len(voter(v)))
 	}
 	for _, v := range r.last.Votes {
 		p := r.rebuilders[v.Rebuilder]
-		line := fmt.Sprintf("  %-*s  %s", longest, voter(v), p.what)
+		line := fmt.Sprintf("  %-*s  %s", longest, voter(v), p.activity)
 		if pending(v) {
 			line += fmt.Sprintf(" for %v", p.age())
 		}

@@ -136,7 +136,7 @@ func (b *branch) get(ctx context.Context, names []string, dir string) error {
 		return nil
 	}
 	err := b.clone.fetchBlobs(ctx, ids)
-	if gitSaid(err, "unadvertised object") && !b.clone.isComplete {
+	if gitErrorContains(err, "unadvertised object") && !b.clone.isComplete {
 		// With version 0 of Git's protocol, a server may support filters, but refuse requests for single blobs.
 		b.clone = clone{git: b.clone.git, dir: b.clone.dir + "-complete", isComplete: true}
 		b.tree = nil

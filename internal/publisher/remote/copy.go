@@ -38,7 +38,7 @@ type Copy struct {
 	// The other fields are set only by DownloadIndexes.
 	isPartial bool
 	standIns  map[string]bool // The record has the digest unknown for these files and their twins.
-	seen      listing         // the host's files at the download, with this copy's uploads
+	hostFiles listing         // the host's files at the download, with this copy's uploads
 }
 
 // newCopy returns a Copy without a record. The caller must close it.

@@ -71,7 +71,7 @@ func (c *Copy) fill(ctx context.Context) error {
 		return err
 	}
 	if c.isPartial {
-		c.seen = files
+		c.hostFiles = files
 		if err := c.createStandIns(leftOut); err != nil {
 			return err
 		}
@@ -98,7 +98,7 @@ func (c *Copy) recordDownload() error {
 	for name, digest := range digests {
 		c.record.set(name, digest)
 		if resend && !isPage(name) {
-			c.record.add(name, unknown)
+			c.record.add(name, unknownDigest)
 		}
 	}
 	return nil
@@ -108,7 +108,7 @@ func (c *Copy) createStandIns(names []string) error {
 	c.standIns = map[string]bool{}
 	for _, name := range names {
 		c.standIns[name] = true
-		c.record.set(name, unknown)
+		c.record.set(name, unknownDigest)
 	}
 	return createEmpty(c.Dir, append([]string{partialFile}, names...))
 }

@@ -54,7 +54,7 @@ func (c clone) run(ctx context.Context, stdin io.Reader, stdout io.Writer, args 
 		Streams:  process.Streams{Stdin: stdin, Stdout: stdout},
 		Detached: !term.IsTerminal(int(os.Stdin.Fd())),
 	}
-	// gitSaid needs English messages. No command here needs a blob that was not fetched on
+	// gitErrorContains needs English messages. No command here needs a blob that was not fetched on
 	// purpose, so git should fail rather than download old packages one by one.
 	tool.Env = append(tool.Env, "LC_ALL=C", "GIT_NO_LAZY_FETCH=1")
 	if tool.Detached {
@@ -94,7 +94,7 @@ func (c clone) filter() string {
 func (c clone) fetchTip(ctx context.Context, ref string) (string, error) {
 	const local = "refs/fetched"
 	err := c.run(ctx, nil, nil, "fetch", "--quiet", "--no-tags", "--no-recurse-submodules", "--depth=1", c.filter(), "origin", "+"+ref+":"+local)
-	if gitSaid(err, "couldn't find remote ref") {
+	if gitErrorContains(err, "couldn't find remote ref") {
 		return "", nil
 	}
 	if err != nil {
@@ -110,8 +110,8 @@ func (c clone) fetchBlobs(ctx context.Context, ids []string) error {
 		"fetch", "--quiet", "--no-tags", "--no-recurse-submodules", "--no-write-fetch-head", c.filter(), "--stdin", "origin")
 }
 
-// gitSaid reports whether err is a failure of git with a message that contains text.
-func gitSaid(err error, text string) bool {
+// gitErrorContains reports whether err is a failure of git with a message that contains text.
+func gitErrorContains(err error, text string) bool {
 	failed, ok := errors.AsType[*toolError](err)
 	return ok && strings.Contains(failed.messages, text)
 }

@@ -71,7 +71,7 @@ func FuzzParse(f *testing.F) {
 
 func FuzzParseRecord(f *testing.F) {
 	sum := strings.Repeat("1", 64)
-	f.Add([]byte(sum + "  pool/a b.deb\n" + unknown.String() + "  pool/a b.deb\n"))
+	f.Add([]byte(sum + "  pool/a b.deb\n" + unknownDigest.String() + "  pool/a b.deb\n"))
 	f.Add([]byte(sum + "  ../outside\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		r, err := parseRecord(data)

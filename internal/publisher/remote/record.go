@@ -16,8 +16,8 @@ import (
 // On the disk, a record has the sorted lines of sha256sum.
 type record map[string][]attest.Digest
 
-// unknown is a digest that matches no content. A file that has it in the record is always uploaded.
-var unknown attest.Digest
+// unknownDigest is a digest that matches no content. A file that has it in the record is always uploaded.
+var unknownDigest attest.Digest
 
 // add records that the file name may have the content with this digest.
 func (r record) add(name string, digest attest.Digest) {

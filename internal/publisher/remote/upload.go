@@ -143,7 +143,7 @@ func (c *Copy) checkHost(ctx context.Context, changed localFiles, deleted []stri
 		digest, exists := current[name]
 		if !exists {
 			// The packages have probably gone with the index, and a partial copy cannot bring them back.
-			_, existed := c.seen[name]
+			_, existed := c.hostFiles[name]
 			return existed
 		}
 		return !c.record.allows(name, digest) && digest != changed[name].digest
@@ -164,10 +164,10 @@ func (c *Copy) checkBranch(ctx context.Context, deleted []string) error {
 		_, isDeleted := slices.BinarySearch(deleted, name)
 		return c.record.has(name) && !isDeleted
 	}
-	names := slices.AppendSeq(slices.Collect(maps.Keys(current)), maps.Keys(c.seen))
+	names := slices.AppendSeq(slices.Collect(maps.Keys(current)), maps.Keys(c.hostFiles))
 	slices.Sort(names)
 	for _, name := range names {
-		if current[name] != c.seen[name] && (isIndex(name) || isPackage(name) && keeps(name)) {
+		if current[name] != c.hostFiles[name] && (isIndex(name) || isPackage(name) && keeps(name)) {
 			return changedf("another job has changed %s in %s", name, c.address)
 		}
 	}
@@ -184,10 +184,10 @@ func (c *Copy) write(ctx context.Context, subject string, files localFiles, dele
 	for name, f := range files {
 		paths[name] = c.path(f.name)
 		c.record.add(name, f.digest)
-		c.record.add(name, unknown)
+		c.record.add(name, unknownDigest)
 	}
 	for _, name := range deleted {
-		c.record.add(name, unknown)
+		c.record.add(name, unknownDigest)
 	}
 	if err := c.saveRecord(); err != nil {
 		return err
@@ -197,7 +197,7 @@ func (c *Copy) write(ctx context.Context, subject string, files localFiles, dele
 	}
 	for _, name := range deleted {
 		delete(c.record, name)
-		delete(c.seen, name)
+		delete(c.hostFiles, name)
 		delete(c.standIns, name)
 	}
 	return c.recordStored(ctx, files)
@@ -214,7 +214,7 @@ func (c *Copy) recordStored(ctx context.Context, files localFiles) error {
 			return err
 		}
 		for name := range files {
-			c.seen[name] = current[name]
+			c.hostFiles[name] = current[name]
 		}
 	}
 	return c.saveRecord()
