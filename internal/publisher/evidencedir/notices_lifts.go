@@ -10,7 +10,7 @@ import (
 
 // warnOfOutdatedLifts warns about each outdated lift that a listed package depends on, and
 // advises its renewal. A lift is the admins' approval that ends a withdrawal. It is
-// outdated if the admins have changed since.
+// outdated if only the admins of an earlier policy have signed it.
 func (u *update) warnOfOutdatedLifts(ctx context.Context) error {
 	lifts, err := query.OutdatedLifts(ctx, u.Conn, u.notices.Approvals, u.chain)
 	if err != nil {

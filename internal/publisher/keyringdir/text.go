@@ -28,7 +28,8 @@ var (
 	errDamagedBlock = errors.New("it has a damaged block of keys")
 )
 
-// parseKeyFile returns the certificates of a binary or armored file that has nothing else.
+// parseKeyFile returns the certificates of a binary or armored key file. It fails if the
+// file contains anything other than keys.
 func parseKeyFile(data []byte) ([]certificate, error) {
 	if isBinaryKey(data) {
 		return parseCertificates(data)
@@ -43,7 +44,8 @@ func parseKeyFile(data []byte) ([]certificate, error) {
 	return found, nil
 }
 
-// searchFile returns the certificates in a file that may also be a text or a script.
+// searchFile returns the certificates in a file of any kind, such as a text or a script. It
+// ignores the text around them.
 func searchFile(data []byte) ([]certificate, error) {
 	if isBinaryKey(data) {
 		return parseCertificates(data)
@@ -54,7 +56,7 @@ func searchFile(data []byte) ([]certificate, error) {
 
 // isBinaryKey reports whether data begins with the packet of a public or secret primary key.
 func isBinaryKey(data []byte) bool {
-	if utf8.Valid(data) { // Some letters begin with the same byte as such a packet.
+	if utf8.Valid(data) { // A UTF-8 letter can begin with the same byte as such a packet.
 		return false
 	}
 	// RFC 9580 §4.2 has two formats for the first byte.
@@ -123,10 +125,12 @@ func parseSources(data []byte) ([]certificate, error) {
 	return all, nil
 }
 
-// stanza has the lines of each field, without their indentation, by the field's name in lower case.
+// stanza maps each field name, in lower case, to the lines of its value, without their
+// indentation.
 type stanza map[string][]string
 
-// parseStanzas refuses lines on whose meaning versions of apt might disagree.
+// parseStanzas parses a deb822 sources file. It rejects lines that different versions of
+// apt might interpret differently.
 func parseStanzas(text string) ([]stanza, error) {
 	var all []stanza
 	field := "" // the field that an indented line continues; empty between stanzas

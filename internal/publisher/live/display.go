@@ -25,11 +25,11 @@ const (
 	wrapOn    = "\x1b[?7h"
 )
 
-// The size of a terminal that does not tell its own.
+// The size to assume if a terminal does not report its own.
 const usualWidth, usualHeight = 80, 24
 
-// Display is one line about an activity, and the releases that are followed. It is safe for
-// concurrent use. A nil Display shows nothing.
+// Display shows one line for the current activity, followed by the releases that are being
+// followed. It is safe for concurrent use. A nil Display shows nothing.
 type Display struct {
 	out  io.Writer
 	size func() (width, height int)
@@ -38,7 +38,7 @@ type Display struct {
 	activity string
 	releases []*release
 	drawn    int         // lines on the screen; the cursor is in the last one
-	tick     *time.Timer // for the next second, while there are releases
+	tick     *time.Timer // redraws after a second, while there are releases
 }
 
 // On returns a display on w, or nil if that is not a terminal.
@@ -61,7 +61,7 @@ func (d *Display) Activity(text string) {
 	d.change(func() { d.activity = text })
 }
 
-// Follow shows a release, in place of an earlier state or attempt.
+// Follow shows the release r, replacing an earlier state or attempt of the same request.
 func (d *Display) Follow(r *query.Release) {
 	d.change(func() {
 		i := slices.IndexFunc(d.releases, sameRequest(r))
@@ -73,7 +73,7 @@ func (d *Display) Follow(r *query.Release) {
 	})
 }
 
-// Remove ends the display of a release.
+// Remove stops showing the release r.
 func (d *Display) Remove(r *query.Release) {
 	d.change(func() { d.releases = slices.DeleteFunc(d.releases, sameRequest(r)) })
 }
@@ -82,7 +82,8 @@ func sameRequest(r *query.Release) func(*release) bool {
 	return func(shown *release) bool { return shown.last.Request == r.Request }
 }
 
-// Above calls write, whose lines stay above the display. They end the activity.
+// Above erases the display, calls write, and draws the display again below write's output.
+// It clears the activity line. If d is nil, it only calls write.
 func (d *Display) Above(write func()) {
 	if d == nil {
 		write()
@@ -95,7 +96,7 @@ func (d *Display) Above(write func()) {
 	})
 }
 
-// change calls apply, and shows the result.
+// change calls apply with d.mu held, and redraws the display.
 func (d *Display) change(apply func()) {
 	if d == nil {
 		return
@@ -109,7 +110,8 @@ func (d *Display) change(apply func()) {
 	}
 }
 
-// lines returns what fits on the screen. A line that has scrolled away could not be erased.
+// lines returns the lines to draw, cut to the size of the terminal. A line that has
+// scrolled off the screen could not be erased.
 func (d *Display) lines() []string {
 	width, height := d.size()
 	var lines []string
@@ -139,7 +141,7 @@ func (d *Display) draw(lines []string) {
 	if d.drawn > 0 {
 		text = eraseLine + strings.Repeat(lineUp+eraseLine, d.drawn-1)
 	}
-	if len(lines) > 0 { // wide characters must not add lines
+	if len(lines) > 0 { // Turn wrapping off, so that wide characters add no lines.
 		text += wrapOff + strings.Join(lines, "\n") + wrapOn
 	}
 	fmt.Fprint(d.out, text)

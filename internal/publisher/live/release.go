@@ -10,21 +10,21 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// release is a release on the display. A coordinator does not tell when a rebuilder began, so
-// times count from when a change was first seen here.
+// release is a release on the display. The coordinator does not report when a rebuilder
+// started, so durations count from when the display first saw each change.
 type release struct {
 	last       *query.Release
 	state      phase
 	rebuilders map[string]phase
 }
 
-// phase is what somebody has been doing since a time.
+// phase is the current activity of a release or a rebuilder, with its start time.
 type phase struct {
 	activity string
 	since    time.Time
 }
 
-// advance returns the phase that follows, which is p itself if nothing has changed.
+// advance returns a new phase for the activity what, or p if the activity has not changed.
 func (p phase) advance(what string) phase {
 	if what == p.activity {
 		return p
@@ -69,7 +69,7 @@ func (r *release) lines(width int) []string {
 	return append(lines, wrap(r.last.Reason, width)...)
 }
 
-// voter names the operator, and its rebuilder if that has another name.
+// voter returns the name of v's operator, followed by the rebuilder's name if that differs.
 func voter(v query.Vote) string {
 	if v.Rebuilder == v.Operator {
 		return v.Operator

@@ -26,8 +26,9 @@ var (
 	notInBranchName = regexp.MustCompile(`[ ~^?*\[\\]|\.\.|@\{`)
 )
 
-// Address says where a repository is hosted. It is either a path of rclone, which may also be a local
-// directory, or a directory in a Git branch, written as git+URL#BRANCH:PATH.
+// Address is the location of a hosted repository. It is either an rclone path, which may
+// also be a local directory, or a directory in a Git branch, written as
+// git+URL#BRANCH:PATH.
 type Address struct {
 	text string
 

@@ -19,7 +19,7 @@ const (
 	// maxGitHubFile is the size of the largest file that GitHub accepts, in bytes.
 	maxGitHubFile = 100 << 20
 
-	// noJekyll has GitHub Pages serve the files of a branch as they are.
+	// noJekyll is the file that makes GitHub Pages serve the files of a branch unprocessed.
 	noJekyll = ".nojekyll"
 )
 
@@ -191,7 +191,8 @@ func (b *branch) wantsNoJekyll() bool {
 	return true
 }
 
-// probe pushes an empty commit. git push --dry-run would not run the server's hooks and rules.
+// probe checks for write access by pushing an empty commit. git push --dry-run would not
+// run the server's hooks and rules.
 func (b *branch) probe(ctx context.Context) error {
 	if err := b.open(ctx); err != nil {
 		return err
@@ -212,7 +213,8 @@ func (b *branch) draft(ctx context.Context, edit change) (map[string]treeEntry, 
 	return b.clone.readTree(ctx, draftRef)
 }
 
-// pushDraft commits and pushes the draft, which has resulted from edit and has this tree.
+// pushDraft commits and pushes the draft. edit is the change that produced the draft, and
+// tree is its content. It returns errMoved if another commit has reached the branch first.
 func (b *branch) pushDraft(ctx context.Context, edit change, tree map[string]treeEntry) error {
 	parent := b.tip
 	commit, err := b.clone.commitDraft(ctx, parent, edit.subject)

@@ -28,7 +28,7 @@ var rcloneSettings = []string{
 	// still checks each upload against its Content-MD5.
 	"RCLONE_S3_NO_CHECK_BUCKET=true",
 	"RCLONE_S3_NO_HEAD=true",
-	// Nobody would see the question for the password of an encrypted configuration.
+	// Nobody would see the password prompt for an encrypted configuration.
 	"RCLONE_ASK_PASSWORD=false",
 }
 

@@ -37,8 +37,8 @@ type Copy struct {
 
 	// The other fields are set only by DownloadIndexes.
 	isPartial bool
-	standIns  map[string]bool // The record has the digest unknown for these files and their twins.
-	hostFiles listing         // the host's files at the download, with this copy's uploads
+	standIns  map[string]bool // The record has unknownDigest for these files and their twins.
+	hostFiles listing         // the host's files at the download, updated by this copy's uploads
 }
 
 // newCopy returns a Copy without a record. The caller must close it.
@@ -92,18 +92,20 @@ func (c *Copy) Packages() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.record)), func(name string) bool { return !isPackage(name) || twins[name] })
 }
 
-// IsStandIn reports whether name is a package that [DownloadIndexes] has left out, and that [Copy.Fetch]
-// has not fetched. The answer does not depend on what the caller has written to the file.
+// IsStandIn reports whether name is a package that [DownloadIndexes] has left out, and that
+// [Copy.Fetch] has not fetched. The result does not depend on what the caller has written
+// to the file.
 func (c *Copy) IsStandIn(name string) bool { return c.standIns[name] }
 
 // path returns the local path of the file name.
 func (c *Copy) path(name string) string { return filepath.Join(c.Dir, name) }
 
-// lacksMarker reports whether the directory should have the marker, and does not. A branch has no Cache-Control.
+// lacksMarker reports whether c is the copy of a bucket, and does not have the file
+// [markerName]. A branch has no Cache-Control, and needs no marker.
 func (c *Copy) lacksMarker() bool { return !c.address.IsBranch() && !osfile.Exists(c.path(markerName)) }
 
-// loadRecord reads the record of a copy from Open. It refuses a directory that is no copy of this host. Any
-// directory may fill an empty host.
+// loadRecord sets c.record for a copy from [Open], unless it is already set. It fails if
+// the directory was not downloaded from this host. An empty host accepts any directory.
 func (c *Copy) loadRecord(ctx context.Context) error {
 	if c.record != nil {
 		return nil

@@ -18,8 +18,8 @@ const (
 	directoryMode = 0o755
 )
 
-// createFile creates or replaces the file name below root, and creates its directories. It does not wait
-// for the disk, because a download that was interrupted is not used.
+// createFile creates or replaces the file name below root, and creates its directories. It
+// does not sync the file, because an interrupted download is never used.
 func createFile(root *os.Root, name string, content io.Reader) error {
 	if err := root.MkdirAll(path.Dir(name), directoryMode); err != nil {
 		return err

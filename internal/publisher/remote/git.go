@@ -42,7 +42,8 @@ type clone struct {
 	isComplete bool
 }
 
-// run runs git in the clone. Git asks for passwords only if a person is at the terminal.
+// run runs git in the clone. Git prompts for passwords only if standard input is a
+// terminal.
 func (c clone) run(ctx context.Context, stdin io.Reader, stdout io.Writer, args ...string) error {
 	tool := process.Tool{
 		Program: c.git,
@@ -178,9 +179,10 @@ func splitBlobs(batch *bufio.Reader, count int, use func(i int, content io.Reade
 // draftRef names the commit that writeDraft has written last.
 const draftRef = "refs/draft"
 
-// writeDraft stores a commit under draftRef that has the tree of parent with a change. The change's names are
-// paths in that tree. parent may be "". Unlike git add and git write-tree, git fast-import needs none
-// of the blobs that stay.
+// writeDraft applies edit to the tree of the commit parent, which may be "", and stores the
+// result as a commit under draftRef. The names in edit are paths in that tree. It uses git
+// fast-import because, unlike git add and git write-tree, that does not need the unchanged
+// blobs.
 func (c clone) writeDraft(ctx context.Context, parent string, edit change) error {
 	reader, writer := io.Pipe()
 	written := make(chan error, 1)

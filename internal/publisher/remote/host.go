@@ -28,7 +28,7 @@ type host interface {
 	list(ctx context.Context) (listing, error)
 	// get copies the named files into the directory dir. It skips the files that the host lacks.
 	get(ctx context.Context, names []string, dir string) error
-	// apply uploads the files of a change, whatever the host has under their names, and then deletes the others.
+	// apply uploads c.files, overwriting existing files, and then deletes c.deleted.
 	apply(ctx context.Context, c change) error
 	// probe writes to the host without changing any file that clients get.
 	probe(ctx context.Context) error

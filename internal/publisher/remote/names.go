@@ -17,7 +17,8 @@ const (
 	// maxListing is the greatest size of a host's list of names, and of a record, in bytes.
 	maxListing = 256 << 20
 
-	// markerName is the file in a bucket that says that the other files were uploaded with Cache-Control.
+	// markerName is the marker: a file whose presence in a bucket shows that the other
+	// files were uploaded with Cache-Control.
 	markerName = ".reprosign-upload.txt"
 	markerText = "The files of this repository were uploaded with Cache-Control.\n"
 
@@ -55,7 +56,8 @@ func isIndex(name string) bool { return indexName.MatchString(name) }
 // isSigned reports whether name is an index, or the signature or the evidence of an index.
 func isSigned(name string) bool { return signedName.MatchString(name) }
 
-// isPage reports whether name belongs to the admins' pages. A job sends such a file only if it has changed it.
+// isPage reports whether name is one of the web pages that the admins upload, such as the
+// installation page. A job uploads such a file only if it has changed it.
 func isPage(name string) bool { return name == "index.html" || strings.HasPrefix(name, "install/") }
 
 func isPackage(name string) bool {

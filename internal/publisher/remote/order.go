@@ -2,11 +2,11 @@ package remote
 
 import "regexp"
 
-// A step is a group of files that a bucket gets together.
+// A step is a group of files that are uploaded to a bucket together.
 type step int
 
-// The steps, in the order of an upload. Each file arrives before the files that lead clients to it. So no
-// client asks for a file too early, and no cache remembers that the file was missing.
+// The steps, in the order of an upload. Each file is uploaded before the files that refer
+// to it, so no client requests a file too early, and no cache stores that it was missing.
 const (
 	stepLists step = iota // lists whose names contain their digests
 	stepPackages
@@ -22,8 +22,8 @@ const (
 	stepCount
 )
 
-// stepRules assigns the files that are no packages to their steps. The first rule that matches applies.
-// The patterns see each name with a slash before it.
+// stepRules assigns each file that is not a package to its step. The first rule that
+// matches applies. The patterns are matched against the name with a leading slash.
 var stepRules = []struct {
 	pattern *regexp.Regexp
 	step    step

@@ -44,7 +44,7 @@ func findTool(name string) (string, error) {
 
 // toolError is a failure of git or rclone.
 type toolError struct {
-	messages string // what the tool has printed, which includes the host's own words
+	messages string // the tool's standard error, which includes the host's messages
 	cause    error
 }
 

@@ -16,7 +16,7 @@ import (
 // Summary counts the files that an upload has sent and deleted. A twin counts as a file.
 type Summary struct{ Uploaded, Deleted int }
 
-// localFile is the content that the host should have under some name.
+// localFile is a file in the copy's directory whose content the host should have.
 type localFile struct {
 	name   string // in the directory; it differs from the name on the host for a twin
 	digest attest.Digest
@@ -37,7 +37,8 @@ func (c *Copy) addFile(files localFiles, name string) error {
 	return nil
 }
 
-// dropUnchanged deletes from files what the host certainly has.
+// dropUnchanged deletes from files the entries that the record confirms, because the host
+// already has them.
 func (c *Copy) dropUnchanged(files localFiles) {
 	maps.DeleteFunc(files, func(name string, f localFile) bool { return c.record.confirms(name, f.digest) })
 }
@@ -88,8 +89,8 @@ func (c *Copy) Upload(ctx context.Context) (Summary, error) {
 	return Summary{Uploaded: len(changed), Deleted: len(deleted)}, nil
 }
 
-// compare compares the directory's files, which have these names, with the record. It returns the files to
-// upload, and the sorted names to delete.
+// compare compares the directory's files, which are listed in names, with the record. It
+// returns the files to upload, and the sorted names to delete.
 func (c *Copy) compare(names []string) (changed localFiles, deleted []string, _ error) {
 	changed = localFiles{}
 	for _, name := range names {
@@ -121,7 +122,7 @@ func (c *Copy) checkChange(changed localFiles, deleted []string) error {
 		return nil
 	}
 	for _, f := range changed {
-		// The missing twin of an unchanged package passes.
+		// An unchanged package is allowed, because its twin may be missing on the host.
 		if isPackage(f.name) && !c.record.confirms(f.name, f.digest) {
 			return fmt.Errorf("refusing to upload %s to %s, because it was not checked against an index", f.name, c.address)
 		}
@@ -174,7 +175,9 @@ func (c *Copy) checkBranch(ctx context.Context, deleted []string) error {
 	return nil
 }
 
-// write applies a change to the host, and keeps the record true at every moment.
+// write uploads files and removes deleted on the host. It updates the record before and
+// after, so that the record is correct even after an interruption. subject is the commit
+// message for a branch.
 func (c *Copy) write(ctx context.Context, subject string, files localFiles, deleted []string) error {
 	if len(files) == 0 && len(deleted) == 0 {
 		return nil

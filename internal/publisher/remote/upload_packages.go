@@ -74,8 +74,9 @@ func (c *Copy) addIfNew(files localFiles, name string, listed attest.Digest) err
 	return nil
 }
 
-// dropStored deletes from files what another job has uploaded since the download. It returns ErrChanged if that
-// job has uploaded other content.
+// dropStored deletes from files the entries that the host already has with the same
+// content, and records them. It returns [ErrChanged] if another job has uploaded different
+// content under one of the names.
 func (c *Copy) dropStored(ctx context.Context, files localFiles) error {
 	current, err := c.digestsOnHost(ctx, slices.Sorted(maps.Keys(files)))
 	if err != nil {
