@@ -66,7 +66,7 @@ func (h *Hook) Aptly(ctx context.Context, staging, published, distribution strin
 	}
 	date := nextSecond(filepath.Join(a.served, "Release"))
 	return p.change(ctx, func(dir string) error {
-		if err := errors.Join(a.copyIndex(dir, date), a.keepPackages(dir)); err != nil {
+		if err := errors.Join(a.copyIndex(dir, date), a.stagePackages(dir)); err != nil {
 			return fmt.Errorf("copying %s: %w", a.staged, err)
 		}
 		if err := h.redate(ctx, filepath.Join(dir, "Release"), date); err != nil {
@@ -79,7 +79,7 @@ func (h *Hook) Aptly(ctx context.Context, staging, published, distribution strin
 		if err := osfile.IgnoreMissing(copyFile(filepath.Join(a.served, releaseEvidence), filepath.Join(dir, releaseEvidence))); err != nil {
 			return err
 		}
-		return h.await(ctx, date)
+		return h.sleepUntil(ctx, date)
 	})
 }
 

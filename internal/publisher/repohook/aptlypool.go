@@ -18,9 +18,9 @@ import (
 // aptly may delete them from its own pool before an interrupted call is finished.
 const newPackages = ".packages"
 
-// keepPackages links the files that the version in dir lists, and that are not published yet,
+// stagePackages links the files that the version in dir lists, and that are not published yet,
 // into that version. Other files in aptly's pool may belong to an index that was refused.
-func (a *aptly) keepPackages(dir string) error {
+func (a *aptly) stagePackages(dir string) error {
 	listed, err := listedFiles(dir)
 	if err != nil {
 		return err

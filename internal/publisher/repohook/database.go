@@ -91,8 +91,8 @@ func (r *pacman) writeDatabase(ctx context.Context, to, kind string, all entries
 			if err := d.addFileLists(plain); err != nil {
 				return err
 			}
-			if len(d.left) > 0 {
-				r.Warn("%s has no file lists of %d packages; add these again to complete it", r.file(kind), len(d.left))
+			if len(d.remaining) > 0 {
+				r.Warn("%s has no file lists of %d packages; add these again to complete it", r.file(kind), len(d.remaining))
 			}
 		}
 		return d.finish(kind)
@@ -130,27 +130,27 @@ func writeFile(path string, write func(io.Writer) error) error {
 
 // database is an archive that is being written.
 type database struct {
-	archive *tar.Writer
-	date    time.Time
-	left    entries // not written yet
+	archive   *tar.Writer
+	date      time.Time
+	remaining entries // not written yet
 }
 
 // addFileLists writes the entries that have a file list in another archive. The signer wants
 // the same packages in both databases, which repo-add does not ensure.
 func (d database) addFileLists(from string) error {
 	return eachMember(from, func(entry, file string, size int64, content io.Reader) error {
-		if _, listed := d.left[entry]; !listed || file != "files" {
+		if _, listed := d.remaining[entry]; !listed || file != "files" {
 			return nil
 		}
-		return errors.Join(d.describe(entry), d.add(entry+"/files", size, content))
+		return errors.Join(d.writeDesc(entry), d.add(entry+"/files", size, content))
 	})
 }
 
 // finish writes the entries that are left, and the end of the archive.
 func (d database) finish(kind string) error {
 	const noFiles = "%FILES%\n"
-	for _, entry := range slices.Sorted(maps.Keys(d.left)) {
-		err := d.describe(entry)
+	for _, entry := range slices.Sorted(maps.Keys(d.remaining)) {
+		err := d.writeDesc(entry)
 		if err == nil && kind == filesKind {
 			err = d.add(entry+"/files", int64(len(noFiles)), strings.NewReader(noFiles))
 		}
@@ -165,9 +165,9 @@ func (d database) finish(kind string) error {
 // not need the header of a directory.
 const maxDirectory = 99
 
-func (d database) describe(entry string) error {
-	text := d.left[entry]
-	delete(d.left, entry)
+func (d database) writeDesc(entry string) error {
+	text := d.remaining[entry]
+	delete(d.remaining, entry)
 	if len(entry) <= maxDirectory {
 		if err := d.archive.WriteHeader(&tar.Header{Format: tar.FormatUSTAR, Typeflag: tar.TypeDir, Name: entry + "/", Mode: 0o755, ModTime: d.date}); err != nil {
 			return err

@@ -17,29 +17,29 @@ import (
 const maxAhead = 5 * time.Minute
 
 // nextSecond returns the time for a new index: the next whole second that is also later than
-// the served index. No index is requested before its time (see [Hook.await]). So the result is
+// the served index. No index is requested before its time (see [Hook.sleepUntil]). So the result is
 // later than the time of every earlier request, also of one that left no trace here.
 //
 // The signer wants a later Date or other bytes, and HTTP compares times in whole seconds.
 func nextSecond(served string) time.Time {
 	now := time.Now()
 	latest := now
-	respect := func(at time.Time) {
+	consider := func(at time.Time) {
 		if at.After(latest) && at.Before(now.Add(maxAhead)) {
 			latest = at
 		}
 	}
 	if info, err := os.Stat(served); err == nil {
-		respect(info.ModTime())
+		consider(info.ModTime())
 	}
 	if release, err := readRelease(served); err == nil {
-		respect(release.Date)
+		consider(release.Date)
 	}
 	return latest.UTC().Truncate(time.Second).Add(time.Second)
 }
 
-// await waits until the time of an index has come.
-func (h *Hook) await(ctx context.Context, date time.Time) error {
+// sleepUntil waits until the time of an index has come.
+func (h *Hook) sleepUntil(ctx context.Context, date time.Time) error {
 	if time.Until(date) > 2*time.Second {
 		h.Warn("waiting until %s, because the served index is dated in the future", date.Format(time.RFC3339))
 	}

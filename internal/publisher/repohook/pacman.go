@@ -81,7 +81,7 @@ func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
 		if err := h.Signer.UpdatePackages(ctx, filepath.Join(dir, p.index), r.dir); err != nil {
 			return err
 		}
-		return h.await(ctx, date)
+		return h.sleepUntil(ctx, date)
 	})
 }
 
@@ -193,8 +193,8 @@ func readNote(path string) []string {
 	return strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' })
 }
 
-// names returns what clients may ask for, each with the file of a version that answers.
-func (r *pacman) names() map[string]string {
+// publicNames returns what clients may ask for, each with the file of a version that answers.
+func (r *pacman) publicNames() map[string]string {
 	names := map[string]string{}
 	for _, kind := range kinds {
 		file := r.file(kind)
@@ -213,7 +213,7 @@ func (r *pacman) publish(dir string) error {
 	if err != nil {
 		return err
 	}
-	for name, file := range r.names() {
+	for name, file := range r.publicNames() {
 		if err := touch(date.ModTime(), filepath.Join(dir, file)); err != nil {
 			return err
 		}
@@ -227,7 +227,7 @@ func (r *pacman) publish(dir string) error {
 	if err := r.adopt(); err != nil {
 		return err
 	}
-	return r.versions.promote(func() error { return r.tidy(dir) })
+	return r.versions.promote(func() error { return r.removeObsolete(dir) })
 }
 
 // repairModes lets the web server read the version in dir, and the packages that it lists.
@@ -246,7 +246,7 @@ func (r *pacman) repairModes(dir string) {
 func (r *pacman) adopt() error {
 	target := func(name string) string { return filepath.Join("."+r.name, current, name) }
 	var unlinked []string
-	for name := range r.names() {
+	for name := range r.publicNames() {
 		if to, _ := os.Readlink(filepath.Join(r.dir, name)); to != target(name) {
 			unlinked = append(unlinked, name)
 		}
@@ -258,7 +258,7 @@ func (r *pacman) adopt() error {
 	if err != nil {
 		return err
 	}
-	for name := range r.names() {
+	for name := range r.publicNames() {
 		if err := osfile.IgnoreMissing(linkFile(filepath.Join(r.dir, name), filepath.Join(dir, name))); err != nil {
 			return err
 		}
@@ -274,9 +274,9 @@ func (r *pacman) adopt() error {
 	return nil
 }
 
-// tidy deletes what the published version in dir has made obsolete: package files, if the call
+// removeObsolete deletes what the published version in dir has made obsolete: package files, if the call
 // asked for that, and links that lead nowhere.
-func (r *pacman) tidy(dir string) error {
+func (r *pacman) removeObsolete(dir string) error {
 	var obsolete []string
 	for _, file := range readNote(filepath.Join(dir, obsoleteNote)) {
 		file = filepath.Join(r.dir, filepath.Base(file))

@@ -42,7 +42,7 @@ func (h *Hook) signForReprepro(ctx context.Context, release, root string, output
 	if err := h.redate(ctx, release, date); err != nil {
 		return err
 	}
-	if err := h.await(ctx, date); err != nil {
+	if err := h.sleepUntil(ctx, date); err != nil {
 		return err
 	}
 	if err := h.Signer.Sign(ctx, release, root); err != nil {

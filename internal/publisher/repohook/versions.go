@@ -23,9 +23,9 @@ import (
 type versions string
 
 const (
-	current     = "current"
-	pending     = "pending"
-	versionName = 8 // characters
+	current           = "current"
+	pending           = "pending"
+	versionNameLength = 8 // characters
 )
 
 func (v versions) path(names ...string) string {
@@ -34,14 +34,14 @@ func (v versions) path(names ...string) string {
 
 // has reports whether a path leads to one of the versions.
 func (v versions) has(path string) bool {
-	own, missing := os.Stat(string(v))
+	own, statErr := os.Stat(string(v))
 	parent, err := os.Stat(path + "/..") // filepath.Join would not follow the link
-	return missing == nil && err == nil && os.SameFile(own, parent)
+	return statErr == nil && err == nil && os.SameFile(own, parent)
 }
 
 // create makes the directory of a new version.
 func (v versions) create() (string, error) {
-	dir := v.path(rand.Text()[:versionName])
+	dir := v.path(rand.Text()[:versionNameLength])
 	if err := webfile.MakeDirectory(dir); err != nil {
 		return "", err
 	}
@@ -63,7 +63,7 @@ func (v versions) restoreLinks() error {
 		if !info.IsDir() {
 			return failure.Advise(fmt.Errorf("%s is neither a symbolic link nor a directory", v.path(link)), "delete it, and run the hook again")
 		}
-		name := rand.Text()[:versionName]
+		name := rand.Text()[:versionNameLength]
 		if err := os.Rename(v.path(link), v.path(name)); err != nil {
 			return err
 		}
@@ -109,7 +109,7 @@ func (v versions) promote(serve func() error) error {
 	}
 	entries, err := os.ReadDir(string(v))
 	for _, e := range entries {
-		if name := e.Name(); e.IsDir() && len(name) == versionName && name != now && name != before {
+		if name := e.Name(); e.IsDir() && len(name) == versionNameLength && name != now && name != before {
 			err = errors.Join(err, os.RemoveAll(v.path(name)))
 		}
 	}
@@ -143,7 +143,7 @@ func (p publication) resume(ctx context.Context) error {
 	if _, err := p.Signer.Find(ctx, filepath.Join(dir, p.index)); err != nil {
 		return failure.Advise(err, "to cancel the interrupted call instead, delete %s", p.versions.path(pending))
 	}
-	err = p.settle(ctx, dir, p.Signer.Resume)
+	err = p.signAndPublish(ctx, dir, p.Signer.Resume)
 	if errors.Is(err, publisher.ErrRefused) {
 		p.Warn("the interrupted call is cancelled: %v", err)
 		return nil
@@ -164,12 +164,12 @@ func (p publication) change(ctx context.Context, write func(dir string) error) e
 	if err != nil {
 		return errors.Join(err, p.versions.discard(dir))
 	}
-	return p.settle(ctx, dir, p.Signer.Sign)
+	return p.signAndPublish(ctx, dir, p.Signer.Sign)
 }
 
-// settle publishes the pending version if it is signed, and deletes it if it is refused.
+// signAndPublish publishes the pending version if it is signed, and deletes it if it is refused.
 // Otherwise it stays for the next call.
-func (p publication) settle(ctx context.Context, dir string, sign func(ctx context.Context, index, root string) error) error {
+func (p publication) signAndPublish(ctx context.Context, dir string, sign func(ctx context.Context, index, root string) error) error {
 	switch err := sign(ctx, filepath.Join(dir, p.index), p.root); {
 	case errors.Is(err, publisher.ErrRefused):
 		return failure.Advise(errors.Join(err, p.versions.discard(dir)), "clients still get the old index")
