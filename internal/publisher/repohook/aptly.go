@@ -20,17 +20,18 @@ import (
 	"github.com/reprosign/reprosign/internal/base/webfile"
 )
 
-// aptly is a distribution that aptly wrote below staging, and that clients get below published.
-// There, dists/NAME is a symbolic link to the current one of its versions in dists/.NAME.
+// aptly is one distribution that aptly has written below the directory staging, and that
+// the hook publishes below the directory published. There, dists/NAME is a symlink to the
+// current version in dists/.NAME (see [versions]).
 type aptly struct {
 	staging, published string
-	staged, served     string // the directories of the distribution
+	staged, served     string // dists/NAME below staging, and below published
 	versions           versions
 	warn               webfile.Warn
 }
 
-// Aptly has a distribution signed that aptly published below staging, and publishes it with its
-// packages below published. Both are directories that contain dists and pool.
+// Aptly gets a distribution signed that aptly has published below staging, and publishes it
+// with its packages below published. Both are directories that contain dists and pool.
 func (h *Hook) Aptly(ctx context.Context, staging, published, distribution string) (err error) {
 	a, err := openAptly(staging, published, distribution)
 	if err != nil {
@@ -44,7 +45,7 @@ func (h *Hook) Aptly(ctx context.Context, staging, published, distribution strin
 			return err
 		}
 	}
-	// Distributions share the pool, and one may lie inside another.
+	// One lock covers all distributions, because they share the pool and may be nested.
 	unlock, err := h.lock(ctx, filepath.Join(a.published, ".aptly-sign.lock"))
 	if err != nil {
 		return err
@@ -75,7 +76,8 @@ func (h *Hook) Aptly(ctx context.Context, staging, published, distribution strin
 		if err := touch(date, filepath.Join(dir, "Release")); err != nil {
 			return err
 		}
-		// The old evidence shows whether the log still has the served index, until the new one replaces it.
+		// Copy the old evidence, which lets the publisher detect that the log has lost the
+		// served index. Signing replaces it.
 		if err := osfile.IgnoreMissing(copyFile(filepath.Join(a.served, releaseEvidence), filepath.Join(dir, releaseEvidence))); err != nil {
 			return err
 		}
@@ -120,8 +122,8 @@ func versionsBelow(published, distribution string) versions {
 	return versions(filepath.Join(published, "dists", "."+url.PathEscape(distribution)))
 }
 
-// isDistribution tells a distribution inside another one, such as stable/updates, from a
-// component. The Release files of components have no Date.
+// isDistribution reports whether dir is a distribution, such as the nested stable/updates,
+// and not a component. The Release files of components have no Date.
 func isDistribution(dir string) bool {
 	release, err := readRelease(filepath.Join(dir, "Release"))
 	return err == nil && !release.Date.IsZero()
@@ -129,7 +131,8 @@ func isDistribution(dir string) bool {
 
 func isByHash(name string) bool { return strings.Contains("/"+name, "/by-hash/") }
 
-// copyIndex copies what aptly wrote of the distribution into dir, and gives it the date.
+// copyIndex copies the staged distribution into dir, without its signatures and nested
+// distributions. It sets the modification time of the files to date.
 func (a *aptly) copyIndex(dir string, date time.Time) error {
 	return walk(a.staged, func(name string, e fs.DirEntry) error {
 		from := filepath.Join(a.staged, name)
@@ -139,7 +142,7 @@ func (a *aptly) copyIndex(dir string, date time.Time) error {
 			return fs.SkipDir
 		case e.IsDir(), slices.Contains([]string{inRelease, releaseGPG, releaseEvidence}, name):
 			return nil
-		case isByHash(name) && !e.Type().IsRegular(): // aptly's own notes of what is newest
+		case isByHash(name) && !e.Type().IsRegular(): // aptly's symlinks to the newest lists
 			return nil
 		}
 		return errors.Join(copyFile(from, to), touch(date, to))
@@ -167,8 +170,8 @@ func (a *aptly) publish(dir string) error {
 	return a.versions.promote(a.link)
 }
 
-// carryOver adds to the version in dir what clients still need of the served one: the lists
-// that its Release file names, by their hashes, and the distributions inside it.
+// carryOver adds to the version in dir the files of the served version that clients still
+// need: the by-hash lists that its Release file names, and the nested distributions.
 func (a *aptly) carryOver(dir string) error {
 	release, err := os.ReadFile(filepath.Join(a.served, "Release"))
 	if osfile.IgnoreMissing(err) != nil {
@@ -194,7 +197,7 @@ func (a *aptly) carryOver(dir string) error {
 	})
 }
 
-// copyLink makes a symbolic link that leads where another one does.
+// copyLink creates a relative symlink at to, with the same target as the symlink from.
 func copyLink(from, to string) error {
 	target, err := os.Readlink(from)
 	if err != nil {
@@ -213,8 +216,8 @@ func copyLink(from, to string) error {
 	return durable.ReplaceLink(to, target)
 }
 
-// relativeTo returns what a symbolic link must say to lead to target, and makes the link's
-// directory. A relative link stays right in a mirror.
+// relativeTo returns the path of target relative to the directory of link, and creates that
+// directory. A relative symlink stays valid in a mirror.
 func relativeTo(link, target string) (string, error) {
 	if err := webfile.MakeDirectory(filepath.Dir(link)); err != nil {
 		return "", err
@@ -230,7 +233,7 @@ func relativeTo(link, target string) (string, error) {
 	return filepath.Rel(from, filepath.Join(to, filepath.Base(target)))
 }
 
-// link makes the served directory a link to the current version.
+// link makes a.served a symlink to the current version.
 func (a *aptly) link() error {
 	target, err := relativeTo(a.served, a.versions.path(current))
 	if err != nil {
@@ -239,8 +242,8 @@ func (a *aptly) link() error {
 	if info, err := os.Lstat(a.served); err != nil || !info.IsDir() {
 		return durable.ReplaceLink(a.served, target)
 	}
-	// No rename replaces a directory by a link, but Linux can exchange the two. The directory
-	// stays, because the operator may have put files into it.
+	// rename cannot replace a directory with a symlink, but Linux can exchange the two. The
+	// old directory is kept, because the operator may have put files into it.
 	before := a.versions.path("before-" + time.Now().UTC().Format("20060102-150405"))
 	if err := durable.ReplaceLink(before, target); err != nil {
 		return err
@@ -248,7 +251,7 @@ func (a *aptly) link() error {
 	if unix.Renameat2(unix.AT_FDCWD, before, unix.AT_FDCWD, a.served, unix.RENAME_EXCHANGE) == nil {
 		return durable.SyncDirectory(filepath.Dir(a.served))
 	}
-	// NFS cannot. There the distribution is missing for a moment.
+	// NFS does not support the exchange. There the distribution is missing for a moment.
 	if err := errors.Join(os.Remove(before), os.Rename(a.served, before)); err != nil {
 		return err
 	}

@@ -18,14 +18,15 @@ import (
 // aptly may delete them from its own pool before an interrupted call is finished.
 const newPackages = ".packages"
 
-// stagePackages links the files that the version in dir lists, and that are not published yet,
-// into that version. Other files in aptly's pool may belong to an index that was refused.
+// stagePackages links the package files that the version in dir lists, and that are not
+// published yet, into its directory [newPackages]. It ignores the other files in aptly's
+// pool, which may belong to a refused index.
 func (a *aptly) stagePackages(dir string) error {
 	listed, err := listedFiles(dir)
 	if err != nil {
 		return err
 	}
-	served, _ := listedFiles(a.served) // it only saves comparing files
+	served, _ := listedFiles(a.served) // only an optimization that avoids comparing files
 	for name, checksum := range listed {
 		if !filepath.IsLocal(name) {
 			return fmt.Errorf("the file %q is outside the repository", name)
@@ -57,8 +58,9 @@ func (a *aptly) publishPackages(dir string) error {
 	return os.RemoveAll(kept)
 }
 
-// listedFiles returns the files of the binary and source packages in a distribution, each with
-// a checksum. aptly always writes the plain form of a list.
+// listedFiles returns the checksums of the binary and source package files that the
+// distribution in dir lists, by path. It reads the uncompressed lists, which aptly always
+// writes.
 func listedFiles(dir string) (map[string]string, error) {
 	release, err := readRelease(filepath.Join(dir, "Release"))
 	if err != nil {

@@ -21,17 +21,20 @@ import (
 	"github.com/reprosign/reprosign/internal/base/webfile"
 )
 
-// entries are the descriptions of the packages in a database, by their directories.
+// entries maps the directory of each package in a pacman database to the text of its
+// description.
 type entries map[string]string
 
 var (
-	// pacman does not check the digest of a package whose entry has a signature, so the signer
-	// refuses such entries. Without it, pacman fetches the signature beside the package.
+	// signatureField matches a signature that is embedded in an entry. pacman does not
+	// check the digest of such a package, so the signer refuses these entries. Without the
+	// field, pacman downloads the signature beside the package.
 	signatureField = regexp.MustCompile(`(?m)^%PGPSIG%\n(.+\n)*\n?`)
 	filenameField  = regexp.MustCompile(`(?m)^%FILENAME%\n(.+)$`)
 )
 
-// readEntries reads a database that is a plain archive. One that does not exist is empty.
+// readEntries reads the entries of an uncompressed database, and strips their embedded
+// signatures. A missing database is empty.
 func readEntries(database string) (entries, error) {
 	all := entries{}
 	err := eachMember(database, func(entry, file string, _ int64, content io.Reader) error {
@@ -56,6 +59,8 @@ func (e entries) files() map[string]bool {
 	return files
 }
 
+// eachMember calls visit for each regular file in the uncompressed tar archive database,
+// with its directory as entry and its base name as file. A missing archive is empty.
 func eachMember(database string, visit func(entry, file string, size int64, content io.Reader) error) error {
 	f, err := os.Open(database)
 	if err != nil {
@@ -77,9 +82,13 @@ func eachMember(database string, visit func(entry, file string, size int64, cont
 	}
 }
 
-// writeDatabase writes a database of one kind with these entries. File lists come from the plain
-// archive that the tool wrote. Every member has the date: the signer does not sign the same
-// bytes again after others, and a repository must be able to return to an earlier state.
+// writeDatabase writes a database of the given kind with the entries all to the path to.
+// For a files database it takes the file lists from plain, the uncompressed archive that
+// the tool wrote.
+//
+// Every member gets date as its time, which makes each version unique. The signer does not
+// sign the same bytes again after another index, but a repository must be able to return to
+// an earlier state.
 func (r *pacman) writeDatabase(ctx context.Context, to, kind string, all entries, plain string, date time.Time) error {
 	if len(all) == 0 {
 		return errors.Join(writeFile(to, func(w io.Writer) error { return writeEmpty(w, date) }), touch(date, to))
@@ -100,7 +109,7 @@ func (r *pacman) writeDatabase(ctx context.Context, to, kind string, all entries
 	if err != nil {
 		return err
 	}
-	// bsdtar knows every ending that repo-add does.
+	// bsdtar supports every compression suffix that repo-add does.
 	if err := r.run(ctx, "bsdtar", "--format", "ustar", "-caf", to, "@"+dated); err != nil {
 		return err
 	}
@@ -111,8 +120,9 @@ func (r *pacman) writeDatabase(ctx context.Context, to, kind string, all entries
 	return errors.Join(f.Sync(), f.Close(), touch(date, to))
 }
 
-// writeEmpty writes a database without packages. repo-add would refuse any member in it, so the
-// date is in a gzip header, whatever the ending is. All readers go by the content.
+// writeEmpty writes a database without packages. repo-add would reject any member in it, so
+// the date goes into a gzip header. That works for any file name suffix, because all
+// readers detect the format from the content.
 func writeEmpty(w io.Writer, date time.Time) error {
 	z := gzip.NewWriter(w)
 	z.ModTime = date
@@ -128,15 +138,16 @@ func writeFile(path string, write func(io.Writer) error) error {
 	return file.Write()
 }
 
-// database is an archive that is being written.
+// database writes the tar archive of a pacman database.
 type database struct {
 	archive   *tar.Writer
 	date      time.Time
 	remaining entries // not written yet
 }
 
-// addFileLists writes the entries that have a file list in another archive. The signer wants
-// the same packages in both databases, which repo-add does not ensure.
+// addFileLists writes each remaining entry for which the archive from has a file list,
+// together with that list. It skips other file lists, because the signer requires the same
+// packages in both databases, which repo-add does not ensure.
 func (d database) addFileLists(from string) error {
 	return eachMember(from, func(entry, file string, size int64, content io.Reader) error {
 		if _, listed := d.remaining[entry]; !listed || file != "files" {
@@ -146,7 +157,8 @@ func (d database) addFileLists(from string) error {
 	})
 }
 
-// finish writes the entries that are left, and the end of the archive.
+// finish writes the remaining entries, with empty file lists if kind is filesKind, and
+// closes the archive.
 func (d database) finish(kind string) error {
 	const noFiles = "%FILES%\n"
 	for _, entry := range slices.Sorted(maps.Keys(d.remaining)) {
@@ -161,8 +173,8 @@ func (d database) finish(kind string) error {
 	return d.archive.Close()
 }
 
-// maxDirectory is the longest name of a directory that fits into a ustar header. Readers do
-// not need the header of a directory.
+// maxDirectory is the length of the longest directory name that fits into a ustar header. A
+// longer directory gets no header, which readers do not need.
 const maxDirectory = 99
 
 func (d database) writeDesc(entry string) error {

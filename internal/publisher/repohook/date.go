@@ -12,15 +12,18 @@ import (
 	"github.com/reprosign/reprosign/internal/base/webfile"
 )
 
-// maxAhead is how far in the future a time of the served index is still respected. The signer
-// accepts no Date that is further ahead, so such a time comes from a wrong clock.
+// maxAhead is how far in the future the time of the served index may be and still count.
+// The signer accepts no Date that is further ahead, so such a time comes from a wrong
+// clock.
 const maxAhead = 5 * time.Minute
 
-// nextSecond returns the time for a new index: the next whole second that is also later than
-// the served index. No index is requested before its time (see [Hook.sleepUntil]). So the result is
-// later than the time of every earlier request, also of one that left no trace here.
+// nextSecond returns the time for a new index: the next whole second after both the current
+// time and the time of the index file served. No index is requested before its time (see
+// [Hook.sleepUntil]), so the result is also later than the time of every earlier request,
+// even one that left no file here.
 //
-// The signer wants a later Date or other bytes, and HTTP compares times in whole seconds.
+// Each index needs its own second, because the signer requires a later Date or different
+// bytes, and HTTP compares times in whole seconds.
 func nextSecond(served string) time.Time {
 	now := time.Now()
 	latest := now
@@ -38,7 +41,8 @@ func nextSecond(served string) time.Time {
 	return latest.UTC().Truncate(time.Second).Add(time.Second)
 }
 
-// sleepUntil waits until the time of an index has come.
+// sleepUntil waits until date, the time of a new index. It warns if that takes more than
+// two seconds.
 func (h *Hook) sleepUntil(ctx context.Context, date time.Time) error {
 	if time.Until(date) > 2*time.Second {
 		h.Warn("waiting until %s, because the served index is dated in the future", date.Format(time.RFC3339))
@@ -67,8 +71,9 @@ var (
 	validUntilLine = regexp.MustCompile(`(?im)^Valid-Until:.*\n`)
 )
 
-// redate gives a Release file another Date. It stays valid for as long as the tool said, but
-// not longer than the policy allows: aptly has no setting for that.
+// redate sets the Date of the Release file at path to date, and adjusts Valid-Until. It
+// keeps the validity period that the tool has set, but limits it to the period that the
+// policy allows, because aptly has no setting for that.
 func (h *Hook) redate(ctx context.Context, path string, date time.Time) error {
 	validity, err := h.Signer.Find(ctx, path)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/webfile"
 )
 
-// Endings of the files that a [Signer] writes beside a database.
+// Suffixes of the files that a [Signer] writes beside a database.
 const (
 	signatureEnding = ".sig"
 	evidenceEnding  = ".evidence.json"
@@ -25,10 +25,11 @@ const (
 	releaseEvidence = inRelease + evidenceEnding
 )
 
-// copyFile copies a served file with its time, and makes the directory for it.
+// copyFile copies a file that will be served, and preserves its modification time. It
+// creates the directory of to.
 func copyFile(from, to string) error { return copyLimited(from, to, fs.ModePerm) }
 
-// copyLimited is copyFile, but gives the copy no permissions beyond limit.
+// copyLimited is like copyFile, but gives the copy no permissions beyond limit.
 func copyLimited(from, to string, limit fs.FileMode) error {
 	f, err := os.Open(from)
 	if err != nil {
@@ -54,8 +55,9 @@ func copyLimited(from, to string, limit fs.FileMode) error {
 	return os.Chtimes(to, time.Time{}, info.ModTime())
 }
 
-// linkFile is copyFile for a file that nobody changes. It makes a hard link where it can. Either way, a
-// closed file stays closed until [webfile.Repair] is told that it is served.
+// linkFile is like copyFile for a file that never changes, and makes a hard link if it can.
+// In both cases a file that others cannot read stays unreadable, until it is passed to
+// [webfile.Repair].
 func linkFile(from, to string) error {
 	from, err := filepath.EvalSymlinks(from)
 	if err != nil {
@@ -97,8 +99,8 @@ func walk(dir string, visit func(name string, e fs.DirEntry) error) error {
 	})
 }
 
-// touch sets the time of each file that exists. It leaves alone what is right already: the file may be
-// another user's.
+// touch sets the modification time of each existing file in paths to at. It skips a file
+// that already has this time, because that file may belong to another user.
 func touch(at time.Time, paths ...string) error {
 	for _, path := range paths {
 		info, err := os.Stat(path)

@@ -1,9 +1,9 @@
-// Package repohook has the indexes signed that reprepro, aptly and repo-add write, and publishes
-// them. Fill a [Hook] and call the method for the tool.
+// Package repohook gets the indexes that reprepro, aptly and repo-add write signed, and
+// publishes them. Fill in a [Hook] and call the method for the tool.
 //
-// Each index gets a second of its own, so a hook can be called at any
-// speed. An index that is refused changes nothing that clients get. One whose signing was
-// interrupted is finished or replaced by the next call.
+// Each index is dated with its own second, waiting if necessary, so a hook can be called at
+// any rate. A refused index changes nothing for clients. If signing is interrupted, the
+// next call finishes or replaces that index.
 package repohook
 
 import (
@@ -23,20 +23,23 @@ import (
 var (
 	// ErrUsage marks errors in the arguments of a hook.
 	ErrUsage = failure.Usagef("invalid arguments")
-	// ErrBusy says that another hook did not end in time.
+	// ErrBusy means that another hook still held the repository's lock at the timeout.
 	ErrBusy = errors.New("another hook is changing the repository")
 )
 
-// Signer has indexes signed. Each method takes the path of a Release file or of a database.
-// Only after an error that wraps publisher.ErrRefused is it certain that an index is not signed.
+// Signer gets indexes signed. Each method takes the path of a Release file or of a pacman
+// database. After an error the index may still get signed, unless the error wraps
+// [publisher.ErrRefused].
 type Signer interface {
-	// Find looks for the index in the policy, and requests nothing. It returns the longest
-	// validity that the policy allows, or zero if the index need not expire.
+	// Find looks the index up in the policy, without requesting a signature. It returns the
+	// longest validity that the policy allows, or zero if the index need not expire.
 	Find(ctx context.Context, index string) (validity time.Duration, err error)
-	// Sign writes signatures and evidence beside the index, as reprosign index sign does. root is the
-	// directory that clients get, see publisher.Index.Root; if it is empty, the index is in its usual place.
+	// Sign gets the index signed, and writes the signatures and the evidence beside it, as
+	// reprosign index sign does. root is the directory that is served to clients (see
+	// [publisher.Index].Root). If root is empty, it is derived from the path of the index.
 	Sign(ctx context.Context, index, root string) error
-	// Resume is Sign for an index that was requested before. It never waits for packages.
+	// Resume is like Sign, for an index that was requested before. It never waits for
+	// packages.
 	Resume(ctx context.Context, index, root string) error
 	// UpdatePackages updates the signatures beside the packages in dir that a database lists, see
 	// [publisher.Client.UpdatePackageSignatures].
@@ -45,21 +48,21 @@ type Signer interface {
 	Verify(ctx context.Context, database string) error
 }
 
-// Hook is what the hooks of all tools need.
+// Hook holds the settings that the hooks of all tools share.
 type Hook struct {
 	Signer Signer
 	// Timeout bounds the wait for another hook in the same repository.
 	Timeout time.Duration
 	// Stdout and Stderr get the output of the tools.
 	Stdout, Stderr io.Writer
-	// Warn tells the operator of something that does not stop the hook.
+	// Warn reports a problem that does not stop the hook.
 	Warn func(format string, args ...any)
-	// Unlisted, if set, gets each package file that leaves the index.
+	// Unlisted, if set, is called for each package file that leaves the index.
 	Unlisted func(file string)
 }
 
-// reportUnlisted tells which files of the served index the signed one lacks. Call it before the
-// signed index is published.
+// reportUnlisted calls h.Unlisted for each file that the index at served lists and the
+// index at signed does not. Call it before the signed index is published.
 func (h *Hook) reportUnlisted(served, signed string) {
 	if h.Unlisted == nil {
 		return
@@ -69,8 +72,9 @@ func (h *Hook) reportUnlisted(served, signed string) {
 	}
 }
 
-// lock waits until no other hook holds the file. The kernel frees the lock of a hook that is
-// killed. unlock deletes the file, so that a refusal leaves nothing behind.
+// lock acquires the lock file at path, and waits up to h.Timeout for another hook. The
+// kernel releases the lock of a hook that is killed. unlock deletes the file, so that a
+// refusal leaves nothing behind.
 func (h *Hook) lock(ctx context.Context, path string) (unlock func() error, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, h.Timeout, publisher.Pendingf("%w and holds %s", ErrBusy, path))
 	defer cancel()

@@ -27,14 +27,15 @@ const (
 
 var kinds = []string{packagesKind, filesKind}
 
-// Notes in a version, one name in each line. They let the next call finish an interrupted one.
+// Notes are files in a version's directory, with one name on each line. They let the next
+// call finish an interrupted call.
 const (
 	obsoleteNote = ".obsolete" // package files to delete once the version is published
 	removedNote  = ".removed"  // the arguments of repo-remove
 )
 
-// pacman is a change of a database. What clients ask for are symbolic links into the current
-// one of its versions in the directory .NAME.
+// pacman holds the state of one change to a pacman database. The files that clients
+// download are symlinks into the current version in the directory .NAME (see [versions]).
 type pacman struct {
 	*Hook
 	*pacmanCall
@@ -42,8 +43,9 @@ type pacman struct {
 	versions versions
 }
 
-// Pacman runs a command line of repo-add or repo-remove on a copy of the database, has the
-// result signed, and publishes it. Without packages it has the database signed as it is.
+// Pacman runs command, a command line of repo-add or repo-remove, on a copy of the
+// database. It gets the result signed, and publishes it. If command names no packages, the
+// database is signed with its current content.
 func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
 	call, err := parsePacmanCall(command)
 	if err != nil {
@@ -59,6 +61,8 @@ func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
 		return err
 	}
 	p := publication{h, filepath.Clean(r.dir), r.versions, r.file(packagesKind), r.served(packagesKind), r.publish}
+	// Detect a repeat of an interrupted repo-remove. If resume publishes that version,
+	// nothing is left to do.
 	repeated := r.removes() && len(r.packages) > 0 && slices.Equal(readNote(r.versions.path(pending, removedNote)), r.packages)
 	interrupted, _ := os.Readlink(r.versions.path(pending))
 	if err := p.resume(ctx); err != nil {
@@ -85,8 +89,9 @@ func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
 	})
 }
 
-// checkServed refuses a copy whose links were skipped. The hook would take it for a new repository,
-// and have a database signed that lacks all earlier packages.
+// checkServed returns an error if the repository was copied without its symlinks. The hook
+// would mistake such a copy for a new repository, and get a database signed that lacks all
+// earlier packages.
 func (r *pacman) checkServed() error {
 	database := r.served(packagesKind)
 	if osfile.Exists(database) || osfile.NameExists(r.versions.path(current)) || !r.versions.anyHas(r.file(packagesKind)+signatureEnding) {
@@ -99,14 +104,15 @@ func (r *pacman) checkServed() error {
 func (r *pacman) file(kind string) string   { return r.name + kind + r.ending }
 func (r *pacman) served(kind string) string { return filepath.Join(r.dir, r.file(kind)) }
 
-// write writes both new databases into dir.
+// write runs the tool on a copy of the served databases, and writes both new databases and
+// their notes into dir.
 func (r *pacman) write(ctx context.Context, dir string, date time.Time) (err error) {
 	work := filepath.Join(dir, "work")
 	if err := webfile.MakeDirectory(work); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
-	// With this ending the tool spends no time on compression.
+	// The suffix .tar keeps the tool from spending time on compression.
 	plain := func(kind string) string { return filepath.Join(work, r.name+kind+".tar") }
 	if err := r.verifyServed(ctx); err != nil {
 		return err
@@ -138,7 +144,8 @@ func (r *pacman) write(ctx context.Context, dir string, date time.Time) (err err
 			return fmt.Errorf("writing %s: %w", r.file(kind), err)
 		}
 	}
-	// The old evidence says which index this database is, until the new one replaces it.
+	// Copy the old evidence, which identifies the policy's index for this database. Signing
+	// replaces it.
 	evidence := r.file(packagesKind) + evidenceEnding
 	if err := osfile.IgnoreMissing(copyFile(filepath.Join(r.dir, evidence), filepath.Join(dir, evidence))); err != nil {
 		return err
@@ -150,8 +157,8 @@ func (r *pacman) run(ctx context.Context, program string, args ...string) error 
 	return process.Run(ctx, process.Streams{Stdout: r.Stdout, Stderr: r.Stderr}, program, args...)
 }
 
-// verifyServed does what the option --verify asks for. A database from before the first call
-// has no evidence, and gpg checks it as it would for the tool.
+// verifyServed verifies the served database if the call has the option --verify. A database
+// that predates the hook has no evidence, and is verified with gpg, as the tool would do.
 func (r *pacman) verifyServed(ctx context.Context) error {
 	switch database := r.served(packagesKind); {
 	case !r.verify || !osfile.Exists(database):
@@ -187,13 +194,14 @@ func (r *pacman) writeNotes(dir string, before, after entries) error {
 	return nil
 }
 
-// readNote returns no lines if there is no such note.
+// readNote returns the lines of the note at path, or none if it cannot be read.
 func readNote(path string) []string {
 	text, _ := os.ReadFile(path)
 	return strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' })
 }
 
-// publicNames returns what clients may ask for, each with the file of a version that answers.
+// publicNames maps each file name that clients may request to the name of the corresponding
+// file in a version.
 func (r *pacman) publicNames() map[string]string {
 	names := map[string]string{}
 	for _, kind := range kinds {
@@ -240,9 +248,9 @@ func (r *pacman) repairModes(dir string) {
 	webfile.Repair(r.dir, names, r.Warn)
 }
 
-// adopt turns everything that clients ask for into links to the current version, so that one
-// rename can replace all of it. Files that are served become a version first: each name keeps
-// its content throughout.
+// adopt turns all public names into symlinks into the current version, so that one rename
+// can switch them all. It first links the files that are served now into a new version, so
+// that no name changes its content meanwhile.
 func (r *pacman) adopt() error {
 	target := func(name string) string { return filepath.Join("."+r.name, current, name) }
 	var unlinked []string
@@ -274,8 +282,8 @@ func (r *pacman) adopt() error {
 	return nil
 }
 
-// removeObsolete deletes what the published version in dir has made obsolete: package files, if the call
-// asked for that, and links that lead nowhere.
+// removeObsolete deletes the files that the published version in dir has made obsolete: the
+// unlisted package files if the call had --remove, and the database's dangling symlinks.
 func (r *pacman) removeObsolete(dir string) error {
 	var obsolete []string
 	for _, file := range readNote(filepath.Join(dir, obsoleteNote)) {

@@ -10,7 +10,7 @@ import (
 // pacmanCall is a call of repo-add or repo-remove.
 type pacmanCall struct {
 	tool     string
-	options  []string // those that the tool gets
+	options  []string // the options that are passed on to the tool
 	packages []string
 	remove   bool // delete the files of packages that leave the database
 	verify   bool // check the signature of the old database
@@ -21,8 +21,8 @@ type pacmanCall struct {
 // databaseName splits a name as repo-add does, at the last ".db".
 var databaseName = regexp.MustCompile(`^(.+)\.db(\.tar(?:\.(?:gz|bz2|xz|zst|lrz|lzo|Z|lz4|lz))?)$`)
 
-// parsePacmanCall reads a command line as repo-add does: options may stand anywhere, and are
-// never joined.
+// parsePacmanCall parses command as repo-add does: options may appear anywhere, and short
+// options cannot be combined.
 func parsePacmanCall(command []string) (*pacmanCall, error) {
 	c := &pacmanCall{tool: command[0]}
 	var words []string

@@ -13,13 +13,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Reprepro signs a Release file for reprepro, which publishes it afterwards. outputs are the
-// paths for the inline and the detached signature; an empty one is not wanted. getenv reads the
-// variables that reprepro sets for hooks.
+// Reprepro gets the Release file at release signed for reprepro, which publishes it
+// afterwards. outputs are the paths for the inline and the detached signature; an empty
+// path discards that signature. getenv reads the variables that reprepro sets for hooks.
 //
-// Nothing is kept of an interrupted call. reprepro's database has the change, so the next
-// export of the changed list contains it. reprepro also remembers which lists are served, so the
-// hook must not publish any itself.
+// An interrupted call leaves no pending state. reprepro's database has the change, so the
+// next export of the changed list contains it. reprepro also tracks which lists are served,
+// so the hook must not publish any itself.
 func (h *Hook) Reprepro(ctx context.Context, release string, outputs []string, getenv func(string) string) error {
 	if err := h.signForReprepro(ctx, release, getenv("REPREPRO_OUT_DIR"), outputs); err != nil {
 		return failure.Advise(err, "reprepro keeps the change in its database, so repeating an include or remove command does not export it. "+
@@ -88,7 +88,8 @@ func exportCommand(release string, getenv func(string) string) string {
 		}
 	}
 	command = append(command, "export")
-	// The directory is the Codename. The file may say another one, after FakeComponentPrefix.
+	// The directory's name is the Codename. The Release file may have another one, if
+	// FakeComponentPrefix is set.
 	if codename, below := strings.CutPrefix(filepath.Dir(absolute(release)), dists+"/"); below {
 		codename, _, _ = strings.Cut(codename, "/snapshots/")
 		command = append(command, codename)

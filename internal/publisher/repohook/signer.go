@@ -11,16 +11,17 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
-// PublisherSigner is the [Signer] that asks the coordinators. Call Close at the end.
+// PublisherSigner implements [Signer] with a [publisher.Client]. Call Close when it is no
+// longer needed.
 type PublisherSigner struct {
-	// Connect makes the client. It is called only when the client is needed, so that a hook adds
-	// its advice to these errors too.
+	// Connect creates the client. It is called on first use, so that a hook adds its advice
+	// to connection errors too.
 	Connect func(context.Context) (*publisher.Client, error)
-	// Trust returns what databases are verified against. That needs no connection.
+	// Trust returns the trust against which databases are verified. It needs no connection.
 	Trust func() (evidence.Trust, error)
-	// Report gets the verdict on each index that was signed or refused.
+	// Report is called with the result for each index that was signed or refused.
 	Report func(*publisher.IndexResult) error
-	// Name limits the indexes of the policy that a file may be.
+	// Name restricts the indexes of the policy that a file is matched against.
 	Name publisher.IndexName
 
 	client *publisher.Client
@@ -35,7 +36,7 @@ func (s *PublisherSigner) Close() {
 	}
 }
 
-// connected returns the client, and makes it at the first call.
+// connected returns the client, which it creates on the first call.
 func (s *PublisherSigner) connected(ctx context.Context) (c *publisher.Client, err error) {
 	if s.client == nil {
 		s.client, err = s.Connect(ctx)

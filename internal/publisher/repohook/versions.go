@@ -17,9 +17,10 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
-// versions is a directory with versions of one index, each in a directory of its own. Two
-// symbolic links in it name the version that clients get, and the one that was requested and
-// is neither published nor refused yet.
+// versions is the path of a directory that holds versions of one index, each in a
+// subdirectory with a random name. The symlink "current" points to the version that clients
+// get, so replacing it publishes a version atomically. The symlink "pending" points to a
+// version that was requested, and is neither published nor refused yet.
 type versions string
 
 const (
@@ -32,7 +33,7 @@ func (v versions) path(names ...string) string {
 	return filepath.Join(string(v), filepath.Join(names...))
 }
 
-// has reports whether a path leads to one of the versions.
+// has reports whether path resolves to an entry of the directory v, such as a version.
 func (v versions) has(path string) bool {
 	own, statErr := os.Stat(string(v))
 	parent, err := os.Stat(path + "/..") // filepath.Join would not follow the link
@@ -48,9 +49,9 @@ func (v versions) create() (string, error) {
 	return dir, durable.SyncDirectory(filepath.Dir(string(v))) // the directory of versions may be new too
 }
 
-// restoreLinks repairs a copy from an object store, which has directories in place of the two
-// links. Each directory becomes a version. Anything else in such a place is an error now, and not
-// only when the index is signed.
+// restoreLinks repairs a copy from an object store, which has directories in place of the
+// two symlinks. Each such directory becomes a version. It fails if anything else is in
+// their place, so that this is detected before an index is signed.
 func (v versions) restoreLinks() error {
 	for _, link := range []string{current, pending} {
 		info, err := os.Lstat(v.path(link))
@@ -74,7 +75,7 @@ func (v versions) restoreLinks() error {
 	return nil
 }
 
-// anyHas reports whether one of the versions has a file.
+// anyHas reports whether any version contains the named file.
 func (v versions) anyHas(file string) bool {
 	entries, _ := os.ReadDir(string(v)) // a new repository has none
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return osfile.Exists(v.path(e.Name(), file)) })
@@ -90,8 +91,9 @@ func (v versions) discard(dir string) error {
 	return err
 }
 
-// promote makes the pending version the current one, and calls serve before it stops being
-// pending. Clients may still be reading the version before; all others are deleted.
+// promote makes the pending version current, calls serve, and only then removes the link
+// "pending". It deletes the other versions, except for the previous one, which clients may
+// still be reading.
 func (v versions) promote(serve func() error) error {
 	before, _ := os.Readlink(v.path(current)) // there may be none
 	now, err := os.Readlink(v.path(pending))
@@ -116,7 +118,8 @@ func (v versions) promote(serve func() error) error {
 	return err
 }
 
-// publication is an index that is written as a copy, and published when it is signed.
+// publication writes an index as a new version, and publishes that version once it is
+// signed.
 type publication struct {
 	*Hook
 
@@ -127,8 +130,9 @@ type publication struct {
 	publish  func(dir string) error // serves the signed version in dir; may be repeated after a crash
 }
 
-// resume finishes what an interrupted hook left. The signer may have signed that index, and
-// would then compare the next one with it and not with the one that clients get.
+// resume publishes or discards the pending version of an interrupted call, if there is one.
+// The signer may have signed that index, and would then compare the next index with it
+// instead of with the served index.
 func (p publication) resume(ctx context.Context) error {
 	name, err := os.Readlink(p.versions.path(pending))
 	if err != nil {
@@ -139,7 +143,8 @@ func (p publication) resume(ctx context.Context) error {
 		return p.versions.discard(dir)
 	}
 	p.Warn("an earlier call was interrupted; finishing it first")
-	// Only the answer to this very request may cancel it, not a mistake in the settings.
+	// Check the settings first. Only a refusal of this very request may cancel it, not a
+	// mistake in the settings.
 	if _, err := p.Signer.Find(ctx, filepath.Join(dir, p.index)); err != nil {
 		return failure.Advise(err, "to cancel the interrupted call instead, delete %s", p.versions.path(pending))
 	}
@@ -151,7 +156,8 @@ func (p publication) resume(ctx context.Context) error {
 	return err
 }
 
-// change lets write fill the directory of a new version, has it signed, and publishes it.
+// change creates a new version, and calls write to fill its directory. It then gets the
+// index signed, and publishes the version.
 func (p publication) change(ctx context.Context, write func(dir string) error) error {
 	dir, err := p.versions.create()
 	if err != nil {
@@ -167,8 +173,9 @@ func (p publication) change(ctx context.Context, write func(dir string) error) e
 	return p.signAndPublish(ctx, dir, p.Signer.Sign)
 }
 
-// signAndPublish publishes the pending version if it is signed, and deletes it if it is refused.
-// Otherwise it stays for the next call.
+// signAndPublish calls sign for the pending version in dir. It publishes the version if it
+// is signed, and deletes it if it is refused. After any other error the version stays
+// pending for the next call.
 func (p publication) signAndPublish(ctx context.Context, dir string, sign func(ctx context.Context, index, root string) error) error {
 	switch err := sign(ctx, filepath.Join(dir, p.index), p.root); {
 	case errors.Is(err, publisher.ErrRefused):

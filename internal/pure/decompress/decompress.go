@@ -1,9 +1,10 @@
-// Package decompress has decoders with bounded memory. None starts a goroutine, so none needs to
-// be closed. The caller bounds the size of the output, for example with [Limit].
+// Package decompress provides decoders with bounded memory. They start no goroutines, so
+// they need not be closed. The caller limits the size of the output, for example with
+// [Limit].
 //
-// The caller also chooses the method, because each must agree with another program: dpkg, apt,
-// libarchive or a container engine. Methods that only repository indexes use are below
-// attest/repoindex, so that a verifier does not link them.
+// The caller also chooses the compression method, because its choice must match that of
+// another program: dpkg, apt, libarchive or a container engine. Methods that only
+// repository indexes use are below attest/repoindex, so that a verifier does not link them.
 package decompress
 
 import (
@@ -21,33 +22,34 @@ import (
 	"github.com/ulikunitz/xz/lzma"
 )
 
-// Limits on how much of its output a decoder keeps, in bytes.
+// Limits on a decoder's window (dictionary), in bytes.
 const (
 	MaxWindow          = 128 << 20 // zstd --ultra -22
 	maxIndexDictionary = 64 << 20  // xz -9
 )
 
-// Profile bounds the methods whose input says how much memory it needs.
+// Profile limits the memory of the decoders for formats whose input declares its own window
+// size.
 type Profile struct {
 	maxDictionary int // of xz and LZMA
 	// lowMemory halves the memory of zstd, which then moves its window for every MiB of output.
 	lowMemory bool
 }
 
-// Rebuilders vote on what they can read, and the signer decides on it. So what a profile accepts
-// must not change between versions.
+// The profiles. Rebuilders' votes and the signer's decisions depend on which inputs can be
+// decoded, so the inputs that a profile accepts must not change between versions.
 var (
 	Files   = Profile{maxDictionary: MaxWindow, lowMemory: true} // artifacts and layers of images
 	Indexes = Profile{maxDictionary: maxIndexDictionary}         // of repositories
 )
 
-// Gzip reads one or more members.
+// Gzip returns a decoder for one or more gzip members.
 func Gzip(r io.Reader) (io.Reader, error) { return gzip.NewReader(r) }
 
-// Bzip2 reads one or more streams.
+// Bzip2 returns a decoder for one or more bzip2 streams.
 func Bzip2(r io.Reader) (io.Reader, error) { return bzip2.NewReader(r), nil }
 
-// Zstd reads one or more frames.
+// Zstd returns a decoder for one or more zstd frames.
 func (p Profile) Zstd(r io.Reader) (io.Reader, error) {
 	return zstd.NewReader(r,
 		zstd.WithDecoderConcurrency(1),
@@ -56,22 +58,24 @@ func (p Profile) Zstd(r io.Reader) (io.Reader, error) {
 		zstd.WithDecoderLowmem(p.lowMemory))
 }
 
-// XZ reads one or more streams.
+// XZ returns a decoder for one or more xz streams.
 func (p Profile) XZ(r io.Reader) (io.Reader, error) {
 	return xz.ReaderConfig{DictCap: p.maxDictionary}.NewReader(bufio.NewReader(r))
 }
 
-// SingleXZ reads one stream. Data after it is an error.
+// SingleXZ returns a decoder for one xz stream. Data after the stream is an error.
 func (p Profile) SingleXZ(r io.Reader) (io.Reader, error) {
 	return xz.ReaderConfig{DictCap: p.maxDictionary, SingleStream: true}.NewReader(bufio.NewReader(r))
 }
 
-// LZMA reads a .lzma file. It takes one byte at a time, and leaves in r what follows the stream.
+// LZMA returns a decoder for a .lzma file. It reads r one byte at a time, so any data after
+// the stream stays in r.
 func (p Profile) LZMA(r io.Reader) (io.Reader, error) {
 	return lzma.ReaderConfig{DictCap: p.maxDictionary}.NewReader(r)
 }
 
-// RawLZMA is [Profile.LZMA] for a stream with an end marker and no header, as in lzip's format.
+// RawLZMA is like [Profile.LZMA], for a stream with an end marker and no header, as in
+// lzip's format.
 func (p Profile) RawLZMA(r io.Reader, properties byte, dictionary uint32) (io.Reader, error) {
 	header := binary.LittleEndian.AppendUint32([]byte{properties}, dictionary)
 	header = binary.LittleEndian.AppendUint64(header, math.MaxUint64) // the size is unknown

@@ -43,8 +43,9 @@ func parseRelease(content []byte) (*Index, error) {
 
 type lists []repoindex.List
 
-// distinct leaves out each list that repeats an earlier list of its component: it has the same forms with
-// the same content, and the same forms may be missing. mayMiss may be nil.
+// distinct returns all without each list that duplicates an earlier list of the same
+// component. Lists are duplicates if they have the same forms (plain and compressed) with
+// the same content, and mayMiss allows the same forms to be missing. mayMiss may be nil.
 func (all lists) distinct(mayMiss func(name string) bool) lists {
 	var kept lists
 	seen := map[string]bool{}

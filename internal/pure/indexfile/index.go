@@ -24,28 +24,31 @@ var codecs = map[policy.IndexFormat]struct {
 	policy.IndexRPM:    {parseRepomd, renewRepomd},
 }
 
-// Index is an index file with what it says about itself. Only [Parse] makes one.
+// Index is a parsed index file. Create it with [Parse].
 type Index struct {
 	Format  *indexformat.Format
 	Content []byte
 	// Codename and Suite are the names of its repository. Either can be empty.
 	Codename, Suite string
 	Dates           indexformat.Dates
-	// Keep is the value of the field that says how many versions of a package are listed. It can be empty.
+	// Keep is the value of the field that sets how many versions of a package are listed.
+	// It can be empty.
 	Keep string
 	// Lists are the lists of packages that the index file names, in every compressed form.
 	Lists []repoindex.File
 
 	needed func(mayMiss func(name string) bool) []repoindex.File // nil if there are no lists
 	read   func(open func(repoindex.File) (io.ReadCloser, error), mayMiss func(name string) bool, each func(repoindex.Entry) error) error
-	// readDistinct, readAgain and digests, if not nil, are quicker than read.
+	// readDistinct, readAgain and digests are optional fast paths. If one is nil, read is
+	// used instead.
 	readDistinct func(open func(repoindex.File) (io.ReadCloser, error), mayMiss func(name string) bool, each func(repoindex.Entry) error) error
 	readAgain    func(open func(repoindex.File) (io.ReadCloser, error), mayMiss func(name string) bool, recall repoindex.Recall, each func(repoindex.Entry) error) error
 	digests      func(open func(repoindex.File) (io.ReadCloser, error)) ([]attest.Digest, error)
 }
 
-// Parse reads an index file, without a signature around it. It does not read the packages, so
-// [Index.Read] may still find the file invalid. The result keeps content.
+// Parse parses content, an index file of the format f without an enclosing signature. It
+// does not read the packages, so [Index.Read] may still find the file invalid. The result
+// retains content.
 func Parse(f *indexformat.Format, content []byte) (*Index, error) {
 	x, err := codecs[f.Name].parse(content)
 	if err != nil {
@@ -62,8 +65,9 @@ func (x *Index) Read(open func(repoindex.File) (io.ReadCloser, error), mayMiss f
 	return x.read(open, mayMiss, each)
 }
 
-// ReadDistinct is [Index.Read] for a caller that does not care in which lists of a component a package is. Many
-// architectures can have the same list, and ReadDistinct reads only the first of them. open must find a file by its digest.
+// ReadDistinct is like [Index.Read], but skips a list that equals an earlier list of the
+// same component, as the lists of several architectures often do. Use it if it does not
+// matter which of these lists a package is in. open must find a file by its digest.
 func (x *Index) ReadDistinct(open func(repoindex.File) (io.ReadCloser, error), mayMiss func(name string) bool, each func(repoindex.Entry) error) error {
 	if x.readDistinct == nil {
 		return x.read(open, mayMiss, each)
@@ -71,7 +75,8 @@ func (x *Index) ReadDistinct(open func(repoindex.File) (io.ReadCloser, error), m
 	return x.readDistinct(open, mayMiss, each)
 }
 
-// ReadAgain is [Index.Read]. Where the format allows it, it works like [repoindex.Release.ReadAgain].
+// ReadAgain is like [Index.Read], but uses recall as [repoindex.Release.ReadAgain] does, if
+// the format supports that.
 func (x *Index) ReadAgain(open func(repoindex.File) (io.ReadCloser, error), mayMiss func(name string) bool, recall repoindex.Recall, each func(repoindex.Entry) error) error {
 	if x.readAgain == nil {
 		return x.read(open, mayMiss, each)
@@ -102,7 +107,8 @@ func (x *Index) Needed(mayMiss func(name string) bool) []repoindex.File {
 	return x.needed(mayMiss)
 }
 
-// IsCalled reports whether the index file gives its repository this name.
+// IsCalled reports whether name is the Codename or the Suite of the index file. It returns
+// false for "".
 func (x *Index) IsCalled(name string) bool {
 	return name != "" && (x.Codename == name || x.Suite == name)
 }
@@ -151,9 +157,9 @@ func (x *Index) CheckSignable() error {
 	return nil
 }
 
-// Renewed returns an index file that lists the same packages and can be signed after this one: a
-// certificate signs the same bytes only once. The same file always gives the same result, so an
-// interrupted request for it can be continued.
+// Renewed returns an index file with the same packages and different bytes, which can be
+// signed after x. That is necessary because a certificate signs the same bytes only once.
+// The result is deterministic, so an interrupted request for it can be continued.
 func (x *Index) Renewed() (*Index, error) {
 	content, err := codecs[x.Format.Name].renew(x)
 	if err != nil {

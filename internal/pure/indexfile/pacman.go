@@ -11,7 +11,8 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
-// parseDatabase reads nothing yet, because a pacman database contains only its packages.
+// parseDatabase returns the Index for a pacman database. It parses nothing yet, because a
+// database has no header, only packages.
 func parseDatabase(content []byte) (*Index, error) {
 	read := func(_ func(repoindex.File) (io.ReadCloser, error), _ func(string) bool, each func(repoindex.Entry) error) error {
 		return repoindex.ReadPacman(bytes.NewReader(content), each)
@@ -19,14 +20,16 @@ func parseDatabase(content []byte) (*Index, error) {
 	return &Index{read: read}, nil
 }
 
-// Places in a tar archive, in bytes.
+// The block size of a tar archive, and the offset of the magic string in a header, in
+// bytes.
 const (
 	tarBlock = 512
 	tarMagic = 257
 )
 
-// renewDatabase adds a block of zeros to the end of the archive. A compressed database is packed
-// with gzip, whatever it was before: pacman and repo-add go by the content, not by the name.
+// renewDatabase appends a block of zeros to the tar archive. It recompresses a compressed
+// database with gzip, whatever the original method was, because pacman and repo-add detect
+// the method from the content.
 func renewDatabase(x *Index) ([]byte, error) {
 	// UnpackDatabase has no size limit, so Read must first check the limits.
 	ignore := func(repoindex.Entry) error { return nil }

@@ -9,7 +9,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmindex"
 )
 
-// parseRepomd ignores which lists may be missing, because the policy allows none for this format.
+// parseRepomd parses a repomd.xml. The result ignores mayMiss, because the policy allows no
+// missing lists for this format.
 func parseRepomd(content []byte) (*Index, error) {
 	r, err := rpmindex.ParseRepomd(content)
 	if err != nil {

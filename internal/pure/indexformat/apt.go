@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// apt is a Release file with the lists of packages that it names.
+// apt is the format of a Release file and the package lists that it names.
 var apt = Format{
 	Name:              policy.IndexApt,
 	MaxSize:           4 << 20, // repoindex.MaxRelease
@@ -46,8 +46,9 @@ var apt = Format{
 
 const releaseFile = "Release"
 
-// besideRelease returns a function that gives the path of a signature beside a Release file. The
-// signature gets the ending of the Release file: while reprepro has an index signed, all names end in .new.
+// besideRelease returns a function that maps the path of a Release file to the path of the
+// signature file name beside it. The signature gets the Release file's suffix, because all
+// names end in .new while reprepro gets an index signed.
 func besideRelease(name string) func(index string) string {
 	return func(index string) string {
 		dir, base := path.Split(index)
@@ -55,7 +56,8 @@ func besideRelease(name string) func(index string) string {
 	}
 }
 
-// identifyDeb is [Format.Identify] for apt. The name of a file has the version without its epoch.
+// identifyDeb implements [Format.Identify] for apt. A file name has the version without its
+// epoch.
 func identifyDeb(name, version, architecture string) (knownAs, filePrefix string) {
 	if _, rest, hasEpoch := strings.Cut(version, ":"); hasEpoch {
 		version = rest
@@ -64,8 +66,8 @@ func identifyDeb(name, version, architecture string) (knownAs, filePrefix string
 	return strings.ToLower(name), name + "_" + version + "_" + architecture + "."
 }
 
-// isText tells a text from a tar archive. An archive has a NUL in its first block or, if it is
-// compressed, other bytes that are not text.
+// isText reports whether content is text rather than a tar archive. An archive has a NUL in
+// its first block or, if it is compressed, other non-text bytes.
 func isText(content []byte) bool {
 	head := content[:min(len(content), 512)]
 	if len(head) == 0 || head[0] > unicode.MaxASCII {

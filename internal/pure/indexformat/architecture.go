@@ -8,15 +8,17 @@ func (f *Format) ServesAllOf(a, b string) bool {
 	return !f.ManyArchitectures || a == b || a == f.AnyArchitecture
 }
 
-// CanShareDirectory reports whether one directory can serve all machines with an index of each of two formats.
+// CanShareDirectory reports whether one directory can serve both an index of format a and
+// an index of format b. The formats must differ, and each must support several
+// architectures in one index.
 func CanShareDirectory(a, b policy.IndexFormat) bool {
 	first, errA := Lookup(a)
 	second, errB := Lookup(b)
 	return errA == nil && errB == nil && a != b && first.ManyArchitectures && second.ManyArchitectures
 }
 
-// ShareClients reports whether some client of an index chooses between versions of a package that are for
-// these two architectures.
+// ShareClients reports whether some client of an index can install packages of both
+// architectures a and b, so that their versions compete.
 func (f *Format) ShareClients(a, b string) bool {
 	return f.ServesAllOf(a, b) || f.ServesAllOf(b, a)
 }

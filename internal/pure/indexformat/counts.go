@@ -7,7 +7,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// CheckCounts returns an error if a decision's own numbers show that its index breaks the rules.
+// CheckCounts returns an error if the rule or the package counts that d records contradict
+// rules.
 func CheckCounts(d attest.IndexDecision, rules *policy.Index) error {
 	c := d.Counts
 	if d.Rule != rules.Rule {

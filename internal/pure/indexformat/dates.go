@@ -12,9 +12,11 @@ import (
 // maxAhead is how much later than its decision an index may be dated.
 const maxAhead = 5 * time.Minute
 
-// ErrLaterDate ends a refusal that a publisher can avoid with the same packages in a later file.
-// Either the Date is not later than the Date of the previous index, or a change of the policy has
-// outdated the decision. Released publishers get no code, and recognise the refusal by this text.
+// ErrLaterDate is wrapped at the end of a refusal that the publisher can resolve by writing
+// the same packages into an index with a later Date. Either the Date is not later than that
+// of the previous index, or a change of the policy has outdated the decision. Released
+// versions of the publisher get no error code and recognize the refusal by this text, so it
+// must not change.
 var ErrLaterDate = errors.New("write the index again, with a later Date")
 
 // Dates are the fields Date and Valid-Until of an index. Each is zero if it is missing.
@@ -43,8 +45,9 @@ func (d Dates) Recorded() (date, validUntil attest.Time) {
 	return date, validUntil
 }
 
-// CheckDates returns an error if the policy does not allow these dates for an index that is
-// decided at a time. These are the rules that a verifier can check from the evidence.
+// CheckDates returns an error if rules do not allow the dates d for an index that was
+// decided at the time decided. It covers the rules that a verifier can check from the
+// evidence.
 func (f *Format) CheckDates(d Dates, rules *policy.Index, decided attest.Time) error {
 	if f.Undated {
 		if !d.Date.IsZero() || !d.ValidUntil.IsZero() {
@@ -70,8 +73,9 @@ func (f *Format) CheckDates(d Dates, rules *policy.Index, decided attest.Time) e
 	return nil
 }
 
-// CheckNewDates is [Format.CheckDates] with the two rules that only a signer can check: the index
-// has not expired, and is later than the previous one. previous is zero if there is none.
+// CheckNewDates is like [Format.CheckDates], and adds the two rules that only a signer can
+// check: the index has not expired at now, and its Date is after previous. previous is the
+// Date of the previous index, or zero if there is none.
 func (f *Format) CheckNewDates(d Dates, rules *policy.Index, now, previous attest.Time) error {
 	if err := f.CheckDates(d, rules, now); err != nil {
 		return err
