@@ -38,13 +38,13 @@ func (d Description) Check(fileName string, request attest.Request) error {
 		return nil
 	}
 	if tagpackage.Applies(request.Recipe) && (d.Kind == Deb || d.Kind == RPM || d.Kind == Pacman) {
-		return d.checkOfTag(fileName, request)
+		return d.checkBuiltFromTag(fileName, request)
 	}
 	normal := func(s string) string { return s }
 	version := normal
 	switch d.Kind {
 	case Wheel, Sdist:
-		normal, version = projectName, projectVersion
+		normal, version = normalizeProjectName, normalizeProjectVersion
 	case RPM, SourceRPM:
 		version = withoutEpoch // an rpm does not say the epoch of its source
 	}
@@ -91,9 +91,9 @@ func (d Description) named(fileName string) (own string, ok bool) {
 		own = d.Name + "-" + d.Version + ".src.rpm"
 		ok = fileName == strings.TrimSuffix(own, "src.rpm")+"nosrc.rpm" // some sources must not be passed on
 	case Wheel:
-		return d.wheelNamed(fileName)
+		return d.matchWheelName(fileName)
 	case Sdist:
-		return d.sdistNamed(fileName)
+		return d.matchSdistName(fileName)
 	}
 	return own, ok || fileName == own
 }

@@ -50,21 +50,21 @@ func Read(r io.ReaderAt, size int64, kind string) (Description, error) {
 // which a repository index needs. It does so for [Deb] and [Pacman] only. In a pacman package
 // some fields occur several times, and comments are returned as fields too.
 func ReadFields(r io.ReaderAt, size int64, kind string) (Description, deb822.Paragraph, error) {
-	only := func(read func(io.ReaderAt, int64) (Description, error)) func(io.ReaderAt, int64) (Description, deb822.Paragraph, error) {
+	withoutFields := func(read func(io.ReaderAt, int64) (Description, error)) func(io.ReaderAt, int64) (Description, deb822.Paragraph, error) {
 		return func(r io.ReaderAt, size int64) (Description, deb822.Paragraph, error) {
 			d, err := read(r, size)
 			return d, nil, err
 		}
 	}
 	read, ok := map[string]func(io.ReaderAt, int64) (Description, deb822.Paragraph, error){
-		Deb: readDeb, Pacman: readPacman, RPM: only(readRPM), SourceRPM: only(readRPM), Wheel: only(readWheel), Sdist: only(readSdist),
+		Deb: readDeb, Pacman: readPacman, RPM: withoutFields(readRPM), SourceRPM: withoutFields(readRPM), Wheel: withoutFields(readWheel), Sdist: withoutFields(readSdist),
 	}[kind]
 	if !ok {
 		return Description{}, nil, nil
 	}
 	d, fields, err := read(r, size)
 	if err == nil {
-		err = d.complete()
+		err = d.checkComplete()
 	}
 	if err != nil {
 		return Description{}, nil, fmt.Errorf("reading the metadata of the %s package: %w", kind, err)
@@ -75,7 +75,7 @@ func ReadFields(r io.ReaderAt, size int64, kind string) (Description, deb822.Par
 	return d, fields, nil
 }
 
-func (d Description) complete() error {
+func (d Description) checkComplete() error {
 	for _, field := range []struct{ what, value string }{
 		{"name", d.Name}, {"version", d.Version}, {"source", d.Source}, {"source version", d.SourceVersion},
 	} {

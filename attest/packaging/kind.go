@@ -15,8 +15,8 @@ import (
 
 // Limits of what [KindOf] reads.
 const (
-	kindMembers = 64      // members of a tar archive
-	kindBytes   = 4 << 20 // decompressed
+	maxKindMembers = 64      // members of a tar archive
+	maxKindBytes   = 4 << 20 // decompressed
 )
 
 // KindOf returns the kind of a file by its content. size is in bytes. A file that is damaged or
@@ -53,7 +53,7 @@ func KindOf(r io.ReaderAt, size int64) string {
 			return Sdist
 		}
 	case bytes.HasPrefix(head, []byte(elf.ELFMAG)):
-		if isProgram(r) {
+		if isELFExecutable(r) {
 			return Executable
 		}
 	case isPE(head), isMachO(head):
@@ -101,8 +101,8 @@ func isSdist(r io.Reader) bool {
 }
 
 func tarHas(r io.Reader, match func(name string) bool) bool {
-	t := tar.NewReader(io.LimitReader(r, kindBytes))
-	for range kindMembers {
+	t := tar.NewReader(io.LimitReader(r, maxKindBytes))
+	for range maxKindMembers {
 		h, err := t.Next()
 		if err != nil {
 			return false
@@ -129,8 +129,8 @@ func isWheel(r io.ReaderAt, size int64) bool {
 	return false
 }
 
-// isProgram tells a program from a shared object: it has a fixed address, an interpreter, or says it is a static PIE.
-func isProgram(r io.ReaderAt) bool {
+// isELFExecutable tells a program from a shared object: it has a fixed address, an interpreter, or says it is a static PIE.
+func isELFExecutable(r io.ReaderAt) bool {
 	f, err := elf.NewFile(r)
 	if err != nil {
 		return false

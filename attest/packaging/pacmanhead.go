@@ -20,17 +20,17 @@ type PacmanHead struct {
 	BuildInfo []byte // the file .BUILDINFO, for [ParseBuildInfo]; nil if there is none
 }
 
-// packed are how pacman packages begin, by the method that packed them.
-var packed = map[string]string{"\x1f\x8b": ".gz", "\xfd7zXZ\x00": ".xz", "\x28\xb5\x2f\xfd": ".zst"}
+// compressionByMagic are how pacman packages begin, by the method that packed them.
+var compressionByMagic = map[string]string{"\x1f\x8b": ".gz", "\xfd7zXZ\x00": ".xz", "\x28\xb5\x2f\xfd": ".zst"}
 
 // OpenPacman returns the archive that a pacman package is, packed with gzip, xz or zstd. Call
 // the function at the end.
 func OpenPacman(r io.Reader) (*tar.Reader, func(), error) {
 	buffered := bufio.NewReader(r)
 	method := "none"
-	for begin, end := range packed {
-		if b, _ := buffered.Peek(len(begin)); string(b) == begin {
-			method = end
+	for magic, extension := range compressionByMagic {
+		if b, _ := buffered.Peek(len(magic)); string(b) == magic {
+			method = extension
 		}
 	}
 	unpacked, err := unpack(buffered, method)
@@ -85,5 +85,5 @@ func readPacmanHead(archive *tar.Reader) (PacmanHead, error) {
 	if head.Description, _, err = parsePackageInfo(string(info)); err != nil {
 		return head, err
 	}
-	return head, head.complete()
+	return head, head.checkComplete()
 }

@@ -124,36 +124,36 @@ func projectOf(kind string, h headers) (Description, error) {
 	return Description{Kind: kind, Name: name, Version: version, Source: name, SourceVersion: version}, nil
 }
 
-// platform is the part of a wheel's tag that says where it runs; the architecture stands last.
-var platform = regexp.MustCompile(`\A(?:linux|manylinux(?:1|2010|2014|_\d+_\d+)|musllinux_\d+_\d+|macosx_\d+_\d+|win)_(\w+)\z`)
+// platformTagPattern is the part of a wheel's tag that says where it runs; the architecture stands last.
+var platformTagPattern = regexp.MustCompile(`\A(?:linux|manylinux(?:1|2010|2014|_\d+_\d+)|musllinux_\d+_\d+|macosx_\d+_\d+|win)_(\w+)\z`)
 
 func platformArchitecture(tag string) string {
-	if m := platform.FindStringSubmatch(tag); m != nil {
+	if m := platformTagPattern.FindStringSubmatch(tag); m != nil {
 		return m[1]
 	}
 	return tag
 }
 
-// wheelNamed compares NAME-VERSION[-BUILD]-PYTHON-ABI-PLATFORM.whl. Installers go by that name.
-func (d Description) wheelNamed(fileName string) (own string, ok bool) {
-	own = strings.ReplaceAll(projectName(d.Name), "-", "_") + "-" + d.Version + "-…-" + d.Architecture + ".whl"
+// matchWheelName compares NAME-VERSION[-BUILD]-PYTHON-ABI-PLATFORM.whl. Installers go by that name.
+func (d Description) matchWheelName(fileName string) (expected string, ok bool) {
+	expected = strings.ReplaceAll(normalizeProjectName(d.Name), "-", "_") + "-" + d.Version + "-…-" + d.Architecture + ".whl"
 	name, isWheel := strings.CutSuffix(fileName, ".whl")
 	parts := strings.Split(name, "-")
 	if !isWheel || len(parts) != 5 && len(parts) != 6 {
-		return own, false
+		return expected, false
 	}
-	elsewhere := func(tag string) bool { return platformArchitecture(tag) != d.Architecture }
-	return own, projectName(parts[0]) == projectName(d.Name) && projectVersion(parts[1]) == projectVersion(d.Version) &&
-		!slices.ContainsFunc(strings.Split(parts[len(parts)-1], "."), elsewhere)
+	isOtherArchitecture := func(tag string) bool { return platformArchitecture(tag) != d.Architecture }
+	return expected, normalizeProjectName(parts[0]) == normalizeProjectName(d.Name) && normalizeProjectVersion(parts[1]) == normalizeProjectVersion(d.Version) &&
+		!slices.ContainsFunc(strings.Split(parts[len(parts)-1], "."), isOtherArchitecture)
 }
 
-// sdistNamed compares NAME-VERSION.tar.gz; older tools leave hyphens in both.
-func (d Description) sdistNamed(fileName string) (own string, ok bool) {
+// matchSdistName compares NAME-VERSION.tar.gz; older tools leave hyphens in both.
+func (d Description) matchSdistName(fileName string) (expected string, ok bool) {
 	name, isSdist := strings.CutSuffix(fileName, ".tar.gz")
 	for i := range len(name) {
-		if name[i] == '-' && projectName(name[:i]) == projectName(d.Name) && projectVersion(name[i+1:]) == projectVersion(d.Version) {
+		if name[i] == '-' && normalizeProjectName(name[:i]) == normalizeProjectName(d.Name) && normalizeProjectVersion(name[i+1:]) == normalizeProjectVersion(d.Version) {
 			ok = isSdist
 		}
 	}
-	return strings.ReplaceAll(projectName(d.Name), "-", "_") + "-" + d.Version + ".tar.gz", ok
+	return strings.ReplaceAll(normalizeProjectName(d.Name), "-", "_") + "-" + d.Version + ".tar.gz", ok
 }

@@ -5,34 +5,34 @@ import (
 	"strings"
 )
 
-var nameBreaks = regexp.MustCompile(`[-_.]+`)
+var nameSeparators = regexp.MustCompile(`[-_.]+`)
 
-// projectName returns the normal form of a Python project's name (PEP 503).
-func projectName(name string) string {
-	return strings.ToLower(nameBreaks.ReplaceAllString(name, "-"))
+// normalizeProjectName returns the normal form of a Python project's name (PEP 503).
+func normalizeProjectName(name string) string {
+	return strings.ToLower(nameSeparators.ReplaceAllString(name, "-"))
 }
 
-// versionForm is every spelling of a Python version (PEP 440, appendix B).
-var versionForm = regexp.MustCompile(`\Av?(?:(\d+)!)?(\d+(?:\.\d+)*)` +
+// versionPattern is every spelling of a Python version (PEP 440, appendix B).
+var versionPattern = regexp.MustCompile(`\Av?(?:(\d+)!)?(\d+(?:\.\d+)*)` +
 	`(?:[-_.]?(alpha|a|beta|b|preview|pre|c|rc)[-_.]?(\d*))?` +
 	`(?:-(\d+)|[-_.]?(post|rev|r)[-_.]?(\d*))?` +
 	`(?:[-_.]?(dev)[-_.]?(\d*))?` +
 	`(?:\+([a-z0-9]+(?:[-_.][a-z0-9]+)*))?\z`)
 
-// projectVersion returns one spelling for all versions that are equal by PEP 440:
+// normalizeProjectVersion returns one spelling for all versions that are equal by PEP 440:
 // v1.0-Alpha is 1a0. What is no such version stays as it is.
-func projectVersion(version string) string {
-	m := versionForm.FindStringSubmatch(strings.ToLower(strings.TrimSpace(version)))
+func normalizeProjectVersion(version string) string {
+	m := versionPattern.FindStringSubmatch(strings.ToLower(strings.TrimSpace(version)))
 	if m == nil {
 		return version
 	}
 	var out strings.Builder
-	if epoch := number(m[1]); epoch != "0" {
+	if epoch := normalizeNumber(m[1]); epoch != "0" {
 		out.WriteString(epoch + "!")
 	}
 	release := strings.Split(m[2], ".")
 	for i := range release {
-		release[i] = number(release[i])
+		release[i] = normalizeNumber(release[i])
 	}
 	for len(release) > 1 && release[len(release)-1] == "0" {
 		release = release[:len(release)-1]
@@ -43,22 +43,22 @@ func projectVersion(version string) string {
 		if phase == "" {
 			phase = m[3]
 		}
-		out.WriteString(phase + number(m[4]))
+		out.WriteString(phase + normalizeNumber(m[4]))
 	}
 	if m[5] != "" || m[6] != "" {
-		out.WriteString(".post" + number(m[5]+m[7]))
+		out.WriteString(".post" + normalizeNumber(m[5]+m[7]))
 	}
 	if m[8] != "" {
-		out.WriteString(".dev" + number(m[9]))
+		out.WriteString(".dev" + normalizeNumber(m[9]))
 	}
 	if m[10] != "" {
-		out.WriteString("+" + nameBreaks.ReplaceAllString(m[10], "."))
+		out.WriteString("+" + nameSeparators.ReplaceAllString(m[10], "."))
 	}
 	return out.String()
 }
 
-// number drops leading zeros; a missing number is 0.
-func number(digits string) string {
+// normalizeNumber drops leading zeros; a missing number is 0.
+func normalizeNumber(digits string) string {
 	digits = strings.TrimLeft(digits, "0")
 	if digits == "" {
 		return "0"

@@ -25,12 +25,12 @@ const (
 
 // Tags of the header, and the type of those that hold one text.
 const (
-	rpmName    = 1000
-	rpmVersion = 1001
-	rpmRelease = 1002
-	rpmArch    = 1022
-	rpmSource  = 1044 // the file name of the source rpm; source rpms have none
-	rpmText    = 6
+	rpmName       = 1000
+	rpmVersion    = 1001
+	rpmRelease    = 1002
+	rpmArch       = 1022
+	rpmSource     = 1044 // the file name of the source rpm; source rpms have none
+	rpmTypeString = 6
 
 	rpmIsSource = 1106 // only source rpms have this tag
 )
@@ -66,7 +66,7 @@ func readRPM(r io.ReaderAt, size int64) (Description, error) {
 		return Description{}, err
 	}
 	text := map[uint32]string{rpmName: "", rpmVersion: "", rpmRelease: "", rpmArch: "", rpmSource: ""}
-	tags, err := header.texts(r, text)
+	tags, err := header.readStringTags(r, text)
 	if err != nil {
 		return Description{}, err
 	}
@@ -90,10 +90,10 @@ func readRPM(r io.ReaderAt, size int64) (Description, error) {
 	return d, nil
 }
 
-// texts fills in the texts of the tags that the map has. A tag that is there
+// readStringTags fills in the texts of the tags that the map has. A tag that is there
 // twice is an error, since rpm may take the one or the other. It returns
 // all tags of the header.
-func (h rpmHeader) texts(r io.ReaderAt, text map[uint32]string) (tags map[uint32]bool, _ error) {
+func (h rpmHeader) readStringTags(r io.ReaderAt, text map[uint32]string) (tags map[uint32]bool, _ error) {
 	tags = map[uint32]bool{}
 	index := bufio.NewReader(io.NewSectionReader(r, h.entries, h.data-h.entries))
 	entry := make([]byte, rpmEntry)
@@ -109,7 +109,7 @@ func (h rpmHeader) texts(r io.ReaderAt, text map[uint32]string) (tags map[uint32
 		if _, wanted := text[tag]; !wanted {
 			continue
 		}
-		if isRepeated || kind != rpmText {
+		if isRepeated || kind != rpmTypeString {
 			return nil, fmt.Errorf("tag %d is given twice, or is not a string", tag)
 		}
 		data := make([]byte, maxRPMText)

@@ -5,19 +5,19 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// checkOfTag is [Description.Check] for a deb, rpm or pacman package of a Git tag. The request
+// checkBuiltFromTag is [Description.Check] for a deb, rpm or pacman package of a Git tag. The request
 // names the architecture of the build machines, so the package may be for any architecture.
-func (d Description) checkOfTag(fileName string, request attest.Request) error {
+func (d Description) checkBuiltFromTag(fileName string, request attest.Request) error {
 	p := tagpackage.Package(d)
-	own, isOwn := d.named(fileName)
+	expectedName, hasExpectedName := d.named(fileName)
 	fits, _ := p.FitsName(fileName)
 	switch {
 	case !p.IsOfSource(request.Source):
 		return &Contradiction{File: fileName, What: "source", Requested: request.Source, Found: d.Source}
 	case d.SourceVersion != request.Version && !p.IsOfVersion(request.Version) && !d.isRPMOfTag(request):
 		return &Contradiction{File: fileName, What: "version", Requested: request.Version, Found: d.SourceVersion}
-	case !isOwn && (!fits || d.Version != d.SourceVersion):
-		return &Contradiction{File: fileName, What: "file name", Requested: fileName, Found: own}
+	case !hasExpectedName && (!fits || d.Version != d.SourceVersion):
+		return &Contradiction{File: fileName, What: "file name", Requested: fileName, Found: expectedName}
 	}
 	return nil
 }

@@ -64,7 +64,7 @@ func (p *Policy) Approve(e *attest.Envelope, at attest.Time) (Approved, error) {
 		return found, fmt.Errorf("%w: it was valid until %v, and the time is %v; the approvers must make a new one", ErrApprovalEnded, a.Until, at)
 	}
 	if len(found.Keys) < max(found.Threshold, 1) {
-		return found, p.tooFew(e, found, eligible.Keys)
+		return found, p.tooFewApproversError(e, found, eligible.Keys)
 	}
 	if at.Add(Grace) < a.At {
 		return found, fmt.Errorf("%w: its date is %v, and the time is %v; check the clock of the first approver", ErrApprovalEarly, a.At, at)
@@ -119,8 +119,8 @@ func FollowsApproval(v *Version, d attest.ApprovedDecision) (Approved, error) {
 	return found, suite.MaySignApproved(d.Certificate)
 }
 
-// tooFew says who signed, why the other signatures do not count, and who can still sign.
-func (p *Policy) tooFew(e *attest.Envelope, found Approved, eligible []attest.VerifierKey) error {
+// tooFewApproversError says who signed, why the other signatures do not count, and who can still sign.
+func (p *Policy) tooFewApproversError(e *attest.Envelope, found Approved, eligible []attest.VerifierKey) error {
 	count := fmt.Sprintf("%d of the %d required signed", len(found.Keys), found.Threshold)
 	if len(found.Keys) > 0 {
 		count += " (" + keyNames(found.Keys) + ")"
@@ -133,7 +133,7 @@ func (p *Policy) tooFew(e *attest.Envelope, found Approved, eligible []attest.Ve
 		i := slices.IndexFunc(found.Keys, func(k attest.VerifierKey) bool { return k.Verify(message, s.Sig) == nil })
 		switch {
 		case i < 0:
-			why = p.notCounted(found.Approval, message, s)
+			why = p.explainUncounted(found.Approval, message, s)
 		case counted[found.Approvers[i]]:
 			why = found.Approvers[i] + " signed more than once and counts once"
 		default:
@@ -148,8 +148,8 @@ func (p *Policy) tooFew(e *attest.Envelope, found Approved, eligible []attest.Ve
 	return fmt.Errorf("%w: %s; it needs %d more of: %s", ErrTooFewApprovers, strings.Join(parts, "; "), found.Threshold-len(found.Keys), keyNames(others))
 }
 
-// notCounted explains a signature that no eligible key made. Its key id only chooses the words.
-func (p *Policy) notCounted(a attest.SigningApproval, message []byte, s attest.Signature) string {
+// explainUncounted explains a signature that no eligible key made. Its key id only chooses the words.
+func (p *Policy) explainUncounted(a attest.SigningApproval, message []byte, s attest.Signature) string {
 	key, err := attest.ParseVerifierKey(s.KeyID)
 	if err != nil {
 		return "a signature is by an unknown key"

@@ -58,14 +58,14 @@ func (a Archive) Vouching(snapshot bool) (keys, releases []string) {
 	return slices.Concat(a.Keys, a.SnapshotKeys), slices.Concat([]string{a.Release}, a.BuiltIn)
 }
 
-// recordsBuilds reports whether the archive has a member that repeats recorded builds.
-func (a Archive) recordsBuilds() bool {
+// usesRecordedBuilds reports whether the archive has a member that repeats recorded builds.
+func (a Archive) usesRecordedBuilds() bool {
 	return a.Buildinfo != "" || a.BuiltIn != nil || a.SnapshotKeys != nil
 }
 
 // extendsArchives reports whether an archive has what came with format 3.
 func (p *Policy) extendsArchives() bool {
-	return slices.ContainsFunc(p.Archives, func(a Archive) bool { return a.recordsBuilds() || len(a.Keys) > maxArchiveKeysOfFormat2 })
+	return slices.ContainsFunc(p.Archives, func(a Archive) bool { return a.usesRecordedBuilds() || len(a.Keys) > maxArchiveKeysOfFormat2 })
 }
 
 // usesArchives reports whether the policy has what came with format 2.
@@ -104,12 +104,12 @@ func (p Policy) checkArchives() error {
 }
 
 func (a Archive) check() error {
-	may := indexFormats[a.Format]
-	if !may.archive {
+	allowed := indexFormats[a.Format]
+	if !allowed.archive {
 		formats := slices.DeleteFunc(IndexFormats(), func(f IndexFormat) bool { return !indexFormats[f].archive })
 		return malformed("format %q, expected one of %v", clip(string(a.Format)), formats)
 	}
-	if may.components {
+	if allowed.components {
 		if err := checkList("component", a.Components, checkPath); err != nil {
 			return err
 		}
@@ -128,12 +128,12 @@ func (a Archive) check() error {
 	if err := checkList("url", a.URLs, checkDirectoryURL); err != nil {
 		return err
 	}
-	return a.checkServices()
+	return a.checkSnapshotsAndBuildinfo()
 }
 
-// checkServices checks the members about snapshots and .buildinfo files.
-func (a Archive) checkServices() error {
-	if a.recordsBuilds() && a.Format != IndexApt {
+// checkSnapshotsAndBuildinfo checks the members about snapshots and .buildinfo files.
+func (a Archive) checkSnapshotsAndBuildinfo() error {
+	if a.usesRecordedBuilds() && a.Format != IndexApt {
 		return malformed("buildinfo, built_in and snapshot_keys are only for %s", IndexApt)
 	}
 	if a.Snapshots == "" && (a.BuiltIn != nil || a.SnapshotKeys != nil) {

@@ -31,13 +31,13 @@ func (s *Suite) checkCertificateUse(fingerprint string, use Use) error {
 		if c.Use == use {
 			return nil
 		}
-		err = fmt.Errorf("certificate %s is for %s in suite %s, not for %s", fingerprint, c.Use.object(), s.Name, use.object())
+		err = fmt.Errorf("certificate %s is for %s in suite %s, not for %s", fingerprint, c.Use.signedObjects(), s.Name, use.signedObjects())
 	}
 	return err
 }
 
-// object names what is signed with a use.
-func (u Use) object() string {
+// signedObjects names what is signed with a use.
+func (u Use) signedObjects() string {
 	if u == UseApproved {
 		return "approved files and tags"
 	}
