@@ -13,11 +13,12 @@ import (
 // maxData bounds the unpacked files of a package, in bytes. Debian's largest have 5 GB.
 const maxData = 64 << 30
 
-// errFound ends the reading of an archive.
+// errFound stops the iteration over an archive once the wanted file has been read.
 var errFound = errors.New("found")
 
-// OpenDeb returns the files of a .deb, and a function to call at the end. It is for packages
-// that somebody trusted has signed: only the unpacked size is limited.
+// OpenDeb returns a reader for the data archive of a .deb, and a cleanup function that the
+// caller must call when done. Use it only for packages with a trusted signature, because it
+// limits nothing but the unpacked size.
 func OpenDeb(r io.ReaderAt, size int64) (*tar.Reader, func(), error) {
 	unpacked, err := unpackData(r, size)
 	if err != nil {
@@ -26,6 +27,7 @@ func OpenDeb(r io.ReaderAt, size int64) (*tar.Reader, func(), error) {
 	return tar.NewReader(io.LimitReader(unpacked, maxData)), func() {}, nil
 }
 
+// unpackData returns the decompressed data.tar member of a .deb.
 func unpackData(r io.ReaderAt, size int64) (io.Reader, error) {
 	member, name, err := DebData(r, size)
 	if err != nil {
@@ -38,9 +40,9 @@ func unpackData(r io.ReaderAt, size int64) (io.Reader, error) {
 	return unpacked, nil
 }
 
-// ReadDebFile returns the content of the first regular file in a .deb that has one of the
-// paths, such as usr/share/doc/hello/copyright. It is nil if there is none. Files of more than
-// limit bytes are an error.
+// ReadDebFile returns the content of the first regular file in a .deb whose path is in
+// paths, such as usr/share/doc/hello/copyright. It returns nil if there is no such file,
+// and an error if the file is larger than limit bytes.
 func ReadDebFile(r io.ReaderAt, size, limit int64, paths ...string) ([]byte, error) {
 	unpacked, err := unpackData(r, size)
 	if err != nil {

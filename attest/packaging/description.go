@@ -23,8 +23,8 @@ const (
 	File       = "file"       // anything else
 )
 
-// Description holds the fields of a package that identify it, as they are in the file. The
-// zero value stands for a file that is no package, such as a program.
+// Description holds the metadata fields that identify a package, spelled as in the package
+// file. The zero value describes a file that is not a package, such as an executable.
 type Description struct {
 	Kind    string
 	Name    string
@@ -36,7 +36,8 @@ type Description struct {
 	SourceVersion string
 }
 
-// maxDescription bounds the file within a package that describes it, in bytes.
+// maxDescription is the size limit, in bytes, of a metadata file inside a package, such as
+// .PKGINFO.
 const maxDescription = 8 << 20
 
 // Read reads the description of a package file. size is in bytes, kind is from [KindOf].
@@ -75,6 +76,7 @@ func ReadFields(r io.ReaderAt, size int64, kind string) (Description, deb822.Par
 	return d, fields, nil
 }
 
+// checkComplete returns an error if the name, version, source or source version is empty.
 func (d Description) checkComplete() error {
 	for _, field := range []struct{ what, value string }{
 		{"name", d.Name}, {"version", d.Version}, {"source", d.Source}, {"source version", d.SourceVersion},

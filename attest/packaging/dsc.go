@@ -25,8 +25,8 @@ type SourcePackage struct {
 	Files []attest.Source
 }
 
-// ReadDSC reads a .dsc file. It does not verify a signature on it. For a .changes or
-// .buildinfo file the error says so.
+// ReadDSC parses a .dsc file. It does not verify the file's signature. If data is a
+// .changes or .buildinfo file instead, the error points that out.
 func ReadDSC(data []byte) (SourcePackage, error) {
 	if len(data) > MaxDSC {
 		return SourcePackage{}, fmt.Errorf("%d bytes are too many for a .dsc, at most %d allowed", len(data), MaxDSC)
@@ -51,8 +51,8 @@ func ReadDSC(data []byte) (SourcePackage, error) {
 	return s, err
 }
 
-// ReadChecksums reads the field Checksums-Sha256 of a control file: lines of digest, size and
-// name. It returns the files sorted by name.
+// ReadChecksums parses the value of a control file's Checksums-Sha256 field, in which each
+// line has a digest, a size and a file name. It returns the files sorted by name.
 func ReadChecksums(field string) ([]attest.Source, error) {
 	var files []attest.Source
 	for line := range strings.Lines(field) {
@@ -93,7 +93,7 @@ func (s SourcePackage) Check(fileName string, request attest.Request) error {
 		return contradiction("version", request.Version, s.Version)
 	}
 	architecture := Architecture(request.Architecture)
-	// Packages for every machine can be built on any.
+	// Architecture-independent packages can be built on any architecture.
 	fits := func(entry string) bool { return entry == Independent || Covers(entry, architecture) }
 	if !slices.ContainsFunc(s.Architectures, fits) {
 		return contradiction("architecture", request.Architecture, strings.Join(s.Architectures, " "))

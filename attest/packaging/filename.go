@@ -2,17 +2,17 @@ package packaging
 
 import "strings"
 
-// FileName is what the name of a package file says about the package.
+// FileName holds the package metadata that is encoded in a package's file name.
 type FileName struct {
 	Kind         string // as in [Description], such as "deb"
 	Name         string
 	Version      string // without an epoch for Deb and RPM
-	Architecture string // as the package's format writes it; empty if the name does not say
+	Architecture string // in the spelling of the package format; empty if the name has none
 }
 
-// ParseFileName reads the name of a package file. It returns false if the name does
-// not have the form of any kind of package. Names of source distributions for Python have
-// no form of their own, so they are not recognized.
+// ParseFileName parses the name of a package file. It returns false if name does not follow
+// the naming scheme of a known kind of package. Python source distributions have no
+// distinctive naming scheme, so they are not recognized.
 func ParseFileName(name string) (FileName, bool) {
 	for end, kind := range fileNameEnds {
 		stem, ok := strings.CutSuffix(name, end)
@@ -52,7 +52,7 @@ func splitDebName(stem string) (name, version, architecture string, ok bool) {
 	return name, version, architecture, ok
 }
 
-// cutVersion cuts name-version-release before the version.
+// cutVersion splits "name-version-release" into "name" and "version-release".
 func cutVersion(s string) (name, version string, ok bool) {
 	rest, release, _ := cutLast(s, "-")
 	name, version, ok = cutLast(rest, "-")

@@ -19,9 +19,9 @@ const (
 	maxKindBytes   = 4 << 20 // decompressed
 )
 
-// KindOf returns the kind of a file by its content. size is in bytes. A file that is damaged or
-// cannot be read is a [File]. Rebuilders vote on the kind, so the answer for the same bytes must
-// not change between versions.
+// KindOf detects the kind of a file from its content. size is in bytes. It returns [File]
+// if the file is damaged or unreadable. Rebuilders vote on the kind, so the result for the
+// same bytes must not change between versions of this program.
 func KindOf(r io.ReaderAt, size int64) string {
 	head := make([]byte, 512)
 	n, _ := r.ReadAt(head, 0)
@@ -79,7 +79,8 @@ func arName(header []byte) string {
 	return strings.TrimSuffix(strings.TrimRight(string(header[:16]), " "), "/")
 }
 
-// isPacman looks for the package's own description among the first members.
+// isPacman reports whether r is a zstd-compressed tar archive with .PKGINFO among its first
+// members.
 func isPacman(r io.Reader) bool {
 	z, err := decompress.Files.Zstd(r)
 	if err != nil {
@@ -88,7 +89,8 @@ func isPacman(r io.Reader) bool {
 	return tarHas(z, func(name string) bool { return name == ".PKGINFO" })
 }
 
-// isSdist looks for PKG-INFO in the one top directory, as PEP 517 archives have it.
+// isSdist reports whether r is a gzip-compressed tar archive with PKG-INFO in a top-level
+// directory, as in a PEP 517 source distribution.
 func isSdist(r io.Reader) bool {
 	z, err := decompress.Gzip(r)
 	if err != nil {
@@ -100,6 +102,8 @@ func isSdist(r io.Reader) bool {
 	})
 }
 
+// tarHas reports whether match accepts the name of a regular file near the start of the tar
+// archive r. It reads at most maxKindMembers members and maxKindBytes bytes.
 func tarHas(r io.Reader, match func(name string) bool) bool {
 	t := tar.NewReader(io.LimitReader(r, maxKindBytes))
 	for range maxKindMembers {
@@ -129,7 +133,9 @@ func isWheel(r io.ReaderAt, size int64) bool {
 	return false
 }
 
-// isELFExecutable tells a program from a shared object: it has a fixed address, an interpreter, or says it is a static PIE.
+// isELFExecutable reports whether r is an ELF executable rather than a shared library: it
+// has a fixed load address, names an interpreter, or is flagged as a position-independent
+// executable.
 func isELFExecutable(r io.ReaderAt) bool {
 	f, err := elf.NewFile(r)
 	if err != nil {

@@ -11,10 +11,12 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
-// maxPackage bounds what a pacman package unpacks to, in bytes: as much as all
-// artifacts of a build may have.
+// maxPackage limits the unpacked size of a pacman package, in bytes. It equals the limit
+// for all artifacts of a build together.
 const maxPackage = 64 << 30
 
+// readPacman parses the .PKGINFO of a zstd-compressed pacman package. It reads the whole
+// archive to reject a second .PKGINFO, which could replace the first.
 func readPacman(r io.ReaderAt, size int64) (Description, deb822.Paragraph, error) {
 	z, err := decompress.Files.Zstd(io.NewSectionReader(r, 0, size))
 	if err != nil {
@@ -38,7 +40,8 @@ func readPacman(r io.ReaderAt, size int64) (Description, deb822.Paragraph, error
 	return parsePackageInfo(string(info))
 }
 
-// parsePackageInfo reads lines of the form "name = value".
+// parsePackageInfo parses a .PKGINFO file, whose lines have the form "name = value". It
+// returns the package's description, and every line as a field.
 func parsePackageInfo(info string) (Description, deb822.Paragraph, error) {
 	d := Description{Kind: Pacman}
 	var all deb822.Paragraph

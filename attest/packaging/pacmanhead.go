@@ -9,22 +9,24 @@ import (
 	"strings"
 )
 
-// maxHeadMembers is how many files may stand in a pacman package before those that are
-// installed. Five are usual.
+// maxHeadMembers limits how many archive members are searched for the metadata files that
+// precede a pacman package's installed files. Five such files are usual.
 const maxHeadMembers = 16
 
-// PacmanHead is what stands in a pacman package before its files.
+// PacmanHead holds the metadata at the start of a pacman package, before the installed
+// files.
 type PacmanHead struct {
 	Description
 
 	BuildInfo []byte // the file .BUILDINFO, for [ParseBuildInfo]; nil if there is none
 }
 
-// compressionByMagic are how pacman packages begin, by the method that packed them.
+// compressionByMagic maps the first bytes of a compressed package to the file extension of
+// its compression format.
 var compressionByMagic = map[string]string{"\x1f\x8b": ".gz", "\xfd7zXZ\x00": ".xz", "\x28\xb5\x2f\xfd": ".zst"}
 
-// OpenPacman returns the archive that a pacman package is, packed with gzip, xz or zstd. Call
-// the function at the end.
+// OpenPacman returns a tar reader for a pacman package that is compressed with gzip, xz or
+// zstd, and a cleanup function that the caller must call when done.
 func OpenPacman(r io.Reader) (*tar.Reader, func(), error) {
 	buffered := bufio.NewReader(r)
 	method := "none"
@@ -40,9 +42,9 @@ func OpenPacman(r io.Reader) (*tar.Reader, func(), error) {
 	return tar.NewReader(io.LimitReader(unpacked, maxPackage)), func() {}, nil
 }
 
-// ReadPacmanHead reads the beginning of a pacman package. It is for packages that somebody
-// trusted has signed. For others use [Read], which also refuses what stands further behind
-// and could replace it.
+// ReadPacmanHead reads the metadata at the start of a pacman package. Use it only for
+// packages with a trusted signature. For untrusted packages use [Read], which also rejects
+// a later archive member that could replace .PKGINFO.
 func ReadPacmanHead(r io.Reader) (PacmanHead, error) {
 	archive, closeArchive, err := OpenPacman(r)
 	if err != nil {

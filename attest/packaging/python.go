@@ -15,7 +15,7 @@ import (
 
 // Limits on Python packages, in bytes.
 const (
-	maxZipRead = 24 << 20 // of a wheel: its directory and two small files
+	maxZipRead = 24 << 20 // bytes read from a wheel: its directory and two small files
 	maxSdist   = 4 << 30  // unpacked
 )
 
@@ -69,7 +69,7 @@ func readSdist(r io.ReaderAt, size int64) (Description, error) {
 	}
 	var info headers
 	err = eachMember(z, maxSdist, func(h *tar.Header, content io.Reader) error {
-		// In the one directory at the top; others below it are of no interest.
+		// Only the PKG-INFO directly in the top-level directory describes the package.
 		if dir, name := path.Split(path.Clean(h.Name)); name != "PKG-INFO" || strings.Count(dir, "/") != 1 {
 			return nil
 		}
@@ -90,7 +90,8 @@ func readSdist(r io.ReaderAt, size int64) (Description, error) {
 	return d, nil
 }
 
-// headers are fields of a mail by lower-case name, which is the form of Python's metadata.
+// headers holds Python package metadata, which has the format of email headers. The keys
+// are lower-case field names.
 type headers map[string][]string
 
 func readHeaders(r io.Reader) (headers, error) {
@@ -99,10 +100,11 @@ func readHeaders(r io.Reader) (headers, error) {
 		return nil, err
 	}
 	h := headers{}
-	// Python ends lines at a lone CR too, and the headers at the first line that is none.
+	// Like Python's parser, treat a lone CR as a line ending, and stop at the first line
+	// that is not a header.
 	for line := range strings.Lines(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data))) {
 		if line[0] == ' ' || line[0] == '\t' {
-			continue // of a long field, such as a description
+			continue // continuation line of a long field
 		}
 		name, value, ok := strings.Cut(line, ":")
 		if !ok || strings.ContainsAny(name, " \t") {
@@ -114,6 +116,8 @@ func readHeaders(r io.Reader) (headers, error) {
 	return h, nil
 }
 
+// projectOf builds a description from the Name and Version headers, each of which must
+// occur exactly once.
 func projectOf(kind string, h headers) (Description, error) {
 	for _, name := range []string{"name", "version"} {
 		if len(h[name]) != 1 {
@@ -124,9 +128,12 @@ func projectOf(kind string, h headers) (Description, error) {
 	return Description{Kind: kind, Name: name, Version: version, Source: name, SourceVersion: version}, nil
 }
 
-// platformTagPattern is the part of a wheel's tag that says where it runs; the architecture stands last.
+// platformTagPattern matches the platform part of a wheel's tag, such as
+// manylinux_2_28_x86_64, and captures the architecture at its end.
 var platformTagPattern = regexp.MustCompile(`\A(?:linux|manylinux(?:1|2010|2014|_\d+_\d+)|musllinux_\d+_\d+|macosx_\d+_\d+|win)_(\w+)\z`)
 
+// platformArchitecture returns the architecture in a platform tag, or tag itself if it has
+// another form, such as "any".
 func platformArchitecture(tag string) string {
 	if m := platformTagPattern.FindStringSubmatch(tag); m != nil {
 		return m[1]
@@ -134,7 +141,9 @@ func platformArchitecture(tag string) string {
 	return tag
 }
 
-// matchWheelName compares NAME-VERSION[-BUILD]-PYTHON-ABI-PLATFORM.whl. Installers go by that name.
+// matchWheelName reports whether fileName, of the form
+// NAME-VERSION[-BUILD]-PYTHON-ABI-PLATFORM.whl, matches d. Installers rely on the file
+// name. It also returns an outline of the expected name, for error messages.
 func (d Description) matchWheelName(fileName string) (expected string, ok bool) {
 	expected = strings.ReplaceAll(normalizeProjectName(d.Name), "-", "_") + "-" + d.Version + "-…-" + d.Architecture + ".whl"
 	name, isWheel := strings.CutSuffix(fileName, ".whl")
@@ -147,7 +156,9 @@ func (d Description) matchWheelName(fileName string) (expected string, ok bool) 
 		!slices.ContainsFunc(strings.Split(parts[len(parts)-1], "."), isOtherArchitecture)
 }
 
-// matchSdistName compares NAME-VERSION.tar.gz; older tools leave hyphens in both.
+// matchSdistName returns the expected file name of d, and reports whether fileName, of the
+// form NAME-VERSION.tar.gz, matches d. Older tools leave hyphens in the name and the
+// version, so it tries each hyphen as the separator.
 func (d Description) matchSdistName(fileName string) (expected string, ok bool) {
 	name, isSdist := strings.CutSuffix(fileName, ".tar.gz")
 	for i := range len(name) {

@@ -12,15 +12,18 @@ func normalizeProjectName(name string) string {
 	return strings.ToLower(nameSeparators.ReplaceAllString(name, "-"))
 }
 
-// versionPattern is every spelling of a Python version (PEP 440, appendix B).
+// versionPattern matches every valid spelling of a lower-case Python version (PEP 440,
+// appendix B). Its groups are the epoch (1), the release (2), the pre-release (3, 4), the
+// post-release (5, or 6 and 7), the development release (8, 9) and the local version (10).
 var versionPattern = regexp.MustCompile(`\Av?(?:(\d+)!)?(\d+(?:\.\d+)*)` +
 	`(?:[-_.]?(alpha|a|beta|b|preview|pre|c|rc)[-_.]?(\d*))?` +
 	`(?:-(\d+)|[-_.]?(post|rev|r)[-_.]?(\d*))?` +
 	`(?:[-_.]?(dev)[-_.]?(\d*))?` +
 	`(?:\+([a-z0-9]+(?:[-_.][a-z0-9]+)*))?\z`)
 
-// normalizeProjectVersion returns one spelling for all versions that are equal by PEP 440:
-// v1.0-Alpha is 1a0. What is no such version stays as it is.
+// normalizeProjectVersion returns a canonical spelling of a PEP 440 version, so that
+// versions can be compared as strings: v1.0-Alpha becomes 1a0. It returns an invalid
+// version unchanged.
 func normalizeProjectVersion(version string) string {
 	m := versionPattern.FindStringSubmatch(strings.ToLower(strings.TrimSpace(version)))
 	if m == nil {
@@ -57,7 +60,7 @@ func normalizeProjectVersion(version string) string {
 	return out.String()
 }
 
-// normalizeNumber drops leading zeros; a missing number is 0.
+// normalizeNumber strips leading zeros from digits. It returns "0" for an empty string.
 func normalizeNumber(digits string) string {
 	digits = strings.TrimLeft(digits, "0")
 	if digits == "" {

@@ -11,19 +11,19 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// The parts of an rpm that are read: a lead, the header of signatures, and the
-// header that describes the package. Its payload is not touched.
+// Layout and limits of an rpm file. It consists of a lead, a signature header, a main
+// header that describes the package, and the payload. The payload is not read.
 const (
 	rpmLead       = 96
-	rpmIntro      = 16 // of a header: magic, number of entries, size of data
-	rpmEntry      = 16 // of its index: tag, type, offset, count
+	rpmIntro      = 16 // size of a header's start: magic, number of entries, size of data
+	rpmEntry      = 16 // size of an index entry: tag, type, offset, count
 	rpmMagic      = "\x8e\xad\xe8\x01"
 	maxRPMEntries = 65536
 	maxRPMData    = 256 << 20 // as in rpm itself; it is not held in memory
 	maxRPMText    = 4096
 )
 
-// Tags of the header, and the type of those that hold one text.
+// Tags of the main header, and the type code of a tag that holds a single string.
 const (
 	rpmName       = 1000
 	rpmVersion    = 1001
@@ -35,7 +35,8 @@ const (
 	rpmIsSource = 1106 // only source rpms have this tag
 )
 
-// rpmHeader is where the entries and the data of a header lie.
+// rpmHeader holds the file offsets of a header's index entries, of its data, and of its
+// end.
 type rpmHeader struct{ entries, data, end int64 }
 
 func readRPMHeader(r io.ReaderAt, at, size int64) (rpmHeader, error) {
@@ -61,6 +62,7 @@ func readRPM(r io.ReaderAt, size int64) (Description, error) {
 	if err != nil {
 		return Description{}, err
 	}
+	// The main header starts at the next multiple of 8 bytes.
 	header, err := readRPMHeader(r, (signatures.end+7)/8*8, size)
 	if err != nil {
 		return Description{}, err
@@ -77,7 +79,8 @@ func readRPM(r io.ReaderAt, size int64) (Description, error) {
 	d.Source = d.Name
 	d.SourceVersion = d.Version
 	source := text[rpmSource]
-	// Some libraries leave the source rpm out of a binary rpm too.
+	// A missing source rpm tag is not enough to identify a source rpm, because some
+	// libraries omit it from binary rpms too.
 	if source == "" && (tags[rpmIsSource] || KindOf(r, size) != RPM) {
 		// A source rpm states the architecture of the machine that packed it.
 		d.Kind = SourceRPM
@@ -90,9 +93,9 @@ func readRPM(r io.ReaderAt, size int64) (Description, error) {
 	return d, nil
 }
 
-// readStringTags fills in the texts of the tags that the map has. A tag that is there
-// twice is an error, since rpm may take the one or the other. It returns
-// all tags of the header.
+// readStringTags reads the value of each tag that is a key of text, and stores it there. It
+// returns the set of all tags in the header. It is an error if a wanted tag occurs twice,
+// because rpm might use either value.
 func (h rpmHeader) readStringTags(r io.ReaderAt, text map[uint32]string) (tags map[uint32]bool, _ error) {
 	tags = map[uint32]bool{}
 	index := bufio.NewReader(io.NewSectionReader(r, h.entries, h.data-h.entries))

@@ -5,8 +5,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// checkBuiltFromTag is [Description.Check] for a deb, rpm or pacman package of a Git tag. The request
-// names the architecture of the build machines, so the package may be for any architecture.
+// checkBuiltFromTag implements [Description.Check] for a deb, rpm or pacman package that
+// was built from a Git tag. Such a request names the architecture of the build machines, so
+// the package's architecture is not compared with it.
 func (d Description) checkBuiltFromTag(fileName string, request attest.Request) error {
 	p := tagpackage.Package(d)
 	expectedName, hasExpectedName := d.named(fileName)

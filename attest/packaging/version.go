@@ -24,7 +24,8 @@ func SplitVersion(v string) (epoch, upstream, revision string) {
 	return epoch, v, ""
 }
 
-// compareParts compares text and numbers by turns. A missing number counts as 0.
+// compareParts compares an epoch, upstream version or revision by its alternating runs of
+// non-digits and digits. A missing number counts as 0.
 func compareParts(a, b string) int {
 	for a != "" || b != "" {
 		var textA, textB, numberA, numberB string

@@ -6,14 +6,15 @@ import (
 	"io"
 )
 
-// OpenZip calls [zip.NewReader], which keeps the list of files in memory, and limits how many
-// bytes can be read: about 25 MB, for that list and the contents of files together. Further
-// reads are errors.
+// OpenZip is like [zip.NewReader], but limits the total number of bytes read from r to
+// about 25 MB, because the reader keeps the zip directory in memory. The limit covers the
+// directory and file contents together. Reads beyond it fail.
 func OpenZip(r io.ReaderAt, size int64) (*zip.Reader, error) {
 	return zip.NewReader(&limitedReaderAt{r: r, left: maxZipRead}, size)
 }
 
-// limitedReaderAt is a file of which only so many bytes can be read.
+// limitedReaderAt is an [io.ReaderAt] that fails once its reads together exceed a byte
+// limit.
 type limitedReaderAt struct {
 	r    io.ReaderAt
 	left int64

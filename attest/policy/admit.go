@@ -8,21 +8,25 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// ErrNotInForce says that nothing may be opened or decided under a policy at a time.
+// ErrNotInForce indicates that a policy has expired or is not valid yet, so no release may
+// be opened or decided under it.
 var ErrNotInForce = errors.New("policy is not in force")
 
 // ErrTooFewOperators matches the error of [Policy.Admit] for an architecture that too few operators
 // rebuild to reach the threshold.
 var ErrTooFewOperators = errors.New("too few operators rebuild the architecture")
 
-// tooFewOperatorsError is [ErrTooFewOperators] with a text of its own.
+// tooFewOperatorsError matches [ErrTooFewOperators], but has the message of the embedded
+// error.
 type tooFewOperatorsError struct{ error }
 
 // Is implements errors.Is.
 func (tooFewOperatorsError) Is(target error) bool { return target == ErrTooFewOperators }
 
-// InForce reports why nothing may be opened or decided under the policy at a
-// time: it expired, or it is of the future. An admin's clock may be ahead by [Grace].
+// InForce returns nil if releases may be opened and decided under the policy at time at. It
+// returns an error that wraps [ErrNotInForce] if the policy has expired, or if its issue
+// time is more than [Grace] after at. The tolerance allows for an admin's clock being
+// ahead.
 func (p *Policy) InForce(at attest.Time) error {
 	if at >= p.Expires {
 		return fmt.Errorf("%w: policy %d expired at %v; the admins must sign its successor", ErrNotInForce, p.Serial, p.Expires)
@@ -33,8 +37,8 @@ func (p *Policy) InForce(at attest.Time) error {
 	return nil
 }
 
-// Invited returns who may vote on a release: the suite's rebuilders that list
-// the architecture, in the policy's order.
+// Invited returns the rebuilders that may vote on a release: those of suite that list
+// architecture, in the policy's order.
 func (p *Policy) Invited(suite *Suite, architecture string) []*Rebuilder {
 	invited := make([]*Rebuilder, 0, len(suite.Rebuilders))
 	for i := range p.Rebuilders {
@@ -46,15 +50,16 @@ func (p *Policy) Invited(suite *Suite, architecture string) []*Rebuilder {
 	return invited
 }
 
-// commandBackend is the back-end whose recipes name the digest of an
-// executable, in the parameter commandDigest.
+// A recipe of the back-end commandBackend gives the digest of its executable in the
+// parameter commandDigest.
 const (
 	commandBackend = "command"
 	commandDigest  = "sha256"
 )
 
-// Admit reports why no release may be opened for a request, which is
-// well-formed and verified. The error says what to change.
+// Admit returns an error if the policy does not allow opening a release for r. The caller
+// must already have checked that r is well-formed and verified its signature. The error
+// message tells the user what to change.
 func (p *Policy) Admit(r attest.Request) error {
 	if err := p.checkHasSigner(); err != nil {
 		return err
@@ -106,7 +111,8 @@ func (p *Policy) checkRequest(r *attest.Request) (*Suite, error) {
 	return suite, nil
 }
 
-// checkEnoughOperators refuses an architecture for which too few operators rebuild to reach the threshold.
+// checkEnoughOperators returns an error if operators, the number of operators that rebuild
+// architecture, is below the suite's threshold.
 func (s *Suite) checkEnoughOperators(operators int, architecture string) error {
 	if operators < s.Threshold {
 		err := fmt.Errorf("%s suite %q for architecture %q, %d needed to agree; rebuilders list their architectures in the policy",

@@ -9,19 +9,29 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// ErrOtherChain says that two policies that are both trusted cannot be in one chain: they
-// belong to different installations, or the admins signed two successors of one policy.
+// ErrOtherChain indicates that two trusted policies cannot belong to the same chain: they
+// come from different installations, or the admins signed two successors of one policy.
 var ErrOtherChain = errors.New("policies of different chains")
 
-// ChainOf returns a chain of versions that were taken from another one, oldest first. It
-// checks nothing, and there must be at least one. Adding to either chain leaves the other as it is.
+// ChainOf returns a new chain that consists of versions. The caller must pass at least one
+// version, oldest first, taken from an existing chain; ChainOf verifies nothing. Adding a
+// policy to either chain does not affect the other.
 func ChainOf(versions ...*Version) *Chain { return &Chain{versions: slices.Clone(versions)} }
 
-// Adopt inserts, at the place of its serial, a policy that the caller has accepted before,
-// perhaps with another one pinned. Do not use it for policies from others: an older policy is
-// only compared with its neighbours, and a newer one need only name the newest as its
-// predecessor, or be signed by its admins. If it does not fit, the error wraps [ErrOtherChain].
-// It returns the policy, even if it was known.
+// Adopt inserts the policy in e into the chain, ordered by serial, and returns its version.
+// If the chain already contains the policy, Adopt returns the existing version.
+//
+// The caller must already trust the policy, for example because it accepted it earlier
+// under a different pinned policy. Do not pass untrusted policies, because the checks are
+// weaker than those of [Chain.Add]:
+//
+//   - Between policies with consecutive serials, the later must name the digest of the
+//     earlier.
+//   - A policy that becomes the newest must name the previously newest policy as its
+//     predecessor, or be signed by that policy's admins.
+//
+// If the policy fails these checks, or the chain has a different policy with the same
+// serial, the error wraps [ErrOtherChain].
 func (c *Chain) Adopt(e *attest.Envelope) (*Version, error) {
 	v, err := readVersion(e)
 	if err != nil {
@@ -52,15 +62,19 @@ func (c *Chain) Adopt(e *attest.Envelope) (*Version, error) {
 	return v, nil
 }
 
-// Succeeds reports whether v names an earlier policy as its predecessor, or is signed by its
-// admins. That shows that two policies which are both trusted belong to one installation.
+// Succeeds reports whether v has a higher serial than earlier, and either names earlier as
+// its predecessor or is signed by the threshold of earlier's admins. For two trusted
+// policies, this shows that they belong to the same installation.
 func (v *Version) Succeeds(earlier *Version) bool {
 	return v.Serial > earlier.Serial && (v.Previous == earlier.Digest || earlier.Admins.checkSigned(v.Envelope) == nil)
 }
 
-// Trace adds the missing predecessors of the chain's policies, as far as find returns them. find need not be
-// trusted, since a digest names each predecessor; it returns nil for a policy that it does not have. Trace
-// returns the error from find, or an error that wraps [ErrOtherChain] or [ErrUnreadable].
+// Trace adds the missing predecessors of the chain's policies, looking each up by its
+// digest with find. find returns nil for a policy that it does not have. It need not be
+// trusted, because each result is checked against the digest that its successor names.
+//
+// Trace stops at the first error, which comes from find, [Chain.Precede] or [Chain.Adopt].
+// In particular, it may wrap [ErrOtherChain] or [ErrUnreadable].
 func (c *Chain) Trace(find func(attest.Digest) (*attest.Envelope, error)) error {
 	for _, v := range slices.Backward(c.Since(0)) {
 		for !v.Previous.IsZero() {
@@ -74,6 +88,8 @@ func (c *Chain) Trace(find func(attest.Digest) (*attest.Envelope, error)) error 
 			if e == nil {
 				break
 			}
+			// Adopt trusts its argument, so first verify on a temporary chain that e is the
+			// predecessor that v names.
 			if err := ChainOf(v).Precede(e); err != nil {
 				return err
 			}

@@ -11,35 +11,38 @@ import (
 
 // Errors of [Policy.Approve] that its callers act on.
 var (
-	// ErrOtherLog says that an approval was made for another installation.
+	// ErrOtherLog indicates that an approval was made for another installation.
 	ErrOtherLog = errors.New("the approval is for another log")
-	// ErrApprovalEnded says that the end of an approval has come.
+	// ErrApprovalEnded indicates that an approval has expired.
 	ErrApprovalEnded = errors.New("the approval has ended")
-	// ErrApprovalEarly says that an approval is dated later than a clock can be ahead.
+	// ErrApprovalEarly indicates that an approval is dated more than [Grace] in the future.
 	ErrApprovalEarly = errors.New("the approval is dated in the future")
-	// ErrTooFewApprovers says that not enough of those who may approve have signed.
+	// ErrTooFewApprovers indicates that fewer eligible approvers have signed than the
+	// policy requires.
 	ErrTooFewApprovers = errors.New("too few approvers")
 )
 
-// Approved is an approval, and who of those that a policy asks for signed it.
+// Approved is an approval together with the eligible approvers who have signed it.
 type Approved struct {
 	Approval  attest.SigningApproval
-	Approvers []string             // sorted, each once
-	Keys      []attest.VerifierKey // of Approvers, in their order
+	Approvers []string             // names, sorted and unique
+	Keys      []attest.VerifierKey // the keys of Approvers, in the same order
 	Threshold int                  // how many must sign
 	Eligible  int                  // how many may sign
-	// Envelope has only the signatures of Keys, one each and in their order. Whoever delivers an
-	// approval can add others and change key ids, so this is the one to publish.
+	// Envelope contains exactly one signature for each of Keys, in the same order. Publish
+	// this envelope rather than the received one, because anyone who relays an approval can
+	// add signatures and change key IDs.
 	Envelope *attest.Envelope
 }
 
-// Approve reports why the policy does not permit, at a time, to sign what an envelope
-// approves. Coordinator, signer and offline verifier call it, so they come to the same result.
-// It knows nothing of withdrawals.
+// Approve returns an error unless the policy permits, at time at, signing the subject of
+// the approval in e. The coordinator, the signer and the offline verifier all call it, so
+// they reach the same result. It does not check for withdrawals.
 //
-// Signatures that do not count do no harm if enough others do. With an error, the result has
-// what is known by then: the approval if it can be read, and the rest if the suite has a rule.
-// An error wraps [ErrNotInForce] only if nothing else is wrong.
+// Invalid or ineligible signatures are ignored, as long as enough valid signatures remain.
+// On error the result is partly filled in: Approval is set if the approval could be parsed,
+// and the other fields are set if it is for this log and the suite has a rule for it. The
+// error wraps [ErrNotInForce] only if all other checks pass.
 func (p *Policy) Approve(e *attest.Envelope, at attest.Time) (Approved, error) {
 	if e == nil || e.PayloadType != attest.StatementType {
 		return Approved{}, malformed("the envelope does not contain an approval")
@@ -72,8 +75,8 @@ func (p *Policy) Approve(e *attest.Envelope, at attest.Time) (Approved, error) {
 	return found, p.InForce(at)
 }
 
-// countApprovers looks for one valid signature of each eligible key. It ignores the signatures'
-// key ids, which whoever delivers the envelope can change.
+// countApprovers searches e for one valid signature by each eligible key. It ignores the
+// signatures' key IDs, because anyone who relays the envelope can change them.
 func countApprovers(a attest.SigningApproval, e *attest.Envelope, eligible Admins) Approved {
 	found := Approved{
 		Approval: a, Threshold: eligible.Threshold, Eligible: len(eligible.Keys),
@@ -93,10 +96,13 @@ func countApprovers(a attest.SigningApproval, e *attest.Envelope, eligible Admin
 	return found
 }
 
-// FollowsApproval reports why a decision does not follow from the approval in it under a policy:
-// a signer that has both decides something else at the decision's time, or nothing. It is what
-// [Follows] is for releases. The time of the witnesses is not looked at; call [Policy.Approve]
-// with it too.
+// FollowsApproval checks that decision d follows from the approval that it contains. It
+// returns an error if a signer with policy v and that approval would have made a different
+// decision, or none, at the decision's time. It is the counterpart of [Follows] for
+// approvals.
+//
+// It does not check the witnesses' timestamp; for that, also call [Policy.Approve] with
+// their time.
 func FollowsApproval(v *Version, d attest.ApprovedDecision) (Approved, error) {
 	if d.Policy != v.Digest || d.PolicySerial != v.Serial {
 		return Approved{}, fmt.Errorf("it was made under policy %d with digest %s, not under policy %d with digest %s",
@@ -119,7 +125,9 @@ func FollowsApproval(v *Version, d attest.ApprovedDecision) (Approved, error) {
 	return found, suite.MaySignApproved(d.Certificate)
 }
 
-// tooFewApproversError says who signed, why the other signatures do not count, and who can still sign.
+// tooFewApproversError returns an error that wraps [ErrTooFewApprovers] and lists who
+// signed, why the other signatures do not count, and who can still sign. It modifies
+// eligible.
 func (p *Policy) tooFewApproversError(e *attest.Envelope, found Approved, eligible []attest.VerifierKey) error {
 	count := fmt.Sprintf("%d of the %d required signed", len(found.Keys), found.Threshold)
 	if len(found.Keys) > 0 {
@@ -148,7 +156,8 @@ func (p *Policy) tooFewApproversError(e *attest.Envelope, found Approved, eligib
 	return fmt.Errorf("%w: %s; it needs %d more of: %s", ErrTooFewApprovers, strings.Join(parts, "; "), found.Threshold-len(found.Keys), keyNames(others))
 }
 
-// explainUncounted explains a signature that no eligible key made. Its key id only chooses the words.
+// explainUncounted describes why s, which matches no eligible key, does not count. The
+// untrusted key ID of s affects only the message.
 func (p *Policy) explainUncounted(a attest.SigningApproval, message []byte, s attest.Signature) string {
 	key, err := attest.ParseVerifierKey(s.KeyID)
 	if err != nil {

@@ -9,15 +9,15 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// ApprovalRule says who may have something signed that nobody rebuilt, and how many of them
-// must approve it. The certificates whose use is [UseApproved] sign it.
+// ApprovalRule defines who may approve signing a file or tag that was not rebuilt, and how
+// many of them must approve. Certificates with the use [UseApproved] make these signatures.
 type ApprovalRule struct {
 	Approvers []string            `json:"approvers,omitzero"` // names of admins or approvers; absent: all admins
 	Kind      attest.ApprovedKind `json:"kind"`
 	Threshold int                 `json:"threshold,omitzero"` // absent: the admins' threshold
 }
 
-// ErrNoApprovalRule says that a suite signs nothing of some kind by approval.
+// ErrNoApprovalRule indicates that a suite has no approval rule for the requested kind.
 var ErrNoApprovalRule = errors.New("no rule for approvals")
 
 // ApprovalRule returns the suite's rule for a kind, or nil if it has none.
@@ -28,8 +28,8 @@ func (s *Suite) ApprovalRule(kind attest.ApprovedKind) *ApprovalRule {
 	return nil
 }
 
-// Eligible returns the keys of those who may approve something of a kind for a suite, and how
-// many of them must. Errors wrap [ErrUnknown] or [ErrNoApprovalRule].
+// Eligible returns the keys that may sign an approval of the given kind for suite, and how
+// many of them must sign. Errors wrap [ErrUnknown] or [ErrNoApprovalRule].
 func (p *Policy) Eligible(suite string, kind attest.ApprovedKind) (Admins, error) {
 	s, err := p.Suite(suite)
 	if err != nil {
@@ -43,7 +43,8 @@ func (p *Policy) Eligible(suite string, kind attest.ApprovedKind) (Admins, error
 	return p.eligible(rule), nil
 }
 
-// eligible applies the defaults of a rule. It passes over names that the policy does not have.
+// eligible returns the keys and the threshold of rule. Each defaults to that of the admins.
+// Names that are not in the policy are skipped.
 func (p *Policy) eligible(rule *ApprovalRule) Admins {
 	keys := slices.Clone(p.Admins.Keys)
 	if rule.Approvers != nil {
@@ -74,7 +75,8 @@ func (p Policy) checkApprovers() error {
 	return nil
 }
 
-// checkApprovals checks a suite's rules for approvals with their certificates.
+// checkApprovals validates the approval rules of s, and its certificates with the use
+// [UseApproved].
 func (p Policy) checkApprovals(s *Suite) error {
 	signing := s.ApprovedCertificates()
 	if len(signing) > MaxApprovedCertificates {
@@ -110,7 +112,7 @@ func (p Policy) checkApprovals(s *Suite) error {
 func (p Policy) checkApprovalRule(rule *ApprovalRule) error {
 	eligible := p.eligible(rule)
 	if rule.Approvers != nil {
-		// Each of them may put one signature on the envelope.
+		// The envelope must have room for one signature by each approver.
 		if err := checkCount("approvers", len(rule.Approvers), 1, attest.MaxSignatures); err != nil {
 			return err
 		}
@@ -140,6 +142,7 @@ func hasName(keys []attest.VerifierKey, name string) bool {
 	return slices.ContainsFunc(keys, func(k attest.VerifierKey) bool { return k.Name() == name })
 }
 
+// approvalSentence describes rule in plain English, for [Policy.SuiteSentences].
 func (p *Policy) approvalSentence(rule *ApprovalRule) string {
 	eligible := p.eligible(rule)
 	who := "approver"

@@ -12,30 +12,35 @@ import (
 // Archive is a package archive from which build environments may be made. Its keys vouch
 // for compilers and build tools, so that no publisher chooses them freely.
 type Archive struct {
-	// Buildinfo is the URL of a pool of .buildinfo files, such as h/hello/hello_2.10-3_amd64.buildinfo.
-	// They vouch for nothing: they only choose among signed packages. For apt.
+	// Buildinfo is the URL of a pool of .buildinfo files, with paths such as
+	// h/hello/hello_2.10-3_amd64.buildinfo. These files do not authenticate packages: they
+	// only select among packages that are signed. For apt only.
 	Buildinfo string `json:"buildinfo,omitzero"`
-	// BuiltIn are other releases in the same snapshots, such as unstable, in which packages of this
-	// one were built. Only their snapshots vouch. For apt.
+	// BuiltIn lists other releases in the same snapshots, such as unstable, in which
+	// packages of this release were built. Their indexes are accepted only from snapshots.
+	// For apt only.
 	BuiltIn    []string `json:"builtIn,omitzero"`
 	Components []string `json:"components,omitzero"` // for apt: such as main
 	// Format is the format of the archive's index. In an apt archive, the signed index vouches for the
 	// packages. In a pacman archive, each package has its own signature.
 	Format IndexFormat `json:"format"`
-	// Keys are fingerprints of keys, of which one must have signed. A primary key stands for
-	// its subkeys too, a subkey only for itself.
+	// Keys lists the fingerprints of the trusted OpenPGP keys; a signature by any of them
+	// is enough. A primary key's fingerprint also covers its subkeys. A subkey's
+	// fingerprint covers only that subkey.
 	Keys []string `json:"keys"`
 	Name string   `json:"name"`
 	// Release is the directory below dists, such as trixie; for pacman the name of the database.
 	Release string `json:"release"`
-	// SnapshotKeys are like Keys, but count only for snapshots, which earlier keys have signed. For apt.
+	// SnapshotKeys are trusted in addition to Keys, but only for snapshots, which may be
+	// signed with the archive's former keys. For apt only.
 	SnapshotKeys []string `json:"snapshotKeys,omitzero"`
-	// Snapshots is a URL below which the archive lies as it was at each time, in directories
-	// such as 20260131T120000Z. Old versions come from there. For pacman it may also have the
-	// directories packages and repos.
+	// Snapshots is the base URL of past states of the archive, in directories such as
+	// 20260131T120000Z. Old package versions are downloaded from there. For pacman it may
+	// also contain the directories packages and repos.
 	Snapshots string   `json:"snapshots,omitzero"`
 	URLs      []string `json:"urls"` // mirrors, tried in this order
-	// With are other archives whose packages are installed too when a package of this one is built.
+	// With names other archives whose packages are also installed when a package of this
+	// archive is built.
 	With []string `json:"with,omitzero"`
 }
 
@@ -49,8 +54,9 @@ const (
 	maxArchiveKeysOfFormat2 = 128
 )
 
-// Vouching returns the keys that may have signed an index of the archive, and the releases that
-// it may be of. snapshot says that the index is one of the snapshots.
+// Vouching returns the keys that may sign an index of the archive, and the releases that
+// the index may belong to. If snapshot is true, the index comes from a snapshot, and the
+// results include SnapshotKeys and BuiltIn.
 func (a Archive) Vouching(snapshot bool) (keys, releases []string) {
 	if !snapshot {
 		return a.Keys, []string{a.Release}
@@ -58,17 +64,19 @@ func (a Archive) Vouching(snapshot bool) (keys, releases []string) {
 	return slices.Concat(a.Keys, a.SnapshotKeys), slices.Concat([]string{a.Release}, a.BuiltIn)
 }
 
-// usesRecordedBuilds reports whether the archive has a member that repeats recorded builds.
+// usesRecordedBuilds reports whether the archive sets a field that serves to reproduce
+// recorded build environments.
 func (a Archive) usesRecordedBuilds() bool {
 	return a.Buildinfo != "" || a.BuiltIn != nil || a.SnapshotKeys != nil
 }
 
-// extendsArchives reports whether an archive has what came with format 3.
+// extendsArchives reports whether any archive uses a feature that requires policy format 3.
 func (p *Policy) extendsArchives() bool {
 	return slices.ContainsFunc(p.Archives, func(a Archive) bool { return a.usesRecordedBuilds() || len(a.Keys) > maxArchiveKeysOfFormat2 })
 }
 
-// usesArchives reports whether the policy has what came with format 2.
+// usesArchives reports whether the policy has archive settings, which require policy format
+// 2.
 func (p *Policy) usesArchives() bool {
 	return p.Archives != nil || slices.ContainsFunc(p.Suites, func(s Suite) bool { return s.Archives != nil || s.KeepPackages != 0 })
 }
@@ -131,7 +139,8 @@ func (a Archive) check() error {
 	return a.checkSnapshotsAndBuildinfo()
 }
 
-// checkSnapshotsAndBuildinfo checks the members about snapshots and .buildinfo files.
+// checkSnapshotsAndBuildinfo validates the fields Snapshots, SnapshotKeys, BuiltIn and
+// Buildinfo.
 func (a Archive) checkSnapshotsAndBuildinfo() error {
 	if a.usesRecordedBuilds() && a.Format != IndexApt {
 		return malformed("buildinfo, built_in and snapshot_keys are only for %s", IndexApt)
@@ -166,6 +175,8 @@ func (a Archive) checkSnapshotsAndBuildinfo() error {
 	return nil
 }
 
+// checkArchiveNames checks that names is a valid list of the policy's archives. what labels
+// the list in errors.
 func (p Policy) checkArchiveNames(what string, names []string) error {
 	if err := checkList(what, names, attest.CheckName); err != nil {
 		return err
@@ -178,7 +189,8 @@ func (p Policy) checkArchiveNames(what string, names []string) error {
 	return nil
 }
 
-// checkPath admits a relative path of plain names, such as stable/updates.
+// checkPath returns an error unless s is a relative path of plain names, such as
+// stable/updates.
 func checkPath(s string) error {
 	if err := checkWord(s); err != nil {
 		return err
@@ -191,7 +203,7 @@ func checkPath(s string) error {
 	return nil
 }
 
-// checkDirectoryURL admits the URL of a directory, without the slash at its end.
+// checkDirectoryURL returns an error unless s is a valid URL without a trailing slash.
 func checkDirectoryURL(s string) error {
 	if strings.HasSuffix(s, "/") {
 		return malformed("URL %q ends in a slash; leave it out", clip(s))
@@ -209,7 +221,7 @@ func (p *Policy) Archive(name string) (*Archive, error) {
 	return nil, unknown("archive", name)
 }
 
-// DefaultKeepPackages is how long packages are kept if a suite does not say it.
+// DefaultKeepPackages is how long packages are kept if a suite does not set KeepPackages.
 const DefaultKeepPackages = 30 * 24 * time.Hour
 
 // PackagesKept returns how long the packages of a build environment are kept after their last use.

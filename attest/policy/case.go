@@ -4,31 +4,34 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Case is the input of [Evaluate]: a release with everything said about it. The caller
-// must have verified every envelope under the case's policy: the request, the opening,
-// whose digest is Release, and the statements behind votes and objections.
+// Case is the input of [Evaluate]: a release with the statements and objections about it.
+// The caller must have verified every envelope under the case's policy: the request, the
+// opening, whose digest is Release, and the statements behind the votes and objections.
 type Case struct {
-	Policy        *Version // the one that the opening names
+	Policy        *Version // the policy that the opening names
 	Request       attest.Request
 	RequestDigest attest.Digest
 	Opening       attest.Opening
 	Release       attest.Digest
-	Claim         *attest.Claim // what the request's salted digest hides; nil if it has none
-	// Lists are artifact lists by their set digests, which the caller has checked. They say
-	// which sets hold the files of a claim that is about some of them ([attest.Claim].Files).
-	// The agreed set's is enough for the same decision. The others make explanations exact.
+	Claim         *attest.Claim // the claim behind the request's salted digest; nil if there is none
+	// Lists maps set digests to their artifact lists. The caller must have checked each
+	// list against its digest. If the claim covers only some files ([attest.Claim].Files),
+	// the lists show which sets contain those files. The list of the agreed set is enough
+	// to reach the same decision; the others make explanations more precise.
 	Lists      map[attest.Digest]attest.Artifacts
-	Votes      []Vote // in any order; votes and reports
+	Votes      []Vote // votes and failure reports, in any order
 	Objections []Objection
-	// Late are statements that came after the votes were closed. They change views and
-	// explanations, never the outcome.
+	// Late holds the statements that arrived after voting closed. They affect views and
+	// explanations, but never the outcome.
 	Late []Vote
 }
 
-// Vote is a verified rebuild statement: a vote if its outcome is built, else a report.
+// Vote is a verified rebuild statement. If its outcome is [attest.Built], it is a vote in
+// the strict sense. Otherwise it is a failure statement, which this package calls a report.
 type Vote struct {
 	attest.Rebuild
 
+	// Statement is the digest of the statement's envelope.
 	Statement attest.Digest
 }
 
@@ -37,23 +40,25 @@ type ObjectionKind string
 
 // The kinds of objections.
 const (
-	// ObjectionEquivocation: the operator of the named rebuilder voted for two
-	// sets. It need not be raised for statements that are in the case themselves.
+	// ObjectionEquivocation means that the operator of the named rebuilder voted for two
+	// different sets. It is not needed if both votes are in the case, because [Evaluate]
+	// detects that itself.
 	ObjectionEquivocation ObjectionKind = "equivocation"
-	// ObjectionWithdrawal: an admin, or the request's publisher, withdrew the release.
+	// ObjectionWithdrawal means that an admin, or the request's publisher, withdrew the
+	// release.
 	ObjectionWithdrawal ObjectionKind = "withdrawal"
 )
 
 // Objection is a reason against a release. It can delay or prevent agreement, never cause it.
 type Objection struct {
 	Kind      ObjectionKind
-	Rebuilder string // of an equivocation
+	Rebuilder string // set for an equivocation
 }
 
-// Outcome is the result of judging a case.
+// Outcome is the result of evaluating a case.
 type Outcome string
 
-// The outcomes. Only Agreed lets anything be signed.
+// The outcomes, whose conditions [Evaluate] defines. Only Agreed permits signing.
 const (
 	Waiting   Outcome = "waiting"
 	Agreed    Outcome = "agreed"
@@ -66,7 +71,7 @@ const (
 // View is one rebuilder's result for a release, as shown in public.
 type View string
 
-// The views. Timed-out shows as build-failed, fetch-failed as infra-error.
+// The views. A timed-out build is shown as build-failed, and a failed fetch as infra-error.
 const (
 	ViewPending     View = "pending"
 	ViewAgrees      View = "agrees"
@@ -76,36 +81,36 @@ const (
 	ViewEquivocated View = "equivocated"
 )
 
-// Verdict is the result of [Evaluate]. Lists of operators are sorted
-// and name each operator once over all lists.
+// Verdict is the result of [Evaluate]. The lists of operators, Agree to Lapsed, are sorted
+// and disjoint.
 type Verdict struct {
 	Outcome   Outcome
 	Set       attest.Digest // the agreed set if Agreed, else zero
-	Threshold int           // n
+	Threshold int           // n: how many operators must agree
 	Operators int           // m: distinct operators invited for this architecture
-	// Reproduced is whether the decision names the property SLSA_BUILD_REPRODUCED: the
-	// policy asks for it, and operators enough agree.
+	// Reproduced reports whether the decision carries the property SLSA_BUILD_REPRODUCED.
+	// It does if the policy enables SLSA properties and at least two operators agree.
 	Reproduced bool
 
-	Agree       []string // with the agreed set, the claim or the set that leads
+	Agree       []string // voted for the agreed, claimed or leading set
 	Differ      []string // voted for another set
 	Failed      []string // build-failed or timed-out
 	Errored     []string // infra-error or fetch-failed
-	Equivocated []string // voted for two sets: void
+	Equivocated []string // voted for two sets, so neither vote counts for agreement
 	Waiting     []string // have not answered yet
 	Lapsed      []string // have no key that is valid from the opening until now
 
-	Accepted []attest.Digest          // accepted votes and reports, sorted: what the decision lists
-	Ignored  map[attest.Digest]string // statements that count for nothing, and why
-	Views    map[string]View          // by rebuilder; every invited one is there
+	Accepted []attest.Digest          // the accepted votes and reports, sorted, as the decision lists them
+	Ignored  map[attest.Digest]string // the statements that do not count, each with the reason
+	Views    map[string]View          // by rebuilder name, for every invited rebuilder
 
-	Next        attest.Time // when the verdict may next change if no statement comes; zero for never
-	Retry       bool        // with Expired: another attempt may agree
-	Explanation string      // one sentence for people; holds no digest but what a report quotes
-	// Progress is the explanation that may be shown before the release is decided: who
-	// has not answered, until when the release waits and what happens then, but not who
-	// agrees with whom.
+	Next        attest.Time // when the verdict may next change without a new statement; zero for never
+	Retry       bool        // set with Expired: another attempt may reach agreement
+	Explanation string      // one human-readable sentence; has digests only where it quotes a report
+	// Progress is the explanation that may be shown before the release is decided. It
+	// states who has not answered, how long the release waits and what happens then, but
+	// does not reveal who agrees with whom.
 	Progress string
 
-	ExplanationCode, ProgressCode ReasonCode // the same for programs
+	ExplanationCode, ProgressCode ReasonCode // machine-readable forms of Explanation and Progress
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// MaySign reports why the certificate with this fingerprint may not sign
-// artifacts of the suite. [attest.SignatureKind.Signs] says which of them it signs.
+// MaySign returns an error unless the certificate with this fingerprint may sign artifacts
+// of the suite. [attest.SignatureKind.Signs] determines which artifacts it signs.
 func (s *Suite) MaySign(fingerprint string) error {
 	if slices.Contains(s.SecureBoot, fingerprint) {
 		return nil
@@ -14,8 +14,8 @@ func (s *Suite) MaySign(fingerprint string) error {
 	return s.checkCertificateUse(fingerprint, UseArtifacts)
 }
 
-// MaySignApproved reports why the certificate with this fingerprint may not sign what is
-// approved for the suite.
+// MaySignApproved returns an error unless the certificate with this fingerprint may sign
+// the suite's approved files and tags.
 func (s *Suite) MaySignApproved(fingerprint string) error {
 	return s.checkCertificateUse(fingerprint, UseApproved)
 }
@@ -36,7 +36,7 @@ func (s *Suite) checkCertificateUse(fingerprint string, use Use) error {
 	return err
 }
 
-// signedObjects names what is signed with a use.
+// signedObjects describes, for error messages, what a certificate with this use signs.
 func (u Use) signedObjects() string {
 	if u == UseApproved {
 		return "approved files and tags"
@@ -44,8 +44,8 @@ func (u Use) signedObjects() string {
 	return string(u)
 }
 
-// ApprovedCertificates returns the certificates that sign what is approved for the suite, in
-// the policy's order. The first one that a signer can use signs.
+// ApprovedCertificates returns the certificates for the suite's approved files and tags, in
+// the policy's order. A signer signs with the first certificate that it can use.
 func (s *Suite) ApprovedCertificates() []Certificate {
 	var signing []Certificate
 	for _, c := range s.Certificates {
@@ -56,8 +56,8 @@ func (s *Suite) ApprovedCertificates() []Certificate {
 	return signing
 }
 
-// ApprovedUses returns for how many suites a certificate signs what is approved. If there
-// are any, it has none of [Policy.Uses].
+// ApprovedUses returns the number of suites in which the certificate signs approved files
+// and tags. If that number is not zero, [Policy.Uses] returns zeros for the certificate.
 func (p *Policy) ApprovedUses(fingerprint string) (suites int) {
 	for i := range p.Suites {
 		if p.Suites[i].MaySignApproved(fingerprint) == nil {
@@ -67,8 +67,9 @@ func (p *Policy) ApprovedUses(fingerprint string) (suites int) {
 	return suites
 }
 
-// Uses returns of how many suites a certificate signs the artifacts, and how many
-// indexes it signs. Only a shared certificate has more than one use. See also [Policy.ApprovedUses].
+// Uses returns the number of suites whose artifacts the certificate signs, and the number
+// of indexes that it signs. Only a shared certificate has more than one use. See also
+// [Policy.ApprovedUses].
 func (p *Policy) Uses(fingerprint string) (suites, indexes int) {
 	for i := range p.Suites {
 		for _, c := range p.Suites[i].Certificates {
