@@ -143,10 +143,10 @@ func (c *Client) allowedIndexes(format policy.IndexFormat, n IndexName) (indexTa
 
 // ChooseIndex returns the index of the policy as which x is to be signed. Among the indexes
 // that match n, it prefers the index that x itself names, and then the index that the
-// evidence beside x is about. It returns an error if no index fits, or more than one.
+// evidence beside x is about.
 //
-// Its errors refer to x by name rather than by path, because hooks pass the path of a
-// temporary copy.
+// It returns an error if no index fits, or more than one. That error does not contain the
+// path of x, because hooks pass the path of a temporary copy.
 func (c *Client) ChooseIndex(x *Index, n IndexName) (IndexTarget, error) {
 	all, err := c.allowedIndexes(x.format.Name, n)
 	if err != nil {
