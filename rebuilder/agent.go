@@ -238,7 +238,7 @@ func (a *Agent) serve(ctx context.Context) error {
 	if err := a.settleInterrupted(ctx); err != nil {
 		return err
 	}
-	if err := a.recallLate(); err != nil {
+	if err := a.loadLateTasks(); err != nil {
 		return err
 	}
 	if err := a.disputeAll(); err != nil {

@@ -55,7 +55,7 @@ func (a *Agent) scheduleRetry(ctx context.Context, j *job, report backend.Report
 		t.Reports, t.Cause = t.Reports+1, cause
 		v = a.report(ctx, j, report, t.Next)
 	}
-	if err := a.Spool.keepTries(j.id, t); err != nil {
+	if err := a.Spool.putTries(j.id, t); err != nil {
 		log.ErrorContext(ctx, "storing the record of attempts failed, it is lost at the next restart", slog.Any("reason", err))
 	}
 	return v, again

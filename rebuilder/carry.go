@@ -91,14 +91,14 @@ func (a *Agent) checkReusable(ctx context.Context, earlier keptResult, res resul
 		}
 	}
 	if built.Outcome != attest.Built {
-		if earlier.stated {
+		if earlier.hasStatement {
 			return errors.New("the build failed, and a failed build is repeated in each attempt")
 		}
 		if !reflect.DeepEqual(before.archives, j.archives) || !reflect.DeepEqual(before.suite.Tags, j.suite.Tags) {
 			return errors.New("the build has failed, and the policy has other archives or tag rules now")
 		}
 	}
-	if earlier.stated && earlier.opening.Policy == j.opening.Policy {
+	if earlier.hasStatement && earlier.opening.Policy == j.opening.Policy {
 		return a.checkLackedVotes(ctx, earlier.release)
 	}
 	return nil
@@ -215,7 +215,7 @@ func (a *Agent) carryDue(ctx context.Context) error {
 	var errs []error
 	for _, k := range a.Spool.keptResults() {
 		current := k.opening.Policy == a.Trust.Newest().Digest && time.Now().Before(k.opening.Deadline.Time())
-		if k.stated && current {
+		if k.hasStatement && current {
 			continue
 		}
 		err := a.carry(ctx, k)
@@ -260,7 +260,7 @@ func (a *Agent) carry(ctx context.Context, k keptResult) error {
 			return nil
 		}
 		return a.stateStored(ctx, next.id)
-	case ended == nil && !k.stated:
+	case ended == nil && !k.hasStatement:
 		return a.stateStored(ctx, k.release)
 	case ended != nil, status == nil, status.Final:
 		return a.Spool.dropResult(k)
@@ -283,7 +283,7 @@ func (a *Agent) stateStored(ctx context.Context, release attest.Digest) error {
 		return err
 	}
 	if said { // a disk has failed just when the statement had got its name
-		a.Spool.noteStated(j)
+		a.Spool.markHasStatement(j)
 		return a.publishFinalStatement(ctx, release)
 	}
 	res, err := a.Spool.result(release)

@@ -71,16 +71,16 @@ func (s *Spool) recent(last, now time.Time) []attest.Digest {
 	turn := func(age time.Duration) float64 { return math.Floor(3 * math.Log1p(age.Seconds())) }
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.stated == nil {
-		s.stated = map[attest.Digest]time.Time{}
+	if s.statementTimes == nil {
+		s.statementTimes = map[attest.Digest]time.Time{}
 	}
 	var due []attest.Digest
-	for release, at := range s.stated {
+	for release, at := range s.statementTimes {
 		if at.After(last) || turn(last.Sub(at)) != turn(now.Sub(at)) {
 			due = append(due, release)
 		}
 		if now.Sub(at) > recentFor {
-			delete(s.stated, release)
+			delete(s.statementTimes, release)
 		}
 	}
 	return due

@@ -134,7 +134,7 @@ func (r *run) work(ctx context.Context) error {
 				if task == nil {
 					return err
 				}
-				ended, err := r.answer(builds, task.Task)
+				ended, err := r.runTask(builds, task.Task)
 				if ended {
 					q.done(task)
 				} else {

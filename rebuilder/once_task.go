@@ -19,9 +19,9 @@ func (j *job) String() string {
 	return fmt.Sprintf("release %s (%s %s %s)", j.id.Short(), j.request.Source, j.request.Version, j.request.Architecture)
 }
 
-// answer takes one task as far as this run can. ended says that no later run is to get it. An
+// runTask takes one task as far as this run can. ended says that no later run is to get it. An
 // error ends the run. ctx ends only the build: what is known then is still delivered.
-func (r *run) answer(ctx context.Context, task bus.Task) (ended bool, err error) {
+func (r *run) runTask(ctx context.Context, task bus.Task) (ended bool, err error) {
 	j, err := r.verifyTask(ctx, task)
 	if _, later := errors.AsType[*retryLaterError](err); later {
 		return false, err
@@ -32,7 +32,7 @@ func (r *run) answer(ctx context.Context, task bus.Task) (ended bool, err error)
 	}
 	r.awaitReservation(j) // another slot may build an earlier attempt, whose result this one can use
 	defer r.freeRequest(j.opening.Request)
-	ended, err = r.conclude(ctx, j)
+	ended, err = r.deliverFinalStatement(ctx, j)
 	switch {
 	case errors.Is(err, errEnded):
 		r.note(&r.summary.Skipped, j.String(), "skipped: it was withdrawn or has expired")
@@ -61,16 +61,16 @@ func (r *run) answer(ctx context.Context, task bus.Task) (ended bool, err error)
 	return ended, nil
 }
 
-// conclude delivers the rebuilder's one final statement about a release. It builds only if
+// deliverFinalStatement delivers the rebuilder's one final statement about a release. It builds only if
 // neither the spool nor the coordinator has one.
-func (r *run) conclude(builds context.Context, j *job) (ended bool, err error) {
+func (r *run) deliverFinalStatement(builds context.Context, j *job) (ended bool, err error) {
 	ctx := context.WithoutCancel(builds)
 	_, said, err := r.Spool.LastWord(j.id)
 	if err != nil {
 		return false, err
 	}
 	if said {
-		return r.finish(ctx, j, "an earlier run")
+		return r.sendAndReport(ctx, j, "an earlier run")
 	}
 	if r.ended(ctx, j.id) {
 		return false, errEnded
@@ -84,22 +84,22 @@ func (r *run) conclude(builds context.Context, j *job) (ended bool, err error) {
 	if hasFinalStatement(stored) {
 		err = r.adoptDeposit(j, stored)
 	} else {
-		own, err = r.produceAndState(builds, j, deposit)
+		own, err = r.produceAndDeposit(builds, j, deposit)
 	}
 	if fault, ok := errors.AsType[*faultError](err); ok {
-		return false, r.leave(ctx, j, fault.report, stored.Faults)
+		return false, r.reportFault(ctx, j, fault.report, stored.Faults)
 	}
 	if err != nil {
 		return false, err
 	}
 	if own {
-		return r.finish(ctx, j, "this run")
+		return r.sendAndReport(ctx, j, "this run")
 	}
-	return r.finish(ctx, j, "another run")
+	return r.sendAndReport(ctx, j, "another run")
 }
 
-// produceAndState gets the result for a job, and gives the release its final statement.
-func (r *run) produceAndState(ctx context.Context, j *job, deposit depositFunc) (own bool, err error) {
+// produceAndDeposit gets the result for a job, and gives the release its final statement.
+func (r *run) produceAndDeposit(ctx context.Context, j *job, deposit depositFunc) (own bool, err error) {
 	res, err := r.produce(ctx, j)
 	if _, isFault := errors.AsType[*faultError](err); err == nil || isFault {
 		r.mu.Lock()
@@ -112,8 +112,8 @@ func (r *run) produceAndState(ctx context.Context, j *job, deposit depositFunc) 
 	return r.signAndDeposit(ctx, j, res, time.Now().Add(r.Patience), deposit)
 }
 
-// finish delivers the final statement in the spool, and reports it with the coordinator's answer.
-func (r *run) finish(ctx context.Context, j *job, by string) (ended bool, err error) {
+// sendAndReport delivers the final statement in the spool, and reports it with the coordinator's answer.
+func (r *run) sendAndReport(ctx context.Context, j *job, by string) (ended bool, err error) {
 	answered, err := r.Spool.has(j.id, receiptFile)
 	if err == nil && !answered {
 		err = r.send(ctx, j.id)
@@ -141,9 +141,9 @@ func (r *run) finish(ctx context.Context, j *job, by string) (ended bool, err er
 	return true, nil
 }
 
-// leave leaves a release to the next run after a fault of the machine. It reports each cause
+// reportFault leaves a release to the next run after a fault of the machine. It reports each cause
 // once, whatever the number of runs: the coordinator takes only a few statements.
-func (r *run) leave(ctx context.Context, j *job, report backend.Report, reported []attest.Cause) error {
+func (r *run) reportFault(ctx context.Context, j *job, report backend.Report, reported []attest.Cause) error {
 	cause := attest.Cause(report.Environment[attest.EnvironmentCause])
 	r.note(&r.summary.Failed, j.String(), "left to the next run after %s (%s): %v; fix: %s",
 		blamed(cause), cause, report.Err, report.Environment[attest.EnvironmentRemedy])

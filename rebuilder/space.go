@@ -150,7 +150,7 @@ func (a *Agent) deleteOutputs(ctx context.Context, isShort func(string) bool) (c
 		if ctx.Err() != nil {
 			break
 		}
-		if err := a.Spool.removeExplaining(b.release); err != nil {
+		if err := a.Spool.removeBuildFiles(b.release); err != nil {
 			errs = append(errs, err)
 			continue
 		}

@@ -47,18 +47,18 @@ type Spool struct {
 	dir  string
 	lock *durable.Locked
 
-	learning    sync.Mutex // of policies, one at a time
+	policyMu    sync.Mutex // of policies, one at a time
 	statementMu sync.Mutex // changes of a release's statement or its receipt, which belong together
 
-	mu       sync.Mutex
-	pending  map[attest.Digest]pending       // by statement, without receipt
-	messages map[attest.Digest]attest.Digest // message → statement, of the same
-	lacking  map[attest.Digest]attest.Digest // statement → release whose decision does not list it
-	unheard  map[attest.Digest]bool          // releases with a complaint that the log does not show
+	mu          sync.Mutex
+	pending     map[attest.Digest]pending       // by statement, without receipt
+	messages    map[attest.Digest]attest.Digest // message → statement, of the same
+	omitted     map[attest.Digest]attest.Digest // statement → release whose decision does not list it
+	unpublished map[attest.Digest]bool          // releases with a complaint that the log does not show
 
-	results   map[attest.Digest]keptResult // by request
-	unwritten map[attest.Digest]tries      // that could not be written
-	stated    map[attest.Digest]time.Time  // when the recent statements were made; nil unless somebody asks
+	results        map[attest.Digest]keptResult // by request
+	unwritten      map[attest.Digest]tries      // that could not be written
+	statementTimes map[attest.Digest]time.Time  // when the recent statements were made; nil unless somebody asks
 }
 
 const (
@@ -88,9 +88,9 @@ func OpenSpool(dir string) (*Spool, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening spool: %w", err)
 	}
-	s := &Spool{dir: dir, lock: lock, pending: map[attest.Digest]pending{}, messages: map[attest.Digest]attest.Digest{}, unheard: map[attest.Digest]bool{}, lacking: map[attest.Digest]attest.Digest{}, unwritten: map[attest.Digest]tries{}}
+	s := &Spool{dir: dir, lock: lock, pending: map[attest.Digest]pending{}, messages: map[attest.Digest]attest.Digest{}, unpublished: map[attest.Digest]bool{}, omitted: map[attest.Digest]attest.Digest{}, unwritten: map[attest.Digest]tries{}}
 	s.results = map[attest.Digest]keptResult{}
-	if err := errors.Join(s.releaseSpare(), s.removeHalves(), s.each(s.load)); err != nil {
+	if err := errors.Join(s.releaseSpare(), s.removeIncomplete(), s.each(s.load)); err != nil {
 		return nil, errors.Join(fmt.Errorf("opening spool %s: %w", dir, err), lock.Close())
 	}
 	return s, nil
@@ -179,7 +179,7 @@ func (s *Spool) Start(release attest.Digest, task bus.Task) error {
 			return err
 		}
 		t.Running = true
-		return s.keepTries(release, t)
+		return s.putTries(release, t)
 	}
 	data, err := bus.EncodeTask(task)
 	if err != nil {

@@ -15,17 +15,17 @@ import (
 )
 
 const (
-	decisionFile  = "decision.json"
-	complaintFile = "complaint.json"
-	publishedFile = "published.json"
-	placeFile     = "place.json"
+	decisionFile    = "decision.json"
+	complaintFile   = "complaint.json"
+	publishedFile   = "published.json"
+	logPositionFile = "place.json"
 
-	maxPlace = 16 << 10
+	maxLogPosition = 16 << 10
 )
 
-// place is how far an agent has read the log: the tree of all entries so far,
+// logPosition is how far an agent has read the log: the tree of all entries so far,
 // which a checkpoint has confirmed.
-type place struct {
+type logPosition struct {
 	Origin string          `json:"origin"`
 	Size   int64           `json:"size"`
 	Edge   []attest.Digest `json:"edge"` // the tree's right edge
@@ -40,38 +40,38 @@ type published struct {
 // loadComplaint notes what is still to be said about a release's decision, and
 // what the log does not show yet.
 func (s *Spool) loadComplaint(release attest.Digest) error {
-	there := map[string]bool{}
+	exists := map[string]bool{}
 	for _, name := range []string{decisionFile, complaintFile, publishedFile} {
 		var err error
-		if there[name], err = s.has(release, name); err != nil {
+		if exists[name], err = s.has(release, name); err != nil {
 			return err
 		}
 	}
 	switch {
-	case there[publishedFile]:
-	case there[complaintFile]:
+	case exists[publishedFile]:
+	case exists[complaintFile]:
 		if _, err := s.Complaint(release); err != nil {
 			return err
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.unheard[release] = true
-	case there[decisionFile]:
+		s.unpublished[release] = true
+	case exists[decisionFile]:
 		v, err := s.Vote(release)
 		if err != nil {
 			return err
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.lacking[v.Envelope.Digest()] = release
+		s.omitted[v.Envelope.Digest()] = release
 	}
 	return nil
 }
 
-func (s *Spool) complaining(release attest.Digest) bool {
+func (s *Spool) hasUnpublishedComplaint(release attest.Digest) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.unheard[release]
+	return s.unpublished[release]
 }
 
 // Unheard returns the releases with a complaint that the log does not show, in
@@ -79,7 +79,7 @@ func (s *Spool) complaining(release attest.Digest) bool {
 func (s *Spool) Unheard() []attest.Digest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	releases := slices.Collect(maps.Keys(s.unheard))
+	releases := slices.Collect(maps.Keys(s.unpublished))
 	attest.SortDigests(releases)
 	return releases
 }
@@ -89,13 +89,13 @@ func (s *Spool) Unheard() []attest.Digest {
 func (s *Spool) Lacking() map[attest.Digest]attest.Digest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return maps.Clone(s.lacking)
+	return maps.Clone(s.omitted)
 }
 
-func (s *Spool) settle(release attest.Digest) {
+func (s *Spool) clearOmitted(release attest.Digest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.lacking, func(_, r attest.Digest) bool { return r == release })
+	maps.DeleteFunc(s.omitted, func(_, r attest.Digest) bool { return r == release })
 }
 
 // PutDecision keeps the decision about a release that lacks the spool's
@@ -110,7 +110,7 @@ func (s *Spool) PutDecision(release, statement attest.Digest, e *attest.Envelope
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.lacking[statement] = release
+	s.omitted[statement] = release
 	return nil
 }
 
@@ -124,7 +124,7 @@ func (s *Spool) DropDecision(release attest.Digest) error {
 	if err := errors.Join(os.Remove(s.path(release, decisionFile)), durable.SyncDirectory(s.path(release))); err != nil {
 		return fmt.Errorf("clearing spool: %w", err)
 	}
-	s.settle(release)
+	s.clearOmitted(release)
 	return nil
 }
 
@@ -151,10 +151,10 @@ func (s *Spool) PutComplaint(release attest.Digest, q bus.ComplainRequest) error
 	if err := s.write(release, complaintFile, data); err != nil {
 		return err
 	}
-	s.settle(release)
+	s.clearOmitted(release)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.unheard[release] = true
+	s.unpublished[release] = true
 	return nil
 }
 
@@ -184,32 +184,32 @@ func (s *Spool) Heard(release, complaint attest.Digest, index int64) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.unheard, release)
+	delete(s.unpublished, release)
 	return nil
 }
 
-// place returns how far the log was read, fs.ErrNotExist for an agent that
+// logPosition returns how far the log was read, fs.ErrNotExist for an agent that
 // never did.
-func (s *Spool) place() (place, error) {
-	path := filepath.Join(s.dir, placeFile)
+func (s *Spool) logPosition() (logPosition, error) {
+	path := filepath.Join(s.dir, logPositionFile)
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return place{}, err
+		return logPosition{}, err
 	}
-	var p place
+	var p logPosition
 	if err == nil {
-		err = attest.UnmarshalStrict(data, maxPlace, &p)
+		err = attest.UnmarshalStrict(data, maxLogPosition, &p)
 	}
 	if err != nil {
-		return place{}, fmt.Errorf("%s is damaged: %w; restore it, or remove it: the rebuilder then starts at the newest log entry and skips the decisions in between", path, err)
+		return logPosition{}, fmt.Errorf("%s is damaged: %w; restore it, or remove it: the rebuilder then starts at the newest log entry and skips the decisions in between", path, err)
 	}
 	return p, nil
 }
 
-func (s *Spool) putPlace(p place) error {
+func (s *Spool) putLogPosition(p logPosition) error {
 	data, err := attest.MarshalCanonical(p)
 	if err == nil {
-		err = durable.Replace(filepath.Join(s.dir, placeFile), data, fileMode)
+		err = durable.Replace(filepath.Join(s.dir, logPositionFile), data, fileMode)
 	}
 	if err != nil {
 		return fmt.Errorf("storing the log position in the spool: %w", err)

@@ -71,24 +71,24 @@ func (s *Spool) each(f func(attest.Digest) error) error {
 	return errors.Join(errs...)
 }
 
-// removeHalves removes what a crash left of releases that were not started yet
+// removeIncomplete removes what a crash left of releases that were not started yet
 // or were being removed.
-func (s *Spool) removeHalves() error {
+func (s *Spool) removeIncomplete() error {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
 		return fmt.Errorf("reading spool: %w", err)
 	}
 	for _, e := range entries {
 		release, err := attest.ParseDigest(e.Name())
-		half := strings.HasPrefix(e.Name(), removedPrefix)
+		incomplete := strings.HasPrefix(e.Name(), removedPrefix)
 		if err == nil && e.IsDir() {
 			begun, err := s.Begun(release)
 			if err != nil {
 				return err
 			}
-			half = !begun
+			incomplete = !begun
 		}
-		if !half {
+		if !incomplete {
 			continue
 		}
 		if err := os.RemoveAll(filepath.Join(s.dir, e.Name())); err != nil {
@@ -101,7 +101,7 @@ func (s *Spool) removeHalves() error {
 // remove removes all of a release, or nothing, whatever crashes.
 func (s *Spool) remove(release attest.Digest) error {
 	s.clearPending(release)
-	s.settle(release)
+	s.clearOmitted(release)
 	doomed := filepath.Join(s.dir, removedPrefix+release.String())
 	if err := os.Rename(s.path(release), doomed); err != nil {
 		return err

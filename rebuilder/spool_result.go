@@ -56,9 +56,9 @@ func (a *Agent) resultOf(j *job, report backend.Report) (result, error) {
 
 // keptResult says for which release the spool has the newest result of a request.
 type keptResult struct {
-	release attest.Digest
-	opening attest.Opening
-	stated  bool // the release has its final statement
+	release      attest.Digest
+	opening      attest.Opening
+	hasStatement bool // the release has its final statement
 }
 
 // result returns what the build of a release gave, fs.ErrNotExist if the spool does not have it.
@@ -78,7 +78,7 @@ func (s *Spool) putResult(j *job, res result) error {
 	if err := s.write(j.id, resultFile, data); err != nil {
 		return err
 	}
-	s.noteResult(keptResult{release: j.id, opening: j.opening})
+	s.trackResult(keptResult{release: j.id, opening: j.opening})
 	return nil
 }
 
@@ -88,7 +88,7 @@ func (s *Spool) copyResult(earlier attest.Digest, j *job, res result) error {
 	if err := s.Start(j.id, j.task); err != nil {
 		return err
 	}
-	if err := s.removeExplaining(j.id); err != nil {
+	if err := s.removeBuildFiles(j.id); err != nil {
 		return err
 	}
 	for _, name := range buildFiles {
@@ -146,7 +146,7 @@ func (s *Spool) loadResult(release attest.Digest) error {
 		return nil
 	}
 	_, said, err := s.LastWord(release)
-	s.noteResult(keptResult{release: release, opening: opening, stated: said})
+	s.trackResult(keptResult{release: release, opening: opening, hasStatement: said})
 	return err
 }
 
@@ -158,18 +158,18 @@ func isLater(o, than attest.Opening) bool {
 	return o.Attempt > than.Attempt
 }
 
-func (s *Spool) noteResult(k keptResult) {
+func (s *Spool) trackResult(k keptResult) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.results[k.opening.Request] = k
 }
 
-// noteStated notes that the result of a job needs no statement any more.
-func (s *Spool) noteStated(j *job) {
+// markHasStatement notes that the result of a job needs no statement any more.
+func (s *Spool) markHasStatement(j *job) {
 	k, found := s.resultFor(j.opening.Request)
 	if found && k.release == j.id {
-		k.stated = true
-		s.noteResult(k)
+		k.hasStatement = true
+		s.trackResult(k)
 	}
 }
 

@@ -44,7 +44,7 @@ func (s *Spool) cleanRelease(release attest.Digest, now time.Time) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err == nil && now.Sub(receipt.ModTime()) > KeepStatements && !s.complaining(release) {
+	if err == nil && now.Sub(receipt.ModTime()) > KeepStatements && !s.hasUnpublishedComplaint(release) {
 		return s.remove(release)
 	}
 	task, err := s.Task(release)
@@ -65,7 +65,7 @@ func (s *Spool) cleanRelease(release attest.Digest, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	return s.removeExplaining(release)
+	return s.removeBuildFiles(release)
 }
 
 // Shrink removes outputs, evidence and logs of the oldest builds until all together take at most
@@ -81,7 +81,7 @@ func (s *Spool) Shrink(limit int64) error {
 		if total <= limit {
 			break
 		}
-		errs = append(errs, s.removeExplaining(b.release))
+		errs = append(errs, s.removeBuildFiles(b.release))
 		total -= b.size
 	}
 	return errors.Join(errs...)
@@ -141,7 +141,7 @@ func (s *Spool) removePartialOutputs(release attest.Digest) error {
 // buildFiles is what a spool holds of a build beside its result and its statement.
 var buildFiles = []string{outputsDir, evidenceDir, inputsFile, logFile}
 
-func (s *Spool) removeExplaining(release attest.Digest) error {
+func (s *Spool) removeBuildFiles(release attest.Digest) error {
 	// The result goes first, so that it never stays without its outputs.
 	if err := os.RemoveAll(s.path(release, resultFile)); err != nil {
 		return err

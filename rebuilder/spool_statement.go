@@ -28,8 +28,8 @@ func (s *Spool) markPending(release attest.Digest, v bus.EncodedVote, since time
 	defer s.mu.Unlock()
 	s.pending[statement] = pending{release, message, since}
 	s.messages[message] = statement
-	if s.stated != nil && !since.IsZero() {
-		s.stated[release] = since
+	if s.statementTimes != nil && !since.IsZero() {
+		s.statementTimes[release] = since
 	}
 }
 
@@ -80,7 +80,7 @@ func (s *Spool) adoptStatement(release attest.Digest, task bus.Task, v bus.Encod
 	if err := s.Start(release, task); err != nil {
 		return err
 	}
-	if err := s.removeExplaining(release); err != nil {
+	if err := s.removeBuildFiles(release); err != nil {
 		return fmt.Errorf("spool: %w", err)
 	}
 	return s.Put(release, v)
@@ -119,7 +119,7 @@ func (s *Spool) markPendingIfUnanswered(release attest.Digest, v bus.EncodedVote
 
 // LastWord returns the final statement about a release, and whether the spool has one. The agent never
 // replaces a final statement, and never builds its release again.
-func (s *Spool) LastWord(release attest.Digest) (v bus.EncodedVote, said bool, err error) {
+func (s *Spool) LastWord(release attest.Digest) (v bus.EncodedVote, final bool, err error) {
 	vote, err := s.Vote(release)
 	if errors.Is(err, fs.ErrNotExist) {
 		return v, false, nil

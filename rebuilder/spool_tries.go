@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	triesFile = "tries.json"
-	maxTries  = 4 << 10 // bytes of that file
+	triesFile    = "tries.json"
+	maxTriesSize = 4 << 10 // bytes of that file
 )
 
 // tries is what an agent remembers of a release that faults of its machine
@@ -32,7 +32,7 @@ func (s *Spool) tries(release attest.Digest) (tries, error) {
 		return t, nil
 	}
 	t, err := read(s, release, triesFile, func(data []byte) (t tries, err error) {
-		return t, attest.UnmarshalStrict(data, maxTries, &t)
+		return t, attest.UnmarshalStrict(data, maxTriesSize, &t)
 	})
 	if errors.Is(err, fs.ErrNotExist) {
 		return tries{}, nil
@@ -40,9 +40,9 @@ func (s *Spool) tries(release attest.Digest) (tries, error) {
 	return t, err
 }
 
-// keepTries remembers in memory what cannot be written: the disk may be full,
+// putTries remembers in memory what cannot be written: the disk may be full,
 // which is why nothing can be built.
-func (s *Spool) keepTries(release attest.Digest, t tries) error {
+func (s *Spool) putTries(release attest.Digest, t tries) error {
 	data, err := attest.MarshalCanonical(t)
 	if err == nil {
 		err = s.write(release, triesFile, data)
@@ -74,7 +74,7 @@ func (s *Spool) giveUp(release attest.Digest) error {
 		return err
 	}
 	t.Running = false
-	return s.keepTries(release, t)
+	return s.putTries(release, t)
 }
 
 // Interrupted returns the releases of which a build was begun and neither

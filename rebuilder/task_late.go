@@ -65,7 +65,7 @@ func (a *Agent) takeTasks(ctx, builds context.Context) error {
 		return a.repeating(ctx, "tasks", func() error {
 			return a.Bus.Tasks(ctx, a.Name, slots, func(ctx context.Context, m bus.TaskMessage) {
 				a.handleTask(ctx, builds, m)
-				a.catchUp(ctx, builds)
+				a.drainLateTasks(ctx, builds)
 			})
 		})
 	}
@@ -78,7 +78,7 @@ func (a *Agent) takeTasks(ctx, builds context.Context) error {
 	if a.Slots > 1 {
 		others.Go(func() { _ = subscribe(a.Slots - 1) }) // it returns only when ctx ends
 	}
-	a.catchUp(ctx, builds)
+	a.drainLateTasks(ctx, builds)
 	return subscribe(1)
 }
 
@@ -94,9 +94,9 @@ func (a *Agent) deferTask(ctx context.Context, j *job) bool {
 	return true
 }
 
-// catchUp uses a slot for decided releases until none is left. Before each of them it takes all
+// drainLateTasks uses a slot for decided releases until none is left. Before each of them it takes all
 // tasks that wait on the bus.
-func (a *Agent) catchUp(ctx, builds context.Context) {
+func (a *Agent) drainLateTasks(ctx, builds context.Context) {
 	for ctx.Err() == nil && !a.late.isEmpty() {
 		m, err := a.Bus.TakeTask(ctx, a.Name)
 		if err != nil {
@@ -133,8 +133,8 @@ func (a *Agent) buildLate(ctx context.Context) bool {
 	return true
 }
 
-// recallLate queues the tasks that the last process has left in the spool.
-func (a *Agent) recallLate() error {
+// loadLateTasks queues the tasks that the last process has left in the spool.
+func (a *Agent) loadLateTasks() error {
 	entries, err := os.ReadDir(filepath.Join(a.Spool.dir, lateDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("reading spool: %w", err)

@@ -74,10 +74,10 @@ func RecallPolicies(dir string, trust *policy.Chain) error {
 	return nil
 }
 
-// trace adds the missing predecessors of the known policies from a list that is not trusted.
-func (s *Spool) trace(trust *policy.Chain, all []*attest.Envelope) error {
-	s.learning.Lock()
-	defer s.learning.Unlock()
+// tracePolicies adds the missing predecessors of the known policies from a list that is not trusted.
+func (s *Spool) tracePolicies(trust *policy.Chain, all []*attest.Envelope) error {
+	s.policyMu.Lock()
+	defer s.policyMu.Unlock()
 	if err := trust.Trace(policy.Among(all)); err != nil {
 		return err
 	}
@@ -107,8 +107,8 @@ func (s *Spool) keepKnown(trust *policy.Chain) error {
 	return nil
 }
 
-// complete reports whether a chain has the predecessor of each of its policies.
-func complete(trust *policy.Chain) bool {
+// isCompleteChain reports whether a chain has the predecessor of each of its policies.
+func isCompleteChain(trust *policy.Chain) bool {
 	return !slices.ContainsFunc(trust.Since(0), func(v *policy.Version) bool {
 		_, known := trust.ByDigest(v.Previous)
 		return !known && !v.Previous.IsZero()
@@ -149,10 +149,10 @@ func (s *Spool) recallUnreadable(trust *policy.Chain, pinned uint64) error {
 // it, and so is one that the admins signed and that cannot be read
 // ([policy.ErrUnreadable]): nothing may be done under the others any more.
 func (s *Spool) Learn(trust *policy.Chain, e *attest.Envelope) error {
-	s.learning.Lock()
-	defer s.learning.Unlock()
+	s.policyMu.Lock()
+	defer s.policyMu.Unlock()
 	if err := trust.Check(e); errors.Is(err, policy.ErrUnreadable) {
-		return errors.Join(err, s.keep(unreadableFile, e))
+		return errors.Join(err, s.writePolicy(unreadableFile, e))
 	} else if err != nil {
 		return err
 	}
@@ -169,11 +169,11 @@ func (s *Spool) Learn(trust *policy.Chain, e *attest.Envelope) error {
 }
 
 func (s *Spool) keepPolicy(v *policy.Version) error {
-	return s.keep(filepath.Base(s.policyPath(v.Serial)), v.Envelope)
+	return s.writePolicy(filepath.Base(s.policyPath(v.Serial)), v.Envelope)
 }
 
-// keep makes a policy durable under a name.
-func (s *Spool) keep(name string, e *attest.Envelope) error {
+// writePolicy makes a policy durable under a name.
+func (s *Spool) writePolicy(name string, e *attest.Envelope) error {
 	data, err := e.Encode()
 	dir := filepath.Join(s.dir, policiesDir)
 	if err == nil {

@@ -170,10 +170,10 @@ func (a *Agent) policyOf(ctx context.Context, digest attest.Digest) (*policy.Ver
 // knows. If the admins have signed a policy that this version of the program cannot read, the agent halts.
 func (a *Agent) refreshPolicies(ctx context.Context) error {
 	known := a.Trust.Newest().Serial
-	if !complete(a.Trust) {
+	if !isCompleteChain(a.Trust) {
 		reply, err := a.Bus.Policies(ctx, bus.PolicyRequest{})
 		if err == nil {
-			err = a.Spool.trace(a.Trust, reply.Policies)
+			err = a.Spool.tracePolicies(a.Trust, reply.Policies)
 		}
 		if err != nil {
 			// The agent continues, because the newer policies matter more than the earlier policies.

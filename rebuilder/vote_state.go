@@ -77,7 +77,7 @@ func (a *Agent) signAndDeposit(ctx context.Context, j *job, res result, until ti
 	if err := a.Spool.Put(j.id, v); err != nil {
 		return false, a.statementFault(ctx, j, err)
 	}
-	a.Spool.noteStated(j)
+	a.Spool.markHasStatement(j)
 	return true, nil
 }
 
@@ -114,7 +114,7 @@ func (a *Agent) adoptDeposit(j *job, stored bus.Deposited) error {
 	if err != nil {
 		return err
 	}
-	a.Spool.noteStated(j)
+	a.Spool.markHasStatement(j)
 	return nil
 }
 

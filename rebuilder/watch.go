@@ -36,7 +36,7 @@ func (a *Agent) suspect(ctx context.Context, format string, args ...any) error {
 // then the place is kept, so that entries of no checkpoint are read again.
 type reading struct {
 	agent *Agent
-	kept  place
+	kept  logPosition
 	tree  translog.Range      // of all entries up to the last one read
 	next  translog.Checkpoint // that the tree is compared with; of size zero if there is none
 	noted translog.Checkpoint // that the spool got last
@@ -61,7 +61,7 @@ func (a *Agent) watch(ctx context.Context) error {
 }
 
 func (a *Agent) resume(ctx context.Context) (*reading, error) {
-	kept, err := a.Spool.place()
+	kept, err := a.Spool.logPosition()
 	if errors.Is(err, fs.ErrNotExist) {
 		return a.begin(ctx)
 	}
@@ -81,7 +81,7 @@ func (a *Agent) begin(ctx context.Context) (*reading, error) {
 	if err != nil {
 		return nil, fmt.Errorf("asking for the newest log entry: %w", err)
 	}
-	r := &reading{agent: a, kept: place{Origin: a.Trust.Newest().Log.Origin}}
+	r := &reading{agent: a, kept: logPosition{Origin: a.Trust.Newest().Log.Origin}}
 	if len(reply.Entries) > 0 {
 		if r.tree, err = resumeRange(reply.Entries[0].Index, reply.Edge); err != nil {
 			return nil, err
@@ -132,7 +132,7 @@ func (r *reading) take(ctx context.Context, reply bus.LogReply) error {
 	if newest.Origin != r.kept.Origin {
 		// Only admins can name another log, in a policy.
 		r.agent.Log.WarnContext(ctx, "the policy names another log, reading it from its first entry", slog.String("before", r.kept.Origin), slog.String("log", newest.Origin))
-		r.kept = place{Origin: newest.Origin}
+		r.kept = logPosition{Origin: newest.Origin}
 		r.tree = translog.Range{}
 		r.next = translog.Checkpoint{}
 		return nil
@@ -207,12 +207,12 @@ func (r *reading) compare(newest translog.Checkpoint) error {
 	if r.kept.Size == r.tree.Size() && r.kept.Size > 0 {
 		return nil
 	}
-	r.kept = place{Origin: r.kept.Origin, Size: r.tree.Size()}
+	r.kept = logPosition{Origin: r.kept.Origin, Size: r.tree.Size()}
 	for _, h := range r.tree.Edges() {
 		r.kept.Edge = append(r.kept.Edge, attest.Digest(h))
 	}
 	r.agent.metrics.read.Set(float64(r.kept.Size))
-	return r.agent.Spool.putPlace(r.kept)
+	return r.agent.Spool.putLogPosition(r.kept)
 }
 
 // entry looks at one entry: decisions and complaints are what an agent cares about.
