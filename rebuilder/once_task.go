@@ -14,13 +14,14 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
-// String names the release for people.
+// String describes the job's release for messages.
 func (j *job) String() string {
 	return fmt.Sprintf("release %s (%s %s %s)", j.id.Short(), j.request.Source, j.request.Version, j.request.Architecture)
 }
 
-// runTask takes one task as far as this run can. ended says that no later run is to get it. An
-// error ends the run. ctx ends only the build: what is known then is still delivered.
+// runTask processes one task as far as this run can, and counts it in the summary. ended is
+// true if no later run should get the task. An error ends the run. Canceling ctx cancels
+// only the build: a result that exists by then is still delivered.
 func (r *run) runTask(ctx context.Context, task bus.Task) (ended bool, err error) {
 	j, err := r.verifyTask(ctx, task)
 	if _, later := errors.AsType[*retryLaterError](err); later {
@@ -30,7 +31,7 @@ func (r *run) runTask(ctx context.Context, task bus.Task) (ended bool, err error
 		r.note(&r.summary.Skipped, "release "+task.Opening.Digest().Short(), "skipped: %v", err)
 		return true, nil
 	}
-	r.awaitReservation(j) // another slot may build an earlier attempt, whose result this one can use
+	r.awaitReservation(j) // another slot may be building an earlier attempt, whose result can be reused
 	defer r.freeRequest(j.opening.Request)
 	ended, err = r.deliverFinalStatement(ctx, j)
 	switch {
@@ -52,7 +53,8 @@ func (r *run) runTask(ctx context.Context, task bus.Task) (ended bool, err error
 	case err != nil:
 		return false, fmt.Errorf("%v: %w", j, err)
 	}
-	// The job may be killed during its next build. The end of the run tries again, and reports errors.
+	// Upload the outputs now, because the process may be killed during its next build. The
+	// end of the run tries again, and reports errors.
 	if built, _ := r.Spool.has(j.id, outputsDir); built && ended {
 		if err := r.offer(ctx, bus.Offer{Release: j.id, Leaving: true}); err != nil {
 			r.Log.WarnContext(ctx, "uploading outputs failed, retrying at the end of the run", slog.Any("release", j.id), slog.Any("reason", err))
@@ -61,8 +63,9 @@ func (r *run) runTask(ctx context.Context, task bus.Task) (ended bool, err error
 	return ended, nil
 }
 
-// deliverFinalStatement delivers the rebuilder's one final statement about a release. It builds only if
-// neither the spool nor the coordinator has one.
+// deliverFinalStatement delivers the rebuilder's one final statement about j's release. It
+// builds only if neither the spool nor the coordinator has such a statement. ended is false
+// if the task must be left to the next run.
 func (r *run) deliverFinalStatement(builds context.Context, j *job) (ended bool, err error) {
 	ctx := context.WithoutCancel(builds)
 	_, said, err := r.Spool.LastWord(j.id)
@@ -98,7 +101,8 @@ func (r *run) deliverFinalStatement(builds context.Context, j *job) (ended bool,
 	return r.sendAndReport(ctx, j, "another run")
 }
 
-// produceAndDeposit gets the result for a job, and gives the release its final statement.
+// produceAndDeposit builds j or reuses a result, and then signs and deposits the final
+// statement. own is false if another run's deposit came first.
 func (r *run) produceAndDeposit(ctx context.Context, j *job, deposit depositFunc) (own bool, err error) {
 	res, err := r.produce(ctx, j)
 	if _, isFault := errors.AsType[*faultError](err); err == nil || isFault {
@@ -112,7 +116,8 @@ func (r *run) produceAndDeposit(ctx context.Context, j *job, deposit depositFunc
 	return r.signAndDeposit(ctx, j, res, time.Now().Add(r.Patience), deposit)
 }
 
-// sendAndReport delivers the final statement in the spool, and reports it with the coordinator's answer.
+// sendAndReport sends the final statement from the spool unless it has a receipt, and
+// reports it with the coordinator's response. by names the run that made the statement.
 func (r *run) sendAndReport(ctx context.Context, j *job, by string) (ended bool, err error) {
 	answered, err := r.Spool.has(j.id, receiptFile)
 	if err == nil && !answered {
@@ -141,8 +146,9 @@ func (r *run) sendAndReport(ctx context.Context, j *job, by string) (ended bool,
 	return true, nil
 }
 
-// reportFault leaves a release to the next run after a fault of the machine. It reports each cause
-// once, whatever the number of runs: the coordinator takes only a few statements.
+// reportFault reports a fault of this machine, after which the release is left to the next
+// run. The coordinator accepts only a few statements per release, so each cause is
+// published only once across runs. reported lists the causes that it already has.
 func (r *run) reportFault(ctx context.Context, j *job, report backend.Report, reported []attest.Cause) error {
 	cause := attest.Cause(report.Environment[attest.EnvironmentCause])
 	r.note(&r.summary.Failed, j.String(), "left to the next run after %s (%s): %v; fix: %s",
@@ -150,20 +156,22 @@ func (r *run) reportFault(ctx context.Context, j *job, report backend.Report, re
 	if len(reported) >= maxReports || slices.Contains(reported, cause) {
 		return nil
 	}
-	// The next run may start at any time. A report that names no time before the deadline gives up.
+	// The next run may start at any time, so name a retry time before the deadline. A
+	// report without one means that the rebuilder gives up.
 	again := min(attest.At(time.Now().Add(r.Retry)), j.opening.Deadline-1)
 	v := r.report(ctx, j, report, again)
 	if r.Spool.Waiting(v.Statement()) {
 		return r.send(ctx, j.id)
 	}
-	if len(v.Data()) > 0 { // the disk may be full
+	if len(v.Data()) > 0 { // the report is not in the spool, whose disk may be full
 		r.publishStatement(ctx, j.id, v)
 	}
 	return nil
 }
 
-// send publishes the statement that the spool has about a release, and waits for its receipt or
-// rejection. It asks for them: the ones that are pushed go to any agent of the rebuilder.
+// send publishes the spool's statement about release, and waits for its receipt or
+// rejection. It polls for them, because pushed receipts may go to any agent of the
+// rebuilder.
 func (r *run) send(ctx context.Context, release attest.Digest) error {
 	v, err := r.Spool.Message(release)
 	if err != nil {

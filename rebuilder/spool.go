@@ -20,26 +20,27 @@ import (
 // Spool stores an agent's tasks and statements on disk, one directory per release:
 //
 //	<release id>/task.json      the task, made durable before the build begins
-//	<release id>/result.json    what the build gave, unsigned, while a statement may be made of it
-//	<release id>/vote.json      the newest sealed statement, with its artifact list
-//	<release id>/tries.json     builds that a fault of the machine ended
+//	<release id>/result.json    the unsigned build result, while it may still be signed
+//	<release id>/vote.json      the newest signed statement, with its artifact list
+//	<release id>/tries.json     the tries that failed by a fault of the machine
 //	<release id>/receipt.json   the coordinator's receipt or rejection
 //	<release id>/decision.json  a decision that does not list the statement
-//	<release id>/complaint.json the complaint about that, with its proof
-//	<release id>/published.json where the log shows the complaint
+//	<release id>/complaint.json the complaint about that decision, with its proof
+//	<release id>/published.json the complaint's position in the log
 //	<release id>/out/           the outputs
-//	<release id>/evidence/, inputs.json, log   what explains them
-//	<release id>/uploaded       an empty file, if the coordinators have taken outputs
+//	<release id>/evidence/, inputs.json, log   records of how they were built
+//	<release id>/uploaded       an empty file, once outputs have been uploaded
 //	late/<release id>           the task of a decided release that is not built yet
 //	policies/                   the policies that the agent knows
-//	spare                       holds the space that the next start needs
+//	place.json                  how far the agent has read the log
+//	spare                       reserves the space that the next start needs
 //	agent                       the agent's name in heartbeats
 //
-// The statement in vote.json is final if it is a vote, or says
-// that the source does not build or takes too long. A final statement is never replaced,
-// and its release is never built again. A vote is sent only after it is stored here. So an
-// agent cannot send votes for two sets of one release. A statement about a fault of the
-// machine is not final: the next statement replaces it.
+// The statement in vote.json is final if it is a vote, or reports that the source does not
+// build or takes too long. A final statement is never replaced, and its release is never
+// built again. A vote is sent only after it is stored here. So an agent cannot send votes
+// for two artifact sets of one release. A statement about a fault of the machine is not
+// final: the next statement replaces it.
 //
 // The contents are secret until the release is decided, so only the agent's user can read
 // the directory.
@@ -47,18 +48,18 @@ type Spool struct {
 	dir  string
 	lock *durable.Locked
 
-	policyMu    sync.Mutex // of policies, one at a time
-	statementMu sync.Mutex // changes of a release's statement or its receipt, which belong together
+	policyMu    sync.Mutex // serializes changes to the stored policies
+	statementMu sync.Mutex // serializes changes to statements and their receipts
 
 	mu          sync.Mutex
-	pending     map[attest.Digest]pending       // by statement, without receipt
-	messages    map[attest.Digest]attest.Digest // message → statement, of the same
+	pending     map[attest.Digest]pending       // statements without a receipt, by digest
+	messages    map[attest.Digest]attest.Digest // message digest → statement digest, for the pending statements
 	omitted     map[attest.Digest]attest.Digest // statement → release whose decision does not list it
 	unpublished map[attest.Digest]bool          // releases with a complaint that the log does not show
 
 	results        map[attest.Digest]keptResult // by request
-	unwritten      map[attest.Digest]tries      // that could not be written
-	statementTimes map[attest.Digest]time.Time  // when the recent statements were made; nil unless somebody asks
+	unwritten      map[attest.Digest]tries      // records that could not be written to disk, by release
+	statementTimes map[attest.Digest]time.Time  // times of recent statements, by release; nil until recent is called
 }
 
 const (
@@ -75,8 +76,8 @@ const (
 	fileMode  = 0o600
 )
 
-// OpenSpool opens or creates a spool that nobody else has open. A file that
-// cannot be read is an error that names it and its release.
+// OpenSpool opens or creates the spool in dir, and locks it. It fails if the spool is
+// already in use. If a stored file is damaged, the error names the file and its release.
 func OpenSpool(dir string) (*Spool, error) {
 	if err := makePrivate(dir); err != nil {
 		return nil, fmt.Errorf("opening spool: %w", err)
@@ -96,7 +97,7 @@ func OpenSpool(dir string) (*Spool, error) {
 	return s, nil
 }
 
-// makePrivate makes dir, or closes to others what is there already.
+// makePrivate creates dir if necessary, and makes it accessible only to its owner.
 func makePrivate(dir string) error {
 	if err := os.MkdirAll(dir, spoolMode); err != nil {
 		return err
@@ -133,9 +134,9 @@ func (s *Spool) load(release attest.Digest) error {
 	return nil
 }
 
-// Replay makes the agent ask again for the receipts of all statements that the
-// spool holds, and so send those again that the coordinator does not know. It
-// is for a coordinator that was restored from a backup.
+// Replay marks all statements in the spool as pending again. The agent then requests their
+// receipts, and resends those that the coordinator does not know. Use it after the
+// coordinator was restored from a backup.
 func (s *Spool) Replay() error {
 	return s.each(func(release attest.Digest) error {
 		v, err := s.Message(release)
@@ -150,11 +151,11 @@ func (s *Spool) Replay() error {
 	})
 }
 
-// Begun tells whether a release was started here before, now or before a restart.
+// Begun reports whether release was started in this spool, by this or an earlier process.
 func (s *Spool) Begun(release attest.Digest) (bool, error) { return s.has(release, taskFile) }
 
-// Start makes durable that a release is being built, and removes what an
-// earlier try left. It refuses a release that has a final statement.
+// Start durably records that release is being built, and removes the result and outputs of
+// an earlier try. It returns an error if the release has a final statement.
 func (s *Spool) Start(release attest.Digest, task bus.Task) error {
 	if _, said, err := s.LastWord(release); err != nil {
 		return err
@@ -202,19 +203,21 @@ func (s *Spool) Task(release attest.Digest) (bus.Task, error) {
 // Outputs returns the directory for the copies of a release's outputs.
 func (s *Spool) Outputs(release attest.Digest) string { return s.path(release, outputsDir) }
 
-// Evidence returns the directory for what the build left to explain them.
+// Evidence returns the directory for the files that document a release's build, such as its
+// .buildinfo.
 func (s *Spool) Evidence(release attest.Digest) string { return s.path(release, evidenceDir) }
 
 // Log creates the file for a release's build log.
 func (s *Spool) Log(release attest.Digest) (*os.File, error) {
-	// The file that is there may be linked to the log of an earlier attempt.
+	// An existing file may be a hard link to the log of an earlier attempt, so do not
+	// truncate it.
 	if err := unix.Unlink(s.path(release, logFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("removing the log of an earlier build: %w", err)
 	}
 	return os.OpenFile(s.path(release, logFile), os.O_CREATE|os.O_RDWR|os.O_TRUNC|unix.O_NOFOLLOW, fileMode)
 }
 
-// PutInputs keeps a release's input manifest, whose digest its statement holds.
+// PutInputs stores a release's input manifest, whose digest is in the release's statement.
 func (s *Spool) PutInputs(release attest.Digest, in backend.Inputs) error {
 	data, err := in.Encode()
 	if err != nil {

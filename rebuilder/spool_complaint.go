@@ -23,22 +23,22 @@ const (
 	maxLogPosition = 16 << 10
 )
 
-// logPosition is how far an agent has read the log: the tree of all entries so far,
-// which a checkpoint has confirmed.
+// logPosition records how far an agent has read the log. It describes the tree of the
+// entries read so far, which was verified against a checkpoint.
 type logPosition struct {
 	Origin string          `json:"origin"`
 	Size   int64           `json:"size"`
 	Edge   []attest.Digest `json:"edge"` // the tree's right edge
 }
 
-// published is where the log shows a complaint.
+// published is the content of publishedFile: a complaint's digest and its index in the log.
 type published struct {
 	Complaint attest.Digest `json:"complaint"`
 	Index     int64         `json:"index"`
 }
 
-// loadComplaint notes what is still to be said about a release's decision, and
-// what the log does not show yet.
+// loadComplaint restores the in-memory state of release: either a complaint that is not in
+// the log yet, or a decision that omits the spool's statement and has no complaint yet.
 func (s *Spool) loadComplaint(release attest.Digest) error {
 	exists := map[string]bool{}
 	for _, name := range []string{decisionFile, complaintFile, publishedFile} {
@@ -74,8 +74,7 @@ func (s *Spool) hasUnpublishedComplaint(release attest.Digest) bool {
 	return s.unpublished[release]
 }
 
-// Unheard returns the releases with a complaint that the log does not show, in
-// the order of their ids.
+// Unheard returns the releases whose complaint is not in the log yet, sorted by id.
 func (s *Spool) Unheard() []attest.Digest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -84,8 +83,9 @@ func (s *Spool) Unheard() []attest.Digest {
 	return releases
 }
 
-// Lacking returns the releases, by statement, whose decision does not list the
-// spool's statement and is neither complained about nor found in order.
+// Lacking returns the statements that their release's decision omits, each mapped to its
+// release. A statement is listed from [Spool.PutDecision] until [Spool.PutComplaint] or
+// [Spool.DropDecision].
 func (s *Spool) Lacking() map[attest.Digest]attest.Digest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -98,8 +98,8 @@ func (s *Spool) clearOmitted(release attest.Digest) {
 	maps.DeleteFunc(s.omitted, func(_, r attest.Digest) bool { return r == release })
 }
 
-// PutDecision keeps the decision about a release that lacks the spool's
-// statement: without a receipt nothing can be said yet, but it may still come.
+// PutDecision stores the decision e about release, which omits the spool's statement. A
+// complaint needs the statement's receipt, which may arrive only later.
 func (s *Spool) PutDecision(release, statement attest.Digest, e *attest.Envelope) error {
 	data, err := e.Encode()
 	if err != nil {
@@ -114,12 +114,12 @@ func (s *Spool) PutDecision(release, statement attest.Digest, e *attest.Envelope
 	return nil
 }
 
-// Decision returns what PutDecision kept, fs.ErrNotExist if nothing.
+// Decision returns the decision that [Spool.PutDecision] stored, or fs.ErrNotExist.
 func (s *Spool) Decision(release attest.Digest) (*attest.Envelope, error) {
 	return read(s, release, decisionFile, attest.ParseEnvelope)
 }
 
-// DropDecision forgets a decision that is nothing to complain about.
+// DropDecision removes a stored decision that gives no cause for a complaint.
 func (s *Spool) DropDecision(release attest.Digest) error {
 	if err := errors.Join(os.Remove(s.path(release, decisionFile)), durable.SyncDirectory(s.path(release))); err != nil {
 		return fmt.Errorf("clearing spool: %w", err)
@@ -128,14 +128,14 @@ func (s *Spool) DropDecision(release attest.Digest) error {
 	return nil
 }
 
-// Receipt returns the receipt or rejection of a release's statement,
-// fs.ErrNotExist if there is none.
+// Receipt returns the receipt or rejection of a release's statement, or fs.ErrNotExist if
+// there is none.
 func (s *Spool) Receipt(release attest.Digest) (*attest.Envelope, error) {
 	return read(s, release, receiptFile, attest.ParseEnvelope)
 }
 
-// PutComplaint makes a sealed complaint durable. A release has one: a second
-// is refused.
+// PutComplaint durably stores a signed complaint. It returns an error if the release
+// already has one.
 func (s *Spool) PutComplaint(release attest.Digest, q bus.ComplainRequest) error {
 	made, err := s.has(release, complaintFile)
 	if err != nil {
@@ -158,7 +158,7 @@ func (s *Spool) PutComplaint(release attest.Digest, q bus.ComplainRequest) error
 	return nil
 }
 
-// Complaint returns the complaint about a release, fs.ErrNotExist if there is none.
+// Complaint returns the complaint about a release, or fs.ErrNotExist if there is none.
 func (s *Spool) Complaint(release attest.Digest) (bus.ComplainRequest, error) {
 	return read(s, release, complaintFile, func(data []byte) (bus.ComplainRequest, error) {
 		q, err := bus.DecodeComplaint(data)
@@ -173,7 +173,7 @@ func (s *Spool) Complaint(release attest.Digest) (bus.ComplainRequest, error) {
 	})
 }
 
-// Heard notes where the log shows the complaint about a release.
+// Heard records that the complaint about release is in the log at index.
 func (s *Spool) Heard(release, complaint attest.Digest, index int64) error {
 	data, err := attest.MarshalCanonical(published{complaint, index})
 	if err != nil {
@@ -188,8 +188,8 @@ func (s *Spool) Heard(release, complaint attest.Digest, index int64) error {
 	return nil
 }
 
-// logPosition returns how far the log was read, fs.ErrNotExist for an agent that
-// never did.
+// logPosition returns how far the log has been read, or fs.ErrNotExist if no position is
+// stored.
 func (s *Spool) logPosition() (logPosition, error) {
 	path := filepath.Join(s.dir, logPositionFile)
 	data, err := os.ReadFile(path)

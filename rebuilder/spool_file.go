@@ -21,8 +21,8 @@ func (s *Spool) path(release attest.Digest, name ...string) string {
 	return filepath.Join(append([]string{s.dir, release.String()}, name...)...)
 }
 
-// has reports whether a file is there. A disk that cannot tell is an error: to
-// take it for "no" could build a release twice.
+// has reports whether the named file of release exists. An I/O error is returned rather
+// than treated as absence, which could make the agent build a release twice.
 func (s *Spool) has(release attest.Digest, name string) (bool, error) {
 	_, err := os.Lstat(s.path(release, name))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -34,8 +34,8 @@ func (s *Spool) has(release attest.Digest, name string) (bool, error) {
 	return true, nil
 }
 
-// read reads and parses a file of a release. The error is fs.ErrNotExist if
-// there is none, and else says what to do.
+// read reads and parses the named file of release. If the file does not exist, the error is
+// fs.ErrNotExist. Any other error tells the operator how to recover.
 func read[T any](s *Spool, release attest.Digest, name string, parse func([]byte) (T, error)) (T, error) {
 	data, err := os.ReadFile(s.path(release, name))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -50,7 +50,8 @@ func read[T any](s *Spool, release attest.Digest, name string, parse func([]byte
 	return v, nil
 }
 
-// each calls f for every release that was started, even when it fails for some.
+// each calls f for every release that was started. It continues after errors, and returns
+// them joined.
 func (s *Spool) each(f func(attest.Digest) error) error {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
@@ -71,8 +72,8 @@ func (s *Spool) each(f func(attest.Digest) error) error {
 	return errors.Join(errs...)
 }
 
-// removeIncomplete removes what a crash left of releases that were not started yet
-// or were being removed.
+// removeIncomplete removes the directories that a crash left behind while a release was
+// being started or removed.
 func (s *Spool) removeIncomplete() error {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
@@ -98,7 +99,8 @@ func (s *Spool) removeIncomplete() error {
 	return nil
 }
 
-// remove removes all of a release, or nothing, whatever crashes.
+// remove deletes the directory of release. It renames the directory first, so that the
+// removal is atomic even across a crash.
 func (s *Spool) remove(release attest.Digest) error {
 	s.clearPending(release)
 	s.clearOmitted(release)
@@ -109,7 +111,7 @@ func (s *Spool) remove(release attest.Digest) error {
 	return errors.Join(durable.SyncDirectory(s.dir), os.RemoveAll(doomed))
 }
 
-// write makes a file of a release durable: complete or absent, whatever crashes.
+// write atomically and durably writes the named file of release.
 func (s *Spool) write(release attest.Digest, name string, data []byte) error {
 	if err := errors.Join(durable.Replace(s.path(release, name), data, fileMode), durable.SyncDirectory(s.dir)); err != nil {
 		return fmt.Errorf("writing %s of release %s to the spool: %w", name, release, err)

@@ -16,10 +16,11 @@ import (
 
 const (
 	resultFile = "result.json"
-	maxResult  = 4 * bus.MaxVote // bytes of that file
+	maxResult  = 4 * bus.MaxVote // maximum size of that file, in bytes
 )
 
-// result is what a build gave. It is not signed, so it binds the agent to nothing.
+// result is the outcome of a build. It is not signed, so it does not commit the agent to
+// anything.
 type result struct {
 	// Statement is the payload of a rebuild statement. Signing changes only its release.
 	Statement []byte           `json:"statement"`
@@ -29,12 +30,12 @@ type result struct {
 	Names []string `json:"names,omitempty"`
 }
 
-// resultOf describes the report on a job.
+// resultOf converts the back-end's report on j into a result.
 func (a *Agent) resultOf(j *job, report backend.Report) (result, error) {
 	r := attest.Rebuild{
 		Release: j.id, Rebuilder: a.Name, Outcome: report.Outcome, Isolation: report.Isolation,
 		Environment: report.Environment, Log: report.Log, Started: attest.At(report.Started),
-		// A clock that was set back meanwhile must not cost the vote.
+		// If the clock was set back during the build, the vote must still be valid.
 		Finished: max(attest.At(report.Started), attest.At(report.Finished)),
 	}
 	res := result{Names: j.checkedNames}
@@ -54,14 +55,14 @@ func (a *Agent) resultOf(j *job, report backend.Report) (result, error) {
 	return res, err
 }
 
-// keptResult says for which release the spool has the newest result of a request.
+// keptResult identifies the release for which the spool has the newest result of a request.
 type keptResult struct {
 	release      attest.Digest
 	opening      attest.Opening
 	hasStatement bool // the release has its final statement
 }
 
-// result returns what the build of a release gave, fs.ErrNotExist if the spool does not have it.
+// result returns the stored result of release, or fs.ErrNotExist if there is none.
 func (s *Spool) result(release attest.Digest) (result, error) {
 	return read(s, release, resultFile, func(data []byte) (res result, err error) {
 		err = attest.UnmarshalStrict(data, maxResult, &res)
@@ -69,7 +70,7 @@ func (s *Spool) result(release attest.Digest) (result, error) {
 	})
 }
 
-// putResult makes the result of a release that was started durable.
+// putResult durably stores the result of j, whose release must have been started.
 func (s *Spool) putResult(j *job, res result) error {
 	data, err := attest.MarshalCanonical(res)
 	if err != nil {
@@ -82,8 +83,9 @@ func (s *Spool) putResult(j *job, res result) error {
 	return nil
 }
 
-// copyResult gives a job the result of an earlier attempt, with the outputs and the log. It links
-// the files, because the coordinators may still ask for the files of the earlier attempt.
+// copyResult stores res, the result of the attempt earlier, as the result of j, together
+// with the outputs and the log. It creates hard links rather than moving the files, because
+// the coordinators may still request the files of the earlier attempt.
 func (s *Spool) copyResult(earlier attest.Digest, j *job, res result) error {
 	if err := s.Start(j.id, j.task); err != nil {
 		return err
@@ -96,7 +98,8 @@ func (s *Spool) copyResult(earlier attest.Digest, j *job, res result) error {
 			return err
 		}
 	}
-	// Cleaning removes the result first. If the result is still there, no output was missed.
+	// A concurrent cleanup removes the result first. So if the result still exists, all
+	// files were linked.
 	if _, err := os.Lstat(s.path(earlier, resultFile)); err != nil {
 		return err
 	}
@@ -127,7 +130,8 @@ func linkAll(from, to string) error {
 	return nil
 }
 
-// loadResult notes the result that a release has from an earlier process.
+// loadResult tracks the result of release that an earlier process stored, unless a later
+// attempt of the same request has one.
 func (s *Spool) loadResult(release attest.Digest) error {
 	kept, err := s.has(release, resultFile)
 	if !kept {
@@ -164,7 +168,7 @@ func (s *Spool) trackResult(k keptResult) {
 	s.results[k.opening.Request] = k
 }
 
-// markHasStatement notes that the result of a job needs no statement any more.
+// markHasStatement records that the final statement for j's result has been made.
 func (s *Spool) markHasStatement(j *job) {
 	k, found := s.resultFor(j.opening.Request)
 	if found && k.release == j.id {
@@ -186,7 +190,8 @@ func (s *Spool) keptResults() []keptResult {
 	return slices.Collect(maps.Values(s.results))
 }
 
-// dropResult removes a result that no statement will be made of any more.
+// dropResult removes a result that will not be signed again, and gives up its release; see
+// [Spool.giveUp].
 func (s *Spool) dropResult(k keptResult) error {
 	s.mu.Lock()
 	if s.results[k.opening.Request].release == k.release {

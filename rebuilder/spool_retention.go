@@ -15,21 +15,22 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// How long a spool keeps what it holds.
+// Retention limits of a spool.
 const (
 	// KeepStatements is how long a statement stays after its receipt: a
 	// coordinator that was restored from a backup may need it again.
 	KeepStatements = 90 * 24 * time.Hour
-	// KeepOutputs is how long outputs, evidence and log stay after the
-	// deadline, by which the release was decided or never will be.
+	// KeepOutputs is how long outputs, evidence and log stay after the release's deadline,
+	// when the release has been decided or never will be.
 	KeepOutputs = 7 * 24 * time.Hour
-	// DefaultKeep is how many bytes of them stay at most: some hundred usual packages, and
-	// one of the largest.
+	// DefaultKeep is the default limit on the total size of outputs, evidence and logs, in
+	// bytes. It is enough for a few hundred typical packages, or one of the largest.
 	DefaultKeep = 20 << 30
 )
 
-// Clean removes what has been kept long enough. A statement without receipt is
-// kept for ever, and so is one whose complaint the log does not show. What cannot be removed does not keep the rest.
+// Clean removes the files whose retention time has passed. It keeps a statement
+// indefinitely if it has no receipt, or if its complaint is not in the log yet. An error
+// for one release does not stop the cleaning of the others.
 func (s *Spool) Clean(now time.Time) error {
 	return s.each(func(release attest.Digest) error {
 		if err := s.cleanRelease(release, now); err != nil {
@@ -95,8 +96,8 @@ type storedBuild struct {
 	uploaded bool
 }
 
-// storedBuilds returns the builds that still have files, the oldest first. With an error, it returns
-// those that it could read.
+// storedBuilds returns the builds that have a final statement and still have files, oldest
+// first. Even with an error, it returns the builds that it could read.
 func (s *Spool) storedBuilds() ([]storedBuild, error) {
 	var builds []storedBuild
 	err := s.each(func(release attest.Digest) error {
@@ -128,7 +129,8 @@ func (s *Spool) storedBuilds() ([]storedBuild, error) {
 	return builds, err
 }
 
-// markUploaded notes that the coordinators have taken the outputs that they wanted of a release.
+// markUploaded records that the outputs that the coordinators requested for release have
+// been uploaded.
 func (s *Spool) markUploaded(release attest.Digest) {
 	_ = s.write(release, uploadedFile, nil) // Without the mark, the outputs are only deleted later.
 }
@@ -138,9 +140,11 @@ func (s *Spool) removePartialOutputs(release attest.Digest) error {
 	return os.RemoveAll(s.path(release, outputsDir))
 }
 
-// buildFiles is what a spool holds of a build beside its result and its statement.
+// buildFiles lists the files and directories of a build, other than its result and
+// statement.
 var buildFiles = []string{outputsDir, evidenceDir, inputsFile, logFile}
 
+// removeBuildFiles removes the result and the buildFiles of release.
 func (s *Spool) removeBuildFiles(release attest.Digest) error {
 	// The result goes first, so that it never stays without its outputs.
 	if err := os.RemoveAll(s.path(release, resultFile)); err != nil {

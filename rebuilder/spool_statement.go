@@ -117,8 +117,8 @@ func (s *Spool) markPendingIfUnanswered(release attest.Digest, v bus.EncodedVote
 	return true, nil
 }
 
-// LastWord returns the final statement about a release, and whether the spool has one. The agent never
-// replaces a final statement, and never builds its release again.
+// LastWord returns the final statement about a release, and whether the spool has one. The
+// agent never replaces a final statement, and never builds its release again.
 func (s *Spool) LastWord(release attest.Digest) (v bus.EncodedVote, final bool, err error) {
 	vote, err := s.Vote(release)
 	if errors.Is(err, fs.ErrNotExist) {

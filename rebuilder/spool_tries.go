@@ -9,21 +9,20 @@ import (
 
 const (
 	triesFile    = "tries.json"
-	maxTriesSize = 4 << 10 // bytes of that file
+	maxTriesSize = 4 << 10 // maximum size of that file, in bytes
 )
 
-// tries is what an agent remembers of a release that faults of its machine
-// kept from being built.
+// tries records the failed tries to build a release, which ended by faults of the machine.
 type tries struct {
 	Failed  int          `json:"failed"`
-	Running bool         `json:"running,omitzero"` // one more was begun and has not ended
-	Took    int64        `json:"took"`             // by the failed ones together, in nanoseconds
-	Reports int          `json:"reports"`          // statements about them
-	Cause   attest.Cause `json:"cause,omitzero"`   // that the newest statement names
-	Next    attest.Time  `json:"next,omitzero"`    // not before this; zero if there was none yet, or will be none
+	Running bool         `json:"running,omitzero"` // a further try has begun and not ended
+	Took    int64        `json:"took"`             // total duration of the failed tries, in nanoseconds
+	Reports int          `json:"reports"`          // number of fault reports that were made
+	Cause   attest.Cause `json:"cause,omitzero"`   // the cause in the newest report
+	Next    attest.Time  `json:"next,omitzero"`    // earliest time of the next try; zero if none is scheduled
 }
 
-// tries returns what is remembered, nothing if no try has failed.
+// tries returns the record of release, which is zero if there is none.
 func (s *Spool) tries(release attest.Digest) (tries, error) {
 	s.mu.Lock()
 	t, unwritten := s.unwritten[release]
@@ -40,8 +39,8 @@ func (s *Spool) tries(release attest.Digest) (tries, error) {
 	return t, err
 }
 
-// putTries remembers in memory what cannot be written: the disk may be full,
-// which is why nothing can be built.
+// putTries stores t for release. If the write fails, it keeps t in memory and returns the
+// error, because the fault being recorded may be a full disk.
 func (s *Spool) putTries(release attest.Digest, t tries) error {
 	data, err := attest.MarshalCanonical(t)
 	if err == nil {
@@ -57,8 +56,9 @@ func (s *Spool) putTries(release attest.Digest, t tries) error {
 	return err
 }
 
-// giveUp notes that a release will not be built here again. It is removed, unless the coordinator
-// has a statement about it or will get a final one: then its log may still be requested.
+// giveUp records that release will not be built here again. It removes the release's
+// directory, unless the release has a receipt or a final statement, in which case its log
+// may still be requested.
 func (s *Spool) giveUp(release attest.Digest) error {
 	s.statementMu.Lock()
 	defer s.statementMu.Unlock()
@@ -77,8 +77,8 @@ func (s *Spool) giveUp(release attest.Digest) error {
 	return s.putTries(release, t)
 }
 
-// Interrupted returns the releases of which a build was begun and neither
-// ended nor reported.
+// Interrupted returns the releases whose build was started, but has neither a result nor a
+// fault report.
 func (s *Spool) Interrupted() ([]attest.Digest, error) {
 	var out []attest.Digest
 	err := s.each(func(release attest.Digest) error {
@@ -94,7 +94,7 @@ func (s *Spool) Interrupted() ([]attest.Digest, error) {
 			return err
 		}
 		reported, err := s.has(release, voteFile)
-		// The first build of a release has no file of its own, nor had any of earlier versions.
+		// A release's first try writes no triesFile, and earlier versions never wrote one.
 		if t.Running || t.Failed == 0 && !reported {
 			out = append(out, release)
 		}

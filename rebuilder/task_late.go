@@ -18,20 +18,21 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// lateDir holds the tasks of decided releases until they are built, each named by its release.
-// They do not wait on the bus, which would deliver thousands of them again and again.
+// lateDir holds the tasks of decided releases until they are built, in files named by
+// release id. They are not left on the bus, which would keep redelivering thousands of
+// them.
 const lateDir = "late"
 
-// lateTask is a task in lateDir that no slot works on.
+// lateTask is a task in lateDir that is waiting for a slot.
 type lateTask struct {
 	release attest.Digest
 	due     time.Time
 }
 
-// lateTasks is the order in which an agent builds decided releases.
+// lateTasks is the queue of decided releases that the agent still has to build.
 type lateTasks struct {
 	mu    sync.Mutex
-	tasks []lateTask // by due
+	tasks []lateTask // sorted by due
 }
 
 func (l *lateTasks) add(release attest.Digest, due time.Time) {
@@ -72,7 +73,8 @@ func (a *Agent) takeTasks(ctx, builds context.Context) error {
 	if a.late.isEmpty() {
 		return subscribe(a.Slots)
 	}
-	// One slot begins with what the last process has left, since no task may come for a long time.
+	// Start one slot on the late tasks of the previous process now, because no new task may
+	// arrive for a long time.
 	var others sync.WaitGroup
 	defer others.Wait()
 	if a.Slots > 1 {
@@ -82,8 +84,8 @@ func (a *Agent) takeTasks(ctx, builds context.Context) error {
 	return subscribe(1)
 }
 
-// deferTask moves the task of a decided release from the bus to the spool. If it returns false, the
-// task is built at once.
+// deferTask stores the task of a decided release in the spool, to be built later. If it
+// returns false, the task could not be stored, and the caller must build it now.
 func (a *Agent) deferTask(ctx context.Context, j *job) bool {
 	if err := a.Spool.putLate(j); err != nil {
 		a.Log.WarnContext(ctx, "storing the task of a decided release failed", slog.Any("release", j.id), slog.Any("reason", err))
@@ -94,8 +96,8 @@ func (a *Agent) deferTask(ctx context.Context, j *job) bool {
 	return true
 }
 
-// drainLateTasks uses a slot for decided releases until none is left. Before each of them it takes all
-// tasks that wait on the bus.
+// drainLateTasks uses the caller's slot to build decided releases until none is left. Tasks
+// that wait on the bus take priority over each of them.
 func (a *Agent) drainLateTasks(ctx, builds context.Context) {
 	for ctx.Err() == nil && !a.late.isEmpty() {
 		m, err := a.Bus.TakeTask(ctx, a.Name)
@@ -133,14 +135,14 @@ func (a *Agent) buildLate(ctx context.Context) bool {
 	return true
 }
 
-// loadLateTasks queues the tasks that the last process has left in the spool.
+// loadLateTasks queues the late tasks that an earlier process left in the spool.
 func (a *Agent) loadLateTasks() error {
 	entries, err := os.ReadDir(filepath.Join(a.Spool.dir, lateDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("reading spool: %w", err)
 	}
 	for _, e := range entries {
-		if release, err := attest.ParseDigest(e.Name()); err == nil { // others are halves that a crash left
+		if release, err := attest.ParseDigest(e.Name()); err == nil { // other files are temporary files that a crash left
 			a.late.add(release, time.Now())
 		}
 	}

@@ -15,21 +15,21 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
-// policiesDir holds the policies that the agent knows, as <serial>.json, each
+// policiesDir holds the policies that the agent knows. Each is stored as <serial>.json, in
 // the envelope that its admins signed.
 const policiesDir = "policies"
 
-// unreadableFile is beside them: one that the admins signed and this program, or
-// the one before it, could not read.
+// unreadableFile, in policiesDir, holds a policy that the admins signed and that this
+// program, or an earlier version, could not read.
 const unreadableFile = "unreadable.json"
 
-// Recall adds to a chain that ends with the pinned policy those that the agent
-// learned before it was restarted, so that nobody can bring it back to an earlier one
-// by telling it less. Any policy of their chain may be pinned; it refuses one that
-// contradicts them.
+// Recall adds the policies that the agent learned before its restart to trust, a chain that
+// ends with the pinned policy. So nobody can roll the agent back to an earlier policy by
+// withholding newer ones. Any policy of the stored chain may be pinned, but Recall returns
+// an error if the pinned policy contradicts them.
 //
-// If it had learned of one that it cannot read, and cannot now, that is
-// [policy.ErrUnreadable]: nothing may be done under the others.
+// If the agent had received a policy that it still cannot read, the error is
+// [policy.ErrUnreadable]. The caller must then not act under the older policies.
 func (s *Spool) Recall(trust *policy.Chain) error {
 	pinned := trust.Newest().Serial
 	if err := RecallPolicies(s.dir, trust); err != nil {
@@ -74,7 +74,8 @@ func RecallPolicies(dir string, trust *policy.Chain) error {
 	return nil
 }
 
-// tracePolicies adds the missing predecessors of the known policies from a list that is not trusted.
+// tracePolicies adds to trust the missing predecessors of its policies, taking them from
+// the untrusted list all, and stores them.
 func (s *Spool) tracePolicies(trust *policy.Chain, all []*attest.Envelope) error {
 	s.policyMu.Lock()
 	defer s.policyMu.Unlock()
@@ -84,8 +85,10 @@ func (s *Spool) tracePolicies(trust *policy.Chain, all []*attest.Envelope) error
 	return s.keepKnown(trust)
 }
 
-// keepKnown makes the known policies durable, so that an earlier one can be pinned again. It
-// stops at a gap before a newer one: that may be of another installation, and pinned by mistake.
+// keepKnown stores the policies of trust that are not stored yet, so that an earlier policy
+// can be pinned again later. It stops at a policy that is newer than all stored ones and
+// does not succeed the previous policy, because that may be a policy of another
+// installation that was pinned by mistake.
 func (s *Spool) keepKnown(trust *policy.Chain) error {
 	serials, err := s.policies()
 	if err != nil {
@@ -115,8 +118,9 @@ func isCompleteChain(trust *policy.Chain) bool {
 	})
 }
 
-// recallUnreadable adds the policy that could not be read, if it can be now and
-// the pinned one does not supersede it.
+// recallUnreadable retries the policy in unreadableFile, if there is one. It adds the
+// policy to trust unless its serial is below pinned, and then removes the file. If the
+// policy is still unreadable, it returns that error and keeps the file.
 func (s *Spool) recallUnreadable(trust *policy.Chain, pinned uint64) error {
 	path := filepath.Join(s.dir, policiesDir, unreadableFile)
 	data, err := os.ReadFile(path)
@@ -145,9 +149,11 @@ func (s *Spool) recallUnreadable(trust *policy.Chain, pinned uint64) error {
 	return os.Remove(path)
 }
 
-// Learn adds a policy to the chain. It is durable before anything is done under
-// it, and so is one that the admins signed and that cannot be read
-// ([policy.ErrUnreadable]): nothing may be done under the others any more.
+// Learn verifies the policy e and adds it to trust. It stores a new policy durably first,
+// before anything can be done under it.
+//
+// If the admins signed e but this program cannot read it, Learn stores it too, and returns
+// [policy.ErrUnreadable]. The caller must then no longer act under the older policies.
 func (s *Spool) Learn(trust *policy.Chain, e *attest.Envelope) error {
 	s.policyMu.Lock()
 	defer s.policyMu.Unlock()
@@ -172,7 +178,7 @@ func (s *Spool) keepPolicy(v *policy.Version) error {
 	return s.writePolicy(filepath.Base(s.policyPath(v.Serial)), v.Envelope)
 }
 
-// writePolicy makes a policy durable under a name.
+// writePolicy durably stores e under the given file name in policiesDir.
 func (s *Spool) writePolicy(name string, e *attest.Envelope) error {
 	data, err := e.Encode()
 	dir := filepath.Join(s.dir, policiesDir)
@@ -192,7 +198,7 @@ func (s *Spool) policyPath(serial uint64) string {
 	return filepath.Join(s.dir, policiesDir, strconv.FormatUint(serial, 10)+".json")
 }
 
-// policies lists the serials of the policies that are kept, in order.
+// policies returns the serials of the stored policies, in ascending order.
 func (s *Spool) policies() ([]uint64, error) {
 	entries, err := os.ReadDir(filepath.Join(s.dir, policiesDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -202,7 +208,7 @@ func (s *Spool) policies() ([]uint64, error) {
 	for _, e := range entries {
 		number, ok := strings.CutSuffix(e.Name(), ".json")
 		serial, err := strconv.ParseUint(number, 10, 64)
-		if ok && err == nil { // others are halves that a crash left
+		if ok && err == nil { // skip unreadableFile, and temporary files that a crash left
 			serials = append(serials, serial)
 		}
 	}

@@ -11,20 +11,23 @@ import (
 )
 
 const (
-	// yieldPause is how long a task stays away that has made way for an urgent release.
+	// yieldPause is the delay before the bus redelivers a task that has yielded to an
+	// urgent release.
 	yieldPause = 2 * time.Second
-	// yieldTime is how long tasks make way for one urgent release. Its task arrives within moments,
-	// unless this agent refuses it.
+	// yieldTime is how long tasks yield to one urgent release. The urgent task normally
+	// arrives at once; the limit matters if this agent refuses it.
 	yieldTime = 5 * time.Second
 )
 
-// urgency remembers since when an agent has known each urgent release that waits for it.
+// urgency records when the agent first learned of each urgent release that is waiting for
+// it.
 type urgency struct {
 	mu    sync.Mutex
 	since map[attest.Digest]time.Time
 }
 
-// fresh notes which urgent releases wait, and returns those that tasks still make way for.
+// fresh replaces the set of urgent releases with waiting, and returns those that the agent
+// has known for less than yieldTime.
 func (u *urgency) fresh(waiting []attest.Digest) (fresh []attest.Digest) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -43,10 +46,12 @@ func (u *urgency) fresh(waiting []attest.Digest) (fresh []attest.Digest) {
 	return fresh
 }
 
-// yieldsToUrgent reports whether a task must be given back, so that the bus, which delivers in order,
-// gets to the task of an urgent release. Without an answer it returns false.
+// yieldsToUrgent reports whether the task of release should be returned to the bus, so that
+// the bus, which delivers in order, reaches the task of an urgent release. It returns false
+// if the coordinator does not respond.
 //
-// The answer is not signed. A coordinator that lies gains nothing: it could also withhold the task.
+// The response is not signed. A coordinator that lies gains nothing, because it could also
+// withhold the task.
 func (a *Agent) yieldsToUrgent(ctx context.Context, release attest.Digest) bool {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
