@@ -164,7 +164,7 @@ type Agent struct {
 	mu   sync.Mutex
 	busy map[attest.Digest]*reservation // by request
 
-	changed chan struct{} // busy has
+	busyChanged chan struct{} // busy has
 
 	late lateTasks
 
@@ -175,12 +175,12 @@ type Agent struct {
 	halted halt
 	urgent urgency
 
-	sealing    sync.Mutex    // so that one complaint is signed once
-	wronged    chan struct{} // there is a complaint to deliver
-	undisputed atomic.Bool   // a complaint waits for the key
+	complaintMu       sync.Mutex    // so that one complaint is signed once
+	complaintReady    chan struct{} // there is a complaint to deliver
+	complaintNeedsKey atomic.Bool   // a complaint waits for the key
 
-	disclosed chan struct{} // the log shows a decision about a release that was built here
-	downloads downloads     // of published files
+	decisionLogged chan struct{} // the log shows a decision about a release that was built here
+	downloads      downloads     // of published files
 }
 
 // New returns an agent that does nothing until [Agent.Run]. It adds the
@@ -207,8 +207,8 @@ func New(c Config) (*Agent, error) {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	a := &Agent{
 		Config: c, backends: map[string]backend.Backend{}, metrics: newMetrics(), resubscribe: retry.Pauses{First: firstPause, Longest: longPause},
-		busy: map[attest.Digest]*reservation{}, changed: make(chan struct{}, 1), wronged: make(chan struct{}, 1), disclosed: make(chan struct{}, 1),
-		halted: halt{now: make(chan struct{})}, statusPause: statusPause,
+		busy: map[attest.Digest]*reservation{}, busyChanged: make(chan struct{}, 1), complaintReady: make(chan struct{}, 1), decisionLogged: make(chan struct{}, 1),
+		halted: halt{done: make(chan struct{})}, statusPause: statusPause,
 	}
 	if recalled != nil {
 		a.halt(recalled)
@@ -235,7 +235,7 @@ func (a *Agent) Run(ctx context.Context) error {
 
 // serve works until ctx ends or the agent halts.
 func (a *Agent) serve(ctx context.Context) error {
-	if err := a.settleInterrupted(ctx); err != nil {
+	if err := a.reportInterrupted(ctx); err != nil {
 		return err
 	}
 	if err := a.loadLateTasks(); err != nil {
@@ -244,26 +244,26 @@ func (a *Agent) serve(ctx context.Context) error {
 	if err := a.disputeAll(); err != nil {
 		return err
 	}
-	defer a.heartbeats(ctx, a.agentName(ctx))()
-	builds, stop := a.outlasting(ctx)
+	defer a.startHeartbeats(ctx, a.agentName(ctx))()
+	builds, stop := a.drainContext(ctx)
 	defer stop()
 	started := time.Now()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error {
-		return a.repeating(ctx, "receipts", func() error { return a.Bus.Receipts(ctx, a.Name, a.receive) })
+		return a.keepSubscribed(ctx, "receipts", func() error { return a.Bus.Receipts(ctx, a.Name, a.receive) })
 	})
 	group.Go(func() error { return a.takeTasks(ctx, builds) })
 	group.Go(func() error { return a.untilHalted(ctx, stop) })
 	group.Go(func() error { return a.resendLoop(ctx, started) })
-	group.Go(func() error { return a.carryResults(ctx) })
+	group.Go(func() error { return a.pendingResultsLoop(ctx) })
 	group.Go(func() error {
-		return a.repeating(ctx, "log", func() error { return a.watch(ctx) })
+		return a.keepSubscribed(ctx, "log", func() error { return a.watch(ctx) })
 	})
 	group.Go(func() error { return a.complain(ctx) })
-	group.Go(func() error { return a.clean(ctx) })
+	group.Go(func() error { return a.cleanLoop(ctx) })
 	group.Go(func() error { return a.deliverOutputs(ctx) })
 	if a.Explainer != nil {
-		group.Go(func() error { return a.explain(ctx) })
+		group.Go(func() error { return a.explainLoop(ctx) })
 	}
 	if err := group.Wait(); err != nil && !errors.Is(err, context.Canceled) {
 		return err
@@ -271,9 +271,9 @@ func (a *Agent) serve(ctx context.Context) error {
 	return nil
 }
 
-// outlasting returns a context that ends when ctx has ended and the drain time
+// drainContext returns a context that ends when ctx has ended and the drain time
 // is over, or when stop is called.
-func (a *Agent) outlasting(ctx context.Context) (_ context.Context, stop func()) {
+func (a *Agent) drainContext(ctx context.Context) (_ context.Context, stop func()) {
 	builds, abort := context.WithCancelCause(context.WithoutCancel(ctx))
 	var watch sync.WaitGroup
 	watch.Go(func() {
@@ -292,8 +292,8 @@ func (a *Agent) outlasting(ctx context.Context) (_ context.Context, stop func())
 	}
 }
 
-// repeating keeps a subscription alive while the bus or the coordinator is away.
-func (a *Agent) repeating(ctx context.Context, what string, work func() error) error {
+// keepSubscribed keeps a subscription alive while the bus or the coordinator is away.
+func (a *Agent) keepSubscribed(ctx context.Context, what string, work func() error) error {
 	pauses := a.resubscribe
 	for {
 		err := work()
@@ -309,7 +309,7 @@ func (a *Agent) repeating(ctx context.Context, what string, work func() error) e
 	}
 }
 
-func (a *Agent) clean(ctx context.Context) error {
+func (a *Agent) cleanLoop(ctx context.Context) error {
 	for {
 		if err := errors.Join(a.Spool.Clean(time.Now()), a.Spool.Shrink(a.Keep)); err != nil {
 			a.metrics.failures.WithLabelValues("spool").Inc()

@@ -74,7 +74,7 @@ func (a *Agent) runBackend(ctx context.Context, j *job) backend.Report {
 	report := backend.Run(ctx, b, work, slot, backend.Options{
 		Log: buildOutput, LogLimit: math.MaxInt64, Keep: a.Spool.Outputs(j.id), KeepEvidence: a.Spool.Evidence(j.id), Timeout: a.Timeout, Roots: a.Roots,
 	})
-	noteErr := buildOutput.noteFailure(report)
+	noteErr := buildOutput.appendFailure(report)
 	// The statement must have the digest of the log as it is stored, which also contains the messages from
 	// setting up the build environment.
 	digest, truncated, err := buildOutput.finish()

@@ -28,10 +28,10 @@ var (
 	errOutlived = errors.New("the release has expired, and the result is kept for its next attempt")
 )
 
-// ask asks for the status of a release. The reply has that status unless there is an error.
+// requestStatus asks for the status of a release. The reply has that status unless there is an error.
 //
 // The answer is not signed. A coordinator that lies gains nothing: it could also withhold the task.
-func (a *Agent) ask(ctx context.Context, q bus.StatusRequest) (bus.StatusReply, error) {
+func (a *Agent) requestStatus(ctx context.Context, q bus.StatusRequest) (bus.StatusReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	reply, err := a.Bus.Status(ctx, q)
@@ -46,7 +46,7 @@ func (a *Agent) ask(ctx context.Context, q bus.StatusRequest) (bus.StatusReply, 
 
 // status returns the status of a release, or nil if there is no answer.
 func (a *Agent) status(ctx context.Context, release attest.Digest) *bus.ReleaseStatus {
-	reply, err := a.ask(ctx, bus.StatusRequest{Release: release})
+	reply, err := a.requestStatus(ctx, bus.StatusRequest{Release: release})
 	if err != nil {
 		a.Log.DebugContext(ctx, "asking for the state of a release failed", slog.Any("release", release), slog.Any("reason", err))
 	}
@@ -74,7 +74,7 @@ func (a *Agent) nextAttempt(ctx context.Context, s *bus.ReleaseStatus) (*job, er
 	var task *bus.Task
 	if !s.Newest.IsZero() && s.Newest != s.Release {
 		// Without an answer, as from older coordinators, the task on the bus finds the result.
-		reply, _ := a.ask(ctx, bus.StatusRequest{Release: s.Newest, Task: true})
+		reply, _ := a.requestStatus(ctx, bus.StatusRequest{Release: s.Newest, Task: true})
 		s, task = reply.Release, reply.Task
 	}
 	if hasEnded(s) && (s.Final || s.State == "withdrawn") {
@@ -95,39 +95,39 @@ func (a *Agent) nextAttempt(ctx context.Context, s *bus.ReleaseStatus) (*job, er
 	return next, err
 }
 
-// course is the way of one build through the attempts at its request.
-type course struct {
+// buildTracker is the way of one build through the attempts at its request.
+type buildTracker struct {
 	*Agent
 
-	built   *job        // for which the build began
-	current *job        // the newest attempt that is known
-	expired bool        // built has
-	limit   *time.Timer // cuts the build off
+	built         *job        // for which the build began
+	current       *job        // the newest attempt that is known
+	builtHasEnded bool        // built has
+	cutoffTimer   *time.Timer // cuts the build off
 }
 
-// lastMoment returns when a build for a job is cut off. The build may go on in further attempts.
-func (a *Agent) lastMoment(j *job) time.Time {
+// cutoffTime returns when a build for a job is cut off. The build may go on in further attempts.
+func (a *Agent) cutoffTime(j *job) time.Time {
 	further := max(j.suite.Retries+1-j.opening.Attempt, 0)
 	return buildDeadline(j.opening).Add(time.Duration(further) * j.suite.Deadline.Duration())
 }
 
-// follow asks what has become of the current attempt. It returns an error if the build is of no use any more.
-func (c *course) follow(ctx context.Context) error {
+// poll asks what has become of the current attempt. It returns an error if the build is of no use any more.
+func (c *buildTracker) poll(ctx context.Context) error {
 	status := c.status(ctx, c.current.id)
 	if isDecided(status) && status.Final {
-		c.limit.Reset(time.Until(buildDeadline(c.current.opening)))
+		c.cutoffTimer.Reset(time.Until(buildDeadline(c.current.opening)))
 	}
 	if !hasEnded(status) {
 		return nil
 	}
-	c.expired = true
+	c.builtHasEnded = true
 	next, err := c.nextAttempt(ctx, status)
 	if err != nil {
 		return err
 	}
 	if next == nil {
 		// The next attempt may wait in the queue, and a change of policy adds one after the last.
-		c.limit.Reset(time.Until(c.lastMoment(c.current).Add(c.current.suite.Deadline.Duration())))
+		c.cutoffTimer.Reset(time.Until(c.cutoffTime(c.current).Add(c.current.suite.Deadline.Duration())))
 		return nil
 	}
 	if _, err := c.checkSameBuild(c.built.opening, next); err != nil {
@@ -135,7 +135,7 @@ func (c *course) follow(ctx context.Context) error {
 	}
 	c.Log.InfoContext(ctx, "the build continues for the next attempt", slog.Any("release", next.id), slog.Any("earlier", c.current.id))
 	c.current = next
-	c.limit.Reset(time.Until(c.lastMoment(next)))
+	c.cutoffTimer.Reset(time.Until(c.cutoffTime(next)))
 	c.moveReservation(next)
 	return nil
 }
@@ -145,16 +145,16 @@ func (c *course) follow(ctx context.Context) error {
 // errNoTime if there is nothing to say about the build.
 func (a *Agent) buildUnlessEnded(ctx context.Context, j *job) (_ backend.Report, outlived bool, _ error) {
 	begun := time.Now()
-	if !begun.Before(a.lastMoment(j)) {
+	if !begun.Before(a.cutoffTime(j)) {
 		return backend.Report{}, false, errNoTime
 	}
 	build, cancel := context.WithCancelCause(ctx)
-	c := &course{Agent: a, built: j, current: j}
-	c.limit = time.AfterFunc(time.Until(a.lastMoment(j)), func() { cancel(deadlineCause(j.opening, time.Since(begun))) })
+	c := &buildTracker{Agent: a, built: j, current: j}
+	c.cutoffTimer = time.AfterFunc(time.Until(a.cutoffTime(j)), func() { cancel(deadlineCause(j.opening, time.Since(begun))) })
 	var watch sync.WaitGroup
 	watch.Go(func() {
 		for retry.Sleep(build, retry.Jitter(a.statusPause)) == nil {
-			if err := c.follow(build); err != nil {
+			if err := c.poll(build); err != nil {
 				a.Log.InfoContext(ctx, "cutting the build off", slog.Any("release", j.id), slog.Any("reason", err))
 				cancel(errEnded)
 			}
@@ -163,11 +163,11 @@ func (a *Agent) buildUnlessEnded(ctx context.Context, j *job) (_ backend.Report,
 	report := a.build(build, j)
 	cancel(nil)
 	watch.Wait()
-	c.limit.Stop()
+	c.cutoffTimer.Stop()
 	if cause := context.Cause(build); report.Outcome != attest.Built && isBlameless(cause) {
 		return report, false, cause
 	}
-	outlived = c.expired || a.ended(context.WithoutCancel(ctx), j.id)
+	outlived = c.builtHasEnded || a.ended(context.WithoutCancel(ctx), j.id)
 	if outlived && !isFinal(report.Outcome) {
 		return report, false, errEnded
 	}

@@ -48,12 +48,12 @@ func (a *Agent) scheduleRetry(ctx context.Context, j *job, report backend.Report
 	}
 	cause := attest.Cause(report.Environment[attest.EnvironmentCause])
 	a.metrics.faults.WithLabelValues(string(cause)).Inc()
-	log.WarnContext(ctx, "build not completed", slog.String("reason", blamed(cause)), slog.Any("cause", cause),
+	log.WarnContext(ctx, "build not completed", slog.String("reason", describeCause(cause)), slog.Any("cause", cause),
 		slog.String("remedy", report.Environment[attest.EnvironmentRemedy]), slog.Duration("again", again))
 
-	if t.Reports == 0 || again == 0 || t.Reports < maxReports && (cause != t.Cause || a.foundOther(j, report)) {
+	if t.Reports == 0 || again == 0 || t.Reports < maxReports && (cause != t.Cause || a.hasNewFinding(j, report)) {
 		t.Reports, t.Cause = t.Reports+1, cause
-		v = a.report(ctx, j, report, t.Next)
+		v = a.signFaultReport(ctx, j, report, t.Next)
 	}
 	if err := a.Spool.putTries(j.id, t); err != nil {
 		log.ErrorContext(ctx, "storing the record of attempts failed, it is lost at the next restart", slog.Any("reason", err))
@@ -61,17 +61,17 @@ func (a *Agent) scheduleRetry(ctx context.Context, j *job, report backend.Report
 	return v, again
 }
 
-// blamed names a cause for people. A download often fails for a reason that is not the machine's.
-func blamed(cause attest.Cause) string {
+// describeCause names a cause for people. A download often fails for a reason that is not the machine's.
+func describeCause(cause attest.Cause) string {
 	if cause == attest.CauseDownload {
 		return "a failed download"
 	}
 	return "a fault of this machine"
 }
 
-// foundOther reports whether the stored statement names another finding than a report, such as
+// hasNewFinding reports whether the stored statement names another finding than a report, such as
 // another file or HTTP status.
-func (a *Agent) foundOther(j *job, report backend.Report) bool {
+func (a *Agent) hasNewFinding(j *job, report backend.Report) bool {
 	v, err := a.Spool.Vote(j.id)
 	if err != nil {
 		return false
@@ -80,9 +80,9 @@ func (a *Agent) foundOther(j *job, report backend.Report) bool {
 	return err == nil && said.Environment[attest.EnvironmentFound] != report.Environment[attest.EnvironmentFound]
 }
 
-// report signs a statement about a fault. It is worth sending even if the spool
+// signFaultReport signs a statement about a fault. It is worth sending even if the spool
 // cannot keep it, for want of space above all: it binds the agent to nothing.
-func (a *Agent) report(ctx context.Context, j *job, report backend.Report, next attest.Time) bus.EncodedVote {
+func (a *Agent) signFaultReport(ctx context.Context, j *job, report backend.Report, next attest.Time) bus.EncodedVote {
 	if !next.IsZero() {
 		report.Environment[attest.EnvironmentAgain] = next.String()
 	}
@@ -110,9 +110,9 @@ var (
 		errors.New("the rebuilder stopped during the build"))
 )
 
-// settleInterrupted reports every build that a crash cut off. The bus delivers
+// reportInterrupted reports every build that a crash cut off. The bus delivers
 // the task again, since nobody has acknowledged it.
-func (a *Agent) settleInterrupted(ctx context.Context) error {
+func (a *Agent) reportInterrupted(ctx context.Context) error {
 	releases, err := a.Spool.Interrupted()
 	if err != nil {
 		return err

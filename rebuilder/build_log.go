@@ -13,26 +13,26 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
-// logNote leaves room for the line that says how much of a log is missing.
-const logNote = 128
+// truncationNoteSize leaves room for the line that says how much of a log is missing.
+const truncationNoteSize = 128
 
 // buildLog keeps the end of a build log in a file, however long the log is: the error
 // that ended a build is there. Until [buildLog.finish] the file is a ring.
 type buildLog struct {
-	file  *os.File
-	room  int64
-	wrote int64 // bytes that came, kept or not
+	file     *os.File
+	capacity int64
+	wrote    int64 // bytes that came, kept or not
 }
 
 func newBuildLog(file *os.File) *buildLog {
-	return &buildLog{file: file, room: bus.MaxBuildLog - logNote}
+	return &buildLog{file: file, capacity: bus.MaxBuildLog - truncationNoteSize}
 }
 
 // Write implements [io.Writer].
 func (l *buildLog) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0; {
-		at := l.wrote % l.room
-		n, err := l.file.WriteAt(rest[:min(int64(len(rest)), l.room-at)], at)
+		at := l.wrote % l.capacity
+		n, err := l.file.WriteAt(rest[:min(int64(len(rest)), l.capacity-at)], at)
 		l.wrote += int64(n)
 		if err != nil {
 			return len(p) - len(rest) + n, err
@@ -42,10 +42,10 @@ func (l *buildLog) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// noteFailure ends the log with what the agent has found wrong with the source or the outputs. The
+// appendFailure ends the log with what the agent has found wrong with the source or the outputs. The
 // build may have printed nothing about it, as when it leaves a damaged file. Faults of the machine
 // stay out of the public log, because their errors can name paths and addresses.
-func (l *buildLog) noteFailure(report backend.Report) error {
+func (l *buildLog) appendFailure(report backend.Report) error {
 	if report.Outcome != attest.BuildFailed || report.Environment[attest.EnvironmentFound] == "" {
 		return nil
 	}
@@ -58,11 +58,11 @@ func (l *buildLog) noteFailure(report backend.Report) error {
 // finish puts the log in order, closes its file, and returns the digest of what it holds.
 func (l *buildLog) finish() (digest attest.Digest, cut bool, err error) {
 	defer func() { err = errors.Join(err, l.file.Close()) }()
-	text, err := io.ReadAll(io.NewSectionReader(l.file, 0, l.room))
-	if err != nil || l.wrote <= l.room {
+	text, err := io.ReadAll(io.NewSectionReader(l.file, 0, l.capacity))
+	if err != nil || l.wrote <= l.capacity {
 		return attest.SHA256(text), false, err
 	}
-	at := l.wrote % l.room
+	at := l.wrote % l.capacity
 	text = append(text[at:len(text):len(text)], text[:at]...)
 	if _, whole, found := bytes.Cut(text, []byte("\n")); found {
 		text = whole

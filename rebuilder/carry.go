@@ -108,7 +108,7 @@ func (a *Agent) checkReusable(ctx context.Context, earlier keptResult, res resul
 // enough, they may have differed, and then the same votes would only make the next attempt expire too.
 // The embargo hides whether they did.
 func (a *Agent) checkLackedVotes(ctx context.Context, release attest.Digest) error {
-	reply, err := a.ask(ctx, bus.StatusRequest{Release: release})
+	reply, err := a.requestStatus(ctx, bus.StatusRequest{Release: release})
 	if err != nil {
 		return err
 	}
@@ -124,8 +124,8 @@ func (a *Agent) checkLackedVotes(ctx context.Context, release attest.Digest) err
 	return nil
 }
 
-// terms are what a policy says about a build.
-type terms struct {
+// buildTerms are what a policy says about a build.
+type buildTerms struct {
 	suite    *policy.Suite
 	archives []policy.Archive
 }
@@ -133,29 +133,29 @@ type terms struct {
 // checkSameBuild returns an error unless a build for an earlier opening is also a build for a job.
 // Back-end, recipe and image need no check: the request names them, and the job's policy has
 // admitted the request. It returns the terms of the earlier opening.
-func (a *Agent) checkSameBuild(earlier attest.Opening, j *job) (terms, error) {
+func (a *Agent) checkSameBuild(earlier attest.Opening, j *job) (buildTerms, error) {
 	if earlier.Request != j.opening.Request {
-		return terms{}, errors.New("the next attempt is about another request")
+		return buildTerms{}, errors.New("the next attempt is about another request")
 	}
 	p, known := a.Trust.ByDigest(earlier.Policy)
 	if !known {
-		return terms{}, errors.New("the policy of the earlier attempt is unknown")
+		return buildTerms{}, errors.New("the policy of the earlier attempt is unknown")
 	}
 	// An operator also replaces a key because somebody has broken into the machine.
 	listed, err := p.Rebuilder(a.Name)
 	if err != nil || listed.Key.String() != a.Key.VerifierKey.String() {
-		return terms{}, errors.New("the rebuilder has another key now")
+		return buildTerms{}, errors.New("the rebuilder has another key now")
 	}
 	suite, err := p.Suite(j.request.Suite)
 	if err != nil {
-		return terms{}, err
+		return buildTerms{}, err
 	}
-	before := terms{suite, p.SuiteArchives(suite)}
-	return before, before.checkKeptBy(j)
+	before := buildTerms{suite, p.SuiteArchives(suite)}
+	return before, before.checkStillValidFor(j)
 }
 
-// checkKeptBy returns an error if a job's policy might refuse or change what was built under the terms.
-func (t terms) checkKeptBy(j *job) error {
+// checkStillValidFor returns an error if a job's policy might refuse or change what was built under the terms.
+func (t buildTerms) checkStillValidFor(j *job) error {
 	if !t.suite.MinIsolation.AtLeast(j.suite.MinIsolation) {
 		return errors.New("the suite requires more isolation now")
 	}
@@ -172,15 +172,15 @@ func (t terms) checkKeptBy(j *job) error {
 		return nil
 	}
 	for _, old := range t.archives {
-		if !slices.ContainsFunc(j.archives, func(now policy.Archive) bool { return vouchesForAll(now, old) }) {
+		if !slices.ContainsFunc(j.archives, func(now policy.Archive) bool { return extendsArchive(now, old) }) {
 			return errors.New("the archive " + old.Name + " has changed or lost a key")
 		}
 	}
 	return nil
 }
 
-// vouchesForAll reports whether an archive is an old one, at most with further keys.
-func vouchesForAll(now, old policy.Archive) bool {
+// extendsArchive reports whether an archive is an old one, at most with further keys.
+func extendsArchive(now, old policy.Archive) bool {
 	if !containsAll(now.Keys, old.Keys) || !containsAll(now.SnapshotKeys, old.SnapshotKeys) {
 		return false
 	}
@@ -192,13 +192,13 @@ func containsAll(all, some []string) bool {
 	return !slices.ContainsFunc(some, func(s string) bool { return !slices.Contains(all, s) })
 }
 
-// carryResults makes statements of stored results, until ctx ends: of those that could not be
+// pendingResultsLoop makes statements of stored results, until ctx ends: of those that could not be
 // deposited, and of those whose request has a new attempt. It needs neither a slot nor the task,
 // which may wait behind a long build or go to another machine.
-func (a *Agent) carryResults(ctx context.Context) error {
+func (a *Agent) pendingResultsLoop(ctx context.Context) error {
 	pauses := retry.Pauses{First: a.statusPause, Longest: 4 * a.statusPause}
 	for {
-		if err := a.carryDue(ctx); err == nil {
+		if err := a.advanceResults(ctx); err == nil {
 			pauses.Reset()
 		} else if ctx.Err() == nil {
 			a.metrics.failures.WithLabelValues("statement").Inc()
@@ -210,15 +210,15 @@ func (a *Agent) carryResults(ctx context.Context) error {
 	}
 }
 
-// carryDue is one round over the results that lack their statement, or whose attempt may have expired.
-func (a *Agent) carryDue(ctx context.Context) error {
+// advanceResults is one round over the results that lack their statement, or whose attempt may have expired.
+func (a *Agent) advanceResults(ctx context.Context) error {
 	var errs []error
 	for _, k := range a.Spool.keptResults() {
 		current := k.opening.Policy == a.Trust.Newest().Digest && time.Now().Before(k.opening.Deadline.Time())
 		if k.hasStatement && current {
 			continue
 		}
-		err := a.carry(ctx, k)
+		err := a.advanceResult(ctx, k)
 		if err != nil {
 			errs = append(errs, err)
 		}
@@ -229,12 +229,12 @@ func (a *Agent) carryDue(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// carry takes one result as far as it can now.
-func (a *Agent) carry(ctx context.Context, k keptResult) error {
+// advanceResult takes one result as far as it can now.
+func (a *Agent) advanceResult(ctx context.Context, k keptResult) error {
 	if a.isReserved(k.opening.Request) {
 		return nil
 	}
-	reply, err := a.ask(ctx, bus.StatusRequest{Release: k.release})
+	reply, err := a.requestStatus(ctx, bus.StatusRequest{Release: k.release})
 	if bus.KindOf(err) == bus.KindUnavailable {
 		return err
 	}
@@ -259,17 +259,17 @@ func (a *Agent) carry(ctx context.Context, k keptResult) error {
 		if _, ok := a.reuse(ctx, k, next); !ok {
 			return nil
 		}
-		return a.stateStored(ctx, next.id)
+		return a.signStoredResult(ctx, next.id)
 	case ended == nil && !k.hasStatement:
-		return a.stateStored(ctx, k.release)
+		return a.signStoredResult(ctx, k.release)
 	case ended != nil, status == nil, status.Final:
 		return a.Spool.dropResult(k)
 	}
 	return nil
 }
 
-// stateStored makes and publishes the final statement about a release whose result is in the spool.
-func (a *Agent) stateStored(ctx context.Context, release attest.Digest) error {
+// signStoredResult makes and publishes the final statement about a release whose result is in the spool.
+func (a *Agent) signStoredResult(ctx context.Context, release attest.Digest) error {
 	task, err := a.Spool.Task(release)
 	if err != nil {
 		return err

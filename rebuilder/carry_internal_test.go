@@ -28,11 +28,11 @@ func TestABuildIsKeptUnlessThePolicyMightRefuseIt(t *testing.T) {
 		"a tag key of the source":         {func(j *job) { j.suite.Tags = tagRule("hello") }, false},
 		"a requirement of more isolation": {func(j *job) { j.suite.MinIsolation = attest.IsolationBwrap }, false},
 	} {
-		before := terms{&policy.Suite{MinIsolation: attest.IsolationUID}, archives("A", "B")}
+		before := buildTerms{&policy.Suite{MinIsolation: attest.IsolationUID}, archives("A", "B")}
 		j := &job{suite: &policy.Suite{MinIsolation: attest.IsolationUID}, archives: archives("A", "B")}
 		j.request = attest.Request{Source: "hello", Recipe: attest.Recipe{Sources: []attest.Source{{Name: buildenv.SourceName}}}}
 		c.change(j)
-		if err := before.checkKeptBy(j); (err == nil) != c.kept {
+		if err := before.checkStillValidFor(j); (err == nil) != c.kept {
 			t.Errorf("%s: got %v, want kept %t", name, err, c.kept)
 		}
 	}

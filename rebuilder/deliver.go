@@ -68,9 +68,9 @@ func (a *Agent) deliverRelease(ctx context.Context, release attest.Digest) {
 	}
 }
 
-// handOver uploads the outputs that the coordinators accept from an agent that will not be there
+// uploadBeforeExit uploads the outputs that the coordinators accept from an agent that will not be there
 // when a publisher asks. The statements must have their receipts.
-func (a *Agent) handOver(ctx context.Context) error {
+func (a *Agent) uploadBeforeExit(ctx context.Context) error {
 	return a.Spool.each(func(release attest.Digest) error {
 		built, err := a.Spool.has(release, outputsDir)
 		if err != nil || !built {
@@ -138,6 +138,6 @@ func (a *Agent) uploadArtifact(ctx context.Context, client bus.ExplainClient, fi
 	if err := client.UploadArtifact(ctx, first, file); err != nil {
 		return err
 	}
-	a.metrics.brought.WithLabelValues(bus.FileArtifact).Inc()
+	a.metrics.filesUploaded.WithLabelValues(bus.FileArtifact).Inc()
 	return nil
 }

@@ -33,7 +33,7 @@ func TestOutputsThatCoordinatorsRefuseDoNotFailTheLastUpload(t *testing.T) {
 	}
 	for kind, fails := range map[bus.Kind]bool{bus.KindDenied: false, bus.KindInvalid: false, bus.KindUnavailable: true} {
 		a := &Agent{Config: Config{Bus: refusing{kind: kind}, Spool: spool, Log: slog.New(slog.DiscardHandler)}}
-		if err := a.handOver(t.Context()); (err != nil) != fails {
+		if err := a.uploadBeforeExit(t.Context()); (err != nil) != fails {
 			t.Errorf("after an answer of kind %s: %v", kind, err)
 		}
 	}

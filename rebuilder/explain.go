@@ -28,22 +28,22 @@ const (
 	recentFor = 30 * time.Minute
 )
 
-// explain uploads what the coordinators want to know of this agent's builds. It asks about all of
+// explainLoop uploads what the coordinators want to know of this agent's builds. It asks about all of
 // them from time to time, and when the log shows a decision about one. It asks about recent ones
 // within a second, and then at growing pauses, since a publisher may be waiting.
-func (a *Agent) explain(ctx context.Context) error {
+func (a *Agent) explainLoop(ctx context.Context) error {
 	var all, last time.Time // when it asked about all, and about the recent ones
 	for {
 		now := time.Now()
 		recent := a.Spool.recent(last, now)
 		last = now
 		if a.allAreDue(now.Sub(all)) {
-			if err := a.explainOnce(ctx); err != nil && ctx.Err() == nil {
+			if err := a.explainAll(ctx); err != nil && ctx.Err() == nil {
 				a.metrics.failures.WithLabelValues("explain").Inc()
 				a.Log.InfoContext(ctx, "uploading build logs failed, retrying", slog.Any("reason", err))
 			}
 			all = time.Now()
-		} else if err := a.explainSome(ctx, recent); err != nil {
+		} else if err := a.explainReleases(ctx, recent); err != nil {
 			a.Log.DebugContext(ctx, "uploading the logs of recent builds failed, retrying", slog.Any("reason", err))
 		}
 		if err := retry.Sleep(ctx, min(a.ExplainPause, time.Second)); err != nil {
@@ -58,7 +58,7 @@ func (a *Agent) allAreDue(since time.Duration) bool {
 		return false
 	}
 	select {
-	case <-a.disclosed:
+	case <-a.decisionLogged:
 		return true
 	default:
 		return since >= a.ExplainPause
@@ -90,20 +90,20 @@ func (a *Agent) explainClient() bus.ExplainClient {
 	return bus.ExplainClient{Conn: a.Explainer, Rebuilder: a.Name}
 }
 
-// explainOnce asks about all releases of which the spool still has files. Only the
+// explainAll asks about all releases of which the spool still has files. Only the
 // coordinators know whose embargo is over and whose builds differ.
-func (a *Agent) explainOnce(ctx context.Context) error {
+func (a *Agent) explainAll(ctx context.Context) error {
 	releases, err := a.Spool.Explainable()
 	if err != nil {
 		return err
 	}
-	return a.explainSome(ctx, releases)
+	return a.explainReleases(ctx, releases)
 }
 
-// explainSome uploads what is wanted of some releases. What is on this disk comes first, since a
+// explainReleases uploads what is wanted of some releases. What is on this disk comes first, since a
 // download may take minutes. When the downloads have taken as long as one may, the rest is left
 // to the next call, so that a mirror that stalls cannot hold up other uploads or a single run for hours.
-func (a *Agent) explainSome(ctx context.Context, releases []attest.Digest) error {
+func (a *Agent) explainReleases(ctx context.Context, releases []attest.Digest) error {
 	var published []bus.BuildFile
 	for some := range slices.Chunk(releases, bus.MaxReleasesAsked) {
 		wanted, err := a.explainClient().WantedFiles(ctx, some)
@@ -159,7 +159,7 @@ func (a *Agent) upload(ctx context.Context, f bus.BuildFile) error {
 		return nil
 	}
 	if err == nil {
-		a.metrics.brought.WithLabelValues(f.Kind).Inc()
+		a.metrics.filesUploaded.WithLabelValues(f.Kind).Inc()
 	}
 	return err
 }

@@ -10,7 +10,7 @@ import (
 // policy that this program cannot read. The spool remembers it.
 type halt struct {
 	once sync.Once
-	now  chan struct{} // closed once why is there
+	done chan struct{} // closed once why is there
 	why  error
 }
 
@@ -18,7 +18,7 @@ type halt struct {
 func (a *Agent) halt(why error) {
 	a.halted.once.Do(func() {
 		a.halted.why = why
-		close(a.halted.now)
+		close(a.halted.done)
 		a.metrics.halted.Set(1)
 		a.Log.Error("halted, nothing is built or signed", slog.Any("reason", why))
 	})
@@ -27,7 +27,7 @@ func (a *Agent) halt(why error) {
 // Ready reports why the agent does nothing, if it has halted.
 func (a *Agent) Ready(context.Context) error {
 	select {
-	case <-a.halted.now:
+	case <-a.halted.done:
 		return a.halted.why
 	default:
 		return nil
@@ -39,7 +39,7 @@ func (a *Agent) untilHalted(ctx context.Context, endBuilds func()) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-a.halted.now:
+	case <-a.halted.done:
 		endBuilds()
 		return a.halted.why
 	}

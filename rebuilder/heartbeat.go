@@ -42,9 +42,9 @@ func (a *Agent) agentName(ctx context.Context) string {
 	return name
 }
 
-// heartbeats lets people see that the agent runs, and what it builds, until stop is called. They go
+// startHeartbeats lets people see that the agent runs, and what it builds, until stop is called. They go
 // on after ctx has ended, as builds do. No decision depends on them.
-func (a *Agent) heartbeats(ctx context.Context, name string) (stop func()) {
+func (a *Agent) startHeartbeats(ctx context.Context, name string) (stop func()) {
 	var conn bus.Explainer = a.Bus
 	if a.Explainer != nil {
 		conn = a.Explainer
@@ -56,7 +56,7 @@ func (a *Agent) heartbeats(ctx context.Context, name string) (stop func()) {
 	send := func(stopped bool) error {
 		state := &bus.AgentState{Version: a.Version, Slots: a.Slots, FreeBytes: a.freeBytes(), Stopped: stopped, Frequent: true}
 		state.WrongKey = !stopped && a.CheckKey(running) != nil
-		err := bus.ExplainClient{Conn: conn, Rebuilder: a.Name}.Heartbeat(sending, bus.Working{Agent: name, Releases: a.inWork(), State: state})
+		err := bus.ExplainClient{Conn: conn, Rebuilder: a.Name}.Heartbeat(sending, bus.Working{Agent: name, Releases: a.activeReleases(), State: state})
 		if err != nil {
 			a.Log.DebugContext(sending, "sending the heartbeat failed; older coordinators do not accept it", slog.Any("reason", err))
 		}
@@ -89,7 +89,7 @@ func (a *Agent) awaitChange(ctx context.Context, pause time.Duration) {
 	}
 	select {
 	case <-ctx.Done():
-	case <-a.changed:
+	case <-a.busyChanged:
 	case <-time.After(pause):
 	}
 }
@@ -101,7 +101,7 @@ func (a *Agent) freeBytes() int64 {
 	return health.FreeBytes(append([]string{a.Spool.dir}, a.Directories...)...) / unit * unit
 }
 
-func (a *Agent) inWork() []attest.Digest {
+func (a *Agent) activeReleases() []attest.Digest {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var releases []attest.Digest
@@ -113,7 +113,7 @@ func (a *Agent) inWork() []attest.Digest {
 
 func (a *Agent) workChanged() {
 	select {
-	case a.changed <- struct{}{}:
+	case a.busyChanged <- struct{}{}:
 	default: // it will be told anyway
 	}
 }

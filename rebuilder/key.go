@@ -20,7 +20,7 @@ const keyCheckTime = 5 * time.Second
 // CheckKey returns an error if the newest policy has another key for the agent's rebuilder. The
 // agent then leaves all tasks on the bus.
 func (a *Agent) CheckKey(ctx context.Context) error {
-	if a.wrongKey(a.Trust.Newest()) == nil {
+	if a.checkKeyIn(a.Trust.Newest()) == nil {
 		return nil
 	}
 	// A new key may be in a policy that no task has brought yet.
@@ -29,11 +29,11 @@ func (a *Agent) CheckKey(ctx context.Context) error {
 	if err := a.refreshPolicies(ctx); err != nil {
 		a.Log.DebugContext(ctx, "asking for newer policies failed", slog.Any("reason", err))
 	}
-	return a.wrongKey(a.Trust.Newest())
+	return a.checkKeyIn(a.Trust.Newest())
 }
 
-// wrongKey returns an error if a policy has another key for the agent's rebuilder.
-func (a *Agent) wrongKey(p *policy.Version) error {
+// checkKeyIn returns an error if a policy has another key for the agent's rebuilder.
+func (a *Agent) checkKeyIn(p *policy.Version) error {
 	if r, err := p.Rebuilder(a.Name); err == nil && r.Key.String() != a.Key.VerifierKey.String() {
 		return fmt.Errorf("policy %d has the key %v for rebuilder %s, but its configuration has %v; correct the setting key and restart the rebuilder",
 			p.Serial, r.Key, a.Name, a.Key.VerifierKey)

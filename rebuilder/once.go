@@ -43,10 +43,10 @@ type Summary struct {
 type run struct {
 	*Agent
 
-	mu      sync.Mutex
-	tell    func(string)
-	summary Summary
-	built   []attest.Digest // releases of which this run has a log
+	mu         sync.Mutex
+	reportLine func(string)
+	summary    Summary
+	built      []attest.Digest // releases of which this run has a log
 }
 
 // Once builds the tasks that are waiting, gets the receipts, uploads what the coordinators want,
@@ -60,18 +60,18 @@ type run struct {
 // Open releases come before decided ones. Each task is tried once. After a fault of the machine it is left to the next run, and counted
 // in the summary. An error means that the run as a whole could not finish.
 func (a *Agent) Once(ctx context.Context, o OnceOptions) (Summary, error) {
-	r := &run{Agent: a, tell: o.Report}
+	r := &run{Agent: a, reportLine: o.Report}
 	if err := r.prepare(ctx, o.Every); err != nil {
 		return Summary{}, err
 	}
-	defer a.heartbeats(ctx, bus.ScheduledAgent)()
+	defer a.startHeartbeats(ctx, bus.ScheduledAgent)()
 	defer a.showCheckpoint(ctx)()
 	// A new spool starts at the newest entry, which must be before the decisions on its votes.
 	log, logErr := a.resume(ctx)
 	if err := r.work(ctx); err != nil {
 		return r.summary, err
 	}
-	err := errors.Join(r.handOver(ctx), r.uploadWanted(ctx))
+	err := errors.Join(r.uploadBeforeExit(ctx), r.uploadWanted(ctx))
 	if logErr == nil {
 		logErr = r.checkDecisions(ctx, log)
 	}
@@ -121,11 +121,11 @@ func (r *run) prepare(ctx context.Context, every time.Duration) error {
 
 // work answers tasks in all slots until none is left.
 func (r *run) work(ctx context.Context) error {
-	q := &queue{run: r, abandoned: time.Now().Add(min(r.Patience, redeliveryTime))}
+	q := &queue{run: r, redeliveryDeadline: time.Now().Add(min(r.Patience, redeliveryTime))}
 	defer q.close()
-	defer r.beside(ctx)()
+	defer r.startDeliveries(ctx)()
 	group, ctx := errgroup.WithContext(ctx)
-	builds, stop := r.outlasting(ctx)
+	builds, stop := r.drainContext(ctx)
 	defer stop()
 	for range r.Slots {
 		group.Go(func() error {
@@ -151,8 +151,8 @@ func (r *run) work(ctx context.Context) error {
 	return err
 }
 
-// beside uploads the outputs that publishers wait for, until stop is called.
-func (r *run) beside(ctx context.Context) (stop func()) {
+// startDeliveries uploads the outputs that publishers wait for, until stop is called.
+func (r *run) startDeliveries(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() { _ = r.deliverOutputs(ctx) }) // it returns only when ctx ends
@@ -177,7 +177,7 @@ func (r *run) uploadWanted(ctx context.Context) error {
 			return fmt.Errorf("asking for the state of release %s: %w", release.Short(), err)
 		}
 	}
-	return r.explainOnce(ctx)
+	return r.explainAll(ctx)
 }
 
 // checkDecisions reads the log to its end, and complains about decisions that omit a statement.
@@ -205,7 +205,7 @@ func (r *run) deliverComplaints(ctx context.Context) error {
 	waiting, cancel := context.WithTimeout(ctx, r.Patience)
 	defer cancel()
 	for pauses := r.resubscribe; ; {
-		if err := r.deliver(ctx); err != nil || !r.undisputed.Load() {
+		if err := r.deliver(ctx); err != nil || !r.complaintNeedsKey.Load() {
 			return err
 		}
 		if pauses.Wait(waiting) != nil {
@@ -214,12 +214,12 @@ func (r *run) deliverComplaints(ctx context.Context) error {
 	}
 }
 
-// note counts a task and reports what became of it.
-func (r *run) note(count *int, what, format string, args ...any) {
+// countTask counts a task and reports what became of it.
+func (r *run) countTask(count *int, what, format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	*count++
-	if r.tell != nil {
-		r.tell(what + ": " + fmt.Sprintf(format, args...))
+	if r.reportLine != nil {
+		r.reportLine(what + ": " + fmt.Sprintf(format, args...))
 	}
 }

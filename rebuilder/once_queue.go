@@ -26,17 +26,17 @@ type heldTask struct {
 type queue struct {
 	*run
 
-	// abandoned is when a task that is still held elsewhere belongs to an agent that lives.
-	abandoned time.Time
-	held      atomic.Int64 // by this run
+	// redeliveryDeadline is when a task that is still held elsewhere belongs to an agent that lives.
+	redeliveryDeadline time.Time
+	held               atomic.Int64 // by this run
 
 	taking sync.Mutex
 	// tried are tasks that an earlier run did not end. One of them may kill the machine each
 	// time, so they come after the new ones, and in random order.
-	tried  []heldTask
-	late   []heldTask // of decided releases, which come last
-	others int        // tasks that were held elsewhere when the queue ran empty
-	told   bool       // that it waits for them
+	tried      []heldTask
+	late       []heldTask // of decided releases, which come last
+	others     int        // tasks that were held elsewhere when the queue ran empty
+	waitLogged bool       // that it waits for them
 
 	mu        sync.Mutex
 	postponed []heldTask // held until the run ends, or the bus would deliver them to it again
@@ -92,12 +92,12 @@ func (q *queue) nextUnsorted(ctx context.Context) (*heldTask, error) {
 		case len(q.tried)+len(q.late) > 0:
 			return takeAny(&q.tried), nil
 		case waited < time.Second: // the bus counts acknowledgements a moment after it gets them
-		case time.Now().After(q.abandoned):
+		case time.Now().After(q.redeliveryDeadline):
 			return nil, nil
-		case !q.told:
-			q.told = true
+		case !q.waitLogged:
+			q.waitLogged = true
 			q.Log.InfoContext(ctx, "waiting for tasks that another run holds, in case it was killed",
-				slog.Int("tasks", q.others), slog.Duration("limit", time.Until(q.abandoned).Round(time.Second)))
+				slog.Int("tasks", q.others), slog.Duration("limit", time.Until(q.redeliveryDeadline).Round(time.Second)))
 		}
 	}
 	return nil, ctx.Err()

@@ -28,7 +28,7 @@ func (r *run) runTask(ctx context.Context, task bus.Task) (ended bool, err error
 		return false, err
 	}
 	if err != nil {
-		r.note(&r.summary.Skipped, "release "+task.Opening.Digest().Short(), "skipped: %v", err)
+		r.countTask(&r.summary.Skipped, "release "+task.Opening.Digest().Short(), "skipped: %v", err)
 		return true, nil
 	}
 	r.awaitReservation(j) // another slot may be building an earlier attempt, whose result can be reused
@@ -36,19 +36,19 @@ func (r *run) runTask(ctx context.Context, task bus.Task) (ended bool, err error
 	ended, err = r.deliverFinalStatement(ctx, j)
 	switch {
 	case errors.Is(err, errEnded):
-		r.note(&r.summary.Skipped, j.String(), "skipped: it was withdrawn or has expired")
+		r.countTask(&r.summary.Skipped, j.String(), "skipped: it was withdrawn or has expired")
 		return true, r.drop(ctx, j.id, err)
 	case errors.Is(err, errNoTime), errors.Is(err, errOutlived):
-		r.note(&r.summary.Skipped, j.String(), "skipped: %v", err)
+		r.countTask(&r.summary.Skipped, j.String(), "skipped: %v", err)
 		return true, r.drop(ctx, j.id, err)
 	case errors.Is(err, errAnswered):
-		r.note(&r.summary.Answered, j.String(), "answered by another run")
+		r.countTask(&r.summary.Answered, j.String(), "answered by another run")
 		return true, nil
 	case bus.KindOf(err) == bus.KindNotFound:
-		r.note(&r.summary.Skipped, j.String(), "skipped: the coordinator does not know it, or it is over")
+		r.countTask(&r.summary.Skipped, j.String(), "skipped: the coordinator does not know it, or it is over")
 		return true, r.Spool.abandon(j.id)
 	case errors.Is(err, errForeignDeposit):
-		r.note(&r.summary.Failed, j.String(), "not answered: %v", err)
+		r.countTask(&r.summary.Failed, j.String(), "not answered: %v", err)
 		return false, nil
 	case err != nil:
 		return false, fmt.Errorf("%v: %w", j, err)
@@ -139,9 +139,9 @@ func (r *run) sendAndReport(ctx context.Context, j *job, by string) (ended bool,
 		return false, err
 	}
 	if rejection, err := attest.ParseRejection(receipt.Payload); err == nil {
-		r.note(&r.summary.Failed, j.String(), "%s in %s; the coordinator rejected the statement: %s", said.Outcome, by, rejection.Reason)
+		r.countTask(&r.summary.Failed, j.String(), "%s in %s; the coordinator rejected the statement: %s", said.Outcome, by, rejection.Reason)
 	} else {
-		r.note(&r.summary.Answered, j.String(), "%s in %s; the coordinator has the statement", said.Outcome, by)
+		r.countTask(&r.summary.Answered, j.String(), "%s in %s; the coordinator has the statement", said.Outcome, by)
 	}
 	return true, nil
 }
@@ -151,15 +151,15 @@ func (r *run) sendAndReport(ctx context.Context, j *job, by string) (ended bool,
 // published only once across runs. reported lists the causes that it already has.
 func (r *run) reportFault(ctx context.Context, j *job, report backend.Report, reported []attest.Cause) error {
 	cause := attest.Cause(report.Environment[attest.EnvironmentCause])
-	r.note(&r.summary.Failed, j.String(), "left to the next run after %s (%s): %v; fix: %s",
-		blamed(cause), cause, report.Err, report.Environment[attest.EnvironmentRemedy])
+	r.countTask(&r.summary.Failed, j.String(), "left to the next run after %s (%s): %v; fix: %s",
+		describeCause(cause), cause, report.Err, report.Environment[attest.EnvironmentRemedy])
 	if len(reported) >= maxReports || slices.Contains(reported, cause) {
 		return nil
 	}
 	// The next run may start at any time, so name a retry time before the deadline. A
 	// report without one means that the rebuilder gives up.
 	again := min(attest.At(time.Now().Add(r.Retry)), j.opening.Deadline-1)
-	v := r.report(ctx, j, report, again)
+	v := r.signFaultReport(ctx, j, report, again)
 	if r.Spool.Waiting(v.Statement()) {
 		return r.send(ctx, j.id)
 	}

@@ -174,7 +174,7 @@ func uploadedFirst(builds []storedBuild) []storedBuild {
 // isFinished reports whether a release no longer waits for votes or signatures. That includes a release
 // that the coordinator has lost in a restore.
 func (a *Agent) isFinished(ctx context.Context, release attest.Digest) (bool, error) {
-	reply, err := a.ask(ctx, bus.StatusRequest{Release: release})
+	reply, err := a.requestStatus(ctx, bus.StatusRequest{Release: release})
 	if bus.KindOf(err) == bus.KindNotFound {
 		return true, nil
 	}

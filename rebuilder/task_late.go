@@ -63,7 +63,7 @@ func (l *lateTasks) isEmpty() bool {
 // takeTasks works on tasks in all slots, until ctx ends.
 func (a *Agent) takeTasks(ctx, builds context.Context) error {
 	subscribe := func(slots int) error {
-		return a.repeating(ctx, "tasks", func() error {
+		return a.keepSubscribed(ctx, "tasks", func() error {
 			return a.Bus.Tasks(ctx, a.Name, slots, func(ctx context.Context, m bus.TaskMessage) {
 				a.handleTask(ctx, builds, m)
 				a.drainLateTasks(ctx, builds)

@@ -129,7 +129,7 @@ func (a *Agent) checkInvited(p *policy.Version, s *policy.Suite, j *job, at atte
 			// The next heartbeat reports the wrong key. The task itself is valid, so it stays on the bus for
 			// another agent, or for this agent after a restart with the right key.
 			a.workChanged()
-			return &retryLaterError{a.wrongKey(p)}
+			return &retryLaterError{a.checkKeyIn(p)}
 		case at < r.ValidFrom || at >= r.ValidUntil:
 			return fmt.Errorf("policy %d lets rebuilder %s vote from %v until %v only", p.Serial, a.Name, r.ValidFrom, r.ValidUntil)
 		case j.opening.Opened < r.ValidFrom:

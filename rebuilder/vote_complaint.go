@@ -28,7 +28,7 @@ func (a *Agent) decided(ctx context.Context, e *attest.Envelope) error {
 		return err
 	}
 	select {
-	case a.disclosed <- struct{}{}:
+	case a.decisionLogged <- struct{}{}:
 	default: // it is noted already
 	}
 	v, err := a.Spool.Vote(claimed.Release)
@@ -83,8 +83,8 @@ func (a *Agent) disputeAll() error {
 // that the statement is counted and nothing excuses the decision. The complaint
 // is signed once and durable before anybody hears of it.
 func (a *Agent) dispute(release attest.Digest) error {
-	a.sealing.Lock()
-	defer a.sealing.Unlock()
+	a.complaintMu.Lock()
+	defer a.complaintMu.Unlock()
 	if made, err := a.Spool.has(release, complaintFile); made || err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func (a *Agent) dispute(release attest.Digest) error {
 	q := bus.ComplainRequest{Receipt: receipt, Statement: v.Envelope}
 	q.Complaint, err = c.Seal(a.Key)
 	if errors.Is(err, sshagent.ErrUnavailable) {
-		a.undisputed.Store(true)
+		a.complaintNeedsKey.Store(true)
 		a.metrics.failures.WithLabelValues("key").Inc()
 		a.Log.Warn("waiting for ssh-agent to sign a complaint", slog.Any("release", release), slog.Any("reason", err))
 		return nil
@@ -131,7 +131,7 @@ func (a *Agent) dispute(release attest.Digest) error {
 		slog.Any("release", release), slog.Any("decision", c.Decision), slog.Any("statement", c.Statement),
 		slog.Any("complaint", q.Complaint.Digest()), slog.String("file", a.Spool.path(release, complaintFile)))
 	select {
-	case a.wronged <- struct{}{}:
+	case a.complaintReady <- struct{}{}:
 	default: // a delivery is about to begin, and will see this one too
 	}
 	return nil
@@ -163,11 +163,11 @@ func (a *Agent) complain(ctx context.Context) error {
 			a.metrics.failures.WithLabelValues("complaint").Inc()
 			a.Log.WarnContext(ctx, "sending complaints failed, retrying; if this continues, publish the files yourself (docs/operate/troubleshooting.md)", slog.Any("reason", err))
 		}
-		a.metrics.unheard.Set(float64(len(a.Spool.Unheard())))
+		a.metrics.unpublishedComplaints.Set(float64(len(a.Spool.Unheard())))
 		timer := time.NewTimer(a.Patience)
 		select {
 		case <-ctx.Done():
-		case <-a.wronged:
+		case <-a.complaintReady:
 		case <-timer.C:
 		}
 		timer.Stop()
@@ -179,9 +179,9 @@ func (a *Agent) complain(ctx context.Context) error {
 
 func (a *Agent) deliver(ctx context.Context) error {
 	var undelivered []error
-	if a.undisputed.Swap(false) {
+	if a.complaintNeedsKey.Swap(false) {
 		if err := a.disputeAll(); err != nil {
-			a.undisputed.Store(true)
+			a.complaintNeedsKey.Store(true)
 			undelivered = append(undelivered, err)
 		}
 	}
@@ -227,7 +227,7 @@ func (a *Agent) recorded(e translog.Entry) error {
 		if err := a.Spool.Heard(release, ours.Complaint.Digest(), e.Index); err != nil {
 			return err
 		}
-		a.metrics.unheard.Set(float64(len(unheard) - 1))
+		a.metrics.unpublishedComplaints.Set(float64(len(unheard) - 1))
 		a.Log.Warn("the log shows our complaint", slog.Any("release", release), slog.Int64("entry", e.Index))
 		return nil
 	}
