@@ -1,5 +1,6 @@
-// Package rebuilder is the agent of an independent operator. It takes build tasks, builds
-// them in a sandbox, and signs the hashes of the result.
+// Package rebuilder implements the program that an independent operator runs. It receives
+// build tasks, builds them in a sandbox, and signs the digests of the outputs. An [Agent]
+// is one process of a rebuilder; several agents may share one rebuilder's name and key.
 //
 // Call [OpenSpool] and [New] first, then [Agent.Run], or [Agent.Once] for a single run.
 //
@@ -8,32 +9,33 @@
 //  1. The task is verified against the agent's own policy, and stored in the [Spool].
 //  2. The source is built in a sandbox. When every process of the build has ended, the
 //     outputs are hashed.
-//  3. The result is stored in the spool. Its statement is signed, deposited at the coordinator,
-//     stored in the spool, and then published.
-//  4. The coordinator answers with a signed receipt or rejection. Until then the agent asks
-//     for it, and sends the statement again if the coordinator does not have it.
+//  3. The result is stored in the spool. Its statement is signed, deposited at the
+//     coordinator, stored in the spool, and then published.
+//  4. The coordinator responds with a signed receipt or rejection. Until then the agent
+//     polls for it, and resends the statement if the coordinator does not have it.
 //
 // A vote is final. So is a report that the source does not build or takes too long. A fault
 // of the machine (a full disk, a missing package, a crash) is not: the agent reports the
 // cause and returns the task to the bus. The release is built again later, by this or
 // another agent of the rebuilder, until shortly before its deadline.
 //
-// A release that was withdrawn or has expired is not built, and no failure is reported for it. If
-// its request gets another attempt that asks for the same build, a running build goes on, and a
-// stored result is signed again for that attempt. Otherwise the build is cut off within seconds.
+// A release that was withdrawn or has expired is not built, and no failure is reported for
+// it. If its request gets another attempt that needs the same build, a running build
+// continues, and a stored result is signed again for that attempt. Otherwise the build is
+// canceled within seconds.
 //
-// A release that is decided already is built when no other task waits.
+// A release that is already decided is built when no other task is waiting.
 //
 // An agent never publishes votes for two artifact sets of one release: a vote is stored
-// before it is published, is never replaced, and its release is never built again. Of several
-// agents with one key, all publish the statement that was deposited first.
+// before it is published, is never replaced, and its release is never built again. If
+// several agents share a key, they all publish the statement that was deposited first.
 //
 // The agent also reads the evidence log. If a decision omits a statement that a receipt
-// confirmed as counted, it publishes a complaint, and repeats it until the log shows it.
+// confirmed as counted, it publishes a complaint, and repeats it until it is in the log.
 //
 // When the embargo of a release is over and its builds differ or failed, the agent uploads
-// the end of its build log, its .buildinfo, the outputs that differ and the published files that
-// they differ from, if the coordinators ask for them.
+// the end of its build log, its .buildinfo, the outputs that differ and the published files
+// that they differ from, if the coordinators request them.
 package rebuilder
 
 import (
@@ -57,14 +59,14 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// Bus is what an agent needs of the message bus.
+// Bus is the part of the message bus that an agent uses. [bus.Conn] implements it.
 type Bus interface {
 	bus.Explainer
 
-	// Tasks hands out tasks, at most slots at a time, until ctx ends, and
-	// returns when the handlers have.
+	// Tasks calls handle for each task of rebuilder, with at most slots calls running
+	// concurrently, until ctx ends. It returns only after all calls have returned.
 	Tasks(ctx context.Context, rebuilder string, slots int, handle func(context.Context, bus.TaskMessage)) error
-	// TakeTask returns a task that waits, or nil if there is none.
+	// TakeTask returns a waiting task, or nil if there is none.
 	TakeTask(ctx context.Context, rebuilder string) (*bus.TaskMessage, error)
 	Backlog(ctx context.Context, rebuilder string) (bus.Backlog, error)
 	// Deposit keeps the agents of one rebuilder from making two final statements about a release. Each
@@ -72,7 +74,7 @@ type Bus interface {
 	// the statement that was deposited first.
 	Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (bus.Deposited, error)
 	PublishVote(ctx context.Context, rebuilder string, votes ...bus.EncodedVote) error
-	// Receipts hands out receipts and rejections until ctx ends.
+	// Receipts calls handle for each receipt or rejection for rebuilder, until ctx ends.
 	Receipts(ctx context.Context, rebuilder string, handle func(*attest.Envelope) error) error
 	AskReceipts(ctx context.Context, rebuilder string, r bus.ReceiptsRequest) (bus.ReceiptsReply, error)
 	Policies(ctx context.Context, r bus.PolicyRequest) (bus.PolicyReply, error)
@@ -83,37 +85,41 @@ type Bus interface {
 	RequestedReleases(ctx context.Context) ([]attest.Digest, error)
 	// Schedule tells the coordinator when a scheduled agent will run again.
 	Schedule(ctx context.Context, rebuilder string, next time.Duration) error
-	// Health also shows a checkpoint to the coordinator.
+	// Health requests the coordinator's health. The agent uses it to send a checkpoint to
+	// the coordinator.
 	Health(ctx context.Context, q bus.HealthRequest) (bus.Health, error)
 }
 
 var _ Bus = (*bus.Conn)(nil)
 
-// MaxSlots bounds the builds of one agent at one time.
+// MaxSlots is the maximum number of concurrent builds of one agent.
 const MaxSlots = 256
 
-// Config is what an agent needs.
+// Config configures an [Agent].
 type Config struct {
 	// Name is the rebuilder's name in the policy; several agents may share it.
 	Name string
 	Key  attest.SigningKey
-	// Trust begins with the pinned policy. The agent adds those that follow.
+	// Trust is the chain of policies, starting with the pinned policy. The agent adds later
+	// policies to it.
 	Trust *policy.Chain
 	Bus   Bus
 	Spool *Spool
-	// Sandbox gives the slots, Slots of them at one time, 1 to MaxSlots.
+	// Sandbox isolates the builds. Slots is the number of concurrent builds, from 1 to
+	// MaxSlots.
 	Sandbox  *sandbox.Sandbox
 	Slots    int
 	Backends []backend.Backend
-	// Roots makes build environments. Without it, recipes that have one are not built.
+	// Roots creates build environments. If it is nil, recipes that need one are not built.
 	Roots *roots.Store
-	// Timeout bounds one build, besides the release's deadline. Zero means the sandbox's default.
+	// Timeout limits one build, in addition to the release's deadline. Zero means the
+	// sandbox's default.
 	Timeout time.Duration
-	// Drain is how long running builds may go on after the agent was told to
-	// stop; what is not done then is cut off, and built again later.
+	// Drain is how long running builds may continue after the context of [Agent.Run] has
+	// ended. Builds that are still running then are canceled, and built again later.
 	Drain time.Duration
-	// Patience is the longest pause between two questions for policies and
-	// missing receipts. Zero means DefaultPatience.
+	// Patience is the longest pause between two requests for policies and missing receipts.
+	// Zero means DefaultPatience.
 	Patience time.Duration
 	// Retry is how long the agent waits after a fault of its machine before it
 	// tries to build the release again. It doubles each time, up to half an
@@ -122,27 +128,27 @@ type Config struct {
 	// Keep bounds the outputs, evidence and logs of finished builds in the spool, in bytes.
 	// Zero means DefaultKeep.
 	Keep int64
-	// Explainer takes the logs and outputs of builds that differ or failed, so that everybody
-	// can see why. Nil means that the agent gives them to nobody.
+	// Explainer receives the logs and outputs of builds that differ or failed, so that
+	// everybody can see why. If it is nil, the agent does not upload them.
 	Explainer bus.Explainer
-	// ExplainPause is the time between two questions for what is wanted. Zero means
-	// DefaultExplainPause.
+	// ExplainPause is the interval at which the agent polls for the files that the
+	// coordinators want. Zero means DefaultExplainPause.
 	ExplainPause time.Duration
 	// Version is the program's version. Heartbeats publish it, together with the free space of the
 	// fullest disk that holds the spool or one of Directories. When a build fills one of these disks, the
 	// agent deletes caches and old outputs there.
 	Version     string
 	Directories []string
-	Log         *slog.Logger // nil discards
+	Log         *slog.Logger // if nil, nothing is logged
 }
 
-// DefaultPatience is the longest that an agent waits before it asks for a receipt again.
+// DefaultPatience is the default for [Config.Patience].
 const DefaultPatience = 30 * time.Second
 
-// DefaultExplainPause is how often an agent asks which files of its builds are wanted.
+// DefaultExplainPause is the default for [Config.ExplainPause].
 const DefaultExplainPause = 10 * time.Minute
 
-// Pauses between the agent's own rounds.
+// Intervals and retry delays of the agent's background loops.
 const (
 	cleanPause    = time.Hour
 	firstPause    = time.Second
@@ -157,34 +163,34 @@ type Agent struct {
 
 	backends map[string]backend.Backend
 	metrics  *metrics
-	// resubscribe is copied for each subscription.
+	// resubscribe is the initial backoff state. Each retry loop works on its own copy.
 	resubscribe retry.Pauses
 	statusPause time.Duration // shorter in tests
 
 	mu   sync.Mutex
 	busy map[attest.Digest]*reservation // by request
 
-	busyChanged chan struct{} // busy has
+	busyChanged chan struct{} // signals a change of busy
 
 	late lateTasks
 
 	freeing     sync.Mutex   // held while the agent frees disk space
-	deletions   atomic.Int64 // how often it has deleted something for that
+	deletions   atomic.Int64 // how often it has deleted files to free space
 	cachesInUse sync.RWMutex // each running build holds it for reading
 
 	halted halt
 	urgent urgency
 
-	complaintMu       sync.Mutex    // so that one complaint is signed once
-	complaintReady    chan struct{} // there is a complaint to deliver
-	complaintNeedsKey atomic.Bool   // a complaint waits for the key
+	complaintMu       sync.Mutex    // prevents signing the same complaint twice
+	complaintReady    chan struct{} // signals that there is a complaint to deliver
+	complaintNeedsKey atomic.Bool   // a complaint is unsigned because the key is unavailable
 
-	decisionLogged chan struct{} // the log shows a decision about a release that was built here
-	downloads      downloads     // of published files
+	decisionLogged chan struct{} // signals a logged decision about a release that was built here
+	downloads      downloads     // limits the downloads of published files
 }
 
-// New returns an agent that does nothing until [Agent.Run]. It adds the
-// policies that its spool remembers to Trust.
+// New returns an agent, which is idle until [Agent.Run] or [Agent.Once] is called. It adds
+// the policies that are stored in the spool to c.Trust.
 func New(c Config) (*Agent, error) {
 	switch {
 	case c.Key.Name() != c.Name:
@@ -219,10 +225,12 @@ func New(c Config) (*Agent, error) {
 	return a, nil
 }
 
-// Run works until ctx ends. Then no further task is taken, builds that run on
-// after the drain time are cut off and their tasks given back, and statements
-// without receipt stay in the spool. An agent that has halted does nothing but report the
-// reason ([Agent.Ready]).
+// Run processes tasks until ctx ends. It then accepts no more tasks, cancels the builds
+// that outlast [Config.Drain] and returns their tasks to the bus. Statements without a
+// receipt stay in the spool.
+//
+// If the agent has halted, Run only waits for ctx to end, and [Agent.Ready] reports the
+// reason.
 func (a *Agent) Run(ctx context.Context) error {
 	if a.Ready(ctx) == nil {
 		if err := a.serve(ctx); a.Ready(ctx) == nil {
@@ -271,8 +279,8 @@ func (a *Agent) serve(ctx context.Context) error {
 	return nil
 }
 
-// drainContext returns a context that ends when ctx has ended and the drain time
-// is over, or when stop is called.
+// drainContext returns the context for builds. It is canceled a.Drain after ctx ends, or
+// when stop is called.
 func (a *Agent) drainContext(ctx context.Context) (_ context.Context, stop func()) {
 	builds, abort := context.WithCancelCause(context.WithoutCancel(ctx))
 	var watch sync.WaitGroup
@@ -292,7 +300,9 @@ func (a *Agent) drainContext(ctx context.Context) (_ context.Context, stop func(
 	}
 }
 
-// keepSubscribed keeps a subscription alive while the bus or the coordinator is away.
+// keepSubscribed calls work again, with backoff, whenever it returns, until ctx ends. This
+// restores a subscription after an outage of the bus or the coordinator. what names the
+// subscription in logs and metrics.
 func (a *Agent) keepSubscribed(ctx context.Context, what string, work func() error) error {
 	pauses := a.resubscribe
 	for {

@@ -15,22 +15,26 @@ import (
 )
 
 const (
-	// statusPause is the longest time between two questions about a release that is being built.
+	// statusPause is the longest interval between two status requests for a release that is
+	// being built.
 	statusPause = 2 * time.Second
-	// statusTimeout bounds one question, so that an unavailable coordinator delays no build for long.
+	// statusTimeout limits one status request, so that an unavailable coordinator does not
+	// delay builds for long.
 	statusTimeout = 3 * time.Second
 )
 
-// Why a task gets no statement.
+// The reasons why a task ends without a statement.
 var (
 	errEnded    = errors.New("the release was withdrawn or has expired")
 	errNoTime   = errors.New("the release's deadline came before the build had had its time")
 	errOutlived = errors.New("the release has expired, and the result is kept for its next attempt")
 )
 
-// requestStatus asks for the status of a release. The reply has that status unless there is an error.
+// requestStatus requests the status of q.Release. If the error is nil, the reply's Release
+// is set and is about that release.
 //
-// The answer is not signed. A coordinator that lies gains nothing: it could also withhold the task.
+// The response is not signed. A coordinator that lies gains nothing, because it could also
+// withhold the task.
 func (a *Agent) requestStatus(ctx context.Context, q bus.StatusRequest) (bus.StatusReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -44,7 +48,7 @@ func (a *Agent) requestStatus(ctx context.Context, q bus.StatusRequest) (bus.Sta
 	return reply, nil
 }
 
-// status returns the status of a release, or nil if there is no answer.
+// status returns the status of release, or nil if the request fails.
 func (a *Agent) status(ctx context.Context, release attest.Digest) *bus.ReleaseStatus {
 	reply, err := a.requestStatus(ctx, bus.StatusRequest{Release: release})
 	if err != nil {
@@ -53,13 +57,15 @@ func (a *Agent) status(ctx context.Context, release attest.Digest) *bus.ReleaseS
 	return reply.Release
 }
 
-// hasEnded reports whether a release was withdrawn or has expired. No statement counts then, and no
-// release leaves these states. Without a status it returns false, so that no vote is lost.
+// hasEnded reports whether a release was withdrawn or has expired. These states are final,
+// and no statement counts in them. It returns false if s is nil, so that a failed status
+// request does not cost a vote.
 func hasEnded(s *bus.ReleaseStatus) bool {
 	return s != nil && (s.State == "withdrawn" || s.State == "expired")
 }
 
-// isDecided reports whether a release has its outcome, so that a vote can only confirm it or dissent late.
+// isDecided reports whether the outcome of a release is settled, so that a vote can only
+// confirm it or dissent late.
 func isDecided(s *bus.ReleaseStatus) bool {
 	return s != nil && slices.Contains([]string{"agreed", "logged", "signed", "stolen", "conflict"}, s.State)
 }
@@ -68,12 +74,14 @@ func (a *Agent) ended(ctx context.Context, release attest.Digest) bool {
 	return hasEnded(a.status(ctx, release))
 }
 
-// nextAttempt returns the verified newest attempt at the request of a release that has ended. It
-// returns nil while that attempt is not known, and an error if there will be none for this agent.
+// nextAttempt returns the verified job for the newest attempt at the request of s, a
+// release that has ended. It returns nil and no error while that attempt is not known yet,
+// and an error if there will be no further attempt for this agent.
 func (a *Agent) nextAttempt(ctx context.Context, s *bus.ReleaseStatus) (*job, error) {
 	var task *bus.Task
 	if !s.Newest.IsZero() && s.Newest != s.Release {
-		// Without an answer, as from older coordinators, the task on the bus finds the result.
+		// The error is ignored, because older coordinators do not support this request. The
+		// stored result is then found when the task arrives on the bus.
 		reply, _ := a.requestStatus(ctx, bus.StatusRequest{Release: s.Newest, Task: true})
 		s, task = reply.Release, reply.Task
 	}
@@ -87,7 +95,8 @@ func (a *Agent) nextAttempt(ctx context.Context, s *bus.ReleaseStatus) (*job, er
 	if _, later := errors.AsType[*retryLaterError](err); later {
 		return nil, nil
 	}
-	// The coordinator is about to expire such an attempt too.
+	// An attempt under an outdated policy or past its deadline is about to expire too, so
+	// wait for the next one.
 	stale := s.PolicySerial < a.Trust.Newest().Serial || !time.Now().Before(s.Deadline.Time())
 	if err != nil && stale && !s.Final {
 		return nil, nil
@@ -95,23 +104,27 @@ func (a *Agent) nextAttempt(ctx context.Context, s *bus.ReleaseStatus) (*job, er
 	return next, err
 }
 
-// buildTracker is the way of one build through the attempts at its request.
+// buildTracker follows the attempts at a request while one build is running. A build can
+// outlast its attempt and be used for a later one.
 type buildTracker struct {
 	*Agent
 
-	built         *job        // for which the build began
-	current       *job        // the newest attempt that is known
-	builtHasEnded bool        // built has
-	cutoffTimer   *time.Timer // cuts the build off
+	built         *job        // the attempt for which the build was started
+	current       *job        // the newest known attempt
+	builtHasEnded bool        // the attempt built was withdrawn or has expired
+	cutoffTimer   *time.Timer // cancels the build
 }
 
-// cutoffTime returns when a build for a job is cut off. The build may go on in further attempts.
+// cutoffTime returns when a build for j is canceled. It allows for the remaining attempts,
+// in which the build may continue.
 func (a *Agent) cutoffTime(j *job) time.Time {
 	further := max(j.suite.Retries+1-j.opening.Attempt, 0)
 	return buildDeadline(j.opening).Add(time.Duration(further) * j.suite.Deadline.Duration())
 }
 
-// poll asks what has become of the current attempt. It returns an error if the build is of no use any more.
+// poll requests the status of the current attempt, moves on to the next attempt if it has
+// ended, and adjusts the cutoff timer. It returns an error if the build can no longer be
+// used.
 func (c *buildTracker) poll(ctx context.Context) error {
 	status := c.status(ctx, c.current.id)
 	if isDecided(status) && status.Final {
@@ -126,7 +139,8 @@ func (c *buildTracker) poll(ctx context.Context) error {
 		return err
 	}
 	if next == nil {
-		// The next attempt may wait in the queue, and a change of policy adds one after the last.
+		// Allow time for one more attempt: the next one may be waiting in the queue, and a
+		// change of policy adds one after the last.
 		c.cutoffTimer.Reset(time.Until(c.cutoffTime(c.current).Add(c.current.suite.Deadline.Duration())))
 		return nil
 	}
@@ -140,9 +154,9 @@ func (c *buildTracker) poll(ctx context.Context) error {
 	return nil
 }
 
-// buildUnlessEnded builds a release, and cuts the build off when no attempt at its request can use
-// it any more. outlived says that the release has ended meanwhile. The error is errEnded or
-// errNoTime if there is nothing to say about the build.
+// buildUnlessEnded builds j, and cancels the build once no attempt at its request can use
+// it. outlived is true if j's release ended during the build. The error is errEnded or
+// errNoTime if no statement should be made about the build.
 func (a *Agent) buildUnlessEnded(ctx context.Context, j *job) (_ backend.Report, outlived bool, _ error) {
 	begun := time.Now()
 	if !begun.Before(a.cutoffTime(j)) {
@@ -174,11 +188,12 @@ func (a *Agent) buildUnlessEnded(ctx context.Context, j *job) (_ backend.Report,
 	return report, outlived, nil
 }
 
-// isBlameless reports whether a build was cut off for no failure of the source or the machine.
+// isBlameless reports whether cause, for which a build was canceled, is neither a failure
+// of the source nor of the machine.
 func isBlameless(cause error) bool { return errors.Is(cause, errEnded) || errors.Is(cause, errNoTime) }
 
-// drop ends the work on a release that gets no statement. A result stays for the next attempt. The
-// caller has reserved the request.
+// drop ends the work on a release that gets no statement. A stored result is kept for the
+// next attempt. The caller must have reserved the request.
 func (a *Agent) drop(ctx context.Context, release attest.Digest, why error) error {
 	a.metrics.tasks.WithLabelValues("dropped").Inc()
 	a.Log.InfoContext(ctx, "task dropped", slog.Any("release", release), slog.Any("reason", why))
@@ -188,10 +203,12 @@ func (a *Agent) drop(ctx context.Context, release attest.Digest, why error) erro
 	return a.Spool.giveUp(release)
 }
 
-// dropReport drops the report of a fault that the coordinator has not got, if its release has
-// ended meanwhile, as it may while the agent is stopped. It reports whether it did.
+// dropReport drops an undelivered fault report if its release has ended in the meantime,
+// for example while the agent was stopped. It returns true if the report should no longer
+// be sent.
 func (a *Agent) dropReport(ctx context.Context, release attest.Digest) bool {
-	// The receipt is there if the statement is replayed after a restore. It was accepted once.
+	// A receipt exists if the statement is being replayed after a restore. It was accepted
+	// before, so send it again.
 	accepted, err := a.Spool.has(release, receiptFile)
 	if accepted || err != nil {
 		return false

@@ -19,8 +19,9 @@ const DefaultRetry = time.Minute
 
 const (
 	longestRetry = 30 * time.Minute
-	// maxReports bounds what one agent says of faults before it gives up. A
-	// coordinator takes 15 reports of all agents of a rebuilder together, and a vote.
+	// maxReports limits an agent's fault reports about one release, apart from the report
+	// that it gives up. A coordinator accepts 15 reports from all agents of a rebuilder
+	// together, plus a vote.
 	maxReports = 3
 )
 
@@ -61,7 +62,8 @@ func (a *Agent) scheduleRetry(ctx context.Context, j *job, report backend.Report
 	return v, again
 }
 
-// describeCause names a cause for people. A download often fails for a reason that is not the machine's.
+// describeCause returns a phrase for cause to use in messages. A failed download gets its
+// own phrase, because it is often not the machine's fault.
 func describeCause(cause attest.Cause) string {
 	if cause == attest.CauseDownload {
 		return "a failed download"
@@ -69,8 +71,8 @@ func describeCause(cause attest.Cause) string {
 	return "a fault of this machine"
 }
 
-// hasNewFinding reports whether the stored statement names another finding than a report, such as
-// another file or HTTP status.
+// hasNewFinding reports whether the finding in report, such as a file name or an HTTP
+// status, differs from the finding in the stored statement.
 func (a *Agent) hasNewFinding(j *job, report backend.Report) bool {
 	v, err := a.Spool.Vote(j.id)
 	if err != nil {
@@ -80,14 +82,17 @@ func (a *Agent) hasNewFinding(j *job, report backend.Report) bool {
 	return err == nil && said.Environment[attest.EnvironmentFound] != report.Environment[attest.EnvironmentFound]
 }
 
-// signFaultReport signs a statement about a fault. It is worth sending even if the spool
-// cannot keep it, for want of space above all: it binds the agent to nothing.
+// signFaultReport signs and stores a statement about a fault. next is the time of the next
+// try, or zero if the agent gives up. It returns an empty vote if signing fails.
+//
+// The statement is returned even if it cannot be stored, as on a full disk. Sending it is
+// safe, because it does not commit the agent to anything.
 func (a *Agent) signFaultReport(ctx context.Context, j *job, report backend.Report, next attest.Time) bus.EncodedVote {
 	if !next.IsZero() {
 		report.Environment[attest.EnvironmentAgain] = next.String()
 	}
 	v, err := a.signReport(j, report)
-	if err != nil { // too much is said of the toolchain
+	if err != nil { // the environment may be too large; keep only the essentials
 		maps.DeleteFunc(report.Environment, func(name, _ string) bool {
 			return !slices.Contains([]string{attest.EnvironmentCause, attest.EnvironmentFound, attest.EnvironmentRemedy, attest.EnvironmentAgain}, name)
 		})
@@ -102,7 +107,7 @@ func (a *Agent) signFaultReport(ctx context.Context, j *job, report backend.Repo
 	return v
 }
 
-// Why builds end that did nothing wrong.
+// The faults that are reported when a stop or crash of the rebuilder interrupts a build.
 var (
 	errDrained = backend.Fault(attest.CauseRestart, "nothing, or give builds more time when the rebuilder stops (drain)",
 		errors.New("the rebuilder is stopping and its drain time is over"))
@@ -110,8 +115,8 @@ var (
 		errors.New("the rebuilder stopped during the build"))
 )
 
-// reportInterrupted reports every build that a crash cut off. The bus delivers
-// the task again, since nobody has acknowledged it.
+// reportInterrupted records a fault for every build that a crash interrupted. The bus
+// redelivers their tasks, because they were not acknowledged.
 func (a *Agent) reportInterrupted(ctx context.Context) error {
 	releases, err := a.Spool.Interrupted()
 	if err != nil {

@@ -13,15 +13,17 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
-// truncationNoteSize leaves room for the line that says how much of a log is missing.
+// truncationNoteSize is the space reserved for the line that states how much of a log was
+// dropped.
 const truncationNoteSize = 128
 
-// buildLog keeps the end of a build log in a file, however long the log is: the error
-// that ended a build is there. Until [buildLog.finish] the file is a ring.
+// buildLog stores the end of an arbitrarily long build log in a file, because the end has
+// the error that stopped the build. Until [buildLog.finish] is called, the file is a ring
+// buffer.
 type buildLog struct {
 	file     *os.File
 	capacity int64
-	wrote    int64 // bytes that came, kept or not
+	wrote    int64 // total bytes written, including those overwritten
 }
 
 func newBuildLog(file *os.File) *buildLog {
@@ -42,20 +44,22 @@ func (l *buildLog) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// appendFailure ends the log with what the agent has found wrong with the source or the outputs. The
-// build may have printed nothing about it, as when it leaves a damaged file. Faults of the machine
-// stay out of the public log, because their errors can name paths and addresses.
+// appendFailure appends to the log what the agent found wrong with the source or the
+// outputs. The build may have printed nothing about it, as when it leaves a damaged file.
+// Faults of the machine stay out of the public log, because their errors can name paths and
+// addresses.
 func (l *buildLog) appendFailure(report backend.Report) error {
 	if report.Outcome != attest.BuildFailed || report.Environment[attest.EnvironmentFound] == "" {
 		return nil
 	}
-	// What follows a semicolon is a next step, such as to read this log.
+	// Drop the advice after the semicolon, which may be to read this very log.
 	reason, _, _ := strings.Cut(report.Err.Error(), "; ")
 	_, err := fmt.Fprintf(l, "\n[The rebuilder reports: %s]\n", reason)
 	return err
 }
 
-// finish puts the log in order, closes its file, and returns the digest of what it holds.
+// finish rewrites the ring buffer in chronological order, closes the file, and returns the
+// digest of its content. cut is true if the start of the log was dropped.
 func (l *buildLog) finish() (digest attest.Digest, cut bool, err error) {
 	defer func() { err = errors.Join(err, l.file.Close()) }()
 	text, err := io.ReadAll(io.NewSectionReader(l.file, 0, l.capacity))

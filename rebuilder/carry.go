@@ -16,9 +16,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// produce returns the result for a job, and stores it in the spool. It builds only if the spool has no
-// result, also none of an earlier attempt that may be used again. The error is errEnded, errNoTime,
-// errOutlived or a [faultError].
+// produce returns the result for j, and stores it in the spool. It builds only if the spool
+// has neither a result for j nor a reusable result of an earlier attempt. The error is
+// errEnded, errNoTime, errOutlived or a [faultError].
 func (a *Agent) produce(ctx context.Context, j *job) (result, error) {
 	res, err := a.Spool.result(j.id)
 	if err == nil {
@@ -49,8 +49,9 @@ func (a *Agent) produce(ctx context.Context, j *job) (result, error) {
 	return res, nil
 }
 
-// reuse gives a job the result of an earlier attempt at its request, if that result may be used
-// again. The earlier attempt has no result afterwards.
+// reuse stores the result of an earlier attempt as the result of j, if
+// [Agent.checkReusable] permits it. In either case, it drops the result of the earlier
+// attempt.
 func (a *Agent) reuse(ctx context.Context, earlier keptResult, j *job) (_ result, ok bool) {
 	log := a.Log.With(slog.Any("release", j.id), slog.Any("earlier", earlier.release))
 	res, err := a.Spool.result(earlier.release)
@@ -72,7 +73,8 @@ func (a *Agent) reuse(ctx context.Context, earlier keptResult, j *job) (_ result
 	return res, true
 }
 
-// checkReusable returns why a job needs a build of its own, although an earlier attempt has a result.
+// checkReusable returns an error if j needs a new build although an earlier attempt has the
+// result res.
 func (a *Agent) checkReusable(ctx context.Context, earlier keptResult, res result, j *job) error {
 	built, err := attest.ParseRebuild(res.Statement)
 	if err != nil {
@@ -104,9 +106,9 @@ func (a *Agent) checkReusable(ctx context.Context, earlier keptResult, res resul
 	return nil
 }
 
-// checkLackedVotes returns an error unless an attempt has expired with too few votes. If it had
-// enough, they may have differed, and then the same votes would only make the next attempt expire too.
-// The embargo hides whether they did.
+// checkLackedVotes returns an error unless the attempt release expired with too few votes.
+// If it had enough votes, they may have differed, and the same votes would make the next
+// attempt expire too. The embargo hides whether they differed.
 func (a *Agent) checkLackedVotes(ctx context.Context, release attest.Digest) error {
 	reply, err := a.requestStatus(ctx, bus.StatusRequest{Release: release})
 	if err != nil {
@@ -124,14 +126,14 @@ func (a *Agent) checkLackedVotes(ctx context.Context, release attest.Digest) err
 	return nil
 }
 
-// buildTerms are what a policy says about a build.
+// buildTerms are the parts of a policy that affect a build.
 type buildTerms struct {
 	suite    *policy.Suite
 	archives []policy.Archive
 }
 
-// checkSameBuild returns an error unless a build for an earlier opening is also a build for a job.
-// Back-end, recipe and image need no check: the request names them, and the job's policy has
+// checkSameBuild returns an error unless a build for the opening earlier is also valid for
+// j. Back-end, recipe and image need no check: the request names them, and j's policy has
 // admitted the request. It returns the terms of the earlier opening.
 func (a *Agent) checkSameBuild(earlier attest.Opening, j *job) (buildTerms, error) {
 	if earlier.Request != j.opening.Request {
@@ -141,7 +143,8 @@ func (a *Agent) checkSameBuild(earlier attest.Opening, j *job) (buildTerms, erro
 	if !known {
 		return buildTerms{}, errors.New("the policy of the earlier attempt is unknown")
 	}
-	// An operator also replaces a key because somebody has broken into the machine.
+	// The key may have been replaced because the machine was compromised, so do not reuse
+	// the build.
 	listed, err := p.Rebuilder(a.Name)
 	if err != nil || listed.Key.String() != a.Key.VerifierKey.String() {
 		return buildTerms{}, errors.New("the rebuilder has another key now")
@@ -154,7 +157,8 @@ func (a *Agent) checkSameBuild(earlier attest.Opening, j *job) (buildTerms, erro
 	return before, before.checkStillValidFor(j)
 }
 
-// checkStillValidFor returns an error if a job's policy might refuse or change what was built under the terms.
+// checkStillValidFor returns an error if j's policy might refuse or change a build that was
+// made under t.
 func (t buildTerms) checkStillValidFor(j *job) error {
 	if !t.suite.MinIsolation.AtLeast(j.suite.MinIsolation) {
 		return errors.New("the suite requires more isolation now")
@@ -179,7 +183,7 @@ func (t buildTerms) checkStillValidFor(j *job) error {
 	return nil
 }
 
-// extendsArchive reports whether an archive is an old one, at most with further keys.
+// extendsArchive reports whether now equals old, except that it may have additional keys.
 func extendsArchive(now, old policy.Archive) bool {
 	if !containsAll(now.Keys, old.Keys) || !containsAll(now.SnapshotKeys, old.SnapshotKeys) {
 		return false
@@ -192,9 +196,10 @@ func containsAll(all, some []string) bool {
 	return !slices.ContainsFunc(some, func(s string) bool { return !slices.Contains(all, s) })
 }
 
-// pendingResultsLoop makes statements of stored results, until ctx ends: of those that could not be
-// deposited, and of those whose request has a new attempt. It needs neither a slot nor the task,
-// which may wait behind a long build or go to another machine.
+// pendingResultsLoop turns stored results into statements until ctx ends. It handles
+// results that could not be deposited, and results whose request has a new attempt. It
+// needs neither a slot nor the new task, which may be waiting behind a long build or go to
+// another machine.
 func (a *Agent) pendingResultsLoop(ctx context.Context) error {
 	pauses := retry.Pauses{First: a.statusPause, Longest: 4 * a.statusPause}
 	for {
@@ -210,7 +215,8 @@ func (a *Agent) pendingResultsLoop(ctx context.Context) error {
 	}
 }
 
-// advanceResults is one round over the results that lack their statement, or whose attempt may have expired.
+// advanceResults calls advanceResult for each stored result that has no statement yet, or
+// whose attempt may have expired.
 func (a *Agent) advanceResults(ctx context.Context) error {
 	var errs []error
 	for _, k := range a.Spool.keptResults() {
@@ -223,13 +229,15 @@ func (a *Agent) advanceResults(ctx context.Context) error {
 			errs = append(errs, err)
 		}
 		if ctx.Err() != nil || bus.KindOf(err) == bus.KindUnavailable {
-			break // the others would fare no better
+			break // the remaining results would fail too
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// advanceResult takes one result as far as it can now.
+// advanceResult takes the next possible step for the stored result k. It signs the result
+// for the request's next attempt, signs it for its own release, or drops it if it is no
+// longer needed. It does nothing while a slot works on the request.
 func (a *Agent) advanceResult(ctx context.Context, k keptResult) error {
 	if a.isReserved(k.opening.Request) {
 		return nil
@@ -252,7 +260,7 @@ func (a *Agent) advanceResult(ctx context.Context, k keptResult) error {
 	}
 	defer a.freeRequest(k.opening.Request)
 	if now, _ := a.Spool.resultFor(k.opening.Request); now != k {
-		return nil // a slot was faster
+		return nil // a slot has handled it in the meantime
 	}
 	switch {
 	case next != nil:
@@ -268,7 +276,8 @@ func (a *Agent) advanceResult(ctx context.Context, k keptResult) error {
 	return nil
 }
 
-// signStoredResult makes and publishes the final statement about a release whose result is in the spool.
+// signStoredResult signs, deposits and publishes the final statement about a release whose
+// result is in the spool.
 func (a *Agent) signStoredResult(ctx context.Context, release attest.Digest) error {
 	task, err := a.Spool.Task(release)
 	if err != nil {
@@ -282,7 +291,7 @@ func (a *Agent) signStoredResult(ctx context.Context, release attest.Digest) err
 	if err != nil {
 		return err
 	}
-	if said { // a disk has failed just when the statement had got its name
+	if said { // the statement was stored, but a disk error hid that from the caller
 		a.Spool.markHasStatement(j)
 		return a.publishFinalStatement(ctx, release)
 	}

@@ -17,17 +17,17 @@ import (
 )
 
 const (
-	// deliveriesAtOnce bounds the releases whose outputs are uploaded at one time. With more than
-	// one, a large file does not delay the others.
+	// deliveriesAtOnce is the maximum number of releases whose outputs are uploaded
+	// concurrently. It is more than one, so that a large file does not delay the others.
 	deliveriesAtOnce = 4
-	// offerPause is the time between two offers while a publisher waits: the rebuilder that was
-	// asked first may fail.
+	// offerPause is the interval between offers while a publisher waits. Offers are
+	// repeated because the rebuilder that was chosen first may fail.
 	offerPause = 500 * time.Millisecond
 )
 
 // deliverOutputs uploads the outputs that publishers wait for, until ctx ends.
 func (a *Agent) deliverOutputs(ctx context.Context) error {
-	var running sync.Map // of releases
+	var running sync.Map // set of the releases being delivered
 	var uploads errgroup.Group
 	uploads.SetLimit(deliveriesAtOnce)
 	pauses := retry.Pauses{First: offerPause, Longest: 4 * time.Second}
@@ -58,7 +58,7 @@ func (a *Agent) deliverOutputs(ctx context.Context) error {
 
 func (a *Agent) deliverRelease(ctx context.Context, release attest.Digest) {
 	voted, err := a.Spool.has(release, voteFile)
-	if voted { // also without outputs: the publisher need not wait for what is gone
+	if voted { // Offer even if the outputs are gone, so that the publisher does not wait for them.
 		err = a.offer(ctx, bus.Offer{Release: release})
 	}
 	if err != nil && ctx.Err() == nil {
@@ -68,8 +68,9 @@ func (a *Agent) deliverRelease(ctx context.Context, release attest.Digest) {
 	}
 }
 
-// uploadBeforeExit uploads the outputs that the coordinators accept from an agent that will not be there
-// when a publisher asks. The statements must have their receipts.
+// uploadBeforeExit offers the outputs of all releases in the spool to the coordinators,
+// because the agent will not be running when a publisher requests them. The statements must
+// have their receipts.
 func (a *Agent) uploadBeforeExit(ctx context.Context) error {
 	return a.Spool.each(func(release attest.Digest) error {
 		built, err := a.Spool.has(release, outputsDir)
@@ -77,7 +78,8 @@ func (a *Agent) uploadBeforeExit(ctx context.Context) error {
 			return err
 		}
 		err = a.offer(ctx, bus.Offer{Release: release, Leaving: true})
-		// A refusal, as for a quota, would come again in every run, and the vote stands anyway.
+		// A refusal, such as for a quota, would recur in every run, and does not affect the
+		// vote.
 		if errors.Is(err, errNoDelivery) || bus.KindOf(err) == bus.KindDenied {
 			a.Log.WarnContext(ctx, "outputs are not uploaded; publishers cannot download them from this rebuilder", slog.Any("release", release), slog.Any("reason", err))
 		} else if err != nil {
@@ -89,11 +91,12 @@ func (a *Agent) uploadBeforeExit(ctx context.Context) error {
 
 var errNoDelivery = errors.New("the coordinators or their NATS configuration are too old to accept outputs")
 
-// offer uploads outputs of a release, as long as the coordinators ask for one.
+// offer offers the outputs of o.Release to the coordinators, and uploads the files that
+// they request, one by one.
 func (a *Agent) offer(ctx context.Context, o bus.Offer) error {
 	client := bus.ExplainClient{Conn: a.Bus, Rebuilder: a.Name}
 	uploaded := false
-	for range 2 * attest.MaxArtifacts { // a coordinator cannot keep the agent here for ever
+	for range 2 * attest.MaxArtifacts { // bounded, so that a coordinator cannot keep the agent in this loop
 		next, err := client.OfferArtifacts(ctx, o)
 		if kind := bus.KindOf(err); kind == bus.KindInvalid || kind == bus.KindDenied && !bus.Answered(err) {
 			return fmt.Errorf("%w: %w", errNoDelivery, err)
@@ -121,7 +124,8 @@ func (a *Agent) offer(ctx context.Context, o bus.Offer) error {
 	return errors.New("the coordinators keep asking for files that were uploaded")
 }
 
-// uploadArtifact returns fs.ErrNotExist if the spool does not have the whole file.
+// uploadArtifact uploads the output that first names. It returns fs.ErrNotExist if the
+// spool does not have the complete file.
 func (a *Agent) uploadArtifact(ctx context.Context, client bus.ExplainClient, first bus.ArtifactPiece) error {
 	file, err := a.Spool.open(first.BuildFile())
 	if err != nil {

@@ -20,19 +20,20 @@ import (
 )
 
 const (
-	// leastExplainPause keeps an agent whose releases are decided all the time from asking
-	// about all its releases all the time.
+	// leastExplainPause is the minimum interval between queries about all releases. Without
+	// it, a busy agent would send such a query after every decision.
 	leastExplainPause = 30 * time.Second
-	// recentFor is how long an agent asks more often about a release after its statement. The
-	// log does not show a conflict, but the last statement usually causes it.
+	// recentFor is how long after its statement a release is polled more often. The log
+	// does not show a conflict, but a conflict usually arises with the last statement.
 	recentFor = 30 * time.Minute
 )
 
-// explainLoop uploads what the coordinators want to know of this agent's builds. It asks about all of
-// them from time to time, and when the log shows a decision about one. It asks about recent ones
-// within a second, and then at growing pauses, since a publisher may be waiting.
+// explainLoop uploads the files that the coordinators request to explain differing or
+// failed builds, until ctx ends. It polls for all releases every ExplainPause, and when the
+// log shows a decision about one of them. It polls for a release within a second of its
+// statement, and then at growing intervals, because a publisher may be waiting.
 func (a *Agent) explainLoop(ctx context.Context) error {
-	var all, last time.Time // when it asked about all, and about the recent ones
+	var all, last time.Time // times of the last poll for all releases, and for recent ones
 	for {
 		now := time.Now()
 		recent := a.Spool.recent(last, now)
@@ -52,7 +53,8 @@ func (a *Agent) explainLoop(ctx context.Context) error {
 	}
 }
 
-// allAreDue reports whether to ask about all releases, some time after the last such question.
+// allAreDue reports whether to poll for all releases. since is the time since the last such
+// poll.
 func (a *Agent) allAreDue(since time.Duration) bool {
 	if since < min(a.ExplainPause, leastExplainPause) {
 		return false
@@ -65,8 +67,9 @@ func (a *Agent) allAreDue(since time.Duration) bool {
 	}
 }
 
-// recent returns the releases with a recent statement whose turn came between two times. The pause
-// between two turns is about a third of the statement's age. The first call starts the record.
+// recent returns the releases with a recent statement for which a poll fell due between
+// last and now. The interval between polls is about a third of the statement's age. The
+// spool records the times of statements only after the first call.
 func (s *Spool) recent(last, now time.Time) []attest.Digest {
 	turn := func(age time.Duration) float64 { return math.Floor(3 * math.Log1p(age.Seconds())) }
 	s.mu.Lock()
@@ -90,8 +93,8 @@ func (a *Agent) explainClient() bus.ExplainClient {
 	return bus.ExplainClient{Conn: a.Explainer, Rebuilder: a.Name}
 }
 
-// explainAll asks about all releases of which the spool still has files. Only the
-// coordinators know whose embargo is over and whose builds differ.
+// explainAll calls explainReleases for all releases whose files are still in the spool.
+// Only the coordinators know which embargoes are over and which builds differ.
 func (a *Agent) explainAll(ctx context.Context) error {
 	releases, err := a.Spool.Explainable()
 	if err != nil {
@@ -100,9 +103,10 @@ func (a *Agent) explainAll(ctx context.Context) error {
 	return a.explainReleases(ctx, releases)
 }
 
-// explainReleases uploads what is wanted of some releases. What is on this disk comes first, since a
-// download may take minutes. When the downloads have taken as long as one may, the rest is left
-// to the next call, so that a mirror that stalls cannot hold up other uploads or a single run for hours.
+// explainReleases uploads the files that the coordinators request for releases. Local files
+// come first, because downloading a published file may take minutes. Once the downloads
+// have taken publishedTimeout in total, the rest is left to the next call, so that a
+// stalling mirror cannot hold up other uploads or a single run for hours.
 func (a *Agent) explainReleases(ctx context.Context, releases []attest.Digest) error {
 	var published []bus.BuildFile
 	for some := range slices.Chunk(releases, bus.MaxReleasesAsked) {
@@ -126,7 +130,8 @@ func (a *Agent) explainReleases(ctx context.Context, releases []attest.Digest) e
 	return nil
 }
 
-// tryUpload returns only errors that other files would get too. It logs the rest.
+// tryUpload uploads f. It returns an error only if other uploads would fail too, because
+// ctx has ended or the coordinator is unavailable. It logs other errors.
 func (a *Agent) tryUpload(ctx context.Context, f bus.BuildFile) error {
 	err := a.upload(ctx, f)
 	if ctx.Err() != nil || bus.KindOf(err) == bus.KindUnavailable {
@@ -142,7 +147,8 @@ func (a *Agent) tryUpload(ctx context.Context, f bus.BuildFile) error {
 	return nil
 }
 
-// upload sends a file, if it is here: another agent of this rebuilder may have it.
+// upload uploads f. It is not an error if this agent does not have the file, because
+// another agent of the rebuilder may have it.
 func (a *Agent) upload(ctx context.Context, f bus.BuildFile) error {
 	upload := a.uploadKept
 	switch f.Kind {
@@ -164,7 +170,7 @@ func (a *Agent) upload(ctx context.Context, f bus.BuildFile) error {
 	return err
 }
 
-// uploadKept sends a log or an output.
+// uploadKept uploads a log or an output from the spool.
 func (a *Agent) uploadKept(ctx context.Context, f bus.BuildFile) error {
 	file, err := a.Spool.open(f)
 	if err != nil {
@@ -182,8 +188,8 @@ func (a *Agent) uploadKept(ctx context.Context, f bus.BuildFile) error {
 	return a.explainClient().UploadBuildFile(ctx, f, file)
 }
 
-// Explainable returns the releases with a statement of which the log or the outputs are
-// still here.
+// Explainable returns the releases that have a statement, and whose log or outputs are
+// still in the spool.
 func (s *Spool) Explainable() ([]attest.Digest, error) {
 	var releases []attest.Digest
 	err := s.each(func(release attest.Digest) error {
@@ -205,8 +211,9 @@ func (s *Spool) Explainable() ([]attest.Digest, error) {
 	return releases, err
 }
 
-// open opens a file of a build that the agent's own statement names; fs.ErrNotExist if
-// there is no such statement, or no file any more. Nothing else can be asked for.
+// open opens the log or output f. It opens only files that the agent's own statement names
+// by digest, so a coordinator cannot request anything else. It returns fs.ErrNotExist for
+// other files, and for files that are gone.
 func (s *Spool) open(f bus.BuildFile) (*os.File, error) {
 	vote, err := s.Vote(f.Release)
 	if err != nil {

@@ -25,17 +25,19 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// publishedTimeout bounds the search for a published file with its download. Other uploads wait for it.
+// publishedTimeout limits finding and downloading a published file. Other uploads wait in
+// the meantime.
 const publishedTimeout = 8 * time.Minute
 
-// maxDownloads is how often an agent downloads one published file within an hour. Coordinators that
-// keep asking, by mistake or on purpose, must not make an archive block this machine.
+// maxDownloads is how often an agent downloads the same published file within an hour.
+// Coordinators that repeat a request, by mistake or on purpose, must not get this machine
+// blocked by an archive.
 const maxDownloads = 3
 
 // downloads counts the downloads of published files. It is not safe for concurrent use.
 type downloads struct {
 	since time.Time
-	count map[string]int // by release and name; coordinators could vary the rest
+	count map[string]int // by release and name only, because coordinators could vary the other fields
 }
 
 // allow counts one more download of a file, and reports whether it is within [maxDownloads].
@@ -48,7 +50,7 @@ func (d *downloads) allow(f bus.BuildFile, now time.Time) bool {
 	return d.count[key] <= maxDownloads
 }
 
-// missingFileError is why a file cannot be uploaded, in words that may be published.
+// missingFileError explains why a file cannot be uploaded. Its reason is safe to publish.
 type missingFileError struct {
 	reason string
 	err    error // for the agent's log; may be nil
@@ -96,8 +98,9 @@ func (a *Agent) uploadPublished(ctx context.Context, f bus.BuildFile) error {
 	return a.explainClient().UploadBuildFile(ctx, f, file)
 }
 
-// publishedURLs returns where the published version of one of this agent's outputs may be;
-// fs.ErrNotExist if it built no such file.
+// publishedURLs returns the URLs at which the published version of the output f may be
+// found. It returns fs.ErrNotExist if this agent built no such file, the release's claim is
+// not public, or the file is too large.
 func (a *Agent) publishedURLs(f bus.BuildFile) ([]string, error) {
 	vote, err := a.Spool.Vote(f.Release)
 	if err != nil {
@@ -154,7 +157,8 @@ func debDate(name string) time.Time {
 	return time.Unix(seconds, 0)
 }
 
-// uploadBuildInfo uploads what a build recorded about itself. No statement has its digest.
+// uploadBuildInfo uploads the .buildinfo of a build. Unlike a log or an output, it is not
+// named by digest in any statement.
 func (a *Agent) uploadBuildInfo(ctx context.Context, f bus.BuildFile) error {
 	text, err := a.Spool.buildInfo(f.Release)
 	if err != nil {
@@ -196,5 +200,5 @@ func (s *Spool) buildInfo(release attest.Digest) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, bus.MaxBuildInfo+1)) // the build chose its size
+	return io.ReadAll(io.LimitReader(f, bus.MaxBuildInfo+1)) // the build controls the file's size
 }

@@ -6,15 +6,16 @@ import (
 	"sync"
 )
 
-// halt is why an agent builds and signs nothing any more: the admins signed a
-// policy that this program cannot read. The spool remembers it.
+// halt records that an agent has stopped building and signing, because the admins signed a
+// policy that this program cannot read. That policy is stored in the spool, so the halt
+// survives a restart.
 type halt struct {
 	once sync.Once
-	done chan struct{} // closed once why is there
+	done chan struct{} // closed once why is set
 	why  error
 }
 
-// halt ends all work until a later program is started on the spool.
+// halt stops all work, until a newer version of the program is started on the spool.
 func (a *Agent) halt(why error) {
 	a.halted.once.Do(func() {
 		a.halted.why = why
@@ -24,7 +25,7 @@ func (a *Agent) halt(why error) {
 	})
 }
 
-// Ready reports why the agent does nothing, if it has halted.
+// Ready returns nil, or the reason why the agent has halted.
 func (a *Agent) Ready(context.Context) error {
 	select {
 	case <-a.halted.done:
@@ -34,7 +35,8 @@ func (a *Agent) Ready(context.Context) error {
 	}
 }
 
-// untilHalted returns an error when the agent halts, after it has ended the builds.
+// untilHalted blocks until ctx ends or the agent halts. On a halt, it calls endBuilds and
+// returns the reason.
 func (a *Agent) untilHalted(ctx context.Context, endBuilds func()) error {
 	select {
 	case <-ctx.Done():

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// lastHeartbeatTime is how long an agent that stops tries to say so.
+	// lastHeartbeatTime is how long a stopping agent tries to send its final heartbeat.
 	lastHeartbeatTime = time.Second
 	// nameFile is where the spool stores the agent's name, and nameLength how long that is.
 	nameFile   = "agent"
@@ -28,8 +28,9 @@ const (
 
 var isAgentName = regexp.MustCompile(`^[a-z2-7]{8}$`).Match
 
-// agentName returns the name that tells this agent from others of its rebuilder. It stays the same
-// after a restart, which therefore leaves no missing agent behind. It is random, since it is public.
+// agentName returns the name that distinguishes this agent from the other agents of its
+// rebuilder. The name is stored in the spool, so that a restart does not leave an agent
+// that appears to be missing. It is random, because it is public.
 func (a *Agent) agentName(ctx context.Context) string {
 	path := filepath.Join(a.Spool.dir, nameFile)
 	if stored, err := os.ReadFile(path); err == nil && isAgentName(stored) {
@@ -42,15 +43,17 @@ func (a *Agent) agentName(ctx context.Context) string {
 	return name
 }
 
-// startHeartbeats lets people see that the agent runs, and what it builds, until stop is called. They go
-// on after ctx has ended, as builds do. No decision depends on them.
+// startHeartbeats periodically reports that the agent is running and what it is building,
+// until stop is called. Like builds, heartbeats continue after ctx has ended. They do not
+// influence any decision.
 func (a *Agent) startHeartbeats(ctx context.Context, name string) (stop func()) {
 	var conn bus.Explainer = a.Bus
 	if a.Explainer != nil {
 		conn = a.Explainer
 	}
 	a.Log.InfoContext(ctx, "sending heartbeats", slog.String("agent", name))
-	// A heartbeat that is under way is not cancelled by stop, or it could arrive after the last one.
+	// stop does not cancel a heartbeat in flight, which could then arrive after the final
+	// one.
 	sending, abort := context.WithCancel(context.WithoutCancel(ctx))
 	running, cancel := context.WithCancel(sending)
 	send := func(stopped bool) error {
@@ -67,7 +70,7 @@ func (a *Agent) startHeartbeats(ctx context.Context, name string) (stop func()) 
 		for running.Err() == nil {
 			pause := retry.Jitter(health.ReportPause - time.Second)
 			if bus.KindOf(send(false)) == bus.KindUnavailable {
-				pause = 0 // the coordinator may be starting, or another one answers
+				pause = 0 // the coordinator may be starting, or another replica may respond
 			}
 			a.awaitChange(running, pause)
 		}
@@ -82,7 +85,8 @@ func (a *Agent) startHeartbeats(ctx context.Context, name string) (stop func()) 
 	}
 }
 
-// awaitChange waits for a second, and then until the work changes or a pause is over.
+// awaitChange waits for one second, and then until the set of active releases changes or
+// pause has elapsed.
 func (a *Agent) awaitChange(ctx context.Context, pause time.Duration) {
 	if retry.Sleep(ctx, time.Second) != nil {
 		return
@@ -94,8 +98,8 @@ func (a *Agent) awaitChange(ctx context.Context, pause time.Duration) {
 	}
 }
 
-// freeBytes returns the space on the fullest disk. It is rounded down, so that it does not tell the
-// size of an output under embargo.
+// freeBytes returns the free space on the fullest disk. It is rounded down, so that it does
+// not reveal the size of an output under embargo.
 func (a *Agent) freeBytes() int64 {
 	const unit = 16 << 20
 	return health.FreeBytes(append([]string{a.Spool.dir}, a.Directories...)...) / unit * unit
@@ -114,6 +118,6 @@ func (a *Agent) activeReleases() []attest.Digest {
 func (a *Agent) workChanged() {
 	select {
 	case a.busyChanged <- struct{}{}:
-	default: // it will be told anyway
+	default: // a signal is already pending
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
-// keyCheckTime bounds the question for newer policies in [Agent.CheckKey].
+// keyCheckTime limits the request for newer policies in [Agent.CheckKey].
 const keyCheckTime = 5 * time.Second
 
 // CheckKey returns an error if the newest policy has another key for the agent's rebuilder. The
@@ -23,7 +23,7 @@ func (a *Agent) CheckKey(ctx context.Context) error {
 	if a.checkKeyIn(a.Trust.Newest()) == nil {
 		return nil
 	}
-	// A new key may be in a policy that no task has brought yet.
+	// The agent's key may be in a newer policy that it has not fetched yet.
 	ctx, cancel := context.WithTimeout(ctx, keyCheckTime)
 	defer cancel()
 	if err := a.refreshPolicies(ctx); err != nil {
@@ -41,8 +41,9 @@ func (a *Agent) checkKeyIn(p *policy.Version) error {
 	return nil
 }
 
-// withKey calls sign until it no longer fails for a key in ssh-agent that is unavailable, so that a
-// finished build is not lost. It returns the last error when ctx or the release ends, or at until.
+// withKey calls sign, and retries while the key in ssh-agent is unavailable, so that a
+// finished build is not lost. It gives up with a fault when ctx or the release ends, or at
+// the time until.
 func (a *Agent) withKey(ctx context.Context, j *job, until time.Time, sign func() error) error {
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()

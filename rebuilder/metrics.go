@@ -6,7 +6,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/metric"
 )
 
-// metrics are what an operator of agents alarms on.
+// metrics holds the agent's Prometheus metrics.
 type metrics struct {
 	*metric.Set
 

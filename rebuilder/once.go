@@ -17,48 +17,52 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// embargoWait is how long a run waits for its releases to end. Only then do the coordinators
-// want build logs, and the disk may be gone after the run.
+// embargoWait is how long a run waits for the embargoes of its releases to end. The
+// coordinators request build logs only after that, and the spool may be gone after the run.
 const embargoWait = 3 * time.Second
 
 // OnceOptions are the options of [Agent.Once].
 type OnceOptions struct {
-	// Every is the time until the next run, from a second to 30 days. The dashboard does not
-	// miss the rebuilder before then.
+	// Every is the time until the next run, from a second to 30 days. The dashboard does
+	// not report the rebuilder as missing before then.
 	Every time.Duration
-	// Report, if not nil, gets a line about each task: the release, and what became of it. It is
-	// never called concurrently. Lines hold no digest of a built file, but text from others.
+	// Report, if not nil, is called with a line for each task that names the release and
+	// its outcome. It is never called concurrently. Lines contain no digests of built
+	// files, but may contain untrusted text.
 	Report func(line string)
 }
 
 // Summary counts the tasks of one run.
 type Summary struct {
 	Answered int // the coordinator has the final statement, of this or an earlier run
-	Skipped  int // no statement would count
-	Failed   int // by a fault of this machine, or the statement was rejected
-	Held     int // by another agent of the rebuilder
+	Skipped  int // no statement would count, so none was made
+	Failed   int // the machine had a fault, or the statement was rejected
+	Held     int // another agent of the rebuilder holds the task
 }
 
-// run is one call of [Agent.Once].
+// run is the state of one call to [Agent.Once].
 type run struct {
 	*Agent
 
 	mu         sync.Mutex
 	reportLine func(string)
 	summary    Summary
-	built      []attest.Digest // releases of which this run has a log
+	built      []attest.Digest // releases for which this run has a build log
 }
 
-// Once builds the tasks that are waiting, gets the receipts, uploads what the coordinators want,
-// and returns. Call it instead of [Agent.Run]. The connection must repeat questions while the
-// coordinator is unavailable, for as long as Patience, which also bounds the wait for a receipt.
+// Once builds the waiting tasks, obtains the receipts, uploads the files that the
+// coordinators request, and returns. Call it instead of [Agent.Run]. The bus connection
+// must retry requests while the coordinator is unavailable, for as long as
+// [Config.Patience], which also limits the wait for a receipt.
 //
-// The spool may be new each time. A final statement is deposited at the coordinator before it is
-// published, and the first deposit wins; a task is acknowledged only after the receipt. So no two
-// runs publish different final statements about a release, and a killed run loses nothing.
+// The spool may be new each time. A final statement is deposited at the coordinator before
+// it is published, and the first deposit wins; a task is acknowledged only after the
+// receipt. So no two runs publish different final statements about a release, and a killed
+// run loses nothing.
 //
-// Open releases come before decided ones. Each task is tried once. After a fault of the machine it is left to the next run, and counted
-// in the summary. An error means that the run as a whole could not finish.
+// Open releases come before decided ones. Each task is tried once. After a fault of the
+// machine it is left to the next run, and counted in the summary. An error means that the
+// run as a whole could not finish.
 func (a *Agent) Once(ctx context.Context, o OnceOptions) (Summary, error) {
 	r := &run{Agent: a, reportLine: o.Report}
 	if err := r.prepare(ctx, o.Every); err != nil {
@@ -66,7 +70,8 @@ func (a *Agent) Once(ctx context.Context, o OnceOptions) (Summary, error) {
 	}
 	defer a.startHeartbeats(ctx, bus.ScheduledAgent)()
 	defer a.showCheckpoint(ctx)()
-	// A new spool starts at the newest entry, which must be before the decisions on its votes.
+	// Find the log position before voting. A new spool starts at the newest entry, which
+	// must precede the decisions on this run's votes.
 	log, logErr := a.resume(ctx)
 	if err := r.work(ctx); err != nil {
 		return r.summary, err
@@ -84,8 +89,10 @@ func (a *Agent) Once(ctx context.Context, o OnceOptions) (Summary, error) {
 	return r.summary, err
 }
 
-// prepare fails unless statements of this run can count, before any task is taken and refused.
-// Then it sends what an earlier run left in the spool.
+// prepare announces the next run, and checks that the newest policy has this agent's key.
+// It runs before any task is taken, so that tasks are not consumed by an agent whose
+// statements cannot count. Then it sends the statements that an earlier run left in the
+// spool.
 func (r *run) prepare(ctx context.Context, every time.Duration) error {
 	if err := r.Ready(ctx); err != nil {
 		return err
@@ -119,7 +126,7 @@ func (r *run) prepare(ctx context.Context, every time.Duration) error {
 	return nil
 }
 
-// work answers tasks in all slots until none is left.
+// work processes tasks in all slots until none is left.
 func (r *run) work(ctx context.Context) error {
 	q := &queue{run: r, redeliveryDeadline: time.Now().Add(min(r.Patience, redeliveryTime))}
 	defer q.close()
@@ -151,7 +158,8 @@ func (r *run) work(ctx context.Context) error {
 	return err
 }
 
-// startDeliveries uploads the outputs that publishers wait for, until stop is called.
+// startDeliveries uploads the outputs that publishers wait for, in the background, until
+// stop is called.
 func (r *run) startDeliveries(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -194,13 +202,15 @@ func (r *run) checkDecisions(ctx context.Context, log *reading) error {
 		if err != nil {
 			return err
 		}
-		// The entries may have reached the checkpoint: a busy log would always have more.
+		// Stop once the entries have reached the checkpoint, because a busy log would
+		// always have more.
 		more = log.kept.Origin != origin || len(reply.Entries) > 0 && log.next.Size > 0
 	}
 	return r.deliverComplaints(ctx)
 }
 
-// deliverComplaints waits for a key in ssh-agent, because the next run may have a new spool.
+// deliverComplaints delivers the pending complaints. It waits up to Patience for an
+// unavailable key in ssh-agent, because the next run may have a new spool.
 func (r *run) deliverComplaints(ctx context.Context) error {
 	waiting, cancel := context.WithTimeout(ctx, r.Patience)
 	defer cancel()
@@ -214,7 +224,8 @@ func (r *run) deliverComplaints(ctx context.Context) error {
 	}
 }
 
-// countTask counts a task and reports what became of it.
+// countTask increments count, a field of r.summary, and reports the task's outcome. what
+// names the release.
 func (r *run) countTask(count *int, what, format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

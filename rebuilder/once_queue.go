@@ -12,10 +12,12 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// redeliveryTime is when the bus has surely taken its tasks back from an agent that died.
+// redeliveryTime is the time after which the bus has certainly redelivered the tasks of an
+// agent that died.
 const redeliveryTime = bus.AckWait + 5*time.Second
 
-// heldTask is a task that the bus gives to nobody else until it is ended or given back.
+// heldTask is a task that this run holds. The bus delivers it to no other agent until it is
+// acknowledged or returned.
 type heldTask struct {
 	bus.TaskMessage
 
@@ -26,17 +28,18 @@ type heldTask struct {
 type queue struct {
 	*run
 
-	// redeliveryDeadline is when a task that is still held elsewhere belongs to an agent that lives.
+	// redeliveryDeadline is when the run stops waiting for tasks that are held elsewhere,
+	// and assumes that their agent is alive.
 	redeliveryDeadline time.Time
-	held               atomic.Int64 // by this run
+	held               atomic.Int64 // number of tasks that this run holds
 
 	taking sync.Mutex
-	// tried are tasks that an earlier run did not end. One of them may kill the machine each
-	// time, so they come after the new ones, and in random order.
+	// tried holds redelivered tasks, which an earlier run did not finish. One of them may
+	// crash the machine each time, so they come after the new tasks, and in random order.
 	tried      []heldTask
-	late       []heldTask // of decided releases, which come last
+	late       []heldTask // tasks of decided releases, which come last
 	others     int        // tasks that were held elsewhere when the queue ran empty
-	waitLogged bool       // that it waits for them
+	waitLogged bool       // the wait for those tasks has been logged
 
 	mu        sync.Mutex
 	postponed []heldTask // held until the run ends, or the bus would deliver them to it again
@@ -61,7 +64,10 @@ func (q *queue) next(ctx context.Context) (*heldTask, error) {
 	}
 }
 
-// nextUnsorted returns a task that is not known to be of a decided release, or nil if there is none now.
+// nextUnsorted returns a task, without checking whether its release is decided, or nil if
+// none is available. New tasks come before redelivered ones. If only other agents hold
+// tasks, and this run has none left to do, it waits until redeliveryDeadline in case those
+// agents have died.
 func (q *queue) nextUnsorted(ctx context.Context) (*heldTask, error) {
 	for idle := time.Now(); ctx.Err() == nil; {
 		backlog, err := q.Bus.Backlog(ctx, q.Name)
@@ -116,7 +122,7 @@ func takeAny(from *[]heldTask) *heldTask {
 	return &task
 }
 
-// done ends a task for good.
+// done acknowledges task, so that the bus does not deliver it again.
 func (q *queue) done(task *heldTask) {
 	task.stopExtending()
 	task.Done()
@@ -130,7 +136,7 @@ func (q *queue) postpone(task *heldTask) {
 	q.postponed = append(q.postponed, *task)
 }
 
-// close gives back the tasks that were not ended, so that the next run gets them at once.
+// close returns the unfinished tasks to the bus, so that the next run gets them at once.
 func (q *queue) close() {
 	for _, task := range slices.Concat(q.tried, q.late, q.postponed) {
 		task.stopExtending()
