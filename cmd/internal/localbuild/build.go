@@ -121,11 +121,11 @@ func Run(ctx context.Context, o Options) (_ *Result, err error) {
 }
 
 func (m *machine) buildAndInspect(ctx context.Context, src *source, shipped []Shipped) (r *Result, err error) {
-	b, err := m.prepare(ctx, src)
+	b, err := m.prepareJob(ctx, src)
 	if err != nil {
 		return nil, err
 	}
-	dir, err := m.newResults()
+	dir, err := m.newResultsDir()
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +150,7 @@ func (m *machine) buildAndInspect(ctx context.Context, src *source, shipped []Sh
 		return r, nil
 	}
 	m.warnOfNames(r.Same, b.work)
-	if r.Findings, err = b.inspectLog(firstDir + logEnding); err != nil {
+	if r.Findings, err = b.inspectLog(firstDir + logSuffix); err != nil {
 		return nil, err
 	}
 	if b.plan != nil {

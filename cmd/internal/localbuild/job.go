@@ -56,8 +56,8 @@ type job struct {
 	inImage   bool                // the build file names a container image
 }
 
-// prepare makes the recipe as submit does.
-func (m *machine) prepare(ctx context.Context, src *source) (*job, error) {
+// prepareJob makes the recipe as submit does.
+func (m *machine) prepareJob(ctx context.Context, src *source) (*job, error) {
 	if m.DebianSource != "" {
 		return m.prepareDebian(ctx)
 	}
@@ -74,7 +74,7 @@ func (m *machine) prepare(ctx context.Context, src *source) (*job, error) {
 	}
 	defer g.Close()
 	if g.Checked.Dirty {
-		m.Progress.Warnf(notBuilt)
+		m.Progress.Warnf(dirtyCheckoutWarning)
 	}
 	if src.copy == nil { // For a copy, openSource has done this with the original.
 		m.warnOfHistory(g.Checked)
@@ -149,14 +149,14 @@ func (j *job) run(ctx context.Context, slot *sandbox.Slot, dir string) (_ backen
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return backend.Report{}, err
 	}
-	file, err := os.Create(dir + logEnding)
+	file, err := os.Create(dir + logSuffix)
 	if err != nil {
 		return backend.Report{}, err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
-	var end []string
+	var tail []string
 	lines := &lineWriter{line: func(line string) {
-		end = append(end[max(0, len(end)-(endLines-1)):], line)
+		tail = append(tail[max(0, len(tail)-(tailLines-1)):], line)
 		if j.Log != nil {
 			j.Log(line)
 		} else {
@@ -170,16 +170,16 @@ func (j *job) run(ctx context.Context, slot *sandbox.Slot, dir string) (_ backen
 	if report.Err == nil {
 		return report, nil
 	}
-	err = j.advise(&BuildError{Err: fmt.Errorf("%s %s: %w", j.work.Source, j.work.Version, report.Err), End: end}, report)
-	if len(end) > 0 {
+	err = j.advise(&BuildError{Err: fmt.Errorf("%s %s: %w", j.work.Source, j.work.Version, report.Err), End: tail}, report)
+	if len(tail) > 0 {
 		err = failure.Advise(err, "the whole log is in %s", file.Name())
 	}
 	return report, err
 }
 
 const (
-	logEnding = ".log"
-	endLines  = 25      // of a log are shown
+	logSuffix = ".log"
+	tailLines = 25      // of a log are shown
 	maxLog    = 1 << 30 // bytes of a log are kept
 )
 

@@ -19,7 +19,7 @@ import (
 
 // Directories in the cache.
 const (
-	ownDir      = "build"    // has the others
+	buildDir    = "build"    // has the others
 	packagesDir = "packages" // environments and their packages
 	goDir       = "go"       // Go toolchains, and the locked files of all languages
 	resultsDir  = "results"  // files and logs of runs that failed or differed
@@ -69,7 +69,7 @@ func lockMachine(ctx context.Context, o Options) (_ *machine, err error) {
 		return nil, failure.Usagef("no home directory to keep build environments in; pass --cache DIRECTORY")
 	}
 	m := &machine{Options: o, files: localFiles{}}
-	if m.dir, err = filepath.Abs(filepath.Join(o.Cache, ownDir)); err != nil {
+	if m.dir, err = filepath.Abs(filepath.Join(o.Cache, buildDir)); err != nil {
 		return nil, err
 	}
 	m.scratch = filepath.Join(m.dir, scratchDir)
@@ -110,8 +110,8 @@ func (m *machine) openRoots(ctx context.Context) (err error) {
 	return err
 }
 
-// newResults makes a directory for the files and logs of two builds, and removes the oldest.
-func (m *machine) newResults() (string, error) {
+// newResultsDir makes a directory for the files and logs of two builds, and removes the oldest.
+func (m *machine) newResultsDir() (string, error) {
 	parent := filepath.Join(m.dir, resultsDir)
 	if err := os.MkdirAll(parent, 0o700); err != nil {
 		return "", err
@@ -159,7 +159,7 @@ func (m *machine) openSandbox(ctx context.Context) (err error) {
 	m.box, err = sandbox.Open(ctx, cfg)
 	if errors.Is(err, sandbox.ErrInsecure) && os.Geteuid() == 0 {
 		// Without namespaces, the build's uid must reach its directory, and root's home is closed to it.
-		if cfg.WorkDir, err = m.newOutside("/var/tmp"); err != nil {
+		if cfg.WorkDir, err = m.newOutsideWorkDir("/var/tmp"); err != nil {
 			return err
 		}
 		m.box, err = sandbox.Open(ctx, cfg)

@@ -37,7 +37,7 @@ func TestOnlyTheNewestResultsAreKept(t *testing.T) {
 	for _, name := range []string{"1", "2", "3"} {
 		testkit.Check(t, os.MkdirAll(filepath.Join(parent, "0"+name, "first"), 0o700))
 	}
-	if _, err := m.newResults(); err != nil {
+	if _, err := m.newResultsDir(); err != nil {
 		t.Fatal(err)
 	}
 	if kept, err := os.ReadDir(parent); err != nil || len(kept) != keptResults || kept[0].Name() != "02" {

@@ -18,8 +18,8 @@ const maxMissing = 20
 // programName admits only characters that are safe to print, because a source can write anything to the log.
 const programName = `([\w./+-]+)`
 
-// complaints match the lines in which a caller says that it has not found a program.
-var complaints = []*regexp.Regexp{
+// notFoundPatterns match the lines in which a caller says that it has not found a program.
+var notFoundPatterns = []*regexp.Regexp{
 	// dash, bash and BusyBox
 	regexp.MustCompile(`(?:sh|: (?:line )?\d+): (?:exec: |eval: )?` + programName + `: (?:command |cannot execute: required file )?not found$`),
 	regexp.MustCompile(`: ` + programName + `: bad interpreter: No such file`),
@@ -31,8 +31,8 @@ var complaints = []*regexp.Regexp{
 }
 
 var (
-	// probe matches the output of configure, which tries programs that a build can do without.
-	probe = regexp.MustCompile(`^checking |(?:^|/)configure(?:\.lineno)?: `)
+	// configureProbe matches the output of configure, which tries programs that a build can do without.
+	configureProbe = regexp.MustCompile(`^checking |(?:^|/)configure(?:\.lineno)?: `)
 	// makeStopped matches the line with which make gives up after a command that was not found.
 	makeStopped = regexp.MustCompile(`^g?make(?:\[\d+\])?: \*\*\* .* Error 127$`)
 )
@@ -43,11 +43,11 @@ func missingProgramIn(line string) string {
 	if !strings.Contains(line, "not found") && !strings.Contains(line, "No such file") {
 		return ""
 	}
-	if probe.MatchString(line) {
+	if configureProbe.MatchString(line) {
 		return ""
 	}
-	for _, complaint := range complaints {
-		if m := complaint.FindStringSubmatch(line); m != nil {
+	for _, pattern := range notFoundPatterns {
+		if m := pattern.FindStringSubmatch(line); m != nil {
 			return m[1]
 		}
 	}

@@ -61,11 +61,11 @@ func (m *machine) export(files attest.Artifacts, from string) error {
 	}
 	for _, a := range files {
 		path := filepath.Join(m.Out, a.Name)
-		before, unreadable := userfile.Digest(path)
+		before, readErr := userfile.Digest(path)
 		if err := exportFile(a, from, m.Out); err != nil {
 			return fmt.Errorf("--out: %w", err)
 		}
-		if unreadable == nil && before != a.SHA256 {
+		if readErr == nil && before != a.SHA256 {
 			m.Progress.Warnf("replaced %s, which had other content", path)
 		}
 	}

@@ -15,9 +15,9 @@ import (
 // outsidePrefix begins the names of work directories outside the cache.
 const outsidePrefix = "reprosign-build-"
 
-// newOutside makes a work directory in parent. The scratch directory gets a link to it, by which the
+// newOutsideWorkDir makes a work directory in parent. The scratch directory gets a link to it, by which the
 // next run finds it if this one is killed.
-func (m *machine) newOutside(parent string) (string, error) {
+func (m *machine) newOutsideWorkDir(parent string) (string, error) {
 	dir, err := os.MkdirTemp(parent, outsidePrefix)
 	if err != nil {
 		return "", err

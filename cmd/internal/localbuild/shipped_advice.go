@@ -21,8 +21,8 @@ func (r *Result) ShippedAdvice() (all []string) {
 	return all
 }
 
-// instructions names the place where a maintainer changes what is built.
-func (j *job) instructions() string {
+// buildStepsLocation names the place where a maintainer changes what is built.
+func (j *job) buildStepsLocation() string {
 	if j.plan == nil {
 		return "debian/rules"
 	}
@@ -30,7 +30,7 @@ func (j *job) instructions() string {
 }
 
 func (j *job) adviceOnNoCounterpart(name string) string {
-	return fmt.Sprintf("if %s stands for one of the built files, give it that file's name; otherwise add the steps that make it to %s", name, j.instructions())
+	return fmt.Sprintf("if %s stands for one of the built files, give it that file's name; otherwise add the steps that make it to %s", name, j.buildStepsLocation())
 }
 
 func adviceOnName(name, built string) string {
@@ -49,17 +49,17 @@ func (j *job) adviceOn(d *archivediff.Difference, path, built string) (advice []
 	}
 	committed := d.CountCommitted()
 	if len(d.Added) > committed {
-		advice = append(advice, "find out what made each added member; if a step of your release did, add that step to "+j.instructions()+
+		advice = append(advice, "find out what made each added member; if a step of your release did, add that step to "+j.buildStepsLocation()+
 			"; if none did, do not ship the file, because the machine that made it may be compromised")
 	}
 	if committed > 0 {
-		advice = append(advice, "the build leaves out committed files that you ship; if you ship them on purpose, have "+j.instructions()+
+		advice = append(advice, "the build leaves out committed files that you ship; if you ship them on purpose, have "+j.buildStepsLocation()+
 			" pack them too; if not, find out what added them")
 	}
 	if d.LacksOnlyBuildFile() {
 		advice = append(advice, "your next release will have "+project.FileName+" too, if you pack it from Git")
 	} else if len(d.Missing) > 0 {
-		advice = append(advice, "if you leave the missing members out on purpose, have "+j.instructions()+" leave them out too")
+		advice = append(advice, "if you leave the missing members out on purpose, have "+j.buildStepsLocation()+" leave them out too")
 	}
 	if d.Top != "" {
 		advice = append(advice, "give the top directory the same name in both files; if its version differs, compare in a checkout of your file's tag")

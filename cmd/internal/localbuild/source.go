@@ -62,7 +62,7 @@ func openSource(ctx context.Context, o Options, scratch string) (*source, error)
 	case head.Tag != "":
 		return &source{target: o.Target}, nil
 	case head.Dirty:
-		o.Progress.Warnf(notBuilt)
+		o.Progress.Warnf(dirtyCheckoutWarning)
 	}
 	o.warnOfHistory(head)
 	r := &repository{
@@ -89,7 +89,7 @@ func openSource(ctx context.Context, o Options, scratch string) (*source, error)
 	return s, s.setVersion(ctx, cmp.Or(o.Version, noVersion))
 }
 
-const notBuilt = "the checkout has uncommitted changes or untracked files, which are not built"
+const dirtyCheckoutWarning = "the checkout has uncommitted changes or untracked files, which are not built"
 
 func (o Options) warnOfHistory(s *gitsource.Source) {
 	for _, warning := range s.Warnings {
@@ -143,15 +143,15 @@ func (r *repository) tag(ctx context.Context, name string) error {
 
 // git runs without the user's configuration and variables: in a hook, these name the user's repository.
 func (r *repository) git(ctx context.Context, args ...string) error {
-	var said bytes.Buffer
+	var output bytes.Buffer
 	git := process.Tool{
 		Program: "git",
 		Args:    append([]string{"-C", r.dir, "-c", "user.name=reprosign", "-c", "user.email=", "-c", "maintenance.auto=false"}, args...),
 		Env:     []string{"GIT_CONFIG_NOSYSTEM=1", "GIT_LITERAL_PATHSPECS=1", "GIT_AUTHOR_DATE=" + r.date, "GIT_COMMITTER_DATE=" + r.date},
-		Streams: process.Streams{Stdout: &said, Stderr: &said},
+		Streams: process.Streams{Stdout: &output, Stderr: &output},
 	}
 	if err := git.Run(ctx); err != nil {
-		return fmt.Errorf("git %s in a copy of the checkout: %w: %s", args[0], err, bytes.TrimSpace(said.Bytes()))
+		return fmt.Errorf("git %s in a copy of the checkout: %w: %s", args[0], err, bytes.TrimSpace(output.Bytes()))
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func (j *job) runFirst(ctx context.Context, dir string) (backend.Report, *sandbo
 	if err != nil {
 		return report, nil, err
 	}
-	box, err := j.openVaried(ctx, size, report.Finished.Sub(report.Started))
+	box, err := j.openVariedSandbox(ctx, size, report.Finished.Sub(report.Started))
 	if err != nil && ctx.Err() == nil {
 		j.Progress.Warnf("the second build has the same file system, processors and kernel version as the first: %v", err)
 	}
@@ -90,8 +90,8 @@ func (j *job) runInNewSlot(ctx context.Context, dir string) (backend.Report, err
 	return j.run(ctx, slot, dir)
 }
 
-// openVaried opens the sandbox for the second run of a build with this size in bytes and this duration.
-func (m *machine) openVaried(ctx context.Context, size int64, took time.Duration) (_ *sandbox.Sandbox, err error) {
+// openVariedSandbox opens the sandbox for the second run of a build with this size in bytes and this duration.
+func (m *machine) openVariedSandbox(ctx context.Context, size int64, took time.Duration) (_ *sandbox.Sandbox, err error) {
 	cfg := sandbox.Config{Level: m.box.Level(), WorkDir: m.work, Launcher: []string{process.Find("setarch"), "--uname-2.6"}}
 	if cpus := fewerProcessors(took); cpus != "" {
 		cfg.Launcher = append(cfg.Launcher, process.Find("taskset"), "--cpu-list", cpus)
@@ -103,7 +103,7 @@ func (m *machine) openVaried(ctx context.Context, size int64, took time.Duration
 	}
 	if parent := otherFileSystem(m.work, size); parent == "" {
 		m.Progress.Warnf("no other file system, such as /dev/shm, can hold and run the build, so this check does not detect files that depend on the order of directory entries")
-	} else if cfg.WorkDir, err = m.newOutside(parent); err != nil {
+	} else if cfg.WorkDir, err = m.newOutsideWorkDir(parent); err != nil {
 		return nil, err
 	}
 	return sandbox.Open(ctx, cfg)

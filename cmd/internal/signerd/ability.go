@@ -9,27 +9,27 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// abilityTimeout is how long ledger and device may each keep the signer waiting before another
+// readinessTimeout is how long ledger and device may each keep the signer waiting before another
 // signer is preferred.
-const abilityTimeout = 5 * time.Second
+const readinessTimeout = 5 * time.Second
 
-// ability says why this signer cannot work, in a sentence for everybody. A certificate that it
+// checkReady says why this signer cannot work, in a sentence for everybody. A certificate that it
 // lacks concerns single requests, which it answers as unavailable.
-func (e *examiner) ability(ctx context.Context) error {
-	if err := e.knowsLog(ctx); err != nil {
+func (e *examiner) checkReady(ctx context.Context) error {
+	if err := e.checkLedgerReady(ctx); err != nil {
 		return err
 	}
 	s := e.settings
 	if current, err := e.file.read(); err == nil {
 		s = current
 	}
-	ctx, cancel := context.WithTimeout(ctx, abilityTimeout)
+	ctx, cancel := context.WithTimeout(ctx, readinessTimeout)
 	defer cancel()
-	return deviceWorks(func() error { return askDevice(ctx, e.device, s.Certificates) }, e.service.Signatures)
+	return checkDeviceWorks(func() error { return probeDevice(ctx, e.device, s.Certificates) }, e.service.Signatures)
 }
 
-func (e *examiner) knowsLog(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, abilityTimeout)
+func (e *examiner) checkLedgerReady(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, readinessTimeout)
 	defer cancel()
 	if e.logCopy.Ready(ctx) != nil {
 		return errors.New("the signer has halted")
@@ -44,11 +44,11 @@ func (e *examiner) knowsLog(ctx context.Context) error {
 	return nil
 }
 
-// deviceWorks asks the device. The question may wait in vain behind many signatures, so a device
+// checkDeviceWorks asks the device. The question may wait in vain behind many signatures, so a device
 // that has made one meanwhile works too.
-func deviceWorks(ask func() error, signatures func() uint64) error {
+func checkDeviceWorks(probe func() error, signatures func() uint64) error {
 	before := signatures()
-	err := ask()
+	err := probe()
 	if err == nil || errors.Is(err, key.ErrNoCount) || signatures() > before {
 		return nil
 	}

@@ -21,7 +21,7 @@ func TestADeviceWorksIfItAnswersOrSigns(t *testing.T) {
 		"locked":          {key.ErrLocked, 0, false},
 	} {
 		made := uint64(7)
-		err := deviceWorks(func() error {
+		err := checkDeviceWorks(func() error {
 			made += c.signs
 			return c.answer
 		}, func() uint64 { return made })

@@ -19,8 +19,8 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// settingsPause is the time between two looks at the settings.
-const settingsPause = time.Second
+// settingsPollInterval is the time between two looks at the settings.
+const settingsPollInterval = time.Second
 
 // loader gives the signer the certificates of its settings, also those that are added, extended
 // or revoked while it runs. Other changes of the settings need a restart.
@@ -47,7 +47,7 @@ type loader struct {
 
 // watch reads the settings and the certificates again after each pause, until ctx ends.
 func (l *loader) watch(ctx context.Context) error {
-	pauses := retry.Pauses{First: settingsPause, Longest: devicePause}
+	pauses := retry.Pauses{First: settingsPollInterval, Longest: maxDeviceBackoff}
 	for {
 		if err := pauses.Wait(ctx); err != nil {
 			return err

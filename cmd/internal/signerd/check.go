@@ -92,7 +92,7 @@ func checkCertificate(ctx context.Context, device key.Device, configured setting
 	if !key.SamePublic(k.Public(), c.SigningKey()) {
 		return "", fmt.Errorf("key %q in the device is not the key of this certificate", configured.Key)
 	}
-	if version != nil && !slices.ContainsFunc(version.Suites, func(s policy.Suite) bool { return names(s, c) }) {
+	if version != nil && !slices.ContainsFunc(version.Suites, func(s policy.Suite) bool { return suiteHasCertificate(s, c) }) {
 		return "", fmt.Errorf("no suite of policy %d names its signing key %s; ask the admins to add it, or remove its table if it is retired", version.Serial, c.Fingerprint())
 	}
 	if version == nil {
@@ -101,6 +101,6 @@ func checkCertificate(ctx context.Context, device key.Device, configured setting
 	return fmt.Sprintf("%s is key %q in the device", c.Fingerprint(), configured.Key), nil
 }
 
-func names(s policy.Suite, c *openpgp.Certificate) bool {
+func suiteHasCertificate(s policy.Suite, c *openpgp.Certificate) bool {
 	return slices.ContainsFunc(s.Certificates, func(n policy.Certificate) bool { return n.Fingerprint == c.Fingerprint() })
 }

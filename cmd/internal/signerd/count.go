@@ -71,9 +71,9 @@ func newDeviceCounts(ctx context.Context, device key.Device, state signingkey.St
 	return &deviceCounts{ctx: ctx, device: device, state: state, replaced: replaced, configured: map[string]string{}, ids: map[string]string{}, log: log}
 }
 
-// withoutCount says that the device has no count for these certificates. Monitors then learn that
+// markUncounted says that the device has no count for these certificates. Monitors then learn that
 // also from a signer that has started without its device.
-func (d *deviceCounts) withoutCount(u signingkey.Uses) {
+func (d *deviceCounts) markUncounted(u signingkey.Uses) {
 	d.neverCounts = true
 	for _, entry := range slices.Concat(u.OpenPGP, u.SecureBoot) {
 		if fingerprint, err := signingkey.Fingerprint(entry.File); err == nil { // else the loader reports it
@@ -114,7 +114,7 @@ func (d *deviceCounts) Collect(metrics chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(d.ctx, countTimeout)
 	defer cancel()
 	before, errBefore := d.state.Restore()
-	all := d.ask(ctx)
+	all := d.collectCounts(ctx)
 	// Read after the counts, because a signature or a restore is recorded before it is made. Counts
 	// without the record would look like secret signatures.
 	recorded, errRecorded := d.state.Recorded()
@@ -135,8 +135,8 @@ func (d *deviceCounts) Collect(metrics chan<- prometheus.Metric) {
 	}
 }
 
-// ask returns what the device says about the key of each certificate.
-func (d *deviceCounts) ask(ctx context.Context) []prometheus.Metric {
+// collectCounts returns what the device says about the key of each certificate.
+func (d *deviceCounts) collectCounts(ctx context.Context) []prometheus.Metric {
 	ids := maps.Clone(d.configured)
 	d.mu.Lock()
 	maps.Copy(ids, d.ids)

@@ -140,7 +140,7 @@ func TestADeviceWithoutACountIsAMetricBeforeItHasEverAnswered(t *testing.T) {
 	in := install(t)
 	device := answering{answer: func() (uint64, error) { return 0, key.ErrUnavailable }}
 	counts := newDeviceCounts(t.Context(), device, signingkey.State(t.TempDir()), nil, slog.New(slog.DiscardHandler))
-	counts.withoutCount(signingkey.Uses{OpenPGP: []signingkey.Key{{File: in.Stable, ID: "stable"}, {File: in.Path("absent"), ID: "retired"}}})
+	counts.markUncounted(signingkey.Uses{OpenPGP: []signingkey.Key{{File: in.Stable, ID: "stable"}, {File: in.Path("absent"), ID: "retired"}}})
 	if got := gather(t, counts)(); !maps.Equal(got, map[string]float64{"uncounted stable": 1}) {
 		t.Errorf("got %v, expected that stable has no count", got)
 	}

@@ -66,9 +66,9 @@ func openDevice(s settings.Signer, log *slog.Logger) (key.Device, error) {
 	return drivers[d.Kind](s, log)
 }
 
-// askDevice asks the device for the count of a key, which makes no signature. Retired keys may have
+// probeDevice asks the device for the count of a key, which makes no signature. Retired keys may have
 // been deleted, so it tries each key until the device gives another answer than ErrMisconfigured.
-func askDevice(ctx context.Context, device key.Device, list []settings.Certificate) (err error) {
+func probeDevice(ctx context.Context, device key.Device, list []settings.Certificate) (err error) {
 	for _, c := range list {
 		_, err = device.Signatures(ctx, c.Key)
 		if !errors.Is(err, key.ErrMisconfigured) {
@@ -84,15 +84,15 @@ func askDevice(ctx context.Context, device key.Device, list []settings.Certifica
 // checkDevice returns a health check that fails if the device is faulty or unreachable.
 func checkDevice(device key.Device, list []settings.Certificate) func(context.Context) error {
 	return func(ctx context.Context) error {
-		if err := askDevice(ctx, device, list); !errors.Is(err, key.ErrNoCount) {
+		if err := probeDevice(ctx, device, list); !errors.Is(err, key.ErrNoCount) {
 			return err
 		}
 		return nil
 	}
 }
 
-// devicePause is the longest time between two attempts to open a key.
-const devicePause = 3 * time.Second
+// maxDeviceBackoff is the longest time between two attempts to open a key.
+const maxDeviceBackoff = 3 * time.Second
 
 // readCertificate reads a certificate that the signer can sign with, unless it has expired.
 func readCertificate(file string, s settings.Signer) (*openpgp.Certificate, error) {

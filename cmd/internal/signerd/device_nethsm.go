@@ -47,12 +47,12 @@ func (s netHSMDevice) readPassphrase() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%w: %w: %w", key.ErrMisconfigured, errPassphraseFile, err)
 	}
-	return loginOf(data), nil
+	return parsePassphrase(data), nil
 }
 
-// loginOf returns the passphrase in the content of a file. If the content can be read in several
+// parsePassphrase returns the passphrase in the content of a file. If the content can be read in several
 // ways, it returns the first two readings as [nethsm.Changing] does, so that the client tries both.
-func loginOf(saved []byte) string {
+func parsePassphrase(saved []byte) string {
 	whole := string(secrettext.Whole(saved))
 	if _, next := nethsm.SplitChanging(whole); next != "" {
 		return whole

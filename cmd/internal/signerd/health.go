@@ -71,7 +71,7 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 		configured = current
 	}
 	outdated := e.file.examine(current, err)
-	deviceErr := askDevice(ctx, e.device, configured.Certificates)
+	deviceErr := probeDevice(ctx, e.device, configured.Certificates)
 	device := ofDevice(deviceErr, e.settings.NetHSM.URL != "")
 	works := health.Worst(device) != health.Stopped
 	if !works && err == nil && len(outdated) > 0 {
@@ -200,7 +200,7 @@ func isKeyFault(err error) bool {
 	return errors.Is(err, key.ErrMisconfigured) || errors.Is(err, key.ErrWrongSignature)
 }
 
-// ofDevice says what an answer of [askDevice] means. Everybody who waits sees the text.
+// ofDevice says what an answer of [probeDevice] means. Everybody who waits sees the text.
 func ofDevice(err error, isNetHSM bool) []health.Finding {
 	f := health.Finding{Level: health.OK, Topic: health.Device, Text: "the signing device answers"}
 	switch {

@@ -24,7 +24,7 @@ func TestEverybodyIsToldWhyTheDeviceDoesNotSign(t *testing.T) {
 		key.ErrUnavailable: "unavailable", context.DeadlineExceeded: "busy", key.ErrMisconfigured: "not the configured one",
 	} {
 		device := answering{answer: func() (uint64, error) { return 0, fmt.Errorf("at /run/socket: %w", kind) }}
-		f := ofDevice(askDevice(t.Context(), device, []settings.Certificate{{Key: "stable"}}), false)[0]
+		f := ofDevice(probeDevice(t.Context(), device, []settings.Certificate{{Key: "stable"}}), false)[0]
 		if !f.ForEverybody() || !strings.Contains(f.Text, expected) || strings.Contains(f.Text, "/run") || !strings.Contains(f.Detail, "/run/socket") {
 			t.Errorf("%v: got %+v, expected %q", kind, f, expected)
 		}
@@ -37,7 +37,7 @@ func TestADeviceWithoutACountIsReadyWithANote(t *testing.T) {
 	if err := checkDevice(device, list)(t.Context()); err != nil {
 		t.Error(err)
 	}
-	if findings := ofDevice(askDevice(t.Context(), device, list), false); health.Worst(findings) != health.Note {
+	if findings := ofDevice(probeDevice(t.Context(), device, list), false); health.Worst(findings) != health.Note {
 		t.Errorf("got %+v, expected a note", findings)
 	}
 }
@@ -57,7 +57,7 @@ func TestAReadablePassphraseIsNotTakenForMissingKeys(t *testing.T) {
 	testkit.Check(t, os.Chmod(in.Path("private/signer/passphrase"), 0o644))
 	e := examiner{settings: in.machine.settings, device: in.machine.device}
 	list := e.settings.Certificates
-	signertest.WantText(t, ofDevice(askDevice(t.Context(), e.device, list), true)[0].Text, "file with its passphrase")
+	signertest.WantText(t, ofDevice(probeDevice(t.Context(), e.device, list), true)[0].Text, "file with its passphrase")
 	if held, unusable := e.certificates(t.Context(), nil, list, false); len(held) != len(list) || len(unusable) > 0 {
 		t.Errorf("got %d certificates and %v, expected all and no finding", len(held), unusable)
 	}

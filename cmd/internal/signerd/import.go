@@ -57,7 +57,7 @@ func (i Import) Run(ctx context.Context, environ []string, stdout, stderr io.Wri
 	old.Describe(stderr)
 	held, err := ceremony.Enter(ceremony.Users{Operator: c, Admin: i.Admin, Record: m.Ceremony(stdout).Record, AdminPassphrase: func() (string, error) {
 		text, err := readPassphrase(ctx, i.AdminPassphrase, "admin-passphrase", "Passphrase of "+i.Admin+" on the device")
-		return loginOf(text), err
+		return parsePassphrase(text), err
 	}})
 	if err != nil {
 		return err

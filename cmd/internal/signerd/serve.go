@@ -98,7 +98,7 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 		state := signingkey.State(s.State)
 		counts := newDeviceCounts(ctx, device, state, file.deviceReplaced, p.Log)
 		if !deviceKind.Counts {
-			counts.withoutCount(keyUses(s))
+			counts.markUncounted(keyUses(s))
 		}
 		p.Measure(service, logCopy, promises, counts)
 		waiting := &waitingSigner{Signer: service}
@@ -113,7 +113,7 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 		startAnswering := sync.OnceFunc(func() {
 			p.Diagnose(examiner.Findings)
 			group.Go(func() error { return logCopy.Run(ctx) })
-			group.Go(func() error { return conn.WatchAbility(ctx, examiner.ability) })
+			group.Go(func() error { return conn.WatchAbility(ctx, examiner.checkReady) })
 			group.Go(func() error { return logCopy.KeepReportingLost(ctx, conn.ReportLost) })
 			group.Go(func() error { return promises.Watch(ctx) })
 			group.Go(func() error { return conn.KeepReporting(ctx, health.ThisInstance(s.Listen), examiner.report) })

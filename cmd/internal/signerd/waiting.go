@@ -23,7 +23,7 @@ func isTemporary(err error) bool {
 // returns an error only if ctx ends.
 func awaitDevice(ctx context.Context, device key.Device, id string, log *slog.Logger, onWait func(reason error)) error {
 	lastLogged := ""
-	pauses := retry.Pauses{First: devicePause, Longest: devicePause}
+	pauses := retry.Pauses{First: maxDeviceBackoff, Longest: maxDeviceBackoff}
 	for {
 		_, err := device.Open(ctx, id)
 		if !isTemporary(err) {
