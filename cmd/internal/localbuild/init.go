@@ -24,8 +24,9 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold"
 )
 
-// Init writes a build file for the HEAD of a checkout that has none, and returns it with its path.
-// It also writes the lock files and scripts that the build file needs. kind is as in [scaffold.Options].
+// Init generates a build file for the HEAD of a checkout that has no build file, writes it,
+// and returns it with its path. It also writes the lock files and scripts that the build
+// file needs. kind has the same meaning as in [scaffold.Options].
 func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, path string, err error) {
 	defer o.Progress.Idle()
 	if _, err := os.Lstat(filepath.Join(o.Target.Dir, ".git")); err != nil || o.Target.Dir == "" {
@@ -134,7 +135,8 @@ func findMaintainer(ctx context.Context, dir string, keyring scaffold.Keyring) (
 	return gitIdentity.FindString(identity), nil
 }
 
-// writeSupportFiles writes the files that dir lacks. It follows no link out of dir, since the repository may be a stranger's.
+// writeSupportFiles writes files into dir, and skips the files that already exist. It does
+// not follow symlinks out of dir, because the repository may be untrusted.
 func writeSupportFiles(dir string, files map[string]string) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -168,7 +170,7 @@ func (o Options) archiveConfig() (archive.Config, error) {
 	return from.Config(archives, packaging.Architecture(runtime.GOARCH), o.Progress), nil
 }
 
-// isIgnored reports whether the repository's own rules have git ignore the named file in dir.
+// isIgnored reports whether git ignores the named file in dir.
 func isIgnored(ctx context.Context, dir, name string) bool {
 	git := process.Tool{Program: "git", Args: []string{"-C", dir, "check-ignore", "--quiet", name}}
 	return git.Run(ctx) == nil

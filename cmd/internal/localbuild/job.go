@@ -31,7 +31,8 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// localFiles are the paths of what a publisher would upload with the request.
+// localFiles maps each file that a publisher would upload with the request to its local
+// path.
 type localFiles map[buildenv.File]string
 
 func (l localFiles) open(_ context.Context, f buildenv.File) (io.ReadCloser, error) {
@@ -44,19 +45,21 @@ func (l localFiles) add(files []archive.File) {
 	}
 }
 
-// job is what a rebuilder would be asked to build.
+// job is a local build of the same work that a rebuilder would receive.
 type job struct {
 	*machine
 
-	work      backend.Job
-	plan      *project.Plan      // nil for a Debian source package
-	findings  []scaffold.Finding // about the tree
+	work     backend.Job
+	plan     *project.Plan      // nil for a Debian source package
+	findings []scaffold.Finding // problems found in the source tree
+	// committed is the time of the commit.
 	committed time.Time
 	commit    *archivediff.Commit // as in [source]
 	inImage   bool                // the build file names a container image
 }
 
-// prepareJob makes the recipe as submit does.
+// prepareJob creates the job for src. It builds the recipe in the same way as the submit
+// command.
 func (m *machine) prepareJob(ctx context.Context, src *source) (*job, error) {
 	if m.DebianSource != "" {
 		return m.prepareDebian(ctx)
@@ -76,7 +79,7 @@ func (m *machine) prepareJob(ctx context.Context, src *source) (*job, error) {
 	if g.Checked.Dirty {
 		m.Progress.Warnf(dirtyCheckoutWarning)
 	}
-	if src.copy == nil { // For a copy, openSource has done this with the original.
+	if src.copy == nil { // For a copy, openSource has already done this on the original checkout.
 		m.warnOfHistory(g.Checked)
 		src.commit = m.readCommit(ctx, g.Checked)
 	}
@@ -117,7 +120,8 @@ func (m *machine) addEnvironment(ctx context.Context, g *recipe.Git) ([]policy.A
 	return config.Archives, g.AddEnvironment(ctx, config)
 }
 
-// openArchives prepares this machine to install packages, and returns where they come from.
+// openArchives opens the store of build environments, and returns the configuration of the
+// archives from which packages are installed.
 func (m *machine) openArchives(ctx context.Context, architecture string) (archive.Config, error) {
 	archives, err := m.Environment.archives()
 	if err != nil {
@@ -144,7 +148,9 @@ func (e *BuildError) Error() string { return e.Err.Error() }
 // Unwrap returns the cause.
 func (e *BuildError) Unwrap() error { return e.Err }
 
-// run builds once, in an unused slot. The files go to the new directory dir, and the log to dir.log.
+// run builds once in slot, which must be unused. It creates dir for the built files, and
+// writes the build log to dir + ".log". If the build fails, the error wraps a
+// [*BuildError].
 func (j *job) run(ctx context.Context, slot *sandbox.Slot, dir string) (_ backend.Report, err error) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return backend.Report{}, err
@@ -179,11 +185,12 @@ func (j *job) run(ctx context.Context, slot *sandbox.Slot, dir string) (_ backen
 
 const (
 	logSuffix = ".log"
-	tailLines = 25      // of a log are shown
-	maxLog    = 1 << 30 // bytes of a log are kept
+	tailLines = 25      // final lines of a failed build's log that are shown
+	maxLog    = 1 << 30 // maximum size of a stored log, in bytes
 )
 
-// advise says what a developer can do. A report's remedy is for the operator of a rebuilder.
+// advise returns err with advice for a developer, if there is any. It prefers its own
+// advice to the remedy in report, which is written for the operator of a rebuilder.
 func (j *job) advise(err error, report backend.Report) error {
 	if advised := publisher.AdviseFileName(err); advised != nil {
 		return advised
@@ -215,7 +222,8 @@ func (j *job) backend() backend.Backend {
 	}
 	defaults := backends.Defaults().Golang
 	sumDB := j.GoSumDB
-	if sumDB == "" || sumDB == "off" { // only the toolchain is looked up, which tells nothing about private modules
+	// Only the toolchain is looked up, which reveals nothing about private modules.
+	if sumDB == "" || sumDB == "off" {
 		sumDB = defaults.SumDB
 	}
 	return backend.Git(backend.GitConfig{

@@ -2,10 +2,11 @@ package localbuild
 
 import "bytes"
 
-// maxLine bounds a line that is shown, in bytes.
+// maxLine is the length in bytes at which lineWriter truncates a line.
 const maxLine = 1000
 
-// lineWriter calls a function with each line that is written to it.
+// lineWriter is an io.Writer that calls line with each non-empty line written to it,
+// without the newline. Call flush to emit a final line that lacks a newline.
 type lineWriter struct {
 	line       func(string)
 	unfinished []byte
@@ -22,7 +23,7 @@ func (w *lineWriter) Write(data []byte) (int, error) {
 	return len(data), nil
 }
 
-// flush ends the current line, unless it is empty.
+// flush emits the buffered line, unless it is empty.
 func (w *lineWriter) flush() {
 	if len(w.unfinished) > 0 {
 		w.line(string(w.unfinished))

@@ -19,22 +19,23 @@ import (
 
 // Directories in the cache.
 const (
-	buildDir    = "build"    // has the others
+	buildDir    = "build"    // parent of the other directories
 	packagesDir = "packages" // environments and their packages
 	goDir       = "go"       // Go toolchains, and the locked files of all languages
 	resultsDir  = "results"  // files and logs of runs that failed or differed
-	scratchDir  = "scratch"  // lasts for one run
-	workDir     = "work"     // the sandbox's
+	scratchDir  = "scratch"  // temporary files of one run
+	workDir     = "work"     // work directory of the sandbox
 )
 
-// How much the cache keeps.
+// Limits on the contents of the cache.
 const (
 	keptEnvironments = 4
 	keptPackageBytes = 4 << 30
 	keptResults      = 3
 )
 
-// machine is what one run holds of this machine.
+// machine holds the local resources of one run: the locked cache directory, the sandbox and
+// the build environments.
 type machine struct {
 	Options
 
@@ -47,6 +48,8 @@ type machine struct {
 	catalog      archive.Catalog // nil unless a .buildinfo is built; it holds some of the files
 }
 
+// openMachine locks the cache, creates an empty scratch directory and opens the sandbox.
+// The caller must close the result.
 func openMachine(ctx context.Context, o Options) (*machine, error) {
 	m, err := lockMachine(ctx, o)
 	if err != nil {
@@ -63,7 +66,8 @@ func openMachine(ctx context.Context, o Options) (*machine, error) {
 	return m, nil
 }
 
-// lockMachine waits until no other run uses the cache.
+// lockMachine creates the cache directory if necessary and locks it. It blocks while
+// another run holds the lock.
 func lockMachine(ctx context.Context, o Options) (_ *machine, err error) {
 	if o.Cache == "" {
 		return nil, failure.Usagef("no home directory to keep build environments in; pass --cache DIRECTORY")
@@ -94,7 +98,7 @@ func (m *machine) close() error {
 	return errors.Join(append(errs, m.lock.Close())...)
 }
 
-// openRoots opens the store of build environments, once.
+// openRoots opens the store of build environments, unless it is already open.
 func (m *machine) openRoots(ctx context.Context) (err error) {
 	if m.roots != nil {
 		return nil
@@ -110,7 +114,8 @@ func (m *machine) openRoots(ctx context.Context) (err error) {
 	return err
 }
 
-// newResultsDir makes a directory for the files and logs of two builds, and removes the oldest.
+// newResultsDir creates a directory for the files and logs of the two builds, and returns
+// its path. It removes the oldest such directories, so that at most keptResults remain.
 func (m *machine) newResultsDir() (string, error) {
 	parent := filepath.Join(m.dir, resultsDir)
 	if err := os.MkdirAll(parent, 0o700); err != nil {
@@ -128,8 +133,9 @@ func (m *machine) newResultsDir() (string, error) {
 	return os.MkdirTemp(parent, time.Now().UTC().Format("20060102-150405-"))
 }
 
-// ClearCache removes all that builds keep in Options.Cache. An ordinary user cannot do it with
-// rm, because files of environments belong to subordinate ids.
+// ClearCache removes everything that builds store in Options.Cache. An unprivileged user
+// cannot do this with rm, because the files of build environments belong to subordinate
+// uids.
 func ClearCache(ctx context.Context, o Options) error {
 	m, err := lockMachine(ctx, o)
 	if err != nil {
@@ -158,7 +164,8 @@ func (m *machine) openSandbox(ctx context.Context) (err error) {
 	cfg := sandbox.Config{Level: sandbox.Auto, WorkDir: filepath.Join(m.dir, workDir)}
 	m.box, err = sandbox.Open(ctx, cfg)
 	if errors.Is(err, sandbox.ErrInsecure) && os.Geteuid() == 0 {
-		// Without namespaces, the build's uid must reach its directory, and root's home is closed to it.
+		// Without namespaces, the build's uid needs access to the work directory, but it
+		// cannot enter root's home.
 		if cfg.WorkDir, err = m.newOutsideWorkDir("/var/tmp"); err != nil {
 			return err
 		}
@@ -174,7 +181,7 @@ func (m *machine) openSandbox(ctx context.Context) (err error) {
 	return err
 }
 
-// checkRoots says what this machine lacks to install a build environment.
+// checkRoots returns an error if this machine cannot install a build environment.
 func (m *machine) checkRoots(ctx context.Context) error {
 	err := m.box.CheckRoots(ctx)
 	if !errors.Is(err, sandbox.ErrNoRoots) {

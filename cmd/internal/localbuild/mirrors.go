@@ -6,11 +6,13 @@ import (
 	"github.com/reprosign/reprosign/internal/source/lockfile"
 )
 
-// mirrorVariables are those that [MirrorsFrom] reads, for messages.
+// mirrorVariables lists the environment variables that [MirrorsFrom] reads, for use in
+// messages.
 const mirrorVariables = "PIP_INDEX_URL, npm_config_registry or CARGO_REGISTRIES_CRATES_IO_INDEX"
 
-// MirrorsFrom returns the mirrors that the variables of the package managers name. Cargo has none for
-// a mirror, so the name is formed as for its other registries.
+// MirrorsFrom returns the mirrors that are configured in the package managers' environment
+// variables. Cargo has no variable for a mirror, so the name follows Cargo's pattern for
+// other registries.
 func MirrorsFrom(getenv func(name string) string) lockfile.Mirrors {
 	return lockfile.Mirrors{
 		Python: getenv("PIP_INDEX_URL"),

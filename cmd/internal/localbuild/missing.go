@@ -12,18 +12,20 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold"
 )
 
-// maxMissing bounds the missing programs that are named.
+// maxMissing is the maximum number of missing programs that are reported.
 const maxMissing = 20
 
 // programName admits only characters that are safe to print, because a source can write anything to the log.
 const programName = `([\w./+-]+)`
 
-// notFoundPatterns match the lines in which a caller says that it has not found a program.
+// notFoundPatterns match the log lines in which a shell or tool reports that it did not
+// find a program. The first group captures the program.
 var notFoundPatterns = []*regexp.Regexp{
 	// dash, bash and BusyBox
 	regexp.MustCompile(`(?:sh|: (?:line )?\d+): (?:exec: |eval: )?` + programName + `: (?:command |cannot execute: required file )?not found$`),
 	regexp.MustCompile(`: ` + programName + `: bad interpreter: No such file`),
-	// bash has the same words for a failed redirection, so only the directory shows that a path is a program.
+	// bash prints the same message for a failed redirection, so only paths in a bin or sbin
+	// directory count as programs.
 	regexp.MustCompile(`: line \d+: ([\w./+-]*/s?bin/[\w.+-]+): No such file`),
 	regexp.MustCompile(`\b(?:g?make(?:\[\d+\])?|env|nice|xargs): ['‘]?` + programName + `['’]?: (?:No such file|Command not found)`),
 	// Perl, BusyBox's tools, and coreutils such as timeout
@@ -31,13 +33,13 @@ var notFoundPatterns = []*regexp.Regexp{
 }
 
 var (
-	// configureProbe matches the output of configure, which tries programs that a build can do without.
+	// configureProbe matches the output of configure, which probes for optional programs.
 	configureProbe = regexp.MustCompile(`^checking |(?:^|/)configure(?:\.lineno)?: `)
 	// makeStopped matches the line with which make gives up after a command that was not found.
 	makeStopped = regexp.MustCompile(`^g?make(?:\[\d+\])?: \*\*\* .* Error 127$`)
 )
 
-// missingProgramIn returns the program that a line of a log calls missing, or "".
+// missingProgramIn returns the program that the log line reports as not found, or "".
 func missingProgramIn(line string) string {
 	// Logs can be long, and these searches are much faster than the expressions.
 	if !strings.Contains(line, "not found") && !strings.Contains(line, "No such file") {
@@ -54,10 +56,11 @@ func missingProgramIn(line string) string {
 	return ""
 }
 
-// missingPrograms returns the first maxMissing programs that a successful build has called in vain.
+// missingPrograms returns the first maxMissing distinct programs that log reports as not
+// found.
 func missingPrograms(log io.Reader) ([]string, error) {
 	var programs []string
-	addedRelativePath := false // by the previous line
+	addedRelativePath := false // whether the previous line added a program with a relative path
 	lines := &lineWriter{line: func(line string) {
 		// If make dist stops at one of the project's own programs, the template builds that program and tries again.
 		if addedRelativePath && makeStopped.MatchString(line) {
@@ -75,8 +78,9 @@ func missingPrograms(log io.Reader) ([]string, error) {
 	return programs, err
 }
 
-// inspectLog names the programs that a successful build lacked. A shell goes on after such a call, so
-// both builds can agree on an incomplete file.
+// inspectLog returns a finding for each program that the build log at path reports as not
+// found. A shell continues after such an error, so both builds can succeed and agree on an
+// incomplete file.
 func (j *job) inspectLog(path string) ([]scaffold.Finding, error) {
 	log, err := os.Open(path)
 	if err != nil {

@@ -19,7 +19,8 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
-// checkOut refuses what cannot become the directory for the files, before the time for two builds is spent.
+// checkOut returns a usage error if dir, the value of --out, exists but is not a readable
+// directory. Checking this early avoids wasting two builds.
 func checkOut(dir string) error {
 	if _, err := os.ReadDir(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return failure.Usagef("--out: %w", err)
@@ -27,10 +28,12 @@ func checkOut(dir string) error {
 	return nil
 }
 
-// dottedNumber is what most versions look like.
+// dottedNumber matches a part of a typical version number, such as "1.2".
 var dottedNumber = regexp.MustCompile(`\d\.\d`)
 
-// warnOfNames warns of names that GitHub changes, and of the first file whose name lacks the version, if that does harm.
+// warnOfNames warns about file names that GitHub would change. It also warns about the
+// first file whose name has a different version, or lacks the version and so would collide
+// with the next release.
 func (m *machine) warnOfNames(files attest.Artifacts, job backend.Job) {
 	m.Progress.WarnOfRenamedAssets(job.Recipe, files)
 	q := attest.Request{Source: job.Source, Version: job.Version, Architecture: job.Architecture, Recipe: job.Recipe}
@@ -51,7 +54,8 @@ func (m *machine) warnOfNames(files attest.Artifacts, job backend.Job) {
 	}
 }
 
-// export copies files to Options.Out, and replaces existing files that have the same names.
+// export copies files from the directory from to Options.Out, if that is set, and replaces
+// existing files that have the same names.
 func (m *machine) export(files attest.Artifacts, from string) error {
 	if m.Out == "" {
 		return nil

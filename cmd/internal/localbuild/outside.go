@@ -15,8 +15,9 @@ import (
 // outsidePrefix begins the names of work directories outside the cache.
 const outsidePrefix = "reprosign-build-"
 
-// newOutsideWorkDir makes a work directory in parent. The scratch directory gets a link to it, by which the
-// next run finds it if this one is killed.
+// newOutsideWorkDir creates a work directory in parent, outside the cache, and returns its
+// path. It adds a symlink to it to the scratch directory, so that the next run can remove
+// it if this run is killed.
 func (m *machine) newOutsideWorkDir(parent string) (string, error) {
 	dir, err := os.MkdirTemp(parent, outsidePrefix)
 	if err != nil {
@@ -28,7 +29,8 @@ func (m *machine) newOutsideWorkDir(parent string) (string, error) {
 	return dir, os.Chmod(dir, 0o711) //nolint:gosec // others may pass, and not list
 }
 
-// removeScratch removes the scratch directory, and the work directories that it has links to.
+// removeScratch removes the scratch directory, and the work directories that its symlinks
+// point to.
 func (m *machine) removeScratch() error {
 	entries, err := os.ReadDir(m.scratch)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -44,7 +46,8 @@ func (m *machine) removeScratch() error {
 	return errors.Join(append(errs, os.RemoveAll(m.scratch))...)
 }
 
-// isOwnDirectory reports whether dir is a directory of this user. In a place such as /tmp, anybody may have taken the name.
+// isOwnDirectory reports whether dir is a directory owned by the current user. In a shared
+// directory such as /tmp, another user may have reused the name.
 func isOwnDirectory(dir string) bool {
 	var stat unix.Stat_t
 	return unix.Lstat(dir, &stat) == nil && stat.Mode&unix.S_IFMT == unix.S_IFDIR && int(stat.Uid) == os.Geteuid()

@@ -9,8 +9,10 @@ import (
 	packagerepo "github.com/reprosign/reprosign/internal/format/repository"
 )
 
-// checkPublishable refuses the built files in dir if clients could not use a package among them, and warns of
-// what else publish would refuse. The author can then fix the package before a release has used up its version.
+// checkPublishable returns an error if one of the built files in dir is a package that
+// clients could not use. Unless the build is for a claim, it also warns about other
+// problems that publish would refuse. The author can then fix the package before a release
+// has used up its version.
 func (j *job) checkPublishable(files attest.Artifacts, dir string) error {
 	var paths []string
 	for _, file := range files {

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold"
 )
 
-// review says what the tree shows to be wrong with the release.
+// review returns the problems with the release that can be detected in the source tree.
 func (m *machine) review(g *recipe.Git, src *source) []scaffold.Finding {
 	s := scaffold.SourceOf(g.Checked)
 	s.Version = g.Version

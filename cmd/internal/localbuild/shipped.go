@@ -13,14 +13,15 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// Shipped is a file of [Options.Compare], and how it differs from the built file.
+// Shipped is the result of comparing a file of [Options.Compare] with the corresponding
+// built file.
 type Shipped struct {
 	Path   string
 	SHA256 attest.Digest
-	// Built is the name of the file that it is compared with. It is empty if the build made none.
+	// Built is the name of the corresponding built file, or empty if there is none.
 	Built string
 	Same  bool
-	Lines []string // what differs
+	Lines []string // description of the differences
 	// Advice says what to do about each kind of difference.
 	Advice []string
 }
@@ -35,7 +36,8 @@ func (r *Result) ShippedDiffer() (n int) {
 	return n
 }
 
-// hashShipped refuses files that cannot be read, before the time for two builds is spent.
+// hashShipped expands the patterns of --compare, and returns the files with their digests.
+// An unreadable file is a usage error, which is detected here to avoid wasting two builds.
 func hashShipped(patterns []string) ([]Shipped, error) {
 	paths, err := publisher.ExpandFiles("--compare", patterns)
 	if err != nil {
@@ -55,8 +57,9 @@ func hashShipped(patterns []string) ([]Shipped, error) {
 	return all, nil
 }
 
-// readCommit returns the files in which added members are looked up, or nil if nothing is compared.
-// Without them every added member counts as suspect, so a failure is only a warning.
+// readCommit reads the commit's files, so that --compare can check whether an added archive
+// member was committed. It returns nil if there is nothing to compare. A failure is only a
+// warning, because without the commit every added member is treated as suspect.
 func (o Options) readCommit(ctx context.Context, s *gitsource.Source) *archivediff.Commit {
 	if len(o.Compare) == 0 {
 		return nil
@@ -68,8 +71,9 @@ func (o Options) readCommit(ctx context.Context, s *gitsource.Source) *archivedi
 	return commit
 }
 
-// compareShipped compares each file with its counterpart among the built files in dir. Full lists
-// of members go to the directory results.
+// compareShipped compares each shipped file with its counterpart among the built files in
+// dir, and returns a copy of shipped with the outcomes. Full lists of archive members are
+// written to the directory results.
 func (j *job) compareShipped(ctx context.Context, shipped []Shipped, built attest.Artifacts, dir, results string) []Shipped {
 	var givenNames, builtNames []string
 	for _, s := range shipped {
@@ -92,7 +96,8 @@ func (j *job) compareShipped(ctx context.Context, shipped []Shipped, built attes
 
 func (j *job) compareWithBuilt(ctx context.Context, s *Shipped, built attest.Artifact, dir, results string) {
 	name := filepath.Base(s.Path)
-	// A signature is for a file of a certain name, so another name is a difference. Another version is not.
+	// A signature applies to a specific file name, so a different name counts as a
+	// difference, unless only the version in the name differs.
 	renamed := archivediff.WithoutVersion(name) != archivediff.WithoutVersion(built.Name)
 	s.Built = built.Name
 	s.Same = built.SHA256 == s.SHA256 && !renamed

@@ -21,7 +21,8 @@ func (r *Result) ShippedAdvice() (all []string) {
 	return all
 }
 
-// buildStepsLocation names the place where a maintainer changes what is built.
+// buildStepsLocation returns where the maintainer defines the build steps, for use in
+// advice.
 func (j *job) buildStepsLocation() string {
 	if j.plan == nil {
 		return "debian/rules"
@@ -41,8 +42,8 @@ func adviceOnChanges(path, built string) string {
 	return "read every change before you ship the file; this shows them all: " + words.Shell("diffoscope", built, path)
 }
 
-// adviceOn has a sentence for each kind of difference. No advice replaces another, since a harmless
-// difference does not show that the others are harmless.
+// adviceOn returns advice for each kind of difference in d. All kinds are reported, because
+// one harmless difference does not prove that the others are harmless.
 func (j *job) adviceOn(d *archivediff.Difference, path, built string) (advice []string) {
 	if d.SameMembers() {
 		return []string{"only the packing differs; ship the built file, or pack yours as the build does (docs/guides/release-from-git.md#make-your-own-tarball-match)"}

@@ -20,8 +20,9 @@ import (
 // noVersion is the version of an untagged commit if the project states no version.
 const noVersion = "0.0.0"
 
-// source is a tag to build. Rebuilders build only tags, so what has none is committed and tagged in
-// a copy. The user's repository is never changed.
+// source is the Git tag to build. Rebuilders build only tags, so an untagged HEAD or an
+// uncommitted build file is committed and tagged in a temporary copy of the checkout. The
+// user's repository is never changed.
 type source struct {
 	target gitsource.Target
 	copy   *repository // nil if the user's tag is built
@@ -31,6 +32,9 @@ type source struct {
 	commit *archivediff.Commit
 }
 
+// openSource returns the source for o.Target. If the target is a checkout whose HEAD is
+// untagged, or whose build file or lock files have uncommitted changes, it creates a tagged
+// copy in scratch.
 func openSource(ctx context.Context, o Options, scratch string) (*source, error) {
 	if o.Target.Dir == "" || o.Target.Tag != "" {
 		return &source{target: o.Target}, nil
@@ -97,7 +101,8 @@ func (o Options) warnOfHistory(s *gitsource.Source) {
 	}
 }
 
-// setVersion tags the copy.
+// setVersion tags HEAD of the copy with version, prefixed by "v", and selects that tag for
+// the build.
 func (s *source) setVersion(ctx context.Context, version string) error {
 	s.target.Tag = "v" + strings.TrimPrefix(version, "v")
 	return s.copy.tag(ctx, s.target.Tag)
@@ -106,10 +111,11 @@ func (s *source) setVersion(ctx context.Context, version string) error {
 // repository is a checkout in the scratch directory.
 type repository struct {
 	dir  string
-	date string // of a new commit, so that SOURCE_DATE_EPOCH stays
-	// amend keeps a further commit and its author out of the history.
+	date string // date for new commits, so that SOURCE_DATE_EPOCH does not change
+	// amend makes commit amend HEAD, so that the history gains no extra commit or author.
 	amend bool
-	// annotate keeps git describe from passing over the tag for an earlier one.
+	// annotate makes tag create an annotated tag. git describe would skip a lightweight tag
+	// and use an earlier one.
 	annotate bool
 }
 
@@ -120,7 +126,7 @@ func (r *repository) commit(ctx context.Context, files uncommitted) error {
 	}
 	defer root.Close()
 	for name, content := range files {
-		// What the commit has there may be a link.
+		// Remove the committed file first, because it may be a symlink.
 		if err := errors.Join(root.RemoveAll(name), root.MkdirAll(filepath.Dir(name), 0o700), root.WriteFile(name, content, 0o600)); err != nil {
 			return err
 		}
@@ -141,7 +147,8 @@ func (r *repository) tag(ctx context.Context, name string) error {
 	return r.git(ctx, "update-ref", "refs/tags/"+name, "HEAD")
 }
 
-// git runs without the user's configuration and variables: in a hook, these name the user's repository.
+// git runs git in the copy, without the user's configuration and environment variables.
+// Inside a Git hook, those variables point to the user's repository.
 func (r *repository) git(ctx context.Context, args ...string) error {
 	var output bytes.Buffer
 	git := process.Tool{

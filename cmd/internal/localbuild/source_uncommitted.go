@@ -17,15 +17,16 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// uncommitted are the files that a build takes from a checkout, by their paths from its top.
+// uncommitted holds the contents of the uncommitted files that a build uses, keyed by their
+// paths relative to the root of the checkout.
 type uncommitted map[string][]byte
 
-// readUncommitted returns the build file of a checkout and the lock files that it names, as far as
-// the commit has others or none.
+// readUncommitted returns the checkout's build file and the lock files that it names,
+// omitting each file that is unchanged from commit.
 func readUncommitted(t gitsource.Target, buildFile []byte, commit fs.FS) (uncommitted, error) {
 	changed := uncommitted{}
 	compare := func(name string, working []byte) {
-		committed, _ := fs.ReadFile(commit, name) // the commit may have none
+		committed, _ := fs.ReadFile(commit, name) // the file may be missing from the commit
 		if working != nil && !sameText(working, committed) {
 			changed[name] = working
 		}
@@ -41,15 +42,16 @@ func readUncommitted(t gitsource.Target, buildFile []byte, commit fs.FS) (uncomm
 	return changed, nil
 }
 
-// workingFile reads a file of a checkout. It is nil if there is none, so a file that was deleted
-// counts as unchanged.
+// workingFile reads the file name, of at most limit bytes, from the working tree in dir. It
+// returns nil and no error if the file does not exist, so a deleted file counts as
+// unchanged.
 func workingFile(dir, name string, limit int64) ([]byte, error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return nil, err
 	}
 	defer root.Close()
-	// The repository may be a stranger's, with a link to one of the user's files.
+	// The repository may be untrusted, and contain a symlink to one of the user's files.
 	switch _, err := root.Stat(name); {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
@@ -59,7 +61,8 @@ func workingFile(dir, name string, limit int64) ([]byte, error) {
 	return userfile.ReadFile(filepath.Join(dir, name), limit)
 }
 
-// sameText ignores line endings, which Git may convert in a checkout.
+// sameText reports whether a and b are equal apart from line endings, which Git may convert
+// in a checkout.
 func sameText(a, b []byte) bool {
 	unix := func(text []byte) []byte { return bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")) }
 	return bytes.Equal(unix(a), unix(b))

@@ -8,14 +8,18 @@ import (
 	"github.com/reprosign/reprosign/internal/format/glibc"
 )
 
-// Systems says which distributions can run the built programs. It is the zero value for static programs.
+// Systems describes which distributions can run the built programs. It is the zero value
+// for static programs.
 type Systems struct {
 	Note string
-	// Advice says how to reach older distributions. It is empty unless a common one is excluded.
+	// Advice explains how to support older distributions. It is empty unless a common
+	// distribution is excluded.
 	Advice string
 }
 
-// findSystems reads the programs among the files in dir. It warns if it cannot read them.
+// findSystems determines from the glibc requirements of the built files in dir which
+// distributions can run them. If it cannot read the files, it warns and returns the zero
+// value.
 func (j *job) findSystems(files attest.Artifacts, dir string) Systems {
 	needs, err := glibc.Read(dir, files)
 	if err != nil {

@@ -24,21 +24,25 @@ import (
 const (
 	// stampResolution is the resolution of time stamps in zip files, which are the coarsest in common use.
 	stampResolution = 2 * time.Second
-	// A build that took longer than longBuild keeps all processors, unless there are manyProcessors.
+	// If the first build took longer than longBuild and the machine has fewer than
+	// manyProcessors, the second build keeps all processors.
 	longBuild      = 2 * time.Minute
 	manyProcessors = 4
-	// headroom is how many times a build's files must fit into another file system. That is mostly
-	// in memory, and a build has more files while it runs than at its end.
+	// headroom is the factor by which the free space of another file system must exceed the
+	// first build's disk use. That file system is usually in memory, and a build uses more
+	// space while it runs than at its end.
 	headroom = 4
 )
 
-// runFirst builds as this machine is, and returns a slot that differs from that build's as another rebuilder's may.
+// runFirst runs the first build, in the default sandbox, and returns its report and a slot
+// for the second build. As far as possible, that slot differs in uid, file system, number
+// of processors and kernel version, as another rebuilder might.
 func (j *job) runFirst(ctx context.Context, dir string) (backend.Report, *sandbox.Slot, error) {
 	slot, err := j.box.Acquire(ctx)
 	if err != nil {
 		return backend.Report{}, nil, err
 	}
-	defer slot.Close() // the next run removes what this cannot
+	defer slot.Close() // the next run removes any leftovers
 	report, err := j.run(ctx, slot, dir)
 	if err != nil {
 		return report, nil, err
@@ -54,11 +58,13 @@ func (j *job) runFirst(ctx context.Context, dir string) (backend.Report, *sandbo
 	if err != nil {
 		box = j.box
 	}
-	varied, err := box.Acquire(ctx) // while the first slot still has its uid
+	varied, err := box.Acquire(ctx) // before the first slot is released, to get a different uid
 	return report, varied, err
 }
 
-// runSecond builds in the slot from runFirst, and closes it.
+// runSecond runs the second build in varied, the slot from runFirst, and closes the slot.
+// It first waits until time stamps differ from those of the first build. If the build
+// fails, it retries once in the default sandbox.
 func (j *job) runSecond(ctx context.Context, varied *sandbox.Slot, first backend.Report, dir string) (backend.Report, error) {
 	defer varied.Close()
 	if err := retry.Sleep(ctx, time.Until(first.Finished.Add(stampResolution))); err != nil {
@@ -68,7 +74,8 @@ func (j *job) runSecond(ctx context.Context, varied *sandbox.Slot, first backend
 	if err == nil || ctx.Err() != nil {
 		return report, err
 	}
-	// No rebuilder has so old a kernel, and few have so little space.
+	// The variation itself may be the cause: no rebuilder has such an old kernel, and few
+	// have so little space.
 	j.Progress.Warnf("the build failed with another file system, number of processors and kernel version, and may fail on rebuilders: %v", err)
 	j.Step("second build again, without these differences")
 	if err := errors.Join(varied.Close(), os.RemoveAll(dir)); err != nil {
@@ -80,7 +87,7 @@ func (j *job) runSecond(ctx context.Context, varied *sandbox.Slot, first backend
 	return report, nil
 }
 
-// runInNewSlot builds as this machine is.
+// runInNewSlot builds in a new slot of the default sandbox, without variations.
 func (j *job) runInNewSlot(ctx context.Context, dir string) (backend.Report, error) {
 	slot, err := j.box.Acquire(ctx)
 	if err != nil {
@@ -90,7 +97,9 @@ func (j *job) runInNewSlot(ctx context.Context, dir string) (backend.Report, err
 	return j.run(ctx, slot, dir)
 }
 
-// openVariedSandbox opens the sandbox for the second run of a build with this size in bytes and this duration.
+// openVariedSandbox opens the sandbox for the second build. It reports another kernel
+// version and, if possible, has fewer processors and another file system. size is the first
+// build's disk use in bytes, and took is its duration.
 func (m *machine) openVariedSandbox(ctx context.Context, size int64, took time.Duration) (_ *sandbox.Sandbox, err error) {
 	cfg := sandbox.Config{Level: m.box.Level(), WorkDir: m.work, Launcher: []string{process.Find("setarch"), "--uname-2.6"}}
 	if cpus := fewerProcessors(took); cpus != "" {
@@ -109,7 +118,9 @@ func (m *machine) openVariedSandbox(ctx context.Context, size int64, took time.D
 	return sandbox.Open(ctx, cfg)
 }
 
-// fewerProcessors lists all but one of this program's processors, or none if that would cost too much time.
+// fewerProcessors returns a CPU list for taskset with all but one of this process's CPUs.
+// It returns "" if no CPU can be spared, for example because the first build, which lasted
+// took, was slow.
 func fewerProcessors(took time.Duration) string {
 	var set unix.CPUSet
 	if unix.SchedGetaffinity(0, &set) != nil || took > longBuild && runtime.NumCPU() < manyProcessors {
@@ -125,8 +136,9 @@ func fewerProcessors(took time.Duration) string {
 	return strings.Join(slices.Delete(cpus, spared, spared+1), ",")
 }
 
-// otherFileSystem returns a directory for a build of this size on another kind of file system than
-// dir, or "". One file system lists the same names in the same order each time.
+// otherFileSystem returns a directory that has room for a build of size bytes and is on a
+// different type of file system than dir, or "" if there is none. Two builds on the same
+// file system would see directory entries in the same order.
 func otherFileSystem(dir string, size int64) string {
 	var own unix.Statfs_t
 	if unix.Statfs(dir, &own) != nil {

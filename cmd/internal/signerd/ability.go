@@ -9,12 +9,13 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// readinessTimeout is how long ledger and device may each keep the signer waiting before another
-// signer is preferred.
+// readinessTimeout limits how long the readiness check waits for the ledger, and again for
+// the device. After a timeout, another signer is preferred.
 const readinessTimeout = 5 * time.Second
 
-// checkReady says why this signer cannot work, in a sentence for everybody. A certificate that it
-// lacks concerns single requests, which it answers as unavailable.
+// checkReady returns an error if this signer cannot work because of its ledger or its
+// device. The error's text is safe to publish. A missing certificate is not checked here:
+// it affects only individual requests, which fail as unavailable.
 func (e *examiner) checkReady(ctx context.Context) error {
 	if err := e.checkLedgerReady(ctx); err != nil {
 		return err
@@ -28,6 +29,8 @@ func (e *examiner) checkReady(ctx context.Context) error {
 	return checkDeviceWorks(func() error { return probeDevice(ctx, e.device, s.Certificates) }, e.service.Signatures)
 }
 
+// checkLedgerReady returns an error if the ledger has halted or has not caught up with the
+// log, or if the newest policy does not name this signer's key.
 func (e *examiner) checkLedgerReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readinessTimeout)
 	defer cancel()
@@ -44,8 +47,9 @@ func (e *examiner) checkLedgerReady(ctx context.Context) error {
 	return nil
 }
 
-// checkDeviceWorks asks the device. The question may wait in vain behind many signatures, so a device
-// that has made one meanwhile works too.
+// checkDeviceWorks calls probe, and returns an error if the device does not work. The probe
+// can time out in the queue behind many signatures, so its error is ignored if the count
+// returned by signatures increased in the meantime.
 func checkDeviceWorks(probe func() error, signatures func() uint64) error {
 	before := signatures()
 	err := probe()

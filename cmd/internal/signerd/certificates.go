@@ -19,14 +19,16 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// settingsPollInterval is the time between two looks at the settings.
+// settingsPollInterval is how often the loader rereads the settings while there are no
+// errors.
 const settingsPollInterval = time.Second
 
-// loader gives the signer the certificates of its settings, also those that are added, extended
-// or revoked while it runs. Other changes of the settings need a restart.
+// loader passes the certificates in the settings to the signer, including those that are
+// added, extended or revoked while the signer runs. Other changes of the settings need a
+// restart.
 //
-// A certificate that cannot be loaded stops nothing else. It may be a retired one whose file or
-// key was deleted.
+// A certificate that fails to load does not affect the others. It may be a retired
+// certificate whose file or key was deleted.
 type loader struct {
 	from    config.Source
 	state   signingkey.State
@@ -38,14 +40,15 @@ type loader struct {
 
 	holdSecureBoot func(*authenticode.Certificate, key.SHA256Key) error
 
-	listed      []signingkey.Key                           // in the last settings that could be read
+	listed      []signingkey.Key                           // OpenPGP keys of the last readable settings
 	loaded      map[settings.Certificate][sha256.Size]byte // digests of the files
-	held        map[string]signingkey.Certificate          // by fingerprint; also those that left the settings
+	held        map[string]signingkey.Certificate          // by fingerprint, including those removed from the settings
 	revocations openpgp.Revocations
 	lastLogged  string // the last error
 }
 
-// watch reads the settings and the certificates again after each pause, until ctx ends.
+// watch reloads the settings and the certificates periodically until ctx is done. It backs
+// off after errors.
 func (l *loader) watch(ctx context.Context) error {
 	pauses := retry.Pauses{First: settingsPollInterval, Longest: maxDeviceBackoff}
 	for {
@@ -66,9 +69,9 @@ func (l *loader) watch(ctx context.Context) error {
 	}
 }
 
-// report logs an error, unless it has just logged the same one. If no certificate could be loaded
-// because of the device, for example because its TLS key has changed, the signer also gives that
-// reason to everyone who asks for a signature.
+// report logs err, the result of a reload, unless it repeats the previous error. If no
+// certificate has been loaded and the device is the cause, for example because its TLS key
+// has changed, the signer also returns that reason for signature requests.
 func (l *loader) report(ctx context.Context, err error) {
 	causedByDevice := isTemporary(err) || errors.Is(err, key.ErrMisconfigured)
 	if len(l.loaded) == 0 && causedByDevice {
@@ -122,7 +125,8 @@ func (l *loader) loadIfChanged(ctx context.Context, entry settings.Certificate) 
 	return nil
 }
 
-// applyRevocations stops each held certificate that any of the signer's files revokes.
+// applyRevocations rereads the revocations in all of the signer's certificate files, and
+// applies them to the loaded certificates.
 func (l *loader) applyRevocations(ctx context.Context) error {
 	l.revocations = signingkey.Revocations(l.listed, l.state)
 	var errs []error
@@ -168,7 +172,7 @@ func (l *loader) loadCertificate(ctx context.Context, entry settings.Certificate
 	return errors.Join(errStore, errHand)
 }
 
-// handToSigner opens the certificate's key in the device, and gives both to the signer.
+// handToSigner opens the key id in the device, and passes it to the signer together with c.
 func (l *loader) handToSigner(ctx context.Context, c signingkey.Certificate, id string) error {
 	held := signer.Certificate{Certificate: c.Certificate(), Revoked: c.Revoked()}
 	// The signer must learn of a revocation at once, even if the device is unavailable.

@@ -35,7 +35,8 @@ func checkRequired(s settings.Signer) error {
 	)
 }
 
-// Check reports whether a signer could start.
+// Check checks whether a signer could start with the settings s, and reports each result to
+// c.
 func Check(ctx context.Context, c *program.Checkup, s settings.Signer) {
 	if !c.Report("settings", "complete", checkRequired(s)) {
 		return

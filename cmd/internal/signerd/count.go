@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// countTimeout bounds the device's answer to one look at the metrics.
+// countTimeout limits how long one scrape of the metrics waits for the device.
 const countTimeout = 5 * time.Second
 
 // The metrics of [deviceCounts]. Monitors of all versions read them by these names.
@@ -40,39 +40,40 @@ var (
 		"Entries of the log at the start of the last restore, with the leaf hash of the last one.", []string{"leaf"}, nil)
 )
 
-// deviceCounts is a metric: how often each certificate's key was used, by the
-// device's own count. `reprosign log monitor` compares it with the log and the recorded signatures
-// (docs/design/invariants.md, 11). The device is asked each time the metrics are read. If
-// it does not answer, a metric says so in place of the count.
+// deviceCounts is a Prometheus collector that exports how often each certificate's key was
+// used, by the device's own count. `reprosign log monitor` compares the counts with the log
+// and the recorded signatures (docs/design/invariants.md, 11). Every scrape queries the
+// device. If the query fails, unreadMetric is exported in place of the count.
 type deviceCounts struct {
-	ctx    context.Context // ends with the program; collecting has none of its own
+	ctx    context.Context // lifetime of the program; Collect receives no context
 	device key.Device
 	state  signingkey.State
 	log    *slog.Logger
-	// replaced reports whether the settings name another device by now. The signer goes on with
-	// the old one until it is restarted.
+	// replaced reports whether the settings now name a different device. The signer keeps
+	// using the old device until it is restarted.
 	replaced func() bool
 
 	// neverCounts is set before the first collection if no device of this kind has a count.
 	neverCounts bool
-	// uncounted has the ids of the keys whose last answer was that they have no count. That stays true
-	// while the device is unplugged or locked.
+	// uncounted is the set of key ids for which the device last reported that it has no
+	// count. An id stays in the set while the device is unplugged or locked.
 	uncounted sync.Map
 
-	// configured is like ids, for a device without a count that may never have answered. It is
-	// complete before the first collection.
+	// configured is like ids, but is filled from the settings, for a device that has no
+	// count and may never have responded. It is complete before the first collection.
 	configured map[string]string
 
 	mu  sync.Mutex
-	ids map[string]string // of keys in the device, by certificate
+	ids map[string]string // key ids in the device, by certificate fingerprint
 }
 
 func newDeviceCounts(ctx context.Context, device key.Device, state signingkey.State, replaced func() bool, log *slog.Logger) *deviceCounts {
 	return &deviceCounts{ctx: ctx, device: device, state: state, replaced: replaced, configured: map[string]string{}, ids: map[string]string{}, log: log}
 }
 
-// markUncounted says that the device has no count for these certificates. Monitors then learn that
-// also from a signer that has started without its device.
+// markUncounted records that the device counts no signatures for the certificates in u.
+// Monitors then learn this even from a signer that started without its device. It must be
+// called before the first collection.
 func (d *deviceCounts) markUncounted(u signingkey.Uses) {
 	d.neverCounts = true
 	for _, entry := range slices.Concat(u.OpenPGP, u.SecureBoot) {
@@ -82,21 +83,21 @@ func (d *deviceCounts) markUncounted(u signingkey.Uses) {
 	}
 }
 
-// keyOf returns the id of a certificate's key, or "" if it is not counted.
+// keyOf returns the key id that add stored for a certificate, or "".
 func (d *deviceCounts) keyOf(fingerprint string) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.ids[fingerprint]
 }
 
-// add counts the signatures of one more certificate.
+// add includes a certificate and its key id in the exported counts.
 func (d *deviceCounts) add(fingerprint, id string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.ids[fingerprint] = id
 }
 
-// Collectors returns the counts.
+// Collectors returns d as the only collector.
 func (d *deviceCounts) Collectors() []prometheus.Collector { return []prometheus.Collector{d} }
 
 // Describe implements prometheus.Collector.
@@ -135,7 +136,8 @@ func (d *deviceCounts) Collect(metrics chan<- prometheus.Metric) {
 	}
 }
 
-// collectCounts returns what the device says about the key of each certificate.
+// collectCounts queries the device, and returns for each certificate a metric with its
+// key's count, or with the reason why there is no count.
 func (d *deviceCounts) collectCounts(ctx context.Context) []prometheus.Metric {
 	ids := maps.Clone(d.configured)
 	d.mu.Lock()
@@ -158,8 +160,9 @@ func (d *deviceCounts) collectCounts(ctx context.Context) []prometheus.Metric {
 	return all
 }
 
-// count asks for the count of one key. gpg-agent can have keys with and without one, and a key can
-// move from its files to a card.
+// count returns the device's signature count for the key id, or key.ErrNoCount if the key
+// has none. This can differ between keys and over time: gpg-agent can hold keys with and
+// without a count, and a key can move from a file to a card.
 func (d *deviceCounts) count(ctx context.Context, id string) (uint64, error) {
 	if d.neverCounts {
 		return 0, key.ErrNoCount

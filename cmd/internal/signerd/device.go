@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// drivers opens each kind of [settings.Devices].
+// drivers maps each kind in [settings.Devices] to the function that opens such a device.
 var drivers = map[settings.DeviceKind]func(settings.Signer, *slog.Logger) (key.Device, error){
 	settings.NetHSMKind:     openNetHSM,
 	settings.SoftkeyKind:    openSoftkey,
@@ -66,8 +66,9 @@ func openDevice(s settings.Signer, log *slog.Logger) (key.Device, error) {
 	return drivers[d.Kind](s, log)
 }
 
-// probeDevice asks the device for the count of a key, which makes no signature. Retired keys may have
-// been deleted, so it tries each key until the device gives another answer than ErrMisconfigured.
+// probeDevice tests the device by reading the signature count of a key in list, which makes
+// no signature. Retired keys may have been deleted, so it tries each key until the result
+// is not ErrMisconfigured.
 func probeDevice(ctx context.Context, device key.Device, list []settings.Certificate) (err error) {
 	for _, c := range list {
 		_, err = device.Signatures(ctx, c.Key)
@@ -94,7 +95,9 @@ func checkDevice(device key.Device, list []settings.Certificate) func(context.Co
 // maxDeviceBackoff is the longest time between two attempts to open a key.
 const maxDeviceBackoff = 3 * time.Second
 
-// readCertificate reads a certificate that the signer can sign with, unless it has expired.
+// readCertificate reads the certificate in file, and applies the known revocations. It
+// returns an error if the certificate is revoked, or if the signer's state refuses this
+// version of it. It does not check expiry.
 func readCertificate(file string, s settings.Signer) (*openpgp.Certificate, error) {
 	c, err := signingkey.Read(file)
 	if err != nil {

@@ -37,11 +37,12 @@ func (s netHSMDevice) config(log *slog.Logger) (nethsm.Config, error) {
 	return nethsm.Config{URL: s.URL, Trust: trust, User: s.User, Passphrase: s.readPassphrase, Workers: s.Workers, Logger: log}, nil
 }
 
-// errPassphraseFile marks an error in reading the passphrase's file, so that nobody blames the device.
+// errPassphraseFile marks a failure to read the passphrase file, to distinguish it from a
+// fault of the device.
 var errPassphraseFile = errors.New("passphrase of the device's operator")
 
-// readPassphrase is called each time the passphrase is needed, so that it can be replaced while
-// the signer runs.
+// readPassphrase reads the operator's passphrase from its file. It is called each time the
+// passphrase is needed, so that the file can be replaced while the signer runs.
 func (s netHSMDevice) readPassphrase() (string, error) {
 	data, err := config.ReadPassphraseFile(s.Passphrase)
 	if err != nil {

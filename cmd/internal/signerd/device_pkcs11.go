@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/signer/pkcs11"
 )
 
-// isPrintableURI is false for a URI that the driver refuses, because such a URI may hold a PIN.
+// isPrintableURI reports whether uri is safe to print. A URI that the driver rejects is
+// not, because it may contain a PIN.
 func isPrintableURI(uri string) bool {
 	_, err := pkcs11.ParseURI(uri)
 	return err == nil
