@@ -62,7 +62,7 @@ func spoiledApprovedDecisions() []ApprovedSpoil {
 			b.Decision = x.World.Release(tb, 1).Bundle(tb).Decision
 		}},
 		{Name: "decision by somebody else", Step: logged, Why: "signature", Before: func(tb testing.TB, x *Approved) { x.Signer = P256Key(tb, "mallory", "signer") }},
-		{Name: "decision in another log", Step: logged, Why: "checkpoint", Before: func(tb testing.TB, x *Approved) { x.World.Log = otherLog(tb) }},
+		{Name: "decision in another log", Step: logged, Why: "checkpoint", Before: func(tb testing.TB, x *Approved) { x.World.Log = newForeignLog(tb) }},
 		{Name: "decision that one witness saw", World: Options{Witnesses: 3}, Step: logged, Why: "1 of 2", Before: func(_ testing.TB, x *Approved) {
 			x.World.Log.Witnesses = x.World.Witnesses[:1]
 		}},

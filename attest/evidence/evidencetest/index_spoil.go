@@ -47,12 +47,12 @@ func (s IndexSpoil) Make(tb testing.TB) (*evidence.IndexBundle, evidence.Trust) 
 	return b, trust
 }
 
-func ruled(rule attest.IndexRule) Options {
+func withIndexRule(rule attest.IndexRule) Options {
 	return Options{Change: func(p *policy.Policy) { p.Suites[0].Indexes[0].Rule = rule }}
 }
 
-// decided returns a change of the decision alone.
-func decided(change func(d *attest.IndexDecision)) func(testing.TB, *Index) {
+// changeDecision returns a change of the decision alone.
+func changeDecision(change func(d *attest.IndexDecision)) func(testing.TB, *Index) {
 	return func(_ testing.TB, x *Index) { change(&x.Decision) }
 }
 
@@ -90,13 +90,13 @@ func IndexSpoils() []IndexSpoil {
 		{Name: "decision by somebody else", Step: "decision in the log", Why: "signature", Before: func(tb testing.TB, x *Index) {
 			x.Signer = P256Key(tb, "mallory", "signer")
 		}},
-		{Name: "decision about another request", Step: "decision in the log", Why: "another request", Before: decided(func(d *attest.IndexDecision) {
+		{Name: "decision about another request", Step: "decision in the log", Why: "another request", Before: changeDecision(func(d *attest.IndexDecision) {
 			d.Request = attest.Digest{1}
 		})},
-		{Name: "decision about other bytes", Step: "decision in the log", Why: "other bytes", Before: decided(func(d *attest.IndexDecision) { d.File.SHA512[0] ^= 1 })},
-		{Name: "decision with another serial", Step: "decision in the log", Why: "names policy 2", Before: decided(func(d *attest.IndexDecision) { d.PolicySerial = 2 })},
+		{Name: "decision about other bytes", Step: "decision in the log", Why: "other bytes", Before: changeDecision(func(d *attest.IndexDecision) { d.File.SHA512[0] ^= 1 })},
+		{Name: "decision with another serial", Step: "decision in the log", Why: "names policy 2", Before: changeDecision(func(d *attest.IndexDecision) { d.PolicySerial = 2 })},
 		{Name: "decision in another log", Step: "decision in the log", Why: "checkpoint", After: func(tb testing.TB, x *Index, b *evidence.IndexBundle) {
-			log := otherLog(tb)
+			log := newForeignLog(tb)
 			log.Append(tb, x.SealedDecision, x.Signer.VerifierKey)
 			var err error
 			if b.Decision, err = evidence.NewSigstore(x.SealedDecision, x.Signer.VerifierKey, log.Key.VerifierKey, log.Prove(tb, 0)); err != nil {
@@ -106,27 +106,27 @@ func IndexSpoils() []IndexSpoil {
 		{Name: "decision that one witness saw", World: Options{Witnesses: 3}, Step: "decision in the log", Why: "1 of 2", Before: func(_ testing.TB, x *Index) {
 			x.World.Log.Witnesses = x.World.Witnesses[:1]
 		}},
-		{Name: "decision after the policy's end", Step: "policy in force", Why: "expired", Before: decided(func(d *attest.IndexDecision) { d.Decided = Expires })},
+		{Name: "decision after the policy's end", Step: "policy in force", Why: "expired", Before: changeDecision(func(d *attest.IndexDecision) { d.Decided = Expires })},
 		{Name: "decision seen after the policy's end", World: Options{Witnesses: 3}, Step: "policy in force", Why: "witnesses saw", Before: func(_ testing.TB, x *Index) {
 			x.World.Log.Now = Expires
 		}},
-		{Name: "looser rule than the policy's", World: ruled(attest.IndexNew), Step: "rule", Why: "the policy says new", Before: decided(func(d *attest.IndexDecision) {
+		{Name: "looser rule than the policy's", World: withIndexRule(attest.IndexNew), Step: "rule", Why: "the policy says new", Before: changeDecision(func(d *attest.IndexDecision) {
 			d.Rule = attest.IndexReport
 		})},
-		{Name: "uncovered packages by rule new", World: ruled(attest.IndexNew), Step: "rule", Why: "1 of 1893", Before: decided(func(d *attest.IndexDecision) {
+		{Name: "uncovered packages by rule new", World: withIndexRule(attest.IndexNew), Step: "rule", Why: "1 of 1893", Before: changeDecision(func(d *attest.IndexDecision) {
 			d.Previous, d.Counts.Exempt, d.Counts.Kept = attest.Digest{1}, 80, 1400
 		})},
-		{Name: "kept packages by rule all", World: ruled(attest.IndexAll), Step: "rule", Why: "1 of 1893", Before: decided(func(d *attest.IndexDecision) {
+		{Name: "kept packages by rule all", World: withIndexRule(attest.IndexAll), Step: "rule", Why: "1 of 1893", Before: changeDecision(func(d *attest.IndexDecision) {
 			d.Previous, d.Counts.Exempt, d.Counts.Kept = attest.Digest{1}, 1480, 1
 		})},
-		{Name: "kept packages in the first index", Step: "rule", Why: "first one", Before: decided(func(d *attest.IndexDecision) { d.Counts.Kept = 1 })},
-		{Name: "uncompared packages without relations", Step: "rule", Why: "compares no relations", Before: decided(func(d *attest.IndexDecision) { d.Counts.Uncompared = 1 })},
-		{Name: "no date", Step: "dates", Why: "no Date", Before: decided(func(d *attest.IndexDecision) { d.Date, d.ValidUntil = 0, 0 })},
-		{Name: "date in the future", Step: "dates", Why: "after the signer's clock", Before: decided(func(d *attest.IndexDecision) { d.Date = d.Decided + 301 })},
-		{Name: "no end", World: week, Step: "dates", Why: "no Valid-Until", Before: decided(func(d *attest.IndexDecision) { d.ValidUntil = 0 })},
-		{Name: "late end", World: week, Step: "dates", Why: "the policy allows", Before: decided(func(d *attest.IndexDecision) { d.ValidUntil = d.Date + 7*day + 1 })},
-		{Name: "end after more than a year", Step: "dates", Why: "at most 366 days", Before: decided(func(d *attest.IndexDecision) { d.ValidUntil = d.Date + 366*day + 1 })},
-		{Name: "database with a date", World: Options{Index: policy.IndexPacman}, Step: "dates", Why: "has no dates", Before: decided(func(d *attest.IndexDecision) {
+		{Name: "kept packages in the first index", Step: "rule", Why: "first one", Before: changeDecision(func(d *attest.IndexDecision) { d.Counts.Kept = 1 })},
+		{Name: "uncompared packages without relations", Step: "rule", Why: "compares no relations", Before: changeDecision(func(d *attest.IndexDecision) { d.Counts.Uncompared = 1 })},
+		{Name: "no date", Step: "dates", Why: "no Date", Before: changeDecision(func(d *attest.IndexDecision) { d.Date, d.ValidUntil = 0, 0 })},
+		{Name: "date in the future", Step: "dates", Why: "after the signer's clock", Before: changeDecision(func(d *attest.IndexDecision) { d.Date = d.Decided + 301 })},
+		{Name: "no end", World: week, Step: "dates", Why: "no Valid-Until", Before: changeDecision(func(d *attest.IndexDecision) { d.ValidUntil = 0 })},
+		{Name: "late end", World: week, Step: "dates", Why: "the policy allows", Before: changeDecision(func(d *attest.IndexDecision) { d.ValidUntil = d.Date + 7*day + 1 })},
+		{Name: "end after more than a year", Step: "dates", Why: "at most 366 days", Before: changeDecision(func(d *attest.IndexDecision) { d.ValidUntil = d.Date + 366*day + 1 })},
+		{Name: "database with a date", World: Options{Index: policy.IndexPacman}, Step: "dates", Why: "has no dates", Before: changeDecision(func(d *attest.IndexDecision) {
 			d.Date = d.Decided
 		})},
 		{Name: "certificate of the packages", Step: "certificate", Why: "is signed by certificate", Before: func(_ testing.TB, x *Index) { x.Holder = Suite }},

@@ -15,19 +15,19 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-func seed(what string) []byte {
+func deriveSeed(what string) []byte {
 	sum := sha256.Sum256([]byte("evidencetest " + what))
 	return sum[:]
 }
 
-// made holds what is made once, by what it is. It is a variable of the package
+// cache holds what is made once, by what it is. It is a variable of the package
 // because all worlds of a test binary have the same keys, and under the race
 // detector a curve's arithmetic takes most of the time of a small world.
-var made sync.Map
+var cache sync.Map
 
-// once returns what make returned when it was first asked for; it is shared.
-func once[T any](what string, create func() T) T {
-	v, _ := made.LoadOrStore(what, sync.OnceValue(create))
+// cached returns what make returned when it was first asked for; it is shared.
+func cached[T any](what string, create func() T) T {
+	v, _ := cache.LoadOrStore(what, sync.OnceValue(create))
 	value, _ := v.(func() T) // nil, which panics, if a name stands for two types
 	return value()
 }
@@ -35,7 +35,7 @@ func once[T any](what string, create func() T) T {
 // Ed25519 returns the private key that follows from a word. It is shared: whoever
 // wants to change it clones it.
 func Ed25519(what string) ed25519.PrivateKey {
-	return once("ed25519 "+what, func() ed25519.PrivateKey { return ed25519.NewKeyFromSeed(seed(what)) })
+	return cached("ed25519 "+what, func() ed25519.PrivateKey { return ed25519.NewKeyFromSeed(deriveSeed(what)) })
 }
 
 // Ed25519Key returns a party's Ed25519 key: of an admin, a publisher, a
@@ -62,8 +62,8 @@ func WitnessKey(tb testing.TB, name string) attest.SigningKey {
 // MLDSA44WitnessKey returns a witness's key of type ML-DSA-44.
 func MLDSA44WitnessKey(tb testing.TB, name string) attest.SigningKey {
 	tb.Helper()
-	return once("ml-dsa-44 witness "+name, func() attest.SigningKey {
-		private, err := mldsa.NewPrivateKey(mldsa.MLDSA44(), seed("ml-dsa-44 witness "+name))
+	return cached("ml-dsa-44 witness "+name, func() attest.SigningKey {
+		private, err := mldsa.NewPrivateKey(mldsa.MLDSA44(), deriveSeed("ml-dsa-44 witness "+name))
 		if err != nil {
 			tb.Fatal(err)
 		}
@@ -78,8 +78,8 @@ func MLDSA44WitnessKey(tb testing.TB, name string) attest.SigningKey {
 // P256Key returns a party's ECDSA P-256 key: of a coordinator or a signer.
 func P256Key(tb testing.TB, role, name string) attest.SigningKey {
 	tb.Helper()
-	private := once("p256 "+role+" "+name, func() *ecdsa.PrivateKey {
-		private, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), seed(role+" "+name))
+	private := cached("p256 "+role+" "+name, func() *ecdsa.PrivateKey {
+		private, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), deriveSeed(role+" "+name))
 		if err != nil {
 			tb.Fatal(err)
 		}

@@ -12,10 +12,10 @@ import (
 // ApprovedAgeds is [Ageds] for the evidence of an approved file.
 func ApprovedAgeds(tb testing.TB) []Aged {
 	tb.Helper()
-	return once("approved aged", func() []Aged {
-		p := newPast(tb, Options{Approvals: true}, replace(approverKeys(0, 1)))
+	return cached("approved aged", func() []Aged {
+		p := newPast(tb, Options{Approvals: true}, replaceKeys(approverKeys(0, 1)))
 		p.forge(tb)
-		forged := p.aged("forged after the end", p.prove(tb, 1), p.exported()).refused(evidence.ErrEnded, "policy 2 replaced policy 1 at entry 3")
+		forged := p.aged("forged after the end", p.prove(tb, 1), p.trustWithHistory()).refused(evidence.ErrEnded, "policy 2 replaced policy 1 at entry 3")
 		return append(agedByChanges(tb, approvedChanges()), forged, lateWithoutAWitness(tb))
 	})
 }
@@ -33,21 +33,21 @@ func approverKeys(places ...int) replacement {
 	}
 }
 
-func approvedChanges() []change {
+func approvedChanges() []policyChange {
 	const few = "too few approvers"
-	all := []change{
+	all := []policyChange{
 		{name: "dates", step: nextYear},
 		{name: "a spare approver stolen before", step: steal(approverKeys(2), 0)},
-		{name: "an approver's key", step: replace(approverKeys(0)), proof: few},
-		{name: "the admins instead", step: rules(func(_ *policy.Policy, s *policy.Suite) {
+		{name: "an approver's key", step: replaceKeys(approverKeys(0)), needsProof: few},
+		{name: "the admins instead", step: editRules(func(_ *policy.Policy, s *policy.Suite) {
 			s.Approvals[0] = policy.ApprovalRule{Kind: attest.ApprovedFile}
-		}), proof: few},
-		{name: "a higher threshold", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Approvals[0].Threshold = 3 }), proof: few},
-		{name: "only tags", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Approvals = s.Approvals[1:] }), proof: "rule"},
-		{name: "the certificate", step: edit(replaceCertificates), proof: "certificate"},
-		{name: "the signer's key", step: replace(signerKey), proof: "key of signer"},
-		{name: "two witnesses", step: replace(witnessKeys(2)), proof: "not cosigned by enough"},
-		{name: "an approver stolen afterwards", step: steal(approverKeys(1), decidedAt+1), proof: few},
+		}), needsProof: few},
+		{name: "a higher threshold", step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.Approvals[0].Threshold = 3 }), needsProof: few},
+		{name: "only tags", step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.Approvals = s.Approvals[1:] }), needsProof: "rule"},
+		{name: "the certificate", step: edit(replaceCertificates), needsProof: "certificate"},
+		{name: "the signer's key", step: replaceKeys(signerKey), needsProof: "key of signer"},
+		{name: "two witnesses", step: replaceKeys(witnessKeys(2)), needsProof: "not cosigned by enough"},
+		{name: "an approver stolen afterwards", step: steal(approverKeys(1), decidedAt+1), needsProof: few},
 		{name: "an approver stolen before", step: steal(approverKeys(1), decidedAt), stolen: few},
 		{name: "the signer stolen before", step: steal(signerKey, decidedAt), stolen: "its signer"},
 	}
@@ -64,6 +64,6 @@ func lateWithoutAWitness(tb testing.TB) Aged {
 	x := p.NewApprovedFile()
 	p.Log.Now = x.Approval.Until - 2 // the third witness cosigns two seconds later
 	p.approved = x.Sign(tb).Bundle(tb)
-	p.then(tb, steal(witnessKeys(1), 0))
-	return p.aged("seen in time only by a stolen witness", nil, p.exported()).refused(evidence.ErrStolen, "witnesses saw")
+	p.applySteps(tb, steal(witnessKeys(1), 0))
+	return p.aged("seen in time only by a stolen witness", nil, p.trustWithHistory()).refused(evidence.ErrStolen, "witnesses saw")
 }

@@ -13,7 +13,7 @@ import (
 // nextYear changes only dates, to some after the policy has expired.
 func nextYear(tb testing.TB, w *World) {
 	tb.Helper()
-	rules(func(p *policy.Policy, _ *policy.Suite) {
+	editRules(func(p *policy.Policy, _ *policy.Suite) {
 		p.Issued, p.Expires = p.Expires+day, p.Expires+300*day
 		for i := range p.Rebuilders {
 			p.Rebuilders[i].ValidFrom, p.Rebuilders[i].ValidUntil = p.Issued, p.Expires
@@ -74,7 +74,7 @@ func witnessKeys(n int) replacement {
 	}
 }
 
-func replace(r replacement) step {
+func replaceKeys(r replacement) step {
 	return edit(func(tb testing.TB, w *World, p *policy.Policy) { r(tb, w, p) })
 }
 
@@ -100,60 +100,60 @@ func addRebuilder(tb testing.TB, _ *World, p *policy.Policy) {
 	s.Threshold, s.Settle = 3, hour
 }
 
-// change is one of policy, and what it means for earlier evidence.
-type change struct {
-	name   string
-	world  Options
-	step   step
-	proof  string // why a proof is needed, if one is
-	stolen string // why the evidence is refused, if it is
+// policyChange is one of policy, and what it means for earlier evidence.
+type policyChange struct {
+	name       string
+	world      Options
+	step       step
+	needsProof string // why a proof is needed, if one is
+	stolen     string // why the evidence is refused, if it is
 
 	insecure, unwitnessed bool
 }
 
-func releaseChanges() []change {
+func releaseChanges() []policyChange {
 	two := Options{Votes: func(tb testing.TB, r *Release) []*attest.Envelope {
 		return []*attest.Envelope{r.Vote(tb, r.World.Rebuilders[0], r.Artifacts), r.Vote(tb, r.World.Rebuilders[1], r.Artifacts)}
 	}}
-	dissent := Options{Change: tolerant, Votes: func(tb testing.TB, r *Release) []*attest.Envelope {
-		return append(two.Votes(tb, r), changed(tb, r, r.World.Rebuilders[2]))
+	dissent := Options{Change: allowOneDissent, Votes: func(tb testing.TB, r *Release) []*attest.Envelope {
+		return append(two.Votes(tb, r), dissentingVote(tb, r, r.World.Rebuilders[2]))
 	}}
 	const few = "too few operators agree"
-	return []change{
+	return []policyChange{
 		{name: "dates", step: nextYear},
 		{name: "a rebuilder added", step: edit(addRebuilder)},
-		{name: "a shorter deadline", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Deadline, s.Retries = 60, 0 })},
-		{name: "a spare rebuilder's key", step: replace(rebuilderKeys(1))},
-		{name: "a spare witness", step: replace(witnessKeys(1))},
-		{name: "no longer insecure", insecure: true, world: Options{Change: func(p *policy.Policy) { p.Insecure = true }}, step: rules(func(p *policy.Policy, _ *policy.Suite) {
+		{name: "a shorter deadline", step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.Deadline, s.Retries = 60, 0 })},
+		{name: "a spare rebuilder's key", step: replaceKeys(rebuilderKeys(1))},
+		{name: "a spare witness", step: replaceKeys(witnessKeys(1))},
+		{name: "no longer insecure", insecure: true, world: Options{Change: func(p *policy.Policy) { p.Insecure = true }}, step: editRules(func(p *policy.Policy, _ *policy.Suite) {
 			p.Insecure = false
 		})},
-		{name: "confirmed builds, and all files were claimed", step: rules(func(p *policy.Policy, _ *policy.Suite) { requireConfirmedBuilds(p) })},
-		{name: "confirmed builds, and a file was not claimed", world: Options{Claimed: 1}, step: rules(func(p *policy.Policy, _ *policy.Suite) { requireConfirmedBuilds(p) }), proof: few},
-		{name: "the publisher's key", step: replace(publisherKey), proof: "key of publisher"},
-		{name: "the coordinator's key", step: replace(coordinatorKey), proof: "key of coordinator"},
-		{name: "the signer's key", step: replace(signerKey), proof: "key of signer"},
-		{name: "the log", step: replace(logKey), proof: "the log has another key"},
-		{name: "two rebuilders' keys", step: replace(rebuilderKeys(2)), proof: few},
-		{name: "two witnesses", step: replace(witnessKeys(2)), proof: "not cosigned by enough"},
-		{name: "the first witnesses", unwitnessed: true, world: Options{Change: func(p *policy.Policy) { p.Witnesses = policy.Witnesses{} }}, step: replace(witnessKeys(3)), proof: "not cosigned by enough"},
-		{name: "the certificate", step: edit(replaceCertificates), proof: "certificate"},
-		{name: "a higher threshold", world: two, step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Threshold = 3 }), proof: few},
-		{name: "less dissent", world: dissent, step: rules(func(_ *policy.Policy, s *policy.Suite) { s.MaxDissent = 0 }), proof: "dissent"},
-		{name: "two operators merged", world: two, step: rules(func(p *policy.Policy, _ *policy.Suite) { p.Rebuilders[1].Operator = p.Rebuilders[0].Operator }), proof: few},
-		{name: "a key's validity cut short", world: two, step: rules(func(p *policy.Policy, _ *policy.Suite) { p.Rebuilders[0].ValidUntil = Opened }), proof: few},
-		{name: "derived values allowed", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.RPMHeaders = true })},
-		{name: "the certificate for Secure Boot", world: Options{Derived: true}, proof: "certificate", step: edit(func(tb testing.TB, _ *World, p *policy.Policy) {
+		{name: "confirmed builds, and all files were claimed", step: editRules(func(p *policy.Policy, _ *policy.Suite) { requireConfirmedBuilds(p) })},
+		{name: "confirmed builds, and a file was not claimed", world: Options{Claimed: 1}, step: editRules(func(p *policy.Policy, _ *policy.Suite) { requireConfirmedBuilds(p) }), needsProof: few},
+		{name: "the publisher's key", step: replaceKeys(publisherKey), needsProof: "key of publisher"},
+		{name: "the coordinator's key", step: replaceKeys(coordinatorKey), needsProof: "key of coordinator"},
+		{name: "the signer's key", step: replaceKeys(signerKey), needsProof: "key of signer"},
+		{name: "the log", step: replaceKeys(logKey), needsProof: "the log has another key"},
+		{name: "two rebuilders' keys", step: replaceKeys(rebuilderKeys(2)), needsProof: few},
+		{name: "two witnesses", step: replaceKeys(witnessKeys(2)), needsProof: "not cosigned by enough"},
+		{name: "the first witnesses", unwitnessed: true, world: Options{Change: func(p *policy.Policy) { p.Witnesses = policy.Witnesses{} }}, step: replaceKeys(witnessKeys(3)), needsProof: "not cosigned by enough"},
+		{name: "the certificate", step: edit(replaceCertificates), needsProof: "certificate"},
+		{name: "a higher threshold", world: two, step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.Threshold = 3 }), needsProof: few},
+		{name: "less dissent", world: dissent, step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.MaxDissent = 0 }), needsProof: "dissent"},
+		{name: "two operators merged", world: two, step: editRules(func(p *policy.Policy, _ *policy.Suite) { p.Rebuilders[1].Operator = p.Rebuilders[0].Operator }), needsProof: few},
+		{name: "a key's validity cut short", world: two, step: editRules(func(p *policy.Policy, _ *policy.Suite) { p.Rebuilders[0].ValidUntil = Opened }), needsProof: few},
+		{name: "derived values allowed", step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.RPMHeaders = true })},
+		{name: "the certificate for Secure Boot", world: Options{Derived: true}, needsProof: "certificate", step: edit(func(tb testing.TB, _ *World, p *policy.Policy) {
 			next, _ := SecureBoot(tb, 1)
 			p.Suites[0].SecureBoot = []string{next.Fingerprint()}
 		})},
-		{name: "other kinds", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Kinds = []string{"rpm"} }), proof: "kind"},
-		{name: "other sources", step: rules(func(p *policy.Policy, _ *policy.Suite) { p.Publishers[0].Sources = []string{"other"} }), proof: "may not request"},
+		{name: "other kinds", step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.Kinds = []string{"rpm"} }), needsProof: "kind"},
+		{name: "other sources", step: editRules(func(p *policy.Policy, _ *policy.Suite) { p.Publishers[0].Sources = []string{"other"} }), needsProof: "may not request"},
 		{name: "a spare rebuilder stolen before", step: steal(rebuilderKeys(1), decidedAt)},
 		{name: "a spare witness stolen before", step: steal(witnessKeys(1), 0)},
-		{name: "two rebuilders stolen afterwards", step: steal(rebuilderKeys(2), decidedAt+1), proof: few},
-		{name: "the signer stolen afterwards", step: steal(signerKey, decidedAt+1), proof: "key of signer"},
-		{name: "the log stolen afterwards", step: steal(logKey, decidedAt+1), proof: "the log has another key"},
+		{name: "two rebuilders stolen afterwards", step: steal(rebuilderKeys(2), decidedAt+1), needsProof: few},
+		{name: "the signer stolen afterwards", step: steal(signerKey, decidedAt+1), needsProof: "key of signer"},
+		{name: "the log stolen afterwards", step: steal(logKey, decidedAt+1), needsProof: "the log has another key"},
 		{name: "two rebuilders stolen before", step: steal(rebuilderKeys(2), decidedAt), stolen: few},
 		{name: "two witnesses stolen before", step: steal(witnessKeys(2), decidedAt), stolen: "too few witnesses"},
 		{name: "the publisher stolen before", step: steal(publisherKey, decidedAt), stolen: "its publisher"},
@@ -163,29 +163,29 @@ func releaseChanges() []change {
 	}
 }
 
-func indexChanges() []change {
-	all := []change{
+func indexChanges() []policyChange {
+	all := []policyChange{
 		{name: "dates", step: nextYear},
 		{name: "all rebuilders stolen before", step: steal(rebuilderKeys(3), 0)},
-		{name: "the signer's key", step: replace(signerKey), proof: "key of signer"},
-		{name: "two witnesses", step: replace(witnessKeys(2)), proof: "not cosigned by enough"},
-		{name: "the certificate", step: edit(replaceCertificates), proof: "no longer signs"},
-		{name: "a stricter rule", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].Rule = attest.IndexAll }), proof: "other rules"},
-		{name: "relations switched on", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].Relations = true }), proof: "other rules"},
+		{name: "the signer's key", step: replaceKeys(signerKey), needsProof: "key of signer"},
+		{name: "two witnesses", step: replaceKeys(witnessKeys(2)), needsProof: "not cosigned by enough"},
+		{name: "the certificate", step: edit(replaceCertificates), needsProof: "no longer signs"},
+		{name: "a stricter rule", step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].Rule = attest.IndexAll }), needsProof: "other rules"},
+		{name: "relations switched on", step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].Relations = true }), needsProof: "other rules"},
 		{
 			name: "relations switched off", world: Options{Change: func(p *policy.Policy) { p.Suites[0].Indexes[0].Relations = true }},
-			step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].Relations = false }),
+			step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].Relations = false }),
 		},
-		{name: "keep_exempted switched on", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].KeepExempted = true })},
+		{name: "keep_exempted switched on", step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].KeepExempted = true })},
 		{
 			name: "keep_exempted switched off", world: Options{Change: func(p *policy.Policy) { p.Suites[0].Indexes[0].KeepExempted = true }},
-			step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].KeepExempted = false }), proof: "other rules",
+			step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].KeepExempted = false }), needsProof: "other rules",
 		},
 		{
 			name: "exempt_names switched off", world: Options{Change: func(p *policy.Policy) { p.Suites[0].Indexes[0].ExemptNames = true }},
-			step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].ExemptNames = false }), proof: "other rules",
+			step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].ExemptNames = false }), needsProof: "other rules",
 		},
-		{name: "a shorter validity", step: rules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].Validity = day }), proof: "the policy allows"},
+		{name: "a shorter validity", step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.Indexes[0].Validity = day }), needsProof: "the policy allows"},
 		{name: "the publisher stolen before", step: steal(publisherKey, decidedAt), stolen: "its publisher"},
 	}
 	for i := range all {
@@ -195,17 +195,17 @@ func indexChanges() []change {
 }
 
 // agedByChanges has for each change the evidence as it is, and where that matters with a proof.
-func agedByChanges(tb testing.TB, changes []change) (all []Aged) {
+func agedByChanges(tb testing.TB, changes []policyChange) (all []Aged) {
 	tb.Helper()
 	for _, c := range changes {
 		p := newPast(tb, c.world, c.step)
-		plain, proven := p.aged(c.name, nil, p.exported()), p.aged(c.name+", with a proof", p.prove(tb, 1), p.bare())
+		plain, proven := p.aged(c.name, nil, p.trustWithHistory()), p.aged(c.name+", with a proof", p.prove(tb, 1), p.bareTrust())
 		plain.Insecure, proven.Unwitnessed = c.insecure, c.unwitnessed
 		switch {
 		case c.stolen != "":
 			all = append(all, plain.refused(evidence.ErrStolen, c.stolen), proven.refused(evidence.ErrStolen, c.stolen))
-		case c.proof != "":
-			all = append(all, plain.refused(evidence.ErrNeedsProof, c.proof), proven)
+		case c.needsProof != "":
+			all = append(all, plain.refused(evidence.ErrNeedsProof, c.needsProof), proven)
 		default:
 			all = append(all, plain)
 		}

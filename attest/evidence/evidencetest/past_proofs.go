@@ -14,7 +14,7 @@ func agedProofs(tb testing.TB) (all []Aged) {
 	tb.Helper()
 	const stale = "proof is not signed by the log key and the witnesses"
 	for _, o := range []Options{{}, {Index: policy.IndexPacman}} {
-		p := newPast(tb, o, replace(signerKey))
+		p := newPast(tb, o, replaceKeys(signerKey))
 		genuine := p.prove(tb, 1)
 		p.forge(tb)
 		p.applySteps(tb, nextYear)
@@ -26,7 +26,7 @@ func agedProofs(tb testing.TB) (all []Aged) {
 
 	// In a log of the thief's own, the decision comes before the end.
 	for name, r := range map[string]replacement{"witnesses": witnessKeys(2), "log": logKey} {
-		p, fork := newPast(tb, Options{}, replace(r)), newPast(tb, Options{})
+		p, fork := newPast(tb, Options{}, replaceKeys(r)), newPast(tb, Options{})
 		fork.forge(tb)
 		fork.Use(tb, p.Envelope)
 		fork.record(tb, fork.Coordinator)
@@ -54,7 +54,7 @@ func agedProofs(tb testing.TB) (all []Aged) {
 
 func damagedProofs(tb testing.TB) (all []Aged) {
 	tb.Helper()
-	p := newPast(tb, Options{}, replace(signerKey))
+	p := newPast(tb, Options{}, replaceKeys(signerKey))
 	early := p.prove(tb, 1)
 	mallory := P256Key(tb, "mallory", "coordinator")
 	foreign := p.Log.Record(tb, attest.RecordPolicy, mallory, p.Envelope)
@@ -103,9 +103,9 @@ func agedChains(tb testing.TB) []Aged {
 		p.aged("policies between are missing", nil, p.bareTrust()).refused(evidence.ErrNeedsProof, "has the policy before policy 1004"),
 		p.aged("policies between are in the proof", p.prove(tb, 1), p.bareTrust()))
 
-	p = newPast(tb, Options{}, replace(signerKey))
+	p = newPast(tb, Options{}, replaceKeys(signerKey))
 	first, between, earlier := evidence.Trust{Policy: p.policies[0]}, p.bareTrust(), p.prove(tb, 1)
-	p.applySteps(tb, replace(witnessKeys(3)), replace(logKey))
+	p.applySteps(tb, replaceKeys(witnessKeys(3)), replaceKeys(logKey))
 	newer, both := p.prove(tb, 1), p.prove(tb, 1)
 	both.Inclusions = slices.Concat(newer.Inclusions, earlier.Inclusions)
 	own := p.trustWithHistory()
@@ -136,10 +136,10 @@ func agedChains(tb testing.TB) []Aged {
 func agedReuse(tb testing.TB) []Aged {
 	tb.Helper()
 	w := New(tb, Options{Witnesses: 3, Artifacts: 1})
-	p := &pastWorld{World: w, bundle: reusedAfter(replace(witnessKeys(2)))(tb, w)}
+	p := &pastWorld{World: w, bundle: reusedAfter(replaceKeys(witnessKeys(2)))(tb, w)}
 	p.record(tb, w.Coordinator)
 	p.applySteps(tb, nextYear)
 	renewed := p.aged("reused signatures, then a renewal", nil, p.bareTrust())
-	p.applySteps(tb, steal(signerKey, p.entry()+1), replace(logKey))
+	p.applySteps(tb, steal(signerKey, p.entry()+1), replaceKeys(logKey))
 	return []Aged{renewed, p.aged("reused signatures, then other keys", p.prove(tb, 1), p.bareTrust())}
 }

@@ -37,7 +37,7 @@ func (s Spoil) Make(tb testing.TB) (sound, spoiled *evidence.Bundle, trust evide
 		sound, spoiled *evidence.Bundle
 		trust          evidence.Trust
 	}
-	m := once("spoil "+s.Name, func() result {
+	m := cached("spoil "+s.Name, func() result {
 		r := New(tb, s.World).Release(tb, 1)
 		trust := evidence.Trust{Policy: r.World.Envelope}
 		var sound *evidence.Bundle
@@ -49,15 +49,15 @@ func (s Spoil) Make(tb testing.TB) (sound, spoiled *evidence.Bundle, trust evide
 		if s.Trust != nil {
 			trust = s.Trust(tb, r.World)
 		}
-		spoiled := again(tb, sound)
+		spoiled := cloneBundle(tb, sound)
 		s.Spoil(tb, r, spoiled)
 		return result{sound, spoiled, trust}
 	})
 	return m.sound, m.spoiled, m.trust
 }
 
-// again reads a bundle from its bytes, and so shares nothing with it.
-func again(tb testing.TB, b *evidence.Bundle) *evidence.Bundle {
+// cloneBundle reads a bundle from its bytes, and so shares nothing with it.
+func cloneBundle(tb testing.TB, b *evidence.Bundle) *evidence.Bundle {
 	tb.Helper()
 	data, err := b.Encode()
 	if err != nil {
@@ -102,8 +102,8 @@ func reopen(tb testing.TB, r *Release, b *evidence.Bundle, key attest.SigningKey
 	b.OpeningProof = string(r.World.Log.Prove(tb, index).MarshalTLogProof())
 }
 
-// with returns a copy of an envelope with other bytes in the payload.
-func with(tb testing.TB, e *attest.Envelope, from, to string) *attest.Envelope {
+// replaceInPayload returns a copy of an envelope with other bytes in the payload.
+func replaceInPayload(tb testing.TB, e *attest.Envelope, from, to string) *attest.Envelope {
 	tb.Helper()
 	changed := *e
 	changed.Payload = []byte(strings.Replace(string(e.Payload), from, to, 1))
@@ -113,7 +113,7 @@ func with(tb testing.TB, e *attest.Envelope, from, to string) *attest.Envelope {
 	return &changed
 }
 
-func otherLog(tb testing.TB) *Log {
+func newForeignLog(tb testing.TB) *Log {
 	tb.Helper()
 	return &Log{Key: Ed25519Key(tb, "another log", Origin)}
 }

@@ -26,13 +26,13 @@ func spoiledLog() []Spoil {
 			reopen(tb, r, b, r.World.Coordinator, func(o *attest.Opening) { o.Attempt = 2 })
 		}},
 		{Name: "opening not in the log", Step: "opening in the log", Why: "not at index 0", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
-			log := otherLog(tb)
+			log := newForeignLog(tb)
 			log.Key = r.World.Log.Key
 			log.Append(tb, r.Decision, r.World.Signer.VerifierKey)
 			b.OpeningProof = string(log.Prove(tb, 0).MarshalTLogProof())
 		}},
 		{Name: "opening under another log's checkpoint", Step: "opening in the log", Why: "signature does not verify", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
-			log := otherLog(tb)
+			log := newForeignLog(tb)
 			log.Append(tb, r.Opening, r.World.Coordinator.VerifierKey)
 			b.OpeningProof = string(log.Prove(tb, 0).MarshalTLogProof())
 		}},
@@ -110,7 +110,7 @@ func spoiledLog() []Spoil {
 			}
 		}},
 		{Name: "wrong checkpoint key", Step: "decision in the log", Why: "signature does not verify", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
-			log := otherLog(tb)
+			log := newForeignLog(tb)
 			log.Append(tb, r.Decision, r.World.Signer.VerifierKey)
 			var err error
 			if b.Decision, err = evidence.NewSigstore(r.Decision, r.World.Signer.VerifierKey, log.Key.VerifierKey, log.Prove(tb, 0)); err != nil {
