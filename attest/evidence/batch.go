@@ -55,8 +55,8 @@ func (b *Batch) parseCertificate(raw []byte) (*openpgp.Certificate, error) {
 }
 
 // hasInOrder reports whether policies are well-formed, in ascending order and all in chain
-// already. [path.extendChain] would then neither refuse them nor add any, so it can be
-// skipped.
+// already. [policyPath.extendChain] would then neither refuse them nor add any, so it can
+// be skipped.
 func hasInOrder(chain *policy.Chain, policies []*attest.Envelope) bool {
 	var before uint64
 	for _, e := range policies {

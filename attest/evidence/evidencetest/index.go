@@ -25,34 +25,36 @@ func (w *World) addIndex(tb testing.TB) {
 	s.Certificates = append(s.Certificates, policy.Certificate{Fingerprint: w.Certify(tb, IndexName).Fingerprint(), Index: IndexName, Use: policy.UseIndex})
 }
 
-// NextHolder is the holder of the second certificate in a world in which [AddNext] has changed the policy.
+// NextHolder is the holder of the second index certificate, which [AddNext] adds.
 const NextHolder = "next"
 
-// AddNext gives the index of a world a second certificate. It is for [Options].Change.
+// AddNext returns a function for [Options].Change that gives the world's index a second
+// certificate.
 func AddNext(tb testing.TB) func(*policy.Policy) {
 	tb.Helper()
 	next := policy.Certificate{Fingerprint: Certify(tb, NextHolder).Fingerprint(), Index: IndexName, Use: policy.UseIndex}
 	return func(p *policy.Policy) { p.Suites[0].Certificates = append(p.Suites[0].Certificates, next) }
 }
 
-// Index is a repository index that was signed, with everything that was said about
-// it. Change a part, and Sign makes all that follows from it.
+// Index is a fixture for a signed repository index, with all statements about it. A test
+// may change its fields before it calls Sign, which derives the rest.
 type Index struct {
 	World   *World
 	Content []byte
 
 	Publisher, Signer attest.SigningKey
-	Holder            string // of the certificate
+	Holder            string // holder of the signing certificate
 	SecondHolder      string // empty if only one certificate signs
 	Request           attest.IndexRequest
-	Decision          attest.IndexDecision // its request follows, unless it is set
+	Decision          attest.IndexDecision // Sign fills in Request if it is unset
 
 	SealedRequest, SealedDecision *attest.Envelope
-	LogIndex                      int64 // of the decision
+	LogIndex                      int64 // number of the decision's log entry
 	Signatures, SecondSignatures  []evidence.IndexSignature
 }
 
-// NewIndex returns the world's index, requested and decided about, but not signed yet.
+// NewIndex returns an unsigned request and decision for the world's index. Call
+// [Index.Sign] to complete it.
 func (w *World) NewIndex() *Index {
 	content := []byte("a database of packages\n")
 	decided := w.at(Opened) + 200
@@ -77,7 +79,8 @@ func (w *World) NewIndex() *Index {
 	return x
 }
 
-// Sign seals request and decision, logs the decision, and signs the index on it.
+// Sign seals the request and the decision, logs the decision, and makes the OpenPGP
+// signatures. It returns x.
 func (x *Index) Sign(tb testing.TB) *Index {
 	tb.Helper()
 	x.SealedRequest = seal(tb, x.Publisher, x.Request)
@@ -118,7 +121,7 @@ func (x *Index) signedBy(tb testing.TB, holder string) (signatures []evidence.In
 	return signatures
 }
 
-// Parts returns what the bundle of the index is built of.
+// Parts returns the inputs for [evidence.BuildIndex].
 func (x *Index) Parts(tb testing.TB) evidence.IndexParts {
 	tb.Helper()
 	p := evidence.IndexParts{
@@ -131,7 +134,7 @@ func (x *Index) Parts(tb testing.TB) evidence.IndexParts {
 	return p
 }
 
-// Bundle returns the bundle as it is, valid or not.
+// Bundle assembles the evidence without verifying it, so it may be invalid.
 func (x *Index) Bundle(tb testing.TB) *evidence.IndexBundle {
 	tb.Helper()
 	p := x.Parts(tb)
@@ -149,7 +152,7 @@ func (x *Index) Bundle(tb testing.TB) *evidence.IndexBundle {
 	return b
 }
 
-// Made logs that the index was signed, once for each certificate.
+// Made appends an [attest.IndexSigned] statement to the log for each certificate.
 func (x *Index) Made(tb testing.TB) {
 	tb.Helper()
 	x.madeBy(tb, x.Holder, x.Signatures)

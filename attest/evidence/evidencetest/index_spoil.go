@@ -9,18 +9,18 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// IndexSpoil is evidence about a repository index in which one thing is wrong.
+// IndexSpoil is a test case for evidence of a repository index with exactly one defect.
 type IndexSpoil struct {
 	Name  string
-	World Options // it takes place in; by default with an index for apt
-	// Before changes what is sealed, logged and signed then.
+	World Options // options of the world; the index format defaults to apt
+	// Before, if set, modifies the index before it is sealed, logged and signed.
 	Before func(tb testing.TB, x *Index)
-	// After changes the bundle.
+	// After, if set, modifies the finished bundle.
 	After func(tb testing.TB, x *Index, b *evidence.IndexBundle)
-	Step  string // of the verification that must refuse it
-	Why   string // in the error
+	Step  string // name of the verification step that must fail
+	Why   string // text that the error must contain
 
-	holders [2]string // if set, the policy has two certificates for the index, and these sign
+	holders [2]string // if set, the policy has two index certificates, and these holders sign
 }
 
 // Make returns the spoiled bundle and the trust that it is verified with.
@@ -51,12 +51,12 @@ func withIndexRule(rule attest.IndexRule) Options {
 	return Options{Change: func(p *policy.Policy) { p.Suites[0].Indexes[0].Rule = rule }}
 }
 
-// changeDecision returns a change of the decision alone.
+// changeDecision returns a Before function that modifies only the decision.
 func changeDecision(change func(d *attest.IndexDecision)) func(testing.TB, *Index) {
 	return func(_ testing.TB, x *Index) { change(&x.Decision) }
 }
 
-// IndexSpoils returns everything that a verifier must refuse, whoever wrote it.
+// IndexSpoils returns the test cases that every implementation of the verifier must refuse.
 func IndexSpoils() []IndexSpoil {
 	week := Options{Change: func(p *policy.Policy) { p.Suites[0].Indexes[0].Validity = 7 * day }}
 	both := [2]string{IndexName, NextHolder}

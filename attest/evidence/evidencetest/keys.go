@@ -20,26 +20,27 @@ func deriveSeed(what string) []byte {
 	return sum[:]
 }
 
-// cache holds what is made once, by what it is. It is a variable of the package
-// because all worlds of a test binary have the same keys, and under the race
-// detector a curve's arithmetic takes most of the time of a small world.
+// cache holds the results of [cached], by key. It is global because all worlds of a test
+// binary have the same keys, and under the race detector the curve arithmetic would take
+// most of the time of a small world.
 var cache sync.Map
 
-// cached returns what make returned when it was first asked for; it is shared.
+// cached calls create on the first use of the key what, and returns that same, shared
+// result on every call.
 func cached[T any](what string, create func() T) T {
 	v, _ := cache.LoadOrStore(what, sync.OnceValue(create))
-	value, _ := v.(func() T) // nil, which panics, if a name stands for two types
+	value, _ := v.(func() T) // nil, which panics below, if the key was used with another type
 	return value()
 }
 
-// Ed25519 returns the private key that follows from a word. It is shared: whoever
-// wants to change it clones it.
+// Ed25519 returns the private key that is derived from the string what. The key is shared,
+// so clone it before modifying it.
 func Ed25519(what string) ed25519.PrivateKey {
 	return cached("ed25519 "+what, func() ed25519.PrivateKey { return ed25519.NewKeyFromSeed(deriveSeed(what)) })
 }
 
-// Ed25519Key returns a party's Ed25519 key: of an admin, a publisher, a
-// rebuilder or, named by its origin, a log.
+// Ed25519Key returns the Ed25519 key that is derived from role and name. It is for an
+// admin, a publisher, a rebuilder, or a log, whose name is its origin.
 func Ed25519Key(tb testing.TB, role, name string) attest.SigningKey {
 	tb.Helper()
 	k, err := attest.NewSigningKey(name, Ed25519(role+" "+name))
@@ -75,7 +76,8 @@ func MLDSA44WitnessKey(tb testing.TB, name string) attest.SigningKey {
 	})
 }
 
-// P256Key returns a party's ECDSA P-256 key: of a coordinator or a signer.
+// P256Key returns the ECDSA P-256 key that is derived from role and name. It is for a
+// coordinator or a signer.
 func P256Key(tb testing.TB, role, name string) attest.SigningKey {
 	tb.Helper()
 	private := cached("p256 "+role+" "+name, func() *ecdsa.PrivateKey {
@@ -92,7 +94,8 @@ func P256Key(tb testing.TB, role, name string) attest.SigningKey {
 	return k
 }
 
-// NATSUser returns the public user nkey of a party whose seed nobody needs.
+// NATSUser returns a valid public NATS user nkey that is derived from the string what. Use
+// it for parties that never connect to the bus.
 func NATSUser(what string) string {
 	const user, polynomial = 20 << 3, 0x1021
 	raw := append([]byte{user}, Ed25519("nats " + what)[32:]...)

@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// LaterPolicy returns what admins sign who have a later program: a policy with a
-// member that no reader of today knows, of a format that may be later, too.
+// LaterPolicy returns the payload of p as a future version of reprosign might write it:
+// with an unknown member, and with the given format number if that is above 1.
 func LaterPolicy(tb testing.TB, p policy.Policy, format uint64) []byte {
 	tb.Helper()
 	payload, err := p.Encode()
@@ -32,7 +32,7 @@ func LaterPolicy(tb testing.TB, p policy.Policy, format uint64) []byte {
 	return payload
 }
 
-// SealLater signs such a policy with all admins.
+// SealLater returns the result of [LaterPolicy], signed by all admins.
 func (w *World) SealLater(tb testing.TB, p policy.Policy, format uint64) *attest.Envelope {
 	tb.Helper()
 	e, err := attest.Seal(attest.PolicyType, LaterPolicy(tb, p, format), w.Admins[0])
@@ -50,7 +50,8 @@ func (w *World) SealLater(tb testing.TB, p policy.Policy, format uint64) *attest
 // LaterFormat returns the first format that this program cannot read.
 func LaterFormat() uint64 { return policy.KnownFormat() + 1 }
 
-// LaterAdvice returns what a program says about policy 2 if it has the [LaterFormat].
+// LaterAdvice returns the error text that this program gives for a policy 2 in the
+// [LaterFormat].
 func LaterAdvice() string {
 	return fmt.Sprintf("policy 2 is of format %d, this program reads formats up to %d; install a reprosign that reads policy format %[1]d", LaterFormat(), policy.KnownFormat())
 }

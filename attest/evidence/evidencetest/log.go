@@ -10,22 +10,21 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// Log is an evidence log in memory.
+// Log is an in-memory transparency log.
 type Log struct {
 	Key    attest.SigningKey
 	Leaves [][]byte
 	// Entries are the leaves with their envelopes, as a follower reads them.
 	Entries []translog.Entry
-	// Witnesses cosign every checkpoint, the first one at Now and each other
-	// one a second after the one before.
+	// Witnesses cosign every checkpoint. Witness i does so at the time Now plus i seconds.
 	Witnesses []attest.SigningKey
 	Now       attest.Time
 
 	hashes []tlog.Hash
 }
 
-// Append logs a statement that key has signed, with the envelopes that it
-// names, and returns its index.
+// Append logs the statement e, which key has signed, together with bodies, the envelopes
+// that it refers to. It returns the entry's index.
 func (l *Log) Append(tb testing.TB, e *attest.Envelope, key attest.VerifierKey, bodies ...*attest.Envelope) int64 {
 	tb.Helper()
 	leaf, err := translog.Leaf(e, key)
@@ -35,7 +34,7 @@ func (l *Log) Append(tb testing.TB, e *attest.Envelope, key attest.VerifierKey, 
 	return l.Add(tb, translog.Entry{Leaf: leaf, Envelope: e, Bodies: bodies})
 }
 
-// Record logs envelopes through a coordinator's record of them.
+// Record logs bodies in a record that coordinator signs, and returns the entry's index.
 func (l *Log) Record(tb testing.TB, kind attest.RecordKind, coordinator attest.SigningKey, bodies ...*attest.Envelope) int64 {
 	tb.Helper()
 	r, err := attest.NewRecord(coordinator.Name(), kind, bodies...)
@@ -45,7 +44,7 @@ func (l *Log) Record(tb testing.TB, kind attest.RecordKind, coordinator attest.S
 	return l.Append(tb, seal(tb, coordinator, r), coordinator.VerifierKey, bodies...)
 }
 
-// Add logs any entry at all, at the next index.
+// Add appends e without checking it, and returns its index.
 func (l *Log) Add(tb testing.TB, e translog.Entry) int64 {
 	tb.Helper()
 	index := int64(len(l.Leaves))
@@ -66,7 +65,8 @@ func (l *Log) read(indexes []int64) ([]tlog.Hash, error) {
 	return out, nil
 }
 
-// Checkpoint signs the tree as it is, and has it cosigned.
+// Checkpoint returns a checkpoint of the current tree, signed by the log and cosigned by
+// the witnesses.
 func (l *Log) Checkpoint(tb testing.TB) []byte {
 	tb.Helper()
 	size := int64(len(l.Leaves))
@@ -81,7 +81,8 @@ func (l *Log) Checkpoint(tb testing.TB) []byte {
 	return l.Cosign(tb, signed)
 }
 
-// Cosign returns a checkpoint with the cosignatures of all witnesses behind it.
+// Cosign returns a copy of signed, a checkpoint, with the cosignatures of all witnesses
+// appended.
 func (l *Log) Cosign(tb testing.TB, signed []byte) []byte {
 	tb.Helper()
 	cosigned := bytes.Clone(signed)
@@ -95,7 +96,7 @@ func (l *Log) Cosign(tb testing.TB, signed []byte) []byte {
 	return cosigned
 }
 
-// Prove returns the proof of an entry in the tree as it is.
+// Prove returns the inclusion proof of the entry at index in the current tree.
 func (l *Log) Prove(tb testing.TB, index int64) translog.Proof {
 	tb.Helper()
 	hashes, err := tlog.ProveRecord(int64(len(l.Leaves)), index, tlog.HashReaderFunc(l.read))

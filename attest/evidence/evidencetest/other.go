@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Other is a release that was opened and logged, beside those that went
-// through the whole cycle.
+// Other is a release that was only opened and logged. Unlike a [Release], it has no votes,
+// decision or signatures until a test adds them.
 type Other struct {
 	ID      attest.Digest
 	Request *attest.Envelope
@@ -19,13 +19,13 @@ type Other struct {
 	opening attest.Opening
 }
 
-// Open opens an attempt at releasing a source in a suite.
+// Open opens and logs the given attempt to release source in suite.
 func (w *World) Open(tb testing.TB, suite, source string, attempt int) *Other {
 	tb.Helper()
 	return w.OpenVersion(tb, suite, source, Version, attempt)
 }
 
-// OpenVersion is [World.Open] for another version of the source than [Version].
+// OpenVersion is like [World.Open], but for the given version instead of [Version].
 func (w *World) OpenVersion(tb testing.TB, suite, source, version string, attempt int) *Other {
 	tb.Helper()
 	o := &Other{Request: seal(tb, w.Publisher, attest.Request{
@@ -47,7 +47,8 @@ func (w *World) OpenVersion(tb testing.TB, suite, source, version string, attemp
 	return o
 }
 
-// Decided returns a decision about files of the release. Nobody voted for them.
+// Decided returns an unsigned decision about files for this release. The digests of its
+// votes are fake.
 func (o *Other) Decided(tb testing.TB, w *World, files ...attest.Artifact) attest.Decision {
 	tb.Helper()
 	set := attest.Artifacts(files)
@@ -64,7 +65,8 @@ func (o *Other) Decided(tb testing.TB, w *World, files ...attest.Artifact) attes
 	return d
 }
 
-// Decide logs such a decision and returns it with its index.
+// Decide seals and logs the result of [Other.Decided], and returns its envelope and log
+// index.
 func (o *Other) Decide(tb testing.TB, w *World, files ...attest.Artifact) (*attest.Envelope, int64) {
 	tb.Helper()
 	e := seal(tb, w.Signer, o.Decided(tb, w, files...))
@@ -77,7 +79,7 @@ func (o *Other) Vote(tb testing.TB, key attest.SigningKey, files ...attest.Artif
 	return (&Release{ID: o.ID, opening: o.opening}).Vote(tb, key, files)
 }
 
-// File returns an artifact with some content.
+// File returns an artifact of the kind "deb" with the given name and content.
 func File(tb testing.TB, name, content string) attest.Artifact {
 	tb.Helper()
 	a, _, err := attest.HashArtifact(bytes.NewReader([]byte(content)), name, "deb")
@@ -87,7 +89,7 @@ func File(tb testing.TB, name, content string) attest.Artifact {
 	return a
 }
 
-// Withdraw logs a withdrawal by the first admin.
+// Withdraw logs a withdrawal of release by the first admin, and returns the entry's index.
 func (w *World) Withdraw(tb testing.TB, release attest.Digest) int64 {
 	tb.Helper()
 	e := seal(tb, w.Admins[0], attest.Withdrawal{

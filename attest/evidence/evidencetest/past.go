@@ -9,23 +9,25 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Aged is evidence with a trust file from after its policy ended, and the verdict that every
-// verifier must reach, whoever wrote it.
+// Aged is a test case for evidence that is verified after its policy has ended. It holds
+// the evidence, the trust file, and the verdict that every implementation of the verifier
+// must reach.
 type Aged struct {
 	Name string
-	// Bundle, Index or Approved is the evidence.
+	// Exactly one of Bundle, Index and Approved is set.
 	Bundle   *evidence.Bundle
 	Index    *evidence.IndexBundle
 	Approved *evidence.ApprovedBundle
 	Trust    evidence.Trust
 
-	Refused error  // what the error wraps; nil if the evidence verifies
-	Why     string // in the error
+	Refused error  // error that the result must wrap; nil if the evidence is valid
+	Why     string // text that the error must contain
 
-	Insecure, Unwitnessed bool // what the verdict must say
+	Insecure, Unwitnessed bool // flags that the report must have
 }
 
-// Ageds returns evidence of releases and indexes of all ages. It is shared by all who ask: nobody changes it.
+// Ageds returns the test cases for aged evidence of releases and indexes. The result is
+// shared between callers and must not be modified.
 func Ageds(tb testing.TB) []Aged {
 	tb.Helper()
 	return cached("aged", func() []Aged {
@@ -33,24 +35,26 @@ func Ageds(tb testing.TB) []Aged {
 	})
 }
 
-// decidedAt is the entry of the decision in every past.
+// decidedAt is the log entry of the decision that [newPast] makes.
 const decidedAt = 2
 
-// pastWorld is a world that logs its policies, with evidence from under the first one.
+// pastWorld is a world that logs each of its policies, with evidence that was made under
+// the first policy.
 type pastWorld struct {
 	*World
 
-	first    World // with the keys of that time
+	first    World // copy of the world with the keys of the first policy
 	firstLog Log
 	policies []*attest.Envelope
-	records  []int64 // the entry of each
+	records  []int64 // log entry of each policy
 	bundle   *evidence.Bundle
 	index    *evidence.IndexBundle
 	approved *evidence.ApprovedBundle
 }
 
-// newPast decides about the world's index or approved file if it has one, else about a release.
-// There are three witnesses, unless the policy is changed.
+// newPast builds a world with three witnesses, makes evidence under its first policy, and
+// then applies steps. The evidence is of the approved file or the index if o asks for one,
+// and otherwise of a release.
 func newPast(tb testing.TB, o Options, steps ...step) *pastWorld {
 	tb.Helper()
 	o.Witnesses = 3
@@ -69,7 +73,7 @@ func (p *pastWorld) decide(tb testing.TB, w *World, attempt int) {
 		p.bundle = w.Release(tb, attempt).Bundle(tb)
 		return
 	}
-	w.Open(tb, Suite, Source, attempt) // as a release does, so that all are decided at the same entry
+	w.Open(tb, Suite, Source, attempt) // like a release, so that every decision is at decidedAt
 	if w.Options.Approvals {
 		p.approved = w.NewApprovedFile().Sign(tb).Bundle(tb)
 		return
@@ -77,14 +81,15 @@ func (p *pastWorld) decide(tb testing.TB, w *World, attempt int) {
 	p.index = w.NewIndex().Sign(tb).Bundle(tb)
 }
 
-// record logs the policy in force.
+// record logs the current policy in a record that is signed with the coordinator key by.
 func (p *pastWorld) record(tb testing.TB, by attest.SigningKey) {
 	tb.Helper()
 	p.policies = append(p.policies, p.Envelope)
 	p.records = append(p.records, p.Log.Record(tb, attest.RecordPolicy, by, p.Envelope))
 }
 
-// applySteps puts further policies in force. The coordinator of the one before logs each.
+// applySteps puts further policies in force. Each is logged by the coordinator of the
+// preceding policy.
 func (p *pastWorld) applySteps(tb testing.TB, steps ...step) {
 	tb.Helper()
 	for _, s := range steps {
@@ -94,8 +99,8 @@ func (p *pastWorld) applySteps(tb testing.TB, steps ...step) {
 	}
 }
 
-// forge replaces the evidence by what a thief of all keys of the first policy makes today, who
-// can append to the log too.
+// forge replaces the evidence with a forgery by an attacker who has stolen all keys of the
+// first policy, and can append to the current log.
 func (p *pastWorld) forge(tb testing.TB) {
 	tb.Helper()
 	key, witnesses := p.Log.Key, p.Log.Witnesses
@@ -104,6 +109,7 @@ func (p *pastWorld) forge(tb testing.TB) {
 	p.Log.Key, p.Log.Witnesses = key, witnesses
 }
 
+// entry returns the log entry of the evidence's decision.
 func (p *pastWorld) entry() int64 {
 	switch {
 	case p.index != nil:
@@ -114,8 +120,8 @@ func (p *pastWorld) entry() int64 {
 	return p.bundle.Decision.Material.Entries[0].LogIndex
 }
 
-// prove returns the proof of the evidence under the log as it is, with the entry of the
-// policy at a place in p.policies as the end. The right one is at 1.
+// prove returns a proof for the evidence under the current checkpoint. It presents the
+// entry of p.policies[end] as the end of the first policy, so only an end of 1 is correct.
 func (p *pastWorld) prove(tb testing.TB, end int) *evidence.Proof {
 	tb.Helper()
 	return &evidence.Proof{
@@ -125,15 +131,16 @@ func (p *pastWorld) prove(tb testing.TB, end int) *evidence.Proof {
 	}
 }
 
-// bareTrust is the trust of somebody who has only the policy in force.
+// bareTrust returns a trust with only the current policy.
 func (p *pastWorld) bareTrust() evidence.Trust { return evidence.Trust{Policy: p.Envelope} }
 
-// trustWithHistory is the trust file with all policies.
+// trustWithHistory returns a trust with the current policy and all earlier policies.
 func (p *pastWorld) trustWithHistory() evidence.Trust {
 	return evidence.Trust{Policy: p.Envelope, History: slices.Clone(p.policies[:len(p.policies)-1])}
 }
 
-// aged returns the evidence with a proof, which may be nil, as one that verifies.
+// aged returns a test case that expects the evidence to verify with trust and proof. proof
+// may be nil.
 func (p *pastWorld) aged(name string, proof *evidence.Proof, trust evidence.Trust) Aged {
 	a := Aged{Name: name, Trust: trust}
 	switch {
@@ -150,12 +157,14 @@ func (p *pastWorld) aged(name string, proof *evidence.Proof, trust evidence.Trus
 	return a
 }
 
+// refused returns a copy of a that expects an error which wraps err and contains why.
 func (a Aged) refused(err error, why string) Aged {
 	a.Refused, a.Why = err, why
 	return a
 }
 
-// edit is the step to a policy with a change. It shares nothing with the one before.
+// edit returns a step that puts a successor policy in force. change modifies a deep copy of
+// the current policy.
 func edit(change func(tb testing.TB, w *World, p *policy.Policy)) step {
 	return func(tb testing.TB, w *World) {
 		tb.Helper()
@@ -171,7 +180,8 @@ func edit(change func(tb testing.TB, w *World, p *policy.Policy)) step {
 	}
 }
 
-// editRules is [edit] where no key changes.
+// editRules is like [edit], for changes that replace no key. change also receives the
+// policy's first suite.
 func editRules(change func(p *policy.Policy, s *policy.Suite)) step {
 	return edit(func(_ testing.TB, _ *World, p *policy.Policy) { change(p, &p.Suites[0]) })
 }

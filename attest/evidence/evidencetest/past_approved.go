@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// ApprovedAgeds is [Ageds] for the evidence of an approved file.
+// ApprovedAgeds is like [Ageds], but for the evidence of an approved file.
 func ApprovedAgeds(tb testing.TB) []Aged {
 	tb.Helper()
 	return cached("approved aged", func() []Aged {
@@ -20,7 +20,7 @@ func ApprovedAgeds(tb testing.TB) []Aged {
 	})
 }
 
-// approverKeys replaces the keys of some approvers, by their places.
+// approverKeys returns a replacement for the keys of the approvers at the given indexes.
 func approverKeys(places ...int) replacement {
 	return func(tb testing.TB, w *World, p *policy.Policy) (old []attest.VerifierKey) {
 		w.Approvers = slices.Clone(w.Approvers)
@@ -57,7 +57,8 @@ func approvedChanges() []policyChange {
 	return all
 }
 
-// lateWithoutAWitness is in time only by the word of a witness whose key was stolen.
+// lateWithoutAWitness returns a case in which the decision was seen in time only if the
+// cosignature of a stolen witness key is counted.
 func lateWithoutAWitness(tb testing.TB) Aged {
 	tb.Helper()
 	p := newPast(tb, Options{Approvals: true})

@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// nextYear changes only dates, to some after the policy has expired.
+// nextYear is a step that changes only the policy's dates, to a period after the current
+// policy has expired.
 func nextYear(tb testing.TB, w *World) {
 	tb.Helper()
 	editRules(func(p *policy.Policy, _ *policy.Suite) {
@@ -21,7 +22,7 @@ func nextYear(tb testing.TB, w *World) {
 	})(tb, w)
 }
 
-// replacement gives a role other keys, and returns the old ones.
+// replacement replaces the keys of a role in w and p, and returns the old keys.
 type replacement func(tb testing.TB, w *World, p *policy.Policy) []attest.VerifierKey
 
 func publisherKey(tb testing.TB, w *World, p *policy.Policy) []attest.VerifierKey {
@@ -78,7 +79,8 @@ func replaceKeys(r replacement) step {
 	return edit(func(tb testing.TB, w *World, p *policy.Policy) { r(tb, w, p) })
 }
 
-// steal replaces keys, and declares them stolen since an entry.
+// steal returns a step that replaces keys with r, and declares the old keys stolen from the
+// log entry since.
 func steal(r replacement, since int64) step {
 	return edit(func(tb testing.TB, w *World, p *policy.Policy) {
 		for _, key := range r(tb, w, p) {
@@ -100,13 +102,13 @@ func addRebuilder(tb testing.TB, _ *World, p *policy.Policy) {
 	s.Threshold, s.Settle = 3, hour
 }
 
-// policyChange is one of policy, and what it means for earlier evidence.
+// policyChange is a change of policy, with its expected effect on earlier evidence.
 type policyChange struct {
 	name       string
 	world      Options
 	step       step
-	needsProof string // why a proof is needed, if one is
-	stolen     string // why the evidence is refused, if it is
+	needsProof string // expected error text if the evidence then needs a proof
+	stolen     string // expected error text if the evidence then depends on a stolen key
 
 	insecure, unwitnessed bool
 }
@@ -194,7 +196,8 @@ func indexChanges() []policyChange {
 	return all
 }
 
-// agedByChanges has for each change the evidence as it is, and where that matters with a proof.
+// agedByChanges returns a test case without a proof for each of changes. Where that case
+// must fail, it adds a second case with a proof.
 func agedByChanges(tb testing.TB, changes []policyChange) (all []Aged) {
 	tb.Helper()
 	for _, c := range changes {

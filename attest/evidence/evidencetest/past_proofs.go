@@ -9,7 +9,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// agedProofs is what a thief of all keys of the first policy can try.
+// agedProofs returns forgeries by an attacker who has stolen all keys of the first policy,
+// and the cases of [damagedProofs].
 func agedProofs(tb testing.TB) (all []Aged) {
 	tb.Helper()
 	const stale = "proof is not signed by the log key and the witnesses"
@@ -24,7 +25,7 @@ func agedProofs(tb testing.TB) (all []Aged) {
 			p.aged("forged, with the proof of another decision", genuine, p.trustWithHistory()).refused(evidence.ErrNotVerified, "the proof is about entry 2"))
 	}
 
-	// In a log of the thief's own, the decision comes before the end.
+	// In the attacker's own fork of the log, the decision precedes the end of the policy.
 	for name, r := range map[string]replacement{"witnesses": witnessKeys(2), "log": logKey} {
 		p, fork := newPast(tb, Options{}, replaceKeys(r)), newPast(tb, Options{})
 		fork.forge(tb)
@@ -33,13 +34,15 @@ func agedProofs(tb testing.TB) (all []Aged) {
 		all = append(all, fork.aged("forged in a second history, after the change of the "+name, fork.prove(tb, 1), p.trustWithHistory()).refused(evidence.ErrNeedsProof, stale))
 	}
 
-	// Only the admins' word about the entry helps against a log that repeats a policy.
+	// If the log records the next policy a second time, only the admins' declaration of the
+	// theft exposes the forgery.
 	p := newPast(tb, Options{}, steal(signerKey, decidedAt+1))
 	p.forge(tb)
 	p.record(tb, p.Coordinator)
 	all = append(all, p.aged("forged with a stolen key, and the end logged again", p.prove(tb, 2), p.bareTrust()).refused(evidence.ErrStolen, "its signer"))
 
-	// Whoever gives a stolen key its role back does not convince those who know of the theft.
+	// A later policy that reinstates a stolen key does not convince a verifier whose pinned
+	// policy declares the theft.
 	p = newPast(tb, Options{}, steal(signerKey, 1000))
 	warned := p.trustWithHistory()
 	p.applySteps(tb, edit(func(_ testing.TB, w *World, next *policy.Policy) {
@@ -88,7 +91,8 @@ func damagedProofs(tb testing.TB) (all []Aged) {
 	return all
 }
 
-// agedChains is about which policy is pinned, and how it leads back.
+// agedChains returns cases that vary the pinned policy and the chain that leads back from
+// it.
 func agedChains(tb testing.TB) []Aged {
 	tb.Helper()
 	skip := editRules(func(p *policy.Policy, _ *policy.Suite) { p.Serial += 1000 })
@@ -132,7 +136,8 @@ func agedChains(tb testing.TB) []Aged {
 	return append(all, agedReuse(tb)...)
 }
 
-// agedReuse is about a release under policy 2 whose signatures were made under policy 1.
+// agedReuse returns cases for a release under policy 2 that reuses signatures made under
+// policy 1.
 func agedReuse(tb testing.TB) []Aged {
 	tb.Helper()
 	w := New(tb, Options{Witnesses: 3, Artifacts: 1})

@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// Release is one release with everything that was said about it.
+// Release is a fixture for a signed release, with all statements about it.
 type Release struct {
 	World *World
 
@@ -23,7 +23,7 @@ type Release struct {
 	Files         [][]byte // in the order of Artifacts
 	Artifacts     attest.Artifacts
 	States        []attest.State
-	Votes         []*attest.Envelope // all rebuilders', agreeing
+	Votes         []*attest.Envelope // by default an agreeing vote of each rebuilder
 	Decision      *attest.Envelope
 	Signatures    [][]byte // in the order of Artifacts
 	OpeningIndex  int64
@@ -35,8 +35,9 @@ type Release struct {
 	decided       attest.Decision
 }
 
-// Release takes the world's one request through the cycle, as the given
-// attempt: the artifacts are the same each time, opening and decision are new.
+// Release opens the given attempt for the world's request, and takes it through voting,
+// decision and signing. Every attempt has the same artifacts, but its own opening and
+// decision.
 func (w *World) Release(tb testing.TB, attempt int) *Release {
 	tb.Helper()
 	r := &Release{World: w}
@@ -120,7 +121,7 @@ func (r *Release) open(tb testing.TB, attempt int) {
 	r.OpeningProof = w.Log.Prove(tb, r.OpeningIndex)
 }
 
-// Vote returns a rebuilder's vote for a set.
+// Vote returns a vote for artifacts by the rebuilder with key.
 func (r *Release) Vote(tb testing.TB, key attest.SigningKey, artifacts attest.Artifacts) *attest.Envelope {
 	tb.Helper()
 	set, err := artifacts.SetDigest()
@@ -134,7 +135,7 @@ func (r *Release) Vote(tb testing.TB, key attest.SigningKey, artifacts attest.Ar
 	})
 }
 
-// Report returns a rebuilder's statement that nothing was built.
+// Report returns a failure statement with the given outcome by the rebuilder with key.
 func (r *Release) Report(tb testing.TB, key attest.SigningKey, outcome attest.Outcome) *attest.Envelope {
 	tb.Helper()
 	return seal(tb, key, attest.Rebuild{
@@ -144,7 +145,7 @@ func (r *Release) Report(tb testing.TB, key attest.SigningKey, outcome attest.Ou
 	})
 }
 
-// Case returns what the signer evaluates, over the given statements.
+// Case returns the input for [policy.Evaluate], with the given votes.
 func (r *Release) Case(tb testing.TB, votes []*attest.Envelope) policy.Case {
 	tb.Helper()
 	request, err := attest.ParseRequest(r.Request.Payload)
@@ -188,8 +189,8 @@ func (r *Release) decide(tb testing.TB) {
 // Decided returns the decision of the release.
 func (r *Release) Decided() attest.Decision { return r.decided }
 
-// Log seals a decision, logs it and makes it the release's own: the true one
-// at first, then whatever a test wants to see refused.
+// Log seals d with key, logs it, and makes it the release's decision. Tests call it to
+// replace the correct decision with one that must be refused.
 func (r *Release) Log(tb testing.TB, key attest.SigningKey, d attest.Decision) {
 	tb.Helper()
 	r.decided = d
@@ -198,7 +199,8 @@ func (r *Release) Log(tb testing.TB, key attest.SigningKey, d attest.Decision) {
 	r.DecisionProof = r.World.Log.Prove(tb, r.DecisionIndex)
 }
 
-// Sign signs all artifacts on the release's decision with a holder's certificate.
+// Sign returns a signature over each artifact for the release's decision, made with
+// certificate and the key of holder.
 func (r *Release) Sign(tb testing.TB, holder string, certificate *openpgp.Certificate) [][]byte {
 	tb.Helper()
 	signatures := make([][]byte, len(r.Artifacts))
@@ -215,7 +217,7 @@ func (r *Release) Sign(tb testing.TB, holder string, certificate *openpgp.Certif
 	return signatures
 }
 
-// Parts returns what the release's bundle is built of.
+// Parts returns the inputs for [evidence.Build].
 func (r *Release) Parts() evidence.Parts {
 	w := r.World
 	p := evidence.Parts{
@@ -246,7 +248,7 @@ func (r *Release) Bundle(tb testing.TB) *evidence.Bundle {
 	return b
 }
 
-// UnsignedBundle builds the release's bundle as it is when nothing was signed.
+// UnsignedBundle builds the release's bundle without signatures and certificates.
 func (r *Release) UnsignedBundle(tb testing.TB) *evidence.Bundle {
 	tb.Helper()
 	p := r.Parts()
@@ -258,8 +260,8 @@ func (r *Release) UnsignedBundle(tb testing.TB) *evidence.Bundle {
 	return b
 }
 
-// SeeLate has the witnesses see the decision when the deadline of the first
-// attempt has passed by the grace.
+// SeeLate replaces the decision's proof with one that the witnesses cosign too late: once
+// the first attempt's deadline and its grace period have passed.
 func (r *Release) SeeLate(tb testing.TB) {
 	tb.Helper()
 	r.World.Log.Now = lateTime

@@ -12,11 +12,11 @@ import (
 // Package is a package as a repository's index lists it.
 type Package struct {
 	Name, Version, Content string
-	File                   string // below pool/; by default as Debian names it
+	File                   string // path below pool/; defaults to Debian's file name
 	Architecture           string // by default amd64
 	SHA512                 string // in hexadecimal digits; by default the index names none
-	Source                 string // the field of that name; by default there is none
-	Fields                 string // more lines of the entry
+	Source                 string // the Source field; omitted by default
+	Fields                 string // additional lines of the entry
 }
 
 // FileName returns the name of the package's file.

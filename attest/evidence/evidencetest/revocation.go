@@ -20,7 +20,8 @@ func Revoke(tb testing.TB, c *openpgp.Certificate, primary crypto.Signer) []byte
 	return signatures[0]
 }
 
-// AppendRevocation has the coordinator log a signature as the revocation of a certificate, without checking it.
+// AppendRevocation logs a coordinator's statement that signature revokes c, without
+// checking the signature.
 func (w *World) AppendRevocation(tb testing.TB, c *openpgp.Certificate, signature []byte) {
 	tb.Helper()
 	r := attest.Revocation{Coordinator: w.Coordinator.Name(), Certificate: c.Binary(), Signature: signature}

@@ -39,14 +39,15 @@ func SecureBoot(tb testing.TB, number int) (*authenticode.Certificate, *SecureBo
 	return certificate, &SecureBootKey{PrivateKey: key}
 }
 
-// SecureBootKey is a key of [SecureBoot] as a signer's device holds it.
+// SecureBootKey is a private key of [SecureBoot], with the method that a signing device
+// offers.
 type SecureBootKey struct {
 	*rsa.PrivateKey
 
-	Asked atomic.Int64 // how many signatures it has made
+	Asked atomic.Int64 // number of calls of SignSHA256
 }
 
-// SignSHA256 signs a digest by PKCS #1 v1.5.
+// SignSHA256 signs a SHA-256 digest with RSA PKCS #1 v1.5.
 func (k *SecureBootKey) SignSHA256(_ context.Context, digest []byte) ([]byte, error) {
 	k.Asked.Add(1)
 	return k.Sign(nil, digest, crypto.SHA256)

@@ -10,20 +10,22 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// Sound is evidence that every verifier must accept, whoever wrote it.
+// Sound is a test case for valid evidence, which every implementation of the verifier must
+// accept.
 type Sound struct {
 	Name  string
-	World Options // it takes place in
+	World Options // options of the world
 	// Make returns the bundle. If Make is nil, the case uses the bundle of the world's first release.
 	Make func(tb testing.TB, w *World) *evidence.Bundle
-	// Trust is what the verifier believes when the bundle was made; nil means the
-	// world's first policy.
+	// Trust returns the verifier's trust, and is called after the bundle was made. If it is
+	// nil, the world's first policy is pinned.
 	Trust func(tb testing.TB, w *World) evidence.Trust
-	// Unwitnessed is whether the verdict must say so.
+	// Unwitnessed is the expected value of the report's flag.
 	Unwitnessed bool
 }
 
-// Case returns the bundle, the trust, and a file that both are about with its name.
+// Case returns the bundle, the trust, and the name and content of one of the release's
+// files.
 func (s Sound) Case(tb testing.TB) (b *evidence.Bundle, trust evidence.Trust, name string, file []byte) {
 	tb.Helper()
 	w := New(tb, s.World)
@@ -40,10 +42,11 @@ func (s Sound) Case(tb testing.TB) (b *evidence.Bundle, trust evidence.Trust, na
 	return b, trust, outputname.Short(r.Artifacts[0].Name), r.Files[0]
 }
 
-// allowOneDissent lets one operator dissent, and waits for nobody.
+// allowOneDissent lets one operator dissent, and sets the settle time, the wait for missing
+// votes, to 60 seconds.
 func allowOneDissent(p *policy.Policy) { p.Suites[0].MaxDissent, p.Suites[0].Settle = 1, 60 }
 
-// dissentingVote is what a rebuilder built that differs.
+// dissentingVote returns a vote by key in which the first artifact has a different digest.
 func dissentingVote(tb testing.TB, r *Release, key attest.SigningKey) *attest.Envelope {
 	tb.Helper()
 	other := append(attest.Artifacts{}, r.Artifacts...)
@@ -51,14 +54,15 @@ func dissentingVote(tb testing.TB, r *Release, key attest.SigningKey) *attest.En
 	return r.Vote(tb, key, other)
 }
 
-// twoVotes leaves the other rebuilders silent. The builds end 40 seconds before the decision.
+// twoVotes returns agreeing votes of only the first two rebuilders. Their builds end 40
+// seconds before the decision.
 func twoVotes(tb testing.TB, r *Release) []*attest.Envelope {
 	tb.Helper()
 	k := r.World.Rebuilders
 	return []*attest.Envelope{r.Vote(tb, k[0], r.Artifacts), r.Vote(tb, k[1], r.Artifacts)}
 }
 
-// Sounds returns evidence of all kinds.
+// Sounds returns the test cases for valid evidence of releases.
 func Sounds() []Sound {
 	return slices.Concat(soundSuccessions(), soundGit(), soundDerived(), []Sound{
 		{Name: "three rebuilders", Unwitnessed: true},

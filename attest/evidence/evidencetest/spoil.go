@@ -9,28 +9,30 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 )
 
-// Spoil is a bundle of valid form in which one thing is wrong. It is built past
-// [evidence.Build], which would refuse it.
+// Spoil is a test case for a release bundle with exactly one defect. The defect is added
+// after [evidence.Build], which would refuse it.
 type Spoil struct {
 	Name  string
-	World Options // it takes place in
-	// Sound makes the bundle that is spoiled; nil means the release's own.
+	World Options // options of the world
+	// Sound returns the valid bundle to start from. If it is nil, the bundle of the world's
+	// first release is used.
 	Sound func(tb testing.TB, w *World) *evidence.Bundle
-	// Trust is what the verifier believes when the bundle was made; nil means the
-	// world's first policy.
+	// Trust returns the verifier's trust, and is called after the bundle was made. If it is
+	// nil, the world's first policy is pinned.
 	Trust func(tb testing.TB, w *World) evidence.Trust
+	// Spoil adds the defect to b.
 	Spoil func(tb testing.TB, r *Release, b *evidence.Bundle)
-	Step  string // of the verification that must refuse it
-	Why   string // in the error
+	Step  string // name of the verification step that must fail
+	Why   string // text that the error must contain
 }
 
-// Spoils returns everything that a verifier must refuse, whoever wrote it.
+// Spoils returns the test cases that every implementation of the verifier must refuse.
 func Spoils() []Spoil {
 	return slices.Concat(spoiledStatements(), spoiledLog(), spoiledWitnesses(), spoiledSignatures(), spoiledSuccessions(), spoiledGit(), spoiledDerived())
 }
 
-// Make returns the spoiled bundle, the same before, and the trust that both are
-// verified with. They are shared by all who ask: nobody changes them.
+// Make returns the bundle before and after the defect was added, and the trust to verify
+// both with. The results are shared between callers and must not be modified.
 func (s Spoil) Make(tb testing.TB) (sound, spoiled *evidence.Bundle, trust evidence.Trust) {
 	tb.Helper()
 	type result struct {
@@ -56,7 +58,7 @@ func (s Spoil) Make(tb testing.TB) (sound, spoiled *evidence.Bundle, trust evide
 	return m.sound, m.spoiled, m.trust
 }
 
-// cloneBundle reads a bundle from its bytes, and so shares nothing with it.
+// cloneBundle returns a deep copy of b, by encoding and parsing it.
 func cloneBundle(tb testing.TB, b *evidence.Bundle) *evidence.Bundle {
 	tb.Helper()
 	data, err := b.Encode()
@@ -77,7 +79,7 @@ func sortVotes(b *evidence.Bundle) {
 	})
 }
 
-// redecide puts another decision, sealed and logged, into the bundle.
+// redecide seals d with key, logs it, and replaces the bundle's decision with it.
 func redecide(tb testing.TB, r *Release, b *evidence.Bundle, key attest.SigningKey, d attest.Decision) {
 	tb.Helper()
 	r.Log(tb, key, d)
@@ -87,7 +89,8 @@ func redecide(tb testing.TB, r *Release, b *evidence.Bundle, key attest.SigningK
 	}
 }
 
-// reopen puts another opening, sealed and logged, into the bundle.
+// reopen applies change to the release's opening, seals it with key, logs it, and replaces
+// the bundle's opening with it.
 func reopen(tb testing.TB, r *Release, b *evidence.Bundle, key attest.SigningKey, change func(o *attest.Opening)) {
 	tb.Helper()
 	o, err := attest.ParseOpening(r.Opening.Payload)
@@ -102,7 +105,8 @@ func reopen(tb testing.TB, r *Release, b *evidence.Bundle, key attest.SigningKey
 	b.OpeningProof = string(r.World.Log.Prove(tb, index).MarshalTLogProof())
 }
 
-// replaceInPayload returns a copy of an envelope with other bytes in the payload.
+// replaceInPayload returns a copy of e in whose payload the first occurrence of from is
+// replaced by to. The signatures are not updated.
 func replaceInPayload(tb testing.TB, e *attest.Envelope, from, to string) *attest.Envelope {
 	tb.Helper()
 	changed := *e
@@ -113,6 +117,8 @@ func replaceInPayload(tb testing.TB, e *attest.Envelope, from, to string) *attes
 	return &changed
 }
 
+// newForeignLog returns an empty log with the origin [Origin], but a key that the policy
+// does not name.
 func newForeignLog(tb testing.TB) *Log {
 	tb.Helper()
 	return &Log{Key: Ed25519Key(tb, "another log", Origin)}
