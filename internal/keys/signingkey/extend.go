@@ -30,11 +30,11 @@ func (y Ceremony) Extend(ctx context.Context, file string, until time.Time, out 
 	}
 	switch err := c.Certificate().CheckExtend(until); {
 	case errors.Is(err, openpgp.ErrSubkey):
-		return y.extendOffline(c, until)
+		return y.errExtendOffline(c, until)
 	case err != nil:
 		return fmt.Errorf("certificate %s: %w", file, err)
 	}
-	out, err = target(c, out)
+	out, err = outputFile(c, out)
 	if err != nil {
 		return err
 	}
@@ -55,9 +55,9 @@ func (y Ceremony) Extend(ctx context.Context, file string, until time.Time, out 
 	return nil
 }
 
-// extendOffline returns the error that says how gpg extends a certificate. It leaves out a key that
+// errExtendOffline returns the error that says how gpg extends a certificate. It leaves out a key that
 // does not expire before until, because gpg would shorten its validity.
-func (y Ceremony) extendOffline(c Certificate, until time.Time) error {
+func (y Ceremony) errExtendOffline(c Certificate, until time.Time) error {
 	gpg := "gpg"
 	if end, expired := c.expired(y.Now); expired { // see [openpgp.Published.Extend]
 		gpg += fmt.Sprintf(" --faked-system-time '%d!'", end.Unix()-1)

@@ -48,7 +48,7 @@ func (y Ceremony) Merge(m MergeOptions) error {
 	}
 	changed := m.Out != "" || !bytes.Equal(merged.Binary(), c.Binary())
 	if changed {
-		merged.File, err = target(c, m.Out)
+		merged.File, err = outputFile(c, m.Out)
 		if err != nil {
 			return err
 		}
@@ -63,7 +63,7 @@ func (y Ceremony) Merge(m MergeOptions) error {
 	}
 	y.reportAttestations(merged, admins)
 	y.warnOfLapse(merged, c)
-	y.reportOthers(merged, additions...)
+	y.reportOtherRevokedKeys(merged, additions...)
 	if changed || kept {
 		y.advisePublishing(merged)
 	} else if len(m.Additions) > 0 {
@@ -150,15 +150,15 @@ func (y Ceremony) reportAttestations(c Certificate, admins []openpgp.Certifier) 
 	}
 	attested := 0
 	for _, admin := range admins {
-		said := "not attested"
+		status := "not attested"
 		switch {
 		case !admin.Valid:
-			said = "not counted, expired or revoked"
+			status = "not counted, expired or revoked"
 		case c.CertifiedBy(admin, y.Now):
-			said = "attested"
+			status = "attested"
 			attested++
 		}
-		fmt.Fprintf(y.Out, "%s: %s %q\n", said, admin.Fingerprint, admin.UserID)
+		fmt.Fprintf(y.Out, "%s: %s %q\n", status, admin.Fingerprint, admin.UserID)
 	}
 	if missing := len(admins)/2 + 1 - attested; missing > 0 {
 		fmt.Fprintf(y.Out, "no majority: %d of %d administrators have attested, %d more needed\n", attested, len(admins), missing)

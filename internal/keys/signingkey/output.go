@@ -16,9 +16,9 @@ const (
 	private fs.FileMode = 0o600
 )
 
-// target returns the file that a new version of a certificate is written to: out, which must be
+// outputFile returns the file that a new version of a certificate is written to: out, which must be
 // new, or the certificate's own file if out is empty.
-func target(c Certificate, out string) (string, error) {
+func outputFile(c Certificate, out string) (string, error) {
 	if out != "" {
 		return out, checkNew(out)
 	}

@@ -29,13 +29,13 @@ func (y Ceremony) Revoke(ctx context.Context, r RevokeOptions) error {
 		return err
 	}
 	if was, revoked := c.Revocation(); revoked && r.Stored == "" && (!was.Reason.KeepsEarlier() || r.Reason.KeepsEarlier()) {
-		y.reportSpread(c)
+		y.reportRevocationStatus(c)
 		return fmt.Errorf("certificate %s is %s already; --list shows what it signed", c.File, c.Validity())
 	}
 	if err := checkNew(r.Out); err != nil {
 		return err
 	}
-	addition, err := y.revocation(ctx, c, r)
+	addition, err := y.obtainRevocation(ctx, c, r)
 	if err != nil {
 		return err
 	}
@@ -55,10 +55,10 @@ func (y Ceremony) Revoke(ctx context.Context, r RevokeOptions) error {
 		y.notef("warning: %v", err)
 	}
 	y.notef("%s: certificate %s is %s.\n%s", c.File, c.displayName(), c.Validity(), consequences(revocation.Reason))
-	y.reportOthers(c, addition)
+	y.reportOtherRevokedKeys(c, addition)
 	y.notef("Nothing has changed yet. Keep the file private until you revoke the key: a revocation cannot be undone.")
 	y.advisePublishing(c)
-	y.adviseSpreading(c)
+	y.adviseOnOtherSigners(c)
 	y.adviseReplacing(c)
 	return nil
 }
@@ -81,15 +81,15 @@ func (y Ceremony) adviseReplacing(c Certificate) {
 const untilLogged = "While no coordinator is reachable, or the log waits for its witnesses, replace the certificate's file on each other signer too, " +
 	"or stop those signers."
 
-// adviseSpreading says how the other signers learn of the revocation in a new file.
-func (y Ceremony) adviseSpreading(c Certificate) {
+// adviseOnOtherSigners says how the other signers learn of the revocation in a new file.
+func (y Ceremony) adviseOnOtherSigners(c Certificate) {
 	y.notef("A signer that loads it sends the revocation to the log. Other signers keep signing with the key until the log has it. To see whether it has:\n"+
 		"  reprosign-signer key revoke %s --list >/dev/null\n%s", words.Shell(c.File), untilLogged)
 }
 
-// reportSpread says whether the other signers know that a certificate is revoked. It says nothing
+// reportRevocationStatus says whether the other signers know that a certificate is revoked. It says nothing
 // about a certificate that neither its file nor the log revokes.
-func (y Ceremony) reportSpread(c Certificate) {
+func (y Ceremony) reportRevocationStatus(c Certificate) {
 	entry, logged := y.findRevocation(c)
 	switch {
 	case logged:
@@ -132,9 +132,9 @@ func (y Ceremony) signerHasRevoked(c Certificate) bool {
 	})
 }
 
-// reportOthers names the signer's other keys that a certificate revokes, and warns of those that only
+// reportOtherRevokedKeys names the signer's other keys that a certificate revokes, and warns of those that only
 // the additions revoke: the certificate has no place for another subkey.
-func (y Ceremony) reportOthers(c Certificate, additions ...[]byte) {
+func (y Ceremony) reportOtherRevokedKeys(c Certificate, additions ...[]byte) {
 	var given openpgp.Revocations
 	for _, addition := range additions {
 		given.Collect(addition)
@@ -152,8 +152,8 @@ func (y Ceremony) reportOthers(c Certificate, additions ...[]byte) {
 	}
 }
 
-// revocation reads the stored one, or has the device make one.
-func (y Ceremony) revocation(ctx context.Context, c Certificate, r RevokeOptions) ([]byte, error) {
+// obtainRevocation reads the stored one, or has the device make one.
+func (y Ceremony) obtainRevocation(ctx context.Context, c Certificate, r RevokeOptions) ([]byte, error) {
 	if r.Stored != "" {
 		stored, err := readAddition(r.Stored)
 		// In openpgp-revocs.d, gpg puts a text and a colon first, so that nobody imports the file by accident.

@@ -39,8 +39,8 @@ func Announcement(old, next *openpgp.Certificate, now time.Time) []byte {
 	return fmt.Appendf(nil, announcement, date(now), name(old), name(next))
 }
 
-// party is one of the two keys of a rotation.
-type party struct {
+// rotationKey is one of the two keys of a rotation.
+type rotationKey struct {
 	Certificate
 
 	key deviceKey
@@ -50,11 +50,11 @@ type party struct {
 // announcement.asc to a directory, which it creates if necessary. A primary key that is not in the
 // device cannot certify here; Rotate prints the commands for gpg.
 func (y Ceremony) Rotate(ctx context.Context, oldFile, newFile, dir string) error {
-	old, err := y.party(ctx, oldFile)
+	old, err := y.openRotationKey(ctx, oldFile)
 	if err != nil {
 		return err
 	}
-	next, err := y.party(ctx, newFile)
+	next, err := y.openRotationKey(ctx, newFile)
 	if err != nil {
 		return err
 	}
@@ -67,15 +67,15 @@ func (y Ceremony) Rotate(ctx context.Context, oldFile, newFile, dir string) erro
 	if err := prepareDirectory(dir, text.Path, old.File, next.File); err != nil {
 		return err
 	}
-	next.Published, err = y.certified(next, old)
+	next.Published, err = y.addCertification(next, old)
 	if err != nil {
 		return err
 	}
-	old.Published, err = y.certified(old, next)
+	old.Published, err = y.addCertification(old, next)
 	if err != nil {
 		return err
 	}
-	text.Data, err = y.announce(old, next)
+	text.Data, err = y.signAnnouncement(old, next)
 	if err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func (y Ceremony) Rotate(ctx context.Context, oldFile, newFile, dir string) erro
 	return nil
 }
 
-func (y Ceremony) party(ctx context.Context, file string) (p party, err error) {
+func (y Ceremony) openRotationKey(ctx context.Context, file string) (p rotationKey, err error) {
 	p.Certificate, err = y.current(file)
 	if err != nil {
 		return p, err
@@ -112,19 +112,19 @@ func prepareDirectory(dir string, files ...string) error {
 	return nil
 }
 
-// certified returns the certificate of subject with the certification of the other key, if the
+// addCertification returns the certificate of subject with the certification of the other key, if the
 // device can make it.
-func (y Ceremony) certified(subject, by party) (*openpgp.Published, error) {
+func (y Ceremony) addCertification(subject, by rotationKey) (*openpgp.Published, error) {
 	if by.hasOfflinePrimary() || by.primaryFingerprint() == subject.primaryFingerprint() {
 		return subject.Published, nil
 	}
 	return subject.AddCertification(by.Published.Certificate(), y.use(by.key, "certification"), y.Now)
 }
 
-func (y Ceremony) announce(old, next party) ([]byte, error) {
+func (y Ceremony) signAnnouncement(old, next rotationKey) ([]byte, error) {
 	text := Announcement(old.Published.Certificate(), next.Published.Certificate(), y.Now)
 	var signatures []byte
-	for _, p := range []party{old, next} {
+	for _, p := range []rotationKey{old, next} {
 		signature, err := openpgp.SignText(p.Published.Certificate(), y.use(p.key, "announcement"), text, openpgp.Options{Created: y.Now})
 		if err != nil {
 			return nil, err

@@ -21,7 +21,7 @@ func (y Ceremony) ListSigned(file string) error {
 		return err
 	}
 	if c, err := Read(file); err == nil { // A certificate for Secure Boot has no revocation.
-		y.reportSpread(c.With(Revocations(y.Keys, y.State)))
+		y.reportRevocationStatus(c.With(Revocations(y.Keys, y.State)))
 	}
 	return nil
 }

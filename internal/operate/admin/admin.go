@@ -85,9 +85,9 @@ func nameKey(file string, private crypto.Signer, p *policy.Version, role attest.
 	return key, err
 }
 
-// withdrawable asks the coordinator what can be withdrawn or lifted for the digest of a file, a release
+// fetchWithdrawable asks the coordinator what can be withdrawn or lifted for the digest of a file, a release
 // or a withdrawal.
-func withdrawable(ctx context.Context, conn *bus.Conn, t query.Target) (*bus.Withdrawable, error) {
+func fetchWithdrawable(ctx context.Context, conn *bus.Conn, t query.Target) (*bus.Withdrawable, error) {
 	found, err := t.Withdrawable(ctx, conn)
 	if bus.KindOf(err) == bus.KindInvalid {
 		return nil, failure.Advise(err, "a coordinator that is older than this program does not support this request; withdraw by the release id")
@@ -95,9 +95,9 @@ func withdrawable(ctx context.Context, conn *bus.Conn, t query.Target) (*bus.Wit
 	return found, err
 }
 
-// exemptionOf returns the newest exemption of a file. It returns nil if there is none, or if the
+// fetchExemption returns the newest exemption of a file. It returns nil if there is none, or if the
 // coordinator is too old to say.
-func exemptionOf(ctx context.Context, conn *bus.Conn, file attest.Digest) (*attest.Period, error) {
+func fetchExemption(ctx context.Context, conn *bus.Conn, file attest.Digest) (*attest.Period, error) {
 	period, err := conn.Exemption(ctx, file)
 	if bus.KindOf(err) == bus.KindInvalid {
 		return nil, nil

@@ -47,7 +47,7 @@ func (c Client) exempt(ctx context.Context, a *Approval, names map[attest.Digest
 	a.Effect = "exempt"
 	for _, file := range a.Digests {
 		name := cmp.Or(names[file], "the file with SHA-256 "+file.String())
-		found, err := withdrawable(ctx, conn, query.Target{Digest: file})
+		found, err := fetchWithdrawable(ctx, conn, query.Target{Digest: file})
 		if err != nil {
 			return nil, nil, err
 		}
@@ -71,7 +71,7 @@ func (c Client) exempt(ctx context.Context, a *Approval, names map[attest.Digest
 
 // supersede shows the earlier exemption of a file, if it has one, and dates a new approval after it.
 func (c Client) supersede(ctx context.Context, conn *bus.Conn, a *Approval, file attest.Digest, name string) error {
-	before, err := exemptionOf(ctx, conn, file)
+	before, err := fetchExemption(ctx, conn, file)
 	if before == nil {
 		return err
 	}

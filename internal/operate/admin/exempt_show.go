@@ -72,7 +72,7 @@ func lookUpNames(ctx context.Context, conn *bus.Conn, files []attest.Digest, nam
 
 // lookUpName returns the name under which a file was rebuilt, or else listed. It returns "" for an unknown file.
 func lookUpName(ctx context.Context, conn *bus.Conn, file attest.Digest) (string, error) {
-	found, err := withdrawable(ctx, conn, query.Target{Digest: file})
+	found, err := fetchWithdrawable(ctx, conn, query.Target{Digest: file})
 	if err != nil {
 		return "", err
 	}

@@ -152,7 +152,7 @@ func scopeOfTarget(ctx context.Context, conn *bus.Conn, t query.Target) (scope, 
 
 // withdrawalsOf returns the withdrawals that cover a target, as many as an approval can lift.
 func withdrawalsOf(ctx context.Context, conn *bus.Conn, t query.Target, named reach) ([]*attest.Envelope, error) {
-	found, err := withdrawable(ctx, conn, t)
+	found, err := fetchWithdrawable(ctx, conn, t)
 	if err != nil {
 		return nil, err
 	}
@@ -190,7 +190,7 @@ func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, newest *policy.V
 		}
 	}
 	for _, d := range statements {
-		found, err := withdrawable(ctx, conn, query.Target{Digest: d})
+		found, err := fetchWithdrawable(ctx, conn, query.Target{Digest: d})
 		if err != nil {
 			return nil, err
 		}

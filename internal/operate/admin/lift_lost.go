@@ -61,7 +61,7 @@ func (c Client) withLostStatements(ctx context.Context, conn *bus.Conn, l *lift,
 
 // endsWithdrawal reports whether the lift names all that is in force of a lost withdrawal's statement.
 func (l *lift) endsWithdrawal(ctx context.Context, conn *bus.Conn, statement attest.Digest) (bool, error) {
-	logged, err := withdrawable(ctx, conn, query.Target{Digest: statement})
+	logged, err := fetchWithdrawable(ctx, conn, query.Target{Digest: statement})
 	if err != nil || len(logged.Withdrawals) > 0 {
 		return false, err
 	}

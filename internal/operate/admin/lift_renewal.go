@@ -60,7 +60,7 @@ func (c Client) showRenewed(first *query.OutdatedLift) error {
 
 // findOutdatedLift returns the outdated lift of a withdrawal, or nil, and the logged approvals that it has searched.
 func findOutdatedLift(ctx context.Context, conn *bus.Conn, newest *policy.Version, withdrawal attest.Digest) (*query.OutdatedLift, []*attest.Envelope, error) {
-	inForce, err := withdrawable(ctx, conn, query.Target{Digest: withdrawal})
+	inForce, err := fetchWithdrawable(ctx, conn, query.Target{Digest: withdrawal})
 	if err != nil || len(inForce.Withdrawals) > 0 || len(newest.Suites) == 0 {
 		return nil, nil, err
 	}

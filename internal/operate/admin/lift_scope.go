@@ -81,7 +81,7 @@ func namedFiles(ctx context.Context, conn *bus.Conn, named attest.Digest) (files
 
 // fileWithDerived returns a file and its derived values. The digest can identify any of them.
 func fileWithDerived(ctx context.Context, conn *bus.Conn, sha256 attest.Digest) (files reach, err error) {
-	found, err := withdrawable(ctx, conn, query.Target{Digest: sha256})
+	found, err := fetchWithdrawable(ctx, conn, query.Target{Digest: sha256})
 	if err != nil {
 		return nil, err
 	}
@@ -227,7 +227,7 @@ func keepWithdrawn(ctx context.Context, conn *bus.Conn, e liftEffect, lifted []*
 			return err
 		}
 		// Earlier coordinators accept this withdrawal and drop it, because the release's covers the file.
-		now, err := withdrawable(ctx, conn, query.Target{Digest: f.sha256})
+		now, err := fetchWithdrawable(ctx, conn, query.Target{Digest: f.sha256})
 		if err != nil {
 			return err
 		}

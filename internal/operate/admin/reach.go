@@ -57,7 +57,7 @@ func (r *reach) add(ctx context.Context, conn *bus.Conn, name string, sha256 att
 	if r.lists(name, sha256) {
 		return nil
 	}
-	found, err := withdrawable(ctx, conn, query.Target{Digest: sha256})
+	found, err := fetchWithdrawable(ctx, conn, query.Target{Digest: sha256})
 	if err != nil {
 		return err
 	}

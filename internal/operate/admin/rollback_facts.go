@@ -228,7 +228,7 @@ type fileState struct {
 }
 
 func readFileState(ctx context.Context, conn *bus.Conn, file attest.Digest) (fileState, error) {
-	found, err := withdrawable(ctx, conn, query.Target{Digest: file})
+	found, err := fetchWithdrawable(ctx, conn, query.Target{Digest: file})
 	if err != nil {
 		return fileState{}, err
 	}

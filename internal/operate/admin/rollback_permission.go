@@ -61,7 +61,7 @@ func (x *indexRollback) findUnexempted(ctx context.Context) ([]offer.File, error
 	}
 	var unexempted []offer.File
 	for _, f := range files {
-		exemption, err := exemptionOf(ctx, x.conn, f.SHA256)
+		exemption, err := fetchExemption(ctx, x.conn, f.SHA256)
 		if err != nil {
 			return nil, err
 		}
@@ -98,7 +98,7 @@ func (x *indexRollback) draftApprovals(ctx context.Context, files []offer.File, 
 
 // draftExemptions is [indexRollback.draftApprovals] for a server that knows no permission to go back.
 func (x *indexRollback) draftExemptions(ctx context.Context, files []offer.File, reason string) ([]*Approval, error) {
-	earlier, err := askAboutEach(ctx, x.conn, digestsOf(files), exemptionOf)
+	earlier, err := askAboutEach(ctx, x.conn, digestsOf(files), fetchExemption)
 	if err != nil {
 		return nil, err
 	}
@@ -206,7 +206,7 @@ func (x *indexRollback) isRebuiltOrExempt(ctx context.Context, f offer.File) (bo
 }
 
 func (x *indexRollback) isExempt(ctx context.Context, f offer.File) (bool, error) {
-	exemption, err := exemptionOf(ctx, x.conn, f.SHA256)
+	exemption, err := fetchExemption(ctx, x.conn, f.SHA256)
 	if err != nil {
 		return false, err
 	}

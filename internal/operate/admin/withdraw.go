@@ -171,7 +171,7 @@ func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err erro
 		return failure.Advise(fmt.Errorf("%s: the coordinator has no release %v", t.Given, t.Digest),
 			"nothing was withdrawn; if it belongs to another installation, or was lost in a restore, name each of its files")
 	}
-	found, err := withdrawable(ctx, d.conn, t)
+	found, err := fetchWithdrawable(ctx, d.conn, t)
 	if err != nil {
 		return err
 	}
@@ -179,7 +179,7 @@ func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err erro
 	if len(d.holders) > 0 && !onlyFile {
 		return d.holder(ctx)
 	}
-	exemption, err := exemptionOf(ctx, d.conn, t.Digest)
+	exemption, err := fetchExemption(ctx, d.conn, t.Digest)
 	if err != nil {
 		return err
 	}
