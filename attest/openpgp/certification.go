@@ -16,12 +16,12 @@ import (
 // error wraps [ErrOtherKey] if key is not the primary key of certifier.
 func (p *Published) AddCertification(certifier *Certificate, key crypto.Signer, created time.Time) (*Published, error) {
 	c := p.certificate
-	added := whole{primary: part{packet: p.primary.packet}}
+	added := certPackets{primary: part{packet: p.primary.packet}}
 	for _, id := range p.userIDs {
 		if !slices.Contains(c.userIDs, string(id.body)) {
 			continue
 		}
-		s, err := certifier.primary.signAbout(key, typeCertify, created, nil, userIDPrefix(c.primary, id.body))
+		s, err := certifier.primary.signKeyData(key, typeCertify, created, nil, userIDPrefix(c.primary, id.body))
 		if err != nil {
 			return nil, fmt.Errorf("certifying %s with %s: %w", c.PrimaryFingerprint(), certifier.PrimaryFingerprint(), err)
 		}
@@ -77,16 +77,16 @@ func (p *Published) CertifiedBy(certifier Certifier, now time.Time) bool {
 		return false
 	}
 	return slices.ContainsFunc(p.userIDs, func(id part) bool {
-		s := newestBy(certifier.key, subject, id, now)
+		s := newestCertification(certifier.key, subject, id, now)
 		return slices.Contains(p.certificate.userIDs, string(id.body)) && s != nil && !s.SigExpired(now) &&
 			slices.Contains([]pgp.SignatureType{pgp.SigTypeGenericCert, pgp.SigTypeCasualCert, pgp.SigTypePositiveCert}, s.SigType) &&
 			slices.Contains([]crypto.Hash{crypto.SHA224, crypto.SHA256, crypto.SHA384, crypto.SHA512}, s.Hash)
 	})
 }
 
-// newestBy returns the newest signature on a user id that verifies with a key, or nil. In the
+// newestCertification returns the newest signature on a user id that verifies with a key, or nil. In the
 // same second, a revocation is the newer one.
-func newestBy(key, subject *pgp.PublicKey, id part, now time.Time) (newest *pgp.Signature) {
+func newestCertification(key, subject *pgp.PublicKey, id part, now time.Time) (newest *pgp.Signature) {
 	for _, p := range id.signatures {
 		s, err := parseWithGoCrypto[*pgp.Signature](p.raw)
 		if err != nil || s.CreationTime.After(now) || key.VerifyUserIdSignature(string(id.body), subject, s) != nil {

@@ -58,7 +58,7 @@ func certify(n NewCertificate, key crypto.Signer) (*Certificate, error) {
 		subpackets = appendSubpacket(subpackets, subKeyLifetime, binary.BigEndian.AppendUint32(nil, lifetime))
 	}
 	subpackets = appendSubpacket(subpackets, subPrimaryUserID, []byte{1})
-	signature, err := primary.signAbout(key, typeCertify, n.Created, subpackets, userIDPrefix(primary, []byte(n.UserID)))
+	signature, err := primary.signKeyData(key, typeCertify, n.Created, subpackets, userIDPrefix(primary, []byte(n.UserID)))
 	if err != nil {
 		return nil, err
 	}
@@ -68,9 +68,9 @@ func certify(n NewCertificate, key crypto.Signer) (*Certificate, error) {
 	return parseCertificate(append(raw, signature.raw...))
 }
 
-// signAbout returns a verified signature about keys or a user id. subpackets follow time and
+// signKeyData returns a verified signature about keys or a user id. subpackets follow time and
 // issuer, and about is what enters the hash first.
-func (p publicKey) signAbout(key crypto.Signer, kind byte, at time.Time, subpackets, about []byte) (packet, error) {
+func (p publicKey) signKeyData(key crypto.Signer, kind byte, at time.Time, subpackets, signedData []byte) (packet, error) {
 	if !p.belongsTo(key) {
 		return packet{}, ErrOtherKey
 	}
@@ -84,13 +84,13 @@ func (p publicKey) signAbout(key crypto.Signer, kind byte, at time.Time, subpack
 	b := body{algorithm: p.algorithm, kind: kind, hash: hashSHA512}
 	b.hashed = append(appendIdentity(nil, created, p.fingerprint), subpackets...)
 	h := sha512.New()
-	h.Write(about)
+	h.Write(signedData)
 	if err := b.sign(p, key, h); err != nil {
 		return packet{}, err
 	}
 	raw := appendPacket(nil, tagSignature, b.encode())
 	h.Reset()
-	h.Write(about)
+	h.Write(signedData)
 	if err := secondOpinion(p, raw, h); err != nil {
 		return packet{}, fmt.Errorf("checking the signature that the key returned: %w: %w", ErrBadSignature, err)
 	}

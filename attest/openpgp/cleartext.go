@@ -112,11 +112,11 @@ func decodeCleartext(message []byte) (text, signature []byte, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	again, err := EncodeCleartext(text, signature)
+	reencoded, err := EncodeCleartext(text, signature)
 	if err != nil {
 		return nil, nil, err
 	}
-	if !bytes.Equal(again, message) {
+	if !bytes.Equal(reencoded, message) {
 		return nil, nil, malformed("not in the form that this package writes")
 	}
 	return text, signature, nil

@@ -11,7 +11,7 @@ func UserIDs(data []byte) ([]string, error) {
 	}
 	var ids []string
 	for _, w := range all {
-		primary, err := keyOf(w.primary)
+		primary, err := parseKeyPart(w.primary)
 		if err != nil {
 			continue
 		}

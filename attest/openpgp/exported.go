@@ -16,20 +16,20 @@ var (
 	errTwoKeys   = malformed("several primary keys; export one, by its fingerprint")
 )
 
-// exported is a key or a user id with the signatures that follow it, cut out of
+// exportedPart is a key or a user id with the signatures that follow it, cut out of
 // an exported secret key.
-type exported struct {
+type exportedPart struct {
 	certificate []byte         // these packets as they stand in the certificate
-	spare       bool           // a revoked user id or a picture: it says nothing about the key
+	omittable   bool           // a revoked user id or a picture: it says nothing about the key
 	key         *pgp.PublicKey // nil for a user id
 	packet      packet         // of the key, with its secret
 	secret      []byte         // the part of the packet behind the public key
 }
 
-// cutExported cuts an exported key at its keys and user ids. It leaves out certifications by other
+// splitExported cuts an exported key at its keys and user ids. It leaves out certifications by other
 // keys. It verifies no signature, because that happens when the certificate is parsed.
-func cutExported(data []byte) ([]exported, error) {
-	var list []exported
+func splitExported(data []byte) ([]exportedPart, error) {
+	var list []exportedPart
 	for len(data) > 0 {
 		p, rest, err := readPacket(data)
 		if err != nil {
@@ -50,12 +50,12 @@ func cutExported(data []byte) ([]exported, error) {
 		case len(list) == 0:
 			return nil, malformed("packet of type %d before the primary key", p.tag)
 		case p.tag != tagSignature:
-			list = append(list, exported{certificate: bytes.Clone(p.raw), spare: p.tag == tagUserAttribute})
+			list = append(list, exportedPart{certificate: bytes.Clone(p.raw), omittable: p.tag == tagUserAttribute})
 		case !isSignedByOther(p, list[0].key):
 			last := &list[len(list)-1]
 			last.certificate = append(last.certificate, p.raw...)
 			revokesUserID := len(p.body) > 1 && p.body[1] == typeUserRevocation
-			last.spare = last.spare || revokesUserID
+			last.omittable = last.omittable || revokesUserID
 		}
 	}
 	if len(list) == 0 {
@@ -66,30 +66,30 @@ func cutExported(data []byte) ([]exported, error) {
 
 // readExportedKey separates the public half of a key from its secret. go-crypto finds the boundary:
 // when it reads the packet as a public key, it stops before the secret.
-func readExportedKey(p packet) (exported, error) {
+func readExportedKey(p packet) (exportedPart, error) {
 	framed := appendPacket(make([]byte, 0, len(p.body)+6), tagPublicKey, p.body)
 	defer clear(framed)
 	key, err := parseWithGoCrypto[*pgp.PublicKey](framed)
 	if err != nil {
-		return exported{}, err
+		return exportedPart{}, err
 	}
 	var out bytes.Buffer
 	if err := key.Serialize(&out); err != nil {
-		return exported{}, malformed("writing the public part: %w", err)
+		return exportedPart{}, malformed("writing the public part: %w", err)
 	}
 	public, _, err := readPacket(out.Bytes())
 	if err != nil {
-		return exported{}, err
+		return exportedPart{}, err
 	}
 	secret, same := bytes.CutPrefix(p.body, public.body)
 	if !same || len(secret) == 0 {
-		return exported{}, malformed("public part of a key is not in the usual form, or no secret key follows it")
+		return exportedPart{}, malformed("public part of a key is not in the usual form, or no secret key follows it")
 	}
 	tag := byte(tagPublicKey)
 	if p.tag == tagSecretSubkey {
 		tag = tagPublicSubkey
 	}
-	return exported{certificate: framedLike(p, tag, public.body), key: key, packet: p, secret: secret}, nil
+	return exportedPart{certificate: framedLike(p, tag, public.body), key: key, packet: p, secret: secret}, nil
 }
 
 // framedLike frames a body in the framing of another packet, the new or the old

@@ -14,7 +14,7 @@ var ErrSubkey = errors.New("a subkey cannot extend its certificate")
 
 // CheckExtend returns the error with which [Published.Extend] would refuse a date, without the key.
 func (c *Certificate) CheckExtend(until time.Time) error {
-	_, err := c.extension(until)
+	_, err := c.draftExtension(until)
 	return err
 }
 
@@ -36,7 +36,7 @@ func (p *Published) Extend(key crypto.Signer, now, until time.Time) (*Published,
 
 func (p *Published) extend(key crypto.Signer, now, until time.Time) (*Published, error) {
 	c := p.certificate
-	drafts, err := c.extension(until)
+	drafts, err := c.draftExtension(until)
 	if err != nil {
 		return nil, err
 	}
@@ -47,9 +47,9 @@ func (p *Published) extend(key crypto.Signer, now, until time.Time) (*Published,
 	if !created.After(c.renewed) { // the newest one applies, so it must be the only one of its second
 		created = c.renewed.Add(time.Second)
 	}
-	added := whole{primary: part{packet: p.primary.packet}}
+	added := certPackets{primary: part{packet: p.primary.packet}}
 	for _, d := range drafts {
-		s, err := c.primary.signAbout(key, typeCertify, created, d.subpackets, userIDPrefix(c.primary, d.userID.body))
+		s, err := c.primary.signKeyData(key, typeCertify, created, d.subpackets, userIDPrefix(c.primary, d.userID.body))
 		if err != nil {
 			return nil, err
 		}
@@ -58,15 +58,15 @@ func (p *Published) extend(key crypto.Signer, now, until time.Time) (*Published,
 	return p.merge(added.encode())
 }
 
-// draft is a self-signature without time, issuer and value.
-type draft struct {
+// selfSignatureDraft is a self-signature without time, issuer and value.
+type selfSignatureDraft struct {
 	userID     packet
 	subpackets []byte
 }
 
-// extension returns the self-signatures that extend the certificate. They say what the newest
+// draftExtension returns the self-signatures that extend the certificate. They say what the newest
 // ones say, except for the expiry.
-func (c *Certificate) extension(until time.Time) ([]draft, error) {
+func (c *Certificate) draftExtension(until time.Time) ([]selfSignatureDraft, error) {
 	end, err := encodeTime(until)
 	switch {
 	case err != nil:
@@ -82,7 +82,7 @@ func (c *Certificate) extension(until time.Time) ([]draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	var drafts []draft
+	var drafts []selfSignatureDraft
 	size := len(c.raw)
 	for _, id := range p.userIDs {
 		_, last, err := verifySelfSignatures(id, c.primary, c.primary, c.verifyUserID)
@@ -98,7 +98,7 @@ func (c *Certificate) extension(until time.Time) ([]draft, error) {
 		if len(id.signatures) >= maxSelfSignatures || size > MaxCertificate {
 			return nil, fmt.Errorf("it has no room for more self-signatures (at most %d for each user id, and %d bytes); rotate to a new key", maxSelfSignatures, MaxCertificate)
 		}
-		drafts = append(drafts, draft{id.packet, subpackets})
+		drafts = append(drafts, selfSignatureDraft{id.packet, subpackets})
 	}
 	return drafts, nil
 }

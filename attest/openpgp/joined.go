@@ -10,7 +10,7 @@ import (
 // Joined is a certificate with any number of subkeys. Clients need this form: rpm 4 keeps one
 // certificate for each primary key, and ignores a second one.
 type Joined struct {
-	whole
+	certPackets
 	key publicKey // the primary one
 }
 
@@ -25,7 +25,7 @@ func Join(list ...*Published) []*Joined {
 			all = append(all, &Joined{p.clone(), key})
 			continue
 		}
-		all[i].mergeFrom(p.whole)
+		all[i].mergeFrom(p.certPackets)
 		for _, subkey := range p.subkeys {
 			all[i].addSubkey(subkey)
 		}

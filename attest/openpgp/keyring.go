@@ -30,9 +30,9 @@ var ErrNotVouched = errors.New("no permitted key has signed this")
 // reason is [Superseded] or [Retired].
 type Keyring struct {
 	permitted []keyringKey
-	// others says, by key id, why each other key of the file does not count.
-	others  map[uint64]error
-	minimal []byte
+	// rejected says, by key id, why each other key of the file does not count.
+	rejected map[uint64]error
+	minimal  []byte
 }
 
 // ReadKeyring reads certificates, binary or armored, and keeps each certificate in which a key has
@@ -46,7 +46,7 @@ func ReadKeyring(data []byte, fingerprints []string) (Keyring, error) {
 	if err != nil {
 		return Keyring{}, err
 	}
-	k := Keyring{others: map[uint64]error{}}
+	k := Keyring{rejected: map[uint64]error{}}
 	var broken []error
 	for _, w := range all {
 		broken = append(broken, k.add(w, fingerprints))
@@ -68,37 +68,37 @@ func ReadKeyring(data []byte, fingerprints []string) (Keyring, error) {
 
 // add takes the permitted keys of a certificate. It returns why one of the fingerprints that
 // the certificate has is left out.
-func (k *Keyring) add(w whole, fingerprints []string) error {
-	primary, unreadable := keyOf(w.primary)
-	primaryName, _ := nameOf(w.primary)
-	all := slices.Contains(fingerprints, primaryName)
+func (k *Keyring) add(w certPackets, fingerprints []string) error {
+	primary, primaryErr := parseKeyPart(w.primary)
+	primaryName, _ := identifyKey(w.primary)
+	permitsAll := slices.Contains(fingerprints, primaryName)
 	var broken []error
 	var subkeys []part // only the permitted ones cost time
 	for _, p := range append([]part{w.primary}, w.subkeys...) {
-		name, id := nameOf(p)
+		name, id := identifyKey(p)
 		named := slices.Contains(fingerprints, name)
-		_, err := keyOf(p)
+		_, err := parseKeyPart(p)
 		if err == nil {
-			err = unreadable
+			err = primaryErr
 		}
 		if err != nil {
-			k.others[id] = fmt.Errorf("key %s cannot be read: %w", name, err)
+			k.rejected[id] = fmt.Errorf("key %s cannot be read: %w", name, err)
 			if named {
-				broken = append(broken, k.others[id])
+				broken = append(broken, k.rejected[id])
 			}
 			continue
 		}
-		k.others[id] = fmt.Errorf("key %s is not among the permitted keys", name)
-		if p.tag == tagPublicSubkey && (all || named) {
+		k.rejected[id] = fmt.Errorf("key %s is not among the permitted keys", name)
+		if p.tag == tagPublicSubkey && (permitsAll || named) {
 			subkeys = append(subkeys, p)
 		}
 	}
-	if unreadable != nil || !all && subkeys == nil {
+	if primaryErr != nil || !permitsAll && subkeys == nil {
 		return errors.Join(broken...)
 	}
-	keys := w.keys(primary, subkeys)
+	keys := w.evaluateKeys(primary, subkeys)
 	head := keys[0].packets
-	if !all {
+	if !permitsAll {
 		keys = keys[1:]
 	}
 	k.permitted = append(k.permitted, keys...)
@@ -121,9 +121,9 @@ func (k *Keyring) add(w whole, fingerprints []string) error {
 	return errors.Join(broken...)
 }
 
-// nameOf returns the fingerprint and the id of a key. One that cannot be read is taken for version 4.
-func nameOf(p part) (name string, id uint64) {
-	if key, err := keyOf(p); err == nil {
+// identifyKey returns the fingerprint and the id of a key. One that cannot be read is taken for version 4.
+func identifyKey(p part) (name string, id uint64) {
+	if key, err := parseKeyPart(p); err == nil {
 		return fingerprintOf(key), key.KeyId
 	}
 	f := fingerprintOfBody(p.body)
@@ -137,12 +137,12 @@ func Fingerprints(data []byte) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(all, func(w whole) bool { _, err = keyOf(w.primary); return err == nil }) && err != nil {
+	if !slices.ContainsFunc(all, func(w certPackets) bool { _, err = parseKeyPart(w.primary); return err == nil }) && err != nil {
 		return nil, fmt.Errorf("reading keyring: %w", malformed("%w", err))
 	}
 	fingerprints := make([]string, len(all))
 	for i, w := range all {
-		fingerprints[i], _ = nameOf(w.primary)
+		fingerprints[i], _ = identifyKey(w.primary)
 	}
 	return fingerprints, nil
 }
@@ -261,7 +261,7 @@ func (k Keyring) anySignature(signatures []byte, kind pgp.SignatureType, valid f
 		if !ok || s.SigType != kind || s.IssuerKeyId == nil {
 			continue
 		}
-		why := k.others[*s.IssuerKeyId]
+		why := k.rejected[*s.IssuerKeyId]
 		if why == nil {
 			why = fmt.Errorf("key %s is not in the keyring", (&PersonalSignature{s}).Issuer())
 		}

@@ -8,7 +8,7 @@ import (
 
 // readKeyring cuts a keyring into certificates, and verifies nothing. Like gpg, it merges
 // copies of a certificate: an old one must not hide a renewal or a revocation.
-func readKeyring(data []byte) ([]whole, error) {
+func readKeyring(data []byte) ([]certPackets, error) {
 	if len(data) > MaxKeyring {
 		return nil, fmt.Errorf("reading keyring: %w", malformed("%d bytes, at most %d allowed", len(data), MaxKeyring))
 	}
@@ -21,7 +21,7 @@ func readKeyring(data []byte) ([]whole, error) {
 		tag         byte
 		body        string
 	}
-	var all []whole
+	var all []certPackets
 	places := map[name]int{}
 	var certificate int
 	var current *part // nil in a part that does not matter, such as a picture
@@ -40,7 +40,7 @@ func readKeyring(data []byte) ([]whole, error) {
 		case p.tag == tagPublicKey:
 			n := name{tag: tagPublicKey, body: string(p.body)}
 			if _, ok := places[n]; !ok {
-				places[n], all = len(all), append(all, whole{primary: part{packet: p}})
+				places[n], all = len(all), append(all, certPackets{primary: part{packet: p}})
 			}
 			certificate = places[n]
 			current = &all[certificate].primary

@@ -34,7 +34,7 @@ type keyringSignature struct {
 
 var errNotForSigning = errors.New("is not meant for signatures")
 
-func keyOf(p part) (*pgp.PublicKey, error) {
+func parseKeyPart(p part) (*pgp.PublicKey, error) {
 	parsed, err := pgp.Read(bytes.NewReader(p.raw))
 	if err != nil {
 		return nil, err
@@ -46,7 +46,7 @@ func keyOf(p part) (*pgp.PublicKey, error) {
 	return key, nil
 }
 
-func dropped(key *pgp.PublicKey, format string, args ...any) keyringKey {
+func refusedKey(key *pgp.PublicKey, format string, args ...any) keyringKey {
 	return keyringKey{key: key, refused: fmt.Errorf(format, args...)}
 }
 
@@ -104,7 +104,7 @@ func (k *keyringKey) addRevocations(signatures []packet, kind byte, verify func(
 
 // selfSignatures returns what a primary key says of itself, the newest first, and the packets
 // that say it. Revoked user ids say nothing.
-func (w whole) selfSignatures(primary *pgp.PublicKey) (all []*pgp.Signature, packets []byte, err error) {
+func (w certPackets) selfSignatures(primary *pgp.PublicKey) (all []*pgp.Signature, packets []byte, err error) {
 	const version6 = 6
 	if primary.Version == version6 {
 		s, err := newestValid(w.primary, primary, primary.VerifyDirectKeySignature, pgp.SigTypeDirectSignature)
@@ -129,15 +129,15 @@ func (w whole) selfSignatures(primary *pgp.PublicKey) (all []*pgp.Signature, pac
 	return all, packets, nil
 }
 
-// primaryKey evaluates the primary key, and says whether it signs.
-func (w whole) primaryKey(key *pgp.PublicKey) (k keyringKey, signs bool) {
+// evaluatePrimary evaluates the primary key, and says whether it signs.
+func (w certPackets) evaluatePrimary(key *pgp.PublicKey) (k keyringKey, signs bool) {
 	k = keyringKey{key: key, packets: bytes.Clone(w.primary.raw)}
 	if err := k.addRevocations(w.primary.signatures, typeKeyRevocation, key.VerifyRevocationSignature); err != nil {
-		return dropped(key, "%w", err), false
+		return refusedKey(key, "%w", err), false
 	}
 	all, packets, err := w.selfSignatures(key)
 	if err != nil {
-		return dropped(key, "has no valid self-signature: %w", err), false
+		return refusedKey(key, "has no valid self-signature: %w", err), false
 	}
 	k.packets = append(k.packets, packets...)
 	// gpg takes each property from the newest self-signature that states it.
@@ -152,30 +152,30 @@ func (w whole) primaryKey(key *pgp.PublicKey) (k keyringKey, signs bool) {
 	return k, usage.FlagSign || !usage.FlagsValid
 }
 
-// subkey evaluates a subkey of the primary key k. Like gpg it also finds a revocation that stands
+// evaluateSubkey evaluates a subkey of the primary key k. Like gpg it also finds a revocation that stands
 // at another key.
-func (w whole) subkey(k keyringKey, p part, key *pgp.PublicKey) keyringKey {
+func (w certPackets) evaluateSubkey(k keyringKey, p part, key *pgp.PublicKey) keyringKey {
 	sub := keyringKey{key: key, packets: bytes.Clone(p.raw)}
 	// This verifies the signature of the primary key alone, also for a binding.
 	byPrimary := func(s *pgp.Signature) error { return k.key.VerifySubkeyRevocationSignature(s, key) }
 	if err := sub.addRevocations(p.signatures, typeSubRevocation, byPrimary); err != nil {
-		return dropped(key, "%w", err)
+		return refusedKey(key, "%w", err)
 	}
 	binding, err := newestValid(p, k.key, byPrimary, pgp.SigTypeSubkeyBinding)
 	if err == nil {
 		err = k.key.VerifyKeySignature(key, binding.Signature) // a signing subkey must agree
 	}
 	if err != nil {
-		return dropped(key, "has no valid binding to its primary key: %w", err)
+		return refusedKey(key, "has no valid binding to its primary key: %w", err)
 	}
 	sub.packets = append(sub.packets, binding.raw...)
 	sub.revocations = append(sub.revocations, k.revocations...)
-	sub.expires = firstEnd(k.expires, expiryOf(key, binding.Signature))
+	sub.expires = earlierExpiry(k.expires, expiryOf(key, binding.Signature))
 	if !binding.FlagSign {
 		sub.refused = errNotForSigning
 		return sub
 	}
-	sub.expires = firstEnd(sub.expires, signatureEnd(binding.EmbeddedSignature))
+	sub.expires = earlierExpiry(sub.expires, signatureEnd(binding.EmbeddedSignature))
 	if hasCriticalNotation(binding.Signature) || hasCriticalNotation(binding.EmbeddedSignature) {
 		sub.refused = errors.New("has a binding with a critical notation")
 	}
@@ -190,19 +190,19 @@ func (w whole) subkey(k keyringKey, p part, key *pgp.PublicKey) keyringKey {
 	return sub
 }
 
-// keys evaluates the primary key and then some of its subkeys. A broken subkey affects no other key.
-func (w whole) keys(primary *pgp.PublicKey, subkeys []part) []keyringKey {
-	first, signs := w.primaryKey(primary)
+// evaluateKeys evaluates the primary key and then some of its subkeys. A broken subkey affects no other key.
+func (w certPackets) evaluateKeys(primary *pgp.PublicKey, subkeys []part) []keyringKey {
+	first, signs := w.evaluatePrimary(primary)
 	all := []keyringKey{first}
 	if !signs && first.refused == nil {
 		all[0].refused = errNotForSigning
 	}
 	for _, p := range subkeys {
-		key, err := keyOf(p)
+		key, err := parseKeyPart(p)
 		if err != nil {
 			continue // [Keyring.add] has noted why
 		}
-		sub := w.subkey(first, p, key)
+		sub := w.evaluateSubkey(first, p, key)
 		if first.refused != nil {
 			sub.refused = fmt.Errorf("is a subkey of %s, which %w", fingerprintOf(primary), first.refused)
 		}

@@ -55,12 +55,12 @@ func (p *Published) merge(file []byte) (*Published, error) {
 }
 
 // clone returns a copy that can take more signatures.
-func (w whole) clone() whole {
-	return whole{primary: w.primary, userIDs: slices.Clone(w.userIDs), subkeys: slices.Clone(w.subkeys)}
+func (w certPackets) clone() certPackets {
+	return certPackets{primary: w.primary, userIDs: slices.Clone(w.userIDs), subkeys: slices.Clone(w.subkeys)}
 }
 
 // mergeFrom adds the user ids and signatures of another version of the certificate, but no subkeys.
-func (w *whole) mergeFrom(other whole) {
+func (w *certPackets) mergeFrom(other certPackets) {
 	w.primary.mergeFrom(other.primary)
 	for _, id := range other.userIDs {
 		i := indexOf(w.userIDs, id)

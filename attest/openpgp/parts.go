@@ -192,12 +192,12 @@ func (c *Certificate) verifyBinding(_ part, p packet, s *selfSignature) error {
 	if s.kind != typeSubkeyBinding || s.flags != flagSign || s.embedded == nil {
 		return misplacedError(p)
 	}
-	answer, err := parseSelfSignature(s.embedded, c.signing.fingerprint)
+	backSignature, err := parseSelfSignature(s.embedded, c.signing.fingerprint)
 	if err != nil {
 		return fmt.Errorf("back-signature of the subkey: %w", err)
 	}
-	if answer.kind != typePrimaryBinding || answer.flags != 0 || answer.embedded != nil {
-		return malformed("back-signature of the subkey is of type 0x%02X", answer.kind)
+	if backSignature.kind != typePrimaryBinding || backSignature.flags != 0 || backSignature.embedded != nil {
+		return malformed("back-signature of the subkey is of type 0x%02X", backSignature.kind)
 	}
 	primary, signature, err := secondReader(c.primary, p.raw)
 	if err != nil {

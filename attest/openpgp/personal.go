@@ -91,7 +91,7 @@ func ParsePersonalKey(data []byte) (*PersonalKey, error) {
 		keep(sub.Sig)
 		keep(sub.Revocations...)
 		k.signers = append(k.signers, personalSigner{
-			sub.PublicKey, firstEnd(expires, expiryOf(sub.PublicKey, sub.Sig)), slices.Concat(e.Revocations, sub.Revocations),
+			sub.PublicKey, earlierExpiry(expires, expiryOf(sub.PublicKey, sub.Sig)), slices.Concat(e.Revocations, sub.Revocations),
 		})
 	}
 	if err := errors.Join(errs...); err != nil {
@@ -114,7 +114,7 @@ func isValidIdentity(id *gocrypto.Identity) bool {
 
 // expiryOf returns when a key or its self-signature expires, or zero for never.
 func expiryOf(key *pgp.PublicKey, self *pgp.Signature) time.Time {
-	return firstEnd(lifetimeEnd(key.CreationTime, self.KeyLifetimeSecs), signatureEnd(self))
+	return earlierExpiry(lifetimeEnd(key.CreationTime, self.KeyLifetimeSecs), signatureEnd(self))
 }
 
 func signatureEnd(s *pgp.Signature) time.Time { return lifetimeEnd(s.CreationTime, s.SigLifetimeSecs) }
@@ -126,8 +126,8 @@ func lifetimeEnd(start time.Time, seconds *uint32) time.Time {
 	return start.Add(time.Duration(*seconds) * time.Second).UTC()
 }
 
-// firstEnd returns the earlier of two times, of which zero means never.
-func firstEnd(a, b time.Time) time.Time {
+// earlierExpiry returns the earlier of two times, of which zero means never.
+func earlierExpiry(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b
 	}
@@ -177,7 +177,7 @@ func (s personalSigner) signingEnd() (time.Time, error) {
 	if revoked {
 		return time.Time{}, fmt.Errorf("key %s is revoked", name)
 	}
-	return firstEnd(s.expires, retired), nil
+	return earlierExpiry(s.expires, retired), nil
 }
 
 // endByRevocation returns when a key was superseded or retired, or zero. Any other revocation
@@ -187,7 +187,7 @@ func endByRevocation(revocations []*pgp.Signature) (end time.Time, all bool) {
 		if r.RevocationReason == nil || !Reason(*r.RevocationReason).KeepsEarlier() {
 			return time.Time{}, true
 		}
-		end = firstEnd(end, r.CreationTime.UTC())
+		end = earlierExpiry(end, r.CreationTime.UTC())
 	}
 	return end, false
 }
@@ -210,7 +210,7 @@ func (k *PersonalKey) Includes(earlier *PersonalKey) bool {
 			if err != nil {
 				return false
 			}
-			lastsAsLong := firstEnd(before, end).Equal(before)
+			lastsAsLong := earlierExpiry(before, end).Equal(before)
 			return fingerprintOf(s.key) == fingerprintOf(was.key) && lastsAsLong
 		})
 		if !kept {

@@ -24,13 +24,13 @@ var errSeveral = unsuitable("several certificates; export one, by its fingerprin
 // Published is a certificate as its users get it: a [Certificate] with its revocations and
 // with certifications by other keys. It never changes.
 type Published struct {
-	whole
+	certPackets
 	certificate *Certificate
 	revocation  *Revocation
 }
 
-// whole is a certificate cut at its keys and user ids, with all signatures on each.
-type whole struct {
+// certPackets is a certificate cut at its keys and user ids, with all signatures on each.
+type certPackets struct {
 	primary part
 	userIDs []part
 	subkeys []part
@@ -80,31 +80,31 @@ func parsePublished(data []byte, signing string) (*Published, error) {
 }
 
 // mergeCopies returns the first copy of a certificate with the user ids and signatures of the others.
-func mergeCopies(copies [][]byte) (whole, error) {
+func mergeCopies(copies [][]byte) (certPackets, error) {
 	if len(copies) > maxCopies {
-		return whole{}, errSeveral
+		return certPackets{}, errSeveral
 	}
-	var w whole
+	var w certPackets
 	for i, data := range copies {
 		other, err := cutWhole(data)
 		switch {
 		case err != nil:
-			return whole{}, err
+			return certPackets{}, err
 		case i == 0:
 			w = other
 		case bytes.Equal(other.primary.body, w.primary.body):
 			w.mergeFrom(other)
 		case other.primary.raw == nil || w.primary.raw == nil:
-			return whole{}, unsuitable("a signature beside the certificate does not revoke its primary key; it may be the revocation of another key")
+			return certPackets{}, unsuitable("a signature beside the certificate does not revoke its primary key; it may be the revocation of another key")
 		default:
-			return whole{}, errSeveral
+			return certPackets{}, errSeveral
 		}
 	}
 	return w, nil
 }
 
 // evaluateKey is [whole.evaluate] for one signing key, which the caller may choose by its fingerprint.
-func (w whole) evaluateKey(signing string) (*Published, error) {
+func (w certPackets) evaluateKey(signing string) (*Published, error) {
 	if w.primary.raw == nil {
 		return nil, unsuitable("no primary key; a revocation certificate must be merged with its certificate")
 	}
@@ -128,8 +128,8 @@ func (p packet) isKey(fingerprint string) bool {
 }
 
 // cutKeyring cuts the certificates of a keyring, and leaves out what it cannot read.
-func cutKeyring(data []byte) []whole {
-	var all []whole
+func cutKeyring(data []byte) []certPackets {
+	var all []certPackets
 	certificates, _ := SplitKeyring(data)
 	for _, certificate := range certificates {
 		if w, err := cutWhole(certificate); err == nil {
@@ -141,21 +141,21 @@ func cutKeyring(data []byte) []whole {
 
 // cutWhole cuts a certificate. In a revocation certificate, which is a signature alone, the
 // primary part has no key.
-func cutWhole(data []byte) (whole, error) {
+func cutWhole(data []byte) (certPackets, error) {
 	if len(data) > MaxPublished {
-		return whole{}, malformed("more than the %d bytes allowed", MaxPublished)
+		return certPackets{}, malformed("more than the %d bytes allowed", MaxPublished)
 	}
-	var w whole
+	var w certPackets
 	current := &w.primary
 	for place := 0; len(data) > 0; place++ {
 		p, rest, err := readPacket(data)
 		if err != nil {
-			return whole{}, err
+			return certPackets{}, err
 		}
 		data = rest
 		switch {
 		case p.tag == tagSecretKey || p.tag == tagSecretSubkey:
-			return whole{}, errSecretKey
+			return certPackets{}, errSecretKey
 		case isKeyRevocation(p):
 			// An operator may have appended the revocation to the file, behind a part that is not read.
 			w.primary.signatures = append(w.primary.signatures, p)
@@ -164,7 +164,7 @@ func cutWhole(data []byte) (whole, error) {
 		case p.tag == tagPublicKey && place == 0:
 			w.primary.packet = p
 		case p.tag == tagPublicKey:
-			return whole{}, errSeveral
+			return certPackets{}, errSeveral
 		case p.tag == tagUserID:
 			w.userIDs = append(w.userIDs, part{packet: p})
 			current = &w.userIDs[len(w.userIDs)-1]
@@ -174,7 +174,7 @@ func cutWhole(data []byte) (whole, error) {
 		case p.tag == tagUserAttribute:
 			current = new(part)
 		default:
-			return whole{}, malformed("packet of type %d at place %d does not belong in a certificate", p.tag, place)
+			return certPackets{}, malformed("packet of type %d at place %d does not belong in a certificate", p.tag, place)
 		}
 	}
 	return w, nil
@@ -182,7 +182,7 @@ func cutWhole(data []byte) (whole, error) {
 
 // evaluate verifies the self-signatures and the revocations, and derives the [Certificate] that a
 // signer uses.
-func (w whole) evaluate() (*Published, error) {
+func (w certPackets) evaluate() (*Published, error) {
 	if len(w.encode()) > MaxPublished {
 		return nil, malformed("more than the %d bytes allowed", MaxPublished)
 	}
@@ -191,7 +191,7 @@ func (w whole) evaluate() (*Published, error) {
 		return nil, err
 	}
 	// own gets only what parseCertificate accepts: no revocations, and no signatures by other keys.
-	own := whole{primary: part{packet: w.primary.packet}}
+	own := certPackets{primary: part{packet: w.primary.packet}}
 	for _, id := range w.userIDs {
 		id.signatures = slices.DeleteFunc(slices.Clone(id.signatures), func(s packet) bool { return !issuedBy(s, primary.fingerprint) })
 		revoked, err := isUserIDRevoked(primary, id)
@@ -206,7 +206,7 @@ func (w whole) evaluate() (*Published, error) {
 		subkey.signatures = slices.DeleteFunc(slices.Clone(subkey.signatures), ofType(typeSubRevocation))
 		own.subkeys = append(own.subkeys, withoutReplacedSHA1(subkey))
 	}
-	p := &Published{whole: w}
+	p := &Published{certPackets: w}
 	p.certificate, err = parseCertificate(own.encode())
 	if err != nil {
 		return nil, err
@@ -233,7 +233,7 @@ func withoutReplacedSHA1(p part) part {
 	return p
 }
 
-func (w whole) encode() []byte {
+func (w certPackets) encode() []byte {
 	var raw []byte
 	for _, p := range slices.Concat([]part{w.primary}, w.userIDs, w.subkeys) {
 		raw = append(raw, p.raw...)

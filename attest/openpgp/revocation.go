@@ -48,7 +48,7 @@ type Revocation struct {
 // calls the key for one signature. The error wraps [ErrOtherKey] if key is not the primary key.
 func Revoke(c *Certificate, key crypto.Signer, r Revocation) ([]byte, error) {
 	reason := appendSubpacket(nil, subRevocationReason, []byte{byte(r.Reason)})
-	signature, err := c.primary.signAbout(key, typeKeyRevocation, r.Created, reason, c.primary.hashPrefix())
+	signature, err := c.primary.signKeyData(key, typeKeyRevocation, r.Created, reason, c.primary.hashPrefix())
 	if err != nil {
 		return nil, fmt.Errorf("revoking certificate %s: %w", c.PrimaryFingerprint(), err)
 	}
@@ -57,7 +57,7 @@ func Revoke(c *Certificate, key crypto.Signer, r Revocation) ([]byte, error) {
 
 // worstRevocation verifies the revocations of both keys, and returns the one that invalidates the
 // most signatures, or nil.
-func (w whole) worstRevocation(c *Certificate) (*Revocation, error) {
+func (w certPackets) worstRevocation(c *Certificate) (*Revocation, error) {
 	signatures := slices.Clone(w.primary.signatures)
 	if i := slices.IndexFunc(signatures, func(s packet) bool { return !ofType(typeKeyRevocation)(s) }); i >= 0 {
 		return nil, misplacedError(signatures[i])
@@ -200,7 +200,7 @@ func (p *Published) withRevocation(s packet) *Published {
 		// The signature is forged, or revokes another key. Only the copy w contains it.
 		return p
 	}
-	return &Published{whole: w, certificate: p.certificate, revocation: revocation}
+	return &Published{certPackets: w, certificate: p.certificate, revocation: revocation}
 }
 
 func revokesKey(s packet) bool { return ofType(typeKeyRevocation)(s) || ofType(typeSubRevocation)(s) }

@@ -69,13 +69,13 @@ func parseSecretKeys(data []byte, now time.Time) ([]SecretKey, error) {
 		defer clear(decoded)
 		data = decoded
 	}
-	list, err := cutExported(data)
+	list, err := splitExported(data)
 	if err != nil {
 		return nil, err
 	}
 	var public []byte
 	for _, part := range list {
-		if part.key != nil || !part.spare {
+		if part.key != nil || !part.omittable {
 			public = append(public, part.certificate...)
 		}
 	}
