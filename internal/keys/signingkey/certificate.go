@@ -11,14 +11,16 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Certificate is a published certificate and the file that it is from.
+// Certificate is a published OpenPGP certificate, together with the file that it was read
+// from.
 type Certificate struct {
 	*openpgp.Published
 
 	File string
 }
 
-// Read reads the file of a certificate, armored or binary. It may be expired or revoked.
+// Read reads an armored or binary certificate from file. The certificate may be expired or
+// revoked.
 func Read(file string) (Certificate, error) {
 	data, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
 	if err != nil {
@@ -27,7 +29,7 @@ func Read(file string) (Certificate, error) {
 	return Parse(file, data)
 }
 
-// Parse is [Read] for the content of a file.
+// Parse is like [Read], but takes the file's content as data.
 func Parse(file string, data []byte) (Certificate, error) { return ParseKey(file, data, "") }
 
 // ParseKey is like [Parse], but the caller chooses the signing key by its fingerprint. If signing is
@@ -60,7 +62,8 @@ func checkNotEmpty(file string, data []byte) error {
 // Fingerprint returns the fingerprint of the signing key, which the policy names.
 func (c Certificate) Fingerprint() string { return c.Certificate().Fingerprint() }
 
-// CheckNotRevoked returns an error that says what to do if the certificate is revoked.
+// CheckNotRevoked returns an error, with advice on the next steps, if the certificate is
+// revoked.
 func (c Certificate) CheckNotRevoked() error {
 	r, revoked := c.Revocation()
 	if !revoked {
@@ -100,7 +103,8 @@ func (c Certificate) displayName() string {
 	return c.primaryFingerprint()
 }
 
-// readAddition reads a file for [Certificate.merge]. It may be a pipe.
+// readAddition reads a file that is to be merged into a certificate with
+// [Certificate.merge]. The file may be a pipe.
 func readAddition(file string) ([]byte, error) {
 	data, err := userfile.ReadSaved(file, openpgp.MaxKeyring)
 	if err != nil {
@@ -109,7 +113,8 @@ func readAddition(file string) ([]byte, error) {
 	return data, checkNotEmpty(file, data)
 }
 
-// merge adds what the content of a file says about the certificate.
+// merge returns c merged with data, which is another version of the certificate or a
+// revocation certificate. file names data in errors.
 func (c Certificate) merge(file string, data []byte) (Certificate, error) {
 	merged, err := c.Merge(data)
 	if err != nil {
@@ -118,7 +123,8 @@ func (c Certificate) merge(file string, data []byte) (Certificate, error) {
 	return Certificate{merged, c.File}, nil
 }
 
-// Validity says for how long the certificate is valid.
+// Validity describes the certificate's validity for messages, such as "valid until
+// 2030-01-01".
 func (c Certificate) Validity() string {
 	if r, revoked := c.Revocation(); revoked {
 		return fmt.Sprintf("revoked (%v, %s)", r.Reason, date(r.Created))
@@ -150,10 +156,11 @@ func Fingerprint(file string) (string, error) {
 	return c.Fingerprint(), nil
 }
 
-// ReplacementPage is the part of the manual that says how to replace a revoked key.
+// ReplacementPage is the part of the manual that explains how to replace a revoked key.
 const ReplacementPage = "docs/operate/stolen-key.md#an-openpgp-signing-key"
 
-// ReplaceCommand returns the command that puts the certificate in a file in the place of a revoked one.
+// ReplaceCommand returns the command that replaces the certificate with the fingerprint
+// revoked by the certificate in file, in the policy.
 func ReplaceCommand(file, revoked string) string {
 	return fmt.Sprintf("reprosign policy edit --add-certificate %s --beside %s --remove-certificate %[2]s --key KEY", file, revoked)
 }
@@ -163,7 +170,8 @@ const (
 	rpmKeyType    = "for rpm, add --key-type rsa4096"
 )
 
-// replacementSteps says how a new key takes the place of a certificate in the policy.
+// replacementSteps returns the instructions for replacing a certificate in the policy with
+// a new key.
 func replacementSteps(fingerprint string) string {
 	return fmt.Sprintf("run `%s` (%s), and pass the FILE that it names to `%s`; then run `reprosign trust export --dir trust` for your users",
 		addKeyCommand, rpmKeyType, ReplaceCommand("FILE", fingerprint))

@@ -19,7 +19,8 @@ type CertifyOptions struct {
 	Out, Revocation string
 }
 
-// Certify has a key sign its certificate and a revocation certificate, and returns its fingerprint.
+// Certify creates a self-signed certificate and a revocation certificate for a key in the
+// device, writes both to new files, and returns the certificate's fingerprint.
 func (y Ceremony) Certify(ctx context.Context, n CertifyOptions) (string, error) {
 	if filepath.Clean(n.Out) == filepath.Clean(n.Revocation) {
 		return "", fmt.Errorf("%s cannot hold both the certificate and its revocation; name two files", n.Out)
@@ -51,14 +52,14 @@ func (y Ceremony) Certify(ctx context.Context, n CertifyOptions) (string, error)
 	return c.Fingerprint(), nil
 }
 
-// RevocationCertificate has a new key sign the revocation that is kept for the case that the key is
-// stolen or lost. It gives no reason, and so invalidates all signatures.
+// RevocationCertificate creates the revocation of c that is stored in advance, in case the
+// key is stolen or lost. It states no reason, and so invalidates all signatures of the key.
 func RevocationCertificate(c *openpgp.Certificate, key crypto.Signer) ([]byte, error) {
 	return openpgp.Revoke(c, key, openpgp.Revocation{Created: c.KeyCreated(), Reason: openpgp.Unspecified})
 }
 
-// CheckRevocationCertificate returns an error unless a file revokes a certificate. It may be left
-// from an earlier key with the same id.
+// CheckRevocationCertificate returns an error unless file contains a revocation of c. The
+// file might be left over from an earlier key with the same ID.
 func CheckRevocationCertificate(c *openpgp.Certificate, file string) error {
 	parsed, err := Parse(file, c.Binary())
 	if err != nil {

@@ -15,22 +15,26 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// ExistingSource says where a key is.
+// ExistingSource specifies where to read an existing secret key.
 type ExistingSource struct {
 	File        string // a pipe, or a file that only its owner can read
-	Fingerprint string // of the key in it; needed if several can sign
-	// Passphrase returns the one of a locked key. It gets the question for a person.
+	Fingerprint string // of the key to use; required if several can sign
+	// Passphrase returns the passphrase of a locked key. question is the prompt to show to
+	// the user.
 	Passphrase func(ctx context.Context, question string) ([]byte, error)
 }
 
-// Existing is one secret key that can sign.
+// Existing is an OpenPGP signing key that was created outside reprosign, and that a signer
+// is to take over.
 type Existing struct {
 	source ExistingSource
 	chosen openpgp.SecretKey
 	all    []openpgp.SecretKey // in the file
 }
 
-// ReadExisting reads a key. If none or several can sign, the error says what to do.
+// ReadExisting reads an exported secret key, and selects the key that signs. If none or
+// several can sign, the error explains what to do. The caller should call [Existing.Forget]
+// when it is done.
 func ReadExisting(from ExistingSource) (*Existing, error) {
 	all, err := parseSecret(from.File, func(data []byte) ([]openpgp.SecretKey, error) { return openpgp.ParseSecretKeys(data, time.Now()) })
 	if err != nil {
@@ -45,11 +49,12 @@ func ReadExisting(from ExistingSource) (*Existing, error) {
 	return k, nil
 }
 
-// Certificate returns the certificate in which the key signs.
+// Certificate returns the certificate that has k as its signing key.
 func (k *Existing) Certificate() *openpgp.Certificate { return k.chosen.Certificate }
 
-// KeepSubkeys stores the public part of the other subkeys beside file, which is for the key's
-// certificate. Users need them for what they signed. It tells note if it writes a file.
+// KeepSubkeys stores the public parts of the other subkeys beside file, the path of k's
+// certificate. Users need them to verify what these subkeys have signed. It calls note if
+// it writes a file.
 func (k *Existing) KeepSubkeys(file string, note func(format string, args ...any)) error {
 	c, err := Parse(file, k.Certificate().Binary())
 	if err != nil {
@@ -62,7 +67,8 @@ func (k *Existing) KeepSubkeys(file string, note func(format string, args ...any
 	return err
 }
 
-// Use hands the private key to use, after asking for its passphrase if it has one.
+// Use calls use with the private key, after prompting for the passphrase if the key is
+// locked.
 func (k *Existing) Use(ctx context.Context, use func(crypto.Signer) error) error {
 	if !k.HasSecret() {
 		return fmt.Errorf("the device does not have key %s, and a certificate has no secret to import; use --import-key", k.Certificate().Fingerprint())
@@ -79,7 +85,7 @@ func (k *Existing) Use(ctx context.Context, use func(crypto.Signer) error) error
 	return secrettext.Try(passphrase, openpgp.ErrPassphrase, func(p []byte) error { return k.chosen.Use(p, use) })
 }
 
-// Forget overwrites all secret keys of the file in memory. It does nothing for nil.
+// Forget overwrites all secret keys of the file in memory. It does nothing if k is nil.
 func (k *Existing) Forget() {
 	if k == nil {
 		return
@@ -89,8 +95,10 @@ func (k *Existing) Forget() {
 	}
 }
 
-// parseSecret parses the file of an exported key, and overwrites what it has read. A pipe will do.
-// Unlike other secrets it may be binary, and then its last byte counts even if it is a line break.
+// parseSecret reads the exported secret key at path, passes it to parse, and then wipes the
+// buffers. path may be a pipe; a regular file must be accessible only to its owner. Unlike
+// other secrets, the key may be binary, in which case a final line-feed byte is part of the
+// data.
 func parseSecret[T any](path string, parse func([]byte) (T, error)) (T, error) {
 	var none T
 	f, err := os.Open(path)
@@ -106,7 +114,7 @@ func parseSecret[T any](path string, parse func([]byte) (T, error)) (T, error) {
 	if mode := info.Mode(); mode.IsRegular() && mode.Perm()&others != 0 {
 		return none, fmt.Errorf("reading the secret key: %s has mode %04o, others can read it: if somebody may have done so, create a new key; otherwise run chmod 600 %s", path, mode.Perm(), path)
 	}
-	data := make([]byte, openpgp.MaxExportedKey+1) // at once: a buffer that grows leaves copies behind
+	data := make([]byte, openpgp.MaxExportedKey+1) // allocate once: a growing buffer leaves copies behind
 	defer clear(data)
 	n, err := io.ReadFull(f, data)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
@@ -124,7 +132,9 @@ func parseSecret[T any](path string, parse func([]byte) (T, error)) (T, error) {
 	return secret, nil
 }
 
-// choose returns the one key that can sign, or the one that is named.
+// choose returns the key with the given fingerprint or, if that is empty, the only key that
+// can sign. It returns an error if that key is unfit for signing, or if there is no such
+// key.
 func choose(keys []openpgp.SecretKey, fingerprint string) (openpgp.SecretKey, error) {
 	wanted := normalizeFingerprint(fingerprint)
 	var fit []openpgp.SecretKey
@@ -161,13 +171,15 @@ func errSeveral(fingerprints []string) error {
 	return fmt.Errorf("several keys can sign: choose the one that signs your packages with --fingerprint %s", strings.Join(fingerprints, " or "))
 }
 
-// ExistingOnDevice returns the key of a certificate, which a device holds already. It has no secret to use.
+// ExistingOnDevice returns the key of c, for the case that a device already holds it. The
+// result has no secret key.
 func ExistingOnDevice(c *openpgp.Certificate) *Existing {
 	return &Existing{chosen: openpgp.SecretKey{Certificate: c}}
 }
 
-// ReadExistingCertificate is [ExistingOnDevice] for what gpg --export wrote. fingerprint names the key that signs, and may
-// be empty unless several subkeys can. It refuses a certificate that is revoked or has expired.
+// ReadExistingCertificate is like [ExistingOnDevice], but reads the output of gpg --export
+// from file. fingerprint selects the signing key, and may be empty unless several subkeys
+// can sign. It rejects a certificate that is revoked or has expired.
 func ReadExistingCertificate(file, fingerprint string) (*Existing, error) {
 	data, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
 	if err != nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 )
 
-// Describe says which key moves, and what should be known of it before.
+// Describe writes to w which key will sign and which keys are not imported, with any
+// warnings about the key.
 func (k *Existing) Describe(w io.Writer) {
 	c := k.Certificate()
 	what := "the primary key"
@@ -30,7 +31,8 @@ func (k *Existing) Describe(w io.Writer) {
 	}
 }
 
-// Advise lists what the operator has to do after the move, because the device cannot.
+// Advise writes to w the steps that the operator must take by hand after the key has moved
+// to the device.
 func (k *Existing) Advise(w io.Writer) {
 	c := k.Certificate()
 	end := "The certificate does not expire"

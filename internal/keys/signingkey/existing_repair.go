@@ -9,13 +9,15 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 )
 
-// extensionYears is for how long a repair extends a key that has expired.
+// extensionYears is the number of years for which a repair extends an expired key.
 const extensionYears = 2
 
-// RepairError is the refusal of a key that gpg can repair.
+// RepairError is the error for a key that is rejected, but that the user can repair with
+// gpg.
 type RepairError struct {
 	refusal error
-	// Commands are lines for a shell. Of the key they contain only fingerprints and dates.
+	// Commands are the shell commands that repair the key. They contain no data from the
+	// key other than fingerprints and dates.
 	Commands []string
 }
 
@@ -32,8 +34,9 @@ func (e *RepairError) Error() string {
 // Unwrap returns why the key was refused.
 func (e *RepairError) Unwrap() error { return e.refusal }
 
-// withRepair adds to the refusal of a certificate what to do about it. wanted is the fingerprint of
-// the key that is to sign; if it is empty, that is the last one that could.
+// withRepair adds repair instructions to refusal, the error for which certificate was
+// rejected, if it has any to give. wanted is the fingerprint of the key that is to sign. If
+// it is empty, the last key that could sign is repaired.
 func withRepair(refusal error, certificate []byte, wanted string) error {
 	keys := openpgp.ListKeys(certificate)
 	if keys == nil {
@@ -49,13 +52,15 @@ func withRepair(refusal error, certificate []byte, wanted string) error {
 	return &RepairError{refusal, commands}
 }
 
-// repair writes commands for gpg 2.2 and 2.4.
+// repair generates the gpg commands that repair a certificate. They work with gpg 2.2 and
+// 2.4.
 type repair struct {
 	primary openpgp.ListedKey
 	now     time.Time
 }
 
-// commands returns lines for a shell, or nil if none would help.
+// commands returns the shell commands that make the key wanted usable, or nil if none would
+// help.
 func (r repair) commands(keys []openpgp.ListedKey, wanted string) []string {
 	usable := slices.DeleteFunc(slices.Clone(keys), func(k openpgp.ListedKey) bool { return !k.Signs || !k.Supported || k.Revoked })
 	i := len(usable) - 1
@@ -79,12 +84,14 @@ func (r repair) commands(keys []openpgp.ListedKey, wanted string) []string {
 	if r.hasExpired(r.primary) && !r.primary.SHA1 {
 		lines = append(lines, "gpg --import "+saved) // gpg has removed self-signatures that sqv may need
 	}
-	// It appends, so that a second attempt does not lose the first copy.
+	// First save a copy of the certificate. Append to the file, so that a second attempt
+	// does not overwrite the first copy.
 	return slices.Insert(lines, 0, "gpg --export "+r.primary.Fingerprint+" >>"+saved)
 }
 
-// renew returns the commands that replace the self-signatures of a key, if it needs that. They are
-// dated a second after the old ones: sqv refuses what was signed before a key's self-signature.
+// renew returns the commands that replace the self-signatures of k, if they use SHA-1 or k
+// has expired. The new signatures are dated one second after the old ones, because sqv
+// rejects signatures that predate a key's self-signature.
 func (r repair) renew(k openpgp.ListedKey) []string {
 	if !k.SHA1 && !k.SHA1Back && !r.hasExpired(k) {
 		return nil
@@ -110,7 +117,7 @@ func (r repair) bindAgain(k openpgp.ListedKey) []string {
 	}
 }
 
-// expiry returns the expiry that a key keeps or gets, as gpg takes it.
+// expiry returns the expiry that k is to have after the repair, in gpg's syntax.
 func (r repair) expiry(k openpgp.ListedKey) string {
 	switch {
 	case k.Expires.IsZero():

@@ -14,8 +14,9 @@ var (
 	errNoRSA     = errors.New("not an unencrypted RSA private key in PEM or DER; openssl pkey and openssl pkcs12 -nodes convert other forms")
 )
 
-// ReadRSA reads an RSA key in the form of PKCS #8 or PKCS #1, as PEM or DER. The file is a pipe, or
-// only its owner can read it. Certificates and text beside the key are ignored.
+// ReadRSA reads an RSA private key in PKCS #8 or PKCS #1 form, as PEM or DER. file must be
+// a pipe, or accessible only to its owner. Certificates and text beside the key are
+// ignored.
 func ReadRSA(file string) (*rsa.PrivateKey, error) { return parseSecret(file, parseRSA) }
 
 func parseRSA(data []byte) (*rsa.PrivateKey, error) {
@@ -39,7 +40,8 @@ func parseRSA(data []byte) (*rsa.PrivateKey, error) {
 	return parseRSADER(keys[0].Bytes)
 }
 
-// parseRSADER drops the errors of the parsers, which may quote parts of the key.
+// parseRSADER parses an RSA private key in DER. It discards the parsers' errors, which may
+// quote parts of the key.
 func parseRSADER(der []byte) (*rsa.PrivateKey, error) {
 	if private, err := x509.ParsePKCS1PrivateKey(der); err == nil {
 		return private, nil

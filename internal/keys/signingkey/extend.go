@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Extend has the device extend the certificate in a file, also one that has expired. It writes the
-// result to the new file out, or replaces the file if out is empty.
+// Extend sets the expiry of the certificate in file to until, with a signature from the
+// device. The certificate may already have expired. Extend writes the result to the new
+// file out, or replaces file if out is empty.
 func (y Ceremony) Extend(ctx context.Context, file string, until time.Time, out string) error {
 	if !until.After(y.Now) {
 		return fmt.Errorf("--until %s is in the past; choose a date after today", date(until))
@@ -55,8 +56,9 @@ func (y Ceremony) Extend(ctx context.Context, file string, until time.Time, out 
 	return nil
 }
 
-// errExtendOffline returns the error that says how gpg extends a certificate. It leaves out a key that
-// does not expire before until, because gpg would shorten its validity.
+// errExtendOffline returns an error that explains how to extend c with gpg, for a
+// certificate whose primary key is not in the device. The commands omit keys that do not
+// expire before until, because gpg would shorten their validity.
 func (y Ceremony) errExtendOffline(c Certificate, until time.Time) error {
 	gpg := "gpg"
 	if end, expired := c.expired(y.Now); expired { // see [openpgp.Published.Extend]

@@ -12,14 +12,16 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// JoinedEnding follows the fingerprint of a primary key in the name of the file with all its subkeys.
+// JoinedEnding is the suffix of the file that holds a primary key with all its subkeys. The
+// file's name is the fingerprint of the primary key followed by this suffix.
 const JoinedEnding = ".all.asc"
 
-// KeepSubkeys stores the other subkeys that keyrings have for the certificate's primary key. It
-// returns the file if it has changed, and otherwise "". Nothing is removed from that file.
+// KeepSubkeys stores the other subkeys of c's primary key that keyrings contain, in a
+// [JoinedEnding] file beside c.File. It returns the path of that file if it has changed,
+// and otherwise "". It never removes anything from that file.
 //
-// They get a file beside the certificate's. That one must have only the key that signs: people give
-// it to apt or make it a tag key, and those accept every subkey in it.
+// The certificate's own file must have only the key that signs, because people give it to
+// apt or make it a tag key, and every subkey in it is then accepted.
 func (c Certificate) KeepSubkeys(keyrings ...[]byte) (changed string, err error) {
 	file := filepath.Join(filepath.Dir(c.File), c.primaryFingerprint()+JoinedEnding)
 	before, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)

@@ -20,8 +20,9 @@ type MergeOptions struct {
 	Out       string   // new file; empty means that Certificate is replaced
 }
 
-// Merge adds extensions, certifications and revocations that were made elsewhere to a certificate,
-// and says which administrators have attested it. It does not need the device.
+// Merge adds extensions, certifications and revocations that were made elsewhere to a
+// certificate, and reports which administrators have certified it. It does not need the
+// device.
 func (y Ceremony) Merge(m MergeOptions) error {
 	c, err := Read(m.Certificate)
 	if err != nil {
@@ -72,14 +73,15 @@ func (y Ceremony) Merge(m MergeOptions) error {
 	return nil
 }
 
-// keepSubkeys stores the other subkeys in the additions, and reports whether any of that is new. It does
-// so only for the signer's own file: work on a copy must not give the signer a revocation.
+// keepSubkeys stores the other subkeys in additions, and reports whether anything changed.
+// It does so only if c.File is the signer's own file, because working on a copy must not
+// pass a revocation to the signer.
 func (y Ceremony) keepSubkeys(c Certificate, additions [][]byte) (bool, error) {
 	if len(additions) == 0 || y.install(c) != "" {
 		return false, nil
 	}
 	k, _, _ := Find(y.Keys, c.Fingerprint())
-	c.File = k.File // the signer looks beside this name, which may be a link
+	c.File = k.File // the signer looks beside this path, which may be a symlink
 	file, err := c.KeepSubkeys(additions...)
 	if err != nil || file == "" {
 		return false, err
@@ -88,7 +90,9 @@ func (y Ceremony) keepSubkeys(c Certificate, additions [][]byte) (bool, error) {
 	return true, nil
 }
 
-// checkMerged returns an error if the result of a merge must not replace the certificate.
+// checkMerged returns an error if merged must not replace before or any version that the
+// signer has. It also rejects an expired or revoked result, unless the merge has added the
+// revocation.
 func (y Ceremony) checkMerged(merged, before Certificate) error {
 	if err := merged.Published.CheckReplaces(before.Published); err != nil {
 		return fmt.Errorf("merging into %s: %w; extend the certificate to a later date, or revoke it to end its use", before.File, err)

@@ -16,8 +16,8 @@ const (
 	private fs.FileMode = 0o600
 )
 
-// outputFile returns the file that a new version of a certificate is written to: out, which must be
-// new, or the certificate's own file if out is empty.
+// outputFile returns the file to which a new version of c is written: out, which must not
+// exist, or c's own file if out is empty. It checks that the file can be written.
 func outputFile(c Certificate, out string) (string, error) {
 	if out != "" {
 		return out, checkNew(out)
@@ -32,7 +32,8 @@ func outputFile(c Certificate, out string) (string, error) {
 	return file, checkWritable(file)
 }
 
-// checkNew returns an error unless a file can be created. The device must not sign for nothing.
+// checkNew returns an error unless file does not exist and can be created. Call it before
+// signing, so that the device makes no signature that is then lost.
 func checkNew(file string) error {
 	if _, err := os.Lstat(file); err == nil {
 		return fmt.Errorf("%s exists already and is not replaced; it may be the only copy: choose another name", file)
@@ -49,7 +50,8 @@ func checkWritable(file string) error {
 	return nil
 }
 
-// write writes files with their modes, whatever the umask: the signer may run as another user.
+// write writes files with exactly their modes, ignoring the umask, because the signer may
+// run as another user.
 func write(files ...durable.File) error {
 	for i := range files {
 		files[i].IgnoreUmask = true

@@ -8,19 +8,21 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Restore is what is recorded about restores of the device. A restored device has the counts of
-// signatures that were in its backup, and monitors need to know that (docs/design/invariants.md, 11).
+// Restore is the recorded state of restores of the device from a backup. A restore resets
+// the device's signature counters to the values in the backup, and monitors need to know
+// that (docs/design/invariants.md, 11).
 type Restore struct {
 	// Begun is when a restore began that is neither finished nor abandoned; zero if there is none.
 	Begun time.Time
-	// Finished is when the last restore was finished; zero if there was none. It is later for
-	// each one. The other fields are about that restore.
+	// Finished is when the last restore was finished, or zero if there was none. It
+	// increases with every restore. The fields below describe that restore.
 	Finished time.Time
 	// Counts are the restored device's counts of signatures, by key id.
 	Counts map[string]uint64
-	// Recorded is what [State.Recorded] returned when it was finished.
+	// Recorded is the result of [State.Recorded] at the time when the restore was finished.
 	Recorded map[string]int
-	// Entries is how many entries the log had before, and Leaf the hash of the last of them.
+	// Entries is the number of log entries before the restore, and Leaf the hash of the
+	// last entry.
 	Entries int64
 	Leaf    attest.Digest
 }
@@ -32,9 +34,10 @@ const (
 	restoreFinished  = "finished"
 )
 
-// BeginRestore records that the device is about to get a backup. entries and leaf say where the
-// signer's copy of the log ends. If that is not known they are zero, and monitors are then less
-// exact for some hours. It returns [ErrNoState] if the directory does not exist.
+// BeginRestore records that the device is about to be restored from a backup. entries and
+// leaf are the size and the last leaf hash of the signer's copy of the log. If they are
+// unknown, pass zero; monitors are then less exact for some hours. The error wraps
+// [ErrNoState] if the state directory does not exist.
 func (s State) BeginRestore(now time.Time, entries int64, leaf attest.Digest) error {
 	return s.recordRestore(record{Time: now, Restore: restoreBegun, Entries: entries, Leaf: leaf})
 }
@@ -45,14 +48,15 @@ func (s State) AbandonRestore(now time.Time) error {
 	return s.recordRestore(record{Time: now, Restore: restoreAbandoned})
 }
 
-// FinishRestore records the restored device's counts of signatures, by key id. It does nothing if
-// no restore is begun, so a command that is run again cannot make monitors forget a signature.
+// FinishRestore records the restored device's signature counters, by key ID. It does
+// nothing unless a restore has begun, so repeating a command cannot hide a signature from
+// monitors.
 func (s State) FinishRestore(counts map[string]uint64, now time.Time) error {
 	r, err := s.Restore()
 	if err != nil || r.Begun.IsZero() {
 		return err
 	}
-	if next := r.Finished.Add(time.Second); now.Before(next) { // monitors tell restores apart by time
+	if next := r.Finished.Add(time.Second); now.Before(next) { // monitors identify a restore by its time
 		now = next
 	}
 	return s.recordRestore(record{Time: now, Restore: restoreFinished, Counts: counts})
@@ -65,7 +69,7 @@ func (s State) recordRestore(r record) error {
 	return nil
 }
 
-// Restore returns what is recorded about restores.
+// Restore returns the recorded state of restores.
 func (s State) Restore() (Restore, error) {
 	records, err := s.readRecords()
 	if err != nil {

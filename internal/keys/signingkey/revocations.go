@@ -15,12 +15,13 @@ import (
 // its state directory, and a coordinator beside its pinned policy.
 const CarriedFile = "lost-revocations.pgp"
 
-// Revocations returns all revocations that a signer knows. It reads them from the files of the signer's
-// keys, from the joined certificates beside these files, from each certificate that the signer has used,
-// and from [CarriedFile]. Several files may have the same primary key, and a revocation in one file
-// holds for all of them.
+// Revocations returns all revocations that a signer knows. It reads them from the
+// certificate files of keys, from the [JoinedEnding] files beside them, from each
+// certificate that the signer has used, and from [CarriedFile]. Several files may have the
+// same primary key, and a revocation in one file applies to all of them.
 //
-// A file that cannot be read is skipped, so that it does not hold back the others' revocations.
+// An unreadable file is skipped, so that the revocations in the other files still take
+// effect.
 func Revocations(keys []Key, state State) openpgp.Revocations {
 	var files []string
 	if state != "" {
@@ -92,7 +93,7 @@ func filesIn(dir, ending string) []string {
 	return files
 }
 
-// With returns the certificate together with the revocations in all that are about it.
+// With returns c with those revocations in all added that apply to it.
 func (c Certificate) With(all openpgp.Revocations) Certificate {
 	return Certificate{c.WithRevocations(all), c.File}
 }

@@ -12,10 +12,11 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// RevokeOptions says how a certificate is revoked.
+// RevokeOptions are the options of [Ceremony.Revoke].
 type RevokeOptions struct {
 	Certificate string
-	// Stored is a file with a revocation. If it is empty, the device makes one with Reason.
+	// Stored is a file with a revocation that was made earlier. If it is empty, the device
+	// signs a new revocation with Reason.
 	Stored string
 	Reason openpgp.Reason
 	Out    string // new file
@@ -51,7 +52,7 @@ func (y Ceremony) Revoke(ctx context.Context, r RevokeOptions) error {
 	if err := write(c.asFile(private)); err != nil {
 		return err
 	}
-	if err := y.listSigned(c.Fingerprint()); err != nil { // the revocation may be urgent
+	if err := y.listSigned(c.Fingerprint()); err != nil { // only warn, because the revocation may be urgent
 		y.notef("warning: %v", err)
 	}
 	y.notef("%s: certificate %s is %s.\n%s", c.File, c.displayName(), c.Validity(), consequences(revocation.Reason))
@@ -63,7 +64,7 @@ func (y Ceremony) Revoke(ctx context.Context, r RevokeOptions) error {
 	return nil
 }
 
-// adviseReplacing gives the steps of [AfterRevocation], one on each line.
+// adviseReplacing prints the steps of [AfterRevocation], one on each line.
 func (y Ceremony) adviseReplacing(c Certificate) {
 	addKey := addKeyCommand
 	again := "submit earlier releases with --again, and publish each repository"
@@ -77,18 +78,18 @@ func (y Ceremony) adviseReplacing(c Certificate) {
 		ReplacementPage, addKey, ReplaceCommand("FILE", c.Fingerprint()), rpmKeyType, again)
 }
 
-// untilLogged is the advice for the time in which the log lacks a revocation.
+// untilLogged is the advice for the time until a revocation reaches the log.
 const untilLogged = "While no coordinator is reachable, or the log waits for its witnesses, replace the certificate's file on each other signer too, " +
 	"or stop those signers."
 
-// adviseOnOtherSigners says how the other signers learn of the revocation in a new file.
+// adviseOnOtherSigners prints how the revocation in c.File reaches the other signers.
 func (y Ceremony) adviseOnOtherSigners(c Certificate) {
 	y.notef("A signer that loads it sends the revocation to the log. Other signers keep signing with the key until the log has it. To see whether it has:\n"+
 		"  reprosign-signer key revoke %s --list >/dev/null\n%s", words.Shell(c.File), untilLogged)
 }
 
-// reportRevocationStatus says whether the other signers know that a certificate is revoked. It says nothing
-// about a certificate that neither its file nor the log revokes.
+// reportRevocationStatus prints whether the revocation of c has reached the log, and thus
+// the other signers. It prints nothing if neither c nor the log has a revocation.
 func (y Ceremony) reportRevocationStatus(c Certificate) {
 	entry, logged := y.findRevocation(c)
 	switch {
@@ -106,12 +107,14 @@ func (y Ceremony) reportRevocationStatus(c Certificate) {
 	}
 }
 
-// findRevocation returns the first entry in the signer's copy of the log that revokes a certificate.
+// findRevocation returns the index of the first entry in the signer's copy of the log that
+// revokes c.
 func (y Ceremony) findRevocation(c Certificate) (entry int64, logged bool) {
 	if y.State == "" {
 		return 0, false
 	}
-	// A copy that cannot be read does not show the revocation, and the caller warns of that.
+	// If the copy cannot be read, the revocation is not found, and the caller prints a
+	// warning.
 	_ = y.Facts(func(f translog.Fact) error {
 		if r := f.Revocation; r != nil && (r.Certificate == c.Fingerprint() || r.Key == c.primaryFingerprint()) {
 			logged = true
@@ -132,8 +135,9 @@ func (y Ceremony) signerHasRevoked(c Certificate) bool {
 	})
 }
 
-// reportOtherRevokedKeys names the signer's other keys that a certificate revokes, and warns of those that only
-// the additions revoke: the certificate has no place for another subkey.
+// reportOtherRevokedKeys prints which of the signer's other keys the revocations in
+// additions affect. It warns about a key whose revocation would not reach the signer,
+// because c cannot carry the revocation of another subkey.
 func (y Ceremony) reportOtherRevokedKeys(c Certificate, additions ...[]byte) {
 	var given openpgp.Revocations
 	for _, addition := range additions {
@@ -152,7 +156,8 @@ func (y Ceremony) reportOtherRevokedKeys(c Certificate, additions ...[]byte) {
 	}
 }
 
-// obtainRevocation reads the stored one, or has the device make one.
+// obtainRevocation reads the revocation from r.Stored or, if that is empty, signs a new
+// revocation with the device.
 func (y Ceremony) obtainRevocation(ctx context.Context, c Certificate, r RevokeOptions) ([]byte, error) {
 	if r.Stored != "" {
 		stored, err := readAddition(r.Stored)

@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// announcement is the text that both keys sign. Only fingerprints and a date vary. It has no
-// fields, so no client can take it for an index or a Git object (docs/design/invariants.md, 13).
+// announcement is the text that both keys sign. Only the fingerprints and the date vary. It
+// has no fields, so no client can mistake it for an index or a Git object
+// (docs/design/invariants.md, 13).
 const announcement = `Announcement of a new signing key, %s
 
 The OpenPGP key
@@ -28,7 +29,7 @@ Both keys have signed this text. Import the new key, and keep the old one
 to verify earlier signatures.
 `
 
-// Announcement returns the text by which a key names its successor.
+// Announcement returns the text that announces next as the successor of old.
 func Announcement(old, next *openpgp.Certificate, now time.Time) []byte {
 	name := func(c *openpgp.Certificate) string {
 		if c.Fingerprint() == c.PrimaryFingerprint() {
@@ -39,16 +40,17 @@ func Announcement(old, next *openpgp.Certificate, now time.Time) []byte {
 	return fmt.Appendf(nil, announcement, date(now), name(old), name(next))
 }
 
-// rotationKey is one of the two keys of a rotation.
+// rotationKey is the old or the new key of a rotation, with its certificate.
 type rotationKey struct {
 	Certificate
 
 	key deviceKey
 }
 
-// Rotate has two keys certify each other and sign an announcement. It writes old.asc, new.asc and
-// announcement.asc to a directory, which it creates if necessary. A primary key that is not in the
-// device cannot certify here; Rotate prints the commands for gpg.
+// Rotate makes the keys of oldFile and newFile certify each other and sign an announcement.
+// It writes old.asc, new.asc and announcement.asc to dir, which it creates if necessary. If
+// a primary key is not in the device, Rotate prints the gpg commands for its certification
+// instead.
 func (y Ceremony) Rotate(ctx context.Context, oldFile, newFile, dir string) error {
 	old, err := y.openRotationKey(ctx, oldFile)
 	if err != nil {
@@ -112,8 +114,9 @@ func prepareDirectory(dir string, files ...string) error {
 	return nil
 }
 
-// addCertification returns the certificate of subject with the certification of the other key, if the
-// device can make it.
+// addCertification returns subject's certificate with a certification by the key by. It
+// returns the certificate unchanged if by's primary key is not in the device, or if both
+// have the same primary key.
 func (y Ceremony) addCertification(subject, by rotationKey) (*openpgp.Published, error) {
 	if by.hasOfflinePrimary() || by.primaryFingerprint() == subject.primaryFingerprint() {
 		return subject.Published, nil
@@ -158,8 +161,9 @@ Then, here:
 	y.notef(steps, y.mergeCommand(old), y.mergeCommand(next), words.Shell(next.File), words.Shell(old.File), announcement, exportCommand)
 }
 
-// mergeCommand returns the command that adds a rotation's certification to the signer's certificate. A copy
-// would drop the attestations that the signer's certificate gets after the rotation's files were written.
+// mergeCommand returns the command that merges the rotation's file c into the signer's
+// certificate. Copying the file instead would drop any certifications that the signer's
+// certificate has gained since the rotation.
 func (y Ceremony) mergeCommand(c Certificate) string {
 	k, _, _ := Find(y.Keys, c.Fingerprint()) // The rotation has opened its key, so the settings list it.
 	return words.Shell("reprosign-signer", "key", "merge", k.File, c.File)

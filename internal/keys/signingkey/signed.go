@@ -9,9 +9,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// ListSigned lists the files, indexes and tags that the key of a certificate signed, by the log: one
-// line for each, with the time of the decision, the suite, the SHA-256 and the name. For a revoked
-// key it also says whether the log has the revocation.
+// ListSigned prints the files, indexes and tags that the key of the certificate in file has
+// signed, according to the signer's copy of the log. Each line has the time of the
+// decision, the suite, the SHA-256 and the name. For a revoked key, it also prints whether
+// the log has the revocation.
 func (y Ceremony) ListSigned(file string) error {
 	fingerprint, err := Fingerprint(file)
 	if err != nil {
@@ -47,15 +48,18 @@ func (y Ceremony) listSigned(fingerprint string) error {
 	return nil
 }
 
-// listing is the list of what one certificate signed.
+// listing is the state of the two passes over the log that list the signatures of one
+// certificate.
 type listing struct {
 	Ceremony
 
 	certificate              string
-	suites                   map[attest.Digest]string // by signed release, or by decision about an index or an approval
+	suites                   map[attest.Digest]string // keyed by signed release or decision; for a release, its suite
 	files, indexes, approved int
 }
 
+// collect is the first pass. It adds to l.suites each release and decision for which the
+// certificate has signed.
 func (l *listing) collect(f translog.Fact) error {
 	switch {
 	case f.Signatures != nil && f.Signatures.Certificate == l.certificate:
@@ -80,6 +84,8 @@ func (l *listing) collect(f translog.Fact) error {
 	return nil
 }
 
+// print is the second pass. It prints the decisions that collect has found. For a release,
+// the opening comes first and provides the suite.
 func (l *listing) print(f translog.Fact) error {
 	_, signed := l.suites[f.Statement]
 	switch {
@@ -107,7 +113,8 @@ func (l *listing) print(f translog.Fact) error {
 	return nil
 }
 
-// printFiles lists each file once, whether the key signed it or a value that is derived from it.
+// printFiles prints each file of d once, whether the key signed the file itself or a value
+// derived from it.
 func (l *listing) printFiles(d *translog.DecisionFact) {
 	signed := map[string]bool{}
 	for _, a := range d.Artifacts {

@@ -21,18 +21,18 @@ import (
 // State is the signer's state directory. Commands use it while the signer runs.
 type State string
 
-// ErrNoState says that the state directory is not on this machine, or does not exist yet.
+// ErrNoState means that the state directory is not on this machine, or does not exist yet.
 var ErrNoState = errors.New("the signer's state directory is not here")
 
 const (
 	// RecordFile is the name of the file that [State.Record] writes.
 	RecordFile = "key-signatures.jsonl"
-	// maxRecord bounds that file, in bytes. A line has about 100.
+	// maxRecord limits the size of that file, in bytes. A line has about 100 bytes.
 	maxRecord = 4 << 20
 	usedDir   = "certificates"
 )
 
-// record is one line of the record: a signature, or a step of a [Restore].
+// record is one line of [RecordFile]: a signature, or a step of a [Restore].
 type record struct {
 	Time    time.Time `json:"time"`
 	Key     string    `json:"key,omitzero"` // id in the device
@@ -44,9 +44,10 @@ type record struct {
 	Counts  map[string]uint64 `json:"counts,omitzero"`
 }
 
-// Record notes that a key in the device is about to make one signature that will not be in the
-// log, and returns when that is on disk (docs/design/invariants.md, 11). It returns [ErrNoState]
-// if the directory does not exist.
+// Record records that the device's key id is about to make one signature that will not be
+// in the log, so that monitors can account for it (docs/design/invariants.md, 11). It
+// returns once the record is on disk. The error wraps [ErrNoState] if the state directory
+// does not exist.
 func (s State) Record(id, purpose string, now time.Time) error {
 	if err := s.appendRecord(record{Time: now, Key: id, Purpose: purpose}); err != nil {
 		return fmt.Errorf("recording the signature for the HSM's count: %w", err)
@@ -70,8 +71,8 @@ func (s State) appendRecord(r record) error {
 }
 
 func (s State) appendLine(line []byte) error {
-	// Root may run this in a directory of the signer's user. It must not follow a link that this user has
-	// put there, and it must leave a file that this user can read.
+	// Root may run this in a directory of the signer's user. So do not follow a symlink
+	// that this user may have put there, and leave a file that this user can read.
 	f, err := os.OpenFile(s.path(RecordFile), os.O_RDWR|os.O_CREATE|os.O_APPEND|syscall.O_NOFOLLOW, public)
 	if err != nil {
 		return err
@@ -100,7 +101,7 @@ func (s State) appendLine(line []byte) error {
 	return errors.Join(f.Sync(), durable.SyncDirectory(string(s)))
 }
 
-// readRecords returns the lines of the record that are not damaged.
+// readRecords returns the records in [RecordFile], skipping damaged lines.
 func (s State) readRecords() ([]record, error) {
 	data, err := userfile.ReadFile(s.path(RecordFile), maxRecord)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -116,7 +117,7 @@ func (s State) readRecords() ([]record, error) {
 	return records, nil
 }
 
-// Recorded returns the number of recorded signatures by key id. A damaged line counts for nothing.
+// Recorded returns the number of recorded signatures by key ID. Damaged lines are ignored.
 func (s State) Recorded() (map[string]int, error) {
 	records, err := s.readRecords()
 	if err != nil {
@@ -143,9 +144,9 @@ func (s State) Used(fingerprint string) (Certificate, bool, error) {
 	return c, err == nil, err
 }
 
-// Choose returns the version of a certificate that the signer is to use. If c cannot replace the
-// version that the signer used last, Choose returns that earlier version, and refusal says why. Choose
-// never refuses a revoked certificate.
+// Choose returns the version of c that the signer should use. That is normally c. If c must
+// not replace the version that the signer used last, Choose returns that earlier version,
+// and the reason in refusal. It never refuses a revoked certificate.
 func (s State) Choose(c Certificate) (chosen Certificate, refusal string, err error) {
 	used, known, err := s.Used(c.Fingerprint())
 	if err != nil || !known {
@@ -158,7 +159,8 @@ func (s State) Choose(c Certificate) (chosen Certificate, refusal string, err er
 	if !c.Revoked() {
 		return used, problem.Error(), nil
 	}
-	// The revocation must count although c lacks something. Merging keeps what the earlier version had.
+	// The revocation must take effect even though c lacks something from the earlier
+	// version. Merging keeps both.
 	if merged, err := used.Merge(c.Binary()); err == nil {
 		c.Published = merged
 	}
@@ -186,8 +188,8 @@ func (s State) store(name string, c Certificate) error {
 
 func (s State) path(names ...string) string { return filepath.Join(string(s), filepath.Join(names...)) }
 
-// CheckReplaces returns an error that says what to do if a certificate would invalidate signatures
-// that verify with an earlier version of it, or would undo its revocation.
+// CheckReplaces returns an error, with advice, if replacing earlier with c would invalidate
+// signatures that verify with earlier, or would undo its revocation.
 func (c Certificate) CheckReplaces(earlier Certificate) error {
 	if err := c.Published.CheckReplaces(earlier.Published); err != nil {
 		return fmt.Errorf("certificate %s: %w; add the earlier version to it: reprosign-signer key merge %s %s", c.File, err, words.Shell(c.File), words.Shell(earlier.File))

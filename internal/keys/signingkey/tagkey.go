@@ -6,8 +6,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// TagKey is a copy of a certificate among the tag keys of a policy. Agents verify tags with this
-// copy, so an extension or a revocation reaches them only with the next policy.
+// TagKey is a copy of a certificate among the tag keys of a policy. Rebuilders verify tags
+// with this copy, so an extension or a revocation reaches them only with the next policy.
 type TagKey struct {
 	*openpgp.Published
 
@@ -23,7 +23,8 @@ func TagKeys(p *policy.Policy, fingerprint string) []TagKey {
 		s := &p.Suites[i]
 		for j := range s.Tags {
 			for _, key := range s.Tags[j].Keys {
-				// Most tag keys are people's, and need not be fit for a signer.
+				// Most tag keys belong to people, and need not parse as a signer's
+				// certificate.
 				if c, err := openpgp.ParsePublished(key.OpenPGP); err == nil && c.Certificate().Fingerprint() == fingerprint {
 					copies = append(copies, TagKey{c, key, s.Name, &s.Tags[j]})
 				}
@@ -33,7 +34,8 @@ func TagKeys(p *policy.Policy, fingerprint string) []TagKey {
 	return copies
 }
 
-// RenewCommand returns the command that replaces all copies by the version in a file.
+// RenewCommand returns the command that replaces the copies in the policy with the
+// certificate in file.
 func (k TagKey) RenewCommand(file string) string {
 	return "reprosign policy edit --suite " + k.Suite + " --tag-key " + words.Shell(file)
 }

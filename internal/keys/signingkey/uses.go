@@ -6,14 +6,16 @@ import (
 	"slices"
 )
 
-// Uses lists the keys in a signer's settings by their purpose. No key may be in both lists: firmware
-// trusts a key for many years, so that key must sign nothing but EFI programs.
+// Uses lists the keys in a signer's settings by their purpose. No key may be in both lists:
+// firmware trusts a key for many years, so that key must sign nothing but EFI programs.
 //
-// Both checks compare ids, because a file may be missing, and public keys, because a device may
-// have several ids for one key. The public key may be nil.
+// [Uses.CheckOpenPGP] and [Uses.CheckSecureBoot] compare both key IDs, because a
+// certificate file may be missing, and public keys, because a device may have several IDs
+// for one key. Their argument public may be nil.
 type Uses struct{ OpenPGP, SecureBoot []Key }
 
-// CheckOpenPGP returns an error if a key is for Secure Boot.
+// CheckOpenPGP returns an error if the key must not be used for OpenPGP, because it is a
+// Secure Boot key.
 func (u Uses) CheckOpenPGP(id string, public crypto.PublicKey) error {
 	for _, k := range u.SecureBoot {
 		c, err := ReadX509(k.File)
@@ -25,7 +27,8 @@ func (u Uses) CheckOpenPGP(id string, public crypto.PublicKey) error {
 	return nil
 }
 
-// CheckSecureBoot returns an error if a key is for OpenPGP.
+// CheckSecureBoot returns an error if the key must not be used for Secure Boot, because it
+// is an OpenPGP key.
 func (u Uses) CheckSecureBoot(id string, public crypto.PublicKey) error {
 	for _, k := range u.OpenPGP {
 		c, err := Read(k.File)
@@ -37,7 +40,7 @@ func (u Uses) CheckSecureBoot(id string, public crypto.PublicKey) error {
 	return nil
 }
 
-// Has reports whether a table has the certificate with this fingerprint.
+// Has reports whether either list has the certificate with this fingerprint.
 func (u Uses) Has(fingerprint string) bool {
 	return slices.ContainsFunc(slices.Concat(u.OpenPGP, u.SecureBoot), func(k Key) bool {
 		found, err := Fingerprint(k.File)

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// X509Ending ends the name of an installation's file with an [X509] certificate.
+	// X509Ending is the extension of an installation's files with [X509] certificates.
 	X509Ending = ".crt"
 	// MaxX509File is the size in bytes of the largest such file. It has room for the text that openssl puts before PEM.
 	MaxX509File = 64 << 10
@@ -45,7 +45,7 @@ func ReadX509(file string) (X509, error) {
 	return ParseX509(file, data)
 }
 
-// ParseX509 is [ReadX509] for the content of a file.
+// ParseX509 is like [ReadX509], but takes the file's content as data.
 func ParseX509(file string, data []byte) (X509, error) {
 	if block, rest := pem.Decode(data); block != nil {
 		if next, _ := pem.Decode(rest); next != nil || block.Type != certificateBlock {
@@ -60,7 +60,8 @@ func ParseX509(file string, data []byte) (X509, error) {
 	return X509{c, file}, nil
 }
 
-// LooksLikeX509 tells the content of a file for [ParseX509] from OpenPGP.
+// LooksLikeX509 reports whether data looks like an X.509 certificate in PEM or DER, rather
+// than OpenPGP data.
 func LooksLikeX509(data []byte) bool {
 	const sequence = 0x30 // begins every certificate in DER, and no OpenPGP packet
 	block, _ := pem.Decode(data)
@@ -74,10 +75,11 @@ func (c X509) PEM() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: certificateBlock, Bytes: c.DER()})
 }
 
-// HasKey reports whether this is a certificate of a public key, which may be nil.
+// HasKey reports whether public, which may be nil, is the certificate's key.
 func (c X509) HasKey(public crypto.PublicKey) bool { return samePublic(c.PublicKey(), public) }
 
-// CheckKey is [X509.HasKey] with an error, for the key with an id in the device.
+// CheckKey returns an error unless public, the device's key with the given id, is the
+// certificate's key.
 func (c X509) CheckKey(id string, public crypto.PublicKey) error {
 	if !c.HasKey(public) {
 		return fmt.Errorf("key %q in the device is not the key of %s; check its id", id, c.File)
@@ -85,7 +87,8 @@ func (c X509) CheckKey(id string, public crypto.PublicKey) error {
 	return nil
 }
 
-// FindX509 returns the first table whose certificate can be read and matches.
+// FindX509 returns the first of keys whose certificate can be read and satisfies matches,
+// together with that certificate.
 func FindX509(keys []Key, matches func(X509) bool) (Key, X509, bool) {
 	for _, k := range keys {
 		if c, err := ReadX509(k.File); err == nil && matches(c) {
@@ -108,10 +111,11 @@ func CheckSubject(name string) error {
 	return nil
 }
 
-// SelfSign has an RSA key sign its own certificate for Secure Boot. The subject must pass [CheckSubject].
+// SelfSign creates a self-signed Secure Boot certificate for signer, which must be an RSA
+// key. subject must pass [CheckSubject].
 //
-// The certificate does not expire. Firmware ignores the dates, and a new certificate would have to
-// be enrolled on every machine.
+// The certificate does not expire. Firmware ignores the dates, and a new certificate would
+// have to be enrolled on every machine.
 func SelfSign(signer crypto.Signer, subject string, now time.Time) (X509, error) {
 	public, err := x509.MarshalPKIXPublicKey(signer.Public())
 	if err != nil {
@@ -125,7 +129,7 @@ func SelfSign(signer crypto.Signer, subject string, now time.Time) (X509, error)
 		NotAfter:           time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC), // RFC 5280, section 4.1.2.5
 		SignatureAlgorithm: x509.SHA256WithRSA,
 
-		BasicConstraintsValid: true, // and it is no authority
+		BasicConstraintsValid: true, // with IsCA false
 		KeyUsage:              x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageCodeSigning},
 	}
@@ -144,7 +148,9 @@ type CertifyX509Options struct {
 	Request     bool   // write a request to a certificate authority instead
 }
 
-// CertifyX509 has a key sign its certificate, whose fingerprint it prints, or a request for one.
+// CertifyX509 writes a self-signed Secure Boot certificate for a key in the device, and
+// prints its fingerprint. If n.Request is set, it writes a certificate signing request
+// instead.
 func (y Ceremony) CertifyX509(ctx context.Context, n CertifyX509Options) error {
 	if err := CheckSubject(n.Subject); err != nil {
 		return err

@@ -1,9 +1,10 @@
-// Package admin sends an admin's statements to the coordinator: withdrawals, approvals that lift
-// them or exempt files, and signed policies. It also lists what rests on a key.
+// Package admin sends an admin's statements to the coordinator: withdrawals, approvals that
+// lift them or exempt files, and signed policies. It also rolls repositories back, and
+// lists what depends on a key.
 //
-// One admin may stop a release or a file, but permitting something takes as many admins as a new
-// policy. So [Client.Withdraw] acts at once, while [Client.Lift] and [Client.Exempt] return an
-// [Approval] that passes from admin to admin until it has enough signatures.
+// One admin may stop a release or a file, but permitting something takes as many admins as
+// a new policy. So [Client.Withdraw] acts at once, while [Client.Lift] and [Client.Exempt]
+// return an [Approval] that passes from admin to admin until it has enough signatures.
 package admin
 
 import (
@@ -22,23 +23,25 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
-// Client acts for the person at the terminal. All fields but Confirm are required.
+// Client runs the admin commands, and interacts with the user through its callbacks. All
+// fields but Confirm are required.
 type Client struct {
 	// Connect connects to the bus. Each method calls it once, and closes the connection.
 	Connect func(context.Context) (*bus.Conn, error)
-	// Newest returns the newest policy that follows from the one that the person trusts.
+	// Newest returns the newest policy that follows from the user's trusted policy.
 	Newest func(context.Context, *bus.Conn) (*policy.Version, error)
-	// Invocation writes the commands that errors and hints advise.
+	// Invocation formats the commands that errors and hints suggest.
 	Invocation invocation.Invocation
-	// Note and Warn report what the person is about to sign, and what stands against it.
+	// Note prints what the user is about to sign, and Warn prints reasons for caution.
 	Note, Warn func(format string, args ...any)
-	// Done reports a result, and Hint what the person may do next.
+	// Done prints a result, and Hint a possible next step.
 	Done, Hint func(format string, args ...any)
-	// Confirm asks the person a question before a key signs. If it is nil, nobody is asked.
+	// Confirm asks the user a yes-or-no question before anything is signed. If it is nil,
+	// there is no prompt.
 	Confirm func(ctx context.Context, question string) (bool, error)
 }
 
-// confirm returns an error unless the person agrees, or is not asked.
+// confirm returns an error unless the user agrees, or c.Confirm is nil.
 func (c Client) confirm(ctx context.Context, question string) error {
 	if c.Confirm == nil {
 		return nil
@@ -56,7 +59,8 @@ func (c Client) confirm(ctx context.Context, question string) error {
 // ErrNotAdmin marks the error for a key that belongs to no admin of the policy.
 var ErrNotAdmin = policyedit.ErrNotAdmin
 
-// loadKey reads the key of an admin or a publisher, and gives it the name that it has in a policy.
+// loadKey reads the private key of an admin or a publisher from file, and names it as p
+// does. It returns an error if p lists no such key for role.
 func loadKey(file string, p *policy.Version, role attest.Role) (attest.SigningKey, error) {
 	private, err := config.LoadPrivateKey(file)
 	if err != nil {
@@ -65,7 +69,7 @@ func loadKey(file string, p *policy.Version, role attest.Role) (attest.SigningKe
 	return nameKey(file, private, p, role)
 }
 
-// nameKey is loadKey for a key that was read from the file already.
+// nameKey is like loadKey for a key that has already been read from file.
 func nameKey(file string, private crypto.Signer, p *policy.Version, role attest.Role) (attest.SigningKey, error) {
 	owners := p.Admins.Keys
 	if role == attest.RolePublisher {
@@ -85,8 +89,8 @@ func nameKey(file string, private crypto.Signer, p *policy.Version, role attest.
 	return key, err
 }
 
-// fetchWithdrawable asks the coordinator what can be withdrawn or lifted for the digest of a file, a release
-// or a withdrawal.
+// fetchWithdrawable queries the coordinator for the releases that contain t and the
+// withdrawals that cover it. t is the digest of a file, a release or a withdrawal.
 func fetchWithdrawable(ctx context.Context, conn *bus.Conn, t query.Target) (*bus.Withdrawable, error) {
 	found, err := t.Withdrawable(ctx, conn)
 	if bus.KindOf(err) == bus.KindInvalid {
@@ -95,8 +99,8 @@ func fetchWithdrawable(ctx context.Context, conn *bus.Conn, t query.Target) (*bu
 	return found, err
 }
 
-// fetchExemption returns the newest exemption of a file. It returns nil if there is none, or if the
-// coordinator is too old to say.
+// fetchExemption returns the period of the newest exemption of file. It returns nil if
+// there is none, or if the coordinator is too old to support the query.
 func fetchExemption(ctx context.Context, conn *bus.Conn, file attest.Digest) (*attest.Period, error) {
 	period, err := conn.Exemption(ctx, file)
 	if bus.KindOf(err) == bus.KindInvalid {
