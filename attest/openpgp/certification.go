@@ -11,9 +11,9 @@ import (
 	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// AddCertification returns the certificate with a certification of each user id by the primary
-// key of another one, as gpg --sign-key makes it. It calls the key once for each user id. The
-// error wraps [ErrOtherKey] if key is not the primary key of certifier.
+// AddCertification returns a copy of p in which the primary key of certifier certifies each
+// valid user id, as gpg --sign-key does. It calls key.Sign once for each user id. The error
+// wraps [ErrOtherKey] if key is not the primary key of certifier.
 func (p *Published) AddCertification(certifier *Certificate, key crypto.Signer, created time.Time) (*Published, error) {
 	c := p.certificate
 	added := certPackets{primary: part{packet: p.primary.packet}}
@@ -30,17 +30,18 @@ func (p *Published) AddCertification(certifier *Certificate, key crypto.Signer, 
 	return p.Merge(added.encode())
 }
 
-// Certifier is the certificate of a person, in any form that go-crypto reads.
+// Certifier is the certificate of a person who may certify other keys. It may use any
+// algorithm that go-crypto supports.
 type Certifier struct {
 	Fingerprint string // of the primary key
-	UserID      string // the primary one; it may contain any characters
+	UserID      string // the primary user id; it may contain any characters
 	Valid       bool   // neither expired nor revoked
 
 	key *pgp.PublicKey
 }
 
-// ReadCertifiers reads one or more certificates, binary or armored, and judges them at a time.
-// Errors wrap [ErrMalformed].
+// ReadCertifiers parses one or more certificates, binary or armored, and determines whether
+// each is valid at the time now. Errors wrap [ErrMalformed].
 func ReadCertifiers(data []byte, now time.Time) ([]Certifier, error) {
 	certificates, err := SplitKeyring(data)
 	if err != nil {
@@ -67,10 +68,11 @@ func ReadCertifiers(data []byte, now time.Time) ([]Certifier, error) {
 	return list, nil
 }
 
-// CertifiedBy reports whether the primary key of a valid certifier vouches for a user id of the
-// certificate at a time. Its newest signature on that user id decides. It must use SHA-2, must
-// not have expired, and must be neither a revocation nor a certification without any check
-// (type 0x11). A certificate does not vouch for itself.
+// CertifiedBy reports whether certifier is valid, and its primary key certifies a valid
+// user id of p at the time now. Only the certifier's newest signature on that user id
+// counts. That signature must use SHA-2, must not have expired, and must be neither a
+// revocation nor a persona certification (type 0x11), which asserts no check. A certificate
+// cannot certify itself.
 func (p *Published) CertifiedBy(certifier Certifier, now time.Time) bool {
 	subject, err := p.certificate.primary.secondReader()
 	if err != nil || !certifier.Valid || certifier.key == nil || bytes.Equal(certifier.key.Fingerprint, subject.Fingerprint) {
@@ -84,8 +86,9 @@ func (p *Published) CertifiedBy(certifier Certifier, now time.Time) bool {
 	})
 }
 
-// newestCertification returns the newest signature on a user id that verifies with a key, or nil. In the
-// same second, a revocation is the newer one.
+// newestCertification returns the newest valid signature that key made on the user id id of
+// subject up to the time now, or nil. If a revocation and a certification have the same
+// time, the revocation wins.
 func newestCertification(key, subject *pgp.PublicKey, id part, now time.Time) (newest *pgp.Signature) {
 	for _, p := range id.signatures {
 		s, err := parseWithGoCrypto[*pgp.Signature](p.raw)

@@ -22,8 +22,8 @@ type NewCertificate struct {
 	Lifetime time.Duration
 }
 
-// Certify makes a certificate with one key, which signs the certificate and later the
-// files. It calls the key for one signature. Equal arguments give equal certificates.
+// Certify creates a certificate whose single key both certifies the user id and signs
+// files. It calls key.Sign once. Equal arguments give equal certificates.
 func Certify(n NewCertificate, key crypto.Signer) (*Certificate, error) {
 	c, err := certify(n, key)
 	if err != nil {
@@ -68,8 +68,9 @@ func certify(n NewCertificate, key crypto.Signer) (*Certificate, error) {
 	return parseCertificate(append(raw, signature.raw...))
 }
 
-// signKeyData returns a verified signature about keys or a user id. subpackets follow time and
-// issuer, and about is what enters the hash first.
+// signKeyData makes and verifies a signature of type kind over signedData, the hash input
+// for a key or for a key and its user id. key must be the private key for p. The signature
+// is dated at, and its hashed area holds the time and the issuer, followed by subpackets.
 func (p publicKey) signKeyData(key crypto.Signer, kind byte, at time.Time, subpackets, signedData []byte) (packet, error) {
 	if !p.belongsTo(key) {
 		return packet{}, ErrOtherKey
@@ -98,7 +99,8 @@ func (p publicKey) signKeyData(key crypto.Signer, kind byte, at time.Time, subpa
 	return signature, err
 }
 
-// userIDPrefix is how a key and its user id enter a hash (RFC 9580 §5.2.4).
+// userIDPrefix returns the hash input for a signature over key and its user id (RFC 9580
+// §5.2.4).
 func userIDPrefix(key publicKey, id []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(append(key.hashPrefix(), 0xB4), uint32(len(id))), id...)
 }

@@ -27,12 +27,14 @@ var (
 	cleartextTail = []byte("\n" + armorLine("BEGIN", blockSignature) + "\n")
 )
 
-// SignText returns the binary signature of kind [Cleartext] over a text. It has the same arguments
-// and errors as [SignBytes]. [EncodeCleartext] puts text and signature into one file.
+// SignText returns the binary signature of kind [Cleartext] over text. It has the same
+// arguments and errors as [SignBytes]. [EncodeCleartext] puts text and signature into one
+// file.
 //
-// Each line of the text must end in a line feed, with or without a carriage return before it.
-// Other control characters than tabs are errors. An OpenPGP signature covers neither the kind of
-// line ends nor blanks before them, so sign only texts whose meaning does not depend on them.
+// Each line of text must end in a line feed, with or without a carriage return before it.
+// Other control characters, except tabs, are errors. An OpenPGP signature covers neither
+// the kind of line ending nor trailing white space, so sign only texts whose meaning does
+// not depend on them.
 func SignText(cert *Certificate, key crypto.Signer, text []byte, o Options) ([]byte, error) {
 	canonical, err := canonicalText(text)
 	if err != nil {
@@ -57,9 +59,9 @@ func VerifyText(cert *Certificate, signature, text []byte) (*Signature, error) {
 	return s.verify(cert, h)
 }
 
-// EncodeCleartext returns text and binary signature as one cleartext signed message. From a
-// Release file it makes the InRelease file. signature may be several packets, one
-// after the other. They are not verified.
+// EncodeCleartext combines text and the binary signature into a cleartext signed message,
+// for example a Release file into an InRelease file. signature may be several concatenated
+// packets. They are parsed, but not verified.
 func EncodeCleartext(text, signature []byte) ([]byte, error) {
 	if err := checkText(text); err != nil {
 		return nil, fmt.Errorf("writing cleartext signed message: %w", err)
@@ -122,8 +124,8 @@ func decodeCleartext(message []byte) (text, signature []byte, err error) {
 	return text, signature, nil
 }
 
-// canonicalText returns what a signature over a text covers: trimmed lines joined by
-// CR LF. The end of the last line belongs to the frame (RFC 9580 §7.1).
+// canonicalText returns the bytes that a signature over text covers: its trimmed lines,
+// joined by CR LF. The final line ending is not signed (RFC 9580 §7.1).
 func canonicalText(text []byte) ([]byte, error) {
 	if err := checkText(text); err != nil {
 		return nil, err
@@ -132,7 +134,8 @@ func canonicalText(text []byte) ([]byte, error) {
 	return bytes.ReplaceAll(text[:len(text)-1], []byte("\n"), []byte("\r\n")), nil
 }
 
-// trimLines removes from the ends of lines what no signature covers.
+// trimLines removes trailing spaces, tabs and carriage returns from each line. No signature
+// covers them.
 func trimLines(text []byte) []byte {
 	trimmed := make([]byte, 0, len(text))
 	for line := range bytes.Lines(text) {
@@ -141,7 +144,7 @@ func trimLines(text []byte) []byte {
 	return trimmed
 }
 
-// CheckText reports why [SignText] would not sign a text.
+// CheckText returns an error if [SignText] would refuse text.
 func CheckText(text []byte) error {
 	if err := checkText(text); err != nil {
 		return fmt.Errorf("text to be signed: %w", err)
@@ -149,8 +152,8 @@ func CheckText(text []byte) error {
 	return nil
 }
 
-// checkText refuses every text that readers of cleartext signed messages could
-// cut into lines, or trim, in different ways.
+// checkText rejects a text that is too large, or that different readers of cleartext signed
+// messages could split into lines or trim differently.
 func checkText(text []byte) error {
 	if len(text) > MaxText {
 		return malformed("text of %d bytes, at most %d allowed", len(text), MaxText)

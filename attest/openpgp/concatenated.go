@@ -5,17 +5,19 @@ import (
 	"slices"
 )
 
-// blanks may stand between files that were joined. No packet of a certificate begins with one of them.
+// blanks are the characters that may separate concatenated files. No packet of a
+// certificate begins with one of them.
 const blanks = " \t\r\n\ufeff"
 
-// section is one armored block, or one run of binary packets, of a file that cat has made of several files.
+// section is one armored block, or one run of binary packets, in a concatenation of several
+// files.
 type section struct {
-	text    []byte // what stands before the block; text at the end of the file is a section without packets
+	text    []byte // text before the block; text at the end of the file is a section without packets
 	packets []packet
 }
 
-// readSections reads binary packets and armored blocks in any order. With an error, it returns what
-// stands before the damage.
+// readSections parses binary packets and armored blocks in any order. On an error, it also
+// returns everything that it parsed before the damage.
 func readSections(data []byte) ([]section, error) {
 	var all []section
 	for {
@@ -84,7 +86,8 @@ var errNoEndLine = malformed("an armored block has no END line")
 // damaged. It may return a packet twice.
 func salvagePackets(file []byte) []packet {
 	sections, _ := readSections(file)
-	// A packet or block that is cut off swallows what follows it, so each block is also read by itself.
+	// A truncated packet or block hides the data after it, so each block is also parsed
+	// separately.
 	begin := []byte("-----BEGIN ")
 	for _, block := range bytes.Split(file, begin)[1:] {
 		more, _ := readSections(slices.Concat(begin, block))
@@ -97,8 +100,9 @@ func salvagePackets(file []byte) []packet {
 	return all
 }
 
-// groupCertificates returns the packets of each certificate. A revocation certificate becomes the end
-// of the certificate that it revokes, wherever that stands. If there is none, it stays in its place.
+// groupCertificates groups the packets of sections by certificate. A standalone revocation
+// is appended to the certificate that it revokes, wherever that is in the file. If that
+// certificate is missing, the revocation stays in its place.
 func groupCertificates(sections []section) [][]packet {
 	var groups [][]packet
 	byKeyID := map[string]int{}

@@ -2,8 +2,8 @@ package openpgp
 
 import "slices"
 
-// UserIDs returns the user ids of certificates, binary or armored, sorted within each
-// certificate. They are text that the holders chose, and may contain any byte.
+// UserIDs returns the self-signed user ids of the certificates in data, binary or armored,
+// sorted within each certificate. The holders chose this text, so it may contain any byte.
 func UserIDs(data []byte) ([]string, error) {
 	all, err := readKeyring(data)
 	if err != nil {

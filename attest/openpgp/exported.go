@@ -16,18 +16,19 @@ var (
 	errTwoKeys   = malformed("several primary keys; export one, by its fingerprint")
 )
 
-// exportedPart is a key or a user id with the signatures that follow it, cut out of
-// an exported secret key.
+// exportedPart is one key or user id of an exported secret key, with the signatures that
+// follow it.
 type exportedPart struct {
-	certificate []byte         // these packets as they stand in the certificate
-	omittable   bool           // a revoked user id or a picture: it says nothing about the key
+	certificate []byte         // these packets in their public form
+	omittable   bool           // a revoked user id or a picture, which the certificate does not need
 	key         *pgp.PublicKey // nil for a user id
-	packet      packet         // of the key, with its secret
-	secret      []byte         // the part of the packet behind the public key
+	packet      packet         // the key's packet, including its secret
+	secret      []byte         // the part of the packet after the public key
 }
 
-// splitExported cuts an exported key at its keys and user ids. It leaves out certifications by other
-// keys. It verifies no signature, because that happens when the certificate is parsed.
+// splitExported splits an exported secret key into its keys and user ids. It omits
+// certifications by other keys. It verifies no signature, because that happens when the
+// certificate is parsed.
 func splitExported(data []byte) ([]exportedPart, error) {
 	var list []exportedPart
 	for len(data) > 0 {
@@ -92,8 +93,8 @@ func readExportedKey(p packet) (exportedPart, error) {
 	return exportedPart{certificate: framedLike(p, tag, public.body), key: key, packet: p, secret: secret}, nil
 }
 
-// framedLike frames a body in the framing of another packet, the new or the old
-// one, so that the certificate has the bytes that gpg --export writes.
+// framedLike returns a packet with tag and body, in the same header format as p, new or
+// old. The certificate then has the same bytes that gpg --export writes.
 func framedLike(p packet, tag byte, body []byte) []byte {
 	const newFraming = 0x40
 	if p.raw[0]&newFraming != 0 {
@@ -106,8 +107,9 @@ func framedLike(p packet, tag byte, body []byte) []byte {
 	return append(header, body...)
 }
 
-// isSignedByOther reports whether another key has made this signature about a user id. It returns
-// false for the revocation of a key, which must stay in the certificate whoever has made it.
+// isSignedByOther reports whether signature is a certification or user id revocation by a
+// key other than primary. It returns false for the revocation of a key, which must stay in
+// the certificate regardless of its issuer.
 func isSignedByOther(signature packet, primary *pgp.PublicKey) bool {
 	s, err := parseWithGoCrypto[*pgp.Signature](signature.raw)
 	if err != nil || s.IssuerKeyId == nil || *s.IssuerKeyId == primary.KeyId {

@@ -8,22 +8,25 @@ import (
 	"time"
 )
 
-// ErrSubkey says that a certificate signs with a subkey. Its primary key is then elsewhere, and
-// only that one can extend it.
+// ErrSubkey reports that a certificate cannot be extended because it signs with a subkey.
+// Only its primary key, which is kept elsewhere, can extend it.
 var ErrSubkey = errors.New("a subkey cannot extend its certificate")
 
-// CheckExtend returns the error with which [Published.Extend] would refuse a date, without the key.
+// CheckExtend returns an error if [Published.Extend] would refuse to extend c to until. It
+// needs no private key.
 func (c *Certificate) CheckExtend(until time.Time) error {
 	_, err := c.draftExtension(until)
 	return err
 }
 
-// Extend returns the certificate with a later expiry, in whole seconds. It adds one self-signature
-// to each user id, for each of which it calls the key, and keeps the earlier ones.
+// Extend returns a copy of p that expires at until, which must be a whole second after the
+// current expiry. It adds one self-signature to each user id, calls key.Sign once for each,
+// and keeps the earlier self-signatures.
 //
-// The self-signatures are dated now. If the certificate has expired, they are dated a second
-// before that: a signature has the time of its decision, which may lie in between, and sqv
-// would refuse it.
+// The new self-signatures are dated now. If the certificate has already expired, they are
+// backdated to one second before the expiry. A signature over a file is dated with the time
+// of its decision, which may lie between the expiry and now, and sqv would otherwise refuse
+// it.
 //
 // The error wraps [ErrOtherKey] if key is not the primary key, or [ErrSubkey].
 func (p *Published) Extend(key crypto.Signer, now, until time.Time) (*Published, error) {
@@ -44,7 +47,7 @@ func (p *Published) extend(key crypto.Signer, now, until time.Time) (*Published,
 	if !created.Before(c.expires) {
 		created = c.expires.Add(-time.Second)
 	}
-	if !created.After(c.renewed) { // the newest one applies, so it must be the only one of its second
+	if !created.After(c.renewed) { // the newest self-signature applies, so its time must be unique
 		created = c.renewed.Add(time.Second)
 	}
 	added := certPackets{primary: part{packet: p.primary.packet}}
@@ -58,14 +61,15 @@ func (p *Published) extend(key crypto.Signer, now, until time.Time) (*Published,
 	return p.merge(added.encode())
 }
 
-// selfSignatureDraft is a self-signature without time, issuer and value.
+// selfSignatureDraft is a self-signature that still lacks its time, issuer and signature
+// value.
 type selfSignatureDraft struct {
 	userID     packet
 	subpackets []byte
 }
 
-// draftExtension returns the self-signatures that extend the certificate. They say what the newest
-// ones say, except for the expiry.
+// draftExtension returns drafts of the self-signatures that extend c to until, one for each
+// user id. Each copies the user id's newest self-signature, except for the expiry.
 func (c *Certificate) draftExtension(until time.Time) ([]selfSignatureDraft, error) {
 	end, err := encodeTime(until)
 	switch {

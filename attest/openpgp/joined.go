@@ -7,11 +7,11 @@ import (
 	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// Joined is a certificate with any number of subkeys. Clients need this form: rpm 4 keeps one
-// certificate for each primary key, and ignores a second one.
+// Joined is a certificate with any number of subkeys. Clients need this form, because rpm 4
+// keeps only one certificate for each primary key, and ignores a second one.
 type Joined struct {
 	certPackets
-	key publicKey // the primary one
+	key publicKey // the primary key
 }
 
 // Join returns one certificate for each primary key, in the order of the list. That certificate has
@@ -33,9 +33,10 @@ func Join(list ...*Published) []*Joined {
 	return all
 }
 
-// AddSubkeys adds the subkeys that the primary key has in a keyring, binary or armored, except those
-// with the given fingerprints. They may be of any use, expired or revoked. The keyring is not
-// trusted: a signature that does not verify is left out, and so is a subkey without one.
+// AddSubkeys adds the subkeys that j's primary key has in keyring, binary or armored,
+// except those whose fingerprints are in except. It includes subkeys of any use, even if
+// they are expired or revoked. The keyring is not trusted: signatures that do not verify
+// are omitted, and so is a subkey without a valid signature.
 func (j *Joined) AddSubkeys(keyring []byte, except ...string) {
 	for _, other := range cutKeyring(keyring) {
 		if !bytes.Equal(other.primary.body, j.primary.body) {
@@ -54,6 +55,8 @@ func (j *Joined) AddSubkeys(keyring []byte, except ...string) {
 	}
 }
 
+// bindsOrRevokes reports whether signature is a valid binding or revocation of subkey by
+// j's primary key.
 func (j *Joined) bindsOrRevokes(subkey *pgp.PublicKey, signature packet) bool {
 	primary, s, err := secondReader(j.key, signature.raw)
 	if err != nil {

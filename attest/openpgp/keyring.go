@@ -18,29 +18,34 @@ import (
 // 0.3 MB when [Keyring.Write] writes it.
 const MaxKeyring = 4 << 20
 
-// ErrNotVouched is wrapped by errors about a signature that no permitted key made.
+// ErrNotVouched is wrapped by errors about data that no permitted key has signed.
 var ErrNotVouched = errors.New("no permitted key has signed this")
 
-// Keyring holds other parties' certificates, such as the certificates of a distribution's archive. They may
-// use any algorithm that go-crypto reads. Use [Verify] for the signatures that reprosign itself makes.
+// Keyring holds other parties' certificates, such as the certificates of a distribution's
+// archive. They may use any algorithm that go-crypto reads. Use [Verify] for the signatures
+// that reprosign itself makes.
 //
-// A signature counts if its key was valid at the time that it states: the policy says which keys
-// may sign, not the clock. As for gpg, the newest self-signatures give the expiry and the use of
-// a key, also for earlier signatures. A revocation invalidates earlier signatures too, unless its
-// reason is [Superseded] or [Retired].
+// A signature is accepted if its key was valid at the signature's own creation time. The
+// current time is not considered, because the policy determines which keys may sign. As in
+// gpg, the newest self-signatures determine a key's expiry and usage, even for earlier
+// signatures. A revocation also invalidates earlier signatures, unless its reason is
+// [Superseded] or [Retired].
 type Keyring struct {
 	permitted []keyringKey
-	// rejected says, by key id, why each other key of the file does not count.
+	// rejected holds, by key id, the error to report for a key of the file that is not in
+	// permitted.
 	rejected map[uint64]error
-	minimal  []byte
+	// minimal is the reduced keyring that Write writes.
+	minimal []byte
 }
 
-// ReadKeyring reads certificates, binary or armored, and keeps each certificate in which a key has
-// one of the fingerprints. It fails if no key matches. The fingerprint of a primary key permits all
-// signing keys of its certificate. The fingerprint of a subkey permits only that subkey.
+// ReadKeyring reads certificates, binary or armored, and keeps each certificate in which a
+// key has one of the fingerprints. It fails if no key matches. The fingerprint of a primary
+// key permits all signing keys of its certificate. The fingerprint of a subkey permits only
+// that subkey.
 //
-// A broken certificate or subkey does not affect the others. The error about a signature by
-// its key gives the cause.
+// A broken certificate or subkey does not affect the others. Its defect is reported when a
+// signature by that key is verified.
 func ReadKeyring(data []byte, fingerprints []string) (Keyring, error) {
 	all, err := readKeyring(data)
 	if err != nil {
@@ -66,14 +71,14 @@ func ReadKeyring(data []byte, fingerprints []string) (Keyring, error) {
 	return Keyring{}, fmt.Errorf("reading keyring: %w: %w", ErrNotVouched, why)
 }
 
-// add takes the permitted keys of a certificate. It returns why one of the fingerprints that
-// the certificate has is left out.
+// add adds the keys of the certificate w that fingerprints permits. It returns an error for
+// keys that are permitted but unusable.
 func (k *Keyring) add(w certPackets, fingerprints []string) error {
 	primary, primaryErr := parseKeyPart(w.primary)
 	primaryName, _ := identifyKey(w.primary)
 	permitsAll := slices.Contains(fingerprints, primaryName)
 	var broken []error
-	var subkeys []part // only the permitted ones cost time
+	var subkeys []part // the permitted subkeys; the others are not evaluated, to save time
 	for _, p := range append([]part{w.primary}, w.subkeys...) {
 		name, id := identifyKey(p)
 		named := slices.Contains(fingerprints, name)
@@ -97,11 +102,14 @@ func (k *Keyring) add(w certPackets, fingerprints []string) error {
 		return errors.Join(broken...)
 	}
 	keys := w.evaluateKeys(primary, subkeys)
+	// head holds the primary key's packets, which the reduced keyring needs even if only a
+	// subkey is permitted.
 	head := keys[0].packets
 	if !permitsAll {
 		keys = keys[1:]
 	}
 	k.permitted = append(k.permitted, keys...)
+	// Assemble the reduced certificate: head, followed by each usable subkey.
 	var packets []byte
 	for _, key := range keys {
 		name := fingerprintOf(key.key)
@@ -121,7 +129,8 @@ func (k *Keyring) add(w certPackets, fingerprints []string) error {
 	return errors.Join(broken...)
 }
 
-// identifyKey returns the fingerprint and the id of a key. One that cannot be read is taken for version 4.
+// identifyKey returns the fingerprint and the key id of the key in p. If the key cannot be
+// parsed, it computes them as for version 4.
 func identifyKey(p part) (name string, id uint64) {
 	if key, err := parseKeyPart(p); err == nil {
 		return fingerprintOf(key), key.KeyId
@@ -130,8 +139,9 @@ func identifyKey(p part) (name string, id uint64) {
 	return f.String(), binary.BigEndian.Uint64(f.keyID())
 }
 
-// Fingerprints returns the fingerprints of the primary keys of certificates, binary or armored,
-// as a policy names them. It verifies nothing, and fails if it can read none of the keys.
+// Fingerprints returns the fingerprints of the primary keys in data, binary or armored, in
+// the form that a policy uses. It verifies nothing, and fails if it can parse none of the
+// keys.
 func Fingerprints(data []byte) ([]string, error) {
 	all, err := readKeyring(data)
 	if err != nil {
@@ -149,8 +159,8 @@ func Fingerprints(data []byte) ([]string, error) {
 
 func fingerprintOf(key *pgp.PublicKey) string { return fmt.Sprintf("%X", key.Fingerprint) }
 
-// Write writes the certificates in binary form, with only what verifies signatures of the
-// permitted keys. The same keyring always gives the same bytes.
+// Write writes the certificates in binary form, reduced to the packets that are needed to
+// verify signatures of the permitted keys. The same keyring always gives the same bytes.
 func (k Keyring) Write(w io.Writer) error {
 	if _, err := w.Write(k.minimal); err != nil {
 		return fmt.Errorf("writing keyring: %w", err)
@@ -159,8 +169,9 @@ func (k Keyring) Write(w io.Writer) error {
 }
 
 // VerifyMessage verifies a cleartext signed message, such as apt's InRelease, and returns
-// its text. One of its signatures must be by a key of the keyring that was valid when it
-// signed. Blanks at the ends of lines are removed, since anybody could have added them.
+// its text. At least one signature must be by a permitted key that was valid when it
+// signed. Trailing white space is removed from each line, because the signature does not
+// cover it.
 func (k Keyring) VerifyMessage(message []byte) (text []byte, err error) {
 	if limit := 3*MaxText + MaxKeyring; len(message) > limit {
 		return nil, fmt.Errorf("verifying cleartext signed message: %w", malformed("%d bytes, at most %d allowed", len(message), limit))
@@ -179,8 +190,8 @@ func (k Keyring) VerifyMessage(message []byte) (text []byte, err error) {
 	return trimLines(text), nil
 }
 
-// splitMessage reads a cleartext signed message of any program. Nothing may stand before or
-// behind it.
+// splitMessage splits a cleartext signed message from any program into its text and its
+// binary signatures. It rejects text before or after the message.
 func splitMessage(message []byte) (text, signatures []byte, err error) {
 	head, rest, _ := bytes.Cut(message, []byte("\n\n"))
 	first, hashes, _ := bytes.Cut(head, []byte("\n"))
@@ -204,8 +215,9 @@ func splitMessage(message []byte) (text, signatures []byte, err error) {
 	return text, signatures, nil
 }
 
-// VerifyFile verifies binary signatures over a file, of which one must be by a key of the
-// keyring that was valid when it signed. open is called for each signature by such a key.
+// VerifyFile verifies binary signatures over a file. At least one must be by a permitted
+// key that was valid when it signed. open must return the file's content, and is called
+// once for each such signature that is tried.
 func (k Keyring) VerifyFile(signatures []byte, open func() (io.Reader, error)) error {
 	if err := k.verify(signatures, pgp.SigTypeBinary, open); err != nil {
 		return fmt.Errorf("verifying OpenPGP signature: %w", err)
@@ -213,8 +225,9 @@ func (k Keyring) VerifyFile(signatures []byte, open func() (io.Reader, error)) e
 	return nil
 }
 
-// CheckSigner is [Keyring.VerifyFile] without the file. It proves nothing, since a signature can
-// name any key. It tells early which signatures cannot count, and why.
+// CheckSigner is like [Keyring.VerifyFile], but only checks the keys that the signatures
+// name. Success proves nothing, because a signature can name any key. Use it to find out
+// early why signatures cannot be accepted.
 func (k Keyring) CheckSigner(signatures []byte) error {
 	if err := k.anySignature(signatures, pgp.SigTypeBinary, func(*pgp.Signature, *pgp.PublicKey) (bool, error) { return true, nil }); err != nil {
 		return fmt.Errorf("checking OpenPGP signature: %w", err)
@@ -243,8 +256,10 @@ func (k Keyring) verify(signatures []byte, kind pgp.SignatureType, open func() (
 	})
 }
 
-// anySignature returns nil if valid accepts one of the signatures whose key was permitted and
-// valid. Otherwise the error says what is wrong with each.
+// anySignature calls valid for each of signatures that has the type kind and names a
+// permitted key which was valid at its time. It returns nil as soon as valid accepts one,
+// and stops if valid returns an error. If none is accepted, the error wraps [ErrNotVouched]
+// and gives the reasons.
 func (k Keyring) anySignature(signatures []byte, kind pgp.SignatureType, valid func(*pgp.Signature, *pgp.PublicKey) (bool, error)) error {
 	var reasons []string
 	packets := pgp.NewReader(bytes.NewReader(signatures))

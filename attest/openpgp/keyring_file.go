@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// readKeyring cuts a keyring into certificates, and verifies nothing. Like gpg, it merges
-// copies of a certificate: an old one must not hide a renewal or a revocation.
+// readKeyring splits a keyring into certificates, and verifies nothing. Like gpg, it merges
+// copies of a certificate, so that an old copy cannot hide a renewal or a revocation.
 func readKeyring(data []byte) ([]certPackets, error) {
 	if len(data) > MaxKeyring {
 		return nil, fmt.Errorf("reading keyring: %w", malformed("%d bytes, at most %d allowed", len(data), MaxKeyring))
@@ -24,8 +24,8 @@ func readKeyring(data []byte) ([]certPackets, error) {
 	var all []certPackets
 	places := map[name]int{}
 	var certificate int
-	var current *part // nil in a part that does not matter, such as a picture
-	// find returns the part of a list that has this packet, and adds it if there is none.
+	var current *part // nil inside an ignored part, such as a picture
+	// find returns the part in list that begins with p, and appends it if there is none.
 	find := func(list *[]part, p packet) *part {
 		n := name{certificate, p.tag, string(p.body)}
 		if _, ok := places[n]; !ok {
@@ -53,7 +53,8 @@ func readKeyring(data []byte) ([]certPackets, error) {
 			current = nil
 		case p.tag == tagSignature:
 			owner := current
-			// Old key servers moved signatures. No revocation may get lost that way.
+			// Old key servers reordered signatures. Attach a misplaced revocation to the
+			// primary key, so that it is not lost.
 			if kind := signatureType(p.body); kind == typeKeyRevocation || kind == typeSubRevocation && (owner == nil || owner.tag == tagUserID) {
 				owner = &all[certificate].primary
 			}
@@ -65,8 +66,8 @@ func readKeyring(data []byte) ([]certPackets, error) {
 	return all, nil
 }
 
-// keyringPackets reads packets and armored blocks in any order, as cat makes them of several
-// files. It skips text around the blocks.
+// keyringPackets returns the packets of a keyring, which may be a concatenation of binary
+// and armored files in any order. It skips text around the armored blocks.
 func keyringPackets(data []byte) ([]packet, error) {
 	sections, err := readSections(data)
 	if err != nil && !errors.Is(err, errNoEndLine) {

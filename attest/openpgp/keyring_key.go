@@ -10,22 +10,25 @@ import (
 	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// keyringKey is a primary key or a subkey of a keyring. As for gpg, its newest self-signature
-// counts for its whole life: a renewal also covers the time before it.
+// keyringKey is a primary key or a subkey of a keyring. As in gpg, its newest
+// self-signature applies to its whole life, so a renewal also covers the time before the
+// renewal.
 type keyringKey struct {
 	key *pgp.PublicKey
-	// expires is zero for never.
+	// expires is zero if the key never expires.
 	expires time.Time
 	// revocations holds the revocations of this key and of the primary key.
 	revocations []*pgp.Signature
-	// refused says why none of its signatures count. It completes "key 0123…".
+	// refused is the reason why no signature by this key is accepted, or nil. Its text
+	// continues a sentence that begins with "key 0123…".
 	refused error
-	// packets are the key with the signatures that say all this, or nil if it cannot be written
-	// without making a refused key valid.
+	// packets holds the key's packet and the signatures from which the other fields were
+	// derived. It is nil if writing the key would make a refused key look valid.
 	packets []byte
 }
 
-// keyringSignature is a signature of a certificate. It is written as it was read.
+// keyringSignature is a parsed signature from a certificate, with its original bytes for
+// writing it back.
 type keyringSignature struct {
 	*pgp.Signature
 
@@ -50,8 +53,9 @@ func refusedKey(key *pgp.PublicKey, format string, args ...any) keyringKey {
 	return keyringKey{key: key, refused: fmt.Errorf(format, args...)}
 }
 
-// newestValid returns the newest signature of these types that the primary key has made. Like
-// gpg it skips invalid ones, which anybody can add. The error is about the last one it skipped.
+// newestValid returns the newest signature on p that has one of types, names primary as its
+// issuer and passes verify. Like gpg, it skips invalid signatures, because anybody can add
+// them. If none is valid, the error describes the last invalid one.
 func newestValid(p part, primary *pgp.PublicKey, verify func(*pgp.Signature) error, types ...pgp.SignatureType) (keyringSignature, error) {
 	var newest keyringSignature
 	why := errors.New("there is none")
@@ -78,13 +82,16 @@ func newestValid(p part, primary *pgp.PublicKey, verify func(*pgp.Signature) err
 	return newest, nil
 }
 
-// newestOnUserID returns a certification or a revocation.
+// newestOnUserID returns the newest valid self-signature on a user id, which may be a
+// certification or a revocation.
 func newestOnUserID(id part, primary *pgp.PublicKey) (keyringSignature, error) {
 	verify := func(s *pgp.Signature) error { return primary.VerifyUserIdSignature(string(id.body), primary, s) }
 	return newestValid(id, primary, verify, signatureTypes[tagUserID]...)
 }
 
-// addRevocations fails for one that it cannot verify: a designated revoker may have made it.
+// addRevocations verifies the revocations of type kind among signatures, and adds them to
+// k. A revocation that it cannot verify is an error, because a designated revoker may have
+// made it.
 func (k *keyringKey) addRevocations(signatures []packet, kind byte, verify func(*pgp.Signature) error) error {
 	for _, raw := range signatures {
 		if signatureType(raw.body) != kind {
@@ -102,8 +109,9 @@ func (k *keyringKey) addRevocations(signatures []packet, kind byte, verify func(
 	return nil
 }
 
-// selfSignatures returns what a primary key says of itself, the newest first, and the packets
-// that say it. Revoked user ids say nothing.
+// selfSignatures returns the self-signatures that describe the primary key, newest first,
+// and their packets. These are the newest certification of each user id that is not
+// revoked, or the direct key signature for a version 6 key.
 func (w certPackets) selfSignatures(primary *pgp.PublicKey) (all []*pgp.Signature, packets []byte, err error) {
 	const version6 = 6
 	if primary.Version == version6 {
@@ -129,7 +137,8 @@ func (w certPackets) selfSignatures(primary *pgp.PublicKey) (all []*pgp.Signatur
 	return all, packets, nil
 }
 
-// evaluatePrimary evaluates the primary key, and says whether it signs.
+// evaluatePrimary evaluates the revocations and self-signatures of the primary key, and
+// reports whether its flags allow signing.
 func (w certPackets) evaluatePrimary(key *pgp.PublicKey) (k keyringKey, signs bool) {
 	k = keyringKey{key: key, packets: bytes.Clone(w.primary.raw)}
 	if err := k.addRevocations(w.primary.signatures, typeKeyRevocation, key.VerifyRevocationSignature); err != nil {
@@ -152,18 +161,20 @@ func (w certPackets) evaluatePrimary(key *pgp.PublicKey) (k keyringKey, signs bo
 	return k, usage.FlagSign || !usage.FlagsValid
 }
 
-// evaluateSubkey evaluates a subkey of the primary key k. Like gpg it also finds a revocation that stands
-// at another key.
+// evaluateSubkey evaluates the binding and revocations of the subkey in p, which belongs to
+// the primary key k. Like gpg, it also finds a revocation that is misplaced after another
+// key.
 func (w certPackets) evaluateSubkey(k keyringKey, p part, key *pgp.PublicKey) keyringKey {
 	sub := keyringKey{key: key, packets: bytes.Clone(p.raw)}
-	// This verifies the signature of the primary key alone, also for a binding.
+	// Despite its name, this method also verifies a binding. It checks only the primary
+	// key's signature, not the back-signature.
 	byPrimary := func(s *pgp.Signature) error { return k.key.VerifySubkeyRevocationSignature(s, key) }
 	if err := sub.addRevocations(p.signatures, typeSubRevocation, byPrimary); err != nil {
 		return refusedKey(key, "%w", err)
 	}
 	binding, err := newestValid(p, k.key, byPrimary, pgp.SigTypeSubkeyBinding)
 	if err == nil {
-		err = k.key.VerifyKeySignature(key, binding.Signature) // a signing subkey must agree
+		err = k.key.VerifyKeySignature(key, binding.Signature) // also verifies a signing subkey's back-signature
 	}
 	if err != nil {
 		return refusedKey(key, "has no valid binding to its primary key: %w", err)
@@ -184,13 +195,14 @@ func (w certPackets) evaluateSubkey(k keyringKey, p part, key *pgp.PublicKey) ke
 			continue
 		}
 		for _, s := range other.signatures {
-			_ = sub.addRevocations([]packet{s}, typeSubRevocation, byPrimary) // nearly all are about the other key
+			_ = sub.addRevocations([]packet{s}, typeSubRevocation, byPrimary) // most of these revoke the other key, and fail
 		}
 	}
 	return sub
 }
 
-// evaluateKeys evaluates the primary key and then some of its subkeys. A broken subkey affects no other key.
+// evaluateKeys evaluates the primary key and the given subkeys, and returns them with the
+// primary key first. A broken subkey affects no other key.
 func (w certPackets) evaluateKeys(primary *pgp.PublicKey, subkeys []part) []keyringKey {
 	first, signs := w.evaluatePrimary(primary)
 	all := []keyringKey{first}
@@ -200,7 +212,7 @@ func (w certPackets) evaluateKeys(primary *pgp.PublicKey, subkeys []part) []keyr
 	for _, p := range subkeys {
 		key, err := parseKeyPart(p)
 		if err != nil {
-			continue // [Keyring.add] has noted why
+			continue // [Keyring.add] has recorded the error
 		}
 		sub := w.evaluateSubkey(first, p, key)
 		if first.refused != nil {
@@ -211,7 +223,7 @@ func (w certPackets) evaluateKeys(primary *pgp.PublicKey, subkeys []part) []keyr
 	return all
 }
 
-// checkAt returns nil if a signature of that time counts.
+// checkAt returns an error unless k was valid for a signature created at the time made.
 func (k keyringKey) checkAt(made time.Time) error {
 	if k.refused != nil {
 		return k.refused

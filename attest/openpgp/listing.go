@@ -9,22 +9,24 @@ import (
 	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// ListedKey is what the newest self-signatures claim about a primary key or a subkey. Nothing is
-// verified, so use it only to choose a key or to give advice.
+// ListedKey describes a primary key or a subkey as its newest self-signatures claim it to
+// be. Nothing is verified, so use it only to choose a key or to give advice.
 type ListedKey struct {
 	Fingerprint string
 	Created     time.Time
-	Renewed     time.Time // of the newest self-signature
+	Renewed     time.Time // time of the newest self-signature
 	Expires     time.Time // zero: never
 	Supported   bool      // see [ParseCertificate] for the algorithms
 	Signs       bool
 	Revoked     bool
-	// SHA1 says that a self-signature uses SHA-1, and SHA1Back that a subkey's back-signature does.
+	// SHA1 is true if a self-signature uses SHA-1, and SHA1Back if a subkey's
+	// back-signature does.
 	SHA1, SHA1Back bool
 }
 
-// ListKeys returns the keys of one certificate, binary or armored, with the primary key first. It
-// also reads certificates that [ParsePublished] refuses. For anything else it returns nil.
+// ListKeys returns the keys of one certificate, binary or armored, with the primary key
+// first. It also reads certificates that [ParsePublished] refuses. It returns nil unless
+// the data is exactly one certificate of version 4.
 func ListKeys(certificate []byte) []ListedKey {
 	all := cutKeyring(certificate)
 	if len(all) != 1 {
@@ -45,7 +47,9 @@ func ListKeys(certificate []byte) []ListedKey {
 	return keys
 }
 
-// listKey describes a key. described are the parts that have its self-signatures.
+// listKey describes key, whose packet and revocations are in own. described holds the parts
+// with its self-signatures: the user ids for a primary key, and the subkey's own part for a
+// subkey.
 func listKey(key *pgp.PublicKey, own part, issuer fingerprint, described ...part) ListedKey {
 	_, err := parsePublicKey(own.body)
 	k := ListedKey{Fingerprint: fingerprintOf(key), Created: key.CreationTime.UTC(), Supported: err == nil, Revoked: slices.ContainsFunc(own.signatures, revokesKey)}
@@ -69,7 +73,8 @@ func listKey(key *pgp.PublicKey, own part, issuer fingerprint, described ...part
 	return k
 }
 
-// claimedNumber is [claimed] for a subpacket of four bytes. It returns 0 if there is none.
+// claimedNumber returns the value of a four-byte subpacket from [claimedSubpacket], or 0 if
+// there is none.
 func claimedNumber(s packet, kind byte) uint32 {
 	if content := claimedSubpacket(s, kind); len(content) == 4 {
 		return binary.BigEndian.Uint32(content)
@@ -81,5 +86,6 @@ func byTime(a, b packet) int {
 	return bytes.Compare(claimedSubpacket(a, subCreationTime), claimedSubpacket(b, subCreationTime))
 }
 
-// usesSHA1 looks at the body of a signature packet.
+// usesSHA1 reports whether body is the body of a version 4 signature packet that uses
+// SHA-1.
 func usesSHA1(body []byte) bool { return len(body) > 3 && body[0] == version4 && body[3] == hashSHA1 }

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// ErrInvalidates says that a certificate cannot replace an earlier version of itself, because
-// signatures would no longer verify, or a revocation would be lost.
+// ErrInvalidates reports that a certificate cannot replace an earlier version of itself,
+// because signatures would no longer verify, or a revocation would be lost.
 var ErrInvalidates = errors.New("it cannot replace the earlier version of the certificate")
 
 // Merge returns the certificate with the user ids and signatures that a file adds to it. Nothing
@@ -41,7 +41,8 @@ func (p *Published) merge(file []byte) (*Published, error) {
 		}
 		byPrimary := func(s packet) bool { return issuedBy(s, p.certificate.primary.fingerprint) }
 		hasSamePrimary := bytes.Equal(other.primary.body, w.primary.body)
-		// A revocation certificate contains no key, so only its issuer says to which key it belongs.
+		// A revocation certificate contains no key, so only its issuer identifies the key
+		// that it belongs to.
 		isOwnRevocation := other.primary.raw == nil && slices.ContainsFunc(other.primary.signatures, byPrimary)
 		if hasSamePrimary || isOwnRevocation {
 			w.mergeFrom(other)
@@ -54,7 +55,7 @@ func (p *Published) merge(file []byte) (*Published, error) {
 	return w.evaluate()
 }
 
-// clone returns a copy that can take more signatures.
+// clone returns a copy of w into which signatures can be merged without changing w.
 func (w certPackets) clone() certPackets {
 	return certPackets{primary: w.primary, userIDs: slices.Clone(w.userIDs), subkeys: slices.Clone(w.subkeys)}
 }
@@ -95,8 +96,9 @@ func (p *part) mergeFrom(other part) {
 	})
 }
 
-// hasSignature reports whether a part contains a signature. It compares only the signed part and the
-// value, because programs frame the same signature in different ways, and add unhashed subpackets.
+// hasSignature reports whether p contains signature. It compares only the signed part and
+// the value, because programs frame the same signature in different ways, and add unhashed
+// subpackets.
 func (p *part) hasSignature(signature packet) bool {
 	signed, _, value, ok := signatureAreas(signature)
 	return slices.ContainsFunc(p.signatures, func(s packet) bool {
@@ -107,12 +109,12 @@ func (p *part) hasSignature(signature packet) bool {
 	})
 }
 
-// CheckReplaces returns an error unless every signature that verifies with an earlier version of
-// the certificate also verifies with this one, or is revoked on purpose. The error wraps
-// [ErrOtherKey] or [ErrInvalidates].
+// CheckReplaces returns an error unless every signature that verifies with earlier, a
+// previous version of the certificate, also verifies with p or is deliberately revoked. The
+// error wraps [ErrOtherKey] or [ErrInvalidates].
 //
-// sqv judges a signature by the self-signature that was the newest when it was made. So none may
-// be missing.
+// sqv checks a signature against the self-signature that was the newest when the signature
+// was made, so p must contain all self-signatures of earlier.
 func (p *Published) CheckReplaces(earlier *Published) error {
 	c, was := p.certificate, earlier.certificate
 	if c.primary.fingerprint != was.primary.fingerprint || c.signing.fingerprint != was.signing.fingerprint {

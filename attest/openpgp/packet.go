@@ -9,18 +9,21 @@ import (
 )
 
 // ErrMalformed is wrapped by every error about bytes that are not a certificate or
-// signature in a form that this package supports. Do not try the same bytes again.
+// signature in a form that this package supports. Retrying with the same bytes cannot
+// succeed.
 var ErrMalformed = errors.New("malformed OpenPGP data")
 
 func malformed(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrMalformed, fmt.Errorf(format, args...))
 }
 
-// ErrUnsuitable is wrapped, beside [ErrMalformed], by errors about data that is not damaged, but is not
-// what is required: another algorithm, a key that cannot sign, a secret key, or several certificates.
+// ErrUnsuitable is wrapped, together with [ErrMalformed], by errors about data that is
+// intact but not usable here: an unsupported algorithm, a key that cannot sign, a secret
+// key, or several certificates.
 var ErrUnsuitable = errors.New("unsuitable OpenPGP data")
 
-// unsuitableError has only its reason as its text.
+// unsuitableError wraps [ErrUnsuitable] and [ErrMalformed] without including their texts in
+// its message.
 type unsuitableError struct{ reason string }
 
 func (e *unsuitableError) Error() string { return e.reason }
@@ -54,7 +57,7 @@ const (
 	maxTwoOctets = (lengthPartial-lengthTwoOctets)<<8 + maxOneOctet
 )
 
-// packet is one framed packet; raw is the frame and the body.
+// packet is one OpenPGP packet. raw holds its header and its body.
 type packet struct {
 	tag  byte
 	body []byte
@@ -103,7 +106,8 @@ func readPacket(data []byte) (packet, []byte, error) {
 	return p, content, nil
 }
 
-// readCounted reads length octets and as many bytes as they count.
+// readCounted reads a length in the new packet format from b, and returns that many bytes
+// and the rest.
 func readCounted(b []byte) (content, rest []byte, err error) {
 	var n uint64
 	switch {

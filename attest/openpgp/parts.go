@@ -5,20 +5,22 @@ import (
 	"time"
 )
 
-// parts is a certificate cut at its keys and user ids (RFC 9580 §10.1).
+// parts is a certificate, split into its primary key, user ids and subkeys (RFC 9580
+// §10.1).
 type parts struct {
 	primary packet
 	userIDs []part
 	subkeys []part // at most one
 }
 
-// part is a user id or subkey with the self-signatures that follow it.
+// part is a key or user id packet with the signatures that follow it.
 type part struct {
 	packet
 	signatures []packet
 }
 
-// readParts checks only the number and the order of the packets. [parts.evaluate] verifies them.
+// readParts splits a binary certificate into its parts. It checks only the number and order
+// of the packets; [parts.evaluate] verifies them.
 func readParts(data []byte) (*parts, error) {
 	var c parts
 	var current *part
@@ -113,9 +115,10 @@ func (c *Certificate) adoptSubkey(subkey part) error {
 	return checkUse("a subkey", last.flags, flagSign)
 }
 
-// checkUse checks that a key's flags allow the use that it has here. Further flags do no harm: many
-// keys of repositories may also encrypt, and a primary key may sign as well as its subkey. In that
-// case signatures name the subkey, as gpg's signatures do.
+// checkUse checks that the key flags got include want. key describes the key in the error.
+// Additional flags are harmless: many keys of repositories may also encrypt, and a primary
+// key may sign as well as its subkey. In that case signatures name the subkey, as gpg's
+// signatures do.
 func checkUse(key string, got, want byte) error {
 	if got&want != want {
 		return unsuitable("%s has key flags 0x%02X, which lack some of 0x%02X (certify 0x01, sign 0x02)", key, got, want)
@@ -138,8 +141,9 @@ func (c *Certificate) applyLifetime(key publicKey, last *selfSignature) {
 	}
 }
 
-// verifySelfSignatures verifies all self-signatures of a part, and returns the oldest and the newest.
-// The oldest says since when the part is valid. The newest gives its flags and its lifetime.
+// verifySelfSignatures verifies all self-signatures of p, and returns the oldest and the
+// newest. The oldest determines when the part became valid, and the newest determines its
+// flags and lifetime.
 func verifySelfSignatures(p part, issuer, subject publicKey, verify func(part, packet, *selfSignature) error) (first, last *selfSignature, err error) {
 	times := make(map[uint32]bool)
 	for _, signature := range p.signatures {

@@ -12,12 +12,12 @@ import (
 	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// minPersonalRSABits is the length of the shortest RSA key whose signatures count.
+// minPersonalRSABits is the minimum size of an RSA key whose signatures are accepted.
 const minPersonalRSABits = 2048
 
-// PersonalKey is the certificate of a person, as gpg or sq made it: with any number of
-// subkeys, and with any algorithm that go-crypto reads. It verifies what that person signs,
-// such as Git tags.
+// PersonalKey is a person's certificate as gpg or sq creates it, with any number of subkeys
+// and any algorithm that go-crypto reads. It verifies that person's signatures, for example
+// on Git tags.
 type PersonalKey struct {
 	minimal []byte
 	signers []personalSigner
@@ -26,8 +26,8 @@ type PersonalKey struct {
 // personalSigner is a primary key or a subkey that is meant for signatures.
 type personalSigner struct {
 	key *pgp.PublicKey
-	// expires is zero for never. The newest self-signatures decide, so a renewal also covers
-	// the time before it.
+	// expires is zero if the key never expires. The newest self-signatures determine it, so
+	// a renewal also covers the time before the renewal.
 	expires     time.Time
 	revocations []*pgp.Signature // the revocations of this key and of the primary key
 }
@@ -47,6 +47,7 @@ func ParsePersonalKey(data []byte) (*PersonalKey, error) {
 		return nil, malformed("%w", err)
 	}
 
+	// Write the reduced certificate for Binary while collecting the signing keys.
 	var minimal bytes.Buffer
 	var errs []error
 	keep := func(signatures ...*pgp.Signature) {
@@ -83,7 +84,7 @@ func ParsePersonalKey(data []byte) (*PersonalKey, error) {
 		k.signers = append(k.signers, personalSigner{e.PrimaryKey, expires, e.Revocations})
 	}
 	for _, sub := range e.Subkeys {
-		// With this flag, go-crypto has also verified that the subkey agrees to the binding.
+		// If this flag is set, go-crypto has also verified the subkey's back-signature.
 		if !sub.Sig.FlagSign {
 			continue
 		}
@@ -126,7 +127,7 @@ func lifetimeEnd(start time.Time, seconds *uint32) time.Time {
 	return start.Add(time.Duration(*seconds) * time.Second).UTC()
 }
 
-// earlierExpiry returns the earlier of two times, of which zero means never.
+// earlierExpiry returns the earlier of a and b, where the zero time means never.
 func earlierExpiry(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b
@@ -134,13 +135,15 @@ func earlierExpiry(a, b time.Time) time.Time {
 	return a
 }
 
-// Binary returns the certificate with only what verifies signatures: the primary key, valid
-// user ids and signing subkeys with their newest self-signatures, and revocations of keys.
+// Binary returns the certificate reduced to the packets that are needed to verify
+// signatures: the primary key, valid user ids and signing subkeys with their newest
+// self-signatures, and revocations of keys.
 func (k *PersonalKey) Binary() []byte { return bytes.Clone(k.minimal) }
 
-// End returns the time from which no key of the certificate can sign, because the last one has
-// expired or was retired. It is zero for never. It is an error if no signature can ever be
-// valid: all signing keys are weak or revoked, or there is none.
+// End returns the time from which no key of the certificate can sign, because the last key
+// has expired or was retired. It returns the zero time if some key never expires. It
+// returns an error if no signature can be valid at any time, because all signing keys are
+// weak or revoked, or there are none.
 func (k *PersonalKey) End() (time.Time, error) {
 	var last time.Time
 	why := errors.New("the certificate has no key for signatures")
@@ -161,7 +164,7 @@ func (k *PersonalKey) End() (time.Time, error) {
 	return last, nil
 }
 
-// signingEnd is [PersonalKey.End] for one key.
+// signingEnd is like [PersonalKey.End], but for the single key s.
 func (s personalSigner) signingEnd() (time.Time, error) {
 	name := fingerprintOf(s.key)
 	switch s.key.PubKeyAlgo {
@@ -180,8 +183,9 @@ func (s personalSigner) signingEnd() (time.Time, error) {
 	return earlierExpiry(s.expires, retired), nil
 }
 
-// endByRevocation returns when a key was superseded or retired, or zero. Any other revocation
-// invalidates all signatures: whoever has stolen a key can give a signature an earlier date.
+// endByRevocation returns the earliest time at which revocations mark a key as superseded
+// or retired, or zero. all is true if a revocation has any other reason. Such a revocation
+// invalidates all signatures, because the thief of a key can backdate a signature.
 func endByRevocation(revocations []*pgp.Signature) (end time.Time, all bool) {
 	for _, r := range revocations {
 		if r.RevocationReason == nil || !Reason(*r.RevocationReason).KeepsEarlier() {
