@@ -74,7 +74,7 @@ func ReadCertifiers(data []byte, now time.Time) ([]Certifier, error) {
 // revocation nor a persona certification (type 0x11), which asserts no check. A certificate
 // cannot certify itself.
 func (p *Published) CertifiedBy(certifier Certifier, now time.Time) bool {
-	subject, err := p.certificate.primary.secondReader()
+	subject, err := p.certificate.primary.toGoCrypto()
 	if err != nil || !certifier.Valid || certifier.key == nil || bytes.Equal(certifier.key.Fingerprint, subject.Fingerprint) {
 		return false
 	}

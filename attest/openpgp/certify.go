@@ -92,7 +92,7 @@ func (p publicKey) signKeyData(key crypto.Signer, kind byte, at time.Time, subpa
 	raw := appendPacket(nil, tagSignature, b.encode())
 	h.Reset()
 	h.Write(signedData)
-	if err := secondOpinion(p, raw, h); err != nil {
+	if err := verifyWithGoCrypto(p, raw, h); err != nil {
 		return packet{}, fmt.Errorf("checking the signature that the key returned: %w: %w", ErrBadSignature, err)
 	}
 	signature, _, err := readPacket(raw)

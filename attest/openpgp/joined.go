@@ -38,7 +38,7 @@ func Join(list ...*Published) []*Joined {
 // they are expired or revoked. The keyring is not trusted: signatures that do not verify
 // are omitted, and so is a subkey without a valid signature.
 func (j *Joined) AddSubkeys(keyring []byte, except ...string) {
-	for _, other := range cutKeyring(keyring) {
+	for _, other := range splitCertificates(keyring) {
 		if !bytes.Equal(other.primary.body, j.primary.body) {
 			continue
 		}
@@ -58,7 +58,7 @@ func (j *Joined) AddSubkeys(keyring []byte, except ...string) {
 // bindsOrRevokes reports whether signature is a valid binding or revocation of subkey by
 // j's primary key.
 func (j *Joined) bindsOrRevokes(subkey *pgp.PublicKey, signature packet) bool {
-	primary, s, err := secondReader(j.key, signature.raw)
+	primary, s, err := toGoCryptoPair(j.key, signature.raw)
 	if err != nil {
 		return false
 	}

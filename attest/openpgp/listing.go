@@ -28,7 +28,7 @@ type ListedKey struct {
 // first. It also reads certificates that [ParsePublished] refuses. It returns nil unless
 // the data is exactly one certificate of version 4.
 func ListKeys(certificate []byte) []ListedKey {
-	all := cutKeyring(certificate)
+	all := splitCertificates(certificate)
 	if len(all) != 1 {
 		return nil
 	}

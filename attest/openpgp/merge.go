@@ -35,7 +35,7 @@ func (p *Published) merge(file []byte) (*Published, error) {
 	w := p.clone()
 	found := false
 	for _, data := range certificates {
-		other, err := cutWhole(data)
+		other, err := splitCertificate(data)
 		if err != nil {
 			return nil, err
 		}

@@ -179,7 +179,7 @@ func (c *Certificate) verifyUserID(id part, p packet, s *selfSignature) error {
 	if !isCertification || s.embedded != nil {
 		return misplacedError(p)
 	}
-	primary, signature, err := secondReader(c.primary, p.raw)
+	primary, signature, err := toGoCryptoPair(c.primary, p.raw)
 	if err != nil {
 		return err
 	}
@@ -203,11 +203,11 @@ func (c *Certificate) verifyBinding(_ part, p packet, s *selfSignature) error {
 	if backSignature.kind != typePrimaryBinding || backSignature.flags != 0 || backSignature.embedded != nil {
 		return malformed("back-signature of the subkey is of type 0x%02X", backSignature.kind)
 	}
-	primary, signature, err := secondReader(c.primary, p.raw)
+	primary, signature, err := toGoCryptoPair(c.primary, p.raw)
 	if err != nil {
 		return err
 	}
-	subkey, err := c.signing.secondReader()
+	subkey, err := c.signing.toGoCrypto()
 	if err != nil {
 		return err
 	}

@@ -86,7 +86,7 @@ func mergeCopies(copies [][]byte) (certPackets, error) {
 	}
 	var w certPackets
 	for i, data := range copies {
-		other, err := cutWhole(data)
+		other, err := splitCertificate(data)
 		switch {
 		case err != nil:
 			return certPackets{}, err
@@ -127,21 +127,21 @@ func (p packet) isKey(fingerprint string) bool {
 	return err == nil && fingerprintOf(key) == fingerprint
 }
 
-// cutKeyring cuts the certificates of a keyring, and leaves out what it cannot read.
-func cutKeyring(data []byte) []certPackets {
+// splitCertificates cuts the certificates of a keyring, and leaves out what it cannot read.
+func splitCertificates(data []byte) []certPackets {
 	var all []certPackets
 	certificates, _ := SplitKeyring(data)
 	for _, certificate := range certificates {
-		if w, err := cutWhole(certificate); err == nil {
+		if w, err := splitCertificate(certificate); err == nil {
 			all = append(all, w)
 		}
 	}
 	return all
 }
 
-// cutWhole cuts a certificate. In a revocation certificate, which is a signature alone, the
+// splitCertificate cuts a certificate. In a revocation certificate, which is a signature alone, the
 // primary part has no key.
-func cutWhole(data []byte) (certPackets, error) {
+func splitCertificate(data []byte) (certPackets, error) {
 	if len(data) > MaxPublished {
 		return certPackets{}, malformed("more than the %d bytes allowed", MaxPublished)
 	}

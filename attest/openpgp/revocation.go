@@ -111,11 +111,11 @@ func (c *Certificate) RevokedKey(signature []byte) (string, error) {
 }
 
 func (c *Certificate) verifyRevocation(p packet) (Revocation, error) {
-	primary, s, err := secondReader(c.primary, p.raw)
+	primary, s, err := toGoCryptoPair(c.primary, p.raw)
 	if err != nil {
 		return Revocation{}, err
 	}
-	signing, err := c.signing.secondReader()
+	signing, err := c.signing.toGoCrypto()
 	if err != nil {
 		return Revocation{}, err
 	}
@@ -140,7 +140,7 @@ func isUserIDRevoked(primary publicKey, id part) (bool, error) {
 	if i < 0 {
 		return false, nil
 	}
-	key, s, err := secondReader(primary, id.signatures[i].raw)
+	key, s, err := toGoCryptoPair(primary, id.signatures[i].raw)
 	if err != nil {
 		return false, err
 	}

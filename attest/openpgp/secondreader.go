@@ -7,15 +7,15 @@ import (
 	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// secondReader returns the key as go-crypto reads it. go-crypto verifies all
+// toGoCryptoPair returns the key as go-crypto reads it. go-crypto verifies all
 // self-signatures, and gives the second opinion on every signature made here.
-func (p publicKey) secondReader() (*pgp.PublicKey, error) {
+func (p publicKey) toGoCrypto() (*pgp.PublicKey, error) {
 	return parseWithGoCrypto[*pgp.PublicKey](appendPacket(nil, tagPublicKey, p.body))
 }
 
-// secondReader returns a key and a signature packet as go-crypto reads them.
-func secondReader(p publicKey, signature []byte) (*pgp.PublicKey, *pgp.Signature, error) {
-	key, err := p.secondReader()
+// toGoCryptoPair returns a key and a signature packet as go-crypto reads them.
+func toGoCryptoPair(p publicKey, signature []byte) (*pgp.PublicKey, *pgp.Signature, error) {
+	key, err := p.toGoCrypto()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -23,9 +23,9 @@ func secondReader(p publicKey, signature []byte) (*pgp.PublicKey, *pgp.Signature
 	return key, s, err
 }
 
-// secondOpinion verifies a signature packet with go-crypto. h must already have hashed the signed data.
-func secondOpinion(p publicKey, signature []byte, h hash.Hash) error {
-	key, s, err := secondReader(p, signature)
+// verifyWithGoCrypto verifies a signature packet with go-crypto. h must already have hashed the signed data.
+func verifyWithGoCrypto(p publicKey, signature []byte, h hash.Hash) error {
+	key, s, err := toGoCryptoPair(p, signature)
 	if err != nil {
 		return err
 	}

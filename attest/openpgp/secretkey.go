@@ -85,7 +85,7 @@ func parseSecretKeys(data []byte, now time.Time) ([]SecretKey, error) {
 			continue
 		}
 		k := SecretKey{Fingerprint: fmt.Sprintf("%X", part.key.Fingerprint), Public: public, packet: bytes.Clone(part.packet.raw)}
-		k.Locked, k.Unfit = protection(part.secret)
+		k.Locked, k.Unfit = readProtection(part.secret)
 		if k.Unfit == nil {
 			k.Certificate, k.Unfit = certificateOf(public, k.Fingerprint)
 		}
@@ -109,17 +109,17 @@ func certificateOf(public []byte, signing string) (*Certificate, error) {
 	return p.certificate, nil
 }
 
-// protection reads how a secret is protected (RFC 9580 §3.7.2.1). gpg exports
+// readProtection reads how a secret is protected (RFC 9580 §3.7.2.1). gpg exports
 // secrets with AES, a SHA-1 checksum and a passphrase that is hashed at length;
 // other ways may ask for any amount of memory.
-func protection(secret []byte) (locked bool, err error) {
+func readProtection(secret []byte) (locked bool, err error) {
 	const (
-		open         = 0
+		unprotected  = 0
 		checkedSHA1  = 254
 		gnuExtension = 101 // where the method of hashing stands: there is no secret here
 	)
 	switch {
-	case secret[0] == open:
+	case secret[0] == unprotected:
 		return false, nil
 	case len(secret) > 2 && secret[2] == gnuExtension:
 		return false, malformed("the secret is not in this file: it is kept offline or on a smart card")

@@ -119,7 +119,7 @@ func selfVerify(cert *Certificate, kind Kind, signature, state []byte, size uint
 	if err != nil {
 		return err
 	}
-	if err := secondOpinion(cert.signing, signature, h); err != nil {
+	if err := verifyWithGoCrypto(cert.signing, signature, h); err != nil {
 		return fmt.Errorf("second verification: %w: %w", ErrBadSignature, err)
 	}
 	return nil

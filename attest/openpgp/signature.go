@@ -88,9 +88,9 @@ func parseSignature(kind Kind, data []byte) (*Signature, error) {
 	if err != nil {
 		return nil, err
 	}
-	again := body{algorithm: b.algorithm, kind: b.kind, hash: b.hash, digestPrefix: b.digestPrefix, raw: b.raw}
-	again.hashed = appendHashed(nil, created, issuer, s.Notations)
-	if !bytes.Equal(appendPacket(nil, tagSignature, again.encode()), data) {
+	reencoded := body{algorithm: b.algorithm, kind: b.kind, hash: b.hash, digestPrefix: b.digestPrefix, raw: b.raw}
+	reencoded.hashed = appendHashed(nil, created, issuer, s.Notations)
+	if !bytes.Equal(appendPacket(nil, tagSignature, reencoded.encode()), data) {
 		return nil, malformed("signature is not in the form that this package writes")
 	}
 	return s, nil

@@ -66,11 +66,11 @@ func restoreState(state []byte) (hash.Hash, error) {
 	if err := u.UnmarshalBinary(state); err != nil {
 		return nil, badState("restoring it: %w", err)
 	}
-	again, err := saveState(h)
+	reencoded, err := saveState(h)
 	if err != nil {
 		return nil, err
 	}
-	if !bytes.Equal(again, state) {
+	if !bytes.Equal(reencoded, state) {
 		return nil, badState("not in the form that Go writes")
 	}
 	return h, nil

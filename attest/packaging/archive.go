@@ -59,8 +59,8 @@ func readDescription(r io.Reader) ([]byte, error) {
 	return data, nil
 }
 
-// noEOF names the end of a file within something for what it is.
-func noEOF(err error) error {
+// unexpectedEOF names the end of a file within something for what it is.
+func unexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}

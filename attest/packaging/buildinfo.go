@@ -110,19 +110,19 @@ func (f *buildInfoFields) fail(format string, args ...any) {
 
 func (f *buildInfoFields) read() BuildInfo {
 	var b BuildInfo
-	format := f.one("format", buildInfoFormat)
-	b.Name, b.Base = f.one("pkgname", pacmanName), f.one("pkgbase", pacmanName)
-	b.Version, b.Architecture = f.one("pkgver", pacmanVersion), f.one("pkgarch", pacmanArch)
-	b.Packager, b.BuildDir = f.one("packager", anyText), f.directory("builddir")
+	format := f.single("format", buildInfoFormat)
+	b.Name, b.Base = f.single("pkgname", pacmanName), f.single("pkgbase", pacmanName)
+	b.Version, b.Architecture = f.single("pkgver", pacmanVersion), f.single("pkgarch", pacmanArch)
+	b.Packager, b.BuildDir = f.single("packager", anyText), f.directory("builddir")
 	if format == "2" {
 		b.StartDir = f.directory("startdir")
-		b.Tool = f.one("buildtool", anyText)
-		b.ToolVersion = f.one("buildtoolver", anyText)
+		b.Tool = f.single("buildtool", anyText)
+		b.ToolVersion = f.single("buildtoolver", anyText)
 	}
-	if err := b.PKGBUILD.UnmarshalText([]byte(f.one("pkgbuild_sha256sum", anyText))); err != nil {
+	if err := b.PKGBUILD.UnmarshalText([]byte(f.single("pkgbuild_sha256sum", anyText))); err != nil {
 		f.fail("pkgbuild_sha256sum: %w", err)
 	}
-	seconds, err := strconv.ParseInt(f.one("builddate", buildInfoDate), 10, 64)
+	seconds, err := strconv.ParseInt(f.single("builddate", buildInfoDate), 10, 64)
 	if err != nil {
 		f.fail("builddate: %w", err)
 	}
@@ -135,8 +135,8 @@ func (f *buildInfoFields) read() BuildInfo {
 	return b
 }
 
-// one returns the value of a field that must be given exactly once.
-func (f *buildInfoFields) one(name string, form *regexp.Regexp) string {
+// single returns the value of a field that must be given exactly once.
+func (f *buildInfoFields) single(name string, form *regexp.Regexp) string {
 	all := f.values[name]
 	delete(f.values, name)
 	switch {
@@ -150,7 +150,7 @@ func (f *buildInfoFields) one(name string, form *regexp.Regexp) string {
 }
 
 func (f *buildInfoFields) directory(name string) string {
-	dir := f.one(name, absolutePath)
+	dir := f.single(name, absolutePath)
 	if path.Clean(dir) != dir {
 		f.fail("%s is %.80q, which is not a plain path", name, dir)
 	}

@@ -30,7 +30,7 @@ func (d Description) Check(fileName string, request attest.Request) error {
 		return &Contradiction{File: fileName, What: what, Requested: requested, Found: found}
 	}
 	if d == (Description{}) {
-		for end, kind := range fileNameEnds {
+		for end, kind := range packageSuffixes {
 			if strings.HasSuffix(fileName, end) {
 				return contradiction("kind", kind, "no "+kind+" package")
 			}
@@ -57,7 +57,7 @@ func (d Description) Check(fileName string, request attest.Request) error {
 	if a := Architecture(d.Architecture); d.Architecture != "" && a != Independent && a != Architecture(request.Architecture) {
 		return contradiction("architecture", request.Architecture, d.Architecture)
 	}
-	if own, ok := d.named(fileName); !ok {
+	if own, ok := d.expectedFileName(fileName); !ok {
 		return contradiction("file name", fileName, own)
 	}
 	return nil
@@ -70,12 +70,12 @@ func (d Description) isRPMOfTag(request attest.Request) bool {
 	return (d.Kind == RPM || d.Kind == SourceRPM) && request.Recipe.Backend == attest.GitBackend && ok && !strings.Contains(release, "-")
 }
 
-// fileNameEnds are those by which package managers take a file for theirs.
-var fileNameEnds = map[string]string{".deb": Deb, ".udeb": Deb, ".ddeb": Deb, ".pkg.tar.zst": Pacman, ".rpm": RPM, ".whl": Wheel}
+// packageSuffixes are those by which package managers take a file for theirs.
+var packageSuffixes = map[string]string{".deb": Deb, ".udeb": Deb, ".ddeb": Deb, ".pkg.tar.zst": Pacman, ".rpm": RPM, ".whl": Wheel}
 
-// named returns the name that the package gives its file, and whether that is
+// expectedFileName returns the name that the package gives its file, and whether that is
 // the one.
-func (d Description) named(fileName string) (own string, ok bool) {
+func (d Description) expectedFileName(fileName string) (own string, ok bool) {
 	switch d.Kind {
 	case Deb:
 		own = d.Name + "_" + withoutEpoch(d.Version) + "_" + d.Architecture

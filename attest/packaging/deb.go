@@ -82,7 +82,7 @@ func debMember(r io.ReaderAt, size int64, wanted string) (member *io.SectionRead
 			return nil, "", fmt.Errorf("more than %d members", maxMembers)
 		}
 		if _, err := r.ReadAt(header, at); err != nil {
-			return nil, "", fmt.Errorf("header of member %d: %w", i+1, noEOF(err))
+			return nil, "", fmt.Errorf("header of member %d: %w", i+1, unexpectedEOF(err))
 		}
 		length, err := strconv.ParseInt(strings.TrimRight(string(header[48:58]), " "), 10, 64)
 		at += headerSize

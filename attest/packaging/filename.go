@@ -14,7 +14,7 @@ type FileName struct {
 // the naming scheme of a known kind of package. Python source distributions have no
 // distinctive naming scheme, so they are not recognized.
 func ParseFileName(name string) (FileName, bool) {
-	for end, kind := range fileNameEnds {
+	for end, kind := range packageSuffixes {
 		stem, ok := strings.CutSuffix(name, end)
 		if !ok {
 			continue

@@ -23,7 +23,7 @@ func Relations(r io.ReaderAt, size int64, kind string) ([]byte, error) {
 	}
 	h := sha256.New()
 	if _, err := io.CopyN(h, io.NewSectionReader(r, 0, size), size); err != nil {
-		return nil, fmt.Errorf("reading the %s package: %w", kind, noEOF(err))
+		return nil, fmt.Errorf("reading the %s package: %w", kind, unexpectedEOF(err))
 	}
 	file := attest.Digest(h.Sum(nil))
 	if kind == Pacman {

@@ -42,7 +42,7 @@ type rpmHeader struct{ entries, data, end int64 }
 func readRPMHeader(r io.ReaderAt, at, size int64) (rpmHeader, error) {
 	intro := make([]byte, rpmIntro)
 	if _, err := r.ReadAt(intro, at); err != nil {
-		return rpmHeader{}, fmt.Errorf("header at byte %d: %w", at, noEOF(err))
+		return rpmHeader{}, fmt.Errorf("header at byte %d: %w", at, unexpectedEOF(err))
 	}
 	entries, data := int64(binary.BigEndian.Uint32(intro[8:])), int64(binary.BigEndian.Uint32(intro[12:]))
 	if string(intro[:4]) != rpmMagic || entries > maxRPMEntries || data > maxRPMData {
@@ -102,7 +102,7 @@ func (h rpmHeader) readStringTags(r io.ReaderAt, text map[uint32]string) (tags m
 	entry := make([]byte, rpmEntry)
 	for range (h.data - h.entries) / rpmEntry {
 		if _, err := io.ReadFull(index, entry); err != nil {
-			return nil, noEOF(err)
+			return nil, unexpectedEOF(err)
 		}
 		tag := binary.BigEndian.Uint32(entry)
 		kind := binary.BigEndian.Uint32(entry[4:])
@@ -118,7 +118,7 @@ func (h rpmHeader) readStringTags(r io.ReaderAt, text map[uint32]string) (tags m
 		data := make([]byte, maxRPMText)
 		n, err := r.ReadAt(data[:max(0, min(maxRPMText, h.end-h.data-offset))], h.data+offset)
 		if err != nil {
-			return nil, noEOF(err)
+			return nil, unexpectedEOF(err)
 		}
 		end := bytes.IndexByte(data[:n], 0)
 		if end < 0 {

@@ -10,7 +10,7 @@ import (
 // the package's architecture is not compared with it.
 func (d Description) checkBuiltFromTag(fileName string, request attest.Request) error {
 	p := tagpackage.Package(d)
-	expectedName, hasExpectedName := d.named(fileName)
+	expectedName, hasExpectedName := d.expectedFileName(fileName)
 	fits, _ := p.FitsName(fileName)
 	switch {
 	case !p.IsOfSource(request.Source):
