@@ -17,8 +17,8 @@ import (
 // only the file with the approval, which may be one of [Client.ExemptNames].
 //
 // It also returns the names of the files that indexes may then list: those that are not withdrawn.
-func (c Client) Exempt(ctx context.Context, what []string, until, reason string, keys []string) (a *Approval, listable []string, err error) {
-	a, paths, err := findExemption(what, until, reason)
+func (c Client) Exempt(ctx context.Context, args []string, until, reason string, keys []string) (a *Approval, listable []string, err error) {
+	a, paths, err := findExemption(args, until, reason)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -88,19 +88,19 @@ func (c Client) supersede(ctx context.Context, conn *bus.Conn, a *Approval, file
 }
 
 // findExemption reads the exemption that others have signed, or returns a new one with the paths of its files.
-func findExemption(what []string, until, reason string) (*Approval, map[attest.Digest]string, error) {
+func findExemption(args []string, until, reason string) (*Approval, map[attest.Digest]string, error) {
 	var a *Approval
-	if len(what) == 1 {
+	if len(args) == 1 {
 		var err error
-		if a, err = readApproval(what[0], attest.ApprovalListing, kindNames); err != nil {
+		if a, err = readApproval(args[0], attest.ApprovalListing, kindNames); err != nil {
 			return nil, nil, err
 		}
 	}
 	if a == nil {
-		return newExemption(what, until, reason, attest.At(time.Now()))
+		return newExemption(args, until, reason, attest.At(time.Now()))
 	}
 	if until+reason != "" {
-		return nil, nil, failure.Usagef("%s already has an end and a reason, which others signed: %v, %s", what[0], a.Until, a.Reason)
+		return nil, nil, failure.Usagef("%s already has an end and a reason, which others signed: %v, %s", args[0], a.Until, a.Reason)
 	}
 	return a, map[attest.Digest]string{}, nil
 }

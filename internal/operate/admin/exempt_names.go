@@ -140,7 +140,7 @@ func (c Client) approveNames(ctx context.Context, conn *bus.Conn, newest *policy
 	if err := newest.AdmitNameExemption(*x); err != nil {
 		return err
 	}
-	earlier, err := nameExemptions(ctx, conn, x.Suite)
+	earlier, err := fetchNameExemptions(ctx, conn, x.Suite)
 	if err != nil {
 		return err
 	}
@@ -171,10 +171,10 @@ func (c Client) approveNames(ctx context.Context, conn *bus.Conn, newest *policy
 	return a.approve(ctx, conn, newest, keys)
 }
 
-// nameExemptions returns the newest period of each name that is exempt in a suite, and of some whose
+// fetchNameExemptions returns the newest period of each name that is exempt in a suite, and of some whose
 // exemption has ended. It is the coordinator's word.
-func nameExemptions(ctx context.Context, conn *bus.Conn, suite string) (map[string]attest.Period, error) {
-	approvals, err := servedApprovals(ctx, conn, suite)
+func fetchNameExemptions(ctx context.Context, conn *bus.Conn, suite string) (map[string]attest.Period, error) {
+	approvals, err := fetchApprovals(ctx, conn, suite)
 	if err != nil {
 		return nil, err
 	}

@@ -21,7 +21,7 @@ import (
 // other file that the lifted withdrawals cover.
 //
 // The digest of a withdrawal that only former admins have lifted renews that lift.
-func (c Client) Lift(ctx context.Context, what, reason string, keys []string) (*Approval, error) {
+func (c Client) Lift(ctx context.Context, arg, reason string, keys []string) (*Approval, error) {
 	if len(keys) == 0 {
 		return nil, failure.Usagef("no key; pass an admin's key with --key FILE")
 	}
@@ -34,16 +34,16 @@ func (c Client) Lift(ctx context.Context, what, reason string, keys []string) (*
 	if err != nil {
 		return nil, err
 	}
-	a, err := readApproval(what, attest.ApprovalLift)
+	a, err := readApproval(arg, attest.ApprovalLift)
 	var l *lift
 	switch {
 	case err != nil:
 	case a == nil:
-		l, err = c.newLift(ctx, conn, newest, what, reason)
+		l, err = c.newLift(ctx, conn, newest, arg, reason)
 	case reason != "":
-		err = failure.Usagef("%s already has a reason, which others signed: %s", what, a.Reason)
+		err = failure.Usagef("%s already has a reason, which others signed: %s", arg, a.Reason)
 	default:
-		l, err = c.reviewLift(ctx, conn, newest, what, a)
+		l, err = c.reviewLift(ctx, conn, newest, arg, a)
 	}
 	if err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func (c Client) Lift(ctx context.Context, what, reason string, keys []string) (*
 		return nil, err
 	}
 	if l.isLimited {
-		if err := keepWithdrawn(ctx, conn, l.effect, l.withdrawals, keys[0], newest); err != nil {
+		if err := withdrawUnnamed(ctx, conn, l.effect, l.withdrawals, keys[0], newest); err != nil {
 			return nil, err
 		}
 	}
@@ -71,8 +71,8 @@ type lift struct {
 }
 
 // newLift returns the lift of all withdrawals of a target.
-func (c Client) newLift(ctx context.Context, conn *bus.Conn, newest *policy.Version, what, reason string) (*lift, error) {
-	t, err := query.ParseRelease(what)
+func (c Client) newLift(ctx context.Context, conn *bus.Conn, newest *policy.Version, arg, reason string) (*lift, error) {
+	t, err := query.ParseRelease(arg)
 	if err == nil {
 		t, err = t.Identify(ctx, conn, query.ToChange, c.Note)
 	}
@@ -120,7 +120,7 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, newest *policy.Vers
 	if err := l.findEffect(ctx, conn, covered, named); err != nil {
 		return nil, err
 	}
-	l.isLimited = slices.ContainsFunc(l.effect.staying(), func(f reachedFile) bool { return !named.has(f.sha256) })
+	l.isLimited = slices.ContainsFunc(l.effect.stillWithdrawn(), func(f affectedFile) bool { return !named.has(f.sha256) })
 	if l.isLimited && reason != "" { // newApproval refuses an empty reason
 		a.Reason = fmt.Sprintf(scopeFormat, reason, limit)
 	}
@@ -129,7 +129,7 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, newest *policy.Vers
 }
 
 // scopeOfTarget returns the digests under which releases know a target, and the files that it names.
-func scopeOfTarget(ctx context.Context, conn *bus.Conn, t query.Target) (scope, reach, error) {
+func scopeOfTarget(ctx context.Context, conn *bus.Conn, t query.Target) (scope, affectedFiles, error) {
 	s := scope{target: t.Digest}
 	named, err := s.files(ctx, conn)
 	if err != nil || len(named.sharers()) > 0 {
@@ -151,7 +151,7 @@ func scopeOfTarget(ctx context.Context, conn *bus.Conn, t query.Target) (scope, 
 }
 
 // withdrawalsOf returns the withdrawals that cover a target, as many as an approval can lift.
-func withdrawalsOf(ctx context.Context, conn *bus.Conn, t query.Target, named reach) ([]*attest.Envelope, error) {
+func withdrawalsOf(ctx context.Context, conn *bus.Conn, t query.Target, named affectedFiles) ([]*attest.Envelope, error) {
 	found, err := fetchWithdrawable(ctx, conn, t)
 	if err != nil {
 		return nil, err

@@ -65,7 +65,7 @@ func (l *lift) endsWithdrawal(ctx context.Context, conn *bus.Conn, statement att
 	if err != nil || len(logged.Withdrawals) > 0 {
 		return false, err
 	}
-	items, err := lostAbout(ctx, conn, statement)
+	items, err := fetchLost(ctx, conn, statement)
 	if err != nil {
 		return false, err
 	}
@@ -85,7 +85,7 @@ func (l *lift) lostStatement(digest attest.Digest) *attest.Envelope {
 // addLostItem shows the lost item with an ID and adds it to a lift. It reports whether there is such an item.
 // The admin's program computes the ID, so the coordinator cannot show one item and have another lifted.
 func (c Client) addLostItem(ctx context.Context, conn *bus.Conn, l *lift, id attest.Digest) (bool, error) {
-	lost, err := lostAbout(ctx, conn, id)
+	lost, err := fetchLost(ctx, conn, id)
 	if err != nil {
 		return false, err
 	}
@@ -116,9 +116,9 @@ func (c Client) showLost(w attest.LostWithdrawal) {
 }
 
 // addLostWithdrawalsOf adds the lost withdrawals that cover the named files, as many as the approval can lift.
-func (l *lift) addLostWithdrawalsOf(ctx context.Context, conn *bus.Conn, named reach) error {
+func (l *lift) addLostWithdrawalsOf(ctx context.Context, conn *bus.Conn, named affectedFiles) error {
 	for _, f := range named {
-		lost, err := lostAbout(ctx, conn, f.sha256)
+		lost, err := fetchLost(ctx, conn, f.sha256)
 		if err != nil {
 			return err
 		}
@@ -140,7 +140,7 @@ func (l *lift) lifts(w attest.LostWithdrawal) bool {
 }
 
 // coveredFiles returns the files of all withdrawals that the lift names.
-func (l *lift) coveredFiles(ctx context.Context, conn *bus.Conn) (reach, error) {
+func (l *lift) coveredFiles(ctx context.Context, conn *bus.Conn) (affectedFiles, error) {
 	covered, err := coveredByAll(ctx, conn, l.withdrawals)
 	if err != nil {
 		return nil, err
@@ -148,7 +148,7 @@ func (l *lift) coveredFiles(ctx context.Context, conn *bus.Conn) (reach, error) 
 	// A withdrawal that was logged again after a restore can also cover files whose decision is lost.
 	items := slices.Clone(l.lost)
 	for _, e := range l.withdrawals {
-		lost, err := lostAbout(ctx, conn, e.Digest())
+		lost, err := fetchLost(ctx, conn, e.Digest())
 		if err != nil {
 			return nil, err
 		}
@@ -164,11 +164,11 @@ func (l *lift) coveredFiles(ctx context.Context, conn *bus.Conn) (reach, error) 
 
 // findEffect sorts the covered files by what the lift does to them. Another lost withdrawal may
 // still cover a file that no signed withdrawal covers any longer.
-func (l *lift) findEffect(ctx context.Context, conn *bus.Conn, covered, named reach) error {
+func (l *lift) findEffect(ctx context.Context, conn *bus.Conn, covered, named affectedFiles) error {
 	l.effect = effectOf(l.withdrawals, covered, named)
-	var freed reach
+	var freed affectedFiles
 	for _, f := range l.effect.freed {
-		lost, err := lostAbout(ctx, conn, f.sha256)
+		lost, err := fetchLost(ctx, conn, f.sha256)
 		if err != nil {
 			return err
 		}
@@ -183,7 +183,7 @@ func (l *lift) findEffect(ctx context.Context, conn *bus.Conn, covered, named re
 }
 
 // addLost adds the files that a lost withdrawal covers: those decided for its request, and those that it lists.
-func (r *reach) addLost(ctx context.Context, conn *bus.Conn, w attest.LostWithdrawal) error {
+func (r *affectedFiles) addLost(ctx context.Context, conn *bus.Conn, w attest.LostWithdrawal) error {
 	if w.OnlyRelease {
 		return nil
 	}
@@ -198,7 +198,7 @@ func (r *reach) addLost(ctx context.Context, conn *bus.Conn, w attest.LostWithdr
 		if r.has(file) {
 			continue
 		}
-		lost, err := lostAbout(ctx, conn, file)
+		lost, err := fetchLost(ctx, conn, file)
 		if err != nil {
 			return err
 		}
@@ -215,12 +215,12 @@ func (r *reach) addLost(ctx context.Context, conn *bus.Conn, w attest.LostWithdr
 
 // addLostFilesOf adds the files that a release had when it was withdrawn before a restore, or the
 // file of such a release that blocks it.
-func (r *reach) addLostFilesOf(ctx context.Context, conn *bus.Conn, release attest.Digest) error {
+func (r *affectedFiles) addLostFilesOf(ctx context.Context, conn *bus.Conn, release attest.Digest) error {
 	s, err := statusOf(ctx, conn, release)
 	if err != nil {
 		return err
 	}
-	lost, err := lostAbout(ctx, conn, s.Request)
+	lost, err := fetchLost(ctx, conn, s.Request)
 	if err != nil {
 		return err
 	}
@@ -257,7 +257,7 @@ func (c Client) errNothingToLift(ctx context.Context, conn *bus.Conn, t query.Ta
 		return failure.Advise(fmt.Errorf("%s: the release has no decided files: %s", t.Given, words.Plain(s.Reason)),
 			"name that file or its withdrawn release; if the withdrawal is lifted already, use submit --again")
 	}
-	lost, err := lostAbout(ctx, conn, t.Digest)
+	lost, err := fetchLost(ctx, conn, t.Digest)
 	if err != nil {
 		return err
 	}
@@ -272,8 +272,8 @@ func (c Client) errNothingToLift(ctx context.Context, conn *bus.Conn, t query.Ta
 	return err
 }
 
-// lostAbout returns nothing if the coordinator is too old to have logged a lost item.
-func lostAbout(ctx context.Context, conn *bus.Conn, digest attest.Digest) (attest.Lost, error) {
+// fetchLost returns nothing if the coordinator is too old to have logged a lost item.
+func fetchLost(ctx context.Context, conn *bus.Conn, digest attest.Digest) (attest.Lost, error) {
 	if digest.IsZero() {
 		return attest.Lost{}, nil
 	}

@@ -17,8 +17,8 @@ import (
 
 // addByLostNames adds what a digest stands for if no decision has it: a file with its derived values,
 // or the files of a lost withdrawal that was lifted. Those files can have withdrawals of their own.
-func (r *reach) addByLostNames(ctx context.Context, conn *bus.Conn, digest attest.Digest) error {
-	lost, err := lostAbout(ctx, conn, digest)
+func (r *affectedFiles) addByLostNames(ctx context.Context, conn *bus.Conn, digest attest.Digest) error {
+	lost, err := fetchLost(ctx, conn, digest)
 	if err != nil {
 		return err
 	}
@@ -32,7 +32,7 @@ func (r *reach) addByLostNames(ctx context.Context, conn *bus.Conn, digest attes
 	}
 	// Only one name counts: files with other bytes can have the same derived value.
 	named := lost.Names[decided]
-	version, err := lostAbout(ctx, conn, lostnames.VersionKey(named.Suite, named.Source, named.Version))
+	version, err := fetchLost(ctx, conn, lostnames.VersionKey(named.Suite, named.Source, named.Version))
 	if err != nil {
 		return err
 	}
@@ -41,12 +41,12 @@ func (r *reach) addByLostNames(ctx context.Context, conn *bus.Conn, digest attes
 
 // addBlockingFile adds the withdrawn file that has ended a release, if a restore has lost its decision.
 // The status of such a release shows no digests, but the code of its reason names the file.
-func (r *reach) addBlockingFile(ctx context.Context, conn *bus.Conn, s *bus.ReleaseStatus) error {
+func (r *affectedFiles) addBlockingFile(ctx context.Context, conn *bus.Conn, s *bus.ReleaseStatus) error {
 	file := blockingFile(s)
 	if file == "" {
 		return nil
 	}
-	version, err := lostAbout(ctx, conn, lostnames.VersionKey(s.Suite, s.Source, s.Version))
+	version, err := fetchLost(ctx, conn, lostnames.VersionKey(s.Suite, s.Source, s.Version))
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func namesOfSameFile(all []attest.LostName, given attest.LostName) []attest.Lost
 	})
 }
 
-func (r *reach) addNames(ctx context.Context, conn *bus.Conn, names []attest.LostName) error {
+func (r *affectedFiles) addNames(ctx context.Context, conn *bus.Conn, names []attest.LostName) error {
 	for _, n := range names {
 		if err := r.add(ctx, conn, n.Name, n.SHA256); err != nil {
 			return err

@@ -65,7 +65,7 @@ func findOutdatedLift(ctx context.Context, conn *bus.Conn, newest *policy.Versio
 		return nil, nil, err
 	}
 	// The notices of any suite have all lifts.
-	logged, err := servedApprovals(ctx, conn, newest.Suites[0].Name)
+	logged, err := fetchApprovals(ctx, conn, newest.Suites[0].Name)
 	if err != nil || len(logged) == 0 {
 		return nil, nil, err
 	}
@@ -88,8 +88,8 @@ func findOutdatedLift(ctx context.Context, conn *bus.Conn, newest *policy.Versio
 	return &lifts[at], logged, nil
 }
 
-// servedApprovals returns the approvals among the notices of a suite. An older coordinator has none.
-func servedApprovals(ctx context.Context, conn *bus.Conn, suite string) ([]*attest.Envelope, error) {
+// fetchApprovals returns the approvals among the notices of a suite. An older coordinator has none.
+func fetchApprovals(ctx context.Context, conn *bus.Conn, suite string) ([]*attest.Envelope, error) {
 	var approvals []*attest.Envelope
 	for after := int64(0); ; {
 		page, err := conn.Notices(ctx, []string{suite}, after)

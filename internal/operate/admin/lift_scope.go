@@ -39,7 +39,7 @@ func (s scope) String() string {
 }
 
 // files returns the files and derived values in the scope.
-func (s scope) files(ctx context.Context, conn *bus.Conn) (reach, error) {
+func (s scope) files(ctx context.Context, conn *bus.Conn) (affectedFiles, error) {
 	files, err := namedFiles(ctx, conn, s.target)
 	if err != nil || s.derived.IsZero() {
 		return files, err
@@ -64,7 +64,7 @@ func scopeOf(reason string) (s scope, err error) {
 
 // namedFiles returns the files that a digest stands for. These are either the files of a release,
 // or one file with the values that were derived from it.
-func namedFiles(ctx context.Context, conn *bus.Conn, named attest.Digest) (files reach, err error) {
+func namedFiles(ctx context.Context, conn *bus.Conn, named attest.Digest) (files affectedFiles, err error) {
 	attempts, err := attemptsAt(ctx, conn, named)
 	if errors.Is(err, query.ErrUnknown) {
 		return fileWithDerived(ctx, conn, named)
@@ -80,7 +80,7 @@ func namedFiles(ctx context.Context, conn *bus.Conn, named attest.Digest) (files
 }
 
 // fileWithDerived returns a file and its derived values. The digest can identify any of them.
-func fileWithDerived(ctx context.Context, conn *bus.Conn, sha256 attest.Digest) (files reach, err error) {
+func fileWithDerived(ctx context.Context, conn *bus.Conn, sha256 attest.Digest) (files affectedFiles, err error) {
 	found, err := fetchWithdrawable(ctx, conn, query.Target{Digest: sha256})
 	if err != nil {
 		return nil, err
@@ -121,13 +121,13 @@ func withDerived(artifacts []bus.ArtifactStatus, sha256 attest.Digest) []bus.Art
 
 // liftEffect is what becomes of the files that the lifted withdrawals cover.
 type liftEffect struct {
-	freed   reach
-	covered reach // by a withdrawal that is not lifted
-	unnamed reach // that the lift would free, so they need a withdrawal of their own
+	freed   affectedFiles
+	covered affectedFiles // by a withdrawal that is not lifted
+	unnamed affectedFiles // that the lift would free, so they need a withdrawal of their own
 }
 
 // effectOf sorts the files that withdrawals cover by what their lift does to them.
-func effectOf(withdrawals []*attest.Envelope, covered, named reach) liftEffect {
+func effectOf(withdrawals []*attest.Envelope, covered, named affectedFiles) liftEffect {
 	var effect liftEffect
 	for _, f := range covered {
 		remaining := slices.DeleteFunc(slices.Clone(f.Withdrawals), func(e *attest.Envelope) bool { return hasStatement(withdrawals, e) })
@@ -145,7 +145,7 @@ func effectOf(withdrawals []*attest.Envelope, covered, named reach) liftEffect {
 }
 
 // coveredByAll returns the files that withdrawals in force cover.
-func coveredByAll(ctx context.Context, conn *bus.Conn, withdrawals []*attest.Envelope) (all reach, err error) {
+func coveredByAll(ctx context.Context, conn *bus.Conn, withdrawals []*attest.Envelope) (all affectedFiles, err error) {
 	for _, e := range withdrawals {
 		w, err := attest.ParseWithdrawal(e.Payload)
 		if err != nil {
@@ -165,10 +165,10 @@ func coveredByAll(ctx context.Context, conn *bus.Conn, withdrawals []*attest.Env
 }
 
 // coveredBy returns the files that a withdrawal in force covers.
-func coveredBy(ctx context.Context, conn *bus.Conn, w attest.Withdrawal) (files reach, err error) {
+func coveredBy(ctx context.Context, conn *bus.Conn, w attest.Withdrawal) (files affectedFiles, err error) {
 	if !w.File.IsZero() {
 		files, err = fileWithDerived(ctx, conn, w.File)
-		return slices.DeleteFunc(files, func(f reachedFile) bool { return f.sha256 != w.File }), err
+		return slices.DeleteFunc(files, func(f affectedFile) bool { return f.sha256 != w.File }), err
 	}
 	attempts, err := attemptsAt(ctx, conn, w.Release)
 	if err != nil {
@@ -198,21 +198,21 @@ func fileWithdrawalAmong(withdrawals []*attest.Envelope) *attest.Envelope {
 	return nil
 }
 
-// staying returns the files that are withdrawn after the lift.
-func (e liftEffect) staying() reach { return slices.Concat(e.covered, e.unnamed) }
+// stillWithdrawn returns the files that are withdrawn after the lift.
+func (e liftEffect) stillWithdrawn() affectedFiles { return slices.Concat(e.covered, e.unnamed) }
 
 func (c Client) showEffect(e liftEffect) {
 	c.showFiles("this frees", e.freed)
 	c.showSharers("this affects", e.freed.sharers(), e.freed)
-	c.showFiles("stays withdrawn", e.staying())
+	c.showFiles("stays withdrawn", e.stillWithdrawn())
 	if len(e.unnamed) > 0 {
 		c.Note("your key first withdraws each file that would be freed without being named; to free all files of a release, lift the release")
 	}
 }
 
-// keepWithdrawn gives each file that was not named a withdrawal of its own. It returns nil only if
+// withdrawUnnamed gives each file that was not named a withdrawal of its own. It returns nil only if
 // the coordinator has stored them all, so the log has them before the lift.
-func keepWithdrawn(ctx context.Context, conn *bus.Conn, e liftEffect, lifted []*attest.Envelope, keyFile string, newest *policy.Version) error {
+func withdrawUnnamed(ctx context.Context, conn *bus.Conn, e liftEffect, lifted []*attest.Envelope, keyFile string, newest *policy.Version) error {
 	key, err := loadKey(keyFile, newest, attest.RoleAdmin)
 	if err != nil {
 		return err
@@ -223,7 +223,7 @@ func keepWithdrawn(ctx context.Context, conn *bus.Conn, e liftEffect, lifted []*
 		if err != nil {
 			return err
 		}
-		if err := deliverKept(ctx, conn, sealed); err != nil {
+		if err := submitFileWithdrawal(ctx, conn, sealed); err != nil {
 			return err
 		}
 		// Earlier coordinators accept this withdrawal and drop it, because the release's covers the file.
@@ -239,14 +239,14 @@ func keepWithdrawn(ctx context.Context, conn *bus.Conn, e liftEffect, lifted []*
 	// The answer to a withdrawal that is stored already says whether the signer obeys it.
 	for _, f := range e.covered {
 		if stored := fileWithdrawalAmong(f.Withdrawals); stored != nil && !hasStatement(lifted, stored) {
-			return deliverKept(ctx, conn, stored)
+			return submitFileWithdrawal(ctx, conn, stored)
 		}
 	}
 	return nil
 }
 
-// deliverKept delivers the withdrawal of a file, and fails if the signer may ignore it.
-func deliverKept(ctx context.Context, conn *bus.Conn, withdrawal *attest.Envelope) error {
+// submitFileWithdrawal delivers the withdrawal of a file, and fails if the signer may ignore it.
+func submitFileWithdrawal(ctx context.Context, conn *bus.Conn, withdrawal *attest.Envelope) error {
 	reply, err := conn.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: withdrawal})
 	if err != nil {
 		return failure.Advise(err, "nothing is lifted; run the command again")
@@ -259,7 +259,7 @@ func deliverKept(ctx context.Context, conn *bus.Conn, withdrawal *attest.Envelop
 }
 
 // reasonFor returns the reason of the lifted withdrawal that covers a file, which still holds for it.
-func reasonFor(f reachedFile, lifted []*attest.Envelope) string {
+func reasonFor(f affectedFile, lifted []*attest.Envelope) string {
 	for _, e := range f.Withdrawals {
 		if w, err := attest.ParseWithdrawal(e.Payload); err == nil && hasStatement(lifted, e) {
 			return w.Reason

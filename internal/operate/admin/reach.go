@@ -13,9 +13,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// reachedFile is a file or a derived value that a withdrawal or a lift affects, with the releases
+// affectedFile is a file or a derived value that a withdrawal or a lift affects, with the releases
 // that have it and the withdrawals that cover it now.
-type reachedFile struct {
+type affectedFile struct {
 	*bus.Withdrawable
 
 	name   string // as it was decided; empty if a withdrawal names only the bytes
@@ -23,7 +23,7 @@ type reachedFile struct {
 }
 
 // title is the name that people know. A derived value has the name of its file.
-func (f reachedFile) title() string {
+func (f affectedFile) title() string {
 	if f.name == "" {
 		return "file " + f.sha256.Short()
 	}
@@ -32,7 +32,7 @@ func (f reachedFile) title() string {
 }
 
 // String names the file with its digest, which tells it from other files of that name.
-func (f reachedFile) String() string {
+func (f affectedFile) String() string {
 	switch {
 	case f.name == "":
 		return fmt.Sprintf("the file with SHA-256 %v", f.sha256)
@@ -42,18 +42,18 @@ func (f reachedFile) String() string {
 	return fmt.Sprintf("%s, SHA-256 %v", f.title(), f.sha256)
 }
 
-// reach is a list of files in which no bytes occur twice under one name.
-type reach []reachedFile
+// affectedFiles is a list of files in which no bytes occur twice under one name.
+type affectedFiles []affectedFile
 
-func (r *reach) has(sha256 attest.Digest) bool { return r.lists("", sha256) }
+func (r *affectedFiles) has(sha256 attest.Digest) bool { return r.lists("", sha256) }
 
 // lists reports whether the list has these bytes under this name, or under any if the name is empty.
-func (r *reach) lists(name string, sha256 attest.Digest) bool {
-	return slices.ContainsFunc(*r, func(f reachedFile) bool { return f.sha256 == sha256 && (name == "" || f.name == name) })
+func (r *affectedFiles) lists(name string, sha256 attest.Digest) bool {
+	return slices.ContainsFunc(*r, func(f affectedFile) bool { return f.sha256 == sha256 && (name == "" || f.name == name) })
 }
 
 // add asks the coordinator about a file and adds it, unless the list has it.
-func (r *reach) add(ctx context.Context, conn *bus.Conn, name string, sha256 attest.Digest) error {
+func (r *affectedFiles) add(ctx context.Context, conn *bus.Conn, name string, sha256 attest.Digest) error {
 	if r.lists(name, sha256) {
 		return nil
 	}
@@ -61,12 +61,12 @@ func (r *reach) add(ctx context.Context, conn *bus.Conn, name string, sha256 att
 	if err != nil {
 		return err
 	}
-	*r = append(*r, reachedFile{found, name, sha256})
+	*r = append(*r, affectedFile{found, name, sha256})
 	return nil
 }
 
 // addAttempts adds the files that were decided in any of the releases.
-func (r *reach) addAttempts(ctx context.Context, conn *bus.Conn, attempts []attest.Digest) error {
+func (r *affectedFiles) addAttempts(ctx context.Context, conn *bus.Conn, attempts []attest.Digest) error {
 	for _, release := range attempts {
 		s, err := statusOf(ctx, conn, release)
 		if err != nil {
@@ -125,7 +125,7 @@ func (s sharer) String() string {
 }
 
 // sharers returns the decided releases that have one of the files.
-func (r *reach) sharers() []sharer {
+func (r *affectedFiles) sharers() []sharer {
 	var all []sharer
 	for _, f := range *r {
 		for _, h := range f.Holders {
@@ -143,10 +143,10 @@ func (r *reach) sharers() []sharer {
 }
 
 // showFiles prints one line for each file. A derived value gets a line only if its file has none.
-func (c Client) showFiles(label string, files reach) {
+func (c Client) showFiles(label string, files affectedFiles) {
 	for _, f := range files {
 		name, _ := attest.SplitDerived(f.name)
-		if attest.IsDerived(f.name) && slices.ContainsFunc(files, func(other reachedFile) bool { return other.name == name }) {
+		if attest.IsDerived(f.name) && slices.ContainsFunc(files, func(other affectedFile) bool { return other.name == name }) {
 			continue
 		}
 		c.Note("%s: %v", label, f)
@@ -154,7 +154,7 @@ func (c Client) showFiles(label string, files reach) {
 }
 
 // showSharers prints the releases that have one of the files, and warns where the list is not complete.
-func (c Client) showSharers(label string, sharers []sharer, files reach) {
+func (c Client) showSharers(label string, sharers []sharer, files affectedFiles) {
 	for _, s := range sharers {
 		c.Note("%s: %v", label, s)
 	}

@@ -21,7 +21,7 @@ type Reliance struct {
 	SinceEntry int64
 }
 
-func (q Reliance) inTime(item bus.Item) bool {
+func (q Reliance) isRecentEnough(item bus.Item) bool {
 	return item.LogIndex == nil || *item.LogIndex >= q.SinceEntry && item.At >= q.Since
 }
 
@@ -92,7 +92,7 @@ func (c Client) itemsWith(ctx context.Context, conn *bus.Conn, keys bus.ItemKeys
 			return nil, err
 		}
 		for _, item := range items {
-			if !q.inTime(item) {
+			if !q.isRecentEnough(item) {
 				continue
 			}
 			// Also if the tag is withdrawn by now: its releases may be signed already.

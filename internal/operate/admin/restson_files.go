@@ -28,7 +28,7 @@ func filesWith(ctx context.Context, conn *bus.Conn, keys foundKeys, q Reliance, 
 			return nil, err
 		}
 		for _, index := range indexes {
-			if q.inTime(index) {
+			if q.isRecentEnough(index) {
 				ids = append(ids, index.ID)
 			}
 		}

@@ -232,7 +232,7 @@ func readFileState(ctx context.Context, conn *bus.Conn, file attest.Digest) (fil
 	if err != nil {
 		return fileState{}, err
 	}
-	lost, err := lostAbout(ctx, conn, file)
+	lost, err := fetchLost(ctx, conn, file)
 	if err != nil {
 		return fileState{}, err
 	}

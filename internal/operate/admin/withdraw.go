@@ -347,7 +347,7 @@ func (d *withdrawalDraft) file(ctx context.Context, found *bus.Withdrawable) err
 		return failure.Advise(failure.Usagef("%s has an attached signature, so withdrawing these bytes would not stop the file that was built", t.Given),
 			"nothing was withdrawn; name its release, or the SHA-256 that reprosign verify prints for it; for exactly these bytes, name %v with --only-file", t.Digest)
 	}
-	if err := d.reviewFile(ctx, reachedFile{Withdrawable: found, sha256: d.target.Digest}); err != nil {
+	if err := d.reviewFile(ctx, affectedFile{Withdrawable: found, sha256: d.target.Digest}); err != nil {
 		return err
 	}
 	d.statement.Release = attest.Digest{}

@@ -44,7 +44,7 @@ func (d *withdrawalDraft) reviewRelease(ctx context.Context, release attest.Dige
 
 // findCovered returns the files that the withdrawal of a release covers, and the attempts at its request.
 // After an error it returns what it has found.
-func (d *withdrawalDraft) findCovered(ctx context.Context, release attest.Digest) (files reach, attempts []attest.Digest, err error) {
+func (d *withdrawalDraft) findCovered(ctx context.Context, release attest.Digest) (files affectedFiles, attempts []attest.Digest, err error) {
 	ctx, cancel := context.WithTimeout(ctx, reviewTime)
 	defer cancel()
 	attempts, err = attemptsAt(ctx, d.conn, release)
@@ -56,8 +56,8 @@ func (d *withdrawalDraft) findCovered(ctx context.Context, release attest.Digest
 }
 
 // reviewFile shows the releases that the withdrawal of a file stops, and asks if there are several.
-func (d *withdrawalDraft) reviewFile(ctx context.Context, file reachedFile) error {
-	files := reach{file}
+func (d *withdrawalDraft) reviewFile(ctx context.Context, file affectedFile) error {
+	files := affectedFiles{file}
 	sharers := files.sharers()
 	d.showFiles("this withdraws", files)
 	d.showSharers("this stops", sharers, files)
