@@ -12,24 +12,28 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
-// Approval is a statement that several admins sign.
+// Approval is a statement that several admins sign, together with the signatures collected
+// so far.
 type Approval struct {
 	attest.Approval
 
-	// Names is the statement if it is an exemption by name. The embedded Approval then has only kind, reason and end.
+	// Names is the statement if this is an exemption by name. The embedded Approval then
+	// has only Kind, Reason and Until set.
 	Names *attest.NameExemption
-	// Rollback is likewise the statement if it is a permission to go back.
+	// Rollback is the statement if this is a rollback permission. The embedded Approval is
+	// then set as for Names.
 	Rollback *attest.Rollback
 
 	Envelope *attest.Envelope // nil until the first admin has signed
 	Tally    policyedit.Tally // if no signature is missing, the coordinator has accepted it
-	// Effect says what it does to its files: "lifted", "permitted", "exempt", or "changed" if one of them is
-	// exempt already.
+	// Effect is the word that describes the effect on the files in messages: "lifted",
+	// "permitted", "exempt", or "changed" if one of them is exempt already.
 	Effect string
 }
 
-// readApproval reads an approval of one of these kinds that other admins have signed. It returns nil if the
-// file is no approval: it may then be a package file, or a digest.
+// readApproval reads an approval that other admins have signed, and returns an error if its
+// kind is not among kinds. It returns nil and no error if path is not an approval, because
+// the argument may also be a package file or a digest.
 func readApproval(path string, kinds ...attest.ApprovalKind) (*Approval, error) {
 	a := parseApproval(path)
 	if a == nil {
@@ -41,8 +45,10 @@ func readApproval(path string, kinds ...attest.ApprovalKind) (*Approval, error) 
 	return a, nil
 }
 
+// parseApproval reads an approval of any kind from path, without verifying its signatures.
+// It returns nil if path cannot be read as an approval.
 func parseApproval(path string) *Approval {
-	if userfile.IsPiped(path) { // it can be read only once
+	if userfile.IsPiped(path) { // a pipe can be read only once
 		return nil
 	}
 	data, err := userfile.ReadJSON(path, attest.MaxEnvelope)
@@ -80,7 +86,8 @@ func newApproval(a attest.Approval) (*Approval, error) {
 	return &Approval{Approval: a}, nil
 }
 
-// checkReason names the flag, which the statement's own check cannot do.
+// checkReason rejects an empty reason. Unlike the statement's own check, its error names
+// the flag.
 func checkReason(reason string) error {
 	if reason == "" {
 		return failure.Usagef("no reason; the first admin passes --reason TEXT, which becomes public")
@@ -98,8 +105,8 @@ func (a *Approval) seal(key attest.SigningKey) (*attest.Envelope, error) {
 	return a.Seal(key)
 }
 
-// approve adds a signature for each file with an admin's key, and submits the approval if it then
-// has enough.
+// approve signs a with the admins' keys in the files keys, and submits it if it then has
+// enough signatures.
 func (a *Approval) approve(ctx context.Context, conn *bus.Conn, newest *policy.Version, keys []string) error {
 	if err := a.sign(newest, keys); err != nil {
 		return err
@@ -110,7 +117,8 @@ func (a *Approval) approve(ctx context.Context, conn *bus.Conn, newest *policy.V
 	return failure.Advise(conn.SubmitApproval(ctx, a.Envelope), "nothing is %s", a.Effect)
 }
 
-// sign adds a signature for each file with the key of one of the policy's admins, and counts the signatures.
+// sign signs a with the keys in the files keys, which must belong to admins of p, and
+// updates a.Tally.
 func (a *Approval) sign(p *policy.Version, keys []string) error {
 	for _, file := range keys {
 		key, err := loadKey(file, p, attest.RoleAdmin)

@@ -75,8 +75,9 @@ func hasDamagedContent(file string) bool {
 	return err != nil || !jsontext.Value(e.Payload).IsValid()
 }
 
-// CountersignExemption is [Client.Exempt] for a further admin. copies are the admin's own copies of some
-// of the exempted files, which are then shown with the names and versions inside them.
+// CountersignExemption is like [Client.Exempt] for an admin who adds a signature to the
+// exemption in file. copies are the paths of the admin's own copies of some of the exempted
+// files. They let it show the package names and versions of these files.
 func (c Client) CountersignExemption(ctx context.Context, file string, copies, keys []string) (a *Approval, listable []string, err error) {
 	a, names, err := readExemption(file, copies)
 	if err != nil {
@@ -107,7 +108,8 @@ func (c Client) SignExemptionOffline(ctx context.Context, file string, copies, k
 	return a, a.signOffline(trusted, keys)
 }
 
-// signOffline is [Approval.sign] for an admin who may have no policy.
+// signOffline is like [Approval.sign], but trusted may be nil. The keys are then not
+// checked, and a.Tally is not updated.
 func (a *Approval) signOffline(trusted *policy.Version, keys []string) error {
 	if trusted != nil {
 		return a.sign(trusted, keys)

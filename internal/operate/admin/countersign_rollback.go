@@ -12,10 +12,12 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// kindRollback is the [Approval].Kind of a permission to go back. No statement has it.
+// kindRollback is the [Approval].Kind of a rollback permission. It is internal, and occurs
+// in no signed statement.
 const kindRollback attest.ApprovalKind = "rollback"
 
-// approvalOfRollback returns a permission to go back that nobody has signed yet.
+// approvalOfRollback checks the rollback permission r, and returns it as an unsigned
+// approval.
 func approvalOfRollback(r attest.Rollback) (*Approval, error) {
 	if err := checkReason(r.Reason); err != nil {
 		return nil, err
@@ -31,8 +33,9 @@ func wrapRollback(r attest.Rollback, signed *attest.Envelope) *Approval {
 	return &Approval{Approval: terms, Rollback: &r, Envelope: signed, Effect: "permitted"}
 }
 
-// CountersignRollback shows the permission to go back in a file, and signs it. It submits the permission
-// if that then has enough signatures. copies are as for [Client.CountersignExemption].
+// CountersignRollback shows the rollback permission in file, and signs it after
+// confirmation. It submits the permission if that then has enough signatures. copies are as
+// for [Client.CountersignExemption].
 func (c Client) CountersignRollback(ctx context.Context, file string, copies, keys []string) (*Approval, error) {
 	a, names, err := readPermission(file, copies)
 	if err != nil {
@@ -59,7 +62,7 @@ func (c Client) CountersignRollback(ctx context.Context, file string, copies, ke
 	return a, a.approve(ctx, conn, newest, keys)
 }
 
-// SignRollbackOffline is [Client.SignExemptionOffline] for a permission to go back.
+// SignRollbackOffline is like [Client.SignExemptionOffline] for a rollback permission.
 func (c Client) SignRollbackOffline(ctx context.Context, file string, copies, keys []string, trusted *policy.Version) (*Approval, error) {
 	a, names, err := readPermission(file, copies)
 	if err != nil {
@@ -71,7 +74,8 @@ func (c Client) SignRollbackOffline(ctx context.Context, file string, copies, ke
 	return a, a.signOffline(trusted, keys)
 }
 
-// readPermission returns the permission to go back in a file, and the names of the admin's copies of its files.
+// readPermission returns the rollback permission in file, and the descriptions of the
+// admin's copies by digest.
 func readPermission(file string, copies []string) (*Approval, map[attest.Digest]string, error) {
 	a := parseApproval(file)
 	if a == nil || a.Rollback == nil {
@@ -89,7 +93,8 @@ func filesOfPermission(r *attest.Rollback) []attest.Digest {
 	return files
 }
 
-// confirmPermission shows a further admin a permission to go back, with the known names of its files.
+// confirmPermission shows a rollback permission to a countersigning admin, with the file
+// names in names, and prompts for confirmation.
 func (c Client) confirmPermission(ctx context.Context, a *Approval, names map[attest.Digest]string) error {
 	describe := func(file attest.Digest) string {
 		return fmt.Sprintf("%s, SHA-256 %v", cmp.Or(names[file], "a file whose name is not known here"), file)

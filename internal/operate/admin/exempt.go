@@ -11,12 +11,15 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// Exempt signs an approval that exempts files from the rules of indexes, with each key in the
-// files keys, and submits it if it has enough signatures. The first admin names package files or
-// their digests, and gives a reason and the end: a day, or a time in RFC 3339. The others name
-// only the file with the approval, which may be one of [Client.ExemptNames].
+// Exempt signs an approval that exempts files from the rules of indexes, with the keys in
+// the files keys, and submits it if it has enough signatures.
 //
-// It also returns the names of the files that indexes may then list: those that are not withdrawn.
+// For the first admin, args are package files or their digests, and reason and until are
+// required. until is a day, or a time in RFC 3339. For the other admins, args is just the
+// file with the approval, which may also come from [Client.ExemptNames].
+//
+// listable has the names of the files that indexes may then list, which excludes withdrawn
+// files.
 func (c Client) Exempt(ctx context.Context, args []string, until, reason string, keys []string) (a *Approval, listable []string, err error) {
 	a, paths, err := findExemption(args, until, reason)
 	if err != nil {
@@ -25,7 +28,8 @@ func (c Client) Exempt(ctx context.Context, args []string, until, reason string,
 	return c.exempt(ctx, a, paths, keys)
 }
 
-// exempt is [Client.Exempt] for an exemption that was read or made. names are those that the admin has for its files.
+// exempt shows the exemption a, and signs it after confirmation, as described at
+// [Client.Exempt]. names has the locally known names of its files.
 func (c Client) exempt(ctx context.Context, a *Approval, names map[attest.Digest]string, keys []string) (_ *Approval, listable []string, _ error) {
 	conn, err := c.Connect(ctx)
 	if err != nil {
@@ -69,7 +73,8 @@ func (c Client) exempt(ctx context.Context, a *Approval, names map[attest.Digest
 	return a, listable, a.approve(ctx, conn, newest, keys)
 }
 
-// supersede shows the earlier exemption of a file, if it has one, and dates a new approval after it.
+// supersede shows the earlier exemption of file, if there is one. If a is still unsigned,
+// it moves a.At after the time of that exemption, so that a replaces it.
 func (c Client) supersede(ctx context.Context, conn *bus.Conn, a *Approval, file attest.Digest, name string) error {
 	before, err := fetchExemption(ctx, conn, file)
 	if before == nil {
@@ -81,13 +86,15 @@ func (c Client) supersede(ctx context.Context, conn *bus.Conn, a *Approval, file
 		a.Effect = "changed"
 		c.Note("so far %s has an exemption until %v", name, before.Until)
 	}
-	if a.Envelope == nil { // it must be the newer one, also in the same second or by a slower clock
+	if a.Envelope == nil { // a must be newer, even within a second or with a slow clock
 		a.At = max(a.At, before.At.Add(time.Second))
 	}
 	return nil
 }
 
-// findExemption reads the exemption that others have signed, or returns a new one with the paths of its files.
+// findExemption reads the exemption that args names, which other admins have signed. If
+// args are files or digests instead, it returns a new exemption, and the paths of the files
+// by digest.
 func findExemption(args []string, until, reason string) (*Approval, map[attest.Digest]string, error) {
 	var a *Approval
 	if len(args) == 1 {
@@ -107,7 +114,7 @@ func findExemption(args []string, until, reason string) (*Approval, map[attest.D
 
 func newExemption(files []string, until, reason string, now attest.Time) (*Approval, map[attest.Digest]string, error) {
 	targets, err := query.ParseTargets(files)
-	if err != nil { // its own advice is about releases
+	if err != nil { // drop its advice, which is about releases
 		return nil, nil, failure.Advise(failure.Usagef("%v", err), "name package files or their SHA-256, or the approval that another admin has signed; for all versions of a package, pass --package")
 	}
 	period, err := periodUntil(until, now)
@@ -124,7 +131,8 @@ func newExemption(files []string, until, reason string, now attest.Time) (*Appro
 	return a, paths, err
 }
 
-// periodUntil returns the times of an exemption that is signed now, with the end that an admin has typed.
+// periodUntil parses until, the value of --until, and returns the period of an exemption
+// that begins at now.
 func periodUntil(until string, now attest.Time) (attest.Period, error) {
 	end, err := time.Parse(time.DateOnly, until)
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// kindNames is the [Approval].Kind of an exemption by name. No statement has it.
+// kindNames is the [Approval].Kind of an exemption by name. It is internal, and occurs in
+// no signed statement.
 const kindNames attest.ApprovalKind = "name-exemption"
 
 // maxNamesFile bounds a file with names of packages, in bytes.
@@ -24,10 +25,10 @@ const maxNamesFile = 1 << 20
 type Names struct {
 	Suite    string // may be empty if only one suite has indexes
 	Packages []string
-	File     string // has more of them, one in each line
+	File     string // a file with further package names, one per line
 }
 
-// IsZero reports whether the admin gave nothing.
+// IsZero reports whether no field of n is set.
 func (n Names) IsZero() bool { return n.Suite == "" && n.Packages == nil && n.File == "" }
 
 // read returns all names, sorted and each once.
@@ -76,7 +77,7 @@ func readNames(path string) (names []string, _ error) {
 	return names, nil
 }
 
-// suiteIn returns the suite that the admin gave, or else the only one with indexes.
+// suiteIn returns n.Suite or, if that is empty, the only suite of p that has indexes.
 func (n Names) suiteIn(p *policy.Version) (string, error) {
 	if n.Suite != "" {
 		return n.Suite, nil
@@ -96,8 +97,8 @@ func (n Names) suiteIn(p *policy.Version) (string, error) {
 	return suites[0], nil
 }
 
-// ExemptNames is [Client.Exempt] for the first admin of an exemption by name. The other admins give
-// the file with the approval to Exempt.
+// ExemptNames is like [Client.Exempt] for the first admin of an exemption by name. The
+// other admins pass the file with the approval to Exempt.
 func (c Client) ExemptNames(ctx context.Context, names Names, until, reason string, keys []string) (*Approval, error) {
 	packages, err := names.read()
 	if err != nil {
@@ -153,7 +154,7 @@ func (c Client) approveNames(ctx context.Context, conn *bus.Conn, newest *policy
 		} else {
 			added = append(added, name)
 		}
-		if a.Envelope == nil { // It must be the newer one, also in the same second or by a slower clock.
+		if a.Envelope == nil { // x must be newer, even within a second or with a slow clock
 			x.At = max(x.At, before.At.Add(time.Second))
 		}
 	}
@@ -171,8 +172,9 @@ func (c Client) approveNames(ctx context.Context, conn *bus.Conn, newest *policy
 	return a.approve(ctx, conn, newest, keys)
 }
 
-// fetchNameExemptions returns the newest period of each name that is exempt in a suite, and of some whose
-// exemption has ended. It is the coordinator's word.
+// fetchNameExemptions returns the newest exemption period of each package name that is
+// exempt in suite. It may include exemptions that have ended. The result comes from the
+// coordinator and is not verified.
 func fetchNameExemptions(ctx context.Context, conn *bus.Conn, suite string) (map[string]attest.Period, error) {
 	approvals, err := fetchApprovals(ctx, conn, suite)
 	if err != nil {

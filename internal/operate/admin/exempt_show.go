@@ -18,10 +18,12 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// An exemption contains only digests and a reason, and the first admin may have written anything into
-// the reason. So a further admin gets the names of the files from their own copies, or from the server.
+// An exemption contains only digests and a reason, and the first admin may have written
+// anything into the reason. So a countersigning admin gets the names of the files from
+// their own copies, or from the server.
 
-// showExemption shows a further admin the files of an exemption, and adds to names what the server knows.
+// showExemption shows the files and the terms of an exemption to a countersigning admin. It
+// first adds the file names that the server knows to names.
 func (c Client) showExemption(ctx context.Context, conn *bus.Conn, a *Approval, names map[attest.Digest]string) error {
 	if err := lookUpNames(ctx, conn, a.Digests, names); err != nil {
 		return err
@@ -55,7 +57,8 @@ func (c Client) warnOfExemptedNames(x *attest.NameExemption) {
 	c.Warn("until %v, a publisher alone chooses the bytes and relations of the packages with these names", x.Until)
 }
 
-// lookUpNames asks the server for the files that have no name yet.
+// lookUpNames queries the server for each of files that has no name in names yet, and
+// stores the results there.
 func lookUpNames(ctx context.Context, conn *bus.Conn, files []attest.Digest, names map[attest.Digest]string) error {
 	for _, file := range files {
 		if names[file] != "" {
@@ -70,7 +73,8 @@ func lookUpNames(ctx context.Context, conn *bus.Conn, files []attest.Digest, nam
 	return nil
 }
 
-// lookUpName returns the name under which a file was rebuilt, or else listed. It returns "" for an unknown file.
+// lookUpName describes file by the name under which it was rebuilt, or else by the name
+// under which an index listed it. It returns "" for an unknown file.
 func lookUpName(ctx context.Context, conn *bus.Conn, file attest.Digest) (string, error) {
 	found, err := fetchWithdrawable(ctx, conn, query.Target{Digest: file})
 	if err != nil {
@@ -102,7 +106,9 @@ func lookUpName(ctx context.Context, conn *bus.Conn, file attest.Digest) (string
 	return "", nil
 }
 
-// nameCopies describes the admin's copies by their digests. It refuses a copy that is none of a statement's files.
+// nameCopies returns a description of each file in copies, keyed by its digest. It returns
+// an error if a copy's digest is not in files. statement names the kind of statement in
+// that error.
 func nameCopies(statement string, files []attest.Digest, copies []string) (map[attest.Digest]string, error) {
 	names := map[attest.Digest]string{}
 	for _, path := range copies {

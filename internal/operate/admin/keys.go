@@ -27,8 +27,8 @@ type foundKeys struct {
 	adminsStolenIn uint64
 }
 
-// findKeys looks up keys of any role in all policies. An unknown key is an error, since an empty
-// list would say that nothing rests on it.
+// findKeys looks up names, which identify keys of any role, in all policies. An unknown key
+// is an error, since an empty result would wrongly suggest that nothing depends on it.
 func (c Client) findKeys(ctx context.Context, conn *bus.Conn, names []string) (foundKeys, error) {
 	known, err := allPolicies(ctx, conn)
 	if err != nil {
@@ -100,7 +100,8 @@ func (c Client) noteSignedPolicies(key attest.VerifierKey, known []*policy.Versi
 	}
 }
 
-// fingerprintsIn returns the set of all certificates and tag keys.
+// fingerprintsIn returns the set of the fingerprints of all certificates and tag keys in
+// known.
 func fingerprintsIn(known []*policy.Version) map[string]bool {
 	all := map[string]bool{}
 	for _, v := range known {
@@ -122,7 +123,8 @@ func fingerprintsIn(known []*policy.Version) map[string]bool {
 	return all
 }
 
-// fingerprintsOfFile reads a file as a certificate, and as tag keys. One that signs approved tags is both.
+// fingerprintsOfFile returns the fingerprints in file, read both as a signer's certificate
+// and as tag keys. A certificate that signs approved tags is both.
 func fingerprintsOfFile(file string) (all []string) {
 	if fingerprint, err := signingkey.Fingerprint(file); err == nil {
 		all = append(all, fingerprint)

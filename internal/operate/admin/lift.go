@@ -13,14 +13,16 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// Lift signs an approval that lifts withdrawals, with each key in the files keys, and submits it
-// if it has enough signatures. The first admin names a release, a file or its digest, and gives a
-// reason. The others name the file with the approval, and no reason.
+// Lift signs an approval that lifts withdrawals, with the keys in the files keys, and
+// submits it if it has enough signatures. For the first admin, arg is a release, a file or
+// its digest, and reason is required. For the other admins, arg is the file with the
+// approval, and reason must be empty.
 //
-// It frees only what the first admin named. Before it signs, it withdraws with the first key each
-// other file that the lifted withdrawals cover.
+// The lift frees only the files that the first admin named. Before it signs, Lift uses the
+// first key to withdraw individually each other file that the lifted withdrawals cover.
 //
-// The digest of a withdrawal that only former admins have lifted renews that lift.
+// If arg is the digest of a withdrawal that only the admins of an earlier policy have
+// lifted, Lift renews that lift.
 func (c Client) Lift(ctx context.Context, arg, reason string, keys []string) (*Approval, error) {
 	if len(keys) == 0 {
 		return nil, failure.Usagef("no key; pass an admin's key with --key FILE")
@@ -61,16 +63,22 @@ func (c Client) Lift(ctx context.Context, arg, reason string, keys []string) (*A
 	return l.approval, l.approval.approve(ctx, conn, newest, keys)
 }
 
-// lift is an approval with what it does.
+// lift is an approval that lifts withdrawals, together with its effect.
+//
+// A lift can also name lost items. These are the withdrawals and name reservations of an
+// earlier log that a restore has lost, and that the current log lists so that they stay in
+// force (see [attest.Lost]).
 type lift struct {
 	approval    *Approval
 	withdrawals []*attest.Envelope
-	lost        []attest.LostWithdrawal // that it names by their IDs
+	lost        []attest.LostWithdrawal // the lost withdrawals that the approval names by ID
 	effect      liftEffect
 	isLimited   bool // the withdrawals also cover files that nobody named
 }
 
-// newLift returns the lift of all withdrawals of a target.
+// newLift prepares an unsigned lift for the target arg, and shows the withdrawals that it
+// lifts. The target may be a lost item, a withdrawal whose lift needs renewal, or a file or
+// release. In the last case, the lift names the withdrawals that cover the target.
 func (c Client) newLift(ctx context.Context, conn *bus.Conn, newest *policy.Version, arg, reason string) (*lift, error) {
 	t, err := query.ParseRelease(arg)
 	if err == nil {
@@ -85,6 +93,7 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, newest *policy.Vers
 	if l, err := c.newRenewal(ctx, conn, newest, t.Digest, reason); l != nil || err != nil {
 		return l, err
 	}
+	// Find the files that the admin named, and the withdrawals that cover them.
 	limit, named, err := scopeOfTarget(ctx, conn, t)
 	if err != nil {
 		return nil, err
@@ -113,6 +122,8 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, newest *policy.Vers
 	if a.Digests, err = c.withLostStatements(ctx, conn, l, a.Digests); err != nil {
 		return nil, err
 	}
+	// These withdrawals may cover other files too. If so, record the scope in the reason,
+	// so that the other admins keep these files withdrawn as well.
 	covered, err := l.coveredFiles(ctx, conn)
 	if err != nil {
 		return nil, err
@@ -128,7 +139,8 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, newest *policy.Vers
 	return l, err
 }
 
-// scopeOfTarget returns the digests under which releases know a target, and the files that it names.
+// scopeOfTarget returns the scope for t, which has the digests under which releases know t,
+// and the files in that scope.
 func scopeOfTarget(ctx context.Context, conn *bus.Conn, t query.Target) (scope, affectedFiles, error) {
 	s := scope{target: t.Digest}
 	named, err := s.files(ctx, conn)
@@ -140,7 +152,8 @@ func scopeOfTarget(ctx context.Context, conn *bus.Conn, t query.Target) (scope, 
 		built, err := namedFiles(ctx, conn, t.Derived)
 		return scope{target: t.Derived}, append(built, named...), err
 	}
-	// If a restore has lost the decision and its names, only the file shows its derived value.
+	// If a restore has lost the decision and its names, the derived value must be computed
+	// from the file itself.
 	derived, err := derivedValueOf(t.File)
 	if err != nil || derived.IsZero() || named.has(derived) {
 		return s, named, err
@@ -150,7 +163,8 @@ func scopeOfTarget(ctx context.Context, conn *bus.Conn, t query.Target) (scope, 
 	return s, named, err
 }
 
-// withdrawalsOf returns the withdrawals that cover a target, as many as an approval can lift.
+// withdrawalsOf returns the withdrawals that cover t or the files in named, up to the
+// number that one approval can lift.
 func withdrawalsOf(ctx context.Context, conn *bus.Conn, t query.Target, named affectedFiles) ([]*attest.Envelope, error) {
 	found, err := fetchWithdrawable(ctx, conn, t)
 	if err != nil {
@@ -160,7 +174,8 @@ func withdrawalsOf(ctx context.Context, conn *bus.Conn, t query.Target, named af
 	isRelease := !named.has(t.Digest)
 	// The derived values of a file can have withdrawals of their own.
 	for _, f := range named {
-		// The coordinator has answered for a release's files, unless a restore has lost their decision.
+		// The response for a release already includes its files, unless a restore has lost
+		// their decision.
 		if isRelease && len(f.Holders) > 0 {
 			continue
 		}
@@ -173,7 +188,8 @@ func withdrawalsOf(ctx context.Context, conn *bus.Conn, t query.Target, named af
 	return all[:min(len(all), attest.MaxApproved)], nil
 }
 
-// reviewLift shows which withdrawals the approval in a file lifts, and finds out what that does.
+// reviewLift shows the withdrawals that a lifts, and computes the lift's effect. a was read
+// from file, and other admins have signed it.
 func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, newest *policy.Version, file string, a *Approval) (*lift, error) {
 	if l, err := c.reviewRenewal(ctx, conn, newest, file, a); l != nil || err != nil {
 		return l, err
@@ -227,8 +243,8 @@ func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, newest *policy.V
 	return l, l.findEffect(ctx, conn, covered, named)
 }
 
-// showLifted shows a withdrawal. The admin signs its digest, so the coordinator cannot show one
-// withdrawal and have another lifted.
+// showLifted shows the withdrawal e. The admin signs its digest, so the coordinator cannot
+// show one withdrawal and get a different one lifted.
 func (c Client) showLifted(e *attest.Envelope) error {
 	w, err := attest.ParseWithdrawal(e.Payload)
 	if err != nil {

@@ -13,8 +13,9 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// liftOfLostItem returns the lift of the lost name or withdrawal with an ID, or nil if there is no such
-// item. The ID names the whole item, so the lift frees all its files.
+// liftOfLostItem returns the lift of the lost name or lost withdrawal with the given ID, or
+// nil if there is no such item. The ID refers to the whole item, so the lift frees all its
+// files.
 func (c Client) liftOfLostItem(ctx context.Context, conn *bus.Conn, id attest.Digest, reason string) (*lift, error) {
 	l := &lift{}
 	isLost, err := c.addLostItem(ctx, conn, l, id)
@@ -36,11 +37,12 @@ func (c Client) liftOfLostItem(ctx context.Context, conn *bus.Conn, id attest.Di
 	return l, err
 }
 
-// withLostStatements shows the statements of the lost withdrawals that a lift ends, and adds their
-// digests to a list. A repository's clients know a withdrawal by its statement, not by an item's ID.
+// withLostStatements shows the original statements of the lost withdrawals that l ends, and
+// returns digests with the statements' digests appended. This is necessary because a
+// repository's clients know a withdrawal by its statement, not by the ID of the lost item.
 func (c Client) withLostStatements(ctx context.Context, conn *bus.Conn, l *lift, digests []attest.Digest) ([]attest.Digest, error) {
 	for _, w := range l.lost {
-		// The admin signs only the digest of a statement that the program can show.
+		// The admin signs a digest only if its statement can be shown.
 		if w.Signed == nil || slices.Contains(digests, w.Statement) || len(digests) >= attest.MaxApproved {
 			continue
 		}
@@ -59,7 +61,9 @@ func (c Client) withLostStatements(ctx context.Context, conn *bus.Conn, l *lift,
 	return digests, nil
 }
 
-// endsWithdrawal reports whether the lift names all that is in force of a lost withdrawal's statement.
+// endsWithdrawal reports whether l completely ends the withdrawal with the digest
+// statement: it is not in force as a logged withdrawal, and l lifts every lost item that
+// refers to it.
 func (l *lift) endsWithdrawal(ctx context.Context, conn *bus.Conn, statement attest.Digest) (bool, error) {
 	logged, err := fetchWithdrawable(ctx, conn, query.Target{Digest: statement})
 	if err != nil || len(logged.Withdrawals) > 0 {
@@ -82,8 +86,9 @@ func (l *lift) lostStatement(digest attest.Digest) *attest.Envelope {
 	return nil
 }
 
-// addLostItem shows the lost item with an ID and adds it to a lift. It reports whether there is such an item.
-// The admin's program computes the ID, so the coordinator cannot show one item and have another lifted.
+// addLostItem shows the lost item with the given ID, and reports whether it exists. If it
+// is a withdrawal, it is added to l. The ID is recomputed locally, so the coordinator
+// cannot show one item and get a different one lifted.
 func (c Client) addLostItem(ctx context.Context, conn *bus.Conn, l *lift, id attest.Digest) (bool, error) {
 	lost, err := fetchLost(ctx, conn, id)
 	if err != nil {
@@ -162,8 +167,8 @@ func (l *lift) coveredFiles(ctx context.Context, conn *bus.Conn) (affectedFiles,
 	return covered, nil
 }
 
-// findEffect sorts the covered files by what the lift does to them. Another lost withdrawal may
-// still cover a file that no signed withdrawal covers any longer.
+// findEffect sets l.effect, which classifies the covered files by what the lift does to
+// them. A file does not count as freed if another lost withdrawal still covers it.
 func (l *lift) findEffect(ctx context.Context, conn *bus.Conn, covered, named affectedFiles) error {
 	l.effect = effectOf(l.withdrawals, covered, named)
 	var freed affectedFiles
@@ -213,8 +218,8 @@ func (r *affectedFiles) addLost(ctx context.Context, conn *bus.Conn, w attest.Lo
 	return nil
 }
 
-// addLostFilesOf adds the files that a release had when it was withdrawn before a restore, or the
-// file of such a release that blocks it.
+// addLostFilesOf adds the files that release had when it was withdrawn before a restore. If
+// release was instead ended by a withdrawn file whose decision is lost, it adds that file.
 func (r *affectedFiles) addLostFilesOf(ctx context.Context, conn *bus.Conn, release attest.Digest) error {
 	s, err := statusOf(ctx, conn, release)
 	if err != nil {
@@ -235,7 +240,8 @@ func (r *affectedFiles) addLostFilesOf(ctx context.Context, conn *bus.Conn, rele
 	return r.addBlockingFile(ctx, conn, s)
 }
 
-// attemptsAtRequest returns no releases if the request is zero, or if a restore has lost it.
+// attemptsAtRequest returns the IDs of all attempts at request. It returns none if request
+// is zero, or if a restore has lost it.
 func attemptsAtRequest(ctx context.Context, conn *bus.Conn, request attest.Digest) ([]attest.Digest, error) {
 	if request.IsZero() {
 		return nil, nil
@@ -250,7 +256,8 @@ func attemptsAtRequest(ctx context.Context, conn *bus.Conn, request attest.Diges
 	return attemptsAt(ctx, conn, reply.Release.Release)
 }
 
-// errNothingToLift says that no withdrawal covers a target. If the file has lost names, it says how to free them.
+// errNothingToLift returns the error for a target that no withdrawal covers. If the file
+// has lost names, the advice explains how to free them.
 func (c Client) errNothingToLift(ctx context.Context, conn *bus.Conn, t query.Target) error {
 	s, err := statusOf(ctx, conn, t.Digest)
 	if err == nil && blockingFile(s) != "" {
@@ -272,7 +279,9 @@ func (c Client) errNothingToLift(ctx context.Context, conn *bus.Conn, t query.Ta
 	return err
 }
 
-// fetchLost returns nothing if the coordinator is too old to have logged a lost item.
+// fetchLost queries the coordinator for the lost names and withdrawals that concern digest.
+// The result is empty if digest is zero, or if the coordinator is too old to have logged
+// lost items.
 func fetchLost(ctx context.Context, conn *bus.Conn, digest attest.Digest) (attest.Lost, error) {
 	if digest.IsZero() {
 		return attest.Lost{}, nil

@@ -15,8 +15,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// addByLostNames adds what a digest stands for if no decision has it: a file with its derived values,
-// or the files of a lost withdrawal that was lifted. Those files can have withdrawals of their own.
+// addByLostNames resolves a digest that is in no decision through the lost names, and adds
+// the result: a file with its derived values, or the files of a lost withdrawal that was
+// lifted. Those files can have withdrawals of their own.
 func (r *affectedFiles) addByLostNames(ctx context.Context, conn *bus.Conn, digest attest.Digest) error {
 	lost, err := fetchLost(ctx, conn, digest)
 	if err != nil {
@@ -25,7 +26,7 @@ func (r *affectedFiles) addByLostNames(ctx context.Context, conn *bus.Conn, dige
 	if !slices.ContainsFunc(lost.Names, func(n attest.LostName) bool { return n.SHA256 == digest }) {
 		return r.addNames(ctx, conn, lost.Names)
 	}
-	// A name without a source is from an index, which shows no derived values.
+	// A name without a source comes from an index, which has no derived values.
 	decided := slices.IndexFunc(lost.Names, func(n attest.LostName) bool { return n.Source != "" })
 	if decided < 0 {
 		return nil
@@ -39,8 +40,9 @@ func (r *affectedFiles) addByLostNames(ctx context.Context, conn *bus.Conn, dige
 	return r.addNames(ctx, conn, namesOfSameFile(version.Names, named))
 }
 
-// addBlockingFile adds the withdrawn file that has ended a release, if a restore has lost its decision.
-// The status of such a release shows no digests, but the code of its reason names the file.
+// addBlockingFile adds the withdrawn file that has ended the release s, if a restore has
+// lost the file's decision. The status of such a release has no digests, but its reason
+// names the file.
 func (r *affectedFiles) addBlockingFile(ctx context.Context, conn *bus.Conn, s *bus.ReleaseStatus) error {
 	file := blockingFile(s)
 	if file == "" {
@@ -63,8 +65,9 @@ func blockingFile(s *bus.ReleaseStatus) string {
 	return reason.OfRelease(s.Reason, s.Code).WithdrawnFile
 }
 
-// namesOfSameFile returns the names of a file and its derived values, given any of them. It leaves
-// out other contents of the given name.
+// namesOfSameFile returns the entries of all that belong to the same file as given: the
+// file itself and its derived values. It leaves out entries that have given's name but
+// other content.
 func namesOfSameFile(all []attest.LostName, given attest.LostName) []attest.LostName {
 	file, _ := attest.SplitDerived(given.Name)
 	return slices.DeleteFunc(slices.Clone(all), func(n attest.LostName) bool {

@@ -15,8 +15,9 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// newRenewal returns a second lift of the withdrawal with a digest, or nil unless its first lift is outdated.
-// A renewal names only that withdrawal, so all other withdrawals of the same files stay in force.
+// newRenewal returns a new lift of withdrawal if only the admins of an earlier policy have
+// lifted it (see [query.OutdatedLift]), and nil otherwise. A renewal names only that
+// withdrawal, so all other withdrawals of the same files stay in force.
 func (c Client) newRenewal(ctx context.Context, conn *bus.Conn, newest *policy.Version, withdrawal attest.Digest, reason string) (*lift, error) {
 	first, _, err := findOutdatedLift(ctx, conn, newest, withdrawal)
 	if err != nil || first == nil {
@@ -29,7 +30,8 @@ func (c Client) newRenewal(ctx context.Context, conn *bus.Conn, newest *policy.V
 	return &lift{approval: a}, err
 }
 
-// reviewRenewal is [Client.reviewLift] for a renewal. It returns nil if the approval is not a renewal.
+// reviewRenewal is like [Client.reviewLift] for a renewal. It returns nil if a is not a
+// renewal.
 func (c Client) reviewRenewal(ctx context.Context, conn *bus.Conn, newest *policy.Version, file string, a *Approval) (*lift, error) {
 	if len(a.Digests) != 1 {
 		return nil, nil
@@ -64,7 +66,7 @@ func findOutdatedLift(ctx context.Context, conn *bus.Conn, newest *policy.Versio
 	if err != nil || len(inForce.Withdrawals) > 0 || len(newest.Suites) == 0 {
 		return nil, nil, err
 	}
-	// The notices of any suite have all lifts.
+	// Every suite's notices include all lifts, so any suite will do.
 	logged, err := fetchApprovals(ctx, conn, newest.Suites[0].Name)
 	if err != nil || len(logged) == 0 {
 		return nil, nil, err
@@ -88,7 +90,8 @@ func findOutdatedLift(ctx context.Context, conn *bus.Conn, newest *policy.Versio
 	return &lifts[at], logged, nil
 }
 
-// fetchApprovals returns the approvals among the notices of a suite. An older coordinator has none.
+// fetchApprovals returns the approvals among the notices that the coordinator serves for
+// suite. It returns none if the coordinator is too old to serve notices.
 func fetchApprovals(ctx context.Context, conn *bus.Conn, suite string) ([]*attest.Envelope, error) {
 	var approvals []*attest.Envelope
 	for after := int64(0); ; {

@@ -16,21 +16,25 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// An approval can lift only whole withdrawals, and the withdrawal of a release covers all its files.
-// To free some of them, an admin first withdraws each of the others by itself. The end of the
-// approval's reason tells the later admins what was named, so that their programs do the same.
-// The admins sign these words, and released programs read them, so they are a format and must stay.
+// scopeFormat appends the scope of a lift to its reason.
+//
+// An approval can lift only whole withdrawals, and the withdrawal of a release covers all
+// its files. To free only some files, an admin first withdraws each of the other files
+// individually. The scope at the end of the reason records which files were named, so that
+// the programs of the later admins do the same. The admins sign this text, and released
+// programs parse it, so the format must not change.
 const scopeFormat = "%s (frees only %v)"
 
 var scopePattern = regexp.MustCompile(` \(frees only ([0-9a-f]{64})(?: and ([0-9a-f]{64}))?\)\z`)
 
-// scope is what the first admin has named.
+// scope identifies the files that the first admin has named, and to which a lift is
+// limited.
 type scope struct {
 	target  attest.Digest // a file or a release; zero if the lift has no limit
-	derived attest.Digest // the file's derived value, if only the file itself shows it
+	derived attest.Digest // the file's derived value, if it had to be computed locally
 }
 
-// String is the scope as it stands in a reason.
+// String returns the scope as it is written in a reason.
 func (s scope) String() string {
 	if s.derived.IsZero() {
 		return s.target.String()
@@ -48,7 +52,8 @@ func (s scope) files(ctx context.Context, conn *bus.Conn) (affectedFiles, error)
 	return files, err
 }
 
-// scopeOf returns the scope to which a reason limits a lift.
+// scopeOf parses the scope at the end of reason. It returns the zero scope if there is
+// none.
 func scopeOf(reason string) (s scope, err error) {
 	m := scopePattern.FindStringSubmatch(reason)
 	if m == nil {
@@ -119,14 +124,16 @@ func withDerived(artifacts []bus.ArtifactStatus, sha256 attest.Digest) []bus.Art
 	})
 }
 
-// liftEffect is what becomes of the files that the lifted withdrawals cover.
+// liftEffect classifies the files that the lifted withdrawals cover by what happens to
+// them.
 type liftEffect struct {
 	freed   affectedFiles
-	covered affectedFiles // by a withdrawal that is not lifted
-	unnamed affectedFiles // that the lift would free, so they need a withdrawal of their own
+	covered affectedFiles // still covered by a withdrawal that is not lifted
+	unnamed affectedFiles // outside the scope, so they need a withdrawal of their own
 }
 
-// effectOf sorts the files that withdrawals cover by what their lift does to them.
+// effectOf classifies the covered files by what lifting withdrawals does to them. named are
+// the files that are meant to be freed.
 func effectOf(withdrawals []*attest.Envelope, covered, named affectedFiles) liftEffect {
 	var effect liftEffect
 	for _, f := range covered {
@@ -198,7 +205,7 @@ func fileWithdrawalAmong(withdrawals []*attest.Envelope) *attest.Envelope {
 	return nil
 }
 
-// stillWithdrawn returns the files that are withdrawn after the lift.
+// stillWithdrawn returns the files that remain withdrawn after the lift.
 func (e liftEffect) stillWithdrawn() affectedFiles { return slices.Concat(e.covered, e.unnamed) }
 
 func (c Client) showEffect(e liftEffect) {
@@ -210,8 +217,9 @@ func (c Client) showEffect(e liftEffect) {
 	}
 }
 
-// withdrawUnnamed gives each file that was not named a withdrawal of its own. It returns nil only if
-// the coordinator has stored them all, so the log has them before the lift.
+// withdrawUnnamed withdraws each file in e.unnamed individually, with the admin key in
+// keyFile. It returns nil only if the coordinator has stored all these withdrawals, so that
+// they precede the lift in the log.
 func withdrawUnnamed(ctx context.Context, conn *bus.Conn, e liftEffect, lifted []*attest.Envelope, keyFile string, newest *policy.Version) error {
 	key, err := loadKey(keyFile, newest, attest.RoleAdmin)
 	if err != nil {
@@ -226,7 +234,8 @@ func withdrawUnnamed(ctx context.Context, conn *bus.Conn, e liftEffect, lifted [
 		if err := submitFileWithdrawal(ctx, conn, sealed); err != nil {
 			return err
 		}
-		// Earlier coordinators accept this withdrawal and drop it, because the release's covers the file.
+		// Verify that it was stored. Older coordinators accept such a withdrawal but drop
+		// it, because the withdrawal of the release already covers the file.
 		now, err := fetchWithdrawable(ctx, conn, query.Target{Digest: f.sha256})
 		if err != nil {
 			return err
@@ -236,7 +245,8 @@ func withdrawUnnamed(ctx context.Context, conn *bus.Conn, e liftEffect, lifted [
 				"nothing is lifted; upgrade the signers and the coordinators, or lift the whole release")
 		}
 	}
-	// The answer to a withdrawal that is stored already says whether the signer obeys it.
+	// Resubmit one withdrawal that is already stored, because the response reveals whether
+	// the signer obeys the withdrawals of files.
 	for _, f := range e.covered {
 		if stored := fileWithdrawalAmong(f.Withdrawals); stored != nil && !hasStatement(lifted, stored) {
 			return submitFileWithdrawal(ctx, conn, stored)
@@ -245,7 +255,8 @@ func withdrawUnnamed(ctx context.Context, conn *bus.Conn, e liftEffect, lifted [
 	return nil
 }
 
-// submitFileWithdrawal delivers the withdrawal of a file, and fails if the signer may ignore it.
+// submitFileWithdrawal submits the withdrawal of a file. It fails if the coordinator warns
+// that the signer may ignore it.
 func submitFileWithdrawal(ctx context.Context, conn *bus.Conn, withdrawal *attest.Envelope) error {
 	reply, err := conn.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: withdrawal})
 	if err != nil {
@@ -258,7 +269,8 @@ func submitFileWithdrawal(ctx context.Context, conn *bus.Conn, withdrawal *attes
 	return nil
 }
 
-// reasonFor returns the reason of the lifted withdrawal that covers a file, which still holds for it.
+// reasonFor returns the reason for the individual withdrawal of f, which is the reason of
+// the lifted withdrawal that covers f.
 func reasonFor(f affectedFile, lifted []*attest.Envelope) string {
 	for _, e := range f.Withdrawals {
 		if w, err := attest.ParseWithdrawal(e.Payload); err == nil && hasStatement(lifted, e) {

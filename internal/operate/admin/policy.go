@@ -12,9 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
-// SubmitPolicy submits the signed policy in a file in the name of a publisher, and returns it
-// when the coordinator has accepted it. It refuses a policy that changes the log's key, because
-// that takes the steps of package logkey.
+// SubmitPolicy submits the signed policy in file on behalf of publisher, and returns it
+// once the coordinator has accepted it. It refuses a policy that changes the log's key,
+// because that requires the procedure of package logkey.
 func (c Client) SubmitPolicy(ctx context.Context, file, publisher string) (*policy.Version, error) {
 	p, err := policyedit.ReadSigned(file, "--policy")
 	if err != nil {
@@ -56,7 +56,8 @@ func isOvertaken(ctx context.Context, conn *bus.Conn, p *policy.Version) bool {
 	return current.Serial >= p.Serial && current.Digest != p.Digest
 }
 
-// TryPolicy is [Client.SubmitPolicy] without the submission. It returns the policy in force too.
+// TryPolicy is a dry run of [Client.SubmitPolicy]. It checks that the policy in file can
+// follow the policy in force, and returns both.
 func (c Client) TryPolicy(ctx context.Context, file, publisher string) (current, next *policy.Version, err error) {
 	if next, err = policyedit.ReadSigned(file, "--policy"); err != nil {
 		return nil, nil, err
@@ -82,8 +83,8 @@ func (c Client) TryPolicy(ctx context.Context, file, publisher string) (current,
 	return current, next, checkSameLogKey(ctx, conn, next, file)
 }
 
-// reviewKeys warns of retired keys, and refuses stolen keys. Admins who have signed without a
-// connection may not have known the earlier policies.
+// reviewKeys warns if next uses retired keys, and returns an error if it uses stolen keys.
+// Admins who signed next offline may not have known the earlier policies.
 func (c Client) reviewKeys(ctx context.Context, conn *bus.Conn, next *policy.Version) error {
 	known, err := allPolicies(ctx, conn)
 	if errors.Is(err, errNoPolicy) { // No key can be retired yet.

@@ -13,8 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// affectedFile is a file or a derived value that a withdrawal or a lift affects, with the releases
-// that have it and the withdrawals that cover it now.
+// affectedFile is a file or a derived value that a withdrawal or a lift affects, with the
+// releases that contain it and the withdrawals that cover it now.
 type affectedFile struct {
 	*bus.Withdrawable
 
@@ -22,7 +22,8 @@ type affectedFile struct {
 	sha256 attest.Digest
 }
 
-// title is the name that people know. A derived value has the name of its file.
+// title returns the file's short name for display. For a derived value, it returns the name
+// of its file.
 func (f affectedFile) title() string {
 	if f.name == "" {
 		return "file " + f.sha256.Short()
@@ -31,7 +32,8 @@ func (f affectedFile) title() string {
 	return words.Plain(outputname.Short(name))
 }
 
-// String names the file with its digest, which tells it from other files of that name.
+// String returns the file's name and its digest, which distinguishes it from other files of
+// that name.
 func (f affectedFile) String() string {
 	switch {
 	case f.name == "":
@@ -42,17 +44,20 @@ func (f affectedFile) String() string {
 	return fmt.Sprintf("%s, SHA-256 %v", f.title(), f.sha256)
 }
 
-// affectedFiles is a list of files in which no bytes occur twice under one name.
+// affectedFiles is a list of files in which each pair of name and digest occurs at most
+// once.
 type affectedFiles []affectedFile
 
 func (r *affectedFiles) has(sha256 attest.Digest) bool { return r.lists("", sha256) }
 
-// lists reports whether the list has these bytes under this name, or under any if the name is empty.
+// lists reports whether r has a file with the given digest and name. An empty name matches
+// any name.
 func (r *affectedFiles) lists(name string, sha256 attest.Digest) bool {
 	return slices.ContainsFunc(*r, func(f affectedFile) bool { return f.sha256 == sha256 && (name == "" || f.name == name) })
 }
 
-// add asks the coordinator about a file and adds it, unless the list has it.
+// add queries the coordinator for the file's releases and withdrawals, and appends the file
+// to r, unless r already lists it.
 func (r *affectedFiles) add(ctx context.Context, conn *bus.Conn, name string, sha256 attest.Digest) error {
 	if r.lists(name, sha256) {
 		return nil
@@ -85,8 +90,9 @@ func statusOf(ctx context.Context, conn *bus.Conn, release attest.Digest) (*bus.
 	return query.Submitted(release, attest.Digest{}).Find(ctx, conn)
 }
 
-// attemptsAt returns a release and all other attempts at its request. A withdrawal of the release
-// covers the files of them all. The error wraps [query.ErrUnknown] if there is no such release.
+// attemptsAt returns release and all other attempts at its request. A withdrawal of the
+// release covers the files of all these attempts. The error wraps [query.ErrUnknown] if
+// there is no such release.
 func attemptsAt(ctx context.Context, conn *bus.Conn, release attest.Digest) ([]attest.Digest, error) {
 	s, err := statusOf(ctx, conn, release)
 	if err != nil {
@@ -112,14 +118,14 @@ func attemptsAt(ctx context.Context, conn *bus.Conn, release attest.Digest) ([]a
 	}
 }
 
-// sharer is a release that has some of the files of a reach.
+// sharer is a release that contains some of the affected files, together with their names.
 type sharer struct {
 	bus.Holder
 
 	files []string
 }
 
-// String names the release and those files.
+// String describes the release and the affected files that it contains.
 func (s sharer) String() string {
 	return fmt.Sprintf("%s, release %s, which has %s", titleOf(s.Holder), s.Release.Short(), strings.Join(s.files, ", "))
 }
@@ -142,7 +148,8 @@ func (r *affectedFiles) sharers() []sharer {
 	return all
 }
 
-// showFiles prints one line for each file. A derived value gets a line only if its file has none.
+// showFiles prints one line for each of files, after label. It omits a derived value if its
+// file is listed too.
 func (c Client) showFiles(label string, files affectedFiles) {
 	for _, f := range files {
 		name, _ := attest.SplitDerived(f.name)
@@ -153,7 +160,8 @@ func (c Client) showFiles(label string, files affectedFiles) {
 	}
 }
 
-// showSharers prints the releases that have one of the files, and warns where the list is not complete.
+// showSharers prints one line for each of sharers, after label. It warns if the coordinator
+// may have truncated the list of releases for one of files.
 func (c Client) showSharers(label string, sharers []sharer, files affectedFiles) {
 	for _, s := range sharers {
 		c.Note("%s: %v", label, s)

@@ -11,9 +11,11 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Reliance asks what rests on some keys. Zero values select all.
+// Reliance is a query for the items that depend on some keys; see [Client.RestsOn]. A
+// filter with the zero value matches everything.
 type Reliance struct {
-	// Keys are names of parties as for policy edit --stolen, or fingerprints or files of certificates and tag keys.
+	// Keys identifies the keys: by the names of parties, as for policy edit --stolen, or by
+	// the fingerprints or files of certificates and tag keys.
 	Keys                 []string
 	Suite, Source, State string
 	// Since and SinceEntry leave out what was decided earlier.
@@ -30,8 +32,9 @@ func (q Reliance) selects(item bus.Item) bool {
 	return !item.Over && fits(q.Suite, item.Suite) && fits(q.Source, item.Source) && fits(q.State, item.State)
 }
 
-// RestsOn returns what is signed, waiting or withdrawn, and would not be without the keys; newest first. It is
-// the coordinator's word.
+// RestsOn returns the items that are signed, waiting or withdrawn, and would not be without
+// the keys in q, newest first. It omits decisions that have enough other votes or
+// approvers. The result comes from the coordinator and is not verified.
 func (c Client) RestsOn(ctx context.Context, q Reliance) ([]bus.Item, error) {
 	conn, err := c.Connect(ctx)
 	if err != nil {
@@ -50,7 +53,7 @@ func (c Client) RestsOn(ctx context.Context, q Reliance) ([]bus.Item, error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	if err != nil { // the admin is in a hurry, and can already withdraw the rest
+	if err != nil { // only warn, so that the admin can already withdraw the rest
 		c.Warn("the list is incomplete: it lacks the files without a decision that these keys brought into an index: %v; "+
 			"upgrade the coordinator if it is older than this program, and run the command again", err)
 	}
@@ -73,13 +76,13 @@ func (c Client) RestsOn(ctx context.Context, q Reliance) ([]bus.Item, error) {
 	return resting, nil
 }
 
-// itemsWith returns the items in which the keys took part since the time that q asks for.
+// itemsWith returns the items in which keys took part, limited by q.Since and q.SinceEntry.
 func (c Client) itemsWith(ctx context.Context, conn *bus.Conn, keys bus.ItemKeys, q Reliance) ([]bus.Item, error) {
 	var found []bus.Item
 	for _, kind := range bus.ItemKinds() {
 		items, err := allPages(ctx, conn, bus.ItemsRequest{Keys: &keys, Kind: kind})
 		if kind == bus.ItemRollback && bus.KindOf(err) == bus.KindInvalid {
-			continue // An older coordinator has accepted no permission to go back.
+			continue // an older coordinator cannot have any rollback permissions
 		}
 		if kind == bus.ItemWithdrawal && bus.KindOf(err) == bus.KindInvalid {
 			c.Warn("the list lacks the withdrawals that these keys have signed, because the coordinator is older than this program; upgrade it, and run the command again")
@@ -95,7 +98,9 @@ func (c Client) itemsWith(ctx context.Context, conn *bus.Conn, keys bus.ItemKeys
 			if !q.isRecentEnough(item) {
 				continue
 			}
-			// Also if the tag is withdrawn by now: its releases may be signed already.
+			// Releases of a tag that these keys approved depend on the keys too. That
+			// includes a tag that is now withdrawn, because its releases may already be
+			// signed.
 			if kind == bus.ItemApproval && item.Commit != "" && item.LogIndex != nil && !item.Holds {
 				keys.Commits = append(keys.Commits, item.Commit)
 			}
@@ -120,8 +125,9 @@ func allPages(ctx context.Context, conn *bus.Conn, q bus.ItemsRequest) ([]bus.It
 	}
 }
 
-// WithdrawAs returns the digest by which [Client.Withdraw] stops an item, or false for an index,
-// a rollback, an exemption by name and a withdrawal. For a withdrawal, it returns the digest that [Client.Lift] takes.
+// WithdrawAs returns the digest to pass to [Client.Withdraw] in order to stop item. It
+// returns false for items that cannot be withdrawn: an index, a rollback, an exemption by
+// name and a withdrawal. For a withdrawal, the digest is the argument for [Client.Lift].
 func WithdrawAs(item bus.Item) (attest.Digest, bool) {
 	if item.Kind == bus.ItemWithdrawal {
 		return cmp.Or(item.File, item.ID), false

@@ -10,11 +10,12 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// filesWith returns the files without a decision that came into an index with the help of the keys. A
-// publisher's key brings such files in by requesting an index, and an admin's key by exempting a name.
-// items are the other items in which the keys took part.
+// filesWith returns the files without a decision that entered an index with the help of
+// keys. A publisher's key brings such files in by requesting an index, and an admin's key
+// by exempting a name. items are the other items in which the keys took part.
 //
-// The keys of signers, logs and certificates also take part in indexes, but they choose no file.
+// The keys of signers, logs and certificates also take part in indexes, but they do not
+// select files.
 func filesWith(ctx context.Context, conn *bus.Conn, keys foundKeys, q Reliance, items []bus.Item) ([]bus.Item, error) {
 	var ids []attest.Digest
 	for _, item := range items {
