@@ -7,9 +7,10 @@ import (
 	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// readablePackets returns a certificate without what gpg ignores and go-crypto refuses: subkeys
-// that it cannot read or that have no binding, and signatures in the wrong place, which old key
-// servers added. It never drops the revocation of a key that it keeps.
+// readablePackets returns the certificate in data without the packets that gpg ignores but
+// go-crypto refuses: subkeys that cannot be parsed or have no binding, and misplaced
+// signatures, which old key servers added. It never drops the revocation of a key that it
+// keeps.
 func readablePackets(data []byte) ([]byte, error) {
 	var parts []part
 	for len(data) > 0 {
@@ -52,16 +53,17 @@ func readablePackets(data []byte) ([]byte, error) {
 	return readable, nil
 }
 
-// signatureTypes says which types of signatures belong to which packet (RFC 9580 §5.2.1).
+// signatureTypes maps a packet tag to the signature types that may follow that packet (RFC
+// 9580 §5.2.1).
 var signatureTypes = map[byte][]pgp.SignatureType{
 	tagPublicKey:    {pgp.SigTypeDirectSignature, pgp.SigTypeKeyRevocation},
 	tagUserID:       {pgp.SigTypeGenericCert, pgp.SigTypePersonaCert, pgp.SigTypeCasualCert, pgp.SigTypePositiveCert, pgp.SigTypeCertificationRevocation},
 	tagPublicSubkey: {pgp.SigTypeSubkeyBinding, pgp.SigTypeSubkeyRevocation},
 }
 
-// readableSignatures returns the signatures that go-crypto can read and that belong to this kind of
-// part. It returns nil for a subkey without a binding. A revocation that it would have to leave out
-// is an error, because the key would then seem valid.
+// readableSignatures returns the signatures of p that go-crypto can parse and that belong
+// to this kind of part. It returns nil for a subkey without a binding. It returns an error
+// instead of omitting the revocation of a key, because the key would then seem valid.
 func (p part) readableSignatures() ([]byte, error) {
 	var readable []byte
 	bound := p.tag != tagPublicSubkey

@@ -55,7 +55,7 @@ func hasCriticalNotation(s *pgp.Signature) bool {
 }
 
 // Issuer returns the fingerprint of the key or subkey that the signature names, or else its
-// key id. Anybody can name any key.
+// key id. The value is not verified.
 func (s *PersonalSignature) Issuer() string {
 	if len(s.packet.IssuerFingerprint) > 0 {
 		return fmt.Sprintf("%X", s.packet.IssuerFingerprint)
@@ -63,12 +63,14 @@ func (s *PersonalSignature) Issuer() string {
 	return fmt.Sprintf("%016X", *s.packet.IssuerKeyId)
 }
 
-// Verify verifies a signature over data. The key must have been valid at the time that the
-// signature states. A revocation invalidates earlier signatures too, unless its reason is
-// [Superseded] or [Retired]. No clock is read, so an expiry of the signature itself is ignored.
+// Verify verifies the signature s over data. The key must have been valid at the
+// signature's creation time. A revocation also invalidates earlier signatures, unless its
+// reason is [Superseded] or [Retired]. Verify does not read the clock, so it ignores an
+// expiry of the signature itself.
 //
-// The error wraps [ErrOtherKey] if the signature names no signing key of the certificate. Other
-// errors wrap [ErrBadSignature] or [ErrNotValidThen], or say that the key is weak or revoked.
+// The error wraps [ErrOtherKey] if the signature names no signing key of the certificate.
+// Other errors wrap [ErrBadSignature] or [ErrNotValidThen], or report that the key is weak
+// or revoked.
 func (k *PersonalKey) Verify(s *PersonalSignature, data []byte) error {
 	i := slices.IndexFunc(k.signers, func(p personalSigner) bool { return s.packet.CheckKeyIdOrFingerprint(p.key) })
 	if i < 0 {

@@ -36,11 +36,11 @@ type publicKey struct {
 // ed25519Curve is the length-prefixed object identifier 1.3.6.1.4.1.11591.15.1.
 const ed25519Curve = "\x09\x2B\x06\x01\x04\x01\xDA\x47\x0F\x01"
 
-// nativePoint marks an Ed25519 point in its own encoding.
+// nativePoint is the prefix byte of an Ed25519 point in its native encoding.
 const nativePoint = 0x40
 
-// rsaLengths are the lengths in bits of RSA keys that sign. gpg made keys of the
-// shorter ones by default for many years.
+// rsaLengths are the permitted sizes of RSA signing keys, in bits. The shorter sizes were
+// gpg's defaults for many years.
 var rsaLengths = [...]int{2048, 3072, RSABits}
 
 // newPublicKey builds the packet body of a key. The fingerprint covers the creation time,
@@ -82,7 +82,8 @@ func fingerprintOfBody(body []byte) fingerprint {
 	return sha1.Sum(publicKey{body: body}.hashPrefix()) //nolint:gosec // see the import
 }
 
-// parsePublicKey accepts exactly the bodies that newPublicKey writes.
+// parsePublicKey parses the body of a public key packet. It accepts exactly the bodies that
+// newPublicKey writes.
 func parsePublicKey(body []byte) (publicKey, error) {
 	const fixed = 6
 	if len(body) >= fixed && (body[0] == 5 || body[0] == 6) {

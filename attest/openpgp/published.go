@@ -15,34 +15,37 @@ const (
 	MaxPublished = 256 << 10
 	// MaxPublishedFile is the size limit in bytes with armor.
 	MaxPublishedFile = 2 * MaxPublished
-	// maxCopies bounds the versions of a certificate in one file, because each merge sorts all signatures.
+	// maxCopies is the maximum number of copies of a certificate in one file. It is limited
+	// because each merge sorts all signatures.
 	maxCopies = 8
 )
 
 var errSeveral = unsuitable("several certificates; export one, by its fingerprint")
 
-// Published is a certificate as its users get it: a [Certificate] with its revocations and
-// with certifications by other keys. It never changes.
+// Published is a certificate in the form that users download: a [Certificate] with its
+// revocations and with certifications by other keys. It is immutable.
 type Published struct {
 	certPackets
 	certificate *Certificate
 	revocation  *Revocation
 }
 
-// certPackets is a certificate cut at its keys and user ids, with all signatures on each.
+// certPackets holds the unverified packets of a certificate, split into its primary key,
+// user ids and subkeys, each with all its signatures.
 type certPackets struct {
 	primary part
 	userIDs []part
 	subkeys []part
 }
 
-// ParsePublished reads one certificate, binary or armored, as gpg --export writes it. It verifies
-// self-signatures and revocations; [Published.CertifiedBy] verifies certifications by others.
-// Pictures and subkeys that cannot sign are left out. Several signing subkeys are an error.
-// A revocation certificate, or a revoked copy of the certificate, may stand before or after it.
+// ParsePublished reads one certificate, binary or armored, as gpg --export writes it. It
+// verifies self-signatures and revocations; [Published.CertifiedBy] verifies certifications
+// by others. Pictures and subkeys that cannot sign are omitted. Several signing subkeys are
+// an error. A revocation certificate, or a revoked copy of the certificate, may precede or
+// follow it.
 //
-// What remains must meet the rules of [ParseCertificate], whose errors it returns. An expired or
-// revoked certificate is no error.
+// The remaining packets must meet the rules of [ParseCertificate], whose errors it returns.
+// An expired or revoked certificate is not an error.
 func ParsePublished(data []byte) (*Published, error) { return ParsePublishedKey(data, "") }
 
 // ParsePublishedKey is like [ParsePublished], but the caller chooses the signing key by its
@@ -72,7 +75,8 @@ func parsePublished(data []byte, signing string) (*Published, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The copies may have different signing subkeys. The choice is harmless only if the key signs no more.
+	// The copies may have different signing subkeys. Choosing the first copy's is harmless
+	// only if the key is revoked.
 	if len(copies) > 1 && p.revocation == nil {
 		return nil, errSeveral
 	}
@@ -103,7 +107,8 @@ func mergeCopies(copies [][]byte) (certPackets, error) {
 	return w, nil
 }
 
-// evaluateKey is [whole.evaluate] for one signing key, which the caller may choose by its fingerprint.
+// evaluateKey reduces w to one signing key, and then calls [certPackets.evaluate]. signing
+// is the fingerprint of that key, or "" to select the only key that can sign.
 func (w certPackets) evaluateKey(signing string) (*Published, error) {
 	if w.primary.raw == nil {
 		return nil, unsuitable("no primary key; a revocation certificate must be merged with its certificate")
@@ -127,7 +132,8 @@ func (p packet) isKey(fingerprint string) bool {
 	return err == nil && fingerprintOf(key) == fingerprint
 }
 
-// splitCertificates cuts the certificates of a keyring, and leaves out what it cannot read.
+// splitCertificates applies [splitCertificate] to each certificate of a keyring, and omits
+// those that fail. It returns nil if the keyring itself cannot be split.
 func splitCertificates(data []byte) []certPackets {
 	var all []certPackets
 	certificates, _ := SplitKeyring(data)
@@ -139,8 +145,8 @@ func splitCertificates(data []byte) []certPackets {
 	return all
 }
 
-// splitCertificate cuts a certificate. In a revocation certificate, which is a signature alone, the
-// primary part has no key.
+// splitCertificate splits a binary certificate into its parts, and verifies nothing. For a
+// revocation certificate, which is only a signature, the primary part has no key packet.
 func splitCertificate(data []byte) (certPackets, error) {
 	if len(data) > MaxPublished {
 		return certPackets{}, malformed("more than the %d bytes allowed", MaxPublished)
@@ -157,7 +163,8 @@ func splitCertificate(data []byte) (certPackets, error) {
 		case p.tag == tagSecretKey || p.tag == tagSecretSubkey:
 			return certPackets{}, errSecretKey
 		case isKeyRevocation(p):
-			// An operator may have appended the revocation to the file, behind a part that is not read.
+			// An operator may have appended the revocation to the file, after a part that
+			// is later omitted.
 			w.primary.signatures = append(w.primary.signatures, p)
 		case p.tag == tagSignature:
 			current.signatures = append(current.signatures, p)
@@ -218,8 +225,9 @@ func (w certPackets) evaluate() (*Published, error) {
 	return p, nil
 }
 
-// withoutReplacedSHA1 leaves out the self-signatures with SHA-1 that are older than another one. A
-// repaired certificate gets them back whenever it is merged with an old copy.
+// withoutReplacedSHA1 returns p without the SHA-1 self-signatures that a newer
+// self-signature has replaced. They must be tolerated, because a repaired certificate
+// regains them whenever it is merged with an old copy.
 func withoutReplacedSHA1(p part) part {
 	if len(p.signatures) == 0 {
 		return p
@@ -249,8 +257,9 @@ func (w certPackets) encode() []byte {
 // before you sign with it or trust it.
 func (p *Published) Certificate() *Certificate { return p.certificate }
 
-// Revocation returns the revocation of the primary key or of the signing subkey, or false if
-// there is none. Of several it returns the one that invalidates the most signatures.
+// Revocation returns the revocation of the primary key or of the signing subkey, or false
+// if there is none. If there are several, it returns the one that invalidates the most
+// signatures.
 func (p *Published) Revocation() (Revocation, bool) {
 	if p.revocation == nil {
 		return Revocation{}, false
@@ -264,7 +273,8 @@ func (p *Published) Binary() []byte { return p.encode() }
 // Armor returns [Published.Binary] in armored form. The result is always the same.
 func (p *Published) Armor() []byte { return encodeArmor(blockCertificate, p.encode()) }
 
-// ofType returns a test for the type of a signature packet of version 4.
+// ofType returns a function that reports whether a signature packet is of version 4 and has
+// the type kind.
 func ofType(kind byte) func(packet) bool {
 	return func(p packet) bool { return len(p.body) > 1 && p.body[0] == version4 && p.body[1] == kind }
 }
@@ -272,8 +282,9 @@ func ofType(kind byte) func(packet) bool {
 // signatureHead is the size of version, type, algorithm, hash, and the length of the hashed subpackets.
 const signatureHead = 6
 
-// signatureAreas cuts a signature packet of version 4, of any algorithm, into the part that is
-// signed, the unhashed subpackets and the value.
+// signatureAreas splits a version 4 signature packet of any algorithm into the signed part,
+// the unhashed subpackets and the signature value. ok is false if the packet is truncated
+// or of another version.
 func signatureAreas(p packet) (signed, unhashed, value []byte, ok bool) {
 	if len(p.body) < signatureHead || p.body[0] != version4 {
 		return nil, nil, nil, false
@@ -300,12 +311,14 @@ func claimedSubpacket(p packet, kind byte) []byte {
 	return nil
 }
 
-// issuedBy reports whether a signature claims to be by a key.
+// issuedBy reports whether the signature p names issuer as its issuer. It does not verify
+// the signature.
 func issuedBy(p packet, issuer fingerprint) bool {
 	return bytes.Equal(claimedSubpacket(p, subIssuer), issuer.keyID()) || bytes.HasSuffix(claimedSubpacket(p, subIssuerFingerprint), issuer[:])
 }
 
-// permitsSigning reports whether a signature claims that its subkey signs.
+// permitsSigning reports whether the key flags in the signature p allow signing. It does
+// not verify the signature.
 func permitsSigning(p packet) bool {
 	flags := claimedSubpacket(p, subKeyFlags)
 	return len(flags) > 0 && flags[0]&flagSign != 0

@@ -10,7 +10,7 @@ import (
 	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// Reason says why a key is revoked (RFC 9580 §5.2.3.31).
+// Reason is the reason for the revocation of a key (RFC 9580 §5.2.3.31).
 type Reason byte
 
 // The reasons for the revocation of a key.
@@ -38,14 +38,15 @@ func (r Reason) String() string {
 // KeepsEarlier reports whether signatures from before the revocation stay valid.
 func (r Reason) KeepsEarlier() bool { return r == Superseded || r == Retired }
 
-// Revocation says that a key must no longer be used.
+// Revocation holds the time and the reason of a key's revocation.
 type Revocation struct {
 	Created time.Time // whole seconds
 	Reason  Reason
 }
 
-// Revoke returns an armored revocation certificate, for gpg --import and [Published.Merge]. It
-// calls the key for one signature. The error wraps [ErrOtherKey] if key is not the primary key.
+// Revoke returns an armored revocation certificate for c, for gpg --import and
+// [Published.Merge]. It calls key.Sign once. The error wraps [ErrOtherKey] if key is not
+// the primary key.
 func Revoke(c *Certificate, key crypto.Signer, r Revocation) ([]byte, error) {
 	reason := appendSubpacket(nil, subRevocationReason, []byte{byte(r.Reason)})
 	signature, err := c.primary.signKeyData(key, typeKeyRevocation, r.Created, reason, c.primary.hashPrefix())
@@ -55,8 +56,8 @@ func Revoke(c *Certificate, key crypto.Signer, r Revocation) ([]byte, error) {
 	return encodeArmor(blockCertificate, signature.raw), nil
 }
 
-// worstRevocation verifies the revocations of both keys, and returns the one that invalidates the
-// most signatures, or nil.
+// worstRevocation verifies the revocations of the primary key and the signing subkey, and
+// returns the revocation that invalidates the most signatures, or nil if there is none.
 func (w certPackets) worstRevocation(c *Certificate) (*Revocation, error) {
 	signatures := slices.Clone(w.primary.signatures)
 	if i := slices.IndexFunc(signatures, func(s packet) bool { return !ofType(typeKeyRevocation)(s) }); i >= 0 {
@@ -134,7 +135,8 @@ func (c *Certificate) verifyRevocation(p packet) (Revocation, error) {
 	return r, nil
 }
 
-// isUserIDRevoked verifies the revocation among the self-signatures of a user id, if there is one.
+// isUserIDRevoked reports whether the self-signatures of id include a revocation. It
+// returns an error if that revocation does not verify.
 func isUserIDRevoked(primary publicKey, id part) (bool, error) {
 	i := slices.IndexFunc(id.signatures, ofType(typeUserRevocation))
 	if i < 0 {
@@ -150,13 +152,14 @@ func isUserIDRevoked(primary publicKey, id part) (bool, error) {
 	return true, nil
 }
 
-// Revocations are binary signatures that claim to revoke a primary key or a subkey. They may come
-// from anywhere: [Published.WithRevocations] verifies them.
+// Revocations holds binary signatures that claim to revoke a primary key or a subkey. They
+// may come from untrusted sources, because [Published.WithRevocations] verifies them.
 type Revocations [][]byte
 
-// Collect adds the revocations in a keyring, a certificate or a revocation certificate, binary or
-// armored, or in several such files that were joined. It also finds an armored revocation beside a
-// damaged certificate. A file of more than [MaxKeyring] bytes has none.
+// Collect adds the revocations in file to r. file may be a keyring, a certificate or a
+// revocation certificate, binary or armored, or a concatenation of such files. Collect also
+// finds an armored revocation next to a damaged certificate. It ignores a file of more than
+// [MaxKeyring] bytes.
 func (r *Revocations) Collect(file []byte) {
 	if len(file) > MaxKeyring {
 		return
@@ -169,9 +172,10 @@ func (r *Revocations) Collect(file []byte) {
 	}
 }
 
-// WithRevocations returns the certificate with each given revocation by which its primary key
-// revokes itself or the signing subkey. It returns p if that adds no revocation. Unlike
-// [Published.Merge] it cannot fail, so nothing else in a file keeps a revocation from counting.
+// WithRevocations returns p with those revocations in all by which its primary key validly
+// revokes itself or the signing subkey. It returns p itself if that adds nothing. Unlike
+// [Published.Merge] it cannot fail, so other content of a file cannot prevent a revocation
+// from taking effect.
 func (p *Published) WithRevocations(all Revocations) *Published {
 	for _, raw := range all {
 		if s, _, err := readPacket(raw); err == nil && revokesKey(s) {

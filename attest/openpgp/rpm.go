@@ -34,5 +34,6 @@ func (c *Certificate) CheckRPM() error {
 	return nil
 }
 
-// IsRSA reports whether an RSA key made the signature. rpm stores those under a tag of their own.
+// IsRSA reports whether an RSA key made the signature. rpm stores RSA signatures under a
+// separate header tag.
 func (s *Signature) IsRSA() bool { return s.body.id == algorithmRSA }

@@ -7,13 +7,13 @@ import (
 	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// toGoCryptoPair returns the key as go-crypto reads it. go-crypto verifies all
-// self-signatures, and gives the second opinion on every signature made here.
+// toGoCrypto returns p as a go-crypto key. go-crypto verifies all self-signatures, and
+// independently verifies every signature that this package makes.
 func (p publicKey) toGoCrypto() (*pgp.PublicKey, error) {
 	return parseWithGoCrypto[*pgp.PublicKey](appendPacket(nil, tagPublicKey, p.body))
 }
 
-// toGoCryptoPair returns a key and a signature packet as go-crypto reads them.
+// toGoCryptoPair returns the key p and the packet signature as go-crypto values.
 func toGoCryptoPair(p publicKey, signature []byte) (*pgp.PublicKey, *pgp.Signature, error) {
 	key, err := p.toGoCrypto()
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// ErrPassphrase says that a secret key cannot be decrypted with a passphrase.
+// ErrPassphrase reports that a secret key cannot be decrypted with the given passphrase.
 var ErrPassphrase = errors.New("wrong passphrase, or a damaged key")
 
 // SecretKey is one key, primary or subkey, from a file that gpg exported. It is meant for
@@ -29,12 +29,12 @@ type SecretKey struct {
 	Certificate *Certificate
 	// Public is the binary certificate with all its subkeys. It is not verified.
 	Public []byte
-	// Unfit says why this key cannot be used to sign, nil if it can.
+	// Unfit is the reason why this key cannot be used to sign, or nil if it can.
 	Unfit error
-	// Locked says that the key is encrypted with a passphrase.
+	// Locked is true if the key is encrypted with a passphrase.
 	Locked bool
 
-	packet []byte // with the secret
+	packet []byte // the key's packet, including the secret
 }
 
 // Forget overwrites the secret key in memory. The key cannot be used afterwards.
@@ -97,7 +97,8 @@ func parseSecretKeys(data []byte, now time.Time) ([]SecretKey, error) {
 	return keys, nil
 }
 
-// certificateOf returns the certificate in which a key signs, unless it is revoked.
+// certificateOf returns the certificate from public whose signing key has the fingerprint
+// signing. A revoked key is an error.
 func certificateOf(public []byte, signing string) (*Certificate, error) {
 	p, err := ParsePublishedKey(public, signing)
 	if err != nil {
@@ -109,14 +110,14 @@ func certificateOf(public []byte, signing string) (*Certificate, error) {
 	return p.certificate, nil
 }
 
-// readProtection reads how a secret is protected (RFC 9580 §3.7.2.1). gpg exports
-// secrets with AES, a SHA-1 checksum and a passphrase that is hashed at length;
-// other ways may ask for any amount of memory.
+// readProtection reports whether secret is encrypted with a passphrase (RFC 9580 §3.7.2.1).
+// It accepts only the method that gpg exports, with a SHA-1 checksum, because other methods
+// may demand any amount of memory.
 func readProtection(secret []byte) (locked bool, err error) {
 	const (
 		unprotected  = 0
 		checkedSHA1  = 254
-		gnuExtension = 101 // where the method of hashing stands: there is no secret here
+		gnuExtension = 101 // as the S2K type, means that the secret is absent
 	)
 	switch {
 	case secret[0] == unprotected:
@@ -155,7 +156,7 @@ func (k SecretKey) decrypt(passphrase []byte) (crypto.Signer, error) {
 		return nil, err
 	}
 	if locked.Encrypted && locked.Decrypt(passphrase) != nil {
-		return nil, ErrPassphrase // what go-crypto says more is the same for both causes
+		return nil, ErrPassphrase // go-crypto's error cannot tell the two causes apart either
 	}
 	switch private := locked.PrivateKey.(type) {
 	case *rsa.PrivateKey:

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 )
 
-// selfSignature is what a key says about a user id or a subkey.
+// selfSignature is a parsed self-signature on a user id or a subkey.
 type selfSignature struct {
 	body
 	created  uint32
@@ -59,9 +59,9 @@ func parseSelfSignature(data []byte, issuer fingerprint) (*selfSignature, error)
 	return s, nil
 }
 
-// applySubpacket stores the value of one subpacket in s. Anybody can change the unhashed area, so only
-// two things may be there: the issuer, which is merely a hint at the key, and the subkey's
-// back-signature, which is verified by itself.
+// applySubpacket stores the value of one subpacket in s. Anybody can change the unhashed
+// area, so it may contain only the issuer, which is merely a hint, and the subkey's
+// back-signature, which is verified separately.
 func (s *selfSignature) applySubpacket(sub subpacket, hashed bool, issuer fingerprint) error {
 	wrong := func() error {
 		return malformed("subpacket of type %d (hashed: %t) is not allowed in a self-signature of this key", sub.kind, hashed)

@@ -2,9 +2,9 @@ package openpgp
 
 import "fmt"
 
-// SplitSignatures returns the packets of one or more binary signatures that follow one another,
-// together at most [MaxSignature] bytes. It does not read them; [ParseSignature] does. Errors wrap
-// [ErrMalformed].
+// SplitSignatures splits one or more concatenated binary signatures, of at most
+// [MaxSignature] bytes in total, into their packets. It does not parse them;
+// [ParseSignature] does. Errors wrap [ErrMalformed].
 func SplitSignatures(data []byte) ([][]byte, error) {
 	if n := len(data); n < 1 || n > MaxSignature {
 		return nil, malformed("signatures of %d bytes, 1 to %d allowed", n, MaxSignature)

@@ -9,18 +9,18 @@ import (
 	"time"
 )
 
-// Errors that a caller tells apart.
+// Errors of signing and verification, for use with errors.Is.
 var (
-	// ErrOtherKey says that a key, or the key of a signature, is not the signing key of this
-	// certificate.
+	// ErrOtherKey reports that a key, or the issuer of a signature, is not the signing key
+	// of the certificate.
 	ErrOtherKey = errors.New("not the signing key of the certificate")
-	// ErrNotValidThen says that the certificate was not valid at the creation time of a
-	// signature: too early, or expired.
+	// ErrNotValidThen reports that the certificate was not yet valid, or had expired, at
+	// the creation time of a signature.
 	ErrNotValidThen = errors.New("outside the certificate's validity")
 )
 
-// Options are further contents of a signature. Take them from the logged decision, so that
-// signing again gives the same bytes.
+// Options holds the creation time and notations of a new signature. Take them from the
+// logged decision, so that signing again gives the same bytes.
 type Options struct {
 	// Created is the creation time in whole seconds. The certificate must be valid then.
 	Created time.Time
@@ -100,7 +100,8 @@ func signState(cert *Certificate, key crypto.Signer, kind Kind, state []byte, si
 	return signature, nil
 }
 
-// sign has the key sign, and stores the result in b. h must already have hashed the signed data.
+// sign finishes the digest in h, signs it with key, and stores the result in b. h must
+// already have hashed the signed data.
 func (b *body) sign(p publicKey, key crypto.Signer, h hash.Hash) error {
 	digest := b.finishDigest(h)
 	copy(b.digestPrefix[:], digest)

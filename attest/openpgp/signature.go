@@ -82,8 +82,9 @@ func parseSignature(kind Kind, data []byte) (*Signature, error) {
 	s.Kind = kind
 	s.body = *b
 
-	// A signature must have only one encoding. Encoding the parsed values again reveals another form of
-	// a length, another order, additional subpackets, and anything in the unhashed area.
+	// A signature must have only one encoding. Re-encoding the parsed values detects a
+	// non-minimal length, a different order, additional subpackets, and anything in the
+	// unhashed area.
 	created, err := encodeTime(s.Created)
 	if err != nil {
 		return nil, err

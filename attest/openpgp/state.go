@@ -24,7 +24,7 @@ const (
 	maxStateCount = 1<<61 - 1
 )
 
-// ErrBadState says that a SHA-512 state is damaged or belongs to another file.
+// ErrBadState reports that a SHA-512 state is damaged or belongs to another file.
 var ErrBadState = errors.New("bad SHA-512 state")
 
 func badState(format string, args ...any) error {

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// Signature subpacket types (RFC 9580 §5.2.3.7) that mean something here.
+// Signature subpacket types (RFC 9580 §5.2.3.7) that this package uses.
 const (
 	subCreationTime      = 2
 	subKeyLifetime       = 9

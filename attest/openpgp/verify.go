@@ -9,10 +9,10 @@ import (
 
 // Verify verifies a binary signature over all bytes of message, and returns its contents.
 // Errors wrap [ErrMalformed], [ErrOtherKey], [ErrNotValidThen], [ErrBadSignature] or the
-// error of message.
+// error from reading message.
 //
 // The certificate must be valid at the creation time in the signature. The signer chose
-// that time; the log gives one that can be verified.
+// that time, so rely on the log for a verifiable time.
 func Verify(cert *Certificate, signature []byte, message io.Reader) (*Signature, error) {
 	s, err := ParseSignature(signature)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 // Plain is a public key.
 type Plain struct{ Public *ecdsa.PublicKey }
 
-// Bytes returns the uncompressed point, and nothing for a key that is none.
+// Bytes returns the uncompressed point, or nil if the key is invalid.
 func (p Plain) Bytes() []byte {
 	encoded, err := p.Public.Bytes()
 	if err != nil {
@@ -30,7 +30,7 @@ func (p Plain) Verify(message, signature []byte) bool {
 	return ecdsa.VerifyASN1(p.Public, digest[:], signature)
 }
 
-// Table is [NewTable].
+// Table returns the result of [NewTable] for p.
 func (p Plain) Table() (keytable.Verifier, error) { return NewTable(p.Public) }
 
 // Table verifies signatures by one public key.

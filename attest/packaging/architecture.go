@@ -5,7 +5,8 @@ import "strings"
 // Independent is the architecture of packages that run on every machine.
 const Independent = "all"
 
-// architectures translates names of distributions, uname and Go to Debian's.
+// architectures maps the architecture names of other distributions, uname and Go to
+// Debian's names.
 var architectures = map[string]string{
 	"x86_64": "amd64",
 	"i486":   "i386", "i586": "i386", "i686": "i386", "386": "i386", "win32": "i386",
@@ -45,13 +46,14 @@ func Covers(entry, architecture string) bool {
 	return (wantOS == "any" || wantOS == os) && (wantCPU == "any" || wantCPU == cpu)
 }
 
-// systemAndCPU splits the name of an architecture: linux is not written, and the
-// names for Linux on ARM and with 32-bit pointers hold the ABI.
+// systemAndCPU splits a Debian architecture name into its operating system and CPU. The
+// system defaults to linux. Names that include an ABI, such as armhf and x32, are mapped to
+// their CPU.
 func systemAndCPU(name string) (system, cpu string) {
 	system, cpu = "linux", name
 	if i := strings.LastIndexByte(name, '-'); i >= 0 {
 		system, cpu = name[:i], name[i+1:]
-		system = system[strings.LastIndexByte(system, '-')+1:] // before it stands the C library
+		system = system[strings.LastIndexByte(system, '-')+1:] // drop the C library, as in musl-linux
 	}
 	switch cpu {
 	case "armhf", "armel":

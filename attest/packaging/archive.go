@@ -9,7 +9,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
-// unpack chooses the method by the end of a name, as dpkg does.
+// unpack returns a reader that decompresses r. Like dpkg, it chooses the method by the file
+// name suffix end.
 func unpack(r io.Reader, end string) (io.Reader, error) {
 	switch end {
 	case "":
@@ -24,8 +25,9 @@ func unpack(r io.Reader, end string) (io.Reader, error) {
 	return nil, fmt.Errorf("compressed by an unknown method %.20q", end)
 }
 
-// eachMember calls f for every member of a tar archive, up to its end: what comes
-// late could replace what came first when the archive is unpacked.
+// eachMember calls f for every member of the tar archive r, and fails if the archive
+// reaches limit bytes. It reads the archive to its end, because a later member could
+// replace an earlier one when the archive is unpacked.
 func eachMember(r io.Reader, limit int64, f func(*tar.Header, io.Reader) error) error {
 	bounded := &io.LimitedReader{R: r, N: limit}
 	t := tar.NewReader(bounded)
@@ -33,7 +35,8 @@ func eachMember(r io.Reader, limit int64, f func(*tar.Header, io.Reader) error) 
 		h, err := t.Next()
 		ended := errors.Is(err, io.EOF)
 		if ended {
-			// Padding follows; a decompressor tells only now if the file is broken.
+			// Read the padding too, because a decompressor detects a corrupt file only at
+			// the end.
 			_, err = io.Copy(io.Discard, bounded)
 		} else if err == nil {
 			err = f(h, t)
@@ -47,7 +50,8 @@ func eachMember(r io.Reader, limit int64, f func(*tar.Header, io.Reader) error) 
 	}
 }
 
-// readDescription reads the file that describes a package.
+// readDescription reads a package's metadata file, and fails if it exceeds maxDescription
+// bytes.
 func readDescription(r io.Reader) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(r, maxDescription+1))
 	if err != nil {
@@ -59,7 +63,7 @@ func readDescription(r io.Reader) ([]byte, error) {
 	return data, nil
 }
 
-// unexpectedEOF names the end of a file within something for what it is.
+// unexpectedEOF converts io.EOF to io.ErrUnexpectedEOF, and returns other errors unchanged.
 func unexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF

@@ -13,7 +13,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// BuildInfo is what the file .BUILDINFO in a pacman package says about its build.
+// BuildInfo is the content of the file .BUILDINFO, which describes the build of a pacman
+// package.
 type BuildInfo struct {
 	Name         string
 	Base         string // names the PKGBUILD, which can make several packages
@@ -24,17 +25,17 @@ type BuildInfo struct {
 	Date         time.Time // SOURCE_DATE_EPOCH
 	BuildDir     string    // where the source was unpacked and built
 	StartDir     string    // where the PKGBUILD was; empty in format 1
-	Tool         string    // that ran makepkg, such as devtools; empty in format 1
+	Tool         string    // the tool that ran makepkg, such as devtools; empty in format 1
 	ToolVersion  string
 	BuildEnv     []string // as in makepkg.conf
 	Options      []string // as in makepkg.conf
 	Installed    []InstalledPackage
 }
 
-// InstalledPackage is a package that was installed while another one was built.
+// InstalledPackage is a package that was installed during a build.
 type InstalledPackage struct{ Name, Version, Architecture string }
 
-// String returns what the package's file name begins with.
+// String returns NAME-VERSION-ARCHITECTURE, the beginning of the package's file name.
 func (p InstalledPackage) String() string { return p.Name + "-" + p.Version + "-" + p.Architecture }
 
 // Limits of a .BUILDINFO file.
@@ -78,10 +79,11 @@ func ParseBuildInfo(text []byte) (BuildInfo, error) {
 	return b, nil
 }
 
-// buildInfoFields are values by name. Reading one takes it out.
+// buildInfoFields holds the values of a .BUILDINFO file by field name. Reading a field
+// deletes it, so that any remaining fields are unknown.
 type buildInfoFields struct {
 	values map[string][]string
-	err    error // the first one
+	err    error // the first error
 }
 
 func splitBuildInfo(text []byte) (*buildInfoFields, error) {
@@ -135,7 +137,7 @@ func (f *buildInfoFields) read() BuildInfo {
 	return b
 }
 
-// single returns the value of a field that must be given exactly once.
+// single returns the value of a field that must occur exactly once and match form.
 func (f *buildInfoFields) single(name string, form *regexp.Regexp) string {
 	all := f.values[name]
 	delete(f.values, name)

@@ -46,7 +46,7 @@ func (d Description) Check(fileName string, request attest.Request) error {
 	case Wheel, Sdist:
 		normal, version = normalizeProjectName, normalizeProjectVersion
 	case RPM, SourceRPM:
-		version = withoutEpoch // an rpm does not say the epoch of its source
+		version = withoutEpoch // an rpm does not record the epoch of its source
 	}
 	if normal(d.Source) != normal(request.Source) {
 		return contradiction("source", request.Source, d.Source)
@@ -70,11 +70,12 @@ func (d Description) isRPMOfTag(request attest.Request) bool {
 	return (d.Kind == RPM || d.Kind == SourceRPM) && request.Recipe.Backend == attest.GitBackend && ok && !strings.Contains(release, "-")
 }
 
-// packageSuffixes are those by which package managers take a file for theirs.
+// packageSuffixes maps the file name suffixes that package managers recognize to the kind
+// of package.
 var packageSuffixes = map[string]string{".deb": Deb, ".udeb": Deb, ".ddeb": Deb, ".pkg.tar.zst": Pacman, ".rpm": RPM, ".whl": Wheel}
 
-// expectedFileName returns the name that the package gives its file, and whether that is
-// the one.
+// expectedFileName returns the file name that follows from d, and reports whether fileName
+// is that name or a permitted variant of it.
 func (d Description) expectedFileName(fileName string) (own string, ok bool) {
 	switch d.Kind {
 	case Deb:
@@ -89,7 +90,7 @@ func (d Description) expectedFileName(fileName string) (own string, ok bool) {
 		own = d.Name + "-" + d.Version + "." + d.Architecture + ".rpm"
 	case SourceRPM:
 		own = d.Name + "-" + d.Version + ".src.rpm"
-		ok = fileName == strings.TrimSuffix(own, "src.rpm")+"nosrc.rpm" // some sources must not be passed on
+		ok = fileName == strings.TrimSuffix(own, "src.rpm")+"nosrc.rpm" // a source package that omits sources which may not be distributed
 	case Wheel:
 		return d.matchWheelName(fileName)
 	case Sdist:
@@ -98,8 +99,8 @@ func (d Description) expectedFileName(fileName string) (own string, ok bool) {
 	return own, ok || fileName == own
 }
 
-// withoutEpoch cuts off the number that some versions begin with, as 1:2.3-1,
-// and most file names do not have.
+// withoutEpoch returns version without its epoch, such as the "1:" in 1:2.3-1. Most file
+// names omit the epoch.
 func withoutEpoch(version string) string {
 	if epoch, rest, ok := strings.Cut(version, ":"); ok && strings.Trim(epoch, "0123456789") == "" {
 		return rest

@@ -16,12 +16,12 @@ import (
 
 // Limits on a .deb.
 const (
-	maxMembers = 16        // of the outer archive; three are usual
+	maxMembers = 16        // members of the outer ar archive; three are usual
 	maxControl = 256 << 20 // unpacked control member: it lists every file of the package
 )
 
-// sourceField is a package's Source field: a name, with the version behind it
-// in parentheses if that is not the package's own.
+// sourceField matches a package's Source field: a name, followed by the source's version in
+// parentheses if it differs from the package's version.
 var sourceField = regexp.MustCompile(`\A([^\s()]+)(?: \(([^\s()]+)\))?\z`)
 
 func readDeb(r io.ReaderAt, size int64) (Description, deb822.Paragraph, error) {
@@ -59,21 +59,22 @@ func readDeb(r io.ReaderAt, size int64) (Description, deb822.Paragraph, error) {
 	return d, p, nil
 }
 
-// The members of a .deb that hold its description and its files. Their names go on with
-// how they are compressed.
+// Name prefixes of the members of a .deb that hold its metadata and its files. A suffix
+// gives the compression.
 const (
 	controlName = "control.tar"
 	dataName    = "data.tar"
 )
 
-// DebData returns the member of a .deb that holds its files: a tar archive with its name,
-// such as data.tar.xz.
+// DebData returns the member of a .deb that holds its files, a possibly compressed tar
+// archive, and the member's name, such as data.tar.xz.
 func DebData(r io.ReaderAt, size int64) (data *io.SectionReader, name string, err error) {
 	return debMember(r, size, dataName)
 }
 
-// debMember finds the one member of a .deb whose name begins like this (deb(5)). The tools
-// of a repository may look for it by name, dpkg by place: two are refused.
+// debMember returns the member of a .deb whose name begins with wanted (deb(5)). Two such
+// members are an error, because repository tools may select a member by name while dpkg
+// selects it by position.
 func debMember(r io.ReaderAt, size int64, wanted string) (member *io.SectionReader, name string, err error) {
 	const magic, headerSize = 8, 60
 	header := make([]byte, headerSize)
@@ -90,7 +91,8 @@ func debMember(r io.ReaderAt, size int64, wanted string) (member *io.SectionRead
 			return nil, "", fmt.Errorf("member %d has an invalid size", i+1)
 		}
 		found := strings.TrimSuffix(strings.TrimRight(string(header[:16]), " "), "/")
-		// So ar writes that a name stands elsewhere. Some readers look there, dpkg does not.
+		// These prefixes mean that ar stored the name elsewhere. Some readers resolve it
+		// and dpkg does not, so they could disagree.
 		if strings.HasPrefix(found, "#1/") || strings.HasPrefix(found, "/") {
 			return nil, "", fmt.Errorf("member %d does not have its name in its header", i+1)
 		}
@@ -108,8 +110,9 @@ func debMember(r io.ReaderAt, size int64, wanted string) (member *io.SectionRead
 	return member, name, nil
 }
 
-// controlFile returns the content of the file control. Links are refused, as
-// they could put another file in its place when the archive is unpacked.
+// controlFile returns the content of the file control in the tar archive r. It refuses
+// symlinks and other special files, because they could put another file in its place when
+// the archive is unpacked.
 func controlFile(r io.Reader) ([]byte, error) {
 	var control []byte
 	err := eachMember(r, maxControl, func(h *tar.Header, content io.Reader) error {
