@@ -104,7 +104,7 @@ func (r *rollback) run(ctx context.Context, site *publisher.Site) error {
 	if err := r.choose(ctx); err != nil {
 		return err
 	}
-	if err := r.keepMeaning(); err != nil {
+	if err := r.pinBadReleases(); err != nil {
 		return err
 	}
 
@@ -128,7 +128,7 @@ func (r *rollback) run(ctx context.Context, site *publisher.Site) error {
 		return err
 	}
 
-	defer r.nameOtherIndexes(ctx)
+	defer r.warnOfOtherIndexes(ctx)
 	if err := signing.sign(ctx); err != nil {
 		return err
 	}
@@ -139,9 +139,9 @@ func (r *rollback) run(ctx context.Context, site *publisher.Site) error {
 	return r.publish(ctx)
 }
 
-// keepMeaning makes all attempts of a command mean the same bad releases. Another job may publish the fix
+// pinBadReleases makes all attempts of a command mean the same bad releases. Another job may publish the fix
 // before the next attempt, and a name or a file alone would then mean that fix.
-func (r *rollback) keepMeaning() error {
+func (r *rollback) pinBadReleases() error {
 	hasBad := slices.ContainsFunc(r.participants(), func(x *indexRollback) bool { return len(x.plan.Releases) > 0 })
 	if hasBad && r.foundNothingBad {
 		err := errors.New("there was nothing to roll back, but another job has published a release meanwhile; nothing was withdrawn")
@@ -155,8 +155,8 @@ func (r *rollback) keepMeaning() error {
 // publishes reports whether the command changes a repository itself.
 func (r *rollback) publishes() bool { return r.site != nil }
 
-// place returns the name of the repository for messages.
-func (r *rollback) place() string {
+// repositoryName returns the name of the repository for messages.
+func (r *rollback) repositoryName() string {
 	if r.Remote != "" {
 		return r.site.Remote
 	}

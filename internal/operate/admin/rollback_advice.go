@@ -29,7 +29,7 @@ func (x *indexRollback) explainRefusal(q *offer.Refusal) error {
 			"if %s is the bad version, run `%s`", other, x.command(x.argumentsWith(q.Name, q.Name+"="+other)...))
 	case errors.Is(q, offer.ErrNotServed):
 		err := failure.Usagef("%s offers %s %s, but %s was signed after it, by a job that died or by a thief; nothing was changed",
-			x.place(), q.Name, words.Plain(q.Rival.SourceVersion), words.Plain(q.Other.SourceVersion))
+			x.repositoryName(), q.Name, words.Plain(q.Rival.SourceVersion), words.Plain(q.Other.SourceVersion))
 		return x.adviseNamingVersion(err, q.Name, q.Rival, q.Other)
 	case errors.Is(q, offer.ErrMayBeFix):
 		err := failure.Usagef("%s %s has taken the place of the withdrawn version %s, so it may be the fix; nothing was changed",
@@ -69,7 +69,7 @@ func (r *rollback) adviseNamingVersion(err error, name string, choices ...offer.
 }
 
 func (r *rollback) errNoRepository(t publisher.IndexTarget) error {
-	err := failure.Usagef("%s has no repository that reprosign publish has written for %v", r.place(), t.Name())
+	err := failure.Usagef("%s has no repository that reprosign publish has written for %v", r.repositoryName(), t.Name())
 	err = publisher.AdviseWrongPlace(err, r.Remote)
 	if r.Remote != "" {
 		return err

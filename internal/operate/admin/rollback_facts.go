@@ -20,8 +20,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// questionsAtOnce bounds the requests that a rollback has open. A source can have hundreds of old files.
-const questionsAtOnce = 4
+// maxConcurrentQueries bounds the requests that a rollback has open. A source can have hundreds of old files.
+const maxConcurrentQueries = 4
 
 // rollbackFacts is what the server knows about the sources that a rollback concerns. It is the
 // coordinator's word, so it only suggests a plan, which the admins see before they sign.
@@ -138,20 +138,20 @@ func (f *rollbackFacts) readReleases(ctx context.Context, sources []string) erro
 		if err != nil {
 			return err
 		}
-		releases, err := askAboutEach(ctx, f.conn, ids, statusOf)
+		releases, err := queryEach(ctx, f.conn, ids, statusOf)
 		if err != nil {
 			return err
 		}
 		f.releases[source] = slices.DeleteFunc(releases, func(r *bus.ReleaseStatus) bool { return len(f.packagesOf(r)) == 0 })
 		for _, status := range f.releases[source] {
-			f.noteDecision(status)
+			f.recordDecision(status)
 		}
 	}
 	return nil
 }
 
-// noteDecision keeps the first log entry among all attempts at a release.
-func (f *rollbackFacts) noteDecision(status *bus.ReleaseStatus) {
+// recordDecision keeps the first log entry among all attempts at a release.
+func (f *rollbackFacts) recordDecision(status *bus.ReleaseStatus) {
 	release := offer.Release{Source: status.Source, Version: status.Version}
 	first, isKnown := f.Decided[release]
 	if status.LogIndex != nil && (!isKnown || *status.LogIndex < first) {
@@ -207,7 +207,7 @@ func (f *rollbackFacts) readFiles(ctx context.Context, files []attest.Digest) er
 		_, known := f.Withdrawn[file]
 		return known
 	})
-	states, err := askAboutEach(ctx, f.conn, unknown, readFileState)
+	states, err := queryEach(ctx, f.conn, unknown, readFileState)
 	if err != nil {
 		return err
 	}
@@ -250,14 +250,14 @@ func readFileState(ctx context.Context, conn *bus.Conn, file attest.Digest) (fil
 	return state, nil
 }
 
-// askAboutEach asks the coordinator one question about several digests, and returns the answers in their order.
-func askAboutEach[A any](ctx context.Context, conn *bus.Conn, digests []attest.Digest, ask func(context.Context, *bus.Conn, attest.Digest) (A, error)) ([]A, error) {
+// queryEach asks the coordinator one question about several digests, and returns the answers in their order.
+func queryEach[A any](ctx context.Context, conn *bus.Conn, digests []attest.Digest, fetch func(context.Context, *bus.Conn, attest.Digest) (A, error)) ([]A, error) {
 	answers := make([]A, len(digests))
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(questionsAtOnce)
+	group.SetLimit(maxConcurrentQueries)
 	for i, digest := range digests {
 		group.Go(func() (err error) {
-			answers[i], err = ask(ctx, conn, digest)
+			answers[i], err = fetch(ctx, conn, digest)
 			return err
 		})
 	}

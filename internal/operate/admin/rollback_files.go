@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// downloadPatience is how long a rollback waits for a rebuilder to begin the upload of an old file.
-const downloadPatience = time.Minute
+// downloadTimeout is how long a rollback waits for a rebuilder to begin the upload of an old file.
+const downloadTimeout = time.Minute
 
 // readStoredCopies finds the files with some names, or of some packages, in the repository.
 func (x *indexRollback) readStoredCopies(names ...string) error {
@@ -84,7 +84,7 @@ func (x *indexRollback) findLocalCopy(name string, sha256 attest.Digest) (reposi
 }
 
 func (x *indexRollback) download(ctx context.Context, name string, sha256 attest.Digest) (repository.Package, error) {
-	path, err := x.publisher.FetchPackage(ctx, time.Now().Add(downloadPatience), x.index, sha256, x.downloads)
+	path, err := x.publisher.FetchPackage(ctx, time.Now().Add(downloadTimeout), x.index, sha256, x.downloads)
 	if errors.Is(err, publisher.ErrNoCopy) {
 		err = fmt.Errorf("found no copy of %s with the SHA-256 %v, and cannot download it; nothing was changed: %w", words.Plain(name), sha256, err)
 		err = failure.Advise(err, "copy it into the working directory from a mirror, a backup or a machine's package cache, and run `%s`",

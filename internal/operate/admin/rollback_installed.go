@@ -14,7 +14,7 @@ func (r *rollback) warnOfInstalled() {
 	var releases []offer.Release
 	var versions []string // Each index spells the version of a release in its own way, and one spelling is enough.
 	for _, x := range r.indexes {
-		for _, c := range x.findStuck() {
+		for _, c := range x.findStuckChanges() {
 			for _, f := range x.findHigherFiles(c) {
 				if release := x.facts.ReleaseOf(f); !slices.Contains(releases, release) {
 					releases = append(releases, release)
@@ -33,8 +33,8 @@ func (r *rollback) warnOfInstalled() {
 	r.adviseOnPackagesWithoutEarlierVersion()
 }
 
-// findStuck returns the changes whose machines may have a higher version installed. Nobody installs a source rpm.
-func (x *indexRollback) findStuck() []offer.Change {
+// findStuckChanges returns the changes whose machines may have a higher version installed. Nobody installs a source rpm.
+func (x *indexRollback) findStuckChanges() []offer.Change {
 	return slices.DeleteFunc(slices.Clone(x.plan.Offers), func(c offer.Change) bool {
 		return c.Architecture == rpmname.SourceArchitecture || len(x.findHigherFiles(c)) == 0
 	})
@@ -42,7 +42,7 @@ func (x *indexRollback) findStuck() []offer.Change {
 
 // hintDowngrades prints one line for each group of architectures whose users run the same commands.
 func (x *indexRollback) hintDowngrades() {
-	stuck := x.findStuck()
+	stuck := x.findStuckChanges()
 	architectures := x.findUsersArchitectures()
 	var lines []string
 	users := map[string][]string{} // the architectures for each line
@@ -85,7 +85,7 @@ func (x *indexRollback) findUsersArchitectures() []string {
 func (r *rollback) adviseOnPackagesWithoutEarlierVersion() {
 	var keyrings, others []string
 	for _, x := range r.indexes {
-		for _, c := range x.findStuck() {
+		for _, c := range x.findStuckChanges() {
 			switch {
 			case c.After != nil:
 			case isKeyring(c.Package):

@@ -32,7 +32,7 @@ func (x *indexRollback) readUnlisted(ctx context.Context, release offer.Release)
 	for _, status := range x.facts.attemptsAt(release) {
 		for _, a := range x.facts.packagesOf(status) {
 			fileName := outputname.Short(a.Name)
-			if guessed := x.readFileName(fileName, release.Version).Name; guessed == "" || x.isOffered(guessed) {
+			if guessed := x.readFileName(fileName, release.Version).Name; guessed == "" || x.wasEverListed(guessed) {
 				names[a.SHA256] = fileName
 			}
 		}
@@ -49,7 +49,7 @@ func (x *indexRollback) readUnlisted(ctx context.Context, release offer.Release)
 		if err != nil {
 			return err
 		}
-		if x.isOffered(p.Name) {
+		if x.wasEverListed(p.Name) {
 			byPath[p.Path] = p
 		}
 	}
@@ -60,8 +60,8 @@ func (x *indexRollback) readUnlisted(ctx context.Context, release offer.Release)
 	return nil
 }
 
-// isOffered reports whether any index of the repository has ever listed a package with this name.
-func (r *rollback) isOffered(name string) bool {
+// wasEverListed reports whether any index of the repository has ever listed a package with this name.
+func (r *rollback) wasEverListed(name string) bool {
 	return slices.ContainsFunc(r.participants(), func(x *indexRollback) bool {
 		return slices.ContainsFunc(x.facts.Spans, func(s offer.Span) bool { return s.Name == name })
 	})

@@ -41,7 +41,7 @@ func (r *rollback) checkNoReleaseIsLost(ctx context.Context) error {
 
 	// The signer knows nothing of the lost files, so the files of the backup can return without a permission.
 	undo := r.publishCommand(append(removeFlags(lost), displaced...)...)
-	err := failure.Newf(failure.Refused, "%s lists %s, but a restore of the server has lost that index; nothing was changed", r.place(), listFiles(lost))
+	err := failure.Newf(failure.Refused, "%s lists %s, but a restore of the server has lost that index; nothing was changed", r.repositoryName(), listFiles(lost))
 	err = failure.Advise(err, "if the signer refuses these files, withdraw them, and go back to the versions of the backup with `%s`", undo)
 	return failure.Advise(err, "first run `%s`, so that the server records them, and then repeat this command", r.publishCommand())
 }

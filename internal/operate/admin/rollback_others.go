@@ -11,9 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// nameOtherIndexes warns of the indexes outside the rollback that list a bad release. Whoever reads one of
+// warnOfOtherIndexes warns of the indexes outside the rollback that list a bad release. Whoever reads one of
 // them is not helped yet.
-func (r *rollback) nameOtherIndexes(ctx context.Context) {
+func (r *rollback) warnOfOtherIndexes(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}

@@ -98,7 +98,7 @@ func (x *indexRollback) draftApprovals(ctx context.Context, files []offer.File, 
 
 // draftExemptions is [indexRollback.draftApprovals] for a server that knows no permission to go back.
 func (x *indexRollback) draftExemptions(ctx context.Context, files []offer.File, reason string) ([]*Approval, error) {
-	earlier, err := askAboutEach(ctx, x.conn, digestsOf(files), fetchExemption)
+	earlier, err := queryEach(ctx, x.conn, digestsOf(files), fetchExemption)
 	if err != nil {
 		return nil, err
 	}
@@ -128,9 +128,9 @@ func (x *indexRollback) exemptionTime() time.Duration {
 	return attest.MaxExemption
 }
 
-// standsFor reports whether an approval from an earlier run can be used instead of a new approval. The
+// canStandInFor reports whether an approval from an earlier run can be used instead of a new approval. The
 // person has seen only the new approval, so the earlier approval must not permit more.
-func (a *Approval) standsFor(next *Approval) bool {
+func (a *Approval) canStandInFor(next *Approval) bool {
 	if a.Kind != next.Kind || a.Until > next.Until {
 		return false
 	}

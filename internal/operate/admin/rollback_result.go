@@ -57,7 +57,7 @@ func (x *indexRollback) reportOffers() {
 		versions := words.Plain(source) + " " + x.describeVersions(source, offered)
 		switch {
 		case slices.ContainsFunc(x.plan.Offers, offer.Change.Differs):
-			x.Done("%s now offers %s", x.place(), versions)
+			x.Done("%s now offers %s", x.repositoryName(), versions)
 		case x.changesAnyIndex() || x.hasWithdrawn():
 			x.Done("%v offers %s, as before", x.index.Name(), versions)
 		default:

@@ -127,7 +127,7 @@ func (s *rollbackSigning) withdrawAll(ctx context.Context) error {
 
 // approve signs an approval, and returns it with its tally. If signatures are missing, it saves the approval.
 func (s *rollbackSigning) approve(ctx context.Context, a savedApproval) (savedApproval, error) {
-	if begun := parseApproval(a.file); begun != nil && begun.standsFor(a.Approval) {
+	if begun := parseApproval(a.file); begun != nil && begun.canStandInFor(a.Approval) {
 		a.Approval = begun // It has collected signatures already.
 	}
 	a.Effect = "permitted"
