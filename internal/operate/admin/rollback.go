@@ -15,9 +15,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// Rollback says which packages go back to an earlier version, and who does so.
+// Rollback holds the arguments of [Client.RollBack].
 type Rollback struct {
-	// Packages are NAME, NAME=VERSION with the bad version, or files of the version that is to return.
+	// Packages are the command's arguments. Each is NAME, NAME=VERSION with the bad
+	// version, or the path of a package file to go back to.
 	Packages []string
 	Index    publisher.IndexName
 	// Dir is the repository that reprosign publish manages, and Remote the address of a bucket or a Git branch
@@ -25,16 +26,17 @@ type Rollback struct {
 	Dir, Remote string
 
 	Reason  string   // may be empty
-	Keys    []string // files with admins' keys that the person has named
+	Keys    []string // the admin key files that the user passed
 	OwnKeys []string // the keys beside the configuration, which sign if Keys is empty
 }
 
-// RollBack withdraws a bad release, has the admins permit the versions before it, and publishes them. It
-// makes one plan for all indexes of the repository, and checks the whole plan before it asks the person or
-// signs anything. It passes the result of each index that was signed or refused to report.
+// RollBack withdraws a bad release, signs the admins' permission for the previous versions
+// where that is required, and publishes them. It makes one plan for all indexes of the
+// repository, and checks the whole plan before it prompts the user or signs anything. It
+// calls report with the result of each index that was signed or refused.
 //
-// RollBack goes as far as the keys and the repository allow, and says what is left to do. It can be called
-// again wherever it has stopped.
+// RollBack goes as far as the available keys and the repository allow, and reports the
+// remaining steps. Calling it again resumes an interrupted rollback.
 func (c Client) RollBack(ctx context.Context, as *publisher.Client, q Rollback, report func(*publisher.IndexResult) error) error {
 	if q.Dir != "" && q.Remote != "" {
 		return failure.Usagef("--dir and --remote both name the repository; pass only one of them")
@@ -54,8 +56,8 @@ func (c Client) RollBack(ctx context.Context, as *publisher.Client, q Rollback, 
 	return r.run(ctx, nil)
 }
 
-// rollback is a [Rollback] under way. Package offer chooses the plan; this type collects the facts for
-// that choice, checks the plan, and carries it out.
+// rollback is the state of one call of [Client.RollBack]. Package offer chooses the plan;
+// this type collects the facts for that choice, checks the plan, and carries it out.
 type rollback struct {
 	Client
 	Rollback
@@ -66,18 +68,21 @@ type rollback struct {
 	report    func(*publisher.IndexResult) error
 	downloads string // a temporary directory
 
-	confirmed *rollbackStatements // what the person has agreed to sign; nil until then
-	// foundNothingBad says that an earlier attempt had no bad release, because the passed files were offered already.
+	confirmed *rollbackStatements // the statements that the user has confirmed; nil until then
+	// foundNothingBad is true if an earlier attempt found no bad release, because the
+	// passed files were already offered.
 	foundNothingBad bool
 }
 
-// rollbackAttempt is the state that a rollback discards if another job changes the remote.
+// rollbackAttempt is the state of one attempt. If another job changes the remote meanwhile,
+// the rollback discards this state and starts again.
 type rollbackAttempt struct {
 	site *publisher.Site // nil if nothing is published
 
 	indexes []*indexRollback // the indexes that go back
-	// bystanders are the indexes that --index leaves out, but for which the person has passed a file. They
-	// take part only in the choice, so that the file selects its release.
+	// bystanders are the indexes that --index excludes, but for which the user has passed a
+	// file. They take part only in the choice of the plan, so that the file selects its
+	// release for the other index.
 	bystanders []*indexRollback
 
 	requests []offer.Request
@@ -98,7 +103,9 @@ type indexRollback struct {
 	plan   *offer.Plan
 }
 
-// run makes one attempt. site is nil if nothing is to be published.
+// run makes one attempt at the rollback: it chooses a plan, checks it, gets the user's
+// confirmation, signs the statements, and publishes. site is nil if nothing is to be
+// published.
 func (r *rollback) run(ctx context.Context, site *publisher.Site) error {
 	r.rollbackAttempt = rollbackAttempt{site: site}
 	if err := r.choose(ctx); err != nil {
@@ -139,8 +146,10 @@ func (r *rollback) run(ctx context.Context, site *publisher.Site) error {
 	return r.publish(ctx)
 }
 
-// pinBadReleases makes all attempts of a command mean the same bad releases. Another job may publish the fix
-// before the next attempt, and a name or a file alone would then mean that fix.
+// pinBadReleases rewrites r.Packages to name the bad versions explicitly, so that later
+// attempts roll back the same releases. Another job may publish the fix before the next
+// attempt, and a bare name or file would then select that fix. For the same reason, it
+// fails if this attempt finds a bad release although the previous attempt found none.
 func (r *rollback) pinBadReleases() error {
 	hasBad := slices.ContainsFunc(r.participants(), func(x *indexRollback) bool { return len(x.plan.Releases) > 0 })
 	if hasBad && r.foundNothingBad {
@@ -155,7 +164,7 @@ func (r *rollback) pinBadReleases() error {
 // publishes reports whether the command changes a repository itself.
 func (r *rollback) publishes() bool { return r.site != nil }
 
-// repositoryName returns the name of the repository for messages.
+// repositoryName returns the remote or the directory, for messages.
 func (r *rollback) repositoryName() string {
 	if r.Remote != "" {
 		return r.site.Remote

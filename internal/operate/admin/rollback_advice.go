@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// explainRefusal says why no plan meets a request, and what the person can do.
+// explainRefusal turns a refusal of [offer.Choose] into an error with advice for the user.
 func (x *indexRollback) explainRefusal(q *offer.Refusal) error {
 	index := x.index.Name()
 	other := words.Plain(q.Other.Version)
@@ -59,7 +59,8 @@ func (x *indexRollback) explainRefusal(q *offer.Refusal) error {
 	return q
 }
 
-// adviseNamingVersion adds a command for each version that the person may mean by a name, in the given order.
+// adviseNamingVersion adds to err a suggested command for each of choices, the versions
+// that the user may mean by name. They are printed in the given order.
 func (r *rollback) adviseNamingVersion(err error, name string, choices ...offer.File) error {
 	for _, f := range slices.Backward(choices) {
 		version := words.Plain(f.SourceVersion)
@@ -86,7 +87,8 @@ func (r *rollback) errNoAdminKey() error {
 	return failure.Advise(err, "an admin runs `%s --key KEY`, %s", r.command(r.arguments()...), where)
 }
 
-// errNoEarlierVersion says how a bad release can leave the index instead.
+// errNoEarlierVersion returns the error for a bad release without an earlier version, with
+// advice on removing the release instead. It also prints why versions were skipped.
 func (x *indexRollback) errNoEarlierVersion(bad offer.File) error {
 	for _, reason := range x.plan.Reasons {
 		x.Note("%s", words.Plain(reason.String()))
@@ -125,8 +127,10 @@ func (x *indexRollback) errStopped(files []offer.File) error {
 	return failure.Advise(err, "first submit each good version that the index is to list, with reprosign submit --again (docs/operate/stolen-key.md)")
 }
 
-// errMissingSignatures has the status for pending work, so that no script takes the bad version for gone.
-// The advice that is added last is printed first.
+// errMissingSignatures returns the error for a rollback that awaits the signatures of other
+// admins. It has the exit status for pending work, so that no script assumes that the bad
+// version is gone. The advice is added in reverse, because the last advice is printed
+// first.
 func (r *rollback) errMissingSignatures(pending []savedApproval) error {
 	err := failure.Newf(failure.Timeout, "the rollback is not finished: it needs %s", pending[0].Tally)
 	var removable []offer.File
@@ -168,8 +172,10 @@ func (x *indexRollback) findRemovable() []offer.File {
 	return withdrawn
 }
 
-// adviseOnOutdated says how to go on if the directory lacks the last signed index. The plan follows that index,
-// whose last release may be the fix of the version that the directory offers. So the advice names both.
+// adviseOnOutdated adds advice to refusal for the case that the directory lacks the last
+// signed index. The plan is based on that index, whose last release may be the fix for the
+// version that the directory offers. So the advice has a command for each of the two
+// versions.
 func (r *rollback) adviseOnOutdated(ctx context.Context, refusal error) error {
 	if r.Remote != "" || errors.Is(refusal, publisher.ErrWrongPlace) {
 		return refusal
@@ -207,8 +213,8 @@ func (x *indexRollback) findOlderOffers(ctx context.Context) []string {
 	return arguments
 }
 
-// adviseOnRefusal says how to go on if the signer would refuse some indexes of the plan. The command for all
-// indexes is printed first.
+// adviseOnRefusal adds advice to err for the case that the signer would refuse some indexes
+// of the plan. The command for all indexes is printed first.
 func (r *rollback) adviseOnRefusal(ctx context.Context, err error, refused []*publisher.IndexResult) error {
 	var others []string
 	for _, result := range refused {

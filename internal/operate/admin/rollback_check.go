@@ -10,11 +10,13 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
-// check fetches the returning files, and gets the signer's verdict on the next version of each index. Without
-// a repository there is no index to judge, so it checks only the rule of each index. It signs nothing.
+// check fetches the returning files, and gets the signer's verdict on the next version of
+// each index. Without a repository there is no index to submit, so it only checks the files
+// against the rule of each index. It signs nothing.
 func (r *rollback) check(ctx context.Context) error {
 	for _, x := range r.indexes {
-		// A theft stops a whole release, so the other index could not go back alone either.
+		// A stolen key stops a whole release, so do not suggest rolling back the other
+		// index alone.
 		if err := x.checkNotStopped(ctx); err != nil {
 			return err
 		}
@@ -53,7 +55,7 @@ func (r *rollback) findPassingAlone(ctx context.Context) []*indexRollback {
 	})
 }
 
-// without returns the other indexes that go back.
+// without returns r.indexes without x.
 func (r *rollback) without(x *indexRollback) []*indexRollback {
 	return slices.DeleteFunc(slices.Clone(r.indexes), func(other *indexRollback) bool { return other == x })
 }

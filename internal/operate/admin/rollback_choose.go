@@ -16,7 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// choose gives each index its plan. It changes nothing.
+// choose collects the facts, and sets the plan of each index. It changes nothing on the
+// server or in the repository.
 func (r *rollback) choose(ctx context.Context) error {
 	if err := r.openIndexes(ctx); err != nil {
 		return err
@@ -29,6 +30,8 @@ func (r *rollback) choose(ctx context.Context) error {
 	if err := r.readFacts(ctx); err != nil {
 		return err
 	}
+	// Trial runs of offer.Choose reveal which facts are still missing: files from before
+	// the record, and packages with which one index can follow the other.
 	r.setAsideUnlisted()
 	for _, x := range r.indexes {
 		if err := x.readUnrecorded(ctx); err != nil {
@@ -57,7 +60,8 @@ func (r *rollback) histories() []*offer.History {
 	return histories
 }
 
-// updatePlans chooses from the facts that are known so far. After a refusal, the plans may be empty.
+// updatePlans recomputes the plans from the facts that are known so far. After a refusal,
+// the plans may be empty.
 func (r *rollback) updatePlans() error {
 	plans, err := offer.Choose(r.histories(), r.requests...)
 	for i, x := range r.participants() {
@@ -69,8 +73,9 @@ func (r *rollback) updatePlans() error {
 	return err
 }
 
-// dropUnconcerned leaves out an index that has nothing to do with the packages, so that it cannot hold up the other index.
-// On a remote, all indexes stay, because the rollback also delivers the packages of a job that has died.
+// dropUnconcerned removes from r.indexes an index that the rollback does not affect, so
+// that it cannot hold up the other index. On a remote, all indexes stay, because the
+// rollback also delivers the packages of an interrupted publishing job.
 func (r *rollback) dropUnconcerned() {
 	if r.Remote != "" {
 		return
@@ -129,7 +134,8 @@ func (r *rollback) openIndex(ctx context.Context, t publisher.IndexTarget) (*ind
 	return x, nil
 }
 
-// readLastSigned returns the last signed index, after it has verified the index. It returns nil if there is none.
+// readLastSigned fetches and verifies the last signed index. It returns nil if there is
+// none.
 func (x *indexRollback) readLastSigned(ctx context.Context) (*publisher.SignedIndex, error) {
 	last, err := x.publisher.LastSigned(ctx, x.index)
 	if err != nil || last == nil {
@@ -139,7 +145,8 @@ func (x *indexRollback) readLastSigned(ctx context.Context) (*publisher.SignedIn
 	return last, err
 }
 
-// addRequest reads NAME, NAME=VERSION or the path of a package file.
+// addRequest parses argument, which is NAME, NAME=VERSION or the path of a package file,
+// and adds it to r.requests.
 func (r *rollback) addRequest(ctx context.Context, argument string) error {
 	if format := formatOfPackage(argument); format != nil {
 		return r.addFile(ctx, argument, format)
@@ -171,7 +178,8 @@ func (r *rollback) addFile(ctx context.Context, path string, format *indexformat
 	return nil
 }
 
-// addBystander adds the suite's index for the format of the file at path.
+// addBystander adds to r.bystanders the suite's index with the given format, which is the
+// format of the package file at path.
 func (r *rollback) addBystander(ctx context.Context, path string, format *indexformat.Format) error {
 	own := r.indexes[0].index
 	for i := range own.Suite.Indexes {
@@ -195,8 +203,9 @@ func (r *rollback) errNoPackage(argument string) error {
 	return failure.Advise(err, "name the package, as in reprosign rollback hello, and the repository with --dir or --remote")
 }
 
-// readFacts collects the history of each index. A name in one index can lead to a source that the other
-// index knows only under other names, so it goes on until no index finds a new source.
+// readFacts collects the history of each index. A name in one index can lead to a source
+// that the other index knows only under other names, so it repeats until no index finds a
+// new source.
 func (r *rollback) readFacts(ctx context.Context) error {
 	var sources []string
 	for _, q := range r.requests {
@@ -220,14 +229,16 @@ func (r *rollback) readFacts(ctx context.Context) error {
 			return err
 		}
 	}
-	// A thief's version keeps publish from recording what a restore has lost, so its rollback must come first.
+	// Skip the check for lost releases if only unserved versions are rolled back. A version
+	// listed with a stolen key keeps publish from recording what a restore has lost, so its
+	// rollback must come first.
 	if r.namesOnlyUnservedVersions() {
 		return nil
 	}
 	return r.checkNoReleaseIsLost(ctx)
 }
 
-// filesFor returns the files that the person has passed for one of the participants.
+// filesFor returns the files that the user has passed for the participant at position.
 func (r *rollback) filesFor(position int) []offer.File {
 	var files []offer.File
 	for _, q := range r.requests {

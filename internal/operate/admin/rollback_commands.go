@@ -12,16 +12,19 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// unknownDir stands in a hint for a repository that was not found.
+// unknownDir is the placeholder in hints for a repository that was not found.
 const unknownDir = "REPOSITORY"
 
-// remoteAdvice follows a command with --dir if the person has not said where the repository is.
+// remoteAdvice follows a suggested command with --dir if the user has not specified the
+// repository.
 const remoteAdvice = "for a bucket or a branch, pass --remote REMOTE in place of --dir"
 
-// argumentFor returns the argument that calls the release of a file bad.
+// argumentFor returns the argument SOURCE=VERSION that names the release of f as bad.
 func argumentFor(f offer.File) string { return words.Plain(f.Source + "=" + f.SourceVersion) }
 
-// arguments returns the arguments of a command that continues this plan, and can never begin a further rollback.
+// arguments returns the arguments for a command that continues this plan. They name the bad
+// versions explicitly, so that the command cannot start a further rollback. If the plan has
+// no bad release, they are the user's own arguments.
 func (r *rollback) arguments() []string {
 	var arguments []string
 	var releases []offer.Release
@@ -42,7 +45,7 @@ func (r *rollback) arguments() []string {
 	return append(arguments, r.given...)
 }
 
-// argumentsWith returns the person's arguments, of which one is replaced.
+// argumentsWith returns the user's arguments without old, followed by replacement.
 func (r *rollback) argumentsWith(old, replacement string) []string {
 	others := slices.DeleteFunc(slices.Clone(r.Packages), func(argument string) bool { return strings.TrimSuffix(argument, "=") == old })
 	return append(others, replacement)
@@ -61,7 +64,7 @@ func (r *rollback) commandFor(index publisher.IndexName, placeFlags, packages []
 	return r.Invocation.Here(arguments...)
 }
 
-// placeFlags returns the flags with which the person has named the repository, if any.
+// placeFlags returns the --remote or --dir flag that the user passed, if any.
 func (r *rollback) placeFlags() []string {
 	switch {
 	case r.Remote != "":
@@ -72,7 +75,8 @@ func (r *rollback) placeFlags() []string {
 	return nil
 }
 
-// findPlaceFlags returns the flags for the repository of any index, or nil if that repository is not known.
+// findPlaceFlags returns the --remote or --dir flag for the repository of index, which need
+// not be part of the rollback. It returns nil if that repository is not known.
 func (r *rollback) findPlaceFlags(index publisher.IndexTarget) []string {
 	if index.IsPublishedIn(r.siteDir()) {
 		return r.placeFlags()
@@ -125,8 +129,9 @@ func (x *indexRollback) exemptCommand(files []offer.File) string {
 	return x.Invocation.Here(arguments...)
 }
 
-// findRepository returns the only directory of an index in the working directory, or "". It is for hints. The
-// directory may be a mere copy, so nothing is published there unasked.
+// findRepository returns the working directory or one of its subdirectories if it is the
+// only one in which index is published, and otherwise "". The result is only for hints: the
+// directory may be a mere copy, so nothing is published there unless the user names it.
 func findRepository(index publisher.IndexTarget) string {
 	candidates := []string{"."}
 	entries, _ := os.ReadDir(".") // Without them, the hint has a placeholder.
@@ -150,7 +155,8 @@ func keyFlags(keys []string) []string {
 	return flags
 }
 
-// keysOrPlaceholder returns the keys for a command that does not find them by itself.
+// keysOrPlaceholder returns the signing keys, or the placeholder KEY, for a suggested
+// command that requires --key.
 func (r *rollback) keysOrPlaceholder() []string {
 	if keys := r.signingKeys(); len(keys) > 0 {
 		return keys

@@ -20,23 +20,25 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// maxConcurrentQueries bounds the requests that a rollback has open. A source can have hundreds of old files.
+// maxConcurrentQueries limits a rollback's concurrent requests to the coordinator. A source
+// can have hundreds of old files.
 const maxConcurrentQueries = 4
 
-// rollbackFacts is what the server knows about the sources that a rollback concerns. It is the
-// coordinator's word, so it only suggests a plan, which the admins see before they sign.
+// rollbackFacts holds the coordinator's information about the sources that a rollback
+// concerns, for one index. Most of it is unverified, so it only suggests a plan, which the
+// admins review before they sign.
 type rollbackFacts struct {
 	offer.History
 
 	conn   *bus.Conn
 	index  bus.IndexName
-	suites []string     // whose decisions count for the index
-	listed []offer.Span // by the last signed index, which is verified
+	suites []string     // the suites whose decisions count for the index
+	listed []offer.Span // the entries of the last signed index, which is verified
 	twin   string       // see [mergeIntoMain]
 
 	isSigned    bool                            // the index has been signed at least once
 	sources     []string                        // the names for which the history is complete
-	isOldServer bool                            // it has no record, and knows no permission to go back
+	isOldServer bool                            // the server supports neither the record nor rollback permissions
 	releases    map[string][]*bus.ReleaseStatus // by source; only releases with packages for the index
 }
 
@@ -62,8 +64,9 @@ func newRollbackFacts(conn *bus.Conn, t publisher.IndexTarget, format *indexform
 	return f
 }
 
-// read collects the history of some names and files, and of all packages that were built with them. A package
-// leads to its source, and a source to further packages, so read goes on until it finds no new name.
+// read collects the history of names and given, and of all packages that were built with
+// them. A package leads to its source, and a source to further packages, so read repeats
+// until it finds no new name.
 func (f *rollbackFacts) read(ctx context.Context, names []string, given []offer.File) error {
 	sources := appendNew(f.sources, names...)
 	var packages []string
@@ -91,7 +94,9 @@ func (f *rollbackFacts) read(ctx context.Context, names []string, given []offer.
 	return f.checkListedSpans()
 }
 
-// readSpans asks for the record of some names, and of the packages of the known releases.
+// readSpans sets f.Spans to the coordinator's record for names and for the packages of the
+// known releases. If the server is too old to keep a record, it uses the entries of the
+// last signed index instead.
 func (f *rollbackFacts) readSpans(ctx context.Context, names []string) (err error) {
 	q := bus.IndexRecordQuery{Index: f.index, Names: names}
 	for _, release := range f.allReleases() {
@@ -113,7 +118,9 @@ func (f *rollbackFacts) readSpans(ctx context.Context, names []string) (err erro
 	return nil
 }
 
-// checkListedSpans keeps a coordinator from having the admins withdraw a listed file under a false name.
+// checkListedSpans checks that each file that the record shows as listed is in the verified
+// last signed index, with the same name and version. This keeps a coordinator from tricking
+// the admins into withdrawing a listed file under a false name.
 func (f *rollbackFacts) checkListedSpans() error {
 	signed := map[attest.Digest]offer.File{}
 	for _, s := range f.listed {
@@ -150,7 +157,8 @@ func (f *rollbackFacts) readReleases(ctx context.Context, sources []string) erro
 	return nil
 }
 
-// recordDecision keeps the first log entry among all attempts at a release.
+// recordDecision updates f.Decided, which has the lowest log index among all attempts at a
+// release.
 func (f *rollbackFacts) recordDecision(status *bus.ReleaseStatus) {
 	release := offer.Release{Source: status.Source, Version: status.Version}
 	first, isKnown := f.Decided[release]
@@ -187,7 +195,7 @@ func (f *rollbackFacts) allReleases() []*bus.ReleaseStatus {
 	return all
 }
 
-// attemptsAt returns what the server has for some releases: each attempt, for each architecture.
+// attemptsAt returns the status of each known attempt at releases, for all architectures.
 func (f *rollbackFacts) attemptsAt(releases ...offer.Release) []*bus.ReleaseStatus {
 	return slices.DeleteFunc(f.allReleases(), func(r *bus.ReleaseStatus) bool {
 		return !slices.Contains(releases, offer.Release{Source: r.Source, Version: r.Version})
@@ -201,7 +209,8 @@ func (f *rollbackFacts) packagesOf(release *bus.ReleaseStatus) []bus.ArtifactSta
 	})
 }
 
-// readFiles notes the first release and the withdrawal of each file, unless they are known.
+// readFiles fetches the first release and the withdrawal state of each of files that is not
+// known yet, and stores them in f.Releases and f.Withdrawn.
 func (f *rollbackFacts) readFiles(ctx context.Context, files []attest.Digest) error {
 	unknown := slices.DeleteFunc(slices.Clone(files), func(file attest.Digest) bool {
 		_, known := f.Withdrawn[file]
@@ -221,7 +230,7 @@ func (f *rollbackFacts) readFiles(ctx context.Context, files []attest.Digest) er
 	return nil
 }
 
-// fileState says which releases have a file, and who has withdrawn it.
+// fileState holds the releases that contain a file, and the file's withdrawal state.
 type fileState struct {
 	holders    []bus.Holder
 	withdrawal offer.Withdrawal
@@ -250,7 +259,8 @@ func readFileState(ctx context.Context, conn *bus.Conn, file attest.Digest) (fil
 	return state, nil
 }
 
-// queryEach asks the coordinator one question about several digests, and returns the answers in their order.
+// queryEach calls fetch for each of digests concurrently, and returns the results in the
+// same order.
 func queryEach[A any](ctx context.Context, conn *bus.Conn, digests []attest.Digest, fetch func(context.Context, *bus.Conn, attest.Digest) (A, error)) ([]A, error) {
 	answers := make([]A, len(digests))
 	group, ctx := errgroup.WithContext(ctx)
@@ -264,7 +274,7 @@ func queryEach[A any](ctx context.Context, conn *bus.Conn, digests []attest.Dige
 	return answers, group.Wait()
 }
 
-// appendNew appends the items that a short list lacks.
+// appendNew appends the items that list does not contain yet. It is meant for short lists.
 func appendNew[T comparable](list []T, items ...T) []T {
 	for _, item := range items {
 		if !slices.Contains(list, item) {

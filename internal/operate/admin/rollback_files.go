@@ -18,7 +18,8 @@ import (
 // downloadTimeout is how long a rollback waits for a rebuilder to begin the upload of an old file.
 const downloadTimeout = time.Minute
 
-// readStoredCopies finds the files with some names, or of some packages, in the repository.
+// readStoredCopies adds to x.copies the repository's files whose file name or package name
+// is in names.
 func (x *indexRollback) readStoredCopies(names ...string) error {
 	if !x.publishes() {
 		return nil
@@ -45,7 +46,9 @@ func (x *indexRollback) fetchReturning(ctx context.Context) error {
 	return nil
 }
 
-// findCopy returns an old package file from the repository, from this machine or from the server.
+// findCopy returns a local copy of the package file with the given name and digest. It
+// tries the repository, then other directories on this machine, and finally downloads the
+// file from the server.
 func (x *indexRollback) findCopy(ctx context.Context, name string, sha256 attest.Digest) (repository.Package, error) {
 	if x.publishes() {
 		if err := x.site.Fetch(ctx, name); err != nil {

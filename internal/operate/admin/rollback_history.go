@@ -9,10 +9,12 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// indexHistory reads the decisions about one index, from the last signed one backwards. Each decision names
-// the files that have left the index, also from the time before the server kept a record.
+// indexHistory reads the decisions about one index, from the last signed index backwards.
+// Each decision names the files that have left the index, even from the time before the
+// server kept a record.
 //
-// The history is the coordinator's word. It only suggests a version, which the admins see before they sign.
+// The decisions come from the coordinator and are not verified. They only suggest a
+// version, which the admins review before they sign.
 type indexHistory struct {
 	conn      *bus.Conn
 	name      bus.IndexName
@@ -23,8 +25,9 @@ type indexHistory struct {
 // notFound is the position that [indexHistory.find] returns if no decision matches.
 const notFound = -1
 
-// find returns the position of the first decision that matches, counted from the last signed index. It
-// begins at the position from, and reads no further than the first decision that is older than since.
+// find returns the position of the newest decision at or after the position from for which
+// matches is true, or notFound. Position 0 is the last signed index, and higher positions
+// are older. It reads no further than the first decision that is older than since.
 func (h *indexHistory) find(ctx context.Context, from int, since attest.Time, matches func(attest.IndexDecision) bool) (int, error) {
 	for at := from; ; at++ {
 		for at >= len(h.decisions) && !h.hasEnded {

@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// readHost adds to the facts what the remote serves and holds. It does nothing without a remote, because a
-// directory must have the last signed index.
+// readHost sets x.facts.Host to the files that the remote serves and holds. It does nothing
+// without a remote, because a local directory is required to have the last signed index.
 func (x *indexRollback) readHost(ctx context.Context) error {
 	if x.Remote == "" {
 		return nil

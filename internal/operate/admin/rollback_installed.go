@@ -9,7 +9,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// warnOfInstalled tells how the machines that have installed a bad version get rid of it.
+// warnOfInstalled warns that machines with a bad version do not downgrade automatically,
+// and prints how their users can downgrade.
 func (r *rollback) warnOfInstalled() {
 	var releases []offer.Release
 	var versions []string // Each index spells the version of a release in its own way, and one spelling is enough.
@@ -33,7 +34,8 @@ func (r *rollback) warnOfInstalled() {
 	r.adviseOnPackagesWithoutEarlierVersion()
 }
 
-// findStuckChanges returns the changes whose machines may have a higher version installed. Nobody installs a source rpm.
+// findStuckChanges returns the changes whose machines may be stuck on a higher installed
+// version. It ignores source rpms, which nobody installs.
 func (x *indexRollback) findStuckChanges() []offer.Change {
 	return slices.DeleteFunc(slices.Clone(x.plan.Offers), func(c offer.Change) bool {
 		return c.Architecture == rpmname.SourceArchitecture || len(x.findHigherFiles(c)) == 0
@@ -62,8 +64,9 @@ func (x *indexRollback) hintDowngrades() {
 	}
 }
 
-// findUsersArchitectures returns the architectures whose machines can run the bad release. A keyring or data
-// package for all architectures does not make the other machines users of a program that was not built for them.
+// findUsersArchitectures returns the architectures whose machines can run the bad release.
+// An architecture-independent keyring or data package does not count for the other machines
+// if the program itself was not built for them.
 func (x *indexRollback) findUsersArchitectures() []string {
 	var architectures []string
 	for _, c := range x.sortedOffers() {
@@ -80,8 +83,9 @@ func (x *indexRollback) findUsersArchitectures() []string {
 	return slices.DeleteFunc(architectures, func(architecture string) bool { return architecture == x.format.AnyArchitecture })
 }
 
-// adviseOnPackagesWithoutEarlierVersion tells the users of the packages that leave the repository what to do.
-// Users who removed a keyring package would miss the next key.
+// adviseOnPackagesWithoutEarlierVersion prints advice for the packages that leave the
+// repository entirely. Users should remove them, except for a keyring package, without
+// which they would miss the next key.
 func (r *rollback) adviseOnPackagesWithoutEarlierVersion() {
 	var keyrings, others []string
 	for _, x := range r.indexes {
@@ -105,7 +109,8 @@ func (r *rollback) adviseOnPackagesWithoutEarlierVersion() {
 
 func isKeyring(name string) bool { return strings.HasSuffix(name, "-keyring") }
 
-// downgradeCommands takes NAME=VERSION for each package.
+// downgradeCommands returns each client's command for downgrading to versions, which have
+// the form NAME=VERSION.
 func (x *indexRollback) downgradeCommands(versions []string) []string {
 	if len(versions) == 0 {
 		return nil
@@ -118,7 +123,9 @@ func (x *indexRollback) downgradeCommands(versions []string) []string {
 	return x.format.DowngradeCommands(words.Shell(names...), words.Shell(versions...))
 }
 
-// findHigherFiles returns the files that the machines of a slot may have, and that no upgrade will replace.
+// findHigherFiles returns the files that the machines of c's slot may have installed, and
+// that no upgrade will replace. These are the versions above the new offer or, if there is
+// no new offer, the bad files.
 func (x *indexRollback) findHigherFiles(c offer.Change) []offer.File {
 	var files []offer.File
 	for _, s := range x.facts.Spans {
@@ -136,8 +143,9 @@ func (x *indexRollback) findHigherFiles(c offer.Change) []offer.File {
 	return files
 }
 
-// mayBeInstalled reports whether machines may have a file because of the release that goes back. On a remote,
-// that is not so for a file that was only signed, or that an earlier rollback has taken out.
+// mayBeInstalled reports whether machines may have installed f because of the release that
+// is rolled back. Without a remote it assumes so. On a remote, it is false for a file that
+// was signed but never served, or that an earlier rollback has taken out.
 func (x *indexRollback) mayBeInstalled(f offer.File) bool {
 	host := x.facts.Host
 	return host == nil || slices.Contains(host.Served, f) || host.Evidence[f.SHA256] && slices.Contains(x.plan.Bad, f)

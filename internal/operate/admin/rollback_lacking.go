@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// readLacking gets the packages with which an index can follow the other index to a release that it has never listed.
+// readLacking fetches the packages that an index needs in order to follow the other index
+// to a release that it has never listed; see [offer.Plan].Lacking.
 func (r *rollback) readLacking(ctx context.Context) error {
 	_ = r.updatePlans() // The final choice reports any refusal.
 	for _, x := range r.indexes {
@@ -25,8 +26,8 @@ func (r *rollback) readLacking(ctx context.Context) error {
 	return nil
 }
 
-// readUnlisted adds the packages of a release to the facts. It leaves out the packages that no index has ever
-// listed under their name, because the publisher evidently does not offer them.
+// readUnlisted adds the packages of release to x.facts.Unlisted. It leaves out packages
+// whose name no index has ever listed, because the publisher evidently does not offer them.
 func (x *indexRollback) readUnlisted(ctx context.Context, release offer.Release) error {
 	names := map[attest.Digest]string{}
 	for _, status := range x.facts.attemptsAt(release) {

@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// checkNoReleaseIsLost refuses a rollback if the repository has a release that a restore of the server has lost.
-// The record would then pass the release before it off as the bad release.
+// checkNoReleaseIsLost refuses a rollback if the repository has a release that a restore of
+// the server has lost. The record lacks that release, so the release before it would
+// wrongly be taken for the bad release.
 func (r *rollback) checkNoReleaseIsLost(ctx context.Context) error {
 	if !r.publishes() {
 		return nil
@@ -46,7 +47,8 @@ func (r *rollback) checkNoReleaseIsLost(ctx context.Context) error {
 	return failure.Advise(err, "first run `%s`, so that the server records them, and then repeat this command", r.publishCommand())
 }
 
-// findLost returns the files of the rollback's sources that only an index from after the backup has listed.
+// findLost returns the files of the rollback's sources that the record lacks because only
+// an index that was lost in a restore has listed them.
 func (x *indexRollback) findLost(ctx context.Context) ([]offer.File, error) {
 	var lost []offer.File
 	err := x.publisher.ReadLost(ctx, x.index, x.site.Dir, func(e repoindex.Entry) error {
@@ -74,7 +76,7 @@ func (x *indexRollback) findDisplaced(ctx context.Context) ([]string, error) {
 		if !s.IsListed() || isServed {
 			continue
 		}
-		if err := x.readStoredCopies(s.FileName); err != nil { // This finds none of a remote's stand-ins.
+		if err := x.readStoredCopies(s.FileName); err != nil { // this skips the placeholder files in the copy of a remote
 			return nil, err
 		}
 		paths = append(paths, cmp.Or(x.copies[s.SHA256].Path, "./"+words.Plain(s.FileName)))

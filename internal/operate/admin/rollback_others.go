@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// warnOfOtherIndexes warns of the indexes outside the rollback that list a bad release. Whoever reads one of
-// them is not helped yet.
+// warnOfOtherIndexes warns about the indexes outside the rollback that still list a bad
+// release, and suggests the commands that roll them back.
 func (r *rollback) warnOfOtherIndexes(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
@@ -61,7 +61,8 @@ func (r *rollback) nameOfRepository(t publisher.IndexTarget) publisher.IndexName
 	return t.Name()
 }
 
-// givenFor returns the person's files if t is in the same repository, so that t goes back to the same release.
+// givenFor returns the files that the user passed if t can share a repository with the
+// rolled-back index, so that t goes back to the same release.
 func (r *rollback) givenFor(t publisher.IndexTarget) []string {
 	if t.CanShareDirectoryWith(r.indexes[0].index) {
 		return r.given
@@ -102,7 +103,8 @@ func (r *rollback) findBadVersionsIn(ctx context.Context, other publisher.IndexT
 	return listed, nil
 }
 
-// readOtherIndex returns at least the listed spans that a query asks for.
+// readOtherIndex returns the spans of the index other that match q. With a server that
+// keeps no record, it returns all entries of the last signed index instead.
 func (r *rollback) readOtherIndex(ctx context.Context, other publisher.IndexTarget, q bus.IndexRecordQuery) ([]offer.Span, error) {
 	if !r.indexes[0].facts.isOldServer {
 		return r.conn.IndexRecord(ctx, q)

@@ -12,15 +12,18 @@ import (
 )
 
 const (
-	// publishingTime is how long a permission or an exemption must still last for a rollback to rely on it.
+	// publishingTime is how long a permission or an exemption must remain valid for a
+	// rollback to rely on it.
 	publishingTime = time.Hour
-	// renewalTime replaces publishingTime for an exemption if the index does not keep its files afterwards.
+	// renewalTime replaces publishingTime for an exemption if the index lacks
+	// keep_exempted, and so cannot keep the files after the exemption ends.
 	renewalTime = 14 * 24 * time.Hour
 )
 
 func lastsFor(until attest.Time, d time.Duration) bool { return until > attest.At(time.Now().Add(d)) }
 
-// findUnpermitted returns the files for which the admins must sign a permission to go back.
+// findUnpermitted returns the files for which the admins must sign a rollback permission,
+// because neither an exemption nor a logged permission covers them.
 func (x *indexRollback) findUnpermitted(ctx context.Context) ([]offer.File, error) {
 	files, err := x.findUnexempted(ctx)
 	if err != nil || len(files) == 0 || x.facts.isOldServer {
@@ -38,7 +41,8 @@ func (x *indexRollback) findUnpermitted(ctx context.Context) ([]offer.File, erro
 	}), nil
 }
 
-// permitsAll reports whether a permission lasts, and allows what another permission would allow.
+// permitsAll reports whether given names all the files that needed names, and remains valid
+// for publishingTime.
 func permitsAll(given, needed attest.Rollback) bool {
 	hasFiles := containsAll(given.Replaces, needed.Replaces) && containsAll(given.Beside, needed.Beside)
 	return hasFiles && containsAll(given.Entries, needed.Entries) && lastsFor(given.Until, publishingTime)
@@ -48,13 +52,16 @@ func containsAll[T comparable](list, items []T) bool {
 	return !slices.ContainsFunc(items, func(item T) bool { return !slices.Contains(list, item) })
 }
 
-// findUnexempted returns the files that need a permission because no exemption lets them go back.
+// findUnexempted returns the files that need a permission because they have no exemption
+// that lasts long enough.
 func (x *indexRollback) findUnexempted(ctx context.Context) ([]offer.File, error) {
 	files := x.plan.Permitted
 	needed := publishingTime
 	if !x.index.Index.KeepExempted {
 		needed = renewalTime
-		// In this index, a file that has returned by an exemption may stay after its end only with a permission.
+		// Without keep_exempted, a file that returned through an exemption needs a
+		// permission to stay after the exemption ends. So if the user passes files that are
+		// already offered, check the exemptions of the current offers.
 		if !x.plan.ChangesIndex() && len(x.given) > 0 {
 			files = offersAfter(x.plan.Offers)
 		}
@@ -96,13 +103,15 @@ func (x *indexRollback) draftApprovals(ctx context.Context, files []offer.File, 
 	return []*Approval{a}, nil
 }
 
-// draftExemptions is [indexRollback.draftApprovals] for a server that knows no permission to go back.
+// draftExemptions is like [indexRollback.draftApprovals] for a server that does not support
+// rollback permissions. It returns exemptions instead.
 func (x *indexRollback) draftExemptions(ctx context.Context, files []offer.File, reason string) ([]*Approval, error) {
 	earlier, err := queryEach(ctx, x.conn, digestsOf(files), fetchExemption)
 	if err != nil {
 		return nil, err
 	}
-	// Of several exemptions of a file, the last that was signed counts.
+	// Of several exemptions of a file, the newest counts, so date this exemption after the
+	// earlier ones.
 	at := attest.At(time.Now())
 	for _, period := range earlier {
 		if period != nil {
@@ -120,7 +129,7 @@ func (x *indexRollback) draftExemptions(ctx context.Context, files []offer.File,
 	return approvals, nil
 }
 
-// exemptionTime returns for how long an old file has to be exempt, if it needs an exemption.
+// exemptionTime returns how long an exemption of an old file should last.
 func (x *indexRollback) exemptionTime() time.Duration {
 	if x.index.Index.KeepExempted {
 		return attest.MaxRollback
@@ -128,8 +137,8 @@ func (x *indexRollback) exemptionTime() time.Duration {
 	return attest.MaxExemption
 }
 
-// canStandInFor reports whether an approval from an earlier run can be used instead of a new approval. The
-// person has seen only the new approval, so the earlier approval must not permit more.
+// canStandInFor reports whether a, an approval from an earlier run, can be used instead of
+// next. The user has seen only next, so a must not permit more.
 func (a *Approval) canStandInFor(next *Approval) bool {
 	if a.Kind != next.Kind || a.Until > next.Until {
 		return false
@@ -143,8 +152,9 @@ func (a *Approval) canStandInFor(next *Approval) bool {
 	return isSameIndex && begun.At <= wanted.At && permitsAll(begun, wanted) && permitsAll(wanted, begun)
 }
 
-// checkReturningAreAllowed refuses the return of files that the rule of the index does not allow. A
-// permission to go back replaces no vote, so the admins must knowingly exempt such files.
+// checkReturningAreAllowed returns an error if a returning file was never rebuilt and is
+// not exempt, unless the index has the rule report. A rollback permission does not replace
+// votes, so the admins must deliberately exempt such files.
 func (x *indexRollback) checkReturningAreAllowed(ctx context.Context) error {
 	if x.index.Index.Rule == attest.IndexReport || x.facts.isOldServer {
 		return nil
@@ -165,8 +175,9 @@ func (x *indexRollback) checkReturningAreAllowed(ctx context.Context) error {
 	return x.errNotRebuilt(refused)
 }
 
-// checkNotStopped refuses to go back to files whose decisions a theft has stopped. The signer gives one reason
-// for each file, so its verdict names only the lower version until the admins have signed.
+// checkNotStopped refuses to go back to files whose decisions depended on a stolen key,
+// unless they are exempt. The signer's verdict would not reveal this in time: it gives one
+// reason for each file, and until the admins have signed, that reason is the lower version.
 func (x *indexRollback) checkNotStopped(ctx context.Context) error {
 	if x.index.Index.Rule == attest.IndexReport {
 		return nil

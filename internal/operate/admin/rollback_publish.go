@@ -37,7 +37,8 @@ func (x *indexRollback) publication() publisher.Publication {
 	return change
 }
 
-// uploadReturning gives a remote the returning files, or at least proves the right to write there.
+// uploadReturning uploads the returning files to a remote. If there are none, it still
+// tests the right to write there.
 func (r *rollback) uploadReturning(ctx context.Context) error {
 	if !r.publishes() {
 		return nil
@@ -45,8 +46,9 @@ func (r *rollback) uploadReturning(ctx context.Context) error {
 	return r.site.UploadPackages(ctx)
 }
 
-// publish has the indexes signed, and shows them to clients. Even without a change, that finishes a run which
-// died after its signature, and supersedes an index that a remote does not serve.
+// publish gets the new indexes signed, and makes them available to clients. It does so even
+// if the plan changes nothing, because that completes a run that was interrupted after
+// signing, and supersedes a signed index that the remote does not serve.
 func (r *rollback) publish(ctx context.Context) error {
 	err := r.site.Publish(ctx, publicationsOf(r.indexes), r.report)
 	if errors.Is(err, remote.ErrChanged) {
@@ -67,8 +69,9 @@ func (r *rollback) publish(ctx context.Context) error {
 	return nil
 }
 
-// checkOffers makes sure that machines get what the plan has shown. Another run may have changed a directory
-// meanwhile, or this run may have finished an interrupted publication there.
+// checkOffers checks that the last signed index offers the planned files. With a directory
+// they can differ, because another run may have changed it meanwhile, or this run may have
+// completed an interrupted publication there.
 func (x *indexRollback) checkOffers(ctx context.Context) error {
 	if x.Remote != "" {
 		return nil // Any other signature would have made the rollback start again.

@@ -7,7 +7,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// hintPublishing says what to publish after the admins have signed everything.
+// hintPublishing prints what remains to be published, for a rollback without a repository
+// in which the admins have signed everything.
 func (r *rollback) hintPublishing() {
 	if !r.changesAnyIndex() {
 		r.reportResult()
@@ -35,7 +36,7 @@ func (x *indexRollback) hintOtherTool() {
 	}
 }
 
-// reportResult says what clients get now.
+// reportResult prints the versions that clients get now.
 func (r *rollback) reportResult() {
 	for _, x := range r.indexes {
 		x.reportOffers()
@@ -66,7 +67,8 @@ func (x *indexRollback) reportOffers() {
 	}
 }
 
-// hintGoingFurther names the present version of each source, for a person who has expected the command to take it back.
+// hintGoingFurther prints, for each source, the command that rolls back its current
+// version. This helps a user who expected that, when there was nothing to roll back.
 func (r *rollback) hintGoingFurther() {
 	var hinted []offer.Release
 	for _, x := range r.indexes {
