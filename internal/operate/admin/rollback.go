@@ -128,7 +128,7 @@ func (r *rollback) run(ctx context.Context, site *publisher.Site) error {
 	if err != nil {
 		return err
 	}
-	if err := r.askOnce(ctx, statements); err != nil {
+	if err := r.confirmOnce(ctx, statements); err != nil {
 		return err
 	}
 	if err := r.uploadReturning(ctx); err != nil {

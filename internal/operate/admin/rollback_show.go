@@ -31,7 +31,7 @@ func (r *rollback) showPlan(s *rollbackStatements) {
 		if files := s.permit[x.index.Name()]; len(files) > 0 {
 			x.showPermission(files)
 		}
-		x.warnOfPartings()
+		x.warnOfMismatches()
 	}
 	r.warnIfApart()
 }
@@ -82,8 +82,8 @@ func (r *rollback) changesAnyIndex() bool {
 	return slices.ContainsFunc(r.indexes, func(x *indexRollback) bool { return x.plan.ChangesIndex() })
 }
 
-// warnOfPartings tells of dependencies that the plan may break. The record has no relations, so the person must judge.
-func (x *indexRollback) warnOfPartings() {
+// warnOfMismatches tells of dependencies that the plan may break. The record has no relations, so the person must judge.
+func (x *indexRollback) warnOfMismatches() {
 	for _, p := range x.plan.Mismatches {
 		x.Warn("%s was built with %s, but its machines get %s of that package",
 			words.Plain(p.Offer.FileName), words.Plain(p.Companion.FileName), versionOf(p.Instead))

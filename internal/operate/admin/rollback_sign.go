@@ -62,9 +62,9 @@ func (r *rollback) prepareSigning(ctx context.Context, s *rollbackStatements) (*
 	return signing, nil
 }
 
-// askOnce asks the person to agree to the statements. A later attempt of the same command does not ask again,
+// confirmOnce asks the person to agree to the statements. A later attempt of the same command does not ask again,
 // and so may sign only what the person has seen.
-func (r *rollback) askOnce(ctx context.Context, s *rollbackStatements) error {
+func (r *rollback) confirmOnce(ctx context.Context, s *rollbackStatements) error {
 	switch {
 	case s.isEmpty():
 		return nil

@@ -71,7 +71,7 @@ func (x *indexRollback) findReleasesOfListedPackages(q offer.Request) []offer.Re
 // readUnrecorded extends the history backwards, if the bad release is older than the server's record. The
 // decisions in the log say which files have left the index, and the files themselves say what they are.
 func (x *indexRollback) readUnrecorded(ctx context.Context) error {
-	open := x.findOpenSlots()
+	open := x.findUnresolvedSlots()
 	if len(open) == 0 {
 		return nil
 	}
@@ -80,7 +80,7 @@ func (x *indexRollback) readUnrecorded(ctx context.Context) error {
 		return err
 	}
 	history := &indexHistory{conn: x.conn, name: x.facts.index}
-	for ; len(open) > 0; open = x.findOpenSlots() {
+	for ; len(open) > 0; open = x.findUnresolvedSlots() {
 		at, err := x.findLastDeparture(ctx, history, files, open)
 		if err != nil || at == notFound {
 			return err
@@ -99,8 +99,8 @@ func (x *indexRollback) readUnrecorded(ctx context.Context) error {
 	return nil
 }
 
-// findOpenSlots returns the slots whose predecessor may be older than the record, and has not been found.
-func (x *indexRollback) findOpenSlots() []offer.Slot {
+// findUnresolvedSlots returns the slots whose predecessor may be older than the record, and has not been found.
+func (x *indexRollback) findUnresolvedSlots() []offer.Slot {
 	_ = x.updatePlans() // The final choice reports any refusal.
 	return slices.DeleteFunc(x.plan.Unrecorded, func(slot offer.Slot) bool {
 		return slices.ContainsFunc(x.facts.Spans, func(s offer.Span) bool {

@@ -105,7 +105,7 @@ func (c Client) Withdraw(ctx context.Context, q Withdrawal) (*Withdrawn, error) 
 	if err := q.identify(ctx, conn, c.Note); err != nil {
 		return nil, err
 	}
-	key, err := c.author(ctx, conn, q, private)
+	key, err := c.authorKey(ctx, conn, q, private)
 	if err != nil {
 		return nil, err
 	}
@@ -121,8 +121,8 @@ func (c Client) Withdraw(ctx context.Context, q Withdrawal) (*Withdrawn, error) 
 	return result, nil
 }
 
-// author returns the author's key with its name.
-func (c Client) author(ctx context.Context, conn *bus.Conn, q Withdrawal, private crypto.Signer) (attest.SigningKey, error) {
+// authorKey returns the author's key with its name.
+func (c Client) authorKey(ctx context.Context, conn *bus.Conn, q Withdrawal, private crypto.Signer) (attest.SigningKey, error) {
 	if q.By != "" {
 		return attest.NewSigningKey(q.By, private)
 	}
@@ -163,7 +163,7 @@ func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err erro
 		return failure.Usagef("%s names a rollback, which cannot be withdrawn; name the file that must not return", t.Given)
 	}
 	if t.MayBeRelease() && !onlyFile {
-		if err := d.release(ctx, t.Digest); bus.KindOf(err) != bus.KindNotFound {
+		if err := d.withdrawRelease(ctx, t.Digest); bus.KindOf(err) != bus.KindNotFound {
 			return err
 		}
 	}
@@ -177,7 +177,7 @@ func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err erro
 	}
 	d.holders = found.Holders
 	if len(d.holders) > 0 && !onlyFile {
-		return d.holder(ctx)
+		return d.withdrawHolder(ctx)
 	}
 	exemption, err := fetchExemption(ctx, d.conn, t.Digest)
 	if err != nil {
@@ -185,15 +185,15 @@ func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err erro
 	}
 	d.exempt = exemption != nil
 	if !onlyFile {
-		if err := d.mayWithdrawFile(found.Withdrawals); err != nil {
+		if err := d.checkMayWithdrawFile(found.Withdrawals); err != nil {
 			return err
 		}
 	}
-	return d.file(ctx, found)
+	return d.withdrawFile(ctx, found)
 }
 
-// holder withdraws a release that has the target as a file.
-func (d *withdrawalDraft) holder(ctx context.Context) error {
+// withdrawHolder withdraws a release that has the target as a file.
+func (d *withdrawalDraft) withdrawHolder(ctx context.Context) error {
 	candidates, err := withdrawableHolders(d.holders, d.target, d.statement)
 	if err != nil {
 		return err
@@ -203,7 +203,7 @@ func (d *withdrawalDraft) holder(ctx context.Context) error {
 	if d.items, err = query.Items(ctx, d.conn, h.Release.String()); err != nil {
 		return err
 	}
-	if err := d.release(ctx, h.Release); err != nil {
+	if err := d.withdrawRelease(ctx, h.Release); err != nil {
 		return err
 	}
 	d.warnOfSparedHolders()
@@ -305,9 +305,9 @@ func describeFormerState(state string) string {
 	}
 }
 
-func (d *withdrawalDraft) release(ctx context.Context, id attest.Digest) error {
+func (d *withdrawalDraft) withdrawRelease(ctx context.Context, id attest.Digest) error {
 	if s, err := statusOf(ctx, d.conn, id); err == nil && s.Request == id {
-		return d.request(ctx, s)
+		return d.withdrawRequest(ctx, s)
 	}
 	if err := d.reviewRelease(ctx, id); err != nil {
 		return err
@@ -317,11 +317,11 @@ func (d *withdrawalDraft) release(ctx context.Context, id attest.Digest) error {
 	return failure.Advise(err, "the release was not changed")
 }
 
-// request withdraws what the digest of a request names. If the request is queued, the coordinator
+// withdrawRequest withdraws what the digest of a request names. If the request is queued, the coordinator
 // stops it and gives it a release. The withdrawal of that release then goes into the log.
-func (d *withdrawalDraft) request(ctx context.Context, s *bus.ReleaseStatus) error {
+func (d *withdrawalDraft) withdrawRequest(ctx context.Context, s *bus.ReleaseStatus) error {
 	if s.Release != s.Request {
-		return d.release(ctx, s.Release)
+		return d.withdrawRelease(ctx, s.Release)
 	}
 	d.statement.Release = s.Request
 	_, err := d.submit(ctx)
@@ -338,11 +338,11 @@ func (d *withdrawalDraft) request(ctx context.Context, s *bus.ReleaseStatus) err
 		d.Warn("the request is stopped, but the log does not show that, because the policy does not allow opening it")
 		return nil
 	}
-	return d.release(ctx, now.Release)
+	return d.withdrawRelease(ctx, now.Release)
 }
 
-// file withdraws the bytes of the target, and no release.
-func (d *withdrawalDraft) file(ctx context.Context, found *bus.Withdrawable) error {
+// withdrawFile withdraws the bytes of the target, and no release.
+func (d *withdrawalDraft) withdrawFile(ctx context.Context, found *bus.Withdrawable) error {
 	if t := d.target; !t.Derived.IsZero() {
 		return failure.Advise(failure.Usagef("%s has an attached signature, so withdrawing these bytes would not stop the file that was built", t.Given),
 			"nothing was withdrawn; name its release, or the SHA-256 that reprosign verify prints for it; for exactly these bytes, name %v with --only-file", t.Digest)
@@ -373,8 +373,8 @@ func (d *withdrawalDraft) submit(ctx context.Context) (bus.WithdrawReply, error)
 	return d.conn.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: sealed})
 }
 
-// mayWithdrawFile says why a target that is in no decision cannot be withdrawn as a file.
-func (d *withdrawalDraft) mayWithdrawFile(withdrawals []*attest.Envelope) error {
+// checkMayWithdrawFile says why a target that is in no decision cannot be withdrawn as a file.
+func (d *withdrawalDraft) checkMayWithdrawFile(withdrawals []*attest.Envelope) error {
 	t := d.target
 	const byID = "a release is found by its files only after it is decided; until then, use the id that submit printed"
 	unknown := fmt.Errorf("%s: %w", t.Given, query.ErrUnknown)

@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// reviewTime bounds the search for what a withdrawal affects: whoever withdraws is in a hurry.
-const reviewTime = 20 * time.Second
+// reviewTimeout bounds the search for what a withdrawal affects: whoever withdraws is in a hurry.
+const reviewTimeout = 20 * time.Second
 
 // reviewRelease shows the files and the other releases that the withdrawal of a release stops, and
 // asks before it stops other releases. A failed search is only a warning, because nothing may keep
@@ -45,7 +45,7 @@ func (d *withdrawalDraft) reviewRelease(ctx context.Context, release attest.Dige
 // findCovered returns the files that the withdrawal of a release covers, and the attempts at its request.
 // After an error it returns what it has found.
 func (d *withdrawalDraft) findCovered(ctx context.Context, release attest.Digest) (files affectedFiles, attempts []attest.Digest, err error) {
-	ctx, cancel := context.WithTimeout(ctx, reviewTime)
+	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
 	defer cancel()
 	attempts, err = attemptsAt(ctx, d.conn, release)
 	if err != nil {
@@ -72,7 +72,7 @@ func (d *withdrawalDraft) isUndecided(ctx context.Context) bool {
 	if d.statement.Release.IsZero() {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, reviewTime)
+	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
 	defer cancel()
 	attempts, err := attemptsAt(ctx, d.conn, d.statement.Release)
 	if err != nil {

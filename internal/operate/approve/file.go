@@ -54,11 +54,11 @@ func (f *file) hash(ctx context.Context, name string, inspect inspection, progre
 	if err != nil {
 		return a, nil, fmt.Errorf("reading %s: %w", f.path, err)
 	}
-	return a, state, f.unchanged(f.Stat())
+	return a, state, f.checkUnchanged(f.Stat())
 }
 
-// unchanged compares what is known of the file now with what it was when it was opened.
-func (f *file) unchanged(now fs.FileInfo, err error) error {
+// checkUnchanged compares what is known of the file now with what it was when it was opened.
+func (f *file) checkUnchanged(now fs.FileInfo, err error) error {
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ const chunkSize = 1 << 20
 // reads in order is hashed at the same time, so an image that it searches to its end is read once.
 func hashOnce(ctx context.Context, r io.ReaderAt, size int64, name string, inspect inspection, report func(done int64)) (attest.Artifact, attest.State, error) {
 	fromPass, toHash := io.Pipe()
-	p := &pass{ctx: ctx, file: r, size: size, hash: toHash, report: report, chunk: make([]byte, 0, chunkSize)}
+	p := &hashingReaderAt{ctx: ctx, file: r, size: size, hash: toHash, report: report, chunk: make([]byte, 0, chunkSize)}
 	read := make(chan error, 1)
 	go func() {
 		var err error
@@ -36,8 +36,8 @@ func hashOnce(ctx context.Context, r io.ReaderAt, size int64, name string, inspe
 	return a, state, err
 }
 
-// pass is a file that is hashed as far as it was read in order.
-type pass struct {
+// hashingReaderAt is a file that is hashed as far as it was read in order.
+type hashingReaderAt struct {
 	ctx    context.Context // ReadAt takes none
 	file   io.ReaderAt
 	size   int64
@@ -48,10 +48,10 @@ type pass struct {
 	start int64  // of chunk in the file
 }
 
-func (p *pass) end() int64 { return p.start + int64(len(p.chunk)) }
+func (p *hashingReaderAt) end() int64 { return p.start + int64(len(p.chunk)) }
 
 // advance reads and hashes the next chunk.
-func (p *pass) advance() error {
+func (p *hashingReaderAt) advance() error {
 	if err := context.Cause(p.ctx); err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (p *pass) advance() error {
 }
 
 // ReadAt implements io.ReaderAt, but not for concurrent calls.
-func (p *pass) ReadAt(b []byte, at int64) (done int, err error) {
+func (p *hashingReaderAt) ReadAt(b []byte, at int64) (done int, err error) {
 	for done < len(b) && err == nil {
 		var n int
 		switch rest, next := b[done:], at+int64(done); {

@@ -108,7 +108,7 @@ func (q *request) signFile(ctx context.Context) (*Signed, error) {
 	if err := q.checkName(e.report); err != nil {
 		return nil, err
 	}
-	if err := f.unchanged(os.Stat(q.File)); err != nil {
+	if err := f.checkUnchanged(os.Stat(q.File)); err != nil {
 		return nil, err
 	}
 	if err := out.write(ctx, e.data, openpgp.Armor(e.signature)); err != nil {
@@ -195,7 +195,7 @@ func (q *request) obtain(ctx context.Context, state attest.State) (e verified, e
 	if err != nil {
 		return e, err
 	}
-	if err := q.checkAbout(e.report); err != nil {
+	if err := q.checkEvidenceMatches(e.report); err != nil {
 		return e, err
 	}
 	e.data, err = q.evidenceForUsers(ctx, e)
@@ -238,9 +238,9 @@ func (q *request) refused(cause error) error {
 	return q.approval.refusal(errors.New(reason.TrimRelayPrefix(cause.Error())))
 }
 
-// checkAbout refuses valid evidence that does not answer this approval. It accepts the evidence of an earlier
+// checkEvidenceMatches refuses valid evidence that does not answer this approval. It accepts the evidence of an earlier
 // approval if that evidence is about the same bytes, and its certificate signs for this suite.
-func (q *request) checkAbout(r *evidence.ApprovedReport) error {
+func (q *request) checkEvidenceMatches(r *evidence.ApprovedReport) error {
 	a := q.approval
 	signed := r.Approval
 	if signed.Kind != a.Kind || signed.Size != a.Size || signed.SHA256 != a.SHA256 || signed.SHA512 != a.SHA512 {
