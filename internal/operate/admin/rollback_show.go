@@ -82,7 +82,8 @@ func (r *rollback) changesAnyIndex() bool {
 	return slices.ContainsFunc(r.indexes, func(x *indexRollback) bool { return x.plan.ChangesIndex() })
 }
 
-// warnOfMismatches tells of dependencies that the plan may break. The record has no relations, so the person must judge.
+// warnOfMismatches warns about dependencies that the plan may break. The record does not
+// contain the packages' dependencies, so the user must judge.
 func (x *indexRollback) warnOfMismatches() {
 	for _, p := range x.plan.Mismatches {
 		x.Warn("%s was built with %s, but its machines get %s of that package",
@@ -167,7 +168,9 @@ func (x *indexRollback) describeSlots(slots ...offer.Slot) string {
 	return words.Plain(name) + " (" + x.describeArchitectures(architectures, hasOthers) + ")"
 }
 
-// describeArchitectures names some architectures of slots. hasOthers says that another line names further architectures.
+// describeArchitectures formats architectures for display. The format's AnyArchitecture
+// becomes "all architectures", or "other architectures" if hasOthers is true because
+// another line names specific ones.
 func (x *indexRollback) describeArchitectures(architectures []string, hasOthers bool) string {
 	switch {
 	case !slices.Contains(architectures, x.format.AnyArchitecture):
@@ -205,10 +208,12 @@ func (x *indexRollback) describeVersion(f offer.File) string {
 	return words.Plain(x.facts.SourceVersionOf(f))
 }
 
-// describeVersions names the versions that a source has among some files. It returns "" if there are none.
+// describeVersions returns the versions of source among files, joined with "and". It
+// returns "" if there are none.
 func (x *indexRollback) describeVersions(source string, files []offer.File) string {
 	files = x.ofSource(source, files)
-	// A keyring rpm has a release of its own, which no package of the product has.
+	// Ignore keyring packages if there are others. A keyring rpm has its own release
+	// number, which no package of the product shares.
 	if product := slices.DeleteFunc(slices.Clone(files), func(f offer.File) bool { return isKeyring(f.Name) }); len(product) > 0 {
 		files = product
 	}
@@ -224,7 +229,7 @@ func (x *indexRollback) offeredBadFiles() []offer.File {
 	return slices.DeleteFunc(slices.Clone(x.plan.Releases), func(f offer.File) bool { return !x.mayBeInstalled(f) })
 }
 
-// titles says for each source that changes where it goes, as in "hello from 1.3 to 1.2".
+// titles returns a phrase for each source that changes, such as "hello from 1.3 to 1.2".
 func (x *indexRollback) titles() []string {
 	changes := slices.DeleteFunc(slices.Clone(x.plan.Offers), func(c offer.Change) bool { return !c.Differs() })
 	var titles []string

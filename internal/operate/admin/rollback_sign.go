@@ -21,7 +21,8 @@ type rollbackSigning struct {
 	approvals  []savedApproval
 }
 
-// savedApproval is an approval with the file in which it waits for the other admins.
+// savedApproval is an approval, together with the file in which it is saved for the other
+// admins.
 type savedApproval struct {
 	*Approval
 
@@ -62,8 +63,9 @@ func (r *rollback) prepareSigning(ctx context.Context, s *rollbackStatements) (*
 	return signing, nil
 }
 
-// confirmOnce asks the person to agree to the statements. A later attempt of the same command does not ask again,
-// and so may sign only what the person has seen.
+// confirmOnce prompts the user to confirm s on the first attempt that has something to
+// sign. Later attempts of the same command do not prompt again, and fail if s goes beyond
+// the confirmed statements.
 func (r *rollback) confirmOnce(ctx context.Context, s *rollbackStatements) error {
 	switch {
 	case s.isEmpty():
@@ -78,8 +80,9 @@ func (r *rollback) confirmOnce(ctx context.Context, s *rollbackStatements) error
 	return nil
 }
 
-// sign signs the statements, and fails unless the admins have then signed everything. The other admins get
-// the approvals of all indexes at once.
+// sign submits the withdrawals, and signs the approvals. It returns an error if an approval
+// still lacks signatures. It first processes all approvals, so that the other admins get
+// those of all indexes at once.
 func (s *rollbackSigning) sign(ctx context.Context) error {
 	if s.statements.isEmpty() {
 		return nil
@@ -125,7 +128,9 @@ func (s *rollbackSigning) withdrawAll(ctx context.Context) error {
 	return nil
 }
 
-// approve signs an approval, and returns it with its tally. If signatures are missing, it saves the approval.
+// approve signs a, and returns it with its tally. It submits a if it has enough signatures,
+// and otherwise saves it to a.file. If that file has an equivalent approval from an earlier
+// run, it continues with that approval.
 func (s *rollbackSigning) approve(ctx context.Context, a savedApproval) (savedApproval, error) {
 	if begun := parseApproval(a.file); begun != nil && begun.canStandInFor(a.Approval) {
 		a.Approval = begun // It has collected signatures already.
@@ -138,8 +143,9 @@ func (s *rollbackSigning) approve(ctx context.Context, a savedApproval) (savedAp
 	return a, err
 }
 
-// approvalFile is named after a package, so that a later run finds the signatures in it. One command can write
-// the files for both the debs and the rpms of that package.
+// approvalFile returns the name of the file for the approval about f. The name is derived
+// from f's source, so that a later run finds the collected signatures. The rpm index has a
+// separate name, because one command can write approvals for both debs and rpms.
 func (x *indexRollback) approvalFile(f offer.File) string {
 	if x.format.SignerReadsPackages {
 		return "rollback-" + x.nameOfSource(f) + "-rpm.json"
@@ -154,7 +160,8 @@ func (r *rollback) signingKeys() []string {
 	return r.OwnKeys
 }
 
-// nameOfSource returns a word for the source of a file that is safe in a path, although the coordinator chose it.
+// nameOfSource returns the name of f's source for use in a file name. The name comes from
+// the coordinator, so if it is not a valid package name, f's short digest is used instead.
 func (x *indexRollback) nameOfSource(f offer.File) string {
 	if source := x.facts.ReleaseOf(f).Source; attest.CheckPackageName(source) == nil {
 		return source

@@ -14,15 +14,16 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// rollbackStatements is what the admins have not signed yet for a rollback.
+// rollbackStatements lists the withdrawals and permissions that the admins have yet to sign
+// for a rollback.
 //
-// The withdrawal of a whole release would also stop every file that the release shares with the old
-// version and with the next version, such as a licence. So a rollback withdraws the release alone,
-// and each of its packages.
+// An ordinary withdrawal of a release would also stop every file that the release shares
+// with the previous or the next version, such as a license. So a rollback withdraws the
+// release without its files, and then each of its packages individually.
 type rollbackStatements struct {
 	releases []*bus.ReleaseStatus
-	withdraw map[attest.Digest]string             // the names of the files
-	permit   map[publisher.IndexName][]offer.File // has no empty lists
+	withdraw map[attest.Digest]string             // the files to withdraw, with their names
+	permit   map[publisher.IndexName][]offer.File // the files to permit, by index; no list is empty
 }
 
 func (s *rollbackStatements) withdraws() bool { return len(s.releases) > 0 || len(s.withdraw) > 0 }
@@ -88,8 +89,9 @@ func (r *rollback) badReleases() []offer.Release {
 	return releases
 }
 
-// findBadFiles returns the names of the bad files that the index has listed, and of some further files of
-// their releases. A file that an earlier version had too is not bad.
+// findBadFiles returns the names of the bad files by digest. These are the bad files that
+// the index has listed, and the files that filesOf selects from the attempts at the bad
+// releases. A selected file that an earlier version had too is not bad.
 func (x *indexRollback) findBadFiles(ctx context.Context, filesOf func(*bus.ReleaseStatus) []bus.ArtifactStatus) (map[attest.Digest]string, error) {
 	bad := map[attest.Digest]string{}
 	for _, release := range x.facts.attemptsAt(x.badReleases()...) {

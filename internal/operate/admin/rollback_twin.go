@@ -10,8 +10,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// mergeIntoMain makes one history of main and its twin, the component in which publish lists the same packages.
-// Either can be older than the other, but a rollback cannot give them different files.
+// mergeIntoMain merges the spans of the component twin into the main component. twin is a
+// second component in which publish lists the same packages, or "" if there is none. Either
+// component can be the older one, but a rollback cannot give them different files.
+// Overlapping spans of a file become one span.
 func mergeIntoMain(spans []offer.Span, twin string) []offer.Span {
 	if twin == "" {
 		return spans

@@ -21,7 +21,8 @@ type olderFile struct {
 	fileName string
 	sha256   attest.Digest
 	since    attest.Time // when its release was opened; zero if it was never rebuilt
-	// The file's name suggests these two. They only save downloads, and are empty if the name is unusual.
+	// name and architecture may be guessed from the file name, and are empty if that is
+	// unusual. They only serve to avoid downloads.
 	name, architecture string
 }
 
@@ -33,8 +34,9 @@ func (f olderFile) leavesIn(d attest.IndexDecision) bool {
 	return slices.Contains(d.Barred, attest.KeyOf(f.sha256)) || f.isRemovedIn(d)
 }
 
-// setAsideUnlisted moves to r.unlisted the requests for releases that the record lacks, and in whose place an
-// index offers another version. Such a release was never published here, or left before the record begins.
+// setAsideUnlisted moves requests from r.requests to r.unlisted if they name a release that
+// the record lacks, while an index lists another version of its packages. Such a release
+// was never published here, or left the index before the record begins.
 func (r *rollback) setAsideUnlisted() {
 	var remaining []offer.Request
 	for _, q := range r.requests {
@@ -68,8 +70,9 @@ func (x *indexRollback) findReleasesOfListedPackages(q offer.Request) []offer.Re
 	return releases
 }
 
-// readUnrecorded extends the history backwards, if the bad release is older than the server's record. The
-// decisions in the log say which files have left the index, and the files themselves say what they are.
+// readUnrecorded extends the history backwards if the bad release is older than the
+// server's record. The index decisions in the log show which files have left the index, and
+// the files themselves provide the package names and versions.
 func (x *indexRollback) readUnrecorded(ctx context.Context) error {
 	open := x.findUnresolvedSlots()
 	if len(open) == 0 {
@@ -80,6 +83,8 @@ func (x *indexRollback) readUnrecorded(ctx context.Context) error {
 		return err
 	}
 	history := &indexHistory{conn: x.conn, name: x.facts.index}
+	// Walk back through the decisions, adding the files that left, until each slot has a
+	// predecessor or the decisions run out.
 	for ; len(open) > 0; open = x.findUnresolvedSlots() {
 		at, err := x.findLastDeparture(ctx, history, files, open)
 		if err != nil || at == notFound {
@@ -99,7 +104,8 @@ func (x *indexRollback) readUnrecorded(ctx context.Context) error {
 	return nil
 }
 
-// findUnresolvedSlots returns the slots whose predecessor may be older than the record, and has not been found.
+// findUnresolvedSlots updates the plans, and returns the slots whose predecessor may be
+// older than the record and has not been found yet.
 func (x *indexRollback) findUnresolvedSlots() []offer.Slot {
 	_ = x.updatePlans() // The final choice reports any refusal.
 	return slices.DeleteFunc(x.plan.Unrecorded, func(slot offer.Slot) bool {
@@ -142,7 +148,8 @@ func (x *indexRollback) findOlderFiles(ctx context.Context) ([]olderFile, error)
 	return slices.DeleteFunc(slices.Collect(maps.Values(byDigest)), isWithdrawn), nil
 }
 
-// readFileName returns what the name of a release's file says about its package, which is nothing if the name is unusual.
+// readFileName derives a package's name, version and architecture from its file name. It
+// returns the zero value if the file name is unconventional.
 func (x *indexRollback) readFileName(fileName, releaseVersion string) packaging.FileName {
 	if p, fromTag := tagpackage.Guess(fileName, x.format.PackageKind, releaseVersion); fromTag {
 		return packaging.FileName{Name: p.Name, Version: p.Version, Architecture: p.Architecture}
@@ -153,7 +160,8 @@ func (x *indexRollback) readFileName(fileName, releaseVersion string) packaging.
 	return packaging.FileName{}
 }
 
-// findLastDeparture returns the position of the last decision with which a file may have left one of some slots.
+// findLastDeparture returns the position in history of the newest decision in which one of
+// files may have left one of slots, or notFound.
 func (x *indexRollback) findLastDeparture(ctx context.Context, history *indexHistory, files []olderFile, slots []offer.Slot) (int, error) {
 	fitting := slices.DeleteFunc(slices.Clone(files), func(f olderFile) bool {
 		fits := func(slot offer.Slot) bool {
@@ -170,7 +178,9 @@ func (x *indexRollback) findLastDeparture(ctx context.Context, history *indexHis
 	})
 }
 
-// addOlderSpan adds a file that the decision at a position names as gone.
+// addOlderSpan adds a span for f, which left the index according to the decision at
+// position at. The span's Left is negative, which marks it as predating the record. Its
+// Keep shows whether f was pushed out (1) or removed ([indexrecord.KeepAll]).
 func (x *indexRollback) addOlderSpan(ctx context.Context, history *indexHistory, f olderFile, at int, component string) error {
 	p, err := x.findCopy(ctx, f.fileName, f.sha256)
 	if err != nil {

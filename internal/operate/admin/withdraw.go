@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// Withdrawal says what to withdraw, and who does so.
+// Withdrawal holds the arguments of [Client.Withdraw].
 type Withdrawal struct {
 	Target query.Target
 	Reason string // it is public
@@ -33,13 +33,15 @@ type Withdrawal struct {
 type Withdrawn struct {
 	attest.Withdrawal
 
-	Stopped  []string // for people: each release, approval or exemption; empty if the bytes are unknown
+	Stopped  []string // describes each stopped item; empty if the bytes are unknown
 	Approved string   // the file or tag, if the bytes are approved
 	Unopened bool     // the request had no release, so nothing of it was decided
-	// Undecided says that no attempt at the release has a decision in the log, so nothing of it was signed.
+	// Undecided is true if no attempt at the release has a decision in the log, so that
+	// none of its files was signed.
 	Undecided bool
-	// Rollback has the arguments with which reprosign rollback takes the package out of an index. It is
-	// empty unless the withdrawal is known to be about a package for apt or pacman.
+	// Rollback has the arguments with which reprosign rollback takes the package out of an
+	// index. It is empty unless the withdrawal is known to be about a package that an index
+	// can list.
 	Rollback []string
 }
 
@@ -54,7 +56,9 @@ func (q *Withdrawal) SetTarget(arg string) (err error) {
 	return nil
 }
 
-// checkFile refuses a target that stands for a file, unless the author may withdraw one.
+// checkFile returns a usage error unless q may withdraw a file, which requires an admin and
+// excludes OnlyRelease. does is the phrase in the error that explains why the target is a
+// file.
 func (q *Withdrawal) checkFile(does string) error {
 	if q.Role != attest.RoleAdmin || q.OnlyRelease {
 		return failure.Usagef("%s %s; withdrawing that requires --as admin, and excludes --only-release", q.Target.Given, does)
@@ -62,7 +66,8 @@ func (q *Withdrawal) checkFile(does string) error {
 	return nil
 }
 
-// identify finds out what the target is, and whether only a file is withdrawn.
+// identify resolves q.Target at the coordinator. If the target is an item other than a
+// release, it sets q.OnlyFile, or fails for an index.
 func (q *Withdrawal) identify(ctx context.Context, conn *bus.Conn, note func(string, ...any)) (err error) {
 	if q.Target, err = q.Target.Identify(ctx, conn, query.ToChange, note); err != nil {
 		return err
@@ -84,7 +89,9 @@ func errIndex(t query.Target, index bus.Item) error {
 		"nothing was withdrawn; withdraw the packages that it must not list, and publish a newer index without them")
 }
 
-// Withdraw withdraws the release that a target names or is a file of, or else the file itself.
+// Withdraw withdraws the release that q.Target names, or a release that contains it as a
+// file. If no release contains the file, or if q.OnlyFile is set, it withdraws just the
+// file.
 func (c Client) Withdraw(ctx context.Context, q Withdrawal) (*Withdrawn, error) {
 	if q.OnlyFile && (q.OnlyRelease || q.Role != attest.RoleAdmin) {
 		return nil, failure.Usagef("--only-file requires --as admin, and excludes --only-release")
@@ -92,7 +99,8 @@ func (c Client) Withdraw(ctx context.Context, q Withdrawal) (*Withdrawn, error) 
 	if q.Key == "" {
 		return nil, failure.Usagef("no key; pass the key of the admin or publisher who withdraws with --key FILE")
 	}
-	// Before connecting, which can wait: whoever withdraws is in a hurry.
+	// Load the key first. Connecting can take a while, and a withdrawal is urgent, so
+	// report a wrong key at once.
 	private, err := config.LoadPrivateKey(q.Key)
 	if err != nil {
 		return nil, err
@@ -121,7 +129,8 @@ func (c Client) Withdraw(ctx context.Context, q Withdrawal) (*Withdrawn, error) 
 	return result, nil
 }
 
-// authorKey returns the author's key with its name.
+// authorKey returns private as a signing key with the author's name, which is q.By or else
+// the key's name in the newest policy.
 func (c Client) authorKey(ctx context.Context, conn *bus.Conn, q Withdrawal, private crypto.Signer) (attest.SigningKey, error) {
 	if q.By != "" {
 		return attest.NewSigningKey(q.By, private)
@@ -133,7 +142,8 @@ func (c Client) authorKey(ctx context.Context, conn *bus.Conn, q Withdrawal, pri
 	return nameKey(q.Key, private, newest, q.Role)
 }
 
-// withdrawalDraft is a withdrawal whose release or file is still to be found.
+// withdrawalDraft is a withdrawal in preparation. Its methods determine the release or
+// file, and then sign and submit the statement.
 type withdrawalDraft struct {
 	Client
 
@@ -142,7 +152,7 @@ type withdrawalDraft struct {
 	target    query.Target
 	statement attest.Withdrawal
 
-	// What the target is, as it was before the withdrawal.
+	// These fields describe the target as it was before the withdrawal.
 	items    []bus.Item
 	holders  []bus.Holder
 	exempt   bool
@@ -150,6 +160,9 @@ type withdrawalDraft struct {
 	unopened bool     // see [Withdrawn]
 }
 
+// withdraw determines what the target is, and withdraws it. A digest may identify a release
+// or a file, so it tries the target as a release, then as a file of a release, and finally
+// as a file by itself. With onlyFile it goes straight to the last case.
 func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err error) {
 	t := d.target
 	if d.items, err = query.Items(ctx, d.conn, t.Digest.String()); err != nil {
@@ -192,7 +205,7 @@ func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err erro
 	return d.withdrawFile(ctx, found)
 }
 
-// withdrawHolder withdraws a release that has the target as a file.
+// withdrawHolder withdraws one of the releases that contain the target file.
 func (d *withdrawalDraft) withdrawHolder(ctx context.Context) error {
 	candidates, err := withdrawableHolders(d.holders, d.target, d.statement)
 	if err != nil {
@@ -210,8 +223,9 @@ func (d *withdrawalDraft) withdrawHolder(ctx context.Context) error {
 	return nil
 }
 
-// chooseHolder returns the release that reprosign status shows for the file, or else the newest.
-// The withdrawal of any of them covers the file, so a failed question must not delay it.
+// chooseHolder returns the candidate that reprosign status shows for the file, or else the
+// newest. The withdrawal of any candidate covers the file, so a failed query is ignored
+// instead of delaying the withdrawal.
 func (d *withdrawalDraft) chooseHolder(ctx context.Context, candidates []bus.Holder) bus.Holder {
 	newest := newestOfFirstSource(candidates)
 	if len(candidates) == 1 {
@@ -240,7 +254,8 @@ func newestOfFirstSource(holders []bus.Holder) bus.Holder {
 	return newest
 }
 
-// warnOfSparedHolders names the releases with the file that a publisher's withdrawal does not reach.
+// warnOfSparedHolders warns about other publishers' releases that contain the file, which a
+// publisher's withdrawal does not stop.
 func (d *withdrawalDraft) warnOfSparedHolders() {
 	if d.statement.Role != attest.RolePublisher || d.statement.OnlyRelease {
 		return
@@ -257,7 +272,7 @@ func titleOf(h bus.Holder) string {
 	return words.Plain(fmt.Sprintf("%s %s %s (%s)", h.Source, h.Version, h.Architecture, h.Suite))
 }
 
-// result says what the accepted statement has stopped.
+// result describes what the accepted withdrawal has stopped.
 func (d *withdrawalDraft) result() *Withdrawn {
 	r := &Withdrawn{Withdrawal: d.statement, Unopened: d.unopened}
 	items := d.items
@@ -293,7 +308,8 @@ func (d *withdrawalDraft) result() *Withdrawn {
 	return r
 }
 
-// describeFormerState continues a sentence about an item after "which".
+// describeFormerState returns a phrase for an item's state before the withdrawal, to follow
+// the word "which".
 func describeFormerState(state string) string {
 	switch state {
 	case "conflict":
@@ -317,8 +333,10 @@ func (d *withdrawalDraft) withdrawRelease(ctx context.Context, id attest.Digest)
 	return failure.Advise(err, "the release was not changed")
 }
 
-// withdrawRequest withdraws what the digest of a request names. If the request is queued, the coordinator
-// stops it and gives it a release. The withdrawal of that release then goes into the log.
+// withdrawRequest withdraws the release of the request whose status is s. If the request is
+// still queued, it first withdraws the request, upon which the coordinator stops it and
+// opens a release for it. It then withdraws that release, so that the withdrawal goes into
+// the log.
 func (d *withdrawalDraft) withdrawRequest(ctx context.Context, s *bus.ReleaseStatus) error {
 	if s.Release != s.Request {
 		return d.withdrawRelease(ctx, s.Release)
@@ -341,7 +359,7 @@ func (d *withdrawalDraft) withdrawRequest(ctx context.Context, s *bus.ReleaseSta
 	return d.withdrawRelease(ctx, now.Release)
 }
 
-// withdrawFile withdraws the bytes of the target, and no release.
+// withdrawFile withdraws the target's bytes, without withdrawing any release.
 func (d *withdrawalDraft) withdrawFile(ctx context.Context, found *bus.Withdrawable) error {
 	if t := d.target; !t.Derived.IsZero() {
 		return failure.Advise(failure.Usagef("%s has an attached signature, so withdrawing these bytes would not stop the file that was built", t.Given),
@@ -373,7 +391,9 @@ func (d *withdrawalDraft) submit(ctx context.Context) (bus.WithdrawReply, error)
 	return d.conn.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: sealed})
 }
 
-// checkMayWithdrawFile says why a target that is in no decision cannot be withdrawn as a file.
+// checkMayWithdrawFile returns an error if the target, which is in no decision, must not be
+// withdrawn as a file without --only-file. In particular, an unknown digest may be a
+// mistyped release ID. withdrawals are the withdrawals that already cover the target.
 func (d *withdrawalDraft) checkMayWithdrawFile(withdrawals []*attest.Envelope) error {
 	t := d.target
 	const byID = "a release is found by its files only after it is decided; until then, use the id that submit printed"
@@ -395,8 +415,9 @@ func (d *withdrawalDraft) checkMayWithdrawFile(withdrawals []*attest.Envelope) e
 	return nil
 }
 
-// withdrawableHolders returns the releases with a file that the author may withdraw, oldest first.
-// If there is none, it returns an error.
+// withdrawableHolders returns those of holders that the author of w may withdraw, oldest
+// first. It returns an error if there is none, or if there are several and w.OnlyRelease is
+// set.
 func withdrawableHolders(holders []bus.Holder, t query.Target, w attest.Withdrawal) ([]bus.Holder, error) {
 	own := slices.DeleteFunc(slices.Clone(holders), func(h bus.Holder) bool { return w.Role == attest.RolePublisher && h.Publisher != w.By })
 	switch {

@@ -12,19 +12,20 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// reviewTimeout bounds the search for what a withdrawal affects: whoever withdraws is in a hurry.
+// reviewTimeout limits the search for the files and releases that a withdrawal affects,
+// because a withdrawal is urgent.
 const reviewTimeout = 20 * time.Second
 
-// reviewRelease shows the files and the other releases that the withdrawal of a release stops, and
-// asks before it stops other releases. A failed search is only a warning, because nothing may keep
-// an admin from stopping a release.
+// reviewRelease shows the files and the other releases that the withdrawal of release
+// stops, and prompts for confirmation if there are other releases. A failed search causes
+// only a warning, because nothing may keep an admin from stopping a release.
 func (d *withdrawalDraft) reviewRelease(ctx context.Context, release attest.Digest) error {
 	if d.statement.OnlyRelease {
 		return nil
 	}
 	files, attempts, err := d.findCovered(ctx, release)
 	if errors.Is(err, query.ErrUnknown) {
-		return nil // the coordinator refuses the withdrawal, and the digest may be a file's
+		return nil // not a release; the caller may then try it as a file
 	}
 	if err != nil {
 		d.Warn("this may stop more files and releases than are listed: %v", err)
@@ -55,7 +56,8 @@ func (d *withdrawalDraft) findCovered(ctx context.Context, release attest.Digest
 	return files, attempts, err
 }
 
-// reviewFile shows the releases that the withdrawal of a file stops, and asks if there are several.
+// reviewFile shows the releases that the withdrawal of file stops, and prompts for
+// confirmation if there are several.
 func (d *withdrawalDraft) reviewFile(ctx context.Context, file affectedFile) error {
 	files := affectedFiles{file}
 	sharers := files.sharers()
@@ -67,7 +69,7 @@ func (d *withdrawalDraft) reviewFile(ctx context.Context, file affectedFile) err
 	return d.confirm(ctx, "Stop all these releases?")
 }
 
-// isUndecided returns [Withdrawn].Undecided. It returns false if the coordinator does not tell.
+// isUndecided computes [Withdrawn].Undecided. It returns false if a query fails.
 func (d *withdrawalDraft) isUndecided(ctx context.Context) bool {
 	if d.statement.Release.IsZero() {
 		return false

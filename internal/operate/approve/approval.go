@@ -1,9 +1,11 @@
-// Package approve has files and Git tags signed that nobody rebuilds, because enough people approve
-// them. It prints nothing. Errors have a status and advice, see [failure].
+// Package approve obtains signatures for files and Git tags that nobody rebuilds, on the
+// approval of enough people. It prints nothing. Errors carry an exit status and advice; see
+// [failure].
 //
-// The first person calls [Approver.Begin], which writes an approval. Each further one calls
-// [Approver.Join] with their own copy. Neither needs a network. Then anybody with access to the bus
-// calls [Sign], which can be repeated wherever it was interrupted.
+// The first approver calls [Approver.Begin], which writes an approval. Each further
+// approver calls [Approver.Join] with their own copy of the file or tag. Neither needs a
+// network. Then anybody with access to the bus calls [Sign], which can be called again
+// after an interruption.
 package approve
 
 import (
@@ -47,7 +49,8 @@ func Read(path string) (*Approval, error) {
 	return a, nil
 }
 
-// Find is [Read] for an argument that may be something else. It returns nil then.
+// Find is like [Read] for an argument that need not be an approval. It returns nil if path
+// cannot be read as one.
 func Find(path string) *Approval {
 	if !mayBeJSON(path) {
 		return nil
@@ -56,7 +59,8 @@ func Find(path string) *Approval {
 	return a
 }
 
-// mayBeJSON keeps an image from being read into memory, and a pipe from being used up.
+// mayBeJSON reports whether path is a regular file that begins with a brace. This check
+// avoids reading a large image into memory, or consuming a pipe.
 func mayBeJSON(path string) bool {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return false
@@ -67,7 +71,7 @@ func mayBeJSON(path string) bool {
 	}
 	defer f.Close()
 	start := make([]byte, 64)
-	_, _ = f.Read(start) // after an error it has no brace
+	_, _ = f.Read(start) // on an error, start has no brace
 	return bytes.HasPrefix(bytes.TrimSpace(savedtext.Decode(start)), []byte("{"))
 }
 
@@ -95,7 +99,8 @@ func parseEnvelope(data []byte) (*attest.Envelope, error) {
 	return b.Approval()
 }
 
-// checkCopy refuses a command line that has no file for the approval of one, or a file for a tag.
+// checkCopy returns a usage error if file is empty although a approves a file, or is set
+// although a approves a tag.
 func (a *Approval) checkCopy(file string) error {
 	switch {
 	case a.Kind == attest.ApprovedFile && file == "":
@@ -106,7 +111,8 @@ func (a *Approval) checkCopy(file string) error {
 	return nil
 }
 
-// CopyBeside returns the path of the file with the approved name that lies beside the approval at a path.
+// CopyBeside returns the path of the file with the approved name in the directory of path,
+// the approval's file. It returns a usage error if there is no such file.
 func (a *Approval) CopyBeside(path string) (string, error) {
 	file := filepath.Join(filepath.Dir(path), filepath.Base(a.Name))
 	if !osfile.Exists(file) {
@@ -115,7 +121,8 @@ func (a *Approval) CopyBeside(path string) (string, error) {
 	return file, nil
 }
 
-// refusal adds the status and the next step to an error of [policy.Policy.Approve].
+// refusal adds an exit status and advice to err, a reason for refusing a, such as an error
+// of [policy.Policy.Approve].
 func (a *Approval) refusal(err error) error {
 	var advice string
 	switch {

@@ -18,26 +18,29 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// Approver acts for the person who approves.
+// Approver creates and countersigns approvals with one person's keys.
 type Approver struct {
 	Keys []string // files with keys, which may be in ssh-agent
 	Dir  string   // where the repository of a tag is looked for
 
-	// Policy says who may approve. Only [Approver.Begin] requires it. Unless it is known to be the
-	// Newest, a rule that it lacks is only a warning: the signer decides.
+	// Policy determines who may approve. Only [Approver.Begin] requires it. Newest is true
+	// if Policy is known to be the newest policy. Otherwise a missing approval rule causes
+	// only a warning, and the signer decides.
 	Policy *policy.Version
 	Newest bool
 
-	// Out is the file for the result. Only [Approver.Begin] requires it. Force replaces one that exists.
+	// Out is the file for the result. Only [Approver.Begin] requires it. Force allows
+	// replacing an existing file.
 	Out   string
 	Force bool
 
 	Progress publisher.Progress
-	// Confirm shows what is approved, before any key is used. Its error stops the approval.
+	// Confirm is called with a description of the approval before anything is signed. If it
+	// returns an error, the approval is abandoned.
 	Confirm func(ctx context.Context, lines []string) error
 }
 
-// Request says what the first approver approves: a file, or else a tag.
+// Request specifies what the first approver approves: File or, if that is empty, Tag.
 type Request struct {
 	File string
 	Tag  Tag
@@ -46,7 +49,7 @@ type Request struct {
 	ValidFor      time.Duration
 }
 
-// Copy is what a later approver compares with the approval.
+// Copy is a later approver's own information, against which the approval is checked.
 type Copy struct {
 	File          string // required unless it is about a tag
 	Suite, Commit string // if not empty, the approval must be about these
@@ -92,7 +95,8 @@ func (p Approver) beginFile(ctx context.Context, a *Approval, path string) (*Res
 	if Find(path) != nil {
 		return nil, failure.Advise(failure.Usagef("%s is an approval, and has its reason already", path), "to add your signature, leave out --reason")
 	}
-	// The digests stand in for the real ones, so that all else is checked before a long file is read.
+	// Use placeholder digests for now, so that everything else is checked before a large
+	// file is read.
 	a.Kind = attest.ApprovedFile
 	a.Name = filepath.Base(path)
 	a.SHA256 = attest.Digest{1}
@@ -114,8 +118,8 @@ func (p Approver) beginFile(ctx context.Context, a *Approval, path string) (*Res
 	})
 }
 
-// Join adds the person's signature to the approval in a file, if their own copy is what it approves.
-// It replaces that file, unless Approver.Out is set.
+// Join adds the approver's signature to the approval in the file at path, after checking
+// that own matches it. It replaces that file, unless p.Out is set.
 func (p Approver) Join(ctx context.Context, path string, own Copy) (*Result, error) {
 	a, err := Read(path)
 	if errors.Is(err, errNoApproval) {
@@ -151,7 +155,8 @@ func (p Approver) Join(ctx context.Context, path string, own Copy) (*Result, err
 	})
 }
 
-// checkTerms refuses an approval that has ended, or is not what the person expects.
+// checkTerms returns an error if a has expired, has another suite than own, or is for a
+// file although own has a commit.
 func (a *Approval) checkTerms(own Copy) error {
 	switch {
 	case own.Commit != "" && a.Kind != attest.ApprovedTag:
@@ -164,7 +169,8 @@ func (a *Approval) checkTerms(own Copy) error {
 	return nil
 }
 
-// reviewTag describes the tag, if it fits the repository. revision may be empty.
+// reviewTag checks the approved tag against repository, and returns its description. If
+// revision is not empty, it must resolve to the tagged commit.
 func (a *Approval) reviewTag(ctx context.Context, repository *gitsource.Local, revision string) ([]string, error) {
 	commit, subject, err := a.checkTag(ctx, repository)
 	if err != nil {
@@ -181,8 +187,9 @@ func (a *Approval) reviewTag(ctx context.Context, repository *gitsource.Local, r
 	return a.describeTag(commit, subject), nil
 }
 
-// approve signs and writes an approval. from is the file that it was read from, or empty. review
-// examines the person's copy, and comes after all checks that take no time.
+// approve checks a, gets the user's confirmation, and signs and writes a. from is the file
+// that a was read from, or empty. review examines the user's copy and returns its
+// description. It may be slow, so it runs after the quick checks.
 func (p Approver) approve(ctx context.Context, a *Approval, from string, review func() ([]string, error)) (*Result, error) {
 	if err := a.Check(); err != nil {
 		return nil, failure.New(failure.Usage, err)

@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
-// describeFile says what a person approves whose copy of the file is at a path.
+// describeFile returns the confirmation text for the approval of a file. path is the
+// approver's copy.
 func (a *Approval) describeFile(path string) []string {
 	return []string{
 		fmt.Sprintf("You approve that the %s is signed, although nobody has rebuilt it.", a.Subject()),
@@ -16,17 +17,20 @@ func (a *Approval) describeFile(path string) []string {
 	}
 }
 
-// describeTag says what a person approves in whose repository the commit has this subject.
+// describeTag returns the confirmation text for the approval of a tag. subject is the
+// subject line of commit in the approver's repository.
 func (a *Approval) describeTag(commit, subject string) []string {
 	lines := []string{fmt.Sprintf("You approve that the %s is signed. This is its whole text:", a.Subject())}
 	for line := range strings.Lines(a.Text) {
-		// The bar keeps a message from posing as one of these sentences.
+		// The bar keeps a line of the tag's message from passing for this program's own
+		// text.
 		lines = append(lines, strings.TrimSpace("| "+strings.ReplaceAll(line, "\t", "    ")))
 	}
 	return append(lines, fmt.Sprintf("In your repository the commit %.12s has the subject %q.", commit, subject))
 }
 
-// describeTerms says the rest. tally is nil if it is not known who may approve.
+// describeTerms returns the confirmation text about the suite, the reason, the validity and
+// the approvers so far. tally is nil if it is not known who may approve.
 func (a *Approval) describeTerms(tally *policyedit.Tally) []string {
 	lines := []string{
 		fmt.Sprintf("It is signed for the suite %s of %s.", a.Suite, a.Log),

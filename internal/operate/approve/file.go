@@ -15,7 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
-// file is somebody's copy of a file.
+// file is an open local copy of the file to approve or sign. opened is its status at the
+// time it was opened.
 type file struct {
 	*os.File
 
@@ -35,16 +36,18 @@ func openFile(path string) (*file, error) {
 	return &file{f, path, info}, nil
 }
 
-// inspection reads a file, as the functions of package lookalike do.
+// inspection is a check of a file's content, such as the functions of package lookalike.
 type inspection func(ctx context.Context, r io.ReaderAt, size int64) error
 
-// hash returns the digests of the file and its SHA-512 state. inspect, if not nil, shares the reading.
+// hash returns the digests of the file and its SHA-512 state. If inspect is not nil, it
+// runs during the same pass over the file. hash fails if the file has changed since it was
+// opened.
 func (f *file) hash(ctx context.Context, name string, inspect inspection, progress publisher.Progress) (attest.Artifact, attest.State, error) {
 	defer progress.Idle()
 	size := f.opened.Size()
 	a, state, err := hashOnce(ctx, f, size, name, inspect, func(done int64) { progress.Transfer("reading "+f.path, done, size) })
 	if refusal, refused := errors.AsType[*lookalike.Error](err); refused {
-		// Its remedy is for those who build a file.
+		// Replace the error's own advice, which is meant for rebuilt files.
 		advice := "approve a tag with --tag, and have an index signed with reprosign index sign; put any other such file into a tar archive"
 		if errors.Is(err, lookalike.ErrRepomd) {
 			advice = "have reprosign publish write the index, and have it signed (docs/guides/rpm.md#publish)"
@@ -57,7 +60,8 @@ func (f *file) hash(ctx context.Context, name string, inspect inspection, progre
 	return a, state, f.checkUnchanged(f.Stat())
 }
 
-// checkUnchanged compares what is known of the file now with what it was when it was opened.
+// checkUnchanged takes the results of a Stat call. It returns an error if the call failed,
+// or if the file was replaced or modified since it was opened.
 func (f *file) checkUnchanged(now fs.FileInfo, err error) error {
 	if err != nil {
 		return err
@@ -68,13 +72,13 @@ func (f *file) checkUnchanged(now fs.FileInfo, err error) error {
 	return nil
 }
 
-// compare refuses a copy that is not the approved file, and returns the state of one that is.
+// compare checks that f is the file that a approves, and returns its SHA-512 state.
 func (f *file) compare(ctx context.Context, a *Approval, inspect inspection, progress publisher.Progress) (attest.State, error) {
 	differs := func(what string, own, approved any) error {
 		return failure.Advise(failure.Newf(failure.Refused, "%s differs from the approved %s: its %s is %v, the approval has %v", f.path, a.Subject(), what, own, approved),
 			"nothing was signed; check that you have the right file, and ask the first approver why the copies differ")
 	}
-	if size := f.opened.Size(); size != a.Size { // before the minutes that hashing may take
+	if size := f.opened.Size(); size != a.Size { // check this first, since hashing may take minutes
 		return nil, differs("size in bytes", size, a.Size)
 	}
 	own, state, err := f.hash(ctx, a.Name, inspect, progress)

@@ -11,8 +11,10 @@ import (
 // chunkSize is how much of a file is in memory, in bytes.
 const chunkSize = 1 << 20
 
-// hashOnce hashes the size bytes of r, and lets inspect read them, if it is not nil. Whatever inspect
-// reads in order is hashed at the same time, so an image that it searches to its end is read once.
+// hashOnce hashes the size bytes of r and, if inspect is not nil, lets inspect read them.
+// The bytes that inspect reads sequentially are hashed at the same time, so even an image
+// that it scans to the end is read only once. report is called with the number of bytes
+// hashed so far.
 func hashOnce(ctx context.Context, r io.ReaderAt, size int64, name string, inspect inspection, report func(done int64)) (attest.Artifact, attest.State, error) {
 	fromPass, toHash := io.Pipe()
 	p := &hashingReaderAt{ctx: ctx, file: r, size: size, hash: toHash, report: report, chunk: make([]byte, 0, chunkSize)}
@@ -36,9 +38,10 @@ func hashOnce(ctx context.Context, r io.ReaderAt, size int64, name string, inspe
 	return a, state, err
 }
 
-// hashingReaderAt is a file that is hashed as far as it was read in order.
+// hashingReaderAt is an [io.ReaderAt] that writes the file to hash, chunk by chunk, as far
+// as it is read sequentially. Reads at other offsets go directly to the file.
 type hashingReaderAt struct {
-	ctx    context.Context // ReadAt takes none
+	ctx    context.Context // stored because ReadAt takes no context
 	file   io.ReaderAt
 	size   int64
 	hash   io.Writer
@@ -68,7 +71,7 @@ func (p *hashingReaderAt) advance() error {
 	return err
 }
 
-// ReadAt implements io.ReaderAt, but not for concurrent calls.
+// ReadAt implements [io.ReaderAt], but is not safe for concurrent use.
 func (p *hashingReaderAt) ReadAt(b []byte, at int64) (done int, err error) {
 	for done < len(b) && err == nil {
 		var n int

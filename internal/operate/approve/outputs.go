@@ -22,7 +22,8 @@ type outputs struct {
 	force     bool
 }
 
-// check refuses to replace a file that was not made by approval.
+// check returns an error if an output file exists and does not come from an approval,
+// unless o.force is set.
 func (o outputs) check() error {
 	if o.force {
 		return nil
@@ -52,7 +53,8 @@ func checkReplaceable(path, what string, byApproval func([]byte) bool) error {
 		"a file that was reproduced needs no approval; otherwise move %s away, or pass --force", path)
 }
 
-// isByApproval reports whether an armored signature says that it was made by approval. It verifies nothing.
+// isByApproval reports whether an armored signature has the notation of a signature by
+// approval. It verifies nothing.
 func isByApproval(armored []byte) bool {
 	packet, err := openpgp.Dearmor(armored)
 	if err != nil {
@@ -62,14 +64,15 @@ func isByApproval(armored []byte) bool {
 	return err == nil && slices.ContainsFunc(s.Notations, func(n openpgp.Notation) bool { return n.Name == evidence.NotationApproval })
 }
 
-// write replaces the files, the signature last, so that it is never there without its evidence.
+// write replaces the output files. It writes the signature last, so that the signature
+// never exists without its evidence.
 func (o outputs) write(ctx context.Context, evidence, signature []byte) error {
 	unlock, err := userfile.Lock(ctx, o.evidence)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	if err := o.check(); err != nil { // again, after the wait
+	if err := o.check(); err != nil { // check again, now under the lock
 		return err
 	}
 	files := []durable.File{{Path: o.evidence, Data: evidence, Mode: userfile.Mode}}

@@ -21,7 +21,7 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// Signing says where the approved file or tag is.
+// Signing holds the options of [Sign].
 type Signing struct {
 	File string // required unless the approval is about a tag
 	Dir  string // where the repository of a tag is looked for, and its evidence is written
@@ -39,8 +39,9 @@ type Signed struct {
 	Written []string // files
 }
 
-// Sign has a file or a tag signed, verifies the evidence, and writes it. It writes the signature of a
-// file beside it, and creates a tag. The client needs its trust and the newest policy, but no key.
+// Sign submits the approval a, waits for the signature, and verifies and writes the
+// evidence. For a file, it writes the signature beside the file. For a tag, it creates the
+// signed tag. c needs its trust file and the newest policy, but no key.
 func Sign(ctx context.Context, c *publisher.Client, a *Approval, s Signing) (*Signed, error) {
 	if err := a.checkCopy(s.File); err != nil {
 		return nil, err
@@ -64,8 +65,9 @@ type request struct {
 	id       attest.Digest
 }
 
-// precheck refuses a new approval as the signer would, before a long file is read. One that the
-// coordinator knows may be signed, and then gives its signature under any later policy.
+// precheck applies the signer's checks to a new approval, so that a refusal comes before a
+// large file is read. It skips an approval that the coordinator already knows, because that
+// may already be signed, and its signature then stays available under any later policy.
 func (q *request) precheck(ctx context.Context) error {
 	_, err := q.Conn.ApprovedStatus(ctx, q.id, 0)
 	switch kind := bus.KindOf(err); {
@@ -75,7 +77,7 @@ func (q *request) precheck(ctx context.Context) error {
 		return publisher.AdviseRetry(err)
 	}
 	_, err = q.Policy.Approve(q.approval.Envelope, attest.At(time.Now()))
-	if err == nil || errors.Is(err, policy.ErrApprovalEarly) || errors.Is(err, policy.ErrNotInForce) { // the signer's clock counts
+	if err == nil || errors.Is(err, policy.ErrApprovalEarly) || errors.Is(err, policy.ErrNotInForce) { // only the signer's clock counts
 		return nil
 	}
 	return q.approval.refusal(err)
@@ -147,7 +149,8 @@ func (q *request) signTag(ctx context.Context) (*Signed, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The tag comes first: if it cannot be created, evidence of the tag that is there must stay.
+	// Create the tag first. If that fails, the evidence of an existing tag must not be
+	// overwritten.
 	if err := q.approval.createTag(ctx, repository, e.report.Tag()); err != nil {
 		return nil, err
 	}
@@ -157,7 +160,7 @@ func (q *request) signTag(ctx context.Context) (*Signed, error) {
 	return &Signed{e.report, []string{out.evidence}}, nil
 }
 
-// verified is evidence that was verified here.
+// verified is evidence that this program has verified.
 type verified struct {
 	data      []byte
 	signature []byte
@@ -202,7 +205,8 @@ func (q *request) obtain(ctx context.Context, state attest.State) (e verified, e
 	return e, err
 }
 
-// evidenceForUsers adds the proof that the newest trust file may require of an earlier signature.
+// evidenceForUsers returns the evidence to write. If the signature was made under an
+// earlier policy, it adds the proof that the newest trust file may require.
 func (q *request) evidenceForUsers(ctx context.Context, e verified) ([]byte, error) {
 	if e.report.Policy.Digest == q.Policy.Digest {
 		return e.data, nil
@@ -233,13 +237,14 @@ func (q *request) await(ctx context.Context) error {
 	return q.refused(errors.New(status.Reason))
 }
 
-// refused returns a refusal of the coordinator or the signer.
+// refused returns the error for cause, a refusal by the coordinator or the signer.
 func (q *request) refused(cause error) error {
 	return q.approval.refusal(errors.New(reason.TrimRelayPrefix(cause.Error())))
 }
 
-// checkEvidenceMatches refuses valid evidence that does not answer this approval. It accepts the evidence of an earlier
-// approval if that evidence is about the same bytes, and its certificate signs for this suite.
+// checkEvidenceMatches returns an error if the verified evidence r is not about the
+// approved content. It accepts the evidence of an earlier approval of the same bytes. If
+// that approval is for another suite, its certificate must also sign for this suite.
 func (q *request) checkEvidenceMatches(r *evidence.ApprovedReport) error {
 	a := q.approval
 	signed := r.Approval

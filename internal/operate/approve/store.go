@@ -15,7 +15,9 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
-// checkOut refuses to write the approval over another file. approved may be empty.
+// checkOut returns an error if the approval must not be written to p.Out, for example
+// because that would overwrite a file without p.Force. approved is the path of the approved
+// file, which is never overwritten. It may be empty.
 func (p Approver) checkOut(approved string) error {
 	existing, err := os.Stat(p.Out)
 	if errors.Is(err, os.ErrNotExist) {
@@ -36,7 +38,8 @@ func (p Approver) checkOut(approved string) error {
 	return nil
 }
 
-// checkReplaced is checkOut for a later approver, whose result may replace the approval at a path.
+// checkReplaced is like checkOut for a later approver, whose result may replace the
+// approval at path.
 func (p Approver) checkReplaced(path, approved string) error {
 	if p.Out != "" && p.Out != path {
 		return p.checkOut(approved)
@@ -50,8 +53,8 @@ func (p Approver) checkReplaced(path, approved string) error {
 	return nil
 }
 
-// store signs the approval and writes it, whole or not at all. from is the file that it was read
-// from, or empty.
+// store signs a with keys, and writes it atomically under a file lock. from is the file
+// that a was read from, or empty.
 func (p Approver) store(ctx context.Context, a *Approval, from string, keys []attest.SigningKey) error {
 	path := p.Out
 	inPlace := p.Out == "" || p.Out == from
@@ -63,7 +66,7 @@ func (p Approver) store(ctx context.Context, a *Approval, from string, keys []at
 		return err
 	}
 	defer unlock()
-	if inPlace { // somebody else may have signed while this person's copy was read
+	if inPlace { // somebody else may have signed in the meantime
 		switch now, err := Read(path); {
 		case err != nil:
 			return err
