@@ -85,11 +85,11 @@ func (s *sender) bodyOf(n coordinator.Notice) (about attest.Digest, body any) {
 }
 
 // link returns the address of a page of the dashboard, "" if that is not known.
-func (s *sender) link(below string, id attest.Digest) string {
+func (s *sender) link(section string, id attest.Digest) string {
 	if s.public == nil {
 		return ""
 	}
-	return s.public.JoinPath(below, id.String()).String()
+	return s.public.JoinPath(section, id.String()).String()
 }
 
 // subjectOf names in the log what a notice is about.

@@ -24,11 +24,11 @@ import (
 
 // Bounds of a request.
 const (
-	requestTime = 15 * time.Second
-	connectTime = 5 * time.Second
-	idleTime    = time.Minute
-	maxHeader   = 16 << 10
-	maxAnswer   = 4 << 10 // read, so that the connection can be used again
+	requestTimeout  = 15 * time.Second
+	connectTimeout  = 5 * time.Second
+	idleTimeout     = time.Minute
+	maxHeader       = 16 << 10
+	maxResponseBody = 4 << 10 // read, so that the connection can be used again
 )
 
 // sender posts notices to one URL, signed as Standard Webhooks says.
@@ -56,8 +56,8 @@ func newSender(r Receiver, public *url.URL) (*sender, error) {
 	return &sender{
 		// No redirects: only the receiver that was configured can accept a notice.
 		http: httpclient.New(httpclient.Options{
-			Proxy: true, DialTimeout: connectTime, HandshakeTimeout: connectTime, Timeout: requestTime, IdleTimeout: idleTime,
-			MaxConns: inFlight, MaxHeader: maxHeader,
+			Proxy: true, DialTimeout: connectTimeout, HandshakeTimeout: connectTimeout, Timeout: requestTimeout, IdleTimeout: idleTimeout,
+			MaxConns: maxInFlight, MaxHeader: maxHeader,
 		}),
 		url: r.URL, host: u.Host, endpoint: hex.EncodeToString(id[:idBytes]), public: public,
 		key: r.Key, verifier: "whpk_" + base64.StdEncoding.EncodeToString(verifier),
@@ -100,14 +100,14 @@ func (s *sender) send(ctx context.Context, n coordinator.Notice) error {
 	request.Header.Set("Webhook-Id", id)
 	request.Header.Set("Webhook-Timestamp", at)
 	request.Header.Set("Webhook-Signature", signatures)
-	answer, err := s.http.Do(request)
+	response, err := s.http.Do(request)
 	if err != nil {
 		return httpclient.WithoutURL(err)
 	}
-	defer answer.Body.Close()
-	_, _ = io.CopyN(io.Discard, answer.Body, maxAnswer) // the status has said all
-	if answer.StatusCode < 200 || answer.StatusCode > 299 {
-		return fmt.Errorf("status %d", answer.StatusCode)
+	defer response.Body.Close()
+	_, _ = io.CopyN(io.Discard, response.Body, maxResponseBody) // the status has said all
+	if response.StatusCode < 200 || response.StatusCode > 299 {
+		return fmt.Errorf("status %d", response.StatusCode)
 	}
 	return nil
 }

@@ -18,21 +18,21 @@ import (
 )
 
 const (
-	// inFlight bounds the requests to one receiver at a time.
-	inFlight = 16
+	// maxInFlight bounds the requests to one receiver at a time.
+	maxInFlight = 16
 
 	// lease is longer than they may take.
-	lease = 2 * requestTime
+	lease = 2 * requestTimeout
 
-	// patience is how long a notice waits at most whose notification got lost.
-	patience = time.Minute
+	// pollInterval is how long a notice waits at most whose notification got lost.
+	pollInterval = time.Minute
 
 	// A receiver that takes nothing is left alone for longer each time, and so is a
 	// notice that it does not take.
-	firstPause  = time.Second
-	longPause   = time.Minute
-	longAside   = 10 * time.Minute
-	faultyPause = 5 * time.Second // of the database
+	firstPause       = time.Second
+	maxReceiverPause = time.Minute
+	maxNoticePause   = 10 * time.Minute
+	storeErrorPause  = 5 * time.Second // of the database
 )
 
 // Store is what webhooks need of the database.
@@ -136,7 +136,7 @@ type receiver struct {
 	metrics *metrics
 	log     *slog.Logger
 	wake    chan struct{}
-	kept    time.Time // when the store last heard that there is such a receiver
+	renewed time.Time // when the store last heard that there is such a receiver
 }
 
 func (r *receiver) run(ctx context.Context) {
@@ -153,7 +153,7 @@ func (r *receiver) run(ctx context.Context) {
 		wait, err := r.round(ctx)
 		if err != nil && ctx.Err() == nil {
 			r.log.WarnContext(ctx, "webhook delivery interrupted", slog.Any("reason", err))
-			wait = faultyPause
+			wait = storeErrorPause
 		}
 		timer.Reset(wait)
 	}
@@ -162,7 +162,7 @@ func (r *receiver) run(ctx context.Context) {
 // round delivers some of the notices that are due, and returns how long there is
 // nothing to do.
 func (r *receiver) round(ctx context.Context) (time.Duration, error) {
-	if time.Since(r.kept) >= patience {
+	if time.Since(r.renewed) >= pollInterval {
 		lost, err := r.store.KeepWebhook(ctx, r.endpoint, r.suites)
 		if err != nil {
 			return 0, err
@@ -171,17 +171,17 @@ func (r *receiver) round(ctx context.Context) (time.Duration, error) {
 			r.metrics.lost.Add(float64(lost))
 			r.log.ErrorContext(ctx, "webhook notifications dropped, not delivered in time", slog.Int("notices", lost))
 		}
-		r.kept = time.Now()
+		r.renewed = time.Now()
 	}
-	notices, failures, wait, err := r.store.ClaimNotices(ctx, r.endpoint, inFlight, lease)
+	notices, failures, wait, err := r.store.ClaimNotices(ctx, r.endpoint, maxInFlight, lease)
 	if err != nil {
 		return 0, err
 	}
 	if len(notices) == 0 {
 		if wait <= 0 {
-			wait = patience
+			wait = pollInterval
 		}
-		return min(wait, patience), nil
+		return min(wait, pollInterval), nil
 	}
 	errs := make([]error, len(notices))
 	var all sync.WaitGroup
@@ -190,25 +190,25 @@ func (r *receiver) round(ctx context.Context) (time.Duration, error) {
 	}
 	all.Wait()
 	// Also when ctx has ended: what was taken is not to be sent again.
-	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTime)
+	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
-	return 0, r.store.Delivered(ending, r.endpoint, r.sum(ctx, notices, errs, failures))
+	return 0, r.store.Delivered(ending, r.endpoint, r.summarize(ctx, notices, errs, failures))
 }
 
-// sum says what came of a round. What was cut off because ctx ended counts as not tried.
-func (r *receiver) sum(ctx context.Context, notices []coordinator.Notice, errs []error, failures int) coordinator.Delivery {
+// summarize says what came of a round. What was cut off because ctx ended counts as not tried.
+func (r *receiver) summarize(ctx context.Context, notices []coordinator.Notice, errs []error, failures int) coordinator.Delivery {
 	d := coordinator.Delivery{Aside: map[int64]time.Duration{}}
 	for i, n := range notices {
 		switch {
 		case errs[i] == nil:
 			d.Taken = append(d.Taken, n.Sequence)
 		case !errors.Is(errs[i], context.Canceled) || ctx.Err() == nil:
-			d.Aside[n.Sequence] = backOff(n.Attempts, longAside)
+			d.Aside[n.Sequence] = backOff(n.Attempts, maxNoticePause)
 			r.log.WarnContext(ctx, "webhook delivery failed, retrying", subjectOf(n), slog.Any("state", n.State), slog.Any("reason", errs[i]))
 		}
 	}
 	if len(d.Taken) == 0 && len(d.Aside) > 0 {
-		d.Failures, d.Pause = failures+1, backOff(failures, longPause)
+		d.Failures, d.Pause = failures+1, backOff(failures, maxReceiverPause)
 	}
 	r.metrics.delivered.WithLabelValues(r.host).Add(float64(len(d.Taken)))
 	r.metrics.failures.WithLabelValues(r.host).Add(float64(len(d.Aside)))

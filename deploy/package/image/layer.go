@@ -12,11 +12,11 @@ import (
 	"time"
 )
 
-// authorities is where Go's programs look for certificate authorities first.
-const authorities = "etc/ssl/certs/ca-certificates.crt"
+// caBundlePath is where Go's programs look for certificate authorities first.
+const caBundlePath = "etc/ssl/certs/ca-certificates.crt"
 
-// layer returns the files of the image as a tar archive, both compressed and uncompressed.
-func layer(programs, roots string, created time.Time) (packed, unpacked []byte, err error) {
+// buildLayer returns the files of the image as a tar archive, both compressed and uncompressed.
+func buildLayer(programs, roots string, created time.Time) (packed, unpacked []byte, err error) {
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
 	add := func(name string, mode int64, data []byte) error {
@@ -42,7 +42,7 @@ func layer(programs, roots string, created time.Time) (packed, unpacked []byte, 
 	if err := add("tmp/", 0o1777, nil); err != nil {
 		return nil, nil, err
 	}
-	if err := add(authorities, 0o644, bundle); err != nil {
+	if err := add(caBundlePath, 0o644, bundle); err != nil {
 		return nil, nil, err
 	}
 	files, err := os.ReadDir(programs) // sorted by name

@@ -96,15 +96,15 @@ func write(out, programs, roots, version string, on platform, created time.Time)
 	if err := os.MkdirAll(blobs, directoryMode); err != nil {
 		return err
 	}
-	packed, unpacked, err := layer(programs, roots, created)
+	packed, unpacked, err := buildLayer(programs, roots, created)
 	if err != nil {
 		return err
 	}
-	layers, err := blob(blobs, layerType, packed)
+	layers, err := writeBlob(blobs, layerType, packed)
 	if err != nil {
 		return err
 	}
-	config, err := document(blobs, configType, image{
+	config, err := writeJSONBlob(blobs, configType, image{
 		platform: on, Created: created, RootFS: rootFS{Type: "layers", DiffIDs: []string{digest(unpacked)}},
 		Config: settings{
 			User: nobody, Env: []string{"PATH=/usr/bin"}, Cmd: []string{"reprosign", "--help"},
@@ -118,7 +118,7 @@ func write(out, programs, roots, version string, on platform, created time.Time)
 	if err != nil {
 		return err
 	}
-	top, err := document(blobs, manifestType, manifest{SchemaVersion: 2, MediaType: manifestType, Config: &config, Layers: []descriptor{layers}})
+	top, err := writeJSONBlob(blobs, manifestType, manifest{SchemaVersion: 2, MediaType: manifestType, Config: &config, Layers: []descriptor{layers}})
 	if err != nil {
 		return err
 	}
@@ -133,17 +133,17 @@ func write(out, programs, roots, version string, on platform, created time.Time)
 	return os.WriteFile(filepath.Join(out, "oci-layout"), []byte(`{"imageLayoutVersion":"1.0.0"}`), fileMode)
 }
 
-// document writes a value as a blob of JSON.
-func document(blobs, mediaType string, value any) (descriptor, error) {
+// writeJSONBlob writes a value as a blob of JSON.
+func writeJSONBlob(blobs, mediaType string, value any) (descriptor, error) {
 	data, err := json.Marshal(value, json.Deterministic(true))
 	if err != nil {
 		return descriptor{}, err
 	}
-	return blob(blobs, mediaType, data)
+	return writeBlob(blobs, mediaType, data)
 }
 
-// blob writes data under its digest.
-func blob(blobs, mediaType string, data []byte) (descriptor, error) {
+// writeBlob writes data under its digest.
+func writeBlob(blobs, mediaType string, data []byte) (descriptor, error) {
 	d := descriptor{MediaType: mediaType, Digest: digest(data), Size: len(data)}
 	return d, os.WriteFile(filepath.Join(blobs, d.Digest[len("sha256:"):]), data, fileMode)
 }

@@ -18,13 +18,13 @@ var (
 // ReadLine returns the next line with its line feed. After the last line, the error is [io.EOF], or
 // [ErrTorn] if bytes without a line feed follow. For a line of more than about most bytes, the error
 // is [ErrTooLong]. The line is valid until the next read.
-func ReadLine(r *bufio.Reader, most int) ([]byte, error) {
+func ReadLine(r *bufio.Reader, limit int) ([]byte, error) {
 	line, err := r.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {
 		line = bytes.Clone(line) // the next read overwrites the reader's buffer
 		for errors.Is(err, bufio.ErrBufferFull) {
-			if len(line) > most {
-				return nil, fmt.Errorf("%w: more than %d bytes", ErrTooLong, most)
+			if len(line) > limit {
+				return nil, fmt.Errorf("%w: more than %d bytes", ErrTooLong, limit)
 			}
 			var more []byte
 			more, err = r.ReadSlice('\n')

@@ -27,7 +27,7 @@ func Example[T any](t *testing.T, path string, defaults T) T {
 	testkit.Check(t, err)
 	var given map[string]any
 	testkit.Check(t, toml.Unmarshal(data, &given))
-	for _, key := range absent(reflect.TypeFor[T](), given) {
+	for _, key := range missingSettings(reflect.TypeFor[T](), given) {
 		if !strings.Contains(string(data), "\n# [["+key+"]]\n") { // an optional table has no empty form
 			t.Errorf("%s: setting %s is missing", path, key)
 		}
@@ -42,13 +42,13 @@ func Example[T any](t *testing.T, path string, defaults T) T {
 	return settings
 }
 
-// absent lists the settings of a struct that a table does not give, sorted.
-func absent(settings reflect.Type, given map[string]any) []string {
+// missingSettings lists the settings of a struct that a table does not give, sorted.
+func missingSettings(settings reflect.Type, given map[string]any) []string {
 	var missing []string
 	for field := range settings.Fields() {
 		name := field.Tag.Get("toml")
 		if field.Anonymous && name == "" {
-			missing = append(missing, absent(field.Type, given)...)
+			missing = append(missing, missingSettings(field.Type, given)...)
 			continue
 		}
 		value, ok := given[name]
@@ -65,7 +65,7 @@ func absent(settings reflect.Type, given map[string]any) []string {
 		if !isTable || kind.Kind() != reflect.Struct {
 			continue
 		}
-		for _, key := range absent(kind, table) {
+		for _, key := range missingSettings(kind, table) {
 			missing = append(missing, name+"."+key)
 		}
 	}
