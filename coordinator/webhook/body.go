@@ -8,14 +8,14 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// The forms of a notice.
+// Values of the member "schema", one for each kind of notice.
 const (
 	releaseSchema  = "reprosign.notice.v1"
 	approvedSchema = "reprosign.approved-notice.v1"
 	dissentSchema  = "reprosign.dissent-notice.v1"
 )
 
-// releaseBody is what a receiver gets about a release.
+// releaseBody is the JSON body of a notice about a release.
 type releaseBody struct {
 	Schema       string            `json:"schema"`
 	Release      attest.Digest     `json:"release"`
@@ -31,8 +31,9 @@ type releaseBody struct {
 	Link         string            `json:"link,omitzero"`
 }
 
-// approvedBody is what a receiver gets about an approved file or tag. It has no member "state",
-// so that a receiver that ignores the schema does not take it for a signed release.
+// approvedBody is the JSON body of a notice about an approved file or tag. It has no member
+// "state", so that a receiver that ignores the schema does not mistake it for a signed
+// release.
 type approvedBody struct {
 	Schema   string              `json:"schema"`
 	Approval attest.Digest       `json:"approval"`
@@ -48,8 +49,9 @@ type approvedBody struct {
 	Link     string              `json:"link,omitzero"`
 }
 
-// dissentBody is what a receiver gets about dissent. It has no member "state", so that a
-// receiver that ignores the schema does not take it for a change of the release.
+// dissentBody is the JSON body of a notice about dissent. It has no member "state", so that
+// a receiver that ignores the schema does not mistake it for a change of the release's
+// state.
 type dissentBody struct {
 	Schema       string        `json:"schema"`
 	Release      attest.Digest `json:"release"`
@@ -84,7 +86,8 @@ func (s *sender) bodyOf(n coordinator.Notice) (about attest.Digest, body any) {
 	}
 }
 
-// link returns the address of a page of the dashboard, "" if that is not known.
+// link returns the URL of the dashboard's page section/id, or "" if no dashboard is
+// configured.
 func (s *sender) link(section string, id attest.Digest) string {
 	if s.public == nil {
 		return ""
@@ -92,7 +95,7 @@ func (s *sender) link(section string, id attest.Digest) string {
 	return s.public.JoinPath(section, id.String()).String()
 }
 
-// subjectOf names in the log what a notice is about.
+// subjectOf returns a log attribute for the release or approval that n is about.
 func subjectOf(n coordinator.Notice) slog.Attr {
 	if n.Approved != nil {
 		return slog.Any("approval", n.Approved.Approval)

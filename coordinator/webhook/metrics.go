@@ -6,7 +6,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/metric"
 )
 
-// metrics are what an operator who has webhooks alarms on, by the receiver's host.
+// metrics holds the Prometheus metrics of webhooks. delivered and failures are labeled with
+// the receiver's host.
 type metrics struct {
 	*metric.Set
 

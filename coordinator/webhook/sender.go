@@ -22,24 +22,24 @@ import (
 	"github.com/reprosign/reprosign/internal/base/httpclient"
 )
 
-// Bounds of a request.
+// Limits of a request.
 const (
 	requestTimeout  = 15 * time.Second
 	connectTimeout  = 5 * time.Second
 	idleTimeout     = time.Minute
 	maxHeader       = 16 << 10
-	maxResponseBody = 4 << 10 // read, so that the connection can be used again
+	maxResponseBody = 4 << 10 // bytes that are read and discarded, so that the connection can be reused
 )
 
-// sender posts notices to one URL, signed as Standard Webhooks says.
+// sender posts notices to one URL, signed according to the Standard Webhooks specification.
 type sender struct {
 	http     *http.Client
 	url      string
-	host     string // all that is said of the URL, which may hold a secret
-	endpoint string // its id in signatures and in the database
+	host     string // the only part of the URL that is logged; the rest may contain a secret
+	endpoint string // hash of the URL; identifies the receiver in signatures and in the database
 	key      attest.SigningKey
-	verifier string   // its public half, as the libraries of receivers take it
-	public   *url.URL // of the pages; nil for none
+	verifier string   // the public key, in the format of the Standard Webhooks libraries
+	public   *url.URL // the dashboard's base URL; nil if there is none
 }
 
 func newSender(r Receiver, public *url.URL) (*sender, error) {
@@ -64,8 +64,9 @@ func newSender(r Receiver, public *url.URL) (*sender, error) {
 	}, nil
 }
 
-// checkURL takes http on this machine alone: notices are public, but not for
-// everybody to hold back.
+// checkURL parses and validates a receiver's URL. It allows plain http only for a loopback
+// address. Notices are public, but without TLS anybody on the network path could suppress
+// them.
 func checkURL(s string) (*url.URL, error) {
 	u, err := url.Parse(s)
 	if err != nil || u.Host == "" || u.User != nil || u.Fragment != "" {
@@ -77,14 +78,14 @@ func checkURL(s string) (*url.URL, error) {
 	return u, nil
 }
 
-// send delivers one notice. Any status of the 200s says that it was taken.
+// send posts one notice. It returns nil if the receiver responds with a 2xx status.
 func (s *sender) send(ctx context.Context, n coordinator.Notice) error {
 	about, b := s.bodyOf(n)
 	data, err := json.Marshal(b, json.Deterministic(true))
 	if err != nil {
 		return err
 	}
-	// The same at each attempt, so that receivers know what they have.
+	// The id is the same in every attempt, so that receivers can detect duplicates.
 	id := fmt.Sprintf("%v-%d", about, n.Sequence)
 	at := strconv.FormatInt(time.Now().Unix(), 10)
 	signatures, err := s.sign(id, at, data)
@@ -105,16 +106,16 @@ func (s *sender) send(ctx context.Context, n coordinator.Notice) error {
 		return httpclient.WithoutURL(err)
 	}
 	defer response.Body.Close()
-	_, _ = io.CopyN(io.Discard, response.Body, maxResponseBody) // the status has said all
+	_, _ = io.CopyN(io.Discard, response.Body, maxResponseBody) // only the status matters
 	if response.StatusCode < 200 || response.StatusCode > 299 {
 		return fmt.Errorf("status %d", response.StatusCode)
 	}
 	return nil
 }
 
-// sign signs in both asymmetric forms of Standard Webhooks: v1a of its
-// specification 1.0.0, and v2a, which is bound to the endpoint and which its newer
-// libraries verify.
+// sign returns the value of the header Webhook-Signature. It contains both asymmetric
+// schemes of Standard Webhooks: v1a from specification 1.0.0, and v2a, which is bound to
+// the endpoint and which newer libraries verify.
 func (s *sender) sign(id, at string, data []byte) (string, error) {
 	content := append([]byte(id+"."+at+"."), data...)
 	first, err := s.key.Sign(content)

@@ -18,56 +18,61 @@ import (
 )
 
 const (
-	// maxInFlight bounds the requests to one receiver at a time.
+	// maxInFlight limits the concurrent requests to one receiver.
 	maxInFlight = 16
 
-	// lease is longer than they may take.
+	// lease is how long a coordinator has exclusive use of a receiver. It is longer than a
+	// round of requests can take.
 	lease = 2 * requestTimeout
 
-	// pollInterval is how long a notice waits at most whose notification got lost.
+	// pollInterval is how often the store is checked for notices without a notification, in
+	// case one was lost. It is also how often a receiver's registration is renewed.
 	pollInterval = time.Minute
 
-	// A receiver that takes nothing is left alone for longer each time, and so is a
-	// notice that it does not take.
+	// Exponential backoff starts at firstPause. It applies to a receiver that accepts no
+	// notice in a round, and separately to each notice that fails.
 	firstPause       = time.Second
 	maxReceiverPause = time.Minute
 	maxNoticePause   = 10 * time.Minute
-	storeErrorPause  = 5 * time.Second // of the database
+	storeErrorPause  = 5 * time.Second // pause after a database error
 )
 
-// Store is what webhooks need of the database.
+// Store is the part of the database that webhooks use.
 type Store interface {
 	coordinator.WebhookStore
-	// Listen tells when states change, and once after each (re)connection.
+	// Listen returns a channel that receives a topic when states change, and after each
+	// connection or reconnection.
 	Listen(ctx context.Context) (<-chan coordinator.Topic, error)
 }
 
-// Receiver is somebody who wants to hear of releases, and of approved files and tags.
+// Receiver is an HTTP endpoint that is notified about releases, and about approved files
+// and tags.
 type Receiver struct {
-	URL string // https, or http on this machine
-	// Key is an Ed25519 key that signs what is sent.
+	URL string // https, or http for a loopback address
+	// Key is the Ed25519 key that signs the requests.
 	Key attest.SigningKey
-	// Suites are those that the receiver hears of; empty means all.
+	// Suites restricts the notices to these suites. Empty means all suites.
 	Suites []string
 }
 
-// Config is what a [Sender] is made of.
+// Config holds the dependencies and settings of a [Sender].
 type Config struct {
 	Store     Store
 	Receivers []Receiver
-	// Public is the URL below which releases have their pages; empty means none.
+	// Public is the dashboard's base URL, for links in notices. If it is empty, notices
+	// have no links.
 	Public string
 	Log    *slog.Logger // nil discards
 }
 
-// Sender tells receivers. Any number may run over one store.
+// Sender delivers notices to receivers. Any number of senders may share one store.
 type Sender struct {
 	store     Store
 	receivers []*receiver
 	metrics   *metrics
 }
 
-// New returns a sender. It sends nothing yet.
+// New validates c and returns a Sender. Nothing is sent before [Sender.Run] is called.
 func New(c Config) (*Sender, error) {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	s := &Sender{store: c.Store, metrics: newMetrics()}
@@ -100,8 +105,7 @@ func New(c Config) (*Sender, error) {
 // Collectors returns the metrics of webhooks.
 func (s *Sender) Collectors() []prometheus.Collector { return s.metrics.Collectors() }
 
-// Run tells receivers of state changes until ctx ends. Whatever fails is logged
-// and tried again.
+// Run delivers notices until ctx ends. It logs failed deliveries and retries them.
 func (s *Sender) Run(ctx context.Context) error {
 	topics, err := s.store.Listen(ctx)
 	if err != nil {
@@ -120,14 +124,14 @@ func (s *Sender) Run(ctx context.Context) error {
 		for _, r := range s.receivers {
 			select {
 			case r.wake <- struct{}{}:
-			default: // it will look already
+			default: // a wake-up is already pending
 			}
 		}
 	}
 	return ctx.Err()
 }
 
-// receiver is served apart from all others.
+// receiver is the delivery loop for one [Receiver]. Each runs in its own goroutine.
 type receiver struct {
 	*sender
 
@@ -136,7 +140,7 @@ type receiver struct {
 	metrics *metrics
 	log     *slog.Logger
 	wake    chan struct{}
-	renewed time.Time // when the store last heard that there is such a receiver
+	renewed time.Time // when the registration was last renewed in the store
 }
 
 func (r *receiver) run(ctx context.Context) {
@@ -159,8 +163,8 @@ func (r *receiver) run(ctx context.Context) {
 	}
 }
 
-// round delivers some of the notices that are due, and returns how long there is
-// nothing to do.
+// round delivers one batch of due notices, and returns how long to wait before the next
+// round.
 func (r *receiver) round(ctx context.Context) (time.Duration, error) {
 	if time.Since(r.renewed) >= pollInterval {
 		lost, err := r.store.KeepWebhook(ctx, r.endpoint, r.suites)
@@ -189,13 +193,16 @@ func (r *receiver) round(ctx context.Context) (time.Duration, error) {
 		all.Go(func() { errs[i] = r.send(ctx, n) })
 	}
 	all.Wait()
-	// Also when ctx has ended: what was taken is not to be sent again.
+	// Store the outcome even if ctx has ended, so that accepted notices are not sent again.
 	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
 	return 0, r.store.Delivered(ending, r.endpoint, r.summarize(ctx, notices, errs, failures))
 }
 
-// summarize says what came of a round. What was cut off because ctx ended counts as not tried.
+// summarize converts errs, the result of sending each of notices, into the outcome of a
+// round, and records it in the log and the metrics. failures is the number of consecutive
+// failed rounds before this one. A request that was canceled because ctx ended does not
+// count as an attempt.
 func (r *receiver) summarize(ctx context.Context, notices []coordinator.Notice, errs []error, failures int) coordinator.Delivery {
 	d := coordinator.Delivery{Aside: map[int64]time.Duration{}}
 	for i, n := range notices {
@@ -215,7 +222,7 @@ func (r *receiver) summarize(ctx context.Context, notices []coordinator.Notice, 
 	return d
 }
 
-// backOff returns the pause after one more than so many failures.
+// backOff returns the pause after a failure, given the number of earlier failures.
 func backOff(failures int, longest time.Duration) time.Duration {
 	return retry.Jitter(retry.Backoff(firstPause, longest, failures))
 }

@@ -12,10 +12,12 @@ import (
 	"time"
 )
 
-// caBundlePath is where Go's programs look for certificate authorities first.
+// caBundlePath is the first path at which Go programs look for CA certificates.
 const caBundlePath = "etc/ssl/certs/ca-certificates.crt"
 
-// buildLayer returns the files of the image as a tar archive, both compressed and uncompressed.
+// buildLayer returns the image's only layer as a tar archive, both compressed and
+// uncompressed. It contains the files in the directory programs, and the CA certificates
+// from the file roots.
 func buildLayer(programs, roots string, created time.Time) (packed, unpacked []byte, err error) {
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
@@ -72,7 +74,7 @@ func buildLayer(programs, roots string, created time.Time) (packed, unpacked []b
 	return compressed.Bytes(), archive.Bytes(), nil
 }
 
-// pemBundle returns the certificates of a file in the form that programs read.
+// pemBundle reads a file of concatenated DER certificates, and returns them in PEM format.
 func pemBundle(file string) ([]byte, error) {
 	data, err := os.ReadFile(file)
 	if err != nil {

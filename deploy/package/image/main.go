@@ -90,7 +90,8 @@ func main() {
 	}
 }
 
-// write writes the layout: a layer, the image that uses it, and the index that names the image.
+// write writes the OCI layout to the directory out: a layer, the image that uses it, and
+// the index that lists the image.
 func write(out, programs, roots, version string, on platform, created time.Time) error {
 	blobs := filepath.Join(out, "blobs", "sha256")
 	if err := os.MkdirAll(blobs, directoryMode); err != nil {
@@ -133,7 +134,7 @@ func write(out, programs, roots, version string, on platform, created time.Time)
 	return os.WriteFile(filepath.Join(out, "oci-layout"), []byte(`{"imageLayoutVersion":"1.0.0"}`), fileMode)
 }
 
-// writeJSONBlob writes a value as a blob of JSON.
+// writeJSONBlob encodes value as JSON, and writes it with [writeBlob].
 func writeJSONBlob(blobs, mediaType string, value any) (descriptor, error) {
 	data, err := json.Marshal(value, json.Deterministic(true))
 	if err != nil {
@@ -142,7 +143,8 @@ func writeJSONBlob(blobs, mediaType string, value any) (descriptor, error) {
 	return writeBlob(blobs, mediaType, data)
 }
 
-// writeBlob writes data under its digest.
+// writeBlob writes data to the directory blobs, in a file that is named after its digest,
+// and returns its descriptor.
 func writeBlob(blobs, mediaType string, data []byte) (descriptor, error) {
 	d := descriptor{MediaType: mediaType, Digest: digest(data), Size: len(data)}
 	return d, os.WriteFile(filepath.Join(blobs, d.Digest[len("sha256:"):]), data, fileMode)

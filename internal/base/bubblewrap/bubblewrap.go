@@ -1,8 +1,8 @@
-// Package bubblewrap composes the command that finds out whether programs in a bubblewrap sandbox can
-// use capabilities, and the parts that this command shares with real builds.
+// Package bubblewrap builds the command that probes whether programs in a bubblewrap
+// sandbox can use capabilities, and the arguments that this probe shares with real builds.
 //
-// The sandbox runs the command to learn what it can build, and the tests run it to learn what they
-// must skip. So the package imports no other package of this module.
+// The sandbox runs the probe to learn what it can build, and the tests run it to learn what
+// they must skip. So the package imports no other package of this module.
 package bubblewrap
 
 import (
@@ -17,7 +17,8 @@ const BuildUID = 1000
 // SystemLinks are the directories beside /usr that hold programs and libraries.
 var SystemLinks = []string{"/bin", "/lib", "/lib32", "/lib64", "/libx32", "/sbin"}
 
-// SystemArgs returns the arguments that show the host's programs and libraries in a sandbox.
+// SystemArgs returns the bwrap arguments that make the host's programs and libraries
+// available read-only in a sandbox.
 func SystemArgs() []string {
 	args := []string{"--ro-bind", "/usr", "/usr"}
 	for _, dir := range SystemLinks {
@@ -43,11 +44,12 @@ func AsRoot(command ...string) []string {
 	return append(unshare, command...)
 }
 
-// PrivilegedStep returns a command, to be run [AsRoot], that changes the user inside a sandbox. Every build of
-// root, and every build in a build environment, begins with this step.
+// PrivilegedStep returns the probe command, which changes the user inside a sandbox. Run it
+// with [AsRoot]. Every build that root starts, and every build in a build environment,
+// begins with this step.
 //
-// It is not enough to create namespaces, or to read a program's capabilities: AppArmor leaves the
-// capabilities in place, and denies them only when the program uses them.
+// It is not enough to create namespaces, or to read a program's capabilities: AppArmor
+// leaves the capabilities in place, and denies them only when the program uses them.
 func PrivilegedStep(bwrap, setpriv string) []string {
 	id := strconv.Itoa(BuildUID)
 	return slices.Concat(

@@ -12,8 +12,8 @@ import (
 // large enough for the CA bundle of a distribution.
 const maxAuthority = 256 << 10
 
-// ReadAuthority returns the certificates in a PEM file. It leaves out all else, such as a private
-// key, so the result can be given to others.
+// ReadAuthority returns the certificates in a PEM file. It omits all other blocks, such as
+// a private key, so the result is safe to share.
 func ReadAuthority(path string) ([]byte, error) {
 	data, err := userfile.ReadSaved(path, maxAuthority)
 	if err != nil {

@@ -13,13 +13,14 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// BlockFile is a file beside the settings that keeps the services of a machine from starting. The
-// services may have moved to another machine, or be restored only in part. A coordinator also looks for
-// the file beside its private database.
+// BlockFile is the name of a marker file in the configuration directory that prevents a
+// machine's services from starting. It is used when the services have moved to another
+// machine, or are only partly restored. A coordinator also looks for the file beside its
+// private database.
 const BlockFile = "blocked.txt"
 
-// Block makes [CheckBlocked] fail for a directory. The reason is for a person,
-// and says what to do.
+// Block writes a [BlockFile] into dir, so that [CheckBlocked] fails. reason is shown to the
+// operator, and should explain what to do.
 func Block(dir, reason string) error {
 	// Root writes it, and the users of the services read it.
 	if err := durable.Install(filepath.Join(dir, BlockFile), []byte(reason+"\n"), 0o644); err != nil {
@@ -28,7 +29,7 @@ func Block(dir, reason string) error {
 	return nil
 }
 
-// Unblock undoes [Block], if it was called.
+// Unblock removes the [BlockFile] from dir, if there is one.
 func Unblock(dir string) error {
 	if err := os.Remove(filepath.Join(dir, BlockFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("unblocking the services: %w", err)
@@ -36,7 +37,8 @@ func Unblock(dir string) error {
 	return durable.SyncDirectory(dir)
 }
 
-// CheckBlocked returns an error with the reason that [Block] got. No service may start then.
+// CheckBlocked returns an error with the reason that was passed to [Block], if dir is
+// blocked. A service must not start if CheckBlocked fails.
 func CheckBlocked(dir string) error {
 	reason, err := osfile.ReadSmall(filepath.Join(dir, BlockFile))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -36,8 +36,8 @@ func GenerateKey(alg attest.Algorithm) (crypto.Signer, error) {
 	}
 }
 
-// PublicKey returns the public key of a private key, with a name. The caller gives the
-// algorithm, because a witness's key is an Ed25519 key like the keys of other parties.
+// PublicKey returns the public key of private under the given name. alg is needed because a
+// witness's cosigning key cannot be distinguished from an ordinary Ed25519 key.
 func PublicKey(alg attest.Algorithm, name string, private crypto.Signer) (attest.VerifierKey, error) {
 	if alg == attest.Cosignature {
 		key, err := attest.NewCosigningKey(name, private)
@@ -64,7 +64,7 @@ func LoadPartyKey(path, name string) (attest.SigningKey, error) {
 	return loadKey(path, name, LoadPrivateKey, attest.NewSigningKey)
 }
 
-// loadKey reads a private key with load, and gives it its name with addName.
+// loadKey reads the private key at path with load, and calls addName to attach name to it.
 func loadKey(path, name string, load func(string) (crypto.Signer, error), addName func(string, crypto.Signer) (attest.SigningKey, error)) (attest.SigningKey, error) {
 	private, err := load(path)
 	if err != nil {
@@ -86,12 +86,12 @@ func loadFileKey(path string) (crypto.Signer, error) {
 	return key, err
 }
 
-// ErrNotForAgent follows the name of a file that selects a key in ssh-agent, for a role whose key
-// must be in a file.
+// ErrNotForAgent reports a file that selects a key in ssh-agent, for a role whose key must
+// be in a file. Its text is meant to follow the file's name.
 var ErrNotForAgent = errors.New("is an OpenSSH public key, but only admins, publishers and rebuilders can keep their keys in ssh-agent")
 
-// LoadPrivateKey is [OpenKey] for a key that is about to sign: if it is in ssh-agent, the agent
-// must have it now.
+// LoadPrivateKey is like [OpenKey], but for a key in ssh-agent it also checks that the
+// agent currently has the key. Use it for a key that is about to sign.
 func LoadPrivateKey(path string) (crypto.Signer, error) {
 	key, err := OpenKey(path)
 	if held, inAgent := key.(*sshagent.Key); inAgent {
@@ -102,9 +102,10 @@ func LoadPrivateKey(path string) (crypto.Signer, error) {
 	return key, err
 }
 
-// ReadKeyFile returns the content of a secret file, as [ReadSecretFile] does. If the file is an
-// OpenSSH public key, it returns that key in the agent of SSH_AUTH_SOCK instead, without asking
-// the agent. Such a file may have any mode.
+// ReadKeyFile returns the content of a secret file as secret, like [ReadSecretFile]. If the
+// file is an OpenSSH public key, it instead returns held, a handle for that key in the
+// agent at SSH_AUTH_SOCK, without contacting the agent. A public key file may have any
+// mode.
 func ReadKeyFile(path string) (secret []byte, held *sshagent.Key, err error) {
 	data, err := readCleaned(path, sshagent.IsPublicKey)
 	if errors.Is(err, os.ErrNotExist) {
@@ -123,7 +124,7 @@ func ReadKeyFile(path string) (secret []byte, held *sshagent.Key, err error) {
 	return nil, held, nil
 }
 
-// MissingKeyError says that the file of a private key or a seed does not exist.
+// MissingKeyError reports that the file of a private key or a seed does not exist.
 type MissingKeyError struct {
 	Path string
 
@@ -136,7 +137,7 @@ func (e *MissingKeyError) Error() string { return e.cause.Error() }
 // Unwrap implements errors.Unwrap.
 func (e *MissingKeyError) Unwrap() error { return e.cause }
 
-// Advice gives the next step for a key of any role.
+// Advice tells the user what to do next. It applies to keys of any role.
 func (*MissingKeyError) Advice() string {
 	return "if the key is in another file, name that file; if it is lost, take it from a backup, or have the admins replace it (docs/operate/lost-key.md)"
 }
@@ -154,8 +155,9 @@ func AgentKey(path string) *sshagent.Key {
 	return held
 }
 
-// OpenKey returns a private key that has no name yet. The file is one for [LoadKey], or an OpenSSH
-// public key, for which the result is a [*sshagent.Key]; see [ReadKeyFile].
+// OpenKey returns the private key at path, without a name. The file has the format that
+// [LoadKey] describes, or is an OpenSSH public key, for which the result is a
+// [*sshagent.Key]; see [ReadKeyFile].
 func OpenKey(path string) (crypto.Signer, error) {
 	data, held, err := ReadKeyFile(path)
 	if err != nil {

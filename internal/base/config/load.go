@@ -17,8 +17,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
-// FileVariable names the configuration file of the command reprosign. It is no setting, and
-// programs with settings of their own ignore it.
+// FileVariable is the environment variable that names the configuration file of the command
+// reprosign. It is not a setting, and [Load] ignores it.
 const FileVariable = prefix + "CONFIG"
 
 const (
@@ -31,18 +31,19 @@ const (
 var (
 	// ErrFile marks every error of [Load] that is about the configuration file.
 	ErrFile = errors.New("the configuration file cannot be used")
-	// ErrNoSuchSetting says that the configuration file has a setting that the program does not know.
+	// ErrNoSuchSetting reports an unknown setting in the configuration file.
 	ErrNoSuchSetting = errors.New("no such setting")
 )
 
-// Source says where to read settings.
+// Source specifies where [Load] reads settings.
 type Source struct {
 	File    string         // TOML; empty means none
 	Environ []string       // as from os.Environ
 	Flags   *pflag.FlagSet // defined with Flags, and parsed; nil means none
 }
 
-// Load returns the settings of a program: the defaults, changed by the source.
+// Load returns a program's settings. It starts with defaults, and applies the file, the
+// environment and the flags of s, in that order.
 func Load[T any](s Source, defaults T) (T, error) {
 	cfg := defaults
 	if s.File != "" {
@@ -67,8 +68,9 @@ func Load[T any](s Source, defaults T) (T, error) {
 	return cfg, nil
 }
 
-// expandHome replaces the ~ at the beginning of a path, as a shell does. No shell does this for a path
-// in a file, or in a flag such as --key=~/key.pem.
+// expandHome replaces a leading "~/" with the home directory in the strings of v,
+// recursively. The shell does not expand a path in a file, or in a flag such as
+// --key=~/key.pem.
 func expandHome(v reflect.Value, environ []string) error {
 	switch v.Kind() {
 	case reflect.String:
@@ -172,10 +174,11 @@ func Flags[T any](flags *pflag.FlagSet, defaults T) error {
 	return nil
 }
 
-// tableAnnotation holds the table that the setting of a flag is in.
+// tableAnnotation is the flag annotation that holds the TOML table of the flag's setting.
 const tableAnnotation = "table"
 
-// TableOf returns the outermost table of the file that has the setting of a flag, or "" if there is none.
+// TableOf returns the top-level TOML table that contains the setting of f, or "" if the
+// setting is not in a table.
 func TableOf(f *pflag.Flag) string { return strings.Join(f.Annotations[tableAnnotation], "") }
 
 func loadFlags(flags *pflag.FlagSet, settings []setting) error {

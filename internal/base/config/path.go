@@ -9,10 +9,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// InputPath returns what a path in a configuration file names, for a file that a program only reads,
-// such as a key or a trust file. A relative path is looked up beside the configuration file first,
-// and then in the current directory. If the file is in neither place, the result is beside the
-// configuration file.
+// InputPath resolves path, which appears in the configuration file named file, for an input
+// that the program only reads, such as a key or a trust file. A relative path is looked up
+// beside the configuration file first, and then in the current directory. If it exists in
+// neither place, the result is beside the configuration file.
 func InputPath(file, path string) string {
 	if !isRelative(path) {
 		return path
@@ -24,9 +24,10 @@ func InputPath(file, path string) string {
 	return beside
 }
 
-// DataPath is [InputPath] for a file or directory that reprosign creates, such as a signer's state.
-// The order is reversed, and new data is created in the current directory. A service must never
-// leave the state that it has there, and its configuration is often in a read-only directory.
+// DataPath is like [InputPath] for a file or directory that reprosign creates, such as a
+// signer's state. It looks in the current directory first, and new data is created there. A
+// service must never abandon state that it already has in the current directory, and its
+// configuration is often in a read-only directory.
 func DataPath(file, path string) string {
 	if isOnlyBeside(file, path) {
 		return besideFile(file, path)
@@ -34,12 +35,14 @@ func DataPath(file, path string) string {
 	return path
 }
 
+// isOnlyBeside reports whether the relative path exists beside file, but not in the current
+// directory.
 func isOnlyBeside(file, path string) bool {
 	return isRelative(path) && !osfile.NameExists(path) && osfile.NameExists(besideFile(file, path))
 }
 
-// isRelative reports whether the meaning of a setting depends on a directory. That is not so for
-// standard input, a systemd credential, or a path in the home directory.
+// isRelative reports whether path must be resolved against a directory. Standard input, a
+// systemd credential and a path that begins with "~/" are not relative.
 func isRelative(path string) bool {
 	if path == "" || path == "-" || filepath.IsAbs(path) {
 		return false
@@ -47,8 +50,8 @@ func isRelative(path string) bool {
 	return !strings.HasPrefix(path, credentialScheme) && !strings.HasPrefix(path, "~/")
 }
 
-// besideFile returns an absolute path, because some settings are passed to programs that run in
-// another directory.
+// besideFile resolves path against the directory of file. It makes the result absolute,
+// because some settings are passed to programs that run in another directory.
 func besideFile(file, path string) string {
 	beside := filepath.Join(filepath.Dir(file), path)
 	absolute, err := filepath.Abs(beside)
@@ -58,13 +61,14 @@ func besideFile(file, path string) string {
 	return absolute
 }
 
-// ResolvePaths applies [InputPath] to the settings with the tag path:"input", and [DataPath] to the
-// settings with the tag path:"data". Settings points to the struct that was decoded from the file.
-// [Load] does this by itself.
+// ResolvePaths applies [InputPath] to the settings with the tag path:"input", and
+// [DataPath] to those with the tag path:"data". settings points to the struct that was
+// decoded from file. [Load] calls ResolvePaths itself.
 //
-// A file whose inputs are in the current directory keeps that meaning. But if one input exists only
-// beside the file, the file is meant for its own directory. In CI, the current directory is a checkout
-// that many people can change, and it must then not be able to replace the trust file.
+// An input that exists in the current directory normally stays there. But if any input
+// exists only beside the configuration file, all inputs are looked up there first. In CI,
+// the current directory is a checkout that many people can change, and it must not be able
+// to override the trust file.
 func ResolvePaths(file string, settings any) {
 	all := reflect.ValueOf(settings).Elem()
 	for _, data := range findTagged(all, "", "data") {
@@ -79,7 +83,8 @@ func ResolvePaths(file string, settings any) {
 	}
 }
 
-// findTagged returns the settings in v whose tag path has the wanted value. tag is the tag of v itself.
+// findTagged returns the settings in v whose struct tag "path" equals wanted. tag is the
+// "path" tag of v itself.
 func findTagged(v reflect.Value, tag, wanted string) []reflect.Value {
 	var found []reflect.Value
 	switch {

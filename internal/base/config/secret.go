@@ -26,19 +26,25 @@ const (
 	notForOthers os.FileMode = 0o007 // bits that a systemd credential must not have
 )
 
-// ErrExposed says that the mode of a secret file lets other users read it.
+// ErrExposed reports that the mode of a secret file lets other users access it.
 var ErrExposed = errors.New("others can read it")
 
-// ReadSecretFile returns the content of a file with a key, a seed or the like; see [secrettext.Clean].
-// Path is a file that only its owner can access, a pipe, "-" for standard input, or "credential:ID" for a credential that
-// systemd passed to this unit (LoadCredential= or LoadCredentialEncrypted=). The content
-// must have 1 to MaxSecret bytes. Errors never contain it.
+// ReadSecretFile returns the content of a file with a key, a seed or a similar secret,
+// normalized by [secrettext.Clean]. path is one of these:
+//
+//   - a file that only its owner can access, or a pipe
+//   - "-" for standard input
+//   - "credential:ID" for a credential that systemd passed to this unit (LoadCredential= or
+//     LoadCredentialEncrypted=)
+//
+// The content must have 1 to MaxSecret bytes. Errors never contain it.
 func ReadSecretFile(path string) ([]byte, error) {
 	return readCleaned(path, neverPublic)
 }
 
-// ReadPassphraseFile is [ReadSecretFile] for a passphrase or a PIN, in which every byte may count. It
-// returns the file as it was saved, for [secrettext.Passphrases] or [secrettext.PIN].
+// ReadPassphraseFile is like [ReadSecretFile], but does not normalize the content, because
+// every byte of a passphrase or PIN may matter. Pass the result to [secrettext.Passphrases]
+// or [secrettext.PIN].
 func ReadPassphraseFile(path string) ([]byte, error) { return readSecret(path, neverPublic) }
 
 func neverPublic([]byte) bool { return false }
@@ -57,8 +63,8 @@ func readCleaned(path string, isPublic func([]byte) bool) ([]byte, error) {
 	return text, nil
 }
 
-// readSecret returns a file as it was saved. It refuses a file that other users can access, unless
-// isPublic says that the content is no secret.
+// readSecret returns the unmodified content of a secret file. It refuses a file that other
+// users can access, unless isPublic returns true for the content.
 func readSecret(path string, isPublic func([]byte) bool) ([]byte, error) {
 	forbidden := ownerOnly
 	if strings.HasPrefix(path, credentialScheme) {
@@ -118,8 +124,8 @@ func ReadOptionalSecret(path string) ([]byte, error) {
 
 var errEmpty = errors.New("is empty")
 
-// SecretFile returns the path of a secret file: path itself, or the file of the
-// credential that it names, see [ReadSecretFile].
+// SecretFile returns the file that path refers to: /dev/stdin for "-", the credential's
+// file for "credential:ID", and otherwise path itself.
 func SecretFile(path string) (string, error) {
 	if path == "-" {
 		return "/dev/stdin", nil
@@ -147,8 +153,9 @@ func isFileName(name string) bool {
 	return name == filepath.Base(name)
 }
 
-// CheckSecretFlag checks a flag that takes the file of a secret. It fails if a value names no file. The
-// error does not repeat the value, which may be the secret itself. Empty values and credentials pass.
+// CheckSecretFlag returns an error if one of values, the arguments of a flag that takes a
+// secret file, is not an existing file. The error does not repeat the value, which may be
+// the secret itself. Empty values, "-" and credentials are accepted.
 func CheckSecretFlag(flag string, values ...string) error {
 	for i, path := range values {
 		if path == "" || path == "-" || strings.HasPrefix(path, credentialScheme) {

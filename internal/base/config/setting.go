@@ -50,10 +50,10 @@ func (t Time) MarshalText() ([]byte, error) {
 	return attest.Time(t).MarshalText()
 }
 
-// setting is one scalar, or list of strings, in a configuration struct. Lists
-// of structs and maps are in the file alone.
+// setting is one scalar, or list of strings, in a configuration struct. Lists of structs
+// and maps can only be set in the file, and have no setting.
 type setting struct {
-	key    string // as in TOML, dotted
+	key    string // dotted TOML key
 	help   string
 	secret bool
 	value  reflect.Value
@@ -99,6 +99,7 @@ func settingsInStruct(v reflect.Value, path string, secret bool) []setting {
 	return all
 }
 
+// variable returns the name of the setting's environment variable.
 func (s setting) variable() string {
 	return prefix + strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(s.key))
 }
@@ -116,13 +117,13 @@ func (s setting) unmarshaler() (encoding.TextUnmarshaler, bool) {
 	return u, ok
 }
 
-// hasTextForm reports whether a variable or a flag can give the value.
+// hasTextForm reports whether the value can be set from an environment variable or a flag.
 func (s setting) hasTextForm() bool {
 	_, text := s.unmarshaler()
 	return text || s.isBool() || s.isList() || s.value.Kind() == reflect.String || s.value.CanInt()
 }
 
-// set reads a value from the environment or a flag.
+// set parses text from an environment variable or a flag, and stores the value.
 func (s setting) set(text string) error {
 	if u, ok := s.unmarshaler(); ok {
 		return u.UnmarshalText([]byte(text))
@@ -155,7 +156,7 @@ func (s setting) set(text string) error {
 	return nil
 }
 
-// text writes the value in the form that set reads.
+// text formats the value in the form that set parses.
 func (s setting) text() string {
 	if m, ok := s.value.Interface().(encoding.TextMarshaler); ok {
 		text, err := m.MarshalText()
@@ -174,7 +175,7 @@ func (s setting) text() string {
 	return fmt.Sprint(s.value.Interface())
 }
 
-// masked stands for a secret that is set.
+// masked is printed in place of a secret that is set.
 const masked = "(set, not shown)"
 
 // Effective returns the settings as TOML, with secrets masked.

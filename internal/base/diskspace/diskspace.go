@@ -1,4 +1,5 @@
-// Package diskspace tells a program that can delete files whether a disk is short of space.
+// Package diskspace reports whether a disk is short of space, so that a program can delete
+// cached files.
 package diskspace
 
 import "golang.org/x/sys/unix"
@@ -10,17 +11,19 @@ const (
 	reserveShare  = 4
 )
 
-// Cache keeps files only to save time later.
+// Cache is a set of files that are kept only to save time, and can be deleted to free
+// space.
 type Cache interface {
-	// CachedPaths returns what may be deleted while nobody uses the cache, the oldest first.
+	// CachedPaths returns the paths that may be deleted while the cache is not in use,
+	// oldest first.
 	CachedPaths() []string
 }
 
-// Space is a number of free bytes for each of some disks, by device number.
+// Space maps the device numbers of disks to amounts of free space, in bytes.
 type Space map[uint64]uint64
 
-// Free returns the space that users other than root have on the disks of some paths. It leaves out
-// disks that cannot be read or that report no size.
+// Free returns the space that is available to unprivileged users on the disks that hold
+// paths. It omits disks that cannot be read or that report no size.
 func Free(paths ...string) Space {
 	free := Space{}
 	for _, path := range paths {
@@ -50,8 +53,9 @@ func (s Space) Exceeds(other Space) bool {
 	return false
 }
 
-// IsShort reports whether the disk of a path has less free space than its reserve, or than wanted,
-// which may be nil. It returns false for a disk that [Free] leaves out.
+// IsShort reports whether the disk that holds path has fewer free bytes or inodes than its
+// reserve, or less space than its entry in wanted, which may be nil. It returns false for a
+// disk that [Free] omits.
 func IsShort(path string, wanted Space) bool {
 	d, ok := diskOf(path)
 	if !ok {

@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// tree is an [*os.Root] or [host].
+// tree is a file system: an [*os.Root] or [host].
 type tree interface {
 	OpenFile(name string, flag int, mode fs.FileMode) (*os.File, error)
 	Mkdir(name string, mode fs.FileMode) error
@@ -30,7 +30,8 @@ func InstallDirectory(path string, mode fs.FileMode) error {
 	return installDirectory(host{}, filepath.Clean(path), mode)
 }
 
-// InstallDirectoryIn is [InstallDirectory] for a name that must not lead out of root.
+// InstallDirectoryIn is like [InstallDirectory], but name is relative to root and cannot
+// escape it.
 func InstallDirectoryIn(root *os.Root, name string, mode fs.FileMode) error {
 	return installDirectory(root, filepath.Clean(name), mode)
 }
@@ -59,8 +60,8 @@ func installDirectory(t tree, name string, mode fs.FileMode) error {
 	return errors.Join(setMode(dir, mode), dir.Close())
 }
 
-// SyncDirectory returns when the entries of a directory are on the disk. A crash can then no longer
-// undo the creation, renaming or removal of a file in it.
+// SyncDirectory flushes the entries of dir to the disk. A crash can then no longer undo the
+// creation, renaming or removal of a file in it.
 func SyncDirectory(dir string) error { return syncDirectory(host{}, dir) }
 
 func syncDirectory(t tree, name string) error {

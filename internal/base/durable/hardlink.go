@@ -7,8 +7,9 @@ import (
 	"path/filepath"
 )
 
-// HardLink makes path another name of a file, and replaces what has this name in one step. A crash can
-// undo this until [SyncDirectory] has returned. The caller must prevent concurrent calls for one path.
+// HardLink creates path as a hard link to file, and atomically replaces any existing file
+// at path. A crash can undo this until [SyncDirectory] has returned. The caller must
+// prevent concurrent calls for one path.
 func HardLink(path, file string) error {
 	if err := os.Link(file, path); !errors.Is(err, fs.ErrExist) {
 		return err
@@ -20,6 +21,6 @@ func HardLink(path, file string) error {
 		return err
 	}
 	err := os.Rename(partial, path)
-	_ = os.Remove(partial) // Rename keeps both names if they were of the same file
+	_ = os.Remove(partial) // Rename keeps both names if they link to the same file
 	return err
 }

@@ -9,15 +9,17 @@ import (
 )
 
 var (
-	// ErrTorn says that the last line of a file has no line feed, because its writer was interrupted.
+	// ErrTorn reports that the last line of a file has no line feed, because its writer was
+	// interrupted.
 	ErrTorn = errors.New("incomplete last line")
-	// ErrTooLong says that a line is longer than any line that the writer writes.
+	// ErrTooLong reports a line that exceeds the limit of [ReadLine].
 	ErrTooLong = errors.New("line too long")
 )
 
-// ReadLine returns the next line with its line feed. After the last line, the error is [io.EOF], or
-// [ErrTorn] if bytes without a line feed follow. For a line of more than about most bytes, the error
-// is [ErrTooLong]. The line is valid until the next read.
+// ReadLine returns the next line, including its line feed. After the last line, the error
+// is [io.EOF], or [ErrTorn] if bytes without a line feed follow. The error is [ErrTooLong]
+// if the line is longer than limit bytes; the check may be late by up to the size of r's
+// buffer. The line is valid until the next read.
 func ReadLine(r *bufio.Reader, limit int) ([]byte, error) {
 	line, err := r.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {

@@ -13,18 +13,19 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
-// ErrInUse says that another process holds the file.
+// ErrInUse reports that another process has locked the file.
 var ErrInUse = errors.New("in use by another process")
 
-// Directory is the mode with which [Lock] and [TryLock] lock an existing directory. Unlike a lock file,
-// this leaves nothing behind that root could own.
+// Directory is the mode to pass to [Lock] or [TryLock] to lock an existing directory.
+// Unlike a lock file, this cannot leave a root-owned file behind.
 const Directory = fs.ModeDir
 
 // Locked is an open file that this process has locked. The kernel releases the lock if the process dies.
 type Locked struct{ *os.File }
 
-// Close releases the lock and closes the file. Closing alone would not be enough: a program
-// that is being started shares the descriptor for a moment, and would keep the lock.
+// Close releases the lock and closes the file. It unlocks explicitly, because a child
+// process shares the descriptor between fork and exec, and would keep the lock during that
+// time.
 func (f *Locked) Close() error {
 	return errors.Join(syscall.Flock(int(f.Fd()), syscall.LOCK_UN), f.File.Close())
 }
@@ -56,8 +57,9 @@ func Lock(ctx context.Context, path string, mode fs.FileMode, waiting func()) (*
 	}
 }
 
-// OpenAppend is [TryLock] for a file with content. Writes go to the end. Once OpenAppend has returned,
-// a crash cannot remove the file. What the caller writes survives a crash only after a Sync.
+// OpenAppend opens and locks a file for appending, like [TryLock], and syncs its directory
+// so that a crash cannot remove the file. Data that the caller writes survives a crash only
+// after a Sync.
 func OpenAppend(path string, mode fs.FileMode) (*Locked, error) {
 	f, err := TryLock(path, mode)
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 	"syscall"
 )
 
-// A file has such a name until it is complete. No artifact's name begins with a dot.
+// A file that is still being written has a temporary name with this prefix and suffix. No
+// artifact's name begins with a dot.
 const (
 	partialPrefix = ".reprosign-"
 	partialSuffix = ".partial"
@@ -23,13 +24,15 @@ func IsPartial(name string) bool {
 	return strings.HasPrefix(name, partialPrefix) && strings.HasSuffix(name, partialSuffix)
 }
 
-// partialName has a fixed length, because the name may be as long as the file system allows.
+// partialName returns the temporary name for name. It uses a hash of fixed length, because
+// name may already be as long as the file system allows.
 func partialName(name string) string {
 	return fmt.Sprintf("%s%.12x%s", partialPrefix, sha256.Sum256([]byte(name)), partialSuffix)
 }
 
-// createPartial creates and locks the hidden file for a name. It first tries the same hidden name as
-// the last writer, so that crashes do not fill a directory. If that is taken, it uses a random one.
+// createPartial creates and locks a temporary file for name, and returns it with its
+// temporary name. It first tries the name from [partialName], so that repeated crashes do
+// not fill the directory. If that name is taken, it uses a random one.
 func createPartial(dir *os.Root, name string, mode fs.FileMode) (*Locked, string, error) {
 	const tries = 5
 	partial := partialName(name)
@@ -43,7 +46,7 @@ func createPartial(dir *os.Root, name string, mode fs.FileMode) (*Locked, string
 			if !errors.Is(lockErr, ErrInUse) {
 				return &Locked{f}, partial, nil
 			}
-			err = f.Close() // another process took it for abandoned, and removes it
+			err = f.Close() // another process considers it abandoned, and removes it
 		}
 		if err != nil && !errors.Is(err, fs.ErrExist) {
 			return nil, "", err
@@ -53,7 +56,8 @@ func createPartial(dir *os.Root, name string, mode fs.FileMode) (*Locked, string
 	return nil, "", ErrInUse
 }
 
-// removeAbandoned removes a hidden file, unless its writer still runs.
+// removeAbandoned removes the temporary file partial. It fails with [ErrInUse] if the
+// file's writer still holds its lock.
 func removeAbandoned(dir *os.Root, partial string) error {
 	info, err := dir.Lstat(partial)
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package configtest checks the annotated example of a program's settings,
-// whose comments are the manual of that program.
+// Package configtest checks a program's example configuration file, whose comments document
+// the program's settings.
 package configtest
 
 import (
@@ -16,9 +16,9 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Example loads the example with the program's own settings and returns them.
-// It fails the test unless every setting is in the file, in the tables and the
-// lists of tables too, with a comment right above it.
+// Example loads the example file at path over defaults, and returns the settings. It fails
+// the test unless the file contains every setting, including those in tables and lists of
+// tables, each with a comment directly above it.
 func Example[T any](t *testing.T, path string, defaults T) T {
 	t.Helper()
 	settings, err := config.Load(config.Source{File: path}, defaults)
@@ -28,7 +28,7 @@ func Example[T any](t *testing.T, path string, defaults T) T {
 	var given map[string]any
 	testkit.Check(t, toml.Unmarshal(data, &given))
 	for _, key := range missingSettings(reflect.TypeFor[T](), given) {
-		if !strings.Contains(string(data), "\n# [["+key+"]]\n") { // an optional table has no empty form
+		if !strings.Contains(string(data), "\n# [["+key+"]]\n") { // an optional list of tables may be commented out
 			t.Errorf("%s: setting %s is missing", path, key)
 		}
 	}
@@ -42,7 +42,8 @@ func Example[T any](t *testing.T, path string, defaults T) T {
 	return settings
 }
 
-// missingSettings lists the settings of a struct that a table does not give, sorted.
+// missingSettings returns the sorted keys of the struct type settings that the TOML table
+// given lacks.
 func missingSettings(settings reflect.Type, given map[string]any) []string {
 	var missing []string
 	for field := range settings.Fields() {
