@@ -120,8 +120,8 @@ func (c Client) openWeb(ctx context.Context, method string, u *url.URL) (*http.R
 	response, err := c.request(ctx, method, &escaped)
 	if err != nil && !isTemporary(err) && escaped.RawPath != u.EscapedPath() {
 		// After a temporary fault nobody knows yet whether the file is missing.
-		if response, again := c.request(ctx, method, u); again == nil || isTemporary(again) {
-			return response, again
+		if response, retryErr := c.request(ctx, method, u); retryErr == nil || isTemporary(retryErr) {
+			return response, retryErr
 		}
 	}
 	return response, err

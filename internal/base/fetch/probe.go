@@ -51,8 +51,8 @@ func (p *Prober) probe(ctx context.Context, from string, size int64) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	// Some servers refuse HEAD, or answer it wrongly. So only its success is believed.
-	if err = p.ask(ctx, http.MethodHead, u, size); err != nil {
-		err = p.ask(ctx, http.MethodGet, u, size)
+	if err = p.checkSize(ctx, http.MethodHead, u, size); err != nil {
+		err = p.checkSize(ctx, http.MethodGet, u, size)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		p.silent.Store(u.Host, nil)
@@ -63,8 +63,8 @@ func (p *Prober) probe(ctx context.Context, from string, size int64) error {
 
 var errNoAnswer = fmt.Errorf("no answer within %v: %w", probeTimeout, context.DeadlineExceeded)
 
-// ask reads only the header of the response.
-func (p *Prober) ask(ctx context.Context, method string, u *url.URL, size int64) error {
+// checkSize reads only the header of the response.
+func (p *Prober) checkSize(ctx context.Context, method string, u *url.URL, size int64) error {
 	response, err := p.Client.openWeb(ctx, method, u)
 	if err != nil {
 		return err

@@ -25,9 +25,9 @@ const (
 	firstPause   = time.Second
 	longestPause = time.Minute
 	resetAfter   = time.Minute
-	// Later programs wait at most turnTimeout for a program to serve. They ask every turnPause.
-	turnTimeout = time.Minute
-	turnPause   = 50 * time.Millisecond
+	// Later programs wait at most serveTimeout for a program to serve. They ask every servePollInterval.
+	serveTimeout      = time.Minute
+	servePollInterval = 50 * time.Millisecond
 )
 
 // Kept is a program that [Keep] keeps running.
@@ -83,10 +83,10 @@ func Keep(ctx context.Context, out io.Writer, programs []Kept, starting func(i i
 
 // awaitServing returns when later programs may start.
 func (k Kept) awaitServing(ctx context.Context, log *prefixWriter) {
-	ctx, cancel := context.WithTimeout(ctx, turnTimeout)
+	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
 	defer cancel()
-	for k.Serves != nil && !log.troubled.Load() && !k.Serves(ctx) {
-		if retry.Sleep(ctx, turnPause) != nil {
+	for k.Serves != nil && !log.sawProblem.Load() && !k.Serves(ctx) {
+		if retry.Sleep(ctx, servePollInterval) != nil {
 			return
 		}
 	}
@@ -98,7 +98,7 @@ func (k Kept) keep(ctx context.Context, log *prefixWriter) {
 	pauses := retry.Pauses{First: firstPause, Longest: longestPause}
 	for {
 		began := time.Now()
-		how := k.once(ctx, log)
+		how := k.runOnce(ctx, log)
 		if ctx.Err() != nil {
 			return
 		}
@@ -114,8 +114,8 @@ func (k Kept) keep(ctx context.Context, log *prefixWriter) {
 	}
 }
 
-// once runs the program until it ends or ctx does, and says how it ended.
-func (k Kept) once(ctx context.Context, log *prefixWriter) string {
+// runOnce runs the program until it ends or ctx does, and says how it ended.
+func (k Kept) runOnce(ctx context.Context, log *prefixWriter) string {
 	p, err := Start(Command{Program: k.Program, Args: k.Args, Env: k.Env, Stdout: log, Stderr: log})
 	if err != nil {
 		return err.Error()
@@ -147,7 +147,7 @@ type prefixWriter struct {
 	prefix string
 	full   io.Writer // see [Kept].Log
 
-	troubled atomic.Bool // there was a line that is not routine
+	sawProblem atomic.Bool // there was a line that is not routine
 
 	mu   sync.Mutex
 	rest []byte
@@ -184,7 +184,7 @@ func (p *prefixWriter) flush() {
 func (p *prefixWriter) writeLine(line []byte) {
 	isRoutine := routine.Match(line)
 	if !isRoutine {
-		p.troubled.Store(true)
+		p.sawProblem.Store(true)
 	}
 	if p.full != nil {
 		_, err := fmt.Fprintf(p.full, "%s\n", line)

@@ -51,9 +51,9 @@ func TestARefusalNamesItsReasonAndNoCredentials(t *testing.T) {
 
 func FuzzWhatFollowsTheAnswerIsKept(f *testing.F) {
 	f.Add("HTTP/1.0 200 Connection established", "INFO {}\r\n")
-	f.Add("HTTP/1.1 200 OK\r\nContent-Length: 2", strings.Repeat("x", 2*maxAnswer))
+	f.Add("HTTP/1.1 200 OK\r\nContent-Length: 2", strings.Repeat("x", 2*maxResponse))
 	f.Fuzz(func(t *testing.T, head, data string) {
-		_, rest, err := readAnswer(strings.NewReader(head + "\r\n\r\n" + data))
+		_, rest, err := readResponse(strings.NewReader(head + "\r\n\r\n" + data))
 		if err == nil && !strings.HasSuffix(string(testkit.Must(io.ReadAll(rest))), data) {
 			t.Error("bytes of the target are lost")
 		}

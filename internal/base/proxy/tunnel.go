@@ -17,8 +17,8 @@ import (
 	"syscall"
 )
 
-// maxAnswer is the largest size of a proxy's answer to CONNECT, in bytes.
-const maxAnswer = 64 << 10
+// maxResponse is the largest size of a proxy's answer to CONNECT, in bytes.
+const maxResponse = 64 << 10
 
 // For returns the proxy that the environment names for TLS connections to HOST:PORT, or nil.
 func For(address string) *url.URL {
@@ -43,7 +43,7 @@ func (e *Error) Error() string {
 		return fmt.Sprintf("asking the proxy %s of HTTPS_PROXY for %s: %v", e.Proxy, e.Target, e.Err)
 	case e.WantsLogin():
 		return fmt.Sprintf("the proxy %s refuses: HTTPS_PROXY has no user and password that it accepts (HTTP status %d)", e.Proxy, e.Status)
-	case e.TargetAway():
+	case e.TargetUnreachable():
 		return fmt.Sprintf("the proxy %s cannot reach %s (HTTP status %d)", e.Proxy, e.Target, e.Status)
 	default:
 		return fmt.Sprintf("the proxy %s refuses to connect to %s (HTTP status %d)", e.Proxy, e.Target, e.Status)
@@ -58,8 +58,8 @@ func (e *Error) WantsLogin() bool {
 	return e.Status == http.StatusProxyAuthRequired || e.Status == http.StatusUnauthorized
 }
 
-// TargetAway reports whether the proxy has tried to connect.
-func (e *Error) TargetAway() bool { return e.Status >= http.StatusInternalServerError }
+// TargetUnreachable reports whether the proxy has tried to connect.
+func (e *Error) TargetUnreachable() bool { return e.Status >= http.StatusInternalServerError }
 
 // Tunnel is a connection through a proxy.
 type Tunnel struct {
@@ -115,7 +115,7 @@ func Dial(ctx context.Context, via *url.URL, target string) (*Tunnel, error) {
 	err = t.handshake(ctx, func() (err error) {
 		err = connectRequest(via.User, target).Write(conn)
 		if err == nil {
-			status, t.received, err = readAnswer(conn)
+			status, t.received, err = readResponse(conn)
 		}
 		return err
 	})
@@ -138,9 +138,9 @@ func connectRequest(user *url.Userinfo, target string) *http.Request {
 	return r
 }
 
-// readAnswer returns the status of the answer to CONNECT, and all that follows its header.
-func readAnswer(conn io.Reader) (status int, rest *bufio.Reader, err error) {
-	head := bufio.NewReader(io.LimitReader(conn, maxAnswer))
+// readResponse returns the status of the answer to CONNECT, and all that follows its header.
+func readResponse(conn io.Reader) (status int, rest *bufio.Reader, err error) {
+	head := bufio.NewReader(io.LimitReader(conn, maxResponse))
 	answer, err := http.ReadResponse(head, nil) //nolint:bodyclose // what follows is the tunnel
 	if err != nil {
 		return 0, nil, errors.New("it sent no HTTP answer") // the parser's error quotes the input

@@ -26,13 +26,13 @@ type Variables []string
 // Current returns the proxy variables of this process, or nil if its environment says nothing about
 // a proxy. A variable that is set but empty means that there is no proxy.
 func Current() Variables {
-	if only(serverNames, os.Environ()) == nil {
+	if filterVariables(serverNames, os.Environ()) == nil {
 		return nil
 	}
-	return only(allNames, os.Environ())
+	return filterVariables(allNames, os.Environ())
 }
 
-func only(names, environ []string) (v Variables) {
+func filterVariables(names, environ []string) (v Variables) {
 	for _, variable := range environ {
 		if name, _, _ := strings.Cut(variable, "="); slices.Contains(names, name) {
 			v = append(v, variable)
@@ -61,7 +61,7 @@ func decode(file []byte) Variables {
 			environ = append(environ, name+"="+strings.Trim(value, "'"))
 		}
 	}
-	return only(allNames, environ)
+	return filterVariables(allNames, environ)
 }
 
 // Stored returns the variables in a file of [Variables.Encode]. It returns none if there is no

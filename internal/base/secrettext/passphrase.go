@@ -23,7 +23,7 @@ func withoutLineBreak(text []byte) []byte {
 // Passphrase returns the passphrase to set from a file: its only line. Of several lines it takes all,
 // because the first may be a title that anybody can guess.
 func Passphrase(saved []byte) []byte {
-	if filled := filledLines(savedtext.Decode(saved)); len(filled) == 1 {
+	if filled := nonBlankLines(savedtext.Decode(saved)); len(filled) == 1 {
 		return filled[0]
 	}
 	return Whole(saved)
@@ -33,7 +33,7 @@ func Passphrase(saved []byte) []byte {
 // [Passphrase]. For one plain line there is no other.
 func Passphrases(saved []byte) [][]byte {
 	others := [][]byte{Whole(saved)}
-	if filled := filledLines(savedtext.Decode(saved)); len(filled) > 0 {
+	if filled := nonBlankLines(savedtext.Decode(saved)); len(filled) > 0 {
 		others = append(others, filled[0], trim(filled[0]))
 	}
 	others = append(others, asGPG(saved), withoutLineBreak(saved)) // the first release kept a byte-order mark
@@ -83,7 +83,7 @@ func ForNetHSM(saved []byte) (possible []string) {
 // that line is probably not the PIN, so that the mistake costs no try.
 func PIN(saved []byte) ([]byte, error) {
 	text := savedtext.Decode(saved)
-	filled := filledLines(text)
+	filled := nonBlankLines(text)
 	if len(filled) == 0 {
 		return nil, nil
 	}

@@ -36,7 +36,7 @@ func lines(text []byte) (all [][]byte) {
 	return all
 }
 
-func filledLines(text []byte) [][]byte {
+func nonBlankLines(text []byte) [][]byte {
 	return slices.DeleteFunc(lines(text), func(line []byte) bool { return len(trim(line)) == 0 })
 }
 

@@ -73,7 +73,7 @@ func permanentReachError(err error) error {
 		return failure.Advise(err, adviceInvitation)
 	case errors.Is(err, proxy.ErrUnusable), proxied && (refusal.Status == 0 || refusal.WantsLogin()):
 		return failure.Advise(err, "nothing was changed; check HTTPS_PROXY")
-	case proxied && !refusal.TargetAway():
+	case proxied && !refusal.TargetUnreachable():
 		return failure.Advise(err, "nothing was changed; have the proxy allow the bus; %s", adviceWebSocket)
 	default:
 		return nil
