@@ -11,7 +11,8 @@ import (
 
 var errNotRegular = errors.New("not a regular file")
 
-// Pending is the new content of a [File]. It is on the disk, under a hidden name.
+// Pending is a [File] whose new content is on the disk under a hidden temporary name, but
+// is not committed yet.
 type Pending struct {
 	want    File
 	dir     *os.Root
@@ -20,7 +21,8 @@ type Pending struct {
 	file    *Locked
 }
 
-// Prepare is the first half of [File.Write]. The caller must close the result.
+// Prepare writes and syncs the content under a temporary name; [Pending.Commit] then puts
+// it in place. The caller must close the result.
 func (f File) Prepare() (*Pending, error) {
 	p := &Pending{want: f}
 	if err := p.openDirectory(); err != nil {
@@ -51,9 +53,10 @@ func (p *Pending) openDirectory() (err error) {
 	return err
 }
 
-// Target returns the file that a path leads to through symbolic links, or the path if there is none.
+// Target returns path with its symbolic links resolved, or path itself if that fails.
 func Target(path string) string {
-	// Only Stat lets the kernel refuse another user's link in a directory like /tmp.
+	// Call Stat first, so that the kernel can refuse another user's symlink in a directory
+	// like /tmp. EvalSymlinks bypasses that protection.
 	if _, err := os.Stat(path); err != nil {
 		return path
 	}
@@ -111,7 +114,8 @@ func (p *Pending) writeAndSync() (err error) {
 // Name returns the path of the hidden file.
 func (p *Pending) Name() string { return p.file.Name() }
 
-// Commit gives the file its name. A crash can undo this until [SyncDirectory] has returned.
+// Commit moves the file to its final name. A crash can undo this until [SyncDirectory] has
+// returned.
 func (p *Pending) Commit() error {
 	if p.want.NoReplace {
 		// Unlike Rename, Link fails if the name is taken.
@@ -139,7 +143,7 @@ func (p *Pending) Commit() error {
 func (p *Pending) Close() {
 	p.removePartial()
 	if p.file != nil {
-		_ = p.file.Close() // Sync has reported what could fail
+		_ = p.file.Close() // Sync has already reported any write error
 	}
 	_ = p.dir.Close()
 }
@@ -175,7 +179,8 @@ func setMode(f *os.File, mode fs.FileMode) error {
 	return err
 }
 
-// copyAccess gives a new file the group, mode and owner of the one that it replaces.
+// copyAccess gives the new file f the group, mode and owner of the file old, as far as this
+// process may.
 func copyAccess(f *os.File, old fs.FileInfo) error {
 	info, err := f.Stat()
 	if err != nil {
@@ -185,7 +190,7 @@ func copyAccess(f *os.File, old fs.FileInfo) error {
 	want, _ := old.Sys().(*syscall.Stat_t)
 	mode := old.Mode().Perm()
 	others := mode & 0o007
-	// systemd kills some services for any chown, so make no needless one.
+	// systemd kills some services for any chown call, so avoid unnecessary ones.
 	if have.Gid != want.Gid {
 		if err := f.Chown(-1, int(want.Gid)); err != nil {
 			// The file keeps this process's group, which must not get the rights of the old group.

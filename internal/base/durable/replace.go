@@ -15,10 +15,10 @@ import (
 	"path/filepath"
 )
 
-// File is a file that is to be written.
+// File describes a file to write atomically.
 type File struct {
 	Path string
-	// Root, if not nil, is the directory that Path is relative to, and cannot lead out of.
+	// Root, if not nil, is the directory that Path is relative to and cannot escape.
 	Root *os.Root
 
 	Data []byte
@@ -26,16 +26,17 @@ type File struct {
 	Fill func(*os.File) error
 
 	Mode fs.FileMode
-	// IgnoreUmask is for files that processes of other users must read.
+	// IgnoreUmask sets exactly Mode, for files that processes of other users must read.
 	IgnoreUmask bool
-	// Preserve keeps the mode of an existing file, and its owner and group as far as this user may.
-	// Without Root, a symbolic link stays too, and its target is replaced.
+	// Preserve keeps the mode of an existing file, and its owner and group as far as this
+	// user is permitted. If Root is nil, it also keeps a symbolic link at Path, and
+	// replaces the link's target.
 	Preserve bool
 	// NoReplace makes an existing file an error that wraps [fs.ErrExist].
 	NoReplace bool
 }
 
-// Write writes the file, whole or not at all, and returns when it is on the disk. Of several
+// Write writes the file atomically, and returns when it is on the disk. If there are
 // concurrent writers, the last one wins.
 func (f File) Write() error { return ReplaceAll(f) }
 
@@ -82,8 +83,8 @@ func ReplaceAll(files ...File) error {
 	return nil
 }
 
-// ReplaceLink lets the symbolic link at path point to target, in one step: whoever opens it
-// finds the old target or the new one. The caller must prevent concurrent calls for one path.
+// ReplaceLink atomically creates or replaces the symbolic link at path, so that it points
+// to target. The caller must prevent concurrent calls for one path.
 func ReplaceLink(path, target string) error {
 	dir, name := filepath.Split(path)
 	partial := dir + partialName(name)

@@ -32,7 +32,7 @@ type statusError struct {
 // Unwrap implements errors.Unwrap.
 func (m *statusError) Unwrap() error { return m.error }
 
-// New gives an error a status. It returns nil for nil.
+// New attaches an exit status to err. It returns nil if err is nil.
 func New(status int, err error) error {
 	if err == nil {
 		return nil
@@ -45,11 +45,13 @@ func Newf(status int, format string, args ...any) error {
 	return New(status, fmt.Errorf(format, args...))
 }
 
-// Usagef returns an error in what a person typed or configured.
+// Usagef returns an error with the status [Usage], for a mistake in arguments or
+// configuration.
 func Usagef(format string, args ...any) error { return Newf(Usage, format, args...) }
 
-// StatusOf returns the outermost status that [New] gave an error. Without one, it derives the
-// status from errors of the bus and of evidence. Any other error is [Failed], and nil is [OK].
+// StatusOf returns the exit status for err: the outermost status that [New] has attached,
+// or else the status of a verification error or a bus error. For any other error it returns
+// [Failed], and for nil [OK].
 func StatusOf(err error) int {
 	if err == nil {
 		return OK
@@ -83,12 +85,12 @@ func (m *markedError) Unwrap() error { return m.error }
 // Is implements errors.Is.
 func (m *markedError) Is(target error) bool { return target == m.kind }
 
-// Mark makes [errors.Is] report that an error is of a kind, so that no caller has to read its text.
-// The error keeps its text, its status and its advice.
+// Mark wraps err so that [errors.Is] matches it with kind, and callers need not inspect its
+// text. The error keeps its text, its status and its advice.
 func Mark(err, kind error) error { return &markedError{err, kind} }
 
 // advisor is an error with advice, which may be empty. Packages that cannot import this one
-// implement it themselves.
+// implement the interface themselves.
 type advisor interface {
 	error
 	Advice() string
@@ -106,8 +108,8 @@ func (a *adviceError) Unwrap() error { return a.error }
 // Advice implements advisor.
 func (a *adviceError) Advice() string { return a.advice }
 
-// Advise adds advice on what to do next. The error keeps its text and its status. It returns nil
-// for nil.
+// Advise attaches advice on what to do next to err. The error keeps its text and its
+// status. Advise returns nil if err is nil.
 func Advise(err error, format string, args ...any) error {
 	if err == nil {
 		return nil

@@ -16,7 +16,8 @@ import (
 )
 
 var (
-	// errTimeout is not temporary, or a slow mirror could hold a download three times as long.
+	// errTimeout is not a temporaryError, because with retries a slow mirror could delay a
+	// download three times as long.
 	errTimeout  = fmt.Errorf("timeout: the download took more than %v", Timeout)
 	errStalled  = &temporaryError{error: fmt.Errorf("timeout: no data for %v", stallTimeout)}
 	errRedirect = errors.New("redirect refused")
@@ -35,7 +36,8 @@ func (c Client) attempt(ctx context.Context, from string, limit int64, use func(
 	stream, err := c.open(ctx, from)
 	stall.Stop()
 	if err != nil {
-		// An error that wraps the cause may also say which host has stalled.
+		// Keep an error that wraps the cause, because it may name the host that has
+		// stalled.
 		if ctx.Err() != nil && !errors.Is(err, context.Cause(ctx)) {
 			return context.Cause(ctx)
 		}
@@ -56,12 +58,13 @@ func (c Client) attempt(ctx context.Context, from string, limit int64, use func(
 	return err
 }
 
-// body is a download in progress.
+// body is the reader of a download in progress. It enforces the size limit and detects
+// stalls.
 type body struct {
 	stream      io.Reader
 	done, limit int64
-	stall       *time.Timer // runs only during a Read, so that a slow reader is no stall
-	err         error       // that ended the download early
+	stall       *time.Timer // runs only during a Read, so that a slow consumer does not count as a stall
+	err         error       // the error that ended the download early
 }
 
 // Read implements [io.Reader].
@@ -112,14 +115,16 @@ func (c Client) open(ctx context.Context, from string) (io.ReadCloser, error) {
 
 func isWeb(u *url.URL) bool { return u.Scheme == "https" || u.Scheme == "http" }
 
-// openWeb sends a plus in the path as %2B, as apt does: Amazon S3 and others take it for a
-// space. To a few servers only the plus itself is part of a route, so they are asked again.
+// openWeb sends a request for u. It escapes a plus in the path as %2B, as apt does, because
+// Amazon S3 and other servers decode a plus as a space. A few servers accept only the
+// literal plus, so after a permanent error openWeb retries with that.
 func (c Client) openWeb(ctx context.Context, method string, u *url.URL) (*http.Response, error) {
 	escaped := *u
 	escaped.RawPath = strings.ReplaceAll(u.EscapedPath(), "+", "%2B")
 	response, err := c.request(ctx, method, &escaped)
 	if err != nil && !isTemporary(err) && escaped.RawPath != u.EscapedPath() {
-		// After a temporary fault nobody knows yet whether the file is missing.
+		// Prefer a temporary error from the second request, because the file may exist
+		// after all.
 		if response, retryErr := c.request(ctx, method, u); retryErr == nil || isTemporary(retryErr) {
 			return response, retryErr
 		}
@@ -155,8 +160,9 @@ func (c Client) request(ctx context.Context, method string, u *url.URL) (*http.R
 	return nil, withLastHost(statusError(response), u.Host, lastHost)
 }
 
-// withLastHost names the host that has failed, if redirects have led away from the first host. A server
-// has chosen that name, so the error quotes it, and cuts it at the length of a name in the DNS.
+// withLastHost adds the name of the host last to err, if redirects have led there from the
+// host first. A server has chosen that name, so it is quoted, and truncated to the maximum
+// length of a DNS name.
 func withLastHost(err error, first, last string) error {
 	if last == first {
 		return err
@@ -164,7 +170,8 @@ func withLastHost(err error, first, last string) error {
 	return fmt.Errorf("redirected to %.253q: %w", last, err)
 }
 
-// http returns a copy of the configured client, with this package's rules for redirects before its own.
+// http returns a copy of the configured client that applies this package's redirect rules
+// before the client's own.
 func (c Client) http() *http.Client {
 	client := *cmp.Or(c.HTTP, defaultHTTP)
 	own := client.CheckRedirect
@@ -183,7 +190,7 @@ func (c Client) http() *http.Client {
 	return &client
 }
 
-// statusError describes a response that is not the file.
+// statusError returns the error for a response whose status is not 200.
 func statusError(response *http.Response) error {
 	code := response.StatusCode
 	if code == http.StatusRequestTimeout || code == http.StatusTooManyRequests || code >= http.StatusInternalServerError {
@@ -192,10 +199,11 @@ func statusError(response *http.Response) error {
 	return httpStatus(code)
 }
 
-// httpStatus is the status of a response that is not the file.
+// httpStatus is an error for an HTTP status other than 200. The statuses 404 and 410 match
+// [ErrNotFound].
 type httpStatus int
 
-// Error quotes no text of the server.
+// Error implements error. The message contains no text from the server.
 func (s httpStatus) Error() string {
 	if s.Is(ErrNotFound) {
 		return fmt.Sprintf("%v (HTTP status %d)", ErrNotFound, int(s))

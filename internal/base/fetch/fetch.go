@@ -1,10 +1,11 @@
 // Package fetch downloads files from mirrors.
 //
 // Call [Client.Save] for a file whose digest is known, and [Client.Get] for any other. A
-// [Prober] only checks that a file is there.
+// [Prober] only checks that a file is available.
 //
-// Mirrors are not trusted. One that fails, stalls, or sends too much or the wrong bytes costs
-// time, and then the next one is tried. Package fetchtest tests this for each user.
+// Mirrors are not trusted. If a mirror fails, stalls, or sends too many or the wrong bytes,
+// the next one is tried. Callers can test their handling of such faults with package
+// fetchtest.
 package fetch
 
 import (
@@ -28,7 +29,7 @@ const (
 	connectTimeout = 30 * time.Second // unless the caller has its own client
 	stallTimeout   = 2 * time.Minute  // without a byte from the server
 	maxAttempts    = 3                // for each URL
-	maxRetryAfter  = time.Minute      // a server that asks for a longer pause gets this one
+	maxRetryAfter  = time.Minute      // upper limit for a server's Retry-After
 	maxRedirects   = 10
 )
 
@@ -44,10 +45,11 @@ var (
 // Client downloads files. The zero value downloads over http and https. It is safe for
 // concurrent use.
 type Client struct {
-	// HTTP makes the requests. Nil is a shared client that uses the proxies of the environment.
+	// HTTP makes the requests. If it is nil, a shared client is used, which honors the
+	// proxy variables of the environment.
 	HTTP *http.Client
 	// OpenFile opens the path of a file URL. If it is nil, file URLs are refused. Redirects
-	// never lead to it.
+	// to file URLs are always refused.
 	OpenFile func(path string) (*os.File, error)
 	// Progress is called after each MiB that [Client.Save] receives, with sizes in bytes. It may be nil.
 	Progress func(url string, done, size int64)
@@ -55,17 +57,18 @@ type Client struct {
 	Waiting func(reason string)
 }
 
-// Close closes the connections that are kept for further downloads. The client remains usable.
+// Close closes idle connections. The client remains usable.
 func (c Client) Close() { c.http().CloseIdleConnections() }
 
-// Get calls use with the body of each URL in turn, until it returns nil. So use may be called
-// several times, and must keep nothing of a body for which it returns an error. Reading more
-// than limit bytes fails with [ErrMismatch].
+// Get calls use with the body of each URL in turn, until use returns nil. So use may be
+// called several times, and must discard everything from a body for which it returns an
+// error. Reading more than limit bytes fails with [ErrMismatch].
 //
-// If no URL works, those with a temporary fault are retried after a pause: errors of the
-// network, stalls, and the statuses 408, 429 and 5xx.
+// If no URL works, Get retries those with a temporary fault after a pause: network errors,
+// stalls, and the statuses 408, 429 and 5xx.
 //
-// If ctx ends, the error is its cause. Otherwise it wraps the last error of every URL; see [All].
+// If ctx ends, Get returns its cause. Otherwise the error wraps the last error of every
+// URL; see [All].
 func (c Client) Get(ctx context.Context, urls []string, limit int64, use func(url string, body io.Reader) error) error {
 	if len(urls) == 0 {
 		return errNoURL
@@ -74,7 +77,7 @@ func (c Client) Get(ctx context.Context, urls []string, limit int64, use func(ur
 	errs := make([]error, len(urls))
 	for attempt := 1; ; attempt++ {
 		var pause time.Duration
-		busy := map[string]error{} // hosts that asked for a pause get no further request before it
+		busy := map[string]error{} // hosts that sent Retry-After get no further request in this round
 		for i, from := range urls {
 			if attempt > 1 && !isTemporary(errs[i]) {
 				continue
@@ -108,8 +111,8 @@ func (c Client) Get(ctx context.Context, urls []string, limit int64, use func(ur
 	}
 }
 
-// Save downloads a file to path, as [Client.Get] and [Store] do. Only a file with the expected
-// size and digest gets that name.
+// Save downloads a file from urls to path, with [Client.Get] and [Store]. It writes path
+// only if the download has the size and digest of want.
 func (c Client) Save(ctx context.Context, urls []string, want buildenv.File, path string) error {
 	return c.Get(ctx, urls, want.Size, func(from string, body io.Reader) error {
 		if c.Progress != nil {
@@ -135,8 +138,8 @@ func (m *progressWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// URLs returns the URL of a file on each mirror. The path is not escaped yet, and the mirrors
-// do not end in a slash.
+// URLs returns the URL of path on each mirror. path must not be escaped, and the mirrors
+// must not end in a slash.
 func URLs(mirrors []string, path string) []string {
 	escaped := (&url.URL{Path: path}).EscapedPath()
 	urls := make([]string, len(mirrors))
@@ -171,14 +174,16 @@ type downloadError struct{ errs []error }
 func (f *downloadError) Error() string   { return errors.Join(f.errs...).Error() }
 func (f *downloadError) Unwrap() []error { return f.errs }
 
-// All reports whether every URL of a download failed with target. [errors.Is] reports whether
-// any did: a file that one mirror lacks may still be on another that is unavailable.
+// All reports whether every URL of a download failed with target. In contrast, [errors.Is]
+// reports whether any URL did. The difference matters because a file that one mirror lacks
+// may exist on another mirror that is unavailable.
 func All(err, target error) bool {
 	f, ok := errors.AsType[*downloadError](err)
 	return ok && !slices.ContainsFunc(f.errs, func(err error) bool { return !errors.Is(err, target) })
 }
 
-// Temporary reports whether an error is a fault of the network or of a server, which may pass.
+// Temporary reports whether err is a fault of the network or of a server, after which a
+// retry may succeed.
 func Temporary(err error) bool {
 	_, ok := errors.AsType[*temporaryError](err)
 	return ok

@@ -13,14 +13,14 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
-// Store writes r to path, whole or not at all, with mode 0644. Several processes may store the
-// same path at once.
+// Store atomically writes the content of r to path, with mode 0644. Several processes may
+// store the same path concurrently.
 func Store(path string, r io.Reader) error {
 	return StoreChecked(path, r, func(*os.File) error { return nil })
 }
 
-// StoreChecked is [Store] for a file that gets its name only if check accepts it. check reads
-// from the start of the file.
+// StoreChecked is like [Store], but puts the file in place only if check returns nil. check
+// gets the temporary file, positioned at its start.
 func StoreChecked(path string, r io.Reader, check func(*os.File) error) error {
 	fill := func(f *os.File) error {
 		if _, err := io.Copy(f, r); err != nil {

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// probeTimeout bounds the check of one URL. A person waits for it.
+// probeTimeout limits the check of one URL. It is short, because a user is waiting.
 const probeTimeout = 5 * time.Second
 
 // Prober checks that files can be downloaded, without downloading them. The zero value is ready
@@ -18,13 +18,14 @@ const probeTimeout = 5 * time.Second
 type Prober struct {
 	Client Client
 
-	// silent has the hosts that did not answer in time. They are not asked again, or a
-	// thousand files would take hours.
+	// silent holds the hosts that have timed out. They are not contacted again, because
+	// probing a thousand files would otherwise take hours.
 	silent sync.Map
 }
 
-// Probe returns nil as soon as one http or https URL answers with a file that has this size, or whose size is
-// not known in advance. It retries nothing. It returns the same kinds of error as [Client.Get].
+// Probe returns nil as soon as one of urls serves a file whose Content-Length is size or
+// unknown. Only http and https URLs can succeed. Probe does not retry, and returns the same
+// kinds of error as [Client.Get].
 func (p *Prober) Probe(ctx context.Context, urls []string, size int64) error {
 	if len(urls) == 0 {
 		return errNoURL
@@ -50,7 +51,7 @@ func (p *Prober) probe(ctx context.Context, from string, size int64) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	// Some servers refuse HEAD, or answer it wrongly. So only its success is believed.
+	// Some servers reject HEAD or handle it incorrectly, so confirm a failure with GET.
 	if err = p.checkSize(ctx, http.MethodHead, u, size); err != nil {
 		err = p.checkSize(ctx, http.MethodGet, u, size)
 	}
@@ -63,7 +64,8 @@ func (p *Prober) probe(ctx context.Context, from string, size int64) error {
 
 var errNoAnswer = fmt.Errorf("no answer within %v: %w", probeTimeout, context.DeadlineExceeded)
 
-// checkSize reads only the header of the response.
+// checkSize requests u, and returns [ErrMismatch] if the response has a Content-Length
+// other than size. It does not read the body.
 func (p *Prober) checkSize(ctx context.Context, method string, u *url.URL, size int64) error {
 	response, err := p.Client.openWeb(ctx, method, u)
 	if err != nil {

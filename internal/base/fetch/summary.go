@@ -27,18 +27,18 @@ type namedError struct {
 
 func (n *namedError) Unwrap() error { return n.error }
 
-// Summary describes a failed download in words that may be published. They contain no URL, no
-// address, no digest and no text of a server.
+// Summary describes a failed download in a form that is safe to publish. It contains no
+// URL, address, digest or text from a server.
 type Summary struct {
-	// Text is the file's name, if the error is [Named], and what the mirrors did:
-	// "hello.tar.gz: HTTP status 404, no connection".
+	// Text has the file's name, if the error is [Named], and the distinct failures of the
+	// mirrors: "hello.tar.gz: HTTP status 404, connection failed".
 	Text string
-	// Reached says that every mirror answered, so that the network is not the cause.
+	// Reached is true if every mirror responded, so the network is not the cause.
 	Reached bool
 }
 
-// Summarize describes an error that wraps one of [Client.Get] or [Prober.Probe]. It returns false
-// for any other.
+// Summarize describes an error that wraps a failed download of [Client.Get] or
+// [Prober.Probe]. It returns false for any other error.
 func Summarize(err error) (Summary, bool) {
 	f, ok := errors.AsType[*downloadError](err)
 	if !ok {
@@ -60,7 +60,8 @@ func Summarize(err error) (Summary, bool) {
 	return s, true
 }
 
-// describe says what one mirror did, and whether it answered.
+// describe returns a short text for one mirror's error, and reports whether the mirror
+// responded.
 func describe(err error) (what string, reached bool) {
 	if status, ok := errors.AsType[httpStatus](err); ok {
 		return fmt.Sprintf("HTTP status %d", int(status)), true

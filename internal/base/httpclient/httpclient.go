@@ -1,5 +1,5 @@
-// Package httpclient makes the HTTP clients of all programs. The signer links it, so it imports
-// only the standard library. To download a file, use package fetch.
+// Package httpclient creates the HTTP clients of all programs. The signer links it, so it
+// imports only the standard library. To download a file, use package fetch.
 package httpclient
 
 import (
@@ -13,13 +13,13 @@ import (
 	"time"
 )
 
-// Options describe a client. With the zero value it talks to the host of the URL and to nobody
-// else, keeps no connection, and waits as long as the request's context allows.
+// Options configure a client. With the zero value, the client uses no proxy, follows no
+// redirects, keeps no idle connections, and has no timeout besides the request's context.
 type Options struct {
 	Proxy     bool        // use the proxies that the environment names
 	Redirects bool        // follow redirects, instead of returning them as the response
 	Upgrade   bool        // use https for a host that cannot be reached at port 80
-	RawBody   bool        // neither ask for compression nor undo it
+	RawBody   bool        // neither request compression nor decompress
 	HTTP1     bool        // do not offer HTTP/2
 	TLS       *tls.Config // nil trusts the system's authorities
 
@@ -33,7 +33,7 @@ type Options struct {
 	MaxHeader    int64 // bytes of a response's header; zero is the default of net/http
 }
 
-// New returns a client with connections of its own.
+// New returns a client with its own connection pool.
 func New(o Options) *http.Client {
 	transport := &http.Transport{
 		DialContext:            (&net.Dialer{Timeout: o.DialTimeout}).DialContext,

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// RetryAfter returns the pause that a refusal asks for in its header Retry-After, in seconds or as
-// a date. It is 0 if there is none, and has no upper bound.
+// RetryAfter returns the pause that an error response requests in its Retry-After header,
+// which may hold seconds or a date. It returns 0 if there is no valid header or the status
+// is below 400. The result has no upper bound.
 func RetryAfter(resp *http.Response) time.Duration {
 	if resp.StatusCode < http.StatusBadRequest {
 		return 0

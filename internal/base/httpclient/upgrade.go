@@ -11,8 +11,8 @@ import (
 // by http URLs, and many machines can go out only through port 443 or HTTPS_PROXY.
 type upgrader struct {
 	next *http.Transport
-	// upgraded has the hosts for which https has worked. They are not tried at port 80 again, because a
-	// firewall may let each attempt wait.
+	// upgraded holds the hosts for which https has worked. Port 80 is not tried again for
+	// them, because a firewall may make each attempt time out.
 	upgraded sync.Map
 }
 

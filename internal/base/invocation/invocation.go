@@ -1,4 +1,5 @@
-// Package invocation writes the reprosign commands that messages advise, so that a person can paste them into a shell.
+// Package invocation formats the reprosign commands that messages suggest, so that a user
+// can paste them into a shell.
 package invocation
 
 import (
@@ -9,13 +10,14 @@ import (
 
 const program = "reprosign"
 
-// Invocation says how the person has called reprosign. The zero value stands for a call without --config.
+// Invocation describes how the user has called reprosign. The zero value stands for a call
+// without --config.
 type Invocation struct {
 	Config string // the value of --config
 }
 
-// Here returns a command for the same person on this machine. The command keeps the configuration file,
-// because it could otherwise address another installation.
+// Here returns a command line for the same user on this machine. It repeats --config,
+// because the command could otherwise act on another installation.
 func (i Invocation) Here(args ...string) string {
 	if i.Config != "" {
 		args = slices.Concat([]string{"--config", i.Config}, args)

@@ -1,4 +1,5 @@
-// Package osfile answers small questions about files. To write one, use package durable.
+// Package osfile provides small helpers for inspecting and reading files. To write a file,
+// use package durable.
 package osfile
 
 import (
@@ -12,19 +13,19 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Exists reports whether a path leads to a file or a directory. Any error counts as no.
+// Exists reports whether a file or directory exists at path. It returns false on any error.
 func Exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
 }
 
-// NameExists is like [Exists], but a symbolic link counts even if it leads nowhere.
+// NameExists is like [Exists], but also returns true for a dangling symbolic link.
 func NameExists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil
 }
 
-// IgnoreMissing drops the error that a file does not exist.
+// IgnoreMissing returns nil if err is [fs.ErrNotExist], and otherwise err.
 func IgnoreMissing(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

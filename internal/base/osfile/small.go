@@ -13,7 +13,8 @@ import (
 // maxSmall is the largest size of a file that ReadSmall returns, in bytes.
 const maxSmall = 16 << 10
 
-// ReadSmall returns the content of a regular file. It follows no link to it, and does not wait.
+// ReadSmall returns the content of a regular file of at most 16 KiB. It refuses a symbolic
+// link, and does not block on a FIFO or device.
 func ReadSmall(path string) ([]byte, error) {
 	refused := fmt.Errorf("%s is not a small regular file", path)
 	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)

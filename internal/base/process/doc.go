@@ -1,6 +1,6 @@
-// Package process starts programs of reprosign and ends them in order. Call [Keep] to keep
+// Package process starts programs of reprosign and stops them in order. Call [Keep] to keep
 // several of them running, or use a [Tool] to run another program once.
 //
-// A [Process] ends with the one that started it, even if that is killed. Only a [Tool] also works on
-// other systems than Linux.
+// A [Process] is terminated when its parent exits, even if the parent is killed. [Process]
+// and [Keep] require Linux; [Tool] also works on other systems.
 package process

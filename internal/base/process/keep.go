@@ -18,43 +18,47 @@ import (
 )
 
 const (
-	// stopTimeout is how long a program may take to end when it is asked to.
+	// stopTimeout is how long a program may take to exit after SIGTERM.
 	stopTimeout = 30 * time.Second
-	// A program that ends is started again after pauses from firstPause to longestPause. They
-	// begin anew when it has run for resetAfter.
+	// A program that exits is restarted with a backoff from firstPause to longestPause. The
+	// backoff is reset if the program has run for resetAfter.
 	firstPause   = time.Second
 	longestPause = time.Minute
 	resetAfter   = time.Minute
-	// Later programs wait at most serveTimeout for a program to serve. They ask every servePollInterval.
+	// Keep polls Kept.Serves every servePollInterval, for at most serveTimeout, before it
+	// starts the next program.
 	serveTimeout      = time.Minute
 	servePollInterval = 50 * time.Millisecond
 )
 
 // Kept is a program that [Keep] keeps running.
 type Kept struct {
-	Name    string // before each line of its log
+	Name    string // prefix of each line of its output
 	Program string
 	Args    []string
 	Env     []string // added to the environment
 	// Health is the address of its health checks, if it has any. Keep does not use it.
 	Health string
-	// Serves, if set, reports whether later programs can use this program. They start when they
-	// can, or when this program has a problem: it may be waiting for one of them.
+	// Serves, if set, reports whether the program is ready for the programs after it. Keep
+	// starts the next program once it is ready, or once it has printed a problem, because
+	// it may be waiting for a later program.
 	Serves func(context.Context) bool
-	// Log, if set, gets all that the program prints. Its routine lines then go nowhere else.
+	// Log, if set, receives all of the program's output. Routine lines are then omitted
+	// from Keep's output.
 	Log io.Writer
 }
 
-// Keep starts programs in order, runs them until ctx ends, and then ends them in the reverse order.
-// It starts those again that end by themselves. What they print goes to out, each line with the
-// program's name before it. It calls starting with the index of a program before its first start.
+// Keep starts programs in order, runs them until ctx ends, and then stops them in reverse
+// order. It restarts any program that exits. Their output goes to out, with the program's
+// name before each line. Keep calls starting with a program's index before its first start.
+// It returns nil if ctx was simply canceled, and otherwise the cause.
 func Keep(ctx context.Context, out io.Writer, programs []Kept, starting func(i int)) error {
 	lines := &lineWriter{out: out}
 	width := 0
 	for _, k := range programs {
 		width = max(width, len(k.Name))
 	}
-	// Each program has a context of its own, so that they can end one after the other.
+	// Each program has its own context, so that they can be stopped one after the other.
 	stops := make([]func(), 0, len(programs))
 	for i, k := range programs {
 		if ctx.Err() != nil {
@@ -92,7 +96,7 @@ func (k Kept) awaitServing(ctx context.Context, log *prefixWriter) {
 	}
 }
 
-// keep runs one program until ctx ends.
+// keep runs the program until ctx ends, and restarts it with backoff whenever it exits.
 func (k Kept) keep(ctx context.Context, log *prefixWriter) {
 	defer log.flush()
 	pauses := retry.Pauses{First: firstPause, Longest: longestPause}
@@ -114,7 +118,7 @@ func (k Kept) keep(ctx context.Context, log *prefixWriter) {
 	}
 }
 
-// runOnce runs the program until it ends or ctx does, and says how it ended.
+// runOnce runs the program until it exits or ctx ends, and describes how it exited.
 func (k Kept) runOnce(ctx context.Context, log *prefixWriter) string {
 	p, err := Start(Command{Program: k.Program, Args: k.Args, Env: k.Env, Stdout: log, Stderr: log})
 	if err != nil {
@@ -128,7 +132,7 @@ func (k Kept) runOnce(ctx context.Context, log *prefixWriter) string {
 	return p.Ended()
 }
 
-// maxLine is the length in bytes from which a line without an end is written in pieces.
+// maxLine is the length in bytes at which an unterminated line is split.
 const maxLine = 64 << 10
 
 // lineWriter writes the output of several programs, whole lines at a time.
@@ -141,7 +145,7 @@ type lineWriter struct {
 // log, and what the soft HSM prints at its start.
 var routine = regexp.MustCompile(`^(time=\S+ level=(DEBUG|INFO) |\{"time":"[^"]+","level":"(DEBUG|INFO)"|note: |listening )`)
 
-// prefixWriter writes lines with a prefix. What has no end yet waits for it.
+// prefixWriter writes each line with a prefix. It buffers an incomplete line.
 type prefixWriter struct {
 	to     *lineWriter
 	prefix string
@@ -153,7 +157,8 @@ type prefixWriter struct {
 	rest []byte
 }
 
-// Write implements io.Writer. A terminal that is gone must not stop the program: there are no errors.
+// Write implements io.Writer. It never returns an error, because a closed terminal must not
+// stop the program.
 func (p *prefixWriter) Write(data []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -171,7 +176,7 @@ func (p *prefixWriter) Write(data []byte) (int, error) {
 	}
 }
 
-// flush writes what has no end.
+// flush writes a buffered incomplete line.
 func (p *prefixWriter) flush() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -30,7 +30,7 @@ type Command struct {
 type Process struct {
 	command *exec.Cmd
 	exited  chan struct{}
-	err     error // how it ended; valid once exited is closed
+	err     error // the result of Wait; valid once exited is closed
 }
 
 // Start starts a program.
@@ -41,8 +41,8 @@ func Start(c Command) (*Process, error) {
 	p.command.Stderr = c.Stderr
 	p.command.Env = append(os.Environ(), c.Env...)
 	p.command.WaitDelay = pipeGrace
-	// Its own process group, so that an interrupt at the terminal reaches the caller
-	// alone, which then ends the programs in order; and no life beyond the caller.
+	// Setpgid keeps a terminal interrupt from reaching the child, so that the caller can
+	// stop its programs in order. Pdeathsig terminates the child if the caller dies.
 	p.command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 	if err := p.spawn(); err != nil {
 		return nil, fmt.Errorf("starting %s: %w", filepath.Base(c.Program), err)
@@ -50,8 +50,8 @@ func Start(c Command) (*Process, error) {
 	return p, nil
 }
 
-// spawn starts the process on a thread that lives as long as it: the kernel
-// takes the end of the thread that forked for the end of the parent.
+// spawn starts the process from a locked OS thread that lives as long as the process. The
+// kernel sends Pdeathsig when the forking thread exits, not when the whole parent does.
 func (p *Process) spawn() error {
 	started := make(chan error, 1)
 	go func() {
@@ -68,10 +68,11 @@ func (p *Process) spawn() error {
 	return <-started
 }
 
-// Exited is closed when the process has ended.
+// Exited returns a channel that is closed when the process has exited.
 func (p *Process) Exited() <-chan struct{} { return p.exited }
 
-// Ended says how the process ended. Call it only after that.
+// Ended describes how the process exited, such as "exit status 1". Call it only after the
+// process has exited.
 func (p *Process) Ended() string {
 	if p.err != nil {
 		return p.err.Error()
@@ -79,8 +80,8 @@ func (p *Process) Ended() string {
 	return "exit status 0"
 }
 
-// Stop asks the process to end. If it does not within timeout, it is killed with all that
-// it started.
+// Stop sends SIGTERM to the process, and waits until it has exited. After timeout, it kills
+// the process's whole group.
 func (p *Process) Stop(timeout time.Duration) {
 	_ = p.command.Process.Signal(syscall.SIGTERM) // it may be gone already
 	timer := time.NewTimer(timeout)
@@ -93,7 +94,8 @@ func (p *Process) Stop(timeout time.Duration) {
 	}
 }
 
-// Beside returns the path of a program of reprosign: beside the running one, or else in PATH.
+// Beside returns the path of another reprosign program. It looks in the directory of the
+// running executable, and then in PATH.
 func Beside(program string) (string, error) {
 	self, err := os.Executable()
 	if err != nil {

@@ -12,10 +12,11 @@ import (
 	"time"
 )
 
-// pipeGrace is how long children of a program that has ended may keep its output open.
+// pipeGrace is how long to wait, after a program has exited, for its children to close its
+// output pipes.
 const pipeGrace = 2 * time.Second
 
-// Tool is a program of the system that runs once.
+// Tool is an external program that is run once.
 type Tool struct {
 	Program string
 	Args    []string
@@ -24,10 +25,11 @@ type Tool struct {
 	Streams
 	// ExtraFiles become the program's file descriptors from 3 on.
 	ExtraFiles []*os.File
-	// Detached takes the terminal from the program and its children, so that they fail instead
-	// of asking a question that nobody answers.
+	// Detached runs the program without a controlling terminal, so that it and its children
+	// fail instead of waiting at a prompt.
 	Detached bool
-	// Untrusted says that no child of the program may delay the caller, even if that cuts the standard output off.
+	// Untrusted prevents the program's children from delaying the caller by keeping its
+	// output open, even if that truncates the standard output.
 	Untrusted bool
 }
 
@@ -44,8 +46,9 @@ func (t Tool) Run(ctx context.Context) error {
 	if t.Detached {
 		detach(command)
 	}
-	// A child may stay and keep the standard error open, as a shared connection of ssh does.
-	// The standard output of a trusted tool is never cut off.
+	// A child may outlive the tool and keep the standard error open, as an ssh control
+	// master does. Limit that wait, unless it could truncate the standard output of a
+	// trusted tool.
 	if t.Stdout == nil || t.Untrusted {
 		command.WaitDelay = pipeGrace
 	}
@@ -60,8 +63,9 @@ func (t Tool) Run(ctx context.Context) error {
 	}
 }
 
-// Output is [Tool.Run], and returns what the tool printed, even after an error. The standard
-// error has no white space at its ends. Neither is bounded, so the tool must be trusted.
+// Output runs the tool like [Tool.Run], and returns its output even after an error. stderr
+// is trimmed of surrounding white space. The output's size is not limited, so the tool must
+// be trusted.
 func (t Tool) Output(ctx context.Context) (stdout, stderr string, err error) {
 	var out, errs strings.Builder
 	t.Stdout = &out
@@ -79,7 +83,7 @@ func ExitStatus(err error) int {
 	return exit.ExitCode()
 }
 
-// Streams are what a program reads and writes.
+// Streams are the standard streams of a program.
 type Streams struct {
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer

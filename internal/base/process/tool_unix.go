@@ -7,7 +7,8 @@ import (
 	"syscall"
 )
 
-// detach gives a command a session of its own, all of which is killed with it.
+// detach runs command in a new session, and makes cancellation kill its whole process
+// group.
 func detach(command *exec.Cmd) {
 	command.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	command.Cancel = func() error { return syscall.Kill(-command.Process.Pid, syscall.SIGKILL) }

@@ -2,5 +2,6 @@ package process
 
 import "os/exec"
 
-// detach does nothing: on Windows only reprosign-verify runs a tool, which asks no questions.
+// detach does nothing. On Windows only reprosign-verify runs a tool, and that tool does not
+// prompt.
 func detach(*exec.Cmd) {}

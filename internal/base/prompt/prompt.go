@@ -1,6 +1,7 @@
-// Package prompt asks a person at the terminal, wherever standard input comes from.
+// Package prompt reads input from the user's terminal, even if standard input is
+// redirected.
 //
-// Call [Line], or [Secret] for what must not be shown.
+// Call [Line], or [Secret] for input that must not be echoed.
 package prompt
 
 import (
@@ -14,10 +15,10 @@ import (
 	"golang.org/x/term"
 )
 
-// ErrNoTerminal says that there is nobody to ask.
+// ErrNoTerminal reports that the process has no controlling terminal.
 var ErrNoTerminal = errors.New("no terminal")
 
-// Secret asks for a secret, which is not shown while it is typed.
+// Secret prints question, and reads a line without echoing it.
 func Secret(ctx context.Context, question string) ([]byte, error) {
 	return ask(ctx, question, func(terminal *os.File) ([]byte, error) {
 		text, err := term.ReadPassword(int(terminal.Fd()))
@@ -26,15 +27,18 @@ func Secret(ctx context.Context, question string) ([]byte, error) {
 	})
 }
 
-// Line asks for a line and returns it without spaces at its ends.
+// Line prints question, and returns the entered line without surrounding white space.
 func Line(ctx context.Context, question string) (string, error) {
 	text, err := ask(ctx, question, func(terminal *os.File) ([]byte, error) {
-		// The terminal gives one line at a time, so nothing of the next one is lost.
+		// The terminal delivers one line for each read, so the buffer cannot swallow the
+		// next line.
 		return bufio.NewReader(terminal).ReadBytes('\n')
 	})
 	return strings.TrimSpace(string(text)), err
 }
 
+// ask prints question on the terminal, and returns the result of read. It returns early if
+// ctx ends.
 func ask(ctx context.Context, question string, read func(*os.File) ([]byte, error)) ([]byte, error) {
 	terminal, err := os.OpenFile("/dev/tty", os.O_RDWR, 0)
 	if err != nil {
@@ -59,7 +63,9 @@ func ask(ctx context.Context, question string, read func(*os.File) ([]byte, erro
 	select {
 	case got := <-answered:
 		return got.text, got.err
-	case <-ctx.Done(): // the program ends, and with it the reading; the terminal stays, and shall show what is typed
+	// The read stays blocked until the program exits. Restore the terminal, so that echo is
+	// on afterwards.
+	case <-ctx.Done():
 		fmt.Fprintln(terminal)
 		return nil, errors.Join(ctx.Err(), term.Restore(fd, before))
 	}

@@ -17,24 +17,25 @@ import (
 	"syscall"
 )
 
-// maxResponse is the largest size of a proxy's answer to CONNECT, in bytes.
+// maxResponse limits the header of a proxy's response to CONNECT, in bytes.
 const maxResponse = 64 << 10
 
 // For returns the proxy that the environment names for TLS connections to HOST:PORT, or nil.
 func For(address string) *url.URL {
-	// The only error is about plain HTTP in CGI programs.
+	// ProxyFromEnvironment's error concerns only plain HTTP in CGI programs.
 	via, _ := http.ProxyFromEnvironment(&http.Request{URL: &url.URL{Scheme: "https", Host: address}})
 	return via
 }
 
-// Error says why a proxy has not connected to a target.
+// Error reports why a proxy has not connected to a target.
 type Error struct {
 	Proxy, Target string // HOST:PORT
-	Status        int    // of the proxy's answer; 0 if there is none
-	Err           error  // why there is none
+	Status        int    // HTTP status of the proxy's response; 0 if there is none
+	Err           error  // why there is no response
 }
 
-// Error implements error. It quotes nothing of the answer, which could repeat the request.
+// Error implements error. It quotes no text from the response, which could echo the
+// request's credentials.
 func (e *Error) Error() string {
 	switch {
 	case errors.Is(e.Err, syscall.ECONNREFUSED):
@@ -58,14 +59,16 @@ func (e *Error) WantsLogin() bool {
 	return e.Status == http.StatusProxyAuthRequired || e.Status == http.StatusUnauthorized
 }
 
-// TargetUnreachable reports whether the proxy has tried to connect.
+// TargetUnreachable reports whether the proxy responded with a 5xx status, which means that
+// it could not reach the target.
 func (e *Error) TargetUnreachable() bool { return e.Status >= http.StatusInternalServerError }
 
 // Tunnel is a connection through a proxy.
 type Tunnel struct {
 	net.Conn
 
-	// received may hold the target's first bytes, which can arrive with the proxy's answer.
+	// received may hold the target's first bytes, which can arrive together with the
+	// proxy's response.
 	received *bufio.Reader
 }
 
@@ -93,13 +96,15 @@ func (t *Tunnel) handshake(ctx context.Context, step func() error) error {
 	return err
 }
 
-// Dial connects to HOST:PORT through a proxy, which also resolves the name.
+// Dial connects to target, a HOST:PORT, through the proxy via. The proxy resolves the host
+// name.
 func Dial(ctx context.Context, via *url.URL, target string) (*Tunnel, error) {
 	dial := new(net.Dialer).DialContext
 	port := "80"
 	switch {
 	case via.Scheme != "http" && via.Scheme != "https", len(via.Path) > 1, via.RawQuery != "", via.Fragment != "":
-		// After an unescaped / ? or # in a password, the parser has taken credentials for the host.
+		// If a password contains an unescaped /, ? or #, the parser has mistaken the
+		// credentials for the host.
 		return nil, ErrUnusable
 	case via.Scheme == "https":
 		dial = new(tls.Dialer).DialContext
@@ -126,7 +131,8 @@ func Dial(ctx context.Context, via *url.URL, target string) (*Tunnel, error) {
 	return t, nil
 }
 
-// ErrUnusable says that the URL of a proxy is malformed, or of a kind that [Dial] cannot use.
+// ErrUnusable reports that the URL of a proxy is malformed, or of a kind that [Dial] cannot
+// use.
 var ErrUnusable = errors.New("HTTPS_PROXY is not http[s]://[USER:PASSWORD@]HOST[:PORT]; write special characters of a password as %XX")
 
 func connectRequest(user *url.Userinfo, target string) *http.Request {
@@ -138,7 +144,8 @@ func connectRequest(user *url.Userinfo, target string) *http.Request {
 	return r
 }
 
-// readResponse returns the status of the answer to CONNECT, and all that follows its header.
+// readResponse reads the response to CONNECT. It returns the status, and a reader for
+// everything after the header.
 func readResponse(conn io.Reader) (status int, rest *bufio.Reader, err error) {
 	head := bufio.NewReader(io.LimitReader(conn, maxResponse))
 	answer, err := http.ReadResponse(head, nil) //nolint:bodyclose // what follows is the tunnel

@@ -20,11 +20,12 @@ var (
 	allNames    = slices.Concat(serverNames, []string{"NO_PROXY", "no_proxy"})
 )
 
-// Variables are the part of an environment that is about proxies, as NAME=VALUE. They may hold a password.
+// Variables are the proxy-related environment variables, as NAME=VALUE. They may contain a
+// password.
 type Variables []string
 
-// Current returns the proxy variables of this process, or nil if its environment says nothing about
-// a proxy. A variable that is set but empty means that there is no proxy.
+// Current returns the proxy variables of this process, or nil if no variable that names a
+// proxy is set. A variable that is set but empty explicitly disables the proxy.
 func Current() Variables {
 	if filterVariables(serverNames, os.Environ()) == nil {
 		return nil
@@ -32,6 +33,7 @@ func Current() Variables {
 	return filterVariables(allNames, os.Environ())
 }
 
+// filterVariables returns the sorted entries of environ whose name is in names.
 func filterVariables(names, environ []string) (v Variables) {
 	for _, variable := range environ {
 		if name, _, _ := strings.Cut(variable, "="); slices.Contains(names, name) {
@@ -42,7 +44,8 @@ func filterVariables(names, environ []string) (v Variables) {
 	return v
 }
 
-// quotable replaces what cannot stand between apostrophes on a line. URLs and lists keep their meaning.
+// quotable replaces the characters that cannot appear in a single-quoted value on one line.
+// URLs and lists keep their meaning.
 var quotable = strings.NewReplacer("'", "%27", "\n", " ", "\r", " ")
 
 // Encode returns a file that both a shell and systemd's EnvironmentFile= read.
@@ -64,8 +67,9 @@ func decode(file []byte) Variables {
 	return filterVariables(allNames, environ)
 }
 
-// Stored returns the variables in a file of [Variables.Encode]. It returns none if there is no
-// file, or if this process has its own.
+// Stored reads the variables from file, which [Variables.Encode] has produced. It returns
+// nil if the file does not exist, or if this process's environment has its own proxy
+// settings.
 func Stored(file string) (Variables, error) {
 	data, err := userfile.ReadSaved(file, maxVariables)
 	if errors.Is(err, fs.ErrNotExist) || Current() != nil {
@@ -74,8 +78,8 @@ func Stored(file string) (Variables, error) {
 	return decode(data), err
 }
 
-// Adopt gives this process the [Stored] variables. Call it before the first connection: net/http
-// reads them only once.
+// Adopt sets the [Stored] variables in this process's environment. Call it before the first
+// connection, because net/http reads them only once.
 func Adopt(file string) error {
 	stored, err := Stored(file)
 	for _, variable := range stored {

@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
-// Whole returns all of a text but one line break at its end. Earlier versions set passphrases so.
+// Whole returns the decoded text of a file, without one trailing line break. Older versions
+// of reprosign derived passphrases in this way.
 func Whole(saved []byte) []byte { return withoutLineBreak(savedtext.Decode(saved)) }
 
 func withoutLineBreak(text []byte) []byte {
@@ -20,8 +21,9 @@ func withoutLineBreak(text []byte) []byte {
 	return text
 }
 
-// Passphrase returns the passphrase to set from a file: its only line. Of several lines it takes all,
-// because the first may be a title that anybody can guess.
+// Passphrase returns the passphrase to use when setting a new one from the file content
+// saved. If the file has one non-blank line, that line is the passphrase. Otherwise the
+// whole text is, because the first line may be a title that anybody can guess.
 func Passphrase(saved []byte) []byte {
 	if filled := nonBlankLines(savedtext.Decode(saved)); len(filled) == 1 {
 		return filled[0]
@@ -29,14 +31,15 @@ func Passphrase(saved []byte) []byte {
 	return Whole(saved)
 }
 
-// Passphrases returns all that a person or a program may have set from a file, beginning with
-// [Passphrase]. For one plain line there is no other.
+// Passphrases returns the distinct candidates for an existing passphrase that was set from
+// the file content saved, starting with [Passphrase]. People and programs interpret such a
+// file in different ways. A file with one plain line has only one candidate.
 func Passphrases(saved []byte) [][]byte {
 	others := [][]byte{Whole(saved)}
 	if filled := nonBlankLines(savedtext.Decode(saved)); len(filled) > 0 {
 		others = append(others, filled[0], trim(filled[0]))
 	}
-	others = append(others, asGPG(saved), withoutLineBreak(saved)) // the first release kept a byte-order mark
+	others = append(others, asGPG(saved), withoutLineBreak(saved)) // the first release of reprosign kept a byte-order mark
 	all := [][]byte{Passphrase(saved)}
 	for _, other := range others {
 		if len(other) > 0 && !slices.ContainsFunc(all, func(known []byte) bool { return bytes.Equal(known, other) }) {
@@ -46,7 +49,8 @@ func Passphrases(saved []byte) [][]byte {
 	return all
 }
 
-// asGPG returns what gpg --passphrase-file reads. It keeps a byte-order mark and a carriage return.
+// asGPG returns the passphrase that gpg --passphrase-file reads from saved. gpg keeps a
+// byte-order mark and a carriage return.
 func asGPG(saved []byte) []byte {
 	if end := bytes.IndexAny(saved, "\n\x00"); end >= 0 {
 		return saved[:end]
@@ -54,7 +58,8 @@ func asGPG(saved []byte) []byte {
 	return saved
 }
 
-// Try calls use with each of [Passphrases] while its error wraps wrong, and returns the last error.
+// Try calls use with each candidate from [Passphrases], until use returns nil or an error
+// that does not wrap wrong. It returns the last result.
 func Try(saved []byte, wrong error, use func(passphrase []byte) error) (err error) {
 	for _, passphrase := range Passphrases(saved) {
 		err = use(passphrase)
@@ -65,7 +70,8 @@ func Try(saved []byte, wrong error, use func(passphrase []byte) error) (err erro
 	return err
 }
 
-// ForNetHSM returns the results of [Passphrases] that a NetHSM allows. If none fits, it returns the first.
+// ForNetHSM returns the candidates from [Passphrases] that meet a NetHSM's requirements. If
+// none does, it returns only [Passphrase].
 func ForNetHSM(saved []byte) (possible []string) {
 	const shortest, longest = 10, 200 // bytes
 	for _, p := range Passphrases(saved) {
@@ -79,8 +85,9 @@ func ForNetHSM(saved []byte) (possible []string) {
 	return possible
 }
 
-// PIN returns the first line of a file that is not blank, or nothing if there is none. It fails if
-// that line is probably not the PIN, so that the mistake costs no try.
+// PIN returns the first non-blank line of the file content saved, or nil if there is none.
+// It fails if that line is probably not the PIN, so that the mistake does not use up one of
+// the device's attempts.
 func PIN(saved []byte) ([]byte, error) {
 	text := savedtext.Decode(saved)
 	filled := nonBlankLines(text)
@@ -90,13 +97,16 @@ func PIN(saved []byte) ([]byte, error) {
 	line := filled[0]
 	fault := faultOfPIN(line, len(filled) > 1)
 	isNumber := len(bytes.Trim(trim(line), `0123456789"'`)) == 0
-	// Without a line break, a file can hold a password that only looks mistaken.
+	// A file without a line break is accepted as it is, because a password may merely look
+	// like a mistake. A padded or quoted number is still rejected.
 	if fault == "" || len(line) == len(text) && !isNumber {
 		return line, nil
 	}
 	return nil, fmt.Errorf("it was not sent, because its line %s; save only the PIN, as with printf %%s PIN >FILE", fault)
 }
 
+// faultOfPIN explains why line is probably not a PIN, or returns "". moreFollow is true if
+// the file has further non-blank lines.
 func faultOfPIN(line []byte, moreFollow bool) string {
 	first := line[0]
 	last := line[len(line)-1]

@@ -1,8 +1,9 @@
-// Package secrettext finds a secret in a file as a person has saved it: with any line ends, blank
-// lines, a byte-order mark, or in UTF-16.
+// Package secrettext extracts a secret from a file that a person has saved with an editor.
+// The file may have any line endings, blank lines or a byte-order mark, or be in UTF-16.
 //
-// Use [Clean] for keys and other secrets with a syntax, [Passphrases] where a wrong try is harmless,
-// and [PIN] for a device that counts wrong tries. Errors never contain the secret.
+// Use [Clean] for keys and other secrets with a syntax, [Passphrases] where a wrong attempt
+// is harmless, and [PIN] for a device that counts wrong attempts. Errors never contain the
+// secret.
 package secrettext
 
 import (
@@ -14,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
-// Clean returns a copy of a text in UTF-8, without blanks around its lines and without blank lines
-// around it. A binary file is copied as it is.
+// Clean returns a copy of saved in UTF-8, with each line trimmed and without leading or
+// trailing blank lines. Binary content is copied unchanged.
 func Clean(saved []byte) []byte {
 	text := savedtext.Decode(saved)
 	if !utf8.Valid(text) && slices.ContainsFunc(text, func(b byte) bool { return b < '\t' }) {
@@ -44,5 +45,6 @@ func trim(text []byte) []byte {
 	return bytes.TrimFunc(text, func(r rune) bool { return r == ' ' || invisible(r) })
 }
 
-// invisible is true for control characters, characters of zero width, and all blanks but the space.
+// invisible reports whether r is a control character, a zero-width character, or white
+// space other than the ASCII space.
 func invisible(r rune) bool { return r != ' ' && unicode.In(r, unicode.Cc, unicode.Cf, unicode.Z) }

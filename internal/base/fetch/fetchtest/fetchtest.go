@@ -1,7 +1,8 @@
-// Package fetchtest holds the faults of mirrors that every user of package fetch must handle.
+// Package fetchtest simulates the faults of mirrors that every user of package fetch must
+// handle.
 //
-// Call [Run]. The mirrors are HTTP servers on connections in memory. The tests use the fake clock
-// of package synctest, so that pauses and timeouts take no time.
+// Call [Run]. The mirrors are HTTP servers on in-memory connections. The tests use the fake
+// clock of package synctest, so that pauses and timeouts take no time.
 package fetchtest
 
 import (
@@ -25,8 +26,8 @@ type request struct {
 
 	content []byte        // of the file
 	local   string        // path of a copy on this machine
-	number  int           // of the request to this mirror, from 1
-	since   time.Duration // the first request to this mirror
+	number  int           // counts the requests to this mirror, from 1
+	since   time.Duration // time since the first request to this mirror
 }
 
 func (r request) send(data []byte) { _, _ = r.ResponseWriter.Write(data) }
@@ -48,7 +49,8 @@ func redirect(to func(request) string) func(request) {
 	return func(r request) { http.Redirect(r.ResponseWriter, r.Request, to(r), http.StatusFound) }
 }
 
-// busy asks for a pause, and refuses requests until it has recovered.
+// busy returns a handler that responds with 429 and a Retry-After header until the duration
+// recovered has passed.
 func busy(recovered time.Duration, retryAfter func() string) func(request) {
 	return func(r request) {
 		if r.since < recovered {
@@ -60,7 +62,7 @@ func busy(recovered time.Duration, retryAfter func() string) func(request) {
 	}
 }
 
-// kind says what a download must do about a fault, besides trying the next mirror.
+// kind is the required reaction of a download to a fault, besides trying the next mirror.
 type kind int
 
 const (
@@ -105,9 +107,9 @@ var faults = []struct {
 // use client, start with an empty cache, and leave no goroutine running.
 type Download func(t *testing.T, client *http.Client, mirrors []string) error
 
-// Run tests a download against every fault. The mirrors serve files, and the fault hits the
-// requests for the one called name. All mirrors take a plus in a URL for a space, as Amazon S3
-// does, so name should contain one.
+// Run tests download against every fault. The mirrors serve files, and the fault affects
+// the requests for the file called name. All mirrors decode a plus in a URL as a space, as
+// Amazon S3 does, so name should contain a plus.
 func Run(t *testing.T, files fs.FS, name string, download Download) {
 	t.Helper()
 	content, err := fs.ReadFile(files, name)

@@ -31,8 +31,9 @@ type mirrors struct {
 	first    time.Time
 }
 
-// start returns a client that reaches only the mirrors. It could also read the local copy, so
-// that following a redirect there would succeed.
+// start serves the mirrors, and returns a client that reaches only them. The client also
+// supports file URLs, so that the test notices if a download follows a redirect to the
+// local copy.
 func (m *mirrors) start(t *testing.T) *http.Client {
 	t.Helper()
 	client := Serve(t, m)
@@ -65,6 +66,7 @@ func (m *mirrors) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(data)
 }
 
+// count records a request to the faulty host, and sets its number and since.
 func (m *mirrors) count(r request) request {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -90,7 +92,8 @@ func Serve(t *testing.T, handler http.Handler) *http.Client {
 	server := &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute}
 	go func() { _ = server.Serve(l) }()
 	t.Cleanup(func() { _ = server.Close() })
-	// Package http itself retries a request that fails on a reused connection.
+	// Disable keep-alives, because net/http itself retries a request that fails on a reused
+	// connection.
 	return &http.Client{Transport: &http.Transport{DialContext: l.dial, DisableKeepAlives: true}}
 }
 

@@ -22,7 +22,8 @@ const (
 	Password = "open-sesame"
 )
 
-// Config returns the settings of a tinyproxy at an address that allows tunnels only to the ports of the targets.
+// Config returns the configuration of a tinyproxy that listens at address, and allows
+// tunnels only to the ports of targets.
 func Config(address string, targets ...string) string {
 	host, port, _ := net.SplitHostPort(address)
 	var text strings.Builder
@@ -34,12 +35,13 @@ func Config(address string, targets ...string) string {
 	return text.String()
 }
 
-// URL returns that proxy with its credentials.
+// URL returns the URL of the proxy at address, with the credentials.
 func URL(address string) *url.URL {
 	return &url.URL{Scheme: "http", Host: address, User: url.UserPassword(User, Password)}
 }
 
-// Start runs that proxy on loopback until the test ends.
+// Start runs tinyproxy on a loopback address until the test ends, and returns its URL. See
+// [Config] for targets.
 func Start(t testing.TB, targets ...string) *url.URL {
 	t.Helper()
 	address := boxtest.Address(t)
