@@ -37,8 +37,8 @@ func (x *indexRollback) publication() publisher.Publication {
 	return change
 }
 
-// uploadReturning uploads the returning files to a remote. If there are none, it still
-// tests the right to write there.
+// uploadReturning uploads the returning files to a remote. If there is nothing to upload
+// but an index will be signed, it checks for write access instead.
 func (r *rollback) uploadReturning(ctx context.Context) error {
 	if !r.publishes() {
 		return nil
