@@ -51,7 +51,7 @@ type Board struct {
 	rebuilderd    *rebuilderd.API
 	log           *slog.Logger
 	templates     *templates
-	policies      policies
+	policies      policyCache
 	overviewCache valueCache[overview]
 	concernsCache valueCache[concerns]
 	changesCache  valueCache[packageChanges]
@@ -83,7 +83,7 @@ func New(c Config) (*Board, error) {
 		updates:       newStream(all.reader),
 		log:           c.Logger,
 		templates:     looks,
-		policies:      policies{read: c.Reader.Policies},
+		policies:      policyCache{read: c.Reader.Policies},
 		overviewCache: valueCache[overview]{fresh: overviewFresh, usable: overviewFresh},
 		concernsCache: valueCache[concerns]{fresh: overviewFresh, usable: overviewFresh},
 		changesCache:  valueCache[packageChanges]{fresh: changesFresh, usable: 10 * changesFresh},

@@ -13,7 +13,7 @@ import (
 type policyHistory map[attest.Digest]*policy.Policy
 
 // history returns the policies in envelopes, apart from those that this program cannot parse.
-func (p *policies) history(envelopes []*attest.Envelope) policyHistory {
+func (p *policyCache) history(envelopes []*attest.Envelope) policyHistory {
 	all := policyHistory{}
 	for _, e := range envelopes {
 		if parsed, err := p.parse(e); err == nil {

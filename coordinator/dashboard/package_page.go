@@ -129,7 +129,7 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 	slices.SortStableFunc(p.Releases, func(a, b PackageBuild) int { // an old version may be submitted later
 		return cmp.Or(packaging.CompareVersions(b.Version, a.Version), int(b.Opened-a.Opened))
 	})
-	if err := b.latest(r.Context(), &p); err != nil {
+	if err := b.addLatest(r.Context(), &p); err != nil {
 		return nil, err
 	}
 	sources := p.Sources
@@ -207,8 +207,8 @@ func (b *Board) countedBuilds(ctx context.Context, p *PackagePage) ([]PackageBui
 	return builds, err
 }
 
-// latest says what became of the newest version in each suite and architecture.
-func (b *Board) latest(ctx context.Context, p *PackagePage) error {
+// addLatest says what became of the newest version in each suite and architecture.
+func (b *Board) addLatest(ctx context.Context, p *PackagePage) error {
 	builds, err := b.countedBuilds(ctx, p)
 	if err != nil {
 		return err

@@ -36,9 +36,9 @@ func (b *Board) allPolicies(r *http.Request) (any, error) {
 	return all, nil
 }
 
-// policies remembers parsed policies by digest: they never change. Only
+// policyCache remembers parsed policies by digest: they never change. Only
 // digests that the database names are asked for, so nobody can make it grow.
-type policies struct {
+type policyCache struct {
 	read func(ctx context.Context) ([]*attest.Envelope, error)
 
 	mu    sync.Mutex
@@ -46,7 +46,7 @@ type policies struct {
 }
 
 // byDigest returns a policy that a release names.
-func (p *policies) byDigest(ctx context.Context, digest attest.Digest) (*policy.Policy, error) {
+func (p *policyCache) byDigest(ctx context.Context, digest attest.Digest) (*policy.Policy, error) {
 	p.mu.Lock()
 	found := p.known[digest]
 	p.mu.Unlock()
@@ -66,7 +66,7 @@ func (p *policies) byDigest(ctx context.Context, digest attest.Digest) (*policy.
 }
 
 // newest returns the policy with the highest serial.
-func (p *policies) newest(ctx context.Context) (*policy.Policy, error) {
+func (p *policyCache) newest(ctx context.Context) (*policy.Policy, error) {
 	envelopes, err := p.read(ctx)
 	if err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func (p *policies) newest(ctx context.Context) (*policy.Policy, error) {
 
 // parse reads a stored policy, once. Coordinators store none that they cannot
 // read: if this program cannot, theirs is a later one.
-func (p *policies) parse(e *attest.Envelope) (*policy.Policy, error) {
+func (p *policyCache) parse(e *attest.Envelope) (*policy.Policy, error) {
 	digest := e.Digest()
 	p.mu.Lock()
 	defer p.mu.Unlock()

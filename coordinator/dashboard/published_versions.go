@@ -118,7 +118,7 @@ type publishedPart struct {
 
 // publishedParts returns one part for each suite. A part names the versions if its suite has at most
 // so many packages.
-func (b *Board) publishedParts(ctx context.Context, shares []SuiteShare, most int) ([]publishedPart, error) {
+func (b *Board) publishedParts(ctx context.Context, shares []SuiteShare, maxPackages int) ([]publishedPart, error) {
 	indexes, err := b.reader.Indexes(ctx, mostIndexes)
 	if err != nil {
 		return nil, err
@@ -127,7 +127,7 @@ func (b *Board) publishedParts(ctx context.Context, shares []SuiteShare, most in
 	for _, s := range shares {
 		part := publishedPart{publishedShare: &s.Published, Suite: s.Name, Waiting: s.Waiting}
 		part.Uncovered = slices.DeleteFunc(lastSigned(indexes), func(x coordinator.IndexView) bool { return x.Suite != s.Name || x.Covered == x.Packages })
-		if max(s.Packages(), s.Published.Packages()) <= most {
+		if max(s.Packages(), s.Published.Packages()) <= maxPackages {
 			part.Versions, err = b.published.PublishedVersions(ctx, standing.PublishedFilter{Suite: s.Name}, maxLimit)
 			if err != nil {
 				return nil, err

@@ -146,12 +146,12 @@ func (b *Board) rebuilder(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out.fill(releases, votes, o.work, time.Now())
+	out.addAnswers(releases, votes, o.work, time.Now())
 	return out, nil
 }
 
-// fill reads the rebuilder's part of its releases, which are sorted newest first.
-func (p *Rebuilder) fill(releases []coordinator.Listed, votes map[attest.Digest][]coordinator.VoteView, work map[string]coordinator.WorkView, now time.Time) {
+// addAnswers reads the rebuilder's part of its releases, which are sorted newest first.
+func (p *Rebuilder) addAnswers(releases []coordinator.Listed, votes map[attest.Digest][]coordinator.VoteView, work map[string]coordinator.WorkView, now time.Time) {
 	others := map[string]*Agreement{}
 	byDay := map[string][]Answer{}
 	for _, r := range releases {
@@ -204,11 +204,11 @@ func (p *Rebuilder) fill(releases []coordinator.Listed, votes map[attest.Digest]
 		p.Others = append(p.Others, *o)
 	}
 	slices.SortFunc(p.Others, func(a, b Agreement) int { return cmp.Compare(a.Rebuilder, b.Rebuilder) })
-	p.chart(byDay, now)
+	p.addCharts(byDay, now)
 }
 
-// chart counts the answers of the last days, and measures how long they took.
-func (p *Rebuilder) chart(byDay map[string][]Answer, now time.Time) {
+// addCharts counts the answers of the last days, and measures how long they took.
+func (p *Rebuilder) addCharts(byDay map[string][]Answer, now time.Time) {
 	views := []policy.View{policy.ViewAgrees, policy.ViewDiffers, policy.ViewBuildFailed, policy.ViewInfraError, coordinator.Reported}
 	p.Chart, p.Times = Chart{Title: "Answers by day"}, Chart{Title: "Minutes from the opening of a release to the answer, by day"}
 	for i, tone := range []string{"good", "notice", "calm", "dim", "near"} {

@@ -128,7 +128,7 @@ func summarizeRebuilders(o *overview, now attest.Time) []RebuilderSummary {
 	}
 	all := make([]RebuilderSummary, 0, len(byName))
 	for name, s := range byName {
-		s.showAgents(o.work[name], now)
+		s.addAgents(o.work[name], now)
 		s.Median, s.Slow = percentiles(took[name])
 		all = append(all, *s)
 	}
@@ -138,8 +138,8 @@ func summarizeRebuilders(o *overview, now attest.Time) []RebuilderSummary {
 	return all
 }
 
-// showAgents adds the heartbeats to what the answers have shown.
-func (s *RebuilderSummary) showAgents(w coordinator.WorkView, now attest.Time) {
+// addAgents adds the heartbeats to what the answers have shown.
+func (s *RebuilderSummary) addAgents(w coordinator.WorkView, now attest.Time) {
 	s.Building = len(w.Building)
 	s.Seen = w.Seen
 	s.Agents = agentsOf(w, now)

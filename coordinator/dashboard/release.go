@@ -230,7 +230,7 @@ func (b *Board) release(r *http.Request) (any, error) {
 	if out.Asked, err = askedFile(r, v, sets, out.published); err != nil {
 		return nil, err
 	}
-	if v.Disclosed && slices.ContainsFunc(v.Votes, apart) {
+	if v.Disclosed && slices.ContainsFunc(v.Votes, differsOrFailed) {
 		if out.Differences, err = b.differencesOf(r.Context(), v); err != nil {
 			return nil, err
 		}
@@ -278,8 +278,8 @@ func (b *Board) otherAttempts(ctx context.Context, v *coordinator.View) ([]Summa
 	return slices.DeleteFunc(all, func(s Summary) bool { return s.Release == v.Release }), err
 }
 
-// apart reports whether a rebuilder answered with anything but the agreed files.
-func apart(v coordinator.VoteView) bool {
+// differsOrFailed reports whether a rebuilder answered with anything but the agreed files.
+func differsOrFailed(v coordinator.VoteView) bool {
 	return v.View != policy.ViewAgrees && v.View != policy.ViewPending
 }
 

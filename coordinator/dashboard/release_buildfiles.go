@@ -30,7 +30,7 @@ var errFileWithdrawn = &problem{http.StatusGone, "Withdrawn", "This file or its 
 // buildFile streams a stored file of a release's builds. The file's bytes come from one rebuilder,
 // and nobody has signed them.
 func (b *Board) buildFile(w http.ResponseWriter, r *http.Request, _ any) error {
-	v, err := b.withBuildFiles(r)
+	v, err := b.releaseWithBuildFiles(r)
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (b *Board) buildFile(w http.ResponseWriter, r *http.Request, _ any) error {
 	if f.Kind == bus.FileBuildInfo || f.Kind == bus.FilePackages {
 		h.Set("Content-Type", response.TypeText)
 	} else {
-		if err := b.mayDownload(r.Context(), v, sum); err != nil {
+		if err := b.checkNotWithdrawn(r.Context(), v, sum); err != nil {
 			return err
 		}
 		h.Set("Content-Type", response.TypeBinary)
@@ -82,16 +82,16 @@ func (r deadlineReader) ReadAt(data []byte, offset int64) (int, error) {
 	return r.content.ReadAt(data, offset)
 }
 
-// withBuildFiles returns the release that a URL names, if its embargo is over and the reader has files.
-func (b *Board) withBuildFiles(r *http.Request) (*coordinator.View, error) {
+// releaseWithBuildFiles returns the release that a URL names, if its embargo is over and the reader has files.
+func (b *Board) releaseWithBuildFiles(r *http.Request) (*coordinator.View, error) {
 	if b.buildFiles == nil {
 		return nil, errNoPage
 	}
 	return b.disclosed(r)
 }
 
-// mayDownload returns errFileWithdrawn for a built or published file that nobody is to get here.
-func (b *Board) mayDownload(ctx context.Context, v *coordinator.View, sum attest.Digest) error {
+// checkNotWithdrawn returns errFileWithdrawn for a built or published file that nobody is to get here.
+func (b *Board) checkNotWithdrawn(ctx context.Context, v *coordinator.View, sum attest.Digest) error {
 	if v.State == coordinator.Withdrawn {
 		return errFileWithdrawn
 	}
@@ -114,7 +114,7 @@ type environmentPage struct {
 type installedPackage struct{ Name, Version, Architecture, Archive string }
 
 func (b *Board) environment(r *http.Request) (any, error) {
-	v, err := b.withBuildFiles(r)
+	v, err := b.releaseWithBuildFiles(r)
 	if err != nil {
 		return nil, err
 	}

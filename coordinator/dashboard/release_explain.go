@@ -126,7 +126,7 @@ func (b *Board) differencesOf(ctx context.Context, v *coordinator.View) (*bus.Di
 			if !version.Stored {
 				continue
 			}
-			if err := b.mayDownload(ctx, v, version.SHA256); errors.Is(err, errFileWithdrawn) {
+			if err := b.checkNotWithdrawn(ctx, v, version.SHA256); errors.Is(err, errFileWithdrawn) {
 				version.Stored = false
 			} else if err != nil {
 				return nil, err
