@@ -71,8 +71,8 @@ func ReadKeyring(data []byte, fingerprints []string) (Keyring, error) {
 	return Keyring{}, fmt.Errorf("reading keyring: %w: %w", ErrNotVouched, why)
 }
 
-// add adds the keys of the certificate w that fingerprints permits. It returns an error for
-// keys that are permitted but unusable.
+// add adds the keys of the certificate w that fingerprints permits. It returns an error if
+// it has to omit a key whose own fingerprint is listed.
 func (k *Keyring) add(w certPackets, fingerprints []string) error {
 	primary, primaryErr := parseKeyPart(w.primary)
 	primaryName, _ := identifyKey(w.primary)
