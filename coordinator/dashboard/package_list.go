@@ -33,14 +33,14 @@ var packagesParameters = packageParameters.and(parameters{
 type Packages struct {
 	Schema   string    `json:"schema"`
 	Packages []Package `json:"packages"`
-	// Next is the query part of the URL of the next part, empty in the last one.
+	// Next is the query string of the next page. It is empty on the last page.
 	Next string `json:"next,omitzero"`
 }
 
-// Package is a file that people can install, and what is known of it.
+// Package is an installable file with the result of its rebuilds.
 type Package struct {
 	Name         string             `json:"name"`
-	Version      string             `json:"version"` // with the epoch, if the release tells it
+	Version      string             `json:"version"` // with the epoch, if the release states one
 	Architecture string             `json:"architecture"`
 	Kind         string             `json:"kind,omitzero"` // deb and others; absent if the file is no package
 	File         string             `json:"file"`
@@ -51,12 +51,12 @@ type Package struct {
 	Release      attest.Digest      `json:"release"`
 	State        coordinator.State  `json:"state"` // of the release
 	Opened       attest.Time        `json:"opened"`
-	Newest       bool               `json:"newest"` // version of this package in its suite and architecture
+	Newest       bool               `json:"newest"` // it is the newest version of this package in its suite and architecture
 	// Published is the result of the source's published version, if the file belongs to that version.
 	Published standing.Rating `json:"published,omitzero"`
 	// Counted is the result of the source's newest version, if the release counts for that.
 	Counted  coordinator.Result `json:"counted,omitzero"`
-	Insecure bool               `json:"insecure"` // the policy of the release is marked so
+	Insecure bool               `json:"insecure"` // the release's policy is marked as insecure
 	// Comparison says whether two builds of the file agree, if its result is equal.
 	Comparison standing.Comparison `json:"comparison,omitzero"`
 }
@@ -109,8 +109,9 @@ func (b *Board) packages(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// findPackages lists the packages that match the parameters. If there are none, it looks for
-// the names in lower case. It also returns the parameters that found them.
+// findPackages returns up to limit packages that match q, starting after the position
+// after. If there are none, it retries with the names in lower case. It also returns the
+// query that it used last.
 func (b *Board) findPackages(ctx context.Context, q query, after coordinator.PackagePosition, limit int) ([]coordinator.PackageView, query, error) {
 	newest, err := q.flag("newest")
 	if err != nil {
@@ -120,7 +121,7 @@ func (b *Board) findPackages(ctx context.Context, q query, after coordinator.Pac
 	if err != nil {
 		return nil, q, err
 	}
-	q, _ = q.lower("suite") // which is never in upper case
+	q, _ = q.lower("suite") // suite names are always lower case
 	find := func(q query) ([]coordinator.PackageView, query, error) {
 		found, err := b.reader.Packages(ctx, coordinator.PackageFilter{
 			Suite: q["suite"], Source: q["source"], File: q["file"], Name: q["name"], Version: q["version"], Architecture: q["architecture"],
@@ -135,7 +136,8 @@ func (b *Board) findPackages(ctx context.Context, q query, after coordinator.Pac
 	return found, q, err
 }
 
-// parsePackagePosition reads the id and the name of a list's last package, with a dot between.
+// parsePackagePosition parses a paging cursor of the form ID.NAME. An empty text gives the
+// zero position.
 func parsePackagePosition(text string) (coordinator.PackagePosition, error) {
 	if text == "" {
 		return coordinator.PackagePosition{}, nil

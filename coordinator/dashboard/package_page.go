@@ -39,8 +39,8 @@ type PackagePage struct {
 type Latest struct {
 	PackageBuild
 
-	Head      string        `json:"head"`     // the state in a few words, and the reason for it:
-	Sentence  string        `json:"sentence"` // the same as on the page of the release
+	Head      string        `json:"head"`     // the state in a few words
+	Sentence  string        `json:"sentence"` // the reason for it, as on the page of the release
 	By        []string      `json:"by"`       // rebuilders that got the same files
 	Final     bool          `json:"final"`
 	Git       *evidence.Git `json:"git,omitzero"`
@@ -58,7 +58,7 @@ type PackageBuild struct {
 	State        coordinator.State `json:"state"`
 	Opened       attest.Time       `json:"opened"`
 	Part         string            `json:"part,omitzero"` // any or all, if it builds only these packages of a Debian source
-	Insecure     bool              `json:"insecure"`      // its policy is marked so
+	Insecure     bool              `json:"insecure"`      // its policy is marked as insecure
 	// Comparison says whether two builds agree. On the page of a binary package it is about that file.
 	Comparison standing.Comparison `json:"comparison,omitzero"`
 }
@@ -75,6 +75,8 @@ var errNoPackage = &problem{
 	http.StatusNotFound, "No such package", "No release has a source or a package with this name. Perhaps it was not submitted yet, or is spelled differently.",
 }
 
+// packagePage loads the page for a name. It treats the name as a source if any release has
+// that source, and otherwise as a binary package.
 func (b *Board) packagePage(r *http.Request) (any, error) {
 	p := PackagePage{Schema: "reprosign.package.v1", Name: r.PathValue("name"), Latest: []Latest{}}
 	if err := checkWord(p.Name); err != nil {
@@ -146,8 +148,9 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 	return p, nil
 }
 
-// filesOf returns the newest files of a source. Of a binary package it returns the files that
-// were added last, and the newest of each suite and architecture, however old they are.
+// filesOf returns the newest files of the source name, if source is true. Otherwise name is
+// a binary package, and filesOf returns its most recently added files, and its newest file
+// in each suite and architecture, however old that is.
 func (b *Board) filesOf(ctx context.Context, name string, source bool) ([]coordinator.PackageView, error) {
 	if source {
 		return b.reader.Packages(ctx, coordinator.PackageFilter{Source: name, Newest: true}, packageFiles)
@@ -175,8 +178,9 @@ func (p PackagePage) newestBuilds() []PackageBuild {
 	return newest
 }
 
-// countedBuilds returns the releases that count for the newest version of a source. They follow a withdrawn
-// newer version, which people must learn of. For a binary package it returns its newest builds.
+// countedBuilds returns the releases that count for the newest version of a source, highest
+// version first. It also includes a newer version that was withdrawn, because visitors must
+// learn of that. For a binary package it returns the newest builds.
 func (b *Board) countedBuilds(ctx context.Context, p *PackagePage) ([]PackageBuild, error) {
 	standings, err := b.standings.Standings(ctx, coordinator.Filter{Source: p.Name}, packageReleases)
 	if err != nil {
@@ -207,7 +211,8 @@ func (b *Board) countedBuilds(ctx context.Context, p *PackagePage) ([]PackageBui
 	return builds, err
 }
 
-// addLatest says what became of the newest version in each suite and architecture.
+// addLatest fills p.Latest with the outcome of the newest version in each suite and
+// architecture.
 func (b *Board) addLatest(ctx context.Context, p *PackagePage) error {
 	builds, err := b.countedBuilds(ctx, p)
 	if err != nil {
@@ -291,7 +296,7 @@ func (p PackagePage) Rows() []PackageRow {
 	return rows
 }
 
-// Tries returns how many of the releases have the suite, version and target of one.
+// Tries returns the number of releases with the same suite, version and target as of.
 func (p PackagePage) Tries(of *PackageBuild) int {
 	n := 0
 	for _, r := range p.Releases {
@@ -302,7 +307,7 @@ func (p PackagePage) Tries(of *PackageBuild) int {
 	return n
 }
 
-// Strip returns the results of [PackagePage.Rows], from the oldest to the newest.
+// Strip returns the newest 60 cells of [PackagePage.Rows], oldest first.
 func (p PackagePage) Strip() []PackageBuild {
 	var strip []PackageBuild
 	for _, row := range p.Rows() {

@@ -36,8 +36,9 @@ func (b *Board) allPolicies(r *http.Request) (any, error) {
 	return all, nil
 }
 
-// policyCache remembers parsed policies by digest: they never change. Only
-// digests that the database names are asked for, so nobody can make it grow.
+// policyCache caches parsed policies by digest; a policy never changes. It holds only
+// policies from the database, so clients cannot make it grow. It is safe for concurrent
+// use.
 type policyCache struct {
 	read func(ctx context.Context) ([]*attest.Envelope, error)
 
@@ -45,7 +46,8 @@ type policyCache struct {
 	known map[attest.Digest]*policy.Policy
 }
 
-// byDigest returns a policy that a release names.
+// byDigest returns the stored policy with the given digest. The error wraps
+// [coordinator.ErrNotFound] if there is none.
 func (p *policyCache) byDigest(ctx context.Context, digest attest.Digest) (*policy.Policy, error) {
 	p.mu.Lock()
 	found := p.known[digest]
@@ -77,8 +79,9 @@ func (p *policyCache) newest(ctx context.Context) (*policy.Policy, error) {
 	return p.parse(envelopes[0])
 }
 
-// parse reads a stored policy, once. Coordinators store none that they cannot
-// read: if this program cannot, theirs is a later one.
+// parse parses the stored policy e, and caches the result. Coordinators store only policies
+// that they can parse, so a failure means that this program is older than they are, and the
+// error wraps errOutdated.
 func (p *policyCache) parse(e *attest.Envelope) (*policy.Policy, error) {
 	digest := e.Digest()
 	p.mu.Lock()

@@ -21,9 +21,9 @@ type PolicyPage struct {
 	Insecure  bool          `json:"insecure"`
 	Level     *level.Level  `json:"level,omitzero"` // what the policy signs and lacks, if it is marked as insecure
 	Sentences []string      `json:"sentences"`
-	// Changes are all members that differ from the policy before, if that is stored.
+	// Changes lists the differences from the previous policy, if that is stored.
 	Changes []policydiff.Change `json:"changes,omitzero"`
-	// Gone, Added and Keys name only some of the changes. They stay for programs that read them.
+	// Gone, Added and Keys list only some of the changes. They remain for compatibility.
 	Gone  []string `json:"gone,omitzero"`
 	Added []string `json:"added,omitzero"`
 	Keys  []string `json:"keys,omitzero"` // whose keys were replaced
@@ -77,7 +77,7 @@ func (b *Board) policy(r *http.Request) (any, error) {
 
 var errNoPolicy = &problem{http.StatusNotFound, "No such policy", "There is no policy with this number here. The page about the log names the newest policy."}
 
-// errNoPolicyYet is the answer of a new installation.
+// errNoPolicyYet is the error of an installation that has no policy yet.
 var errNoPolicyYet = &problem{
 	http.StatusNotFound, "Nothing to show yet",
 	"This installation has no policy yet. Releases can be opened once its admins have signed one and the coordinator has loaded it.",
@@ -89,5 +89,6 @@ func (p PolicyPage) Previous() uint64 { return p.previous }
 // Following returns the number of the next policy, 0 if this is the newest.
 func (p PolicyPage) Following() uint64 { return p.following }
 
-// Nested reports whether a sentence goes on about the suite of the one before.
+// Nested reports whether sentence is indented, which means that it continues the
+// description of a suite.
 func (PolicyPage) Nested(sentence string) bool { return sentence[:1] == " " }

@@ -8,13 +8,14 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// The first page and the page of a suite name the published versions if the suite has at most so many packages.
+// The home page and the page of a suite list the published versions only if the suite has
+// at most this many packages.
 const (
 	versionsOnHome  = 10
 	versionsOfSuite = 50
 )
 
-// publishedShare counts the packages of a suite by what is known of their published version.
+// publishedShare counts the packages of a suite by the rating of their published version.
 type publishedShare struct {
 	Reproduced       int `json:"reproduced"`
 	NotReproduced    int `json:"notReproduced"`
@@ -116,8 +117,8 @@ type publishedPart struct {
 	Uncovered []coordinator.IndexView
 }
 
-// publishedParts returns one part for each suite. A part names the versions if its suite has at most
-// so many packages.
+// publishedParts returns one part for each of shares. A part lists the versions only if its
+// suite has at most maxPackages packages.
 func (b *Board) publishedParts(ctx context.Context, shares []SuiteShare, maxPackages int) ([]publishedPart, error) {
 	indexes, err := b.reader.Indexes(ctx, mostIndexes)
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/backlog"
 )
 
-// withoutQueue is the queue of a [Reader] that knows none.
+// withoutQueue is the fallback for a [Reader] that does not implement
+// [optional.QueueReader]. Its queue is empty.
 type withoutQueue struct{}
 
 func (withoutQueue) Queued(context.Context, backlog.Filter, int) ([]backlog.Request, error) {
@@ -40,7 +41,7 @@ type queuePage struct {
 }
 
 type queuedRequest struct {
-	Release      attest.Digest `json:"release"` // the digest of the request stands for it
+	Release      attest.Digest `json:"release"` // the request's digest, because there is no release ID yet
 	Request      attest.Digest `json:"request"`
 	Suite        string        `json:"suite"`
 	Source       string        `json:"source"`
@@ -53,9 +54,12 @@ type queuedRequest struct {
 	Submitted    attest.Time   `json:"opened"`
 	Position     int           `json:"position,omitzero"` // among the requests for its architecture
 	Length       int           `json:"length,omitzero"`
-	InLine       bool          `json:"-"` // the position says all that the reason says
+	InLine       bool          `json:"-"` // it simply waits its turn, so the page shows Position without Reason
 }
 
+// queue lists the requests in the queue, or those that ended without a release. If a
+// browser asks for one request that has been opened meanwhile, it is redirected to the
+// release.
 func (b *Board) queue(r *http.Request) (any, error) {
 	q, err := queueParameters.read(r)
 	if err != nil {
@@ -74,7 +78,7 @@ func (b *Board) queue(r *http.Request) (any, error) {
 			return nil, badRequest("The parameter %s must be the digest of a request.", name)
 		}
 	}
-	// One more than is shown tells whether there are more.
+	// Read one extra request to learn whether there is a next page.
 	found, err := b.backlog.Queued(r.Context(), f, limit+1)
 	if err != nil {
 		return nil, err
@@ -100,8 +104,8 @@ func queuedRequestOf(r backlog.Request) queuedRequest {
 	}
 }
 
-// pageOfRequest leads from the ID that submit has printed for a queued request to its place in the
-// queue, or to its release.
+// pageOfRequest returns a redirect for a request's digest, which submit prints as the ID of
+// a queued request. It leads to the request's place in the queue, or to its newest release.
 func (b *Board) pageOfRequest(ctx context.Context, request attest.Digest) (any, error) {
 	found, err := b.backlog.Queued(ctx, backlog.Filter{Digest: request}, 1)
 	if err != nil {

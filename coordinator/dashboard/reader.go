@@ -28,11 +28,11 @@ type Reader interface {
 	// Sets returns the artifact sets that rebuilders built for a release, by set digest. It
 	// returns none before the release is decided.
 	Sets(ctx context.Context, release attest.Digest) (map[attest.Digest]attest.Artifacts, error)
-	// Certificate returns a binary OpenPGP certificate by the fingerprint of its signing key, or
-	// an X.509 certificate in DER by its own.
+	// Certificate returns a binary OpenPGP certificate by the fingerprint of its signing
+	// key, or a DER-encoded X.509 certificate by the certificate's fingerprint.
 	Certificate(ctx context.Context, fingerprint string) ([]byte, error)
-	// Anchor returns the entry of a release's decision in another log;
-	// ErrNotFound if there is none.
+	// Anchor returns the entry of a release's decision in the external log, or
+	// [coordinator.ErrNotFound] if there is none.
 	Anchor(ctx context.Context, release attest.Digest) (*coordinator.Anchor, error)
 	// Complaints returns the logged complaints about the decision on a release, in the order
 	// of the log.
@@ -51,50 +51,55 @@ type Reader interface {
 type IndexReader interface {
 	Reader
 
-	// Indexes lists at most limit repository indexes whose decision is in the published log,
-	// newest first. Exemptions lists the files that the admins have exempted from the rules
-	// of indexes at present.
+	// Indexes lists at most limit repository indexes whose decision is in the published
+	// log, newest first.
 	Indexes(ctx context.Context, limit int) ([]coordinator.IndexView, error)
+	// Exemptions lists the files that are currently exempt from the rules of indexes.
 	Exemptions(ctx context.Context) ([]coordinator.Exemption, error)
 }
 
-// ListReader is an [IndexReader] that also reads the lists of packages, the answers of
-// rebuilders, and what happens to releases. If the Reader of a board does not implement it,
-// the pages and answers that need it are empty, and nothing is ever new.
+// ListReader is an [IndexReader] that also reads packages, the results of rebuilders, and
+// the updates of releases. If the Reader of a board does not implement it, the pages and
+// responses that need it are empty, and no updates are reported.
 type ListReader interface {
 	IndexReader
 
-	// Packages lists at most limit files of releases whose embargo is over, by the name of the
-	// package and by id.
+	// Packages lists at most limit files that match f, sorted by package name and ID. It
+	// includes only releases whose embargo is over.
 	Packages(ctx context.Context, f coordinator.PackageFilter, limit int) ([]coordinator.PackageView, error)
-	// NamesLike returns names of packages that begin with a text, in any case.
+	// NamesLike returns at most limit package names that begin with start, ignoring case.
 	NamesLike(ctx context.Context, start string, limit int) ([]string, error)
-	// DifferingFile returns where a file was built or published that is not the agreed one.
+	// DifferingFile finds a file by its SHA-256 among the files that were built or
+	// published, but not agreed on.
 	DifferingFile(ctx context.Context, sha256 attest.Digest) (coordinator.FoundFile, error)
 	// Published returns the files that the request of a release claims, if they are public.
 	Published(ctx context.Context, release attest.Digest) (attest.Artifacts, error)
-	// Days counts releases by the day on which they were opened, by suite and by state.
+	// Days counts the releases that were opened on or after the day since, by day, suite
+	// and state.
 	Days(ctx context.Context, since time.Time) ([]coordinator.DayCount, error)
-	// VotesOf returns what every invited rebuilder did for each of several releases, or only
-	// those named.
+	// VotesOf returns, for each of releases, the votes of all invited rebuilders, or of
+	// those named in only.
 	VotesOf(ctx context.Context, releases []attest.Digest, only ...string) (map[attest.Digest][]coordinator.VoteView, error)
 	// Statements returns the opening of a release and the signed statements about it.
 	Statements(ctx context.Context, release attest.Digest) (opening *attest.Envelope, statements []*attest.Envelope, err error)
-	// Work returns what the agents of each rebuilder do now.
+	// Work returns the current activity of each rebuilder's agents, by rebuilder name.
 	Work(ctx context.Context) (map[string]coordinator.WorkView, error)
-	// UpdatesAfter returns the updates with a higher number, oldest first, and LastUpdate the
-	// highest number.
+	// UpdatesAfter returns at most limit updates whose number is greater than sequence,
+	// oldest first.
 	UpdatesAfter(ctx context.Context, sequence int64, limit int) ([]coordinator.Update, error)
+	// LastUpdate returns the number of the newest update.
 	LastUpdate(ctx context.Context) (int64, error)
-	// Rebuilds returns the newest file of every package of a distribution, sorted by name and
-	// id. PackagesChanged returns when that changed last; no two changes have the same second.
+	// Rebuilds returns the newest file of every distribution package, sorted by name and
+	// ID.
 	Rebuilds(ctx context.Context) ([]coordinator.Rebuild, error)
+	// PackagesChanged returns when the result of Rebuilds last changed. No two changes may
+	// have the same second, because the time identifies the version of that list.
 	PackagesChanged(ctx context.Context) (time.Time, error)
 	// Link returns the attestation of the package with this id, in rebuilderd's format.
 	Link(ctx context.Context, id int32) ([]byte, error)
-	// OpenReleases returns the releases that are built now, oldest first.
+	// OpenReleases returns the releases that are being built, oldest first.
 	OpenReleases(ctx context.Context) ([]coordinator.OpenRelease, error)
-	// Listing lists releases as Releases does, in the few words of the list of all.
+	// Listing is like Releases, but returns the cheaper short form of each release.
 	Listing(ctx context.Context, f coordinator.Filter, limit int) ([]coordinator.Listed, error)
 	// Parts returns "any" or "all" for each given release that builds only the "any" or only the "all"
 	// packages of a Debian source.
@@ -103,9 +108,10 @@ type ListReader interface {
 	NextDeadlines(ctx context.Context, limit int) ([]coordinator.Listed, error)
 	// NewestComplaints returns complaints about any release, newest first.
 	NewestComplaints(ctx context.Context, limit int) ([]coordinator.ComplaintView, error)
-	// Checkpoints returns the newest checkpoints of the log, and LastOfDays the last one of
-	// each of the last days, both newest first.
+	// Checkpoints returns the newest limit checkpoints of the log, newest first.
 	Checkpoints(ctx context.Context, limit int) ([]coordinator.CheckpointView, error)
+	// LastOfDays returns, for each of the last days (UTC), the checkpoint that was newest
+	// at the end of that day. The result starts with today.
 	LastOfDays(ctx context.Context, days int) ([]coordinator.CheckpointView, error)
 	// EndedLast returns the releases of a suite that were signed or ended last, without their
 	// votes and artifacts.
@@ -125,7 +131,8 @@ type WithdrawalReader interface {
 	FileWithdrawals(ctx context.Context, only attest.Digest, limit int) ([]coordinator.FileWithdrawal, error)
 }
 
-// readers is a [Reader] with the further interfaces that it may implement.
+// readers holds a [Reader] under each optional interface that the board uses. If the Reader
+// lacks an interface, the field holds a fallback or nil.
 type readers struct {
 	reader      ListReader
 	withdrawals WithdrawalReader
@@ -136,7 +143,7 @@ type readers struct {
 	names       optional.NameExemptionReader
 	backlog     optional.QueueReader
 
-	// These are nil if it does not.
+	// These fields are nil if the Reader does not implement them.
 	proofs       EvidenceReader
 	revocations  optional.RevocationReader
 	explanations ExplainReader

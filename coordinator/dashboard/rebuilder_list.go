@@ -22,7 +22,7 @@ const (
 // Rebuilders holds the contents of the page about all rebuilders.
 type Rebuilders struct {
 	Schema     string             `json:"schema"`
-	Releases   int                `json:"releases"` // that the numbers are about, the newest ones
+	Releases   int                `json:"releases"` // how many of the newest releases the statistics cover
 	Rebuilders []RebuilderSummary `json:"rebuilders"`
 }
 
@@ -55,7 +55,7 @@ type Rebuilder struct {
 	RebuilderSummary
 
 	Key      attest.VerifierKey `json:"key,omitzero"`
-	Releases int                `json:"releases"` // that the numbers below are about
+	Releases int                `json:"releases"` // how many releases the statistics below cover
 	Others   []Agreement        `json:"agreement"`
 	Open     []Answer           `json:"open"`  // releases that wait for it
 	Apart    []Answer           `json:"apart"` // its newest builds that failed or differ
@@ -77,7 +77,7 @@ type Agreement struct {
 	Compared  int    `json:"compared"`
 }
 
-// Answer is what a rebuilder did for a release.
+// Answer is a rebuilder's result for one release, or the lack of one.
 type Answer struct {
 	Release      attest.Digest  `json:"release"`
 	Source       string         `json:"source"`
@@ -88,11 +88,11 @@ type Answer struct {
 	Opened       attest.Time    `json:"opened"`
 	At           attest.Time    `json:"at,omitzero"`
 	Took         policy.Seconds `json:"tookSeconds,omitzero"`
-	Now          Doing          `json:"now,omitzero"`   // what it does about a release that waits for it
+	Now          Doing          `json:"now,omitzero"`   // its activity, while the release waits for it
 	Cause        attest.Cause   `json:"cause,omitzero"` // of a fault of its machine or a failed download
 	Compared     bool           `json:"-"`              // whether there is a page that compares the builds
 
-	ended bool // the release waits for nobody
+	ended bool // the release is no longer being built
 	alone bool // no other rebuilder built the same files
 }
 
@@ -150,7 +150,8 @@ func (b *Board) rebuilder(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// addAnswers reads the rebuilder's part of its releases, which are sorted newest first.
+// addAnswers fills in the lists, the agreement and the charts of p from its votes on
+// releases, which must be sorted newest first.
 func (p *Rebuilder) addAnswers(releases []coordinator.Listed, votes map[attest.Digest][]coordinator.VoteView, work map[string]coordinator.WorkView, now time.Time) {
 	others := map[string]*Agreement{}
 	byDay := map[string][]Answer{}
@@ -207,7 +208,8 @@ func (p *Rebuilder) addAnswers(releases []coordinator.Listed, votes map[attest.D
 	p.addCharts(byDay, now)
 }
 
-// addCharts counts the answers of the last days, and measures how long they took.
+// addCharts sets the charts of the last 30 days: the number of answers, and how long they
+// took.
 func (p *Rebuilder) addCharts(byDay map[string][]Answer, now time.Time) {
 	views := []policy.View{policy.ViewAgrees, policy.ViewDiffers, policy.ViewBuildFailed, policy.ViewInfraError, coordinator.Reported}
 	p.Chart, p.Times = Chart{Title: "Answers by day"}, Chart{Title: "Minutes from the opening of a release to the answer, by day"}
@@ -225,7 +227,7 @@ func (p *Rebuilder) addCharts(byDay map[string][]Answer, now time.Time) {
 			if at := slices.Index(views, a.View); at >= 0 {
 				values[at]++
 			} else {
-				values[1]++ // voted for two sets
+				values[1]++ // count an equivocation as differing
 			}
 		}
 		median, slow := percentiles(took)

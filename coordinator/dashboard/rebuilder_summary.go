@@ -11,11 +11,13 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// silentAfter is how long a release waits for a rebuilder, while others have answered
-// later ones, until that rebuilder is called silent.
+// silentAfter is how long a rebuilder may leave a release unanswered before it is shown as
+// silent. This applies only if another rebuilder has answered that release, and this one
+// has answered nothing since its opening.
 const silentAfter = time.Hour
 
-// RebuilderSummary is what a rebuilder did for the newest releases of all suites.
+// RebuilderSummary holds a rebuilder's status, and statistics about its answers to the
+// newest releases of all suites.
 type RebuilderSummary struct {
 	Name          string          `json:"name"`
 	Operator      string          `json:"operator"`
@@ -24,26 +26,26 @@ type RebuilderSummary struct {
 	LastAnswer    attest.Time     `json:"lastAnswer,omitzero"`
 	Waiting       int             `json:"waiting"`                // open releases that it has not answered
 	WaitingSince  attest.Time     `json:"waitingSince,omitzero"`  // when the oldest of them was opened
-	Building      int             `json:"building"`               // of them are being built now
-	Seen          attest.Time     `json:"seen,omitzero"`          // when an agent last said that it is there
+	Building      int             `json:"building"`               // releases that it is building now
+	Seen          attest.Time     `json:"seen,omitzero"`          // time of the latest heartbeat of any agent
 	Agents        []Agent         `json:"agents"`                 // that were seen within the last day, and the last one
-	Answers       int             `json:"answers"`                // of the releases counted here
-	Agrees        int             `json:"agrees"`                 // these three are known once a release is decided
+	Answers       int             `json:"answers"`                // how many of the newest releases it has answered
+	Agrees        int             `json:"agrees"`                 // this and the next two are known only after the embargo
 	Differs       int             `json:"differs"`                //
-	Failed        int             `json:"failed"`                 // did not build
-	Trouble       int             `json:"trouble"`                // of its machine or network
+	Failed        int             `json:"failed"`                 // the source did not build
+	Trouble       int             `json:"trouble"`                // faults of its machine or network
 	Median        policy.Seconds  `json:"medianSeconds,omitzero"` // from the opening to the answer
-	Slow          policy.Seconds  `json:"slowSeconds,omitzero"`   // 95 of 100 answers took no longer
+	Slow          policy.Seconds  `json:"slowSeconds,omitzero"`   // the 95th percentile of that time
 }
 
-// Agent is what an agent of a rebuilder has said of itself last. None of it is signed.
+// Agent is the last heartbeat of one of a rebuilder's processes. None of it is signed.
 type Agent struct {
 	Name     string                  `json:"name"`
 	Status   coordinator.AgentStatus `json:"status"`
 	Seen     attest.Time             `json:"seen"`
-	Next     attest.Time             `json:"next,omitzero"` // run of a scheduled agent
-	Building int                     `json:"building"`      // releases
-	// Agents of earlier versions do not tell these.
+	Next     attest.Time             `json:"next,omitzero"` // the next run of a scheduled agent
+	Building int                     `json:"building"`      // number of releases
+	// Older agents do not report the following fields.
 	Version   string `json:"version,omitzero"`
 	Slots     int    `json:"slots,omitzero"`
 	FreeBytes *int64 `json:"freeBytes,omitzero"` // on the fullest of its disks
@@ -79,7 +81,8 @@ func (a Agent) Look() look { //nolint:revive // only templates call it
 // Ago says how long ago the agent was seen.
 func (a Agent) Ago() string { return ago(a.Seen) }
 
-// Free returns the agent's free disk space for people, or nothing if it does not tell.
+// Free returns the agent's free disk space for display, or "" if the agent does not report
+// it.
 func (a Agent) Free() string {
 	if a.FreeBytes == nil {
 		return ""
@@ -97,7 +100,8 @@ const (
 	StatusLeft    RebuilderStatus = "left"    // it is not in the newest policy
 )
 
-// summarizeRebuilders counts what each rebuilder did, by operator and name.
+// summarizeRebuilders returns a summary for each rebuilder that is in the newest policy or
+// was invited to a release in o, sorted by operator and name.
 func summarizeRebuilders(o *overview, now attest.Time) []RebuilderSummary {
 	byName := map[string]*RebuilderSummary{}
 	for i := range o.policy.Rebuilders {
@@ -138,7 +142,8 @@ func summarizeRebuilders(o *overview, now attest.Time) []RebuilderSummary {
 	return all
 }
 
-// addAgents adds the heartbeats to what the answers have shown.
+// addAgents adds the heartbeats in w to s, and uses them to correct the status that was
+// derived from the answers.
 func (s *RebuilderSummary) addAgents(w coordinator.WorkView, now attest.Time) {
 	s.Building = len(w.Building)
 	s.Seen = w.Seen
@@ -147,12 +152,13 @@ func (s *RebuilderSummary) addAgents(w coordinator.WorkView, now attest.Time) {
 	case s.Status == StatusLeft, !s.sendsHeartbeats():
 	case !w.Online(now):
 		s.Status = StatusSilent
-	case s.Building > 0, w.OnSchedule(now): // it takes long, but it works
+	case s.Building > 0, w.OnSchedule(now): // slow, but working
 		s.Status = StatusAnswers
 	}
 }
 
-// sendsHeartbeats reports whether the agent that answered last sends any. The oldest versions do not.
+// sendsHeartbeats reports whether the agent that answered last sends heartbeats. The oldest
+// versions do not.
 func (s *RebuilderSummary) sendsHeartbeats() bool {
 	return !s.Seen.IsZero() && s.LastAnswer <= s.Seen.Add(coordinator.MissingAfter)
 }
@@ -173,7 +179,8 @@ func (s *RebuilderSummary) count(v coordinator.VoteView) {
 	}
 }
 
-// percentiles returns the median and the 95th percentile, 0 of nothing.
+// percentiles sorts values in place, and returns their median and 95th percentile. Both are
+// 0 if values is empty.
 func percentiles(values []policy.Seconds) (median, slow policy.Seconds) {
 	if len(values) == 0 {
 		return 0, 0
@@ -183,7 +190,8 @@ func percentiles(values []policy.Seconds) (median, slow policy.Seconds) {
 	return values[(len(values)-1)/2], values[(len(values)-1)*95/per]
 }
 
-// title names a rebuilder with its operator, unless both have one name, as they do after init.
+// title returns the rebuilder's name with its operator, or just the name if both are the
+// same, as they are after reprosign init.
 func (s RebuilderSummary) title() string {
 	if s.Name == s.Operator {
 		return s.Name
@@ -212,7 +220,7 @@ func (s RebuilderSummary) Sentence() string {
 	return "has answered all open releases"
 }
 
-// silence says since when a silent rebuilder has done nothing.
+// silence returns the result of Sentence for a silent rebuilder.
 func (s RebuilderSummary) silence() string {
 	online := func(a Agent) bool { return a.Status.Online() }
 	stopped := func(a Agent) bool { return a.Status == coordinator.AgentStopped && a.Seen == s.Seen }
@@ -230,7 +238,7 @@ func (s RebuilderSummary) silence() string {
 	return "has not answered for " + since(s.LastAnswer)
 }
 
-// since returns the time that has passed since t, for people.
+// since returns the time that has passed since t, formatted for display.
 func since(t attest.Time) string {
 	now := attest.At(time.Now())
 	return formatDuration(policy.Seconds(now - min(now, t)))

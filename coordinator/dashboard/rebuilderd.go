@@ -15,11 +15,13 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// queueFresh is how long all clients get the same queue. In a mass rebuild it is long.
+// queueFresh is how long the list of jobs for rebuilderd's API is cached. During a mass
+// rebuild that list is long.
 const queueFresh = 5 * time.Second
 
-// withRebuilderd answers rebuilderd's paths, and leaves all others to next. They have a mux
-// of their own, because some of the patterns would overlap with ours.
+// withRebuilderd serves the paths of rebuilderd's API, and passes all other requests to
+// next. These paths have their own mux, because some of their patterns would conflict with
+// the dashboard's.
 func (b *Board) withRebuilderd(next http.Handler) http.Handler {
 	mux := http.NewServeMux()
 	b.rebuilderd.Routes(func(pattern string, h rebuilderd.Handler) { b.serve(mux, pattern, asJSON, h) })

@@ -45,13 +45,14 @@ type Summary struct {
 	Logged       attest.Time       `json:"logged,omitzero"`
 	Signed       attest.Time       `json:"signed,omitzero"`
 	Ended        attest.Time       `json:"ended,omitzero"`
-	Insecure     bool              `json:"insecure"`       // its policy is marked so
+	Insecure     bool              `json:"insecure"`       // its policy is marked as insecure
 	Part         string            `json:"part,omitzero"`  // any or all, if it builds only these packages of a Debian source
 	Try          int               `json:"try,omitzero"`   // its number among the tries of its package
-	Tries        int               `json:"tries,omitzero"` // attempts included
+	Tries        int               `json:"tries,omitzero"` // the number of those tries, including further attempts
 	// Comparison says whether two builds agree, once the decision is public.
 	Comparison standing.Comparison `json:"comparison,omitzero"`
-	// Votes are in lists, if they are asked for. It is a pointer so that summaries stay comparable.
+	// Votes is set only in lists that were requested with votes=true. It is a pointer so
+	// that Summary stays comparable.
 	Votes *[]Vote `json:"votes,omitzero"`
 }
 
@@ -78,9 +79,9 @@ type Release struct {
 	Level       *level.Level  `json:"level,omitzero"` // what the policy signs and lacks, if it is marked as insecure
 	Unwitnessed bool          `json:"unwitnessed"`
 	Missing     []string      `json:"missing,omitzero"` // rebuilders that have not answered, while the release is open
-	Builds      []Build       `json:"builds,omitzero"`  // groups of equal builds, once that may be told
+	Builds      []Build       `json:"builds,omitzero"`  // groups of equal builds, after the embargo
 	Asked       *AskedFile    `json:"askedFile,omitzero"`
-	Named       string        `json:"namedByPublisher,omitzero"` // file whose name and version only the request says
+	Named       string        `json:"namedByPublisher,omitzero"` // a warning if only the request, and not the file, states its name and version
 	Git         *evidence.Git `json:"git,omitzero"`
 	Ground      string        `json:"ground,omitzero"`
 	Votes       []Vote        `json:"votes"`
@@ -95,11 +96,12 @@ type Release struct {
 	AllTries []Summary `json:"allTries,omitzero"`
 	// AsPublished names the agreed files that a public claim names too, with the same content.
 	AsPublished []string `json:"asPublished,omitzero"`
-	// Differences are there after the embargo, if a build differs or failed.
+	// Differences is set after the embargo, if a build differs or failed.
 	Differences *bus.Differences `json:"differences,omitzero"`
 	// Diagnosis says who differs from whom, after the embargo.
 	Diagnosis bus.Diagnosis `json:"diagnosis,omitzero"`
-	// NextStep says what helps, if the release ended unsigned. Commands are between backquotes.
+	// NextStep is advice for a release that ended unsigned or rests on a stolen key.
+	// Commands are between backquotes.
 	NextStep string `json:"nextStep,omitzero"`
 
 	Columns      []string `json:"-"` // artifacts in the vote matrix
@@ -107,14 +109,14 @@ type Release struct {
 	EvidenceName string   `json:"-"` // file name of the bundle for downloads
 	Stuck        bool     `json:"-"` // it cannot reach its threshold unless somebody acts
 	Absent       []string `json:"-"` // rebuilders that it waits for, and that have no agent online
-	Absence      string   `json:"-"` // says so
+	Absence      string   `json:"-"` // a phrase about Absent; see [coordinator.Absence]
 	Failed       bool     `json:"-"` // nobody could build it
 	FailedBy     string   `json:"-"` // a rebuilder whose build failed
 	LogEnd       string   `json:"-"` // the last lines of its log
 
-	published attest.Artifacts // what a public claim names
+	published attest.Artifacts // the files of a public claim
 
-	Outside *outsidetag.Outside `json:"outsideTag,omitzero"` // with Git
+	Outside *outsidetag.Outside `json:"outsideTag,omitzero"` // set only for a release from Git
 }
 
 // Vote is a rebuilder's row in the vote matrix.
@@ -126,8 +128,8 @@ type Vote struct {
 	Statement attest.Digest `json:"statement,omitzero"` // this and the fields below are set only if Disclosed
 	Set       attest.Digest `json:"set,omitzero"`
 	Build     string        `json:"build,omitzero"`     // letter of its group of equal builds
-	Cause     attest.Cause  `json:"cause,omitzero"`     // why it could not build, if its agent says
-	Now       Doing         `json:"now,omitzero"`       // what the rebuilder does about a release that it has not answered
+	Cause     attest.Cause  `json:"cause,omitzero"`     // why it could not build, if its agent reported that
+	Now       Doing         `json:"now,omitzero"`       // the rebuilder's activity, while its vote is pending
 	Artifacts []Cell        `json:"artifacts,omitzero"` // in the order of the columns
 }
 
@@ -145,7 +147,7 @@ type Artifact struct {
 	attest.Artifact
 
 	Signatures []Signature       `json:"signatures"`
-	Derived    attest.Derivation `json:"derived,omitzero"` // what the rebuilders also voted on
+	Derived    attest.Derivation `json:"derived,omitzero"` // the kind of derived value that the rebuilders also voted on
 }
 
 // Signature is an OpenPGP signature of an artifact.
@@ -168,6 +170,8 @@ func summarize(v *coordinator.View) Summary {
 	}
 }
 
+// release loads the page of a release. If the ID in a page's URL is the digest of a
+// request, it redirects to the queue or to that request's release.
 func (b *Board) release(r *http.Request) (any, error) {
 	id, err := digestIn(r, "id")
 	if err != nil {
@@ -202,6 +206,7 @@ func (b *Board) release(r *http.Request) (any, error) {
 		out.Blind = false
 	}
 	out.Outside = outsidetag.Of(request.Recipe)
+	// The files of builds and claims, and complaints, are public only after the embargo.
 	var sets map[attest.Digest]attest.Artifacts
 	if v.Disclosed {
 		if sets, err = b.reader.Sets(r.Context(), id); err != nil {
@@ -216,6 +221,7 @@ func (b *Board) release(r *http.Request) (any, error) {
 	}
 	out.Votes, out.Columns, out.More = matrix(v, sets, out.published...)
 	out.Builds = group(out.Votes)
+	// For an open release, show what the missing rebuilders are doing.
 	if v.State == coordinator.Building || v.State == coordinator.Held {
 		out.Missing = missing(out.Votes)
 		work, err := b.reader.Work(r.Context())
@@ -239,6 +245,7 @@ func (b *Board) release(r *http.Request) (any, error) {
 		}
 	}
 	out.NextStep, out.AsPublished = nextStep(v, out.Git != nil, out.Differences), asPublished(v, out.published)
+	// For a logged release, link to the decision and its anchor.
 	if v.LogIndex >= 0 {
 		n, width := v.LogIndex>>translog.TileHeight, int(v.LogIndex%translog.TileWidth)+1
 		out.Decision = &DecisionOf{
@@ -278,7 +285,8 @@ func (b *Board) otherAttempts(ctx context.Context, v *coordinator.View) ([]Summa
 	return slices.DeleteFunc(all, func(s Summary) bool { return s.Release == v.Release }), err
 }
 
-// differsOrFailed reports whether a rebuilder answered with anything but the agreed files.
+// differsOrFailed reports whether a rebuilder has answered with anything other than the
+// agreed files.
 func differsOrFailed(v coordinator.VoteView) bool {
 	return v.View != policy.ViewAgrees && v.View != policy.ViewPending
 }

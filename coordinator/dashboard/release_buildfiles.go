@@ -19,9 +19,11 @@ import (
 )
 
 const (
-	// downloadMemory is more than the sending of a stored file takes, in bytes: it holds one piece.
+	// downloadMemory is the memory that is reserved for sending a stored file, in bytes. A
+	// download holds one piece at a time.
 	downloadMemory = 2 << 20
-	// downloadTime bounds the sending of one. A client can continue with a range.
+	// downloadTime is the timeout of one download. A client can resume with a range
+	// request.
 	downloadTime = time.Hour
 )
 
@@ -42,7 +44,8 @@ func (b *Board) buildFile(w http.ResponseWriter, r *http.Request, _ any) error {
 		return errBusy
 	}
 	defer b.sending.Release(downloadMemory)
-	// The client may take longer than a request has. If it leaves, the next write fails.
+	// A download may take longer than the request's timeout. If the client disconnects, the
+	// next write fails.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), downloadTime)
 	defer cancel()
 	f, content, err := b.buildFiles.OpenBuildFile(ctx, v.Release, sum)
@@ -70,7 +73,8 @@ func (b *Board) buildFile(w http.ResponseWriter, r *http.Request, _ any) error {
 	return nil
 }
 
-// deadlineReader gives a client more time whenever it has taken something.
+// deadlineReader extends the write deadline of w before each read, so that a slow client
+// can continue as long as it makes progress.
 type deadlineReader struct {
 	content io.ReaderAt
 	w       http.ResponseWriter
@@ -82,7 +86,8 @@ func (r deadlineReader) ReadAt(data []byte, offset int64) (int, error) {
 	return r.content.ReadAt(data, offset)
 }
 
-// releaseWithBuildFiles returns the release that a URL names, if its embargo is over and the reader has files.
+// releaseWithBuildFiles returns the release in the path of r. It returns a not-found error
+// if the embargo is not over, or if the board's reader cannot read build files.
 func (b *Board) releaseWithBuildFiles(r *http.Request) (*coordinator.View, error) {
 	if b.buildFiles == nil {
 		return nil, errNoPage
@@ -90,7 +95,8 @@ func (b *Board) releaseWithBuildFiles(r *http.Request) (*coordinator.View, error
 	return b.disclosed(r)
 }
 
-// checkNotWithdrawn returns errFileWithdrawn for a built or published file that nobody is to get here.
+// checkNotWithdrawn returns errFileWithdrawn if the release v or the file with the digest
+// sum is withdrawn.
 func (b *Board) checkNotWithdrawn(ctx context.Context, v *coordinator.View, sum attest.Digest) error {
 	if v.State == coordinator.Withdrawn {
 		return errFileWithdrawn
