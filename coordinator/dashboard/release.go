@@ -219,8 +219,8 @@ func (b *Board) release(r *http.Request) (any, error) {
 			return nil, err
 		}
 	}
-	out.Votes, out.Columns, out.More = matrix(v, sets, out.published...)
-	out.Builds = group(out.Votes)
+	out.Votes, out.Columns, out.More = voteMatrix(v, sets, out.published...)
+	out.Builds = groupBuilds(out.Votes)
 	// For an open release, show what the missing rebuilders are doing.
 	if v.State == coordinator.Building || v.State == coordinator.Held {
 		out.Missing = missing(out.Votes)
@@ -228,7 +228,7 @@ func (b *Board) release(r *http.Request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		showWork(id, out.Votes, work)
+		addActivity(id, out.Votes, work)
 		now := attest.At(time.Now())
 		out.Stuck, out.Absent = v.Stuck(work, now)
 		out.Absence = absenceOf(out, work, now)
@@ -240,7 +240,7 @@ func (b *Board) release(r *http.Request) (any, error) {
 		if out.Differences, err = b.differencesOf(r.Context(), v); err != nil {
 			return nil, err
 		}
-		if err := b.showFailure(r.Context(), &out); err != nil {
+		if err := b.addFailure(r.Context(), &out); err != nil {
 			return nil, err
 		}
 	}

@@ -92,7 +92,7 @@ func (b *Board) releaseWithBuildFiles(r *http.Request) (*coordinator.View, error
 	if b.buildFiles == nil {
 		return nil, errNoPage
 	}
-	return b.disclosed(r)
+	return b.disclosedRelease(r)
 }
 
 // checkNotWithdrawn returns errFileWithdrawn if the release v or the file with the digest

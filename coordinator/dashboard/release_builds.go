@@ -18,9 +18,9 @@ type Build struct {
 	Rebuilders []string      `json:"rebuilders"`
 }
 
-// group gives equal builds a letter, and writes it into the votes. The agreed build comes
+// groupBuilds gives equal builds a letter, and writes it into the votes. The agreed build comes
 // first, then the others by how many rebuilders have them.
-func group(votes []Vote) []Build {
+func groupBuilds(votes []Vote) []Build {
 	var builds []Build
 	for _, v := range votes {
 		if v.Set.IsZero() {
@@ -61,8 +61,8 @@ const (
 	DoingQueued Doing = "queued"
 )
 
-// showWork tells rebuilders that build a release from those that have it in their queue.
-func showWork(release attest.Digest, votes []Vote, work map[string]coordinator.WorkView) {
+// addActivity tells rebuilders that build a release from those that have it in their queue.
+func addActivity(release attest.Digest, votes []Vote, work map[string]coordinator.WorkView) {
 	for i := range votes {
 		if votes[i].View == policy.ViewPending {
 			votes[i].Now = doingOf(release, votes[i].Rebuilder, work)
@@ -73,8 +73,8 @@ func showWork(release attest.Digest, votes []Vote, work map[string]coordinator.W
 // doingOf returns what a rebuilder does about a release that waits for it, empty if its agents
 // do not tell.
 func doingOf(release attest.Digest, rebuilder string, work map[string]coordinator.WorkView) Doing {
-	switch w, tells := work[rebuilder]; {
-	case !tells:
+	switch w, known := work[rebuilder]; {
+	case !known:
 		return ""
 	case slices.Contains(w.Building, release):
 		return DoingBuilds

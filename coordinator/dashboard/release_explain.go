@@ -89,16 +89,16 @@ func filesByOperator(files []bus.DifferingFile, builds []bus.BuildOf) []differin
 	return shown
 }
 
-// explained returns the release that a URL names, if the reader can explain it.
-func (b *Board) explained(r *http.Request) (attest.Digest, error) {
+// explainableRelease returns the release that a URL names, if the reader can explain it.
+func (b *Board) explainableRelease(r *http.Request) (attest.Digest, error) {
 	if b.explanations == nil {
 		return attest.Digest{}, errNoPage
 	}
 	return digestIn(r, "id")
 }
 
-// disclosed returns the release that a URL names, if its embargo is over.
-func (b *Board) disclosed(r *http.Request) (*coordinator.View, error) {
+// disclosedRelease returns the release that a URL names, if its embargo is over.
+func (b *Board) disclosedRelease(r *http.Request) (*coordinator.View, error) {
 	id, err := digestIn(r, "id")
 	if err != nil {
 		return nil, err
@@ -138,7 +138,7 @@ func (b *Board) differencesOf(ctx context.Context, v *coordinator.View) (*bus.Di
 }
 
 func (b *Board) differences(r *http.Request) (any, error) {
-	v, err := b.disclosed(r)
+	v, err := b.disclosedRelease(r)
 	if err != nil {
 		return nil, err
 	}
@@ -170,7 +170,7 @@ func (b *Board) differences(r *http.Request) (any, error) {
 
 // buildLog serves the end of a build log, byte for byte as its signed digest says.
 func (b *Board) buildLog(r *http.Request) (any, error) {
-	id, err := b.explained(r)
+	id, err := b.explainableRelease(r)
 	if err != nil {
 		return nil, err
 	}
@@ -180,7 +180,7 @@ func (b *Board) buildLog(r *http.Request) (any, error) {
 
 // comparison serves the text of a comparison.
 func (b *Board) comparison(r *http.Request) (any, error) {
-	id, err := b.explained(r)
+	id, err := b.explainableRelease(r)
 	if err != nil {
 		return nil, err
 	}

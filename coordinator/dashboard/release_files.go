@@ -133,11 +133,11 @@ func (b *Board) evidence(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	usual := proofIfNeeded
+	fallback := proofIfNeeded
 	if r.Header.Get("Accept") == "" {
-		usual = proofNever
+		fallback = proofNever
 	}
-	f, err := b.bundle(r, id, attest.Digest{}, usual)
+	f, err := b.bundle(r, id, attest.Digest{}, fallback)
 	f.ByAccept = true
 	return f, err
 }
@@ -236,7 +236,7 @@ func (b *Board) artifact(r *http.Request) (any, error) {
 	}
 	id, err := b.reader.ByArtifact(r.Context(), sum)
 	if errors.Is(err, coordinator.ErrNotFound) {
-		return b.undecided(r.Context(), sum)
+		return b.undecidedArtifact(r.Context(), sum)
 	}
 	if err != nil {
 		return nil, err
@@ -268,8 +268,8 @@ func (b *Board) foundIn(ctx context.Context, v *coordinator.View) (Found, error)
 	}, err
 }
 
-// differing answers for a file that somebody built or published, and that is not the agreed one.
-func (b *Board) differing(ctx context.Context, sum attest.Digest) (any, error) {
+// differingArtifact answers for a file that somebody built or published, and that is not the agreed one.
+func (b *Board) differingArtifact(ctx context.Context, sum attest.Digest) (any, error) {
 	at, err := b.reader.DifferingFile(ctx, sum)
 	if err != nil {
 		return nil, err

@@ -166,7 +166,7 @@ func (b *Board) addVotes(ctx context.Context, releases []Summary) error {
 	}
 	votes, err := b.reader.VotesOf(ctx, ids)
 	for i, id := range ids {
-		of, _, _ := matrix(&coordinator.View{Votes: votes[id]}, nil)
+		of, _, _ := voteMatrix(&coordinator.View{Votes: votes[id]}, nil)
 		releases[i].Votes = &of
 	}
 	return err

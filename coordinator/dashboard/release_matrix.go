@@ -27,9 +27,9 @@ const (
 	viewBuilt policy.View = "built"
 )
 
-// matrix lays out who built what. Before the embargo is over sets and published are empty, and
+// voteMatrix lays out who built what. Before the embargo is over sets and published are empty, and
 // the matrix has outcome classes alone. More is how many artifacts it leaves out.
-func matrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, published ...attest.Artifact) (votes []Vote, files []string, more int) {
+func voteMatrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, published ...attest.Artifact) (votes []Vote, files []string, more int) {
 	votes = []Vote{}
 	reference := digests(published) // what builds are compared with
 	whole := false                  // whether a file that is not in the reference differs
@@ -48,7 +48,7 @@ func matrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, publis
 	if len(builds) == 0 {
 		return votes, nil, 0
 	}
-	alike, unlike := split(builds, digests(published))
+	alike, unlike := splitByAgreement(builds, digests(published))
 	if !whole && !v.Claimed { // no set leads: what all have in common still agrees
 		for _, name := range alike {
 			reference[name] = builds[0][name]
@@ -63,16 +63,16 @@ func matrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, publis
 	for i := range votes {
 		if built := digests(sets[votes[i].Set]); len(built) > 0 {
 			for _, name := range files {
-				votes[i].Artifacts = append(votes[i].Artifacts, compare(name, built, reference, whole))
+				votes[i].Artifacts = append(votes[i].Artifacts, compareCell(name, built, reference, whole))
 			}
 		}
 	}
 	return votes, files, more
 }
 
-// split sorts the artifacts of several builds into those that all have, with
+// splitByAgreement sorts the artifacts of several builds into those that all have, with
 // the same content as any published file of that name, and the others.
-func split(builds []map[string]attest.Digest, published map[string]attest.Digest) (alike, unlike []string) {
+func splitByAgreement(builds []map[string]attest.Digest, published map[string]attest.Digest) (alike, unlike []string) {
 	contents := map[string]map[attest.Digest]int{}
 	for name, digest := range published {
 		contents[name] = map[attest.Digest]int{digest: 0}
@@ -95,8 +95,8 @@ func split(builds []map[string]attest.Digest, published map[string]attest.Digest
 	return alike, unlike
 }
 
-// compare compares what a build gave with what others agree on.
-func compare(name string, built, reference map[string]attest.Digest, whole bool) Cell {
+// compareCell compares what a build gave with what others agree on.
+func compareCell(name string, built, reference map[string]attest.Digest, whole bool) Cell {
 	digest, ok := built[name]
 	switch {
 	case !ok:

@@ -61,8 +61,8 @@ const (
 	tailBytes = 4 << 10
 )
 
-// showFailure marks a release that nobody could build, and adds the end of one of its logs.
-func (b *Board) showFailure(ctx context.Context, r *Release) error {
+// addFailure marks a release that nobody could build, and adds the end of one of its logs.
+func (b *Board) addFailure(ctx context.Context, r *Release) error {
 	r.Failed = r.State == coordinator.Conflict && reason.Ended{Reason: r.Reason, Code: r.Code, Differences: r.Differences}.BuildFailed()
 	if !r.Failed || b.explanations == nil {
 		return nil

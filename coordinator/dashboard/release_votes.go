@@ -13,7 +13,7 @@ import (
 
 // votes serves the signed statements of rebuilders about a release, once its embargo is over.
 func (b *Board) votes(r *http.Request) (any, error) {
-	v, err := b.disclosed(r)
+	v, err := b.disclosedRelease(r)
 	if err != nil {
 		return nil, err
 	}

@@ -25,8 +25,8 @@ func (b *Board) withdrawalOf(ctx context.Context, sum attest.Digest) (*coordinat
 	return &found[0], nil
 }
 
-// undecided answers for a file that is in no decision.
-func (b *Board) undecided(ctx context.Context, sum attest.Digest) (any, error) {
+// undecidedArtifact answers for a file that is in no decision.
+func (b *Board) undecidedArtifact(ctx context.Context, sum attest.Digest) (any, error) {
 	w, err := b.withdrawalOf(ctx, sum)
 	if err != nil {
 		return nil, err
@@ -34,10 +34,10 @@ func (b *Board) undecided(ctx context.Context, sum attest.Digest) (any, error) {
 	if w != nil {
 		return nil, &problem{http.StatusNotFound, "Withdrawn", fmt.Sprintf("This file was withdrawn by admin %s (log entry %d): %s", w.By, w.LogIndex, w.Reason)}
 	}
-	if found, err := b.differing(ctx, sum); !errors.Is(err, coordinator.ErrNotFound) {
+	if found, err := b.differingArtifact(ctx, sum); !errors.Is(err, coordinator.ErrNotFound) {
 		return found, err
 	}
-	return nil, b.onlyApproved(ctx, sum)
+	return nil, b.notRebuiltError(ctx, sum)
 }
 
 // describeWithdrawal says what the withdrawal with this digest is about.

@@ -31,9 +31,9 @@ func withDigest(start string) []coordinator.ApprovedFilter {
 	return []coordinator.ApprovedFilter{{ID: start}, {SHA256: start}}
 }
 
-// onlyApproved is the answer to a program that looks up a file which is in no release. It is an error
+// notRebuiltError is the answer to a program that looks up a file which is in no release. It is an error
 // also for an approved file, since programs take every other answer for the result of a rebuild.
-func (b *Board) onlyApproved(ctx context.Context, sum attest.Digest) error {
+func (b *Board) notRebuiltError(ctx context.Context, sum attest.Digest) error {
 	found, err := b.listApproved(ctx, coordinator.ApprovedFilter{SHA256: sum.String()}, 1)
 	if err != nil {
 		return err

@@ -60,7 +60,7 @@ func (b *Board) withShortIDs(next http.Handler) http.Handler {
 			return
 		}
 		r.Pattern = parts[1] + "{short}" // for the metrics
-		to, err := b.wholeID(r, parts[1], strings.ToLower(parts[2]), parts[3])
+		to, err := b.expandShortID(r, parts[1], strings.ToLower(parts[2]), parts[3])
 		if err == nil {
 			err = redirect(w, r, to)
 		}
@@ -70,7 +70,7 @@ func (b *Board) withShortIDs(next http.Handler) http.Handler {
 	})
 }
 
-func (b *Board) wholeID(r *http.Request, before, prefix, after string) (link, error) {
+func (b *Board) expandShortID(r *http.Request, before, prefix, after string) (link, error) {
 	found, err := b.match(r.Context(), search.Query{Prefix: prefix})
 	if err != nil {
 		return "", err
