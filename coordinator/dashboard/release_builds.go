@@ -18,8 +18,9 @@ type Build struct {
 	Rebuilders []string      `json:"rebuilders"`
 }
 
-// groupBuilds gives equal builds a letter, and writes it into the votes. The agreed build comes
-// first, then the others by how many rebuilders have them.
+// groupBuilds groups votes with the same artifact set, gives each group a letter, and sets
+// the Build field of votes. The agreed build comes first, followed by the others in
+// descending number of rebuilders.
 func groupBuilds(votes []Vote) []Build {
 	var builds []Build
 	for _, v := range votes {
@@ -52,16 +53,17 @@ func groupBuilds(votes []Vote) []Build {
 	return builds
 }
 
-// Doing says what a rebuilder does about a release that it has not answered.
+// Doing is a rebuilder's activity on a release that it has not answered yet.
 type Doing string
 
-// What a rebuilder can do. Agents of earlier versions do not tell.
+// The activities of a rebuilder. The value is empty for older agents, which send no
+// heartbeats.
 const (
 	DoingBuilds Doing = "building"
 	DoingQueued Doing = "queued"
 )
 
-// addActivity tells rebuilders that build a release from those that have it in their queue.
+// addActivity sets the Now field of the pending votes on release.
 func addActivity(release attest.Digest, votes []Vote, work map[string]coordinator.WorkView) {
 	for i := range votes {
 		if votes[i].View == policy.ViewPending {
@@ -70,8 +72,8 @@ func addActivity(release attest.Digest, votes []Vote, work map[string]coordinato
 	}
 }
 
-// doingOf returns what a rebuilder does about a release that waits for it, empty if its agents
-// do not tell.
+// doingOf returns the activity of rebuilder on release, or "" if work has no heartbeat of
+// it.
 func doingOf(release attest.Digest, rebuilder string, work map[string]coordinator.WorkView) Doing {
 	switch w, known := work[rebuilder]; {
 	case !known:
@@ -96,7 +98,8 @@ func lookOfVote(v Vote) look {
 	return lookOfView(v.View)
 }
 
-// lookOfVoteIn returns how a vote is shown on the page of a release. One that has ended waits for nobody.
+// lookOfVoteIn returns how v is shown on the page of r. If r has ended, a pending vote is
+// shown as "no answer".
 func lookOfVoteIn(r Release, v Vote) look {
 	if v.View == policy.ViewPending && !r.Ended.IsZero() {
 		return look{"gap", "no answer", "calm"}
@@ -156,18 +159,19 @@ func missing(votes []Vote) []string {
 	return names
 }
 
-// AskedFile is the file that somebody looked up by its digest, and what it means that it is
-// in this release.
+// AskedFile describes the file that a visitor looked up by its digest, and its role in the
+// release.
 type AskedFile struct {
 	Name   string        `json:"name"`
 	SHA256 attest.Digest `json:"sha256"`
 	Agreed bool          `json:"agreed"`
 	By     []string      `json:"by,omitzero"` // rebuilders that built it
-	// OnlyPublished says that this is the published file, and that no rebuilder got it.
+	// OnlyPublished is true if this is the published file, and no rebuilder built it.
 	OnlyPublished bool `json:"onlyPublished,omitzero"`
 }
 
-// askedFile reads the file that the URL names, nil if it is not in the release.
+// askedFile returns the file that the parameter "file" of r names. It returns nil if the
+// parameter is absent, the release is under embargo, or the release has no such file.
 func askedFile(r *http.Request, v *coordinator.View, sets map[attest.Digest]attest.Artifacts, published attest.Artifacts) (*AskedFile, error) {
 	text := r.URL.Query().Get("file")
 	if text == "" || !v.Disclosed {
@@ -216,7 +220,8 @@ func (r Release) Example() Artifact {
 	return r.Artifacts[0]
 }
 
-// Wait is how long a rebuilder took, or has taken until now, as a part of the longest.
+// Wait is a bar that shows how long a rebuilder took to answer, or has taken so far. Width
+// is its percentage of the longest bar.
 type Wait struct {
 	Rebuilder string
 	Answered  bool

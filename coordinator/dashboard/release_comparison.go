@@ -35,8 +35,9 @@ func lookOfComparison(c standing.Comparison) look {
 	}
 }
 
-// unconfirmed reports whether a release in good standing must be marked, because not all its files
-// were reproduced. A withdrawal or a stolen key matters more.
+// unconfirmed reports whether a logged or signed release needs a warning because not all
+// its files were reproduced. It is false in other states, where a withdrawal or a stolen
+// key matters more.
 func unconfirmed(state coordinator.State, c standing.Comparison) bool {
 	return c != "" && c != standing.Reproduced && (state == coordinator.Logged || state == coordinator.Signed)
 }

@@ -22,9 +22,11 @@ type ExplainReader interface {
 	Reader
 	coordinator.BuildReader
 
-	// BuildLog returns the end of a rebuilder's build log, and Comparison the text of a
-	// comparison. Both return nothing before the embargo of the release is over.
+	// BuildLog returns the end of a rebuilder's build log. It returns nothing before the
+	// release's embargo is over.
 	BuildLog(ctx context.Context, release attest.Digest, rebuilder string) ([]byte, error)
+	// Comparison returns the text of the comparison with the given number. It returns
+	// nothing before the release's embargo is over.
 	Comparison(ctx context.Context, release attest.Digest, number int) ([]byte, error)
 }
 
@@ -39,19 +41,19 @@ type Differences struct {
 	State        coordinator.State `json:"state"`
 	Reason       string            `json:"reason"`
 	Git          *evidence.Git     `json:"git,omitzero"`
-	Insecure     bool              `json:"insecure"` // its policy is marked so
+	Insecure     bool              `json:"insecure"` // its policy is marked as insecure
 	Diagnosis    bus.Diagnosis     `json:"diagnosis,omitzero"`
 	NextStep     string            `json:"nextStep,omitzero"` // as in [Release]
 
-	Outside *outsidetag.Outside `json:"outsideTag,omitzero"` // with Git
+	Outside *outsidetag.Outside `json:"outsideTag,omitzero"` // set only for a release from Git
 
 	bus.Differences
 }
 
-// ViewOf returns what a rebuilder made of the release.
+// ViewOf returns b.View with the type that templates need.
 func (Differences) ViewOf(b bus.BuildOf) policy.View { return policy.View(b.View) }
 
-// Rows returns the rows of the environments that differ, or the others.
+// Rows returns the rows of d.Environment whose Differs field equals differ.
 func (d Differences) Rows(differ bool) []bus.EnvironmentRow {
 	var rows []bus.EnvironmentRow
 	for _, r := range d.Environment {
@@ -62,7 +64,7 @@ func (d Differences) Rows(differ bool) []bus.EnvironmentRow {
 	return rows
 }
 
-// Environments are some rows of the environments, with the builds that they are of.
+// Environments is a table of build environments, with one column for each of Builds.
 type Environments struct {
 	Builds []bus.BuildOf
 	Rows   []bus.EnvironmentRow
@@ -73,7 +75,8 @@ func (d Differences) Table(rows []bus.EnvironmentRow) Environments {
 	return Environments{d.Builds, rows}
 }
 
-// differingFile is a file that differs, with the names by which the page calls its builders.
+// differingFile is a file that differs, with the operator names under which the page shows
+// its rebuilders.
 type differingFile struct {
 	bus.DifferingFile
 
@@ -89,7 +92,8 @@ func filesByOperator(files []bus.DifferingFile, builds []bus.BuildOf) []differin
 	return shown
 }
 
-// explainableRelease returns the release that a URL names, if the reader can explain it.
+// explainableRelease returns the release ID in the path of r. It returns errNoPage if the
+// board's reader is not an [ExplainReader].
 func (b *Board) explainableRelease(r *http.Request) (attest.Digest, error) {
 	if b.explanations == nil {
 		return attest.Digest{}, errNoPage
@@ -97,7 +101,8 @@ func (b *Board) explainableRelease(r *http.Request) (attest.Digest, error) {
 	return digestIn(r, "id")
 }
 
-// disclosedRelease returns the release that a URL names, if its embargo is over.
+// disclosedRelease returns the release in the path of r, or errNotFound if its embargo is
+// not over.
 func (b *Board) disclosedRelease(r *http.Request) (*coordinator.View, error) {
 	id, err := digestIn(r, "id")
 	if err != nil {
@@ -110,8 +115,8 @@ func (b *Board) disclosedRelease(r *http.Request) (*coordinator.View, error) {
 	return v, err
 }
 
-// differencesOf returns why the builds of a release differ, with links to what can be downloaded.
-// It returns nil if the board's reader cannot tell.
+// differencesOf returns how the builds of v differ, with links to the files that can be
+// downloaded. It returns nil if the board's reader is not an [ExplainReader].
 func (b *Board) differencesOf(ctx context.Context, v *coordinator.View) (*bus.Differences, error) {
 	if b.explanations == nil {
 		return nil, nil //nolint:nilnil // there are no pages about that
@@ -168,7 +173,8 @@ func (b *Board) differences(r *http.Request) (any, error) {
 	}, nil
 }
 
-// buildLog serves the end of a build log, byte for byte as its signed digest says.
+// buildLog serves the stored end of a build log unchanged, so that it matches the digest in
+// the rebuilder's signed statement.
 func (b *Board) buildLog(r *http.Request) (any, error) {
 	id, err := b.explainableRelease(r)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// Endings of the files that are served.
+// File extensions of binary and armored OpenPGP data.
 const (
 	endBinary  = ".sig"
 	endArmored = ".asc"
@@ -28,7 +28,7 @@ const (
 
 const typeArmored = "application/pgp-signature"
 
-// artifactOf says where an artifact's signatures are.
+// artifactOf converts a to an Artifact, with the download URLs of its signatures.
 func artifactOf(release attest.Digest, a coordinator.ArtifactView) Artifact {
 	out := Artifact{Artifact: a.Artifact, Signatures: []Signature{}}
 	for _, s := range a.Signatures {
@@ -40,7 +40,7 @@ func artifactOf(release attest.Digest, a coordinator.ArtifactView) Artifact {
 	return out
 }
 
-// derivedFrom returns which value the agreed set has for a file, or "".
+// derivedFrom returns the kind of derived value that the agreed set has for file, or "".
 func derivedFrom(file string, v *coordinator.View, sets map[attest.Digest]attest.Artifacts) attest.Derivation {
 	agrees := slices.IndexFunc(v.Votes, func(vote coordinator.VoteView) bool { return vote.View == policy.ViewAgrees })
 	if agrees < 0 {
@@ -54,7 +54,8 @@ func derivedFrom(file string, v *coordinator.View, sets map[attest.Digest]attest
 	return ""
 }
 
-// signature serves an artifact's signature, binary or armored by its ending.
+// signature serves an artifact's signature, binary or armored depending on the file
+// extension.
 func (b *Board) signature(r *http.Request) (any, error) {
 	id, err := digestIn(r, "id")
 	if err != nil {
@@ -77,14 +78,16 @@ func (b *Board) signature(r *http.Request) (any, error) {
 			if !outputname.Matches(a.Name, name) || s.Certificate != r.PathValue("certificate") || s.Kind != attest.DetachedBinary {
 				continue
 			}
-			// One artifact, one certificate, one kind: one signature, ever.
+			// The signature for an artifact, certificate and kind never changes, so clients
+			// may cache it indefinitely.
 			return signatureFile(s.Signature, name, armored, response.CacheForever), nil
 		}
 	}
 	return nil, errNotFound
 }
 
-// signatureFile is the download of the binary signature over the file with this name.
+// signatureFile returns a binary signature as a download for the file name, armored if
+// armored is true. cache is the value of Cache-Control.
 func signatureFile(signature []byte, name string, armored bool, cache string) response.File {
 	if armored {
 		return response.File{Data: openpgp.Armor(signature), ContentType: typeArmored, Cache: cache, Name: name + endArmored}
@@ -123,11 +126,12 @@ func (b *Board) certificate(r *http.Request) (any, error) {
 	return response.File{Data: c.Armor(), ContentType: "application/pgp-keys", Cache: response.CacheCheck, Name: fingerprint + endArmored}, nil
 }
 
-// evidence serves a release's bundle. It grows when a certificate signs and when its policy ends,
-// so it is not kept for ever.
+// evidence serves a release's evidence bundle. Clients must revalidate it, because it grows
+// when another certificate signs and when its policy ends.
 //
-// Monitors read this route. Monitors of earlier versions cannot read a proof, and no monitor needs
-// a proof. Monitors send no Accept header, unlike browsers, curl and wget.
+// Monitors use this route. They need no proof of the policy's end, and older ones cannot
+// parse it. So by default the proof is left out for a client that sends no Accept header:
+// monitors send none, unlike browsers, curl and wget.
 func (b *Board) evidence(r *http.Request) (any, error) {
 	id, err := digestIn(r, "id")
 	if err != nil {
@@ -211,7 +215,7 @@ func plainFileName(name string) string {
 	return strings.Map(plain, name)
 }
 
-// Found is the answer to a search for a file: the artifact and its release.
+// Found is the response to a lookup by SHA-256: the artifact and its release.
 type Found struct {
 	Schema   string            `json:"schema"`
 	State    coordinator.State `json:"state"`
@@ -219,16 +223,15 @@ type Found struct {
 	Suite    string            `json:"suite"`
 	Source   string            `json:"source"`
 	Version  string            `json:"version"`
-	Insecure bool              `json:"insecure"` // the policy of the release is marked so
+	Insecure bool              `json:"insecure"` // the release's policy is marked as insecure
 	Artifact Artifact          `json:"artifact"`
 	Evidence string            `json:"evidence,omitzero"`
-	// Warning says that this is not a file that the rebuilders agreed on. It is empty for
-	// those on which they did.
+	// Warning is set if the rebuilders did not agree on this file.
 	Warning string `json:"warning,omitzero"`
 }
 
-// artifact answers for a file by its SHA-256, among releases whose embargo is over alone:
-// else the answer would tell what others are building.
+// artifact looks up a file by its SHA-256. It searches only releases whose embargo is over,
+// because otherwise the response would reveal what other rebuilders have built.
 func (b *Board) artifact(r *http.Request) (any, error) {
 	sum, err := digestIn(r, "sha256")
 	if err != nil {
@@ -268,7 +271,8 @@ func (b *Board) foundIn(ctx context.Context, v *coordinator.View) (Found, error)
 	}, err
 }
 
-// differingArtifact answers for a file that somebody built or published, and that is not the agreed one.
+// differingArtifact returns the [Found], with a warning, for a file that was built or
+// published but not agreed on.
 func (b *Board) differingArtifact(ctx context.Context, sum attest.Digest) (any, error) {
 	at, err := b.reader.DifferingFile(ctx, sum)
 	if err != nil {
@@ -316,8 +320,9 @@ func (b *Board) artifactEvidence(r *http.Request) (any, error) {
 	return b.bundle(r, id, sum, proofIfNeeded)
 }
 
-// artifactPage leads from a file's SHA-256, in the path or sent by the form of the list, to
-// the page of its release, or else of its approval. If the file differs from the agreed one, that page marks it.
+// artifactPage redirects from a file's SHA-256, given in the path or the query, to the page
+// of its release. If the file is not the agreed one, that page highlights it. A file that
+// is only approved or withdrawn redirects to the search.
 func (b *Board) artifactPage(r *http.Request) (any, error) {
 	if r.PathValue("sha256") == "" {
 		r.SetPathValue("sha256", r.URL.Query().Get("sha256"))

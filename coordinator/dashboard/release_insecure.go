@@ -13,15 +13,16 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// insecureMarks remembers which policies are marked as insecure. Every verdict is shown with the mark of
-// its own policy, so a later policy does not make it look better.
+// insecureMarks caches which policies are marked as insecure. Every verdict is shown with
+// the mark of its own policy, so that a later policy does not make it look better.
 type insecureMarks struct {
 	reader Reader
 	known  sync.Map // by the digest of a policy, whether it is insecure
 }
 
-// insecure reports whether a stored policy is marked as insecure. The digest is zero if the
-// [Reader] does not tell the policy.
+// insecure reports whether the stored policy with the given digest is marked as insecure.
+// It reports false for a zero digest, which means that the [Reader] does not provide the
+// policy.
 func (m *insecureMarks) insecure(ctx context.Context, policy attest.Digest) (bool, error) {
 	if marked, ok := m.known.Load(policy); ok || policy.IsZero() {
 		return marked == true, nil
@@ -43,7 +44,7 @@ func (m *insecureMarks) insecure(ctx context.Context, policy attest.Digest) (boo
 	return false, fmt.Errorf("policy %s: %w", policy.Short(), coordinator.ErrNotFound)
 }
 
-// markOf returns what follows a verdict in plain text.
+// markOf returns the suffix for a verdict in plain text: " (insecure)" or "".
 func markOf(insecure bool) string {
 	if insecure {
 		return " (insecure)"
@@ -51,7 +52,7 @@ func markOf(insecure bool) string {
 	return ""
 }
 
-// ifInsecure returns the description of a policy if pages show it, and otherwise nil.
+// ifInsecure returns l if p is marked as insecure, and otherwise nil.
 func ifInsecure(p *policy.Policy, l level.Level) *level.Level {
 	if !p.Insecure {
 		return nil
@@ -65,7 +66,7 @@ type policyNote struct {
 	Level level.Level
 }
 
-// noteOn returns nil for a policy without the mark.
+// noteOn returns the note about p, or nil if p is not marked as insecure.
 func noteOn(p *policy.Policy) *policyNote {
 	if !p.Insecure {
 		return nil
@@ -104,8 +105,9 @@ func (p PolicyPage) shownLevel() *level.Level   { return p.Level }
 func (r Release) shownLevel() *level.Level      { return r.Level }
 func (a ApprovalPage) shownLevel() *level.Level { return a.Level }
 
-// markPage has a page show the mark once, if the policy that it describes is insecure. Pages that
-// describe no policy take the newest. On a page without the mark, each insecure verdict has its own.
+// markPage sets f.Marked if the policy that the page describes is insecure. A page that
+// describes no policy uses the newest one. A marked page shows a single note; on other
+// pages, each insecure verdict has its own mark.
 func (b *Board) markPage(ctx context.Context, f *frame) {
 	if page, ok := f.Page.(describesPolicy); ok {
 		f.Marked = page.shownLevel() != nil

@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// pageSize is how many items a list shows if nobody asks for another number.
+// pageSize is the default number of items in a list.
 const pageSize = 50
 
 // listParameters are the parameters of the list of releases.
@@ -62,7 +62,7 @@ type List struct {
 	Until        attest.Time        `json:"until,omitzero"`
 	Later        bool               `json:"-"` // not the first page
 
-	asked query // for the URLs of the other pages
+	asked query // the request's parameters, for the URLs of other pages
 }
 
 // Count is the number of releases in a state.
@@ -76,7 +76,7 @@ func (b *Board) list(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	q, _ = q.lower("state", "suite", "rebuilder", "result", "published", "tries") // which are never in upper case
+	q, _ = q.lower("state", "suite", "rebuilder", "result", "published", "tries") // these are always lower case
 	limit, err := q.limit()
 	if err != nil {
 		return nil, err
@@ -85,9 +85,10 @@ func (b *Board) list(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	// People see one row for each package. Programs of before expect every release.
+	// By default, the HTML page shows only the last try of each package. The JSON lists
+	// every release, for compatibility.
 	f.LastTries = q["tries"] == "last" || q["tries"] == "" && kindOf(r.URL.Path) == kindPage
-	// One more than is shown tells whether there are more.
+	// Read one extra release to learn whether there is a next page.
 	found, err := b.reader.Releases(r.Context(), f, limit+1)
 	if low, changed := q.lower("source", "architecture"); err == nil && len(found) == 0 && changed {
 		q = low
@@ -158,7 +159,8 @@ func filterOf(q query) (f coordinator.Filter, err error) {
 	return f, err
 }
 
-// addVotes adds what the rebuilders did. Views and digests are as the embargo permits.
+// addVotes sets the Votes field of each of releases. The reader has already applied the
+// embargo.
 func (b *Board) addVotes(ctx context.Context, releases []Summary) error {
 	ids := make([]attest.Digest, len(releases))
 	for i, r := range releases {
@@ -198,7 +200,8 @@ func (l List) Only(state coordinator.State) string {
 	return l.asked.with("state", string(state)).with("result", "").with("published", "").encode()
 }
 
-// WithTries returns the query part of the URL of the first page with all tries, or the last ones.
+// WithTries returns the query string of the first page with the parameter "tries" set to
+// which: "all" or "last".
 func (l List) WithTries(which string) string { return l.asked.with("tries", which).encode() }
 
 // Newest returns the query part of the URL of the first page.
@@ -218,7 +221,8 @@ func (l List) Filtered() bool {
 		l.Result != "" || l.Published != "" || !l.Since.IsZero() || !l.Until.IsZero()
 }
 
-// A position in a URL is a time in seconds and a release id, with a dot between.
+// formatPosition encodes p as a paging cursor: the time in Unix seconds, a dot, and the
+// release ID.
 func formatPosition(p coordinator.Position) string {
 	return fmt.Sprintf("%d.%v", int64(p.Opened), p.Release)
 }

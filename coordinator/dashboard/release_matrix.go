@@ -27,11 +27,12 @@ const (
 	viewBuilt policy.View = "built"
 )
 
-// voteMatrix lays out who built what. Before the embargo is over sets and published are empty, and
-// the matrix has outcome classes alone. More is how many artifacts it leaves out.
+// voteMatrix returns the table of who built what: one row for each vote of v, and the file
+// names of its columns. more is the number of files beyond maxMatrixFiles that it leaves
+// out. During the embargo, sets and published are empty, and the rows have no cells.
 func voteMatrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, published ...attest.Artifact) (votes []Vote, files []string, more int) {
 	votes = []Vote{}
-	reference := digests(published) // what builds are compared with
+	reference := digests(published) // the agreed files if there are any, else the published files
 	whole := false                  // whether a file that is not in the reference differs
 	var builds []map[string]attest.Digest
 	for _, from := range v.Votes {
@@ -49,7 +50,7 @@ func voteMatrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, pu
 		return votes, nil, 0
 	}
 	alike, unlike := splitByAgreement(builds, digests(published))
-	if !whole && !v.Claimed { // no set leads: what all have in common still agrees
+	if !whole && !v.Claimed { // without an agreed set or a claim, the reference is the files that all builds share
 		for _, name := range alike {
 			reference[name] = builds[0][name]
 		}
@@ -70,8 +71,9 @@ func voteMatrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, pu
 	return votes, files, more
 }
 
-// splitByAgreement sorts the artifacts of several builds into those that all have, with
-// the same content as any published file of that name, and the others.
+// splitByAgreement divides the file names of builds and published into two sorted lists. A
+// name is in alike if every build has it with the same content, which also equals any
+// published file of that name.
 func splitByAgreement(builds []map[string]attest.Digest, published map[string]attest.Digest) (alike, unlike []string) {
 	contents := map[string]map[attest.Digest]int{}
 	for name, digest := range published {
@@ -95,7 +97,8 @@ func splitByAgreement(builds []map[string]attest.Digest, published map[string]at
 	return alike, unlike
 }
 
-// compareCell compares what a build gave with what others agree on.
+// compareCell compares the file name in built with reference. If reference lacks the file,
+// the result is "differs" if whole is true, and otherwise [viewBuilt].
 func compareCell(name string, built, reference map[string]attest.Digest, whole bool) Cell {
 	digest, ok := built[name]
 	switch {
@@ -109,7 +112,7 @@ func compareCell(name string, built, reference map[string]attest.Digest, whole b
 	return Cell{Name: name, View: policy.ViewDiffers, SHA256: digest}
 }
 
-// fileRow is a file, and what each group of equal builds made of it.
+// fileRow is a file with its result in each group of equal builds.
 type fileRow struct {
 	Name      string
 	Published attest.Digest // zero if no public claim names it

@@ -34,7 +34,8 @@ func sortByRank(names []string, sets map[attest.Digest]attest.Artifacts) {
 	ranks := map[string]fileRank{}
 	for _, set := range sets {
 		for _, a := range set {
-			// Builds can disagree on the kind, and the order must not depend on the map's.
+			// Builds can disagree on the kind. Take the maximum, so that the result does
+			// not depend on the iteration order.
 			ranks[a.Name] = max(ranks[a.Name], rankOf(a.Name, a.Kind))
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// requestOf returns the request of a release. It is zero until a checkpoint covers the
-// opening, and in an old log, which need not hold requests.
+// requestOf reads the request of v from the log. It returns the zero value if no checkpoint
+// covers the opening yet, or if the log is old and does not hold the request.
 func (b *Board) requestOf(ctx context.Context, v *coordinator.View) (attest.Request, error) {
 	body, err := b.reader.Body(ctx, v.Request)
 	if errors.Is(err, coordinator.ErrNotFound) {
@@ -40,8 +40,9 @@ func (b *Board) gitOf(ctx context.Context, v *coordinator.View) (*evidence.Git, 
 	return evidence.GitOf(rules, request), nil
 }
 
-// namedByPublisher says of a decided release if its files do not tell themselves
-// what they are.
+// namedByPublisher returns a warning if only the request, and not the files themselves,
+// states the source and version of a decided release. Otherwise it returns "". See
+// [evidence.NamedByPublisher].
 func namedByPublisher(request attest.Request, v *coordinator.View) string {
 	if request.Recipe.Backend == "" {
 		return ""

@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// headOf says in a word or two what a release's state means.
+// headOf returns the headline for the state of v.
 func headOf(v *coordinator.View) string {
 	switch v.State {
 	case coordinator.Signed:
@@ -38,13 +38,14 @@ func headOf(v *coordinator.View) string {
 	return string(v.State)
 }
 
-// sentenceOf makes a sentence that stands behind the head of the coordinator's
-// words: nothing here judges a second time.
+// sentenceOf returns the sentence that follows the headline. It is the coordinator's own
+// reason; the dashboard does not evaluate the votes again.
 func sentenceOf(v *coordinator.View) string {
 	return strings.TrimPrefix(v.Reason, "withdrawn: ") + "."
 }
 
-// nextStep says what helps a release that ended unsigned or rests on a stolen key, and nothing for others.
+// nextStep returns advice for a release that ended unsigned or rests on a stolen key, and
+// "" for other releases.
 func nextStep(v *coordinator.View, git bool, found *bus.Differences) string {
 	if v.State == coordinator.Stolen {
 		return reason.AfterTheft
@@ -55,13 +56,14 @@ func nextStep(v *coordinator.View, git bool, found *bus.Differences) string {
 	return reason.Ended{Release: v.Release, Reason: v.Reason, Code: v.Code, Diagnosis: v.Diagnosis, Git: git, Differences: found}.NextStep()
 }
 
-// Of the log of a failed build, the page of a release shows this much.
+// These limit the end of a failed build's log that the page of a release shows.
 const (
 	tailLines = 20
 	tailBytes = 4 << 10
 )
 
-// addFailure marks a release that nobody could build, and adds the end of one of its logs.
+// addFailure sets r.Failed if no rebuilder could build the release, and then adds the end
+// of one failed build's log.
 func (b *Board) addFailure(ctx context.Context, r *Release) error {
 	r.Failed = r.State == coordinator.Conflict && reason.Ended{Reason: r.Reason, Code: r.Code, Differences: r.Differences}.BuildFailed()
 	if !r.Failed || b.explanations == nil {

@@ -13,7 +13,8 @@ import (
 // mostWithdrawn bounds the withdrawn files on the page about indexes.
 const mostWithdrawn = 200
 
-// withdrawalOf returns the withdrawal that names a file, nil if none stands.
+// withdrawalOf returns a withdrawal in force that names the file sum, or nil if there is
+// none.
 func (b *Board) withdrawalOf(ctx context.Context, sum attest.Digest) (*coordinator.FileWithdrawal, error) {
 	if sum.IsZero() {
 		return nil, nil
@@ -25,7 +26,9 @@ func (b *Board) withdrawalOf(ctx context.Context, sum attest.Digest) (*coordinat
 	return &found[0], nil
 }
 
-// undecidedArtifact answers for a file that is in no decision.
+// undecidedArtifact handles the lookup of a file that is in no decision. It returns a
+// [Found] with a warning if the file was built or published. If the file is withdrawn, only
+// approved or unknown, it returns a 404 error that says so.
 func (b *Board) undecidedArtifact(ctx context.Context, sum attest.Digest) (any, error) {
 	w, err := b.withdrawalOf(ctx, sum)
 	if err != nil {
@@ -56,7 +59,8 @@ func (b *Board) describeWithdrawal(ctx context.Context, statement attest.Digest)
 	return wordsOfRecord[attest.RecordWithdrawal], nil
 }
 
-// describeAdminsApproval tells lifts, exemptions and rollbacks apart.
+// describeAdminsApproval describes the logged approval with the digest statement: a lift,
+// an exemption or a rollback.
 func (b *Board) describeAdminsApproval(ctx context.Context, statement attest.Digest) (string, error) {
 	body, err := b.reader.Body(ctx, statement)
 	if err != nil {

@@ -22,15 +22,16 @@ import (
 // similarNames bounds the names that a search without a result lists.
 const similarNames = 20
 
-// Search holds the contents of the page that a search without a single result leads to.
+// Search holds the contents of the search page, which is shown if a query does not have
+// exactly one result.
 type Search struct {
 	Schema  string   `json:"schema"`
 	Query   string   `json:"query"`
-	Digest  bool     `json:"digest"`           // the query is a digest that nothing here has
+	Digest  bool     `json:"digest"`           // the query is a digest that matches nothing
 	Similar []string `json:"similar,omitzero"` // names that begin with the query
 	// Withdrawn is the withdrawal of the file with this digest, which is in no decision.
 	Withdrawn *coordinator.FileWithdrawal `json:"withdrawn,omitzero"`
-	// Found has the releases that the query names, if it does not surely name one.
+	// Found lists the matching releases, unless exactly one matches beyond doubt.
 	Found *bus.Found `json:"found,omitzero"`
 	// Approvals are the newest ones that the query names, if there are several.
 	Approvals []Approved `json:"approvals,omitzero"`
@@ -51,8 +52,9 @@ const (
 	queryName
 )
 
-// readQuery tells by its form what a text names, and writes it as it is looked up. People
-// copy digests with spaces, colons, line breaks and in any case.
+// readQuery classifies text by its form, and returns it normalized for the lookup. It
+// accepts digests and fingerprints with spaces, colons, line breaks and in any case, as
+// people copy them.
 func readQuery(text string) (query string, kind queryKind) {
 	text = strings.TrimSpace(strings.ToValidUTF8(text, "�"))
 	if text == "" {
@@ -76,8 +78,9 @@ func readQuery(text string) (query string, kind queryKind) {
 	return text, queryName
 }
 
-// digestOf returns the SHA-256 in a text, in lower case, or nothing. sha256sum writes the name
-// of the file behind it, or with --tag before it, and terminals break the line.
+// digestOf returns the SHA-256 in text in lower case, or "". It tolerates the file name
+// that sha256sum prints after the digest, or with --tag before it, and line breaks from a
+// terminal.
 func digestOf(text string) string {
 	const digestDigits = 64
 	apart := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
@@ -106,7 +109,7 @@ func packageURL(name string) string {
 	return "/packages/" + strings.Join(parts, "/")
 }
 
-// checkWord refuses what cannot be the name of anything.
+// checkWord returns a 400 error if s is too long, contains a NUL or is not valid UTF-8.
 func checkWord(s string) error {
 	if len(s) > maxFilter || strings.ContainsRune(s, 0) || !utf8.ValidString(s) {
 		return badRequest("A name has at most %d bytes of UTF-8.", maxFilter)
@@ -114,8 +117,9 @@ func checkWord(s string) error {
 	return nil
 }
 
-// search leads to whatever a text names: a digest or its start, a fingerprint, a log entry, a file,
-// a package or a version of it. If it names nothing, similar names are listed.
+// search redirects to the thing that the parameter "q" names: a digest or its prefix, a
+// fingerprint, a log entry, a file, a package or a version of it. If nothing matches, it
+// returns a page with similar names.
 func (b *Board) search(r *http.Request) (any, error) {
 	asked := r.URL.Query().Get("q")
 	page := Search{Schema: "reprosign.search.v1", Query: asked}
@@ -147,8 +151,8 @@ func (b *Board) search(r *http.Request) (any, error) {
 	return b.findReleases(r, page, q, query)
 }
 
-// findReleases leads to the one release that a query names, or lists the candidates. Of several
-// tries it takes the newest, whose page links to the others.
+// findReleases redirects to the single release that q names, or returns a page with the
+// candidates. Among several tries it picks the newest, whose page links to the others.
 func (b *Board) findReleases(r *http.Request, page Search, q search.Query, text string) (any, error) {
 	found, err := b.match(r.Context(), q)
 	if err != nil {
@@ -190,7 +194,8 @@ func (b *Board) namesFor(ctx context.Context, name string) ([]string, error) {
 	return names, err
 }
 
-// findDigest leads to the release, file, approval or statement with a digest.
+// findDigest redirects to the release, file, approval, queued request or statement with the
+// given digest. For a withdrawn file or an unknown digest, it returns the search page.
 func (b *Board) findDigest(r *http.Request, page Search, digest attest.Digest) (any, error) {
 	if _, err := b.reader.View(r.Context(), digest); !errors.Is(err, coordinator.ErrNotFound) {
 		return link("/releases/" + digest.String()), err
@@ -219,7 +224,8 @@ func (b *Board) findDigest(r *http.Request, page Search, digest attest.Digest) (
 	return page, nil
 }
 
-// findName leads to a file, package or approved tag, or lists those whose names begin alike.
+// findName redirects to the file, package or approval with the given name, or returns a
+// page with the package names that begin with it.
 func (b *Board) findName(r *http.Request, page Search, name string) (any, error) {
 	files, err := b.reader.Packages(r.Context(), coordinator.PackageFilter{File: name}, 1)
 	if err != nil {

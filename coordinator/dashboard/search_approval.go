@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// findApproved leads to the one approval that a filter finds, or lists several. It tries the
-// filters in turn, and returns nil if none finds anything.
+// findApproved tries filters in order, and stops at the first that matches. It returns a
+// redirect for a single approval, a page for several, and nil if no filter matches.
 func (b *Board) findApproved(ctx context.Context, page Search, filters ...coordinator.ApprovedFilter) (answer any, err error) {
 	for _, f := range filters {
 		page.Approvals, err = b.listApproved(ctx, f, pageSize)
@@ -26,13 +26,15 @@ func (b *Board) findApproved(ctx context.Context, page Search, filters ...coordi
 	return nil, nil
 }
 
-// withDigest returns the filters for a digest or its start: of an approval, or of what it approves.
+// withDigest returns the filters that match start, a digest or its prefix, against the ID
+// of an approval and against the approved file.
 func withDigest(start string) []coordinator.ApprovedFilter {
 	return []coordinator.ApprovedFilter{{ID: start}, {SHA256: start}}
 }
 
-// notRebuiltError is the answer to a program that looks up a file which is in no release. It is an error
-// also for an approved file, since programs take every other answer for the result of a rebuild.
+// notRebuiltError returns the 404 error for a lookup of a file that is in no release. An
+// approved file gets an error too, with a link to its approval, because programs take any
+// successful response for the result of a rebuild.
 func (b *Board) notRebuiltError(ctx context.Context, sum attest.Digest) error {
 	found, err := b.listApproved(ctx, coordinator.ApprovedFilter{SHA256: sum.String()}, 1)
 	if err != nil {

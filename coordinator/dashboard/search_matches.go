@@ -23,7 +23,8 @@ type Matches struct {
 
 var matchParameters = parameters{"q": "8 to 64 digits of the id of a release, of the digest of a request or of the SHA-256 of a file; NAME=VERSION; or a package URL"}
 
-// matches answers programs, which choose among the matches themselves.
+// matches serves the JSON search. It returns all matches, and leaves the choice to the
+// client.
 func (b *Board) matches(r *http.Request) (any, error) {
 	asked, err := matchParameters.read(r)
 	if err != nil {
@@ -41,7 +42,7 @@ func (b *Board) matches(r *http.Request) (any, error) {
 	return Matches{Schema: schema, Query: q.String(), Found: found}, err
 }
 
-// match finds nothing with a Reader that was written before there was a search.
+// match runs the search q. It finds nothing if the board's reader is not a [search.Index].
 func (b *Board) match(ctx context.Context, q search.Query) (bus.Found, error) {
 	if b.searchIndex == nil {
 		return bus.Found{}, nil
@@ -51,7 +52,8 @@ func (b *Board) match(ctx context.Context, q search.Query) (bus.Found, error) {
 
 var shortRelease = regexp.MustCompile(`^((?:/api/v1)?/releases/)([0-9a-fA-F]{1,63})(/.*)?$`)
 
-// withShortIDs redirects a URL with the start of a release's id to the one with the whole id.
+// withShortIDs redirects a URL that has a prefix of a release ID to the URL with the full
+// ID. It passes all other requests to next.
 func (b *Board) withShortIDs(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		parts := shortRelease.FindStringSubmatch(r.URL.EscapedPath())
@@ -70,6 +72,9 @@ func (b *Board) withShortIDs(next http.Handler) http.Handler {
 	})
 }
 
+// expandShortID returns the path before + ID + after, with the full ID of the release that
+// begins with prefix. If several do, a page redirects to the search, and a JSON route gets
+// an error.
 func (b *Board) expandShortID(r *http.Request, before, prefix, after string) (link, error) {
 	found, err := b.match(r.Context(), search.Query{Prefix: prefix})
 	if err != nil {

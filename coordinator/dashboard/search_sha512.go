@@ -23,12 +23,13 @@ type FileRelease struct {
 	Architecture string            `json:"architecture"`
 	State        coordinator.State `json:"state"`
 	Reason       string            `json:"reason"`
-	Insecure     bool              `json:"insecure"` // the policy of the release is marked so
+	Insecure     bool              `json:"insecure"` // the release's policy is marked as insecure
 }
 
 var sha512Parameters = parameters{"suite": "only releases of this suite"}
 
-// releasesWith answers for a file under embargo as for one that nobody has built.
+// releasesWith lists the decided releases that contain the file with a given SHA-512. For a
+// file under embargo it returns the same empty list as for an unknown file.
 func (b *Board) releasesWith(r *http.Request) (any, error) {
 	if b.bySHA512 == nil {
 		return nil, errNoPage

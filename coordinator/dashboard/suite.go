@@ -37,7 +37,7 @@ type Suite struct {
 	Shown             publishedPart               `json:"-"`
 }
 
-// Cause counts the answers of one kind.
+// Cause is the number N of the rebuilders' answers that have the view View.
 type Cause struct {
 	View policy.View `json:"view"`
 	N    int         `json:"n"`
@@ -103,7 +103,7 @@ func (b *Board) suite(r *http.Request) (any, error) {
 	return s, nil
 }
 
-// rulesOf returns what a policy says about a suite.
+// rulesOf returns the rules of p for suite in sentences, or nil if p has no such suite.
 func rulesOf(p *policy.Policy, suite string) []string {
 	s, err := p.Suite(suite)
 	if err != nil {
@@ -116,7 +116,8 @@ func rulesOf(p *policy.Policy, suite string) []string {
 	return rules
 }
 
-// causesOf counts the answers that did not help a release of a suite to its signature.
+// causesOf counts the answers to the newest releases of suite that differed, failed or were
+// equivocations. The most frequent view comes first.
 func causesOf(o *overview, suite string) []Cause {
 	causes := []Cause{}
 	for _, r := range o.releases {
