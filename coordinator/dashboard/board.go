@@ -169,8 +169,8 @@ func (b *Board) Handler() http.Handler {
 	b.serve(mux, "/api/v1/log/{index}", asJSON, b.entry)
 	b.serve(mux, "/api/v1/log/{index}/proof", download, b.proof)
 
-	b.serve(mux, "/events", b.events, follow)
-	b.serve(mux, "/api/v1/events", b.events, follow)
+	b.serve(mux, "/events", b.events, parseSubscription)
+	b.serve(mux, "/api/v1/events", b.events, parseSubscription)
 
 	b.serve(mux, "/checkpoint", download, b.checkpoint)
 	b.serve(mux, "/tile/{path...}", download, b.tile)

@@ -189,7 +189,7 @@ func (b *Board) sendParts(w http.ResponseWriter, r *http.Request, q query, part 
 	for len(part) > 0 {
 		all, next, err := b.readPart(r.Context(), q, part, values)
 		from := time.Now()
-		resume(w, sending) // extend the write deadline as long as the client keeps reading
+		extendDeadline(w, sending) // extend the write deadline as long as the client keeps reading
 		for i := 0; i < len(all) && err == nil; i++ {
 			err = json.MarshalEncode(out, all[i])
 		}
@@ -199,7 +199,7 @@ func (b *Board) sendParts(w http.ResponseWriter, r *http.Request, q query, part 
 		sending += time.Since(from)
 		part = next
 	}
-	resume(w, sending)
+	extendDeadline(w, sending)
 	if array {
 		return out.WriteToken(jsontext.EndArray)
 	}

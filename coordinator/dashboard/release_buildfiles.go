@@ -82,7 +82,7 @@ type deadlineReader struct {
 
 // ReadAt implements io.ReaderAt.
 func (r deadlineReader) ReadAt(data []byte, offset int64) (int, error) {
-	resume(r.w, 0)
+	extendDeadline(r.w, 0)
 	return r.content.ReadAt(data, offset)
 }
 

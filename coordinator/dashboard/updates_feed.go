@@ -53,11 +53,11 @@ type feedEntry struct {
 
 // feedEvent is what a feed tells: what a release, or a rebuilder's build of it, came to.
 type feedEvent struct {
-	of   *coordinator.View
-	by   string // the rebuilder, if it is about a build
-	came string // as in the API
-	word string // as on the pages
-	at   attest.Time
+	release   *coordinator.View
+	rebuilder string // the rebuilder, if it is about a build
+	outcome   string // as in the API
+	word      string // as on the pages
+	at        attest.Time
 }
 
 func (b *Board) suiteFeed(r *http.Request) (any, error) {
@@ -140,11 +140,11 @@ func (b *Board) rebuilderFeed(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	told := []policy.View{policy.ViewDiffers, policy.ViewBuildFailed, policy.ViewInfraError, policy.ViewEquivocated}
+	reported := []policy.View{policy.ViewDiffers, policy.ViewBuildFailed, policy.ViewInfraError, policy.ViewEquivocated}
 	answers := map[attest.Digest]coordinator.VoteView{}
 	for _, l := range releases { // newest first
 		for _, v := range votes[l.Release] {
-			if slices.Contains(told, v.View) && len(answers) < maxEntries {
+			if slices.Contains(reported, v.View) && len(answers) < maxEntries {
 				answers[l.Release] = v
 			}
 		}
@@ -185,23 +185,23 @@ func (b *Board) feed(r *http.Request, title string, all []feedEvent) (any, error
 	all = all[:min(len(all), maxEntries)]
 	ids := make([]attest.Digest, len(all))
 	for i, h := range all {
-		ids[i] = h.of.Release
+		ids[i] = h.release.Release
 	}
 	compared, err := b.rates.Reproductions(r.Context(), ids)
 	if err != nil {
 		return nil, err
 	}
 	for _, h := range all {
-		if h.by == "" {
-			h.word = wordsOf(h.of.State, compared[h.of.Release].Comparison)
+		if h.rebuilder == "" {
+			h.word = wordsOf(h.release.State, compared[h.release.Release].Comparison)
 		}
-		insecure, err := b.marks.insecure(r.Context(), h.of.Policy)
+		insecure, err := b.marks.insecure(r.Context(), h.release.Policy)
 		if err != nil {
 			return nil, err
 		}
 		f.Entries = append(f.Entries, feedEntry{
-			ID: urn(h.of.Release.String(), h.by, h.came), Title: fmt.Sprintf("%s %s %s: %s%s", h.of.Source, h.of.Version, h.of.Architecture, h.word, markOf(insecure)),
-			Updated: h.at.String(), Link: feedLink{"alternate", "/releases/" + h.of.Release.String()}, Summary: h.of.Reason,
+			ID: urn(h.release.Release.String(), h.rebuilder, h.outcome), Title: fmt.Sprintf("%s %s %s: %s%s", h.release.Source, h.release.Version, h.release.Architecture, h.word, markOf(insecure)),
+			Updated: h.at.String(), Link: feedLink{"alternate", "/releases/" + h.release.Release.String()}, Summary: h.release.Reason,
 		})
 		f.Updated = f.Entries[0].Updated
 	}

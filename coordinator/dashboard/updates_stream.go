@@ -28,16 +28,16 @@ const (
 	streamTime = time.Hour
 	// maxRecent updates are kept in memory, for clients that were away for a moment.
 	maxRecent = 4096
-	// manyUpdates are read from the database at a time, for all clients.
-	manyUpdates = 1000
-	// mostSent is how many updates one client gets at a time. A client that was away could
+	// readBatch are read from the database at a time, for all clients.
+	readBatch = 1000
+	// sendBatch is how many updates one client gets at a time. A client that was away could
 	// otherwise have all of them made into one text, and not read it.
-	mostSent = 200
+	sendBatch = 200
 	// heartbeat is shorter than proxies wait for a sign of life.
 	heartbeat = 20 * time.Second
-	// slowest is how long a client may take to read what is sent. The connection's own
+	// streamWriteTimeout is how long a client may take to read what is sent. The connection's own
 	// buffers are the only ones it has.
-	slowest = 10 * time.Second
+	streamWriteTimeout = 10 * time.Second
 )
 
 // isStream reports whether an answer goes on until its client has enough.
@@ -47,10 +47,10 @@ func isStream(path string) bool { return path == "/events" || path == "/api/v1/e
 type stream struct {
 	signal
 
-	reader ListReader
-	marks  insecureMarks
-	places chan struct{} // holds one for each client
-	old    chan struct{} // holds one for each client that reads old updates from the database
+	reader      ListReader
+	marks       insecureMarks
+	clientSlots chan struct{} // holds one for each client
+	replaySlots chan struct{} // holds one for each client that reads old updates from the database
 
 	mu     sync.Mutex
 	known  bool    // whether the fields below are filled in
@@ -67,7 +67,7 @@ type event struct {
 }
 
 func newStream(reader ListReader) *stream {
-	return &stream{signal: newSignal(), reader: reader, marks: insecureMarks{reader: reader}, places: make(chan struct{}, maxStreams), old: make(chan struct{}, lookers)}
+	return &stream{signal: newSignal(), reader: reader, marks: insecureMarks{reader: reader}, clientSlots: make(chan struct{}, maxStreams), replaySlots: make(chan struct{}, maxReloads)}
 }
 
 // Update is something that happened to a release, as streams tell it.
@@ -91,14 +91,14 @@ func (s *stream) eventsOf(ctx context.Context, updates []coordinator.Update) ([]
 		if err != nil {
 			return nil, err
 		}
-		told := Update{
+		update := Update{
 			Number: u.Sequence, Change: "state", At: u.At, Release: u.Release,
 			State: u.State, Suite: u.Suite, Source: u.Source, Version: u.Version, Architecture: u.Architecture, Insecure: insecure,
 		}
 		if u.Progress {
-			told.Change = "progress"
+			update.Change = "progress"
 		}
-		data, err := json.Marshal(told)
+		data, err := json.Marshal(update)
 		if err != nil {
 			return nil, err
 		}
@@ -107,17 +107,17 @@ func (s *stream) eventsOf(ctx context.Context, updates []coordinator.Update) ([]
 	return events, nil
 }
 
-// look reads what is new. One goroutine does so for all clients.
-func (s *stream) look(ctx context.Context) error {
+// fetch reads what is new. One goroutine does so for all clients.
+func (s *stream) fetch(ctx context.Context) error {
 	if !s.known {
 		last, err := s.reader.LastUpdate(ctx)
 		if err != nil {
 			return err
 		}
-		s.begin(max(last-maxRecent, 0))
+		s.reset(max(last-maxRecent, 0))
 	}
 	for {
-		updates, err := s.reader.UpdatesAfter(ctx, s.last, manyUpdates)
+		updates, err := s.reader.UpdatesAfter(ctx, s.last, readBatch)
 		if err != nil {
 			return err
 		}
@@ -125,18 +125,18 @@ func (s *stream) look(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		s.add(events, len(events) < manyUpdates)
+		s.add(events, len(events) < readBatch)
 		if len(events) > 0 {
-			s.tell()
+			s.notify()
 		}
-		if len(events) < manyUpdates {
+		if len(events) < readBatch {
 			return nil
 		}
 	}
 }
 
-// begin has recent begin after a number.
-func (s *stream) begin(after int64) {
+// reset has recent begin after a number.
+func (s *stream) reset(after int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.since = after
@@ -167,7 +167,7 @@ func (s *stream) newest() (int64, bool) {
 	return s.last, s.known
 }
 
-// after returns at most mostSent updates that came after a number, and up to which other
+// after returns at most sendBatch updates that came after a number, and up to which other
 // number that is all.
 func (s *stream) after(ctx context.Context, number int64) ([]event, int64, error) {
 	s.mu.Lock()
@@ -177,23 +177,23 @@ func (s *stream) after(ctx context.Context, number int64) ([]event, int64, error
 	s.mu.Unlock()
 	if number >= since {
 		i, _ := slices.BinarySearchFunc(recent, number+1, func(e event, n int64) int { return cmp.Compare(e.Sequence, n) })
-		if len(recent)-i > mostSent {
-			return recent[i : i+mostSent], recent[i+mostSent-1].Sequence, nil
+		if len(recent)-i > sendBatch {
+			return recent[i : i+sendBatch], recent[i+sendBatch-1].Sequence, nil
 		}
 		return recent[i:], max(number, last), nil
 	}
 	select {
-	case s.old <- struct{}{}:
-		defer func() { <-s.old }()
+	case s.replaySlots <- struct{}{}:
+		defer func() { <-s.replaySlots }()
 	case <-ctx.Done():
 		return nil, 0, ctx.Err()
 	}
-	updates, err := s.reader.UpdatesAfter(ctx, number, mostSent)
+	updates, err := s.reader.UpdatesAfter(ctx, number, sendBatch)
 	if err != nil {
 		return nil, 0, err
 	}
 	events, err := s.eventsOf(ctx, updates)
-	if len(events) == mostSent {
+	if len(events) == sendBatch {
 		return events, events[len(events)-1].Sequence, err
 	}
 	if len(events) > 0 {
@@ -204,27 +204,27 @@ func (s *stream) after(ctx context.Context, number int64) ([]event, int64, error
 
 // subscription is what a client wants to hear of.
 type subscription struct {
-	about func(event) bool
-	after int64 // the last update that it got, -1 if it got none
+	matches func(event) bool
+	after   int64 // the last update that it got, -1 if it got none
 }
 
-// follow reads which updates a client wants: ?topic=, and from where on.
-func follow(r *http.Request) (any, error) {
+// parseSubscription reads which updates a client wants: ?topic=, and from where on.
+func parseSubscription(r *http.Request) (any, error) {
 	f := subscription{after: -1}
 	topic := r.URL.Query().Get("topic")
 	suite, isSuite := strings.CutPrefix(topic, topicSuite)
 	id, isRelease := strings.CutPrefix(topic, topicRelease)
 	switch {
 	case topic == topicAll, topic == "" && r.URL.Path != "/events":
-		f.about = func(event) bool { return true }
+		f.matches = func(event) bool { return true }
 	case isSuite && suite != "" && len(suite) <= maxFilter:
-		f.about = func(e event) bool { return e.Suite == suite }
+		f.matches = func(e event) bool { return e.Suite == suite }
 	case isRelease:
 		release, err := attest.ParseDigest(id)
 		if err != nil {
 			return nil, badRequest("The topic %q names no release: its id has 64 lower-case hexadecimal digits.", topicRelease)
 		}
-		f.about = func(e event) bool { return e.Release == release }
+		f.matches = func(e event) bool { return e.Release == release }
 	default:
 		return nil, badRequest("Give one topic: all, suite/NAME or release/ID.")
 	}
@@ -246,8 +246,8 @@ func (b *Board) events(w http.ResponseWriter, r *http.Request, value any) error 
 		return errInternal
 	}
 	select {
-	case b.updates.places <- struct{}{}:
-		defer func() { <-b.updates.places }()
+	case b.updates.clientSlots <- struct{}{}:
+		defer func() { <-b.updates.clientSlots }()
 	default:
 		return errTooManyStreams
 	}
@@ -266,13 +266,13 @@ func (b *Board) events(w http.ResponseWriter, r *http.Request, value any) error 
 		return nil
 	}
 	from := time.Now()
-	defer func() { resume(w, time.Since(from)) }()
-	b.send(w, r, f)
+	defer func() { extendDeadline(w, time.Since(from)) }()
+	b.sendEvents(w, r, f)
 	return nil
 }
 
-// send is the work of stream once the answer has begun.
-func (b *Board) send(w http.ResponseWriter, r *http.Request, f subscription) {
+// sendEvents is the work of stream once the answer has begun.
+func (b *Board) sendEvents(w http.ResponseWriter, r *http.Request, f subscription) {
 	connection := http.NewResponseController(w)
 	// A number without data: the client notes it, and proxies see that the stream lives. Not
 	// all clients of a board that stopped come back in the same moment.
@@ -287,13 +287,13 @@ func (b *Board) send(w http.ResponseWriter, r *http.Request, f subscription) {
 			return // the client goes on from the last number that it got
 		}
 		for _, e := range events {
-			if f.about(e) {
+			if f.matches(e) {
 				text.WriteString(e.text)
 			}
 		}
 		f.after = upTo
 		if text.Len() > 0 {
-			_ = connection.SetWriteDeadline(time.Now().Add(slowest))
+			_ = connection.SetWriteDeadline(time.Now().Add(streamWriteTimeout))
 			if _, err := text.WriteTo(w); err != nil || connection.Flush() != nil {
 				return
 			}

@@ -19,15 +19,15 @@ const (
 	// maxWait ends before proxies, and servers like ours, give up on an answer.
 	maxWait = 50 * time.Second
 	// maxWaiters may wait at a time. Others are told when to ask again.
-	maxWaiters = 512
-	fullAgain  = "5" // seconds
-	// lookers may read at a time what changed, so that whoever does not wait finds
+	maxWaiters     = 512
+	retryAfterFull = "5" // seconds
+	// maxReloads may read at a time what changed, so that whoever does not wait finds
 	// the database free.
-	lookers = 2
-	// calm is the least time between two looks of those who wait.
-	calm = 100 * time.Millisecond
-	// lookAgain is the time between two attempts to read updates.
-	lookAgain = time.Second
+	maxReloads = 2
+	// minWakeInterval is the least time between two looks of those who wait.
+	minWakeInterval = 100 * time.Millisecond
+	// fetchRetryPause is the time between two attempts to read updates.
+	fetchRetryPause = time.Second
 	// sendTime is what an answer has, after the wait, to be read and sent.
 	sendTime = time.Minute
 )
@@ -39,11 +39,11 @@ type signal struct {
 
 func newSignal() signal {
 	s := signal{&atomic.Pointer[chan struct{}]{}}
-	s.tell()
+	s.notify()
 	return s
 }
 
-func (s signal) tell() {
+func (s signal) notify() {
 	next := make(chan struct{})
 	if last := s.next.Swap(&next); last != nil {
 		close(*last)
@@ -57,15 +57,15 @@ func (s signal) wait() <-chan struct{} { return *s.next.Load() }
 type longPoll struct {
 	signal // that there is a change
 
-	changes <-chan struct{} // something may be another; nil never tells
-	places  chan struct{}   // holds one for each waiter
-	lookers chan struct{}
-	ended   chan struct{} // closed when nobody may wait any more
+	changes     <-chan struct{} // something may be another; nil never tells
+	waiterSlots chan struct{}   // holds one for each waiter
+	reloadSlots chan struct{}
+	ended       chan struct{} // closed when nobody may wait any more
 }
 
 func newLongPoll(changes <-chan struct{}) *longPoll {
 	return &longPoll{
-		signal: newSignal(), changes: changes, places: make(chan struct{}, maxWaiters), lookers: make(chan struct{}, lookers),
+		signal: newSignal(), changes: changes, waiterSlots: make(chan struct{}, maxWaiters), reloadSlots: make(chan struct{}, maxReloads),
 		ended: make(chan struct{}),
 	}
 }
@@ -85,33 +85,33 @@ func (b *Board) Run(ctx context.Context) {
 			b.concernsCache.invalidate()
 			b.findingsCache.invalidate()
 			b.pageCache.invalidate()
-			b.poll.tell()
+			b.poll.notify()
 		case <-again:
 		}
 		again = nil
-		err := b.updates.look(ctx)
+		err := b.updates.fetch(ctx)
 		if err != nil && ctx.Err() == nil {
 			if !failing { // one warning is enough for an outage of the database
 				b.log.WarnContext(ctx, "reading updates of releases failed, retrying", slog.Any("reason", err))
 			}
-			again = time.After(lookAgain)
+			again = time.After(fetchRetryPause)
 		}
 		if err == nil && failing {
 			b.log.InfoContext(ctx, "reading updates of releases works again")
 		}
 		failing = err != nil
-		_ = retry.Sleep(ctx, calm) // the loop ends with ctx
+		_ = retry.Sleep(ctx, minWakeInterval) // the loop ends with ctx
 	}
 }
 
 // await answers like fill, but if the client has that answer already, only when
 // there is another or its patience is at an end.
-func (p *longPoll) await(answer http.ResponseWriter, r *http.Request, fill fillFunc) (any, error) {
-	patience := requestedWait(r)
-	if patience == 0 {
+func (p *longPoll) await(w http.ResponseWriter, r *http.Request, fill fillFunc) (any, error) {
+	timeout := requestedWait(r)
+	if timeout == 0 {
 		return fill(r)
 	}
-	look := func() (response.File, error) {
+	load := func() (response.File, error) {
 		value, err := fill(r)
 		if err != nil {
 			return response.File{}, err
@@ -119,23 +119,23 @@ func (p *longPoll) await(answer http.ResponseWriter, r *http.Request, fill fillF
 		return jsonOf(value)
 	}
 	change := p.wait() // before the look, so that none falls between
-	f, err := look()
-	if err != nil || !has(r, f) {
+	f, err := load()
+	if err != nil || !clientHas(r, f) {
 		return f, err
 	}
 	select {
-	case p.places <- struct{}{}:
-		defer func() { <-p.places }()
+	case p.waiterSlots <- struct{}{}:
+		defer func() { <-p.waiterSlots }()
 	default:
-		answer.Header().Set("Retry-After", fullAgain)
+		w.Header().Set("Retry-After", retryAfterFull)
 		return f, nil
 	}
-	answer.Header().Set("Preference-Applied", fmt.Sprintf("wait=%.0f", patience.Seconds()))
+	w.Header().Set("Preference-Applied", fmt.Sprintf("wait=%.0f", timeout.Seconds()))
 	from := time.Now()
-	defer func() { resume(answer, time.Since(from)) }()
-	timer := time.NewTimer(patience)
+	defer func() { extendDeadline(w, time.Since(from)) }()
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
-	for more := true; more && err == nil && has(r, f); {
+	for more := true; more && err == nil && clientHas(r, f); {
 		select {
 		case <-change:
 		case <-timer.C:
@@ -147,9 +147,9 @@ func (p *longPoll) await(answer http.ResponseWriter, r *http.Request, fill fillF
 		}
 		change = p.wait()
 		select {
-		case p.lookers <- struct{}{}:
-			f, err = look()
-			<-p.lookers
+		case p.reloadSlots <- struct{}{}:
+			f, err = load()
+			<-p.reloadSlots
 		case <-r.Context().Done():
 			return nil, r.Context().Err()
 		}
@@ -157,9 +157,9 @@ func (p *longPoll) await(answer http.ResponseWriter, r *http.Request, fill fillF
 	return f, err
 }
 
-// resume gives an answer after a wait as much time to be sent as others have. The
+// extendDeadline gives an answer after a wait as much time to be sent as others have. The
 // wait does not count as ours.
-func resume(w http.ResponseWriter, waited time.Duration) {
+func extendDeadline(w http.ResponseWriter, waited time.Duration) {
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(sendTime)) // what has no deadline needs none
 	if c, ok := w.(*statusRecorder); ok {
 		c.waited = waited
@@ -188,9 +188,9 @@ func requestedWait(r *http.Request) time.Duration {
 	return 0
 }
 
-// has reports whether the client has a file already. A proxy that compresses
+// clientHas reports whether the client has a file already. A proxy that compresses
 // may have made our ETag a weak one.
-func has(r *http.Request, f response.File) bool {
+func clientHas(r *http.Request, f response.File) bool {
 	for tag := range strings.SplitSeq(strings.Join(r.Header.Values("If-None-Match"), ","), ",") {
 		if strings.TrimPrefix(strings.TrimSpace(tag), "W/") == f.Tag() {
 			return true

@@ -66,8 +66,8 @@ type inventory struct {
 // inventory returns the newest inventory, and makes it anew after a change.
 func (a *API) inventory(ctx context.Context) (*inventory, error) {
 	select {
-	case a.making <- struct{}{}:
-		defer func() { <-a.making }()
+	case a.lock <- struct{}{}:
+		defer func() { <-a.lock }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -133,15 +133,15 @@ func newInventory(packages []coordinator.Rebuild, insecure map[attest.Digest]boo
 		in.builds = append(in.builds, *build)
 	}
 	slices.SortFunc(in.builds, func(a, b rebuild) int { return int(a.ID) - int(b.ID) })
-	numberCompared(in.packages)
+	assignComparisonIDs(in.packages)
 	return in
 }
 
-// numberCompared gives an artifact id to packages with a comparison: without one, rebuildctl
+// assignComparisonIDs gives an artifact id to packages with a comparison: without one, rebuildctl
 // does not ask for it. But repro-threshold asks for the attestation of every artifact id that
 // a version has, and gives up on a host at the first one that is missing. So a version that
 // is attested in another suite gets none.
-func numberCompared(packages []binaryPackage) {
+func assignComparisonIDs(packages []binaryPackage) {
 	type version struct{ name, version, architecture string }
 	attested := map[version]bool{}
 	for _, p := range packages {

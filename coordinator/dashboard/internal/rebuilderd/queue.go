@@ -30,8 +30,8 @@ func Jobs(rules *policy.Policy, open []coordinator.OpenRelease) []Job {
 	return queue
 }
 
-// online is how recent the newest sign of life of a rebuilder is that counts as being there.
-const online = 24 * time.Hour
+// onlineWindow is how recent the newest sign of life of a rebuilder is that counts as being there.
+const onlineWindow = 24 * time.Hour
 
 // workers lists the rebuilders of the newest policy, by name. Nobody is told their addresses.
 func (a *API) workers(ctx context.Context) ([]worker, error) {
@@ -44,7 +44,7 @@ func (a *API) workers(ctx context.Context) ([]worker, error) {
 		w := worker{numbered: numbered{int32(i + 1)}, Name: name, LastPing: "1970-01-01T00:00:00"}
 		if seen := lastSeen[name]; !seen.IsZero() {
 			w.LastPing = *naiveTime(seen)
-			w.IsOnline = time.Since(seen.Time()) < online
+			w.IsOnline = time.Since(seen.Time()) < onlineWindow
 		}
 		workers = append(workers, w)
 	}

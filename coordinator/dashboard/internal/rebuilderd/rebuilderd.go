@@ -39,12 +39,12 @@ type Source interface {
 // API is safe for concurrent use.
 type API struct {
 	source Source
-	making chan struct{} // a lock for newest that a context can interrupt
+	lock   chan struct{} // a lock for newest that a context can interrupt
 	newest *inventory
 }
 
 // New returns the API for a source.
-func New(source Source) *API { return &API{source: source, making: make(chan struct{}, 1)} }
+func New(source Source) *API { return &API{source: source, lock: make(chan struct{}, 1)} }
 
 // Handler returns a file of package response, or a value to be sent as JSON.
 type Handler = func(*http.Request) (any, error)

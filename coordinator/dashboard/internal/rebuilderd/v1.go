@@ -11,7 +11,7 @@ import (
 )
 
 // binaryPackage is a file that people install. It has an artifact id only if it has an
-// attestation, or from numberCompared.
+// attestation, or from assignComparisonIDs.
 type binaryPackage struct {
 	numbered
 
