@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// The size of charts, in the units of their own.
+// The size of a chart, in SVG units.
 const (
 	chartWidth  = 720
 	chartHeight = 110
@@ -19,12 +19,12 @@ const (
 const (
 	// chartDays is how many days a chart of packages covers.
 	chartDays = 60
-	// fewDays is up to how many days are drawn as rows, each with its date.
+	// fewDays is the largest number of non-empty days that are drawn as rows, each with its
+	// date.
 	fewDays = 7
 )
 
-// Chart is a bar chart with the numbers that it shows. The values of a column stand on one
-// another.
+// Chart is a stacked bar chart with the numbers that it shows.
 type Chart struct {
 	Title   string        `json:"title"`
 	Named   bool          `json:"-"` // the columns are not days; each is drawn as a row, so that its name has room
@@ -32,13 +32,14 @@ type Chart struct {
 	Columns []ChartColumn `json:"columns"`
 }
 
-// ChartSeries is what one value of each column counts.
+// ChartSeries names one of the values that each column of a chart has.
 type ChartSeries struct {
 	Name string `json:"name"`
 	Tone string `json:"-"` // a class of the style sheet
 }
 
-// count writes a value with the name of its series. Two of the names are verbs.
+// count returns n followed by the name of the series. The names "agrees" and "differs" are
+// verbs, and are conjugated.
 func (s ChartSeries) count(n int) string {
 	if s.Name == "agrees" || s.Name == "differs" {
 		return plural(n, s.Name, strings.TrimSuffix(s.Name, "s"))
@@ -67,8 +68,8 @@ func (c Chart) Top() int {
 	return top
 }
 
-// TopLine returns where the largest column ends. Above it is room for small values, which are
-// drawn larger than they are.
+// TopLine returns the y coordinate of the top of the largest column. The space above it is
+// needed because small values are drawn with a minimum height.
 func (c Chart) TopLine() int { return 2 * len(c.Series) }
 
 // Ends returns the labels of the first and the last column of a chart that is not empty.
@@ -97,7 +98,8 @@ func (c Chart) Busy() []ChartColumn {
 	return busy
 }
 
-// Few reports whether so few columns are not 0 that each is drawn as a row.
+// Few reports whether the chart has at most fewDays non-empty columns, which are then drawn
+// as rows.
 func (c Chart) Few() bool { return len(c.Busy()) <= fewDays }
 
 // Trimmed returns the chart without the columns at both ends that are 0.
@@ -133,7 +135,8 @@ func (c ChartColumn) Sum() int {
 	return sum
 }
 
-// Bars returns the rectangles of the chart. A value above 0 is always seen.
+// Bars returns the rectangles of the chart. Each value above 0 gets a minimum height, so
+// that it is visible.
 func (c Chart) Bars() []Bar {
 	var bars []Bar
 	top := c.Top()

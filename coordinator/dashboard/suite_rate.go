@@ -38,7 +38,7 @@ type SuiteShare struct {
 	Differs  int    `json:"differs"`
 	Failed   int    `json:"failed"`
 	Waiting  int    `json:"waiting"`
-	Insecure bool   `json:"insecure"` // some of these results are under a policy that is marked so
+	Insecure bool   `json:"insecure"` // the policy of some of these results is marked as insecure
 
 	Signed int `json:"signed"` // the equal packages that are signed
 	Ended  int `json:"ended"`  // all that are not waiting
@@ -59,8 +59,8 @@ func (s SuiteShare) Packages() int { return s.Ended + s.Open }
 // Rated returns the number of packages in the rate: all except those that were built once.
 func (s SuiteShare) Rated() int { return s.Packages() - s.BuiltOnce }
 
-// Percent returns the share of equal packages among all, also those that are waiting. It is
-// rounded down, so that only all are 100.
+// Percent returns the percentage of equal packages among all packages, including waiting
+// ones. It is rounded down, so it is 100 only if all are equal.
 func (s SuiteShare) Percent() int {
 	const per = 100
 	return per * max(s.Equal, s.Signed) / max(1, s.Packages())

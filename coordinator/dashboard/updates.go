@@ -2,9 +2,11 @@ package dashboard
 
 import "slices"
 
-// livePage is the value of a page that can show something that is open.
+// livePage is implemented by pages that update themselves while they show an unfinished
+// release.
 type livePage interface {
-	// topic returns which updates can change the page; empty if nothing on it is open.
+	// topic returns the topic of the updates that can change the page, or "" if the page
+	// shows nothing unfinished.
 	topic() string
 }
 
@@ -30,8 +32,8 @@ func (r Release) topic() string {
 	return topicRelease + r.Release.String()
 }
 
-// The next attempt is another release, and other architectures have releases of their own. So
-// the page of a package follows the suite.
+// topic follows a whole suite, or all suites, because the next attempt and other
+// architectures have their own release IDs.
 func (p PackagePage) topic() string {
 	topic := ""
 	for _, l := range p.Latest {

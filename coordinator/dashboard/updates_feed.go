@@ -51,12 +51,13 @@ type feedEntry struct {
 	Summary string   `xml:"summary"`
 }
 
-// feedEvent is what a feed tells: what a release, or a rebuilder's build of it, came to.
+// feedEvent is the outcome of a release, or of one rebuilder's build of it. It becomes one
+// feed entry.
 type feedEvent struct {
 	release   *coordinator.View
-	rebuilder string // the rebuilder, if it is about a build
-	outcome   string // as in the API
-	word      string // as on the pages
+	rebuilder string // empty unless the event is about a build
+	outcome   string // the state or view, as the API names it
+	word      string // the outcome, as the pages name it
 	at        attest.Time
 }
 
@@ -80,7 +81,7 @@ func (b *Board) suiteFeed(r *http.Request) (any, error) {
 	return b.feed(r, "Releases of "+suite, outcomes(found))
 }
 
-// packageFeed tells of the releases of a package's source.
+// packageFeed serves the feed of the releases of a source, or of a binary package's source.
 func (b *Board) packageFeed(r *http.Request) (any, error) {
 	name, err := feedOf(r)
 	if err != nil {
@@ -104,8 +105,8 @@ func (b *Board) packageFeed(r *http.Request) (any, error) {
 	return b.feed(r, "Releases of the package "+name, outcomes(found))
 }
 
-// outcomes tells what became of releases. Those that are still open, or that are attempted
-// again, are left out.
+// outcomes returns an event for each release in found that is signed or final. It leaves
+// out releases that are still open, or that another attempt follows.
 func outcomes(found []*coordinator.View) []feedEvent {
 	var all []feedEvent
 	for _, v := range found {
@@ -116,7 +117,8 @@ func outcomes(found []*coordinator.View) []feedEvent {
 	return all
 }
 
-// rebuilderFeed tells of a rebuilder's builds that failed or differ, for its operator.
+// rebuilderFeed serves the feed of a rebuilder's builds that failed or differ, for its
+// operator.
 func (b *Board) rebuilderFeed(r *http.Request) (any, error) {
 	name, err := feedOf(r)
 	if err != nil {
@@ -161,7 +163,7 @@ func (b *Board) rebuilderFeed(r *http.Request) (any, error) {
 	return b.feed(r, "Builds of "+name+" that failed or differ", all)
 }
 
-// feedOf returns what a feed is about, from a path that ends in .atom.
+// feedOf returns the name in the path of a feed, without the required extension .atom.
 func feedOf(r *http.Request) (string, error) {
 	name, ok := strings.CutSuffix(r.PathValue("file"), ".atom")
 	if !ok {
@@ -170,8 +172,8 @@ func feedOf(r *http.Request) (string, error) {
 	return strings.TrimSpace(name), nil
 }
 
-// feed writes what happened, newest first. Ids never change: a reader that knows one does not
-// show it again. What happens to the same release later has another id.
+// feed returns the Atom feed of the newest events in all. An entry's ID is stable, so that
+// a feed reader shows it only once. A later outcome of the same release has another ID.
 func (b *Board) feed(r *http.Request, title string, all []feedEvent) (any, error) {
 	installation, err := b.installation(r.Context())
 	if err != nil {
@@ -218,7 +220,8 @@ func (b *Board) installation(ctx context.Context) (string, error) {
 	return all[len(all)-1].Digest().String(), nil
 }
 
-// urn makes an id of texts that together name one thing: a UUID of version 8 (RFC 9562).
+// urn returns an ID that is derived from the hash of texts, as a UUID of version 8 (RFC
+// 9562).
 func urn(texts ...string) string {
 	d := attest.SHA256([]byte(strings.Join(texts, "\n")))
 	d[6], d[8] = d[6]&0x0f|0x80, d[8]&0x3f|0x80

@@ -20,46 +20,51 @@ import (
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 )
 
-// Bounds of streams.
+// Limits of the streams of server-sent events.
 const (
-	// maxStreams may be open at a time. Each takes about 50 kB.
+	// maxStreams limits the open streams. Each takes about 50 kB.
 	maxStreams = 4096
-	// streamTime is how long one stays open. Its client goes on with another one.
+	// streamTime is how long a stream stays open. Its client then reconnects.
 	streamTime = time.Hour
-	// maxRecent updates are kept in memory, for clients that were away for a moment.
+	// maxRecent is the number of updates that are kept in memory, for clients that
+	// reconnect.
 	maxRecent = 4096
-	// readBatch are read from the database at a time, for all clients.
+	// readBatch is the number of updates that fetch reads from the database at a time.
 	readBatch = 1000
-	// sendBatch is how many updates one client gets at a time. A client that was away could
-	// otherwise have all of them made into one text, and not read it.
+	// sendBatch limits the updates in one write to a client. Otherwise a client could make
+	// the board buffer its whole backlog, and never read it.
 	sendBatch = 200
-	// heartbeat is shorter than proxies wait for a sign of life.
+	// heartbeat is the interval of keep-alive messages. It is shorter than the idle timeout
+	// of proxies.
 	heartbeat = 20 * time.Second
-	// streamWriteTimeout is how long a client may take to read what is sent. The connection's own
-	// buffers are the only ones it has.
+	// streamWriteTimeout is how long a write to a client may block. A slow client gets no
+	// buffer beyond that of its connection.
 	streamWriteTimeout = 10 * time.Second
 )
 
-// isStream reports whether an answer goes on until its client has enough.
+// isStream reports whether path serves server-sent events.
 func isStream(path string) bool { return path == "/events" || path == "/api/v1/events" }
 
-// stream holds the newest updates for all clients that follow them.
+// stream fans the updates of releases out to all clients of server-sent events. [Board.Run]
+// fetches new updates into a buffer, and notifies the embedded signal. Each client's
+// handler then reads from the buffer at its own pace, or from the database if it is further
+// behind.
 type stream struct {
 	signal
 
 	reader      ListReader
 	marks       insecureMarks
-	clientSlots chan struct{} // holds one for each client
-	replaySlots chan struct{} // holds one for each client that reads old updates from the database
+	clientSlots chan struct{} // a semaphore for the connected clients
+	replaySlots chan struct{} // a semaphore for the clients that read old updates from the database
 
 	mu     sync.Mutex
-	known  bool    // whether the fields below are filled in
-	recent []event // all that came after the number since; never changed in place
+	known  bool    // the buffer has caught up with the database at least once
+	recent []event // the updates with numbers in (since, last]; never modified in place
 	since  int64
 	last   int64
 }
 
-// event is an update as it is sent.
+// event is an update with its text in the format of server-sent events.
 type event struct {
 	coordinator.Update
 
@@ -70,7 +75,7 @@ func newStream(reader ListReader) *stream {
 	return &stream{signal: newSignal(), reader: reader, marks: insecureMarks{reader: reader}, clientSlots: make(chan struct{}, maxStreams), replaySlots: make(chan struct{}, maxReloads)}
 }
 
-// Update is something that happened to a release, as streams tell it.
+// Update is the JSON form of an update of a release in a stream.
 type Update struct {
 	Number       int64             `json:"number"`
 	Change       string            `json:"change"` // "state", or "progress" if the state is the same as before
@@ -81,7 +86,7 @@ type Update struct {
 	Source       string            `json:"source"`
 	Version      string            `json:"version"`
 	Architecture string            `json:"architecture"`
-	Insecure     bool              `json:"insecure,omitzero"` // the policy of the release is marked so
+	Insecure     bool              `json:"insecure,omitzero"` // the release's policy is marked as insecure
 }
 
 func (s *stream) eventsOf(ctx context.Context, updates []coordinator.Update) ([]event, error) {
@@ -107,7 +112,8 @@ func (s *stream) eventsOf(ctx context.Context, updates []coordinator.Update) ([]
 	return events, nil
 }
 
-// fetch reads what is new. One goroutine does so for all clients.
+// fetch appends the new updates from the database to the buffer, and wakes the clients.
+// Only [Board.Run] may call it, because it reads known and last without the lock.
 func (s *stream) fetch(ctx context.Context) error {
 	if !s.known {
 		last, err := s.reader.LastUpdate(ctx)
@@ -135,7 +141,7 @@ func (s *stream) fetch(ctx context.Context) error {
 	}
 }
 
-// reset has recent begin after a number.
+// reset empties the buffer, and makes it start after the update with the number after.
 func (s *stream) reset(after int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -144,7 +150,8 @@ func (s *stream) reset(after int64) {
 	s.recent = nil
 }
 
-// add takes in what was read, and whether that is all there is.
+// add appends events to the buffer, and drops the oldest beyond maxRecent. all is true if
+// the database has no further updates.
 func (s *stream) add(events []event, all bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -160,15 +167,17 @@ func (s *stream) add(events []event, all bool) {
 	}
 }
 
-// newest returns the number of the newest update; false if it is not known yet.
+// newest returns the number of the newest update. The bool is false until fetch has
+// succeeded once.
 func (s *stream) newest() (int64, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.last, s.known
 }
 
-// after returns at most sendBatch updates that came after a number, and up to which other
-// number that is all.
+// after returns up to sendBatch updates that follow number, and the number from which the
+// caller should continue. It reads from the database if the buffer does not reach back to
+// number.
 func (s *stream) after(ctx context.Context, number int64) ([]event, int64, error) {
 	s.mu.Lock()
 	recent := s.recent
@@ -199,16 +208,17 @@ func (s *stream) after(ctx context.Context, number int64) ([]event, int64, error
 	if len(events) > 0 {
 		since = max(since, events[len(events)-1].Sequence)
 	}
-	return events, since, err // older ones may be gone
+	return events, since, err // skip to the buffer's start, because older updates may have been deleted
 }
 
-// subscription is what a client wants to hear of.
+// subscription selects the updates that a client gets.
 type subscription struct {
 	matches func(event) bool
-	after   int64 // the last update that it got, -1 if it got none
+	after   int64 // the number of the last update that it got, or -1
 }
 
-// parseSubscription reads which updates a client wants: ?topic=, and from where on.
+// parseSubscription returns the [subscription] for the parameter "topic" and the header
+// Last-Event-ID of r.
 func parseSubscription(r *http.Request) (any, error) {
 	f := subscription{after: -1}
 	topic := r.URL.Query().Get("topic")
@@ -239,7 +249,8 @@ func parseSubscription(r *http.Request) (any, error) {
 	return f, nil
 }
 
-// events sends updates until the client goes, is too slow, or the board stops.
+// events streams updates until the client disconnects or is too slow, the request times
+// out, or the board stops.
 func (b *Board) events(w http.ResponseWriter, r *http.Request, value any) error {
 	f, ok := value.(subscription)
 	if !ok {
@@ -255,7 +266,7 @@ func (b *Board) events(w http.ResponseWriter, r *http.Request, value any) error 
 	if !ok {
 		return errDatabaseDown
 	}
-	if f.after < 0 || f.after > newest { // a number of another database says nothing
+	if f.after < 0 || f.after > newest { // a number beyond the newest must come from another database
 		f.after = newest
 	}
 	h := w.Header()
@@ -271,11 +282,13 @@ func (b *Board) events(w http.ResponseWriter, r *http.Request, value any) error 
 	return nil
 }
 
-// sendEvents is the work of stream once the answer has begun.
+// sendEvents writes the body of a stream: the updates that match f, and keep-alive
+// messages.
 func (b *Board) sendEvents(w http.ResponseWriter, r *http.Request, f subscription) {
 	connection := http.NewResponseController(w)
-	// A number without data: the client notes it, and proxies see that the stream lives. Not
-	// all clients of a board that stopped come back in the same moment.
+	// Begin with an ID without data, which gives the client a position to resume from and
+	// shows proxies that the stream is alive. The random retry delay keeps the clients of a
+	// stopped board from all reconnecting at once.
 	var text bytes.Buffer
 	fmt.Fprintf(&text, "retry: %d\nid: %d\n\n", 1000+rand.IntN(4000), f.after) //nolint:gosec // no secret
 	beat := time.NewTicker(heartbeat)
@@ -284,7 +297,7 @@ func (b *Board) sendEvents(w http.ResponseWriter, r *http.Request, f subscriptio
 		change := b.updates.wait()
 		events, upTo, err := b.updates.after(r.Context(), f.after)
 		if err != nil {
-			return // the client goes on from the last number that it got
+			return // the client reconnects with the last number that it got
 		}
 		for _, e := range events {
 			if f.matches(e) {

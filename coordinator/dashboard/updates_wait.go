@@ -14,27 +14,28 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
-// Bounds of waiting.
+// Limits of long polling.
 const (
-	// maxWait ends before proxies, and servers like ours, give up on an answer.
+	// maxWait is the longest wait. It is below the usual timeouts of proxies and servers.
 	maxWait = 50 * time.Second
-	// maxWaiters may wait at a time. Others are told when to ask again.
+	// maxWaiters limits the requests that wait. Further requests return at once, with a
+	// Retry-After header.
 	maxWaiters     = 512
 	retryAfterFull = "5" // seconds
-	// maxReloads may read at a time what changed, so that whoever does not wait finds
-	// the database free.
+	// maxReloads limits how many waiting requests reload their data concurrently after a
+	// change, so that the database stays available for other requests.
 	maxReloads = 2
-	// minWakeInterval is the least time between two looks of those who wait.
+	// minWakeInterval is the shortest time between two wake-ups of the waiting requests.
 	minWakeInterval = 100 * time.Millisecond
-	// fetchRetryPause is the time between two attempts to read updates.
+	// fetchRetryPause is the pause after reading the updates has failed.
 	fetchRetryPause = time.Second
-	// sendTime is what an answer has, after the wait, to be read and sent.
+	// sendTime is the write timeout of a response after a wait.
 	sendTime = time.Minute
 )
 
-// signal tells all who wait for it that something happened.
+// signal broadcasts notifications to any number of waiters.
 type signal struct {
-	next *atomic.Pointer[chan struct{}] // closed when it happens
+	next *atomic.Pointer[chan struct{}] // closed and replaced by notify
 }
 
 func newSignal() signal {
@@ -50,17 +51,18 @@ func (s signal) notify() {
 	}
 }
 
-// wait returns a channel that is closed when something happens from now on.
+// wait returns a channel that the next call of notify closes.
 func (s signal) wait() <-chan struct{} { return *s.next.Load() }
 
-// longPoll lets clients wait for an answer that is not the one they have.
+// longPoll implements long polling: a client that has the current response can wait for a
+// different one.
 type longPoll struct {
-	signal // that there is a change
+	signal // notified when the data may have changed
 
-	changes     <-chan struct{} // something may be another; nil never tells
-	waiterSlots chan struct{}   // holds one for each waiter
+	changes     <-chan struct{} // [Config].Changes; may be nil
+	waiterSlots chan struct{}   // a semaphore for the waiting requests
 	reloadSlots chan struct{}
-	ended       chan struct{} // closed when nobody may wait any more
+	ended       chan struct{} // closed when [Board.Run] returns
 }
 
 func newLongPoll(changes <-chan struct{}) *longPoll {
@@ -70,8 +72,9 @@ func newLongPoll(changes <-chan struct{}) *longPoll {
 	}
 }
 
-// Run tells clients that wait for a change, or follow releases, when there is one, see
-// [Config].Changes. When ctx ends, it answers all of them, and later requests do not wait.
+// Run receives from [Config].Changes until ctx ends. For each change it invalidates the
+// caches that depend on it, wakes the long polls, and sends the new updates to the streams.
+// When ctx ends, it ends all long polls and streams, and later requests do not wait.
 func (b *Board) Run(ctx context.Context) {
 	defer close(b.poll.ended)
 	defer b.pageCache.stop()
@@ -104,8 +107,9 @@ func (b *Board) Run(ctx context.Context) {
 	}
 }
 
-// await answers like fill, but if the client has that answer already, only when
-// there is another or its patience is at an end.
+// await returns the result of fill. If r is a long poll and the client already has that
+// result, await first waits until the result changes, the client's wait times out, or the
+// board stops.
 func (p *longPoll) await(w http.ResponseWriter, r *http.Request, fill fillFunc) (any, error) {
 	timeout := requestedWait(r)
 	if timeout == 0 {
@@ -118,7 +122,7 @@ func (p *longPoll) await(w http.ResponseWriter, r *http.Request, fill fillFunc) 
 		}
 		return jsonOf(value)
 	}
-	change := p.wait() // before the look, so that none falls between
+	change := p.wait() // subscribe before loading, so that no change is missed
 	f, err := load()
 	if err != nil || !clientHas(r, f) {
 		return f, err
@@ -139,7 +143,7 @@ func (p *longPoll) await(w http.ResponseWriter, r *http.Request, fill fillFunc) 
 		select {
 		case <-change:
 		case <-timer.C:
-			more = false // a last look: not every change is told
+			more = false // load once more, because not every change is notified
 		case <-p.ended:
 			more = false
 		case <-r.Context().Done():
@@ -157,17 +161,18 @@ func (p *longPoll) await(w http.ResponseWriter, r *http.Request, fill fillFunc) 
 	return f, err
 }
 
-// extendDeadline gives an answer after a wait as much time to be sent as others have. The
-// wait does not count as ours.
+// extendDeadline sets the write deadline of w to sendTime from now. It also records waited
+// as the time that the request's metric must not count.
 func extendDeadline(w http.ResponseWriter, waited time.Duration) {
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(sendTime)) // what has no deadline needs none
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(sendTime)) // fails only for a writer without deadlines or a closed connection
 	if c, ok := w.(*statusRecorder); ok {
 		c.waited = waited
 	}
 }
 
-// requestedWait returns how long a client wants to wait for an answer that it does
-// not have: `Prefer: wait=N` (RFC 7240) beside If-None-Match, for JSON alone.
+// requestedWait returns how long r asks to wait for a changed response, at most maxWait. A
+// long poll is a request for a JSON route with both If-None-Match and "Prefer: wait=N" (RFC
+// 7240). For other requests the result is 0.
 func requestedWait(r *http.Request) time.Duration {
 	if kindOf(r.URL.Path) != kindJSON || isStream(r.URL.Path) || r.Header.Get("If-None-Match") == "" {
 		return 0
@@ -188,8 +193,8 @@ func requestedWait(r *http.Request) time.Duration {
 	return 0
 }
 
-// clientHas reports whether the client has a file already. A proxy that compresses
-// may have made our ETag a weak one.
+// clientHas reports whether the If-None-Match header of r matches the ETag of f. It also
+// accepts a weak tag, because a compressing proxy may have weakened it.
 func clientHas(r *http.Request, f response.File) bool {
 	for tag := range strings.SplitSeq(strings.Join(r.Header.Values("If-None-Match"), ","), ",") {
 		if strings.TrimPrefix(strings.TrimSpace(tag), "W/") == f.Tag() {

@@ -12,17 +12,26 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// ApprovedReader reads what is signed by approval. Only the pages about approvals and the search
-// use it, so that nothing which counts rebuilds can find an approved file.
+// ApprovedReader reads the files and tags that are signed by approval. It is a separate
+// interface so that code which counts rebuilds cannot find an approved file by accident.
 type ApprovedReader interface {
+	// Approved returns up to limit approvals that match f and whose decision is in the
+	// published log, newest first.
 	Approved(ctx context.Context, f coordinator.ApprovedFilter, limit int) ([]coordinator.ApprovedView, error)
+	// ApprovedSignature returns the binary signature of a signed approval, even if it is
+	// withdrawn.
 	ApprovedSignature(ctx context.Context, approval attest.Digest) ([]byte, error)
+	// ApprovedEvidence returns the evidence of a signed approval, even if it is withdrawn.
 	ApprovedEvidence(ctx context.Context, approval attest.Digest) ([]byte, error)
 }
 
-// ChangeReader knows which packages have begun or ceased to reproduce.
+// ChangeReader lists the packages that have begun or ceased to reproduce.
 type ChangeReader interface {
+	// ExemptButReproduced returns up to limit exempt packages whose newest version is
+	// signed and reproduced.
 	ExemptButReproduced(ctx context.Context, p *policy.Policy, limit int) (coordinator.ChangedPackages, error)
+	// NoLongerReproduced returns up to limit packages whose newest version differs,
+	// although an earlier version was signed and reproduced.
 	NoLongerReproduced(ctx context.Context, limit int) (coordinator.ChangedPackages, error)
 }
 
@@ -31,27 +40,43 @@ type NameExemptionReader interface {
 	NameExemptions(ctx context.Context) ([]coordinator.NameExemption, error)
 }
 
-// PublishedReader reads which version of each package is published, and the rates that follow.
+// PublishedReader reads the published version of each package, and the reproducibility
+// rates of these versions.
 type PublishedReader interface {
+	// PublishedCounts counts the packages by suite and by the rating of their published
+	// version. From the day since on, the counts are also split by day.
 	PublishedCounts(ctx context.Context, since time.Time) ([]standing.Count, error)
+	// PublishedHistory is like [RateReader.RateHistory] for the published versions.
 	PublishedHistory(ctx context.Context, steps int) ([]standing.Rate, error)
+	// PublishedVersions returns up to limit packages that match f, with their published
+	// versions.
 	PublishedVersions(ctx context.Context, f standing.PublishedFilter, limit int) ([]standing.PublishedVersion, error)
 }
 
-// QueueReader reads the queue.
+// QueueReader reads the queue of release requests.
 type QueueReader interface {
+	// Queued returns up to limit requests that match f and have no release.
 	Queued(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error)
+	// NewestOf returns the ID of the newest release of request, or
+	// [coordinator.ErrNotFound].
 	NewestOf(ctx context.Context, request attest.Digest) (attest.Digest, error)
 }
 
-// RateReader reads whether two builds agree, and the rates that follow.
+// RateReader reads whether releases were reproduced, and the reproducibility rates of the
+// newest versions.
 type RateReader interface {
+	// Reproductions returns whether each of releases was reproduced. It omits releases
+	// whose decision is not public.
 	Reproductions(ctx context.Context, releases []attest.Digest) (map[attest.Digest]standing.Compared, error)
+	// RatedCounts is like [StandingReader.StandingCounts], but also splits the counts by
+	// rating.
 	RatedCounts(ctx context.Context, since time.Time) ([]standing.Count, error)
+	// RateHistory samples the rate at evenly spaced times, oldest first. steps is the
+	// number of intervals.
 	RateHistory(ctx context.Context, steps int) ([]standing.Rate, error)
 }
 
-// RevocationReader has the OpenPGP revocations which signers have reported.
+// RevocationReader reads the OpenPGP revocations that signers have reported.
 type RevocationReader interface {
 	Revocations(ctx context.Context) ([][]byte, error)
 }
@@ -59,18 +84,28 @@ type RevocationReader interface {
 // SHA512Reader finds files by the digest that an OpenPGP signature covers. If the Reader of a board
 // does not implement it, the route does not exist.
 type SHA512Reader interface {
+	// ReleasesWith returns up to limit releases whose logged decision includes file, newest
+	// first. An empty suite matches all suites.
 	ReleasesWith(ctx context.Context, file attest.Digest512, suite string, limit int) ([]*coordinator.View, error)
 }
 
-// StandingReader reads what became of packages, and their tries.
+// StandingReader reads the [coordinator.Standing] of packages, and their tries.
 type StandingReader interface {
+	// StandingCounts counts the packages by suite and result. From the day since on, the
+	// counts are also split by day.
 	StandingCounts(ctx context.Context, since time.Time) ([]coordinator.StandingCount, error)
+	// Standings returns up to limit standings, most recently opened first. It uses only the
+	// fields Suite, Source, Architecture and Result of f.
 	Standings(ctx context.Context, f coordinator.Filter, limit int) ([]coordinator.Standing, error)
+	// Tries returns, for each of releases, all releases with the same suite, source,
+	// version, architecture and part, oldest first.
 	Tries(ctx context.Context, releases []attest.Digest) (map[attest.Digest][]attest.Digest, error)
+	// LastTryCounts counts the releases by suite and state, without those that a later try
+	// has replaced.
 	LastTryCounts(ctx context.Context) (map[string]map[coordinator.State]int, error)
 }
 
-// FindingsReader reads what the coordinators have found wrong with the installation.
+// FindingsReader reads the health findings that the coordinators have published.
 type FindingsReader interface {
 	Findings(ctx context.Context) ([]health.Finding, error)
 }

@@ -1,6 +1,8 @@
-// Package optional lists the methods that the sequencer and the dashboard use if their store has them.
+// Package optional declares the methods that the sequencer and the dashboard use if their
+// store has them.
 //
-// Outside programs implement sequencer.Store and dashboard.Reader, so these interfaces cannot get
-// more methods. Later methods are declared here instead, where package store can import them. It
-// checks at compile time that it has all of them, so that our own programs never go without.
+// External programs implement sequencer.Store and dashboard.Reader, so those interfaces
+// cannot get more methods. Additional methods are declared here instead. Package store
+// asserts at compile time that it implements all of them, so reprosign's own programs
+// always have them.
 package optional

@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 )
 
-// fileOf answers with a file about the package that a path names. The file is read each
-// time, so that the database decides whether it may be shown.
+// fileOf returns a handler that finds the request's package with named, and serves the file
+// that read returns for it. The file is not cached, so that the database decides each time
+// whether it is public.
 func (a *API) fileOf(named func(*inventory, *http.Request) (binaryPackage, error), read func(context.Context, binaryPackage) (response.File, error)) Handler {
 	return func(r *http.Request) (any, error) {
 		in, err := a.inventory(r.Context())
@@ -30,13 +31,14 @@ func (a *API) fileOf(named func(*inventory, *http.Request) (binaryPackage, error
 	}
 }
 
-// rebuildLog tells what each rebuilder made of a release, since there is no log of all of them.
+// rebuildLog returns a summary of each rebuilder's result, because a release has no single
+// build log.
 func (a *API) rebuildLog(ctx context.Context, p binaryPackage) (response.File, error) {
 	text, err := a.source.Log(ctx, p.releaseID, p.Insecure)
 	return response.File{Data: text, ContentType: response.TypeText, Cache: response.CacheCheck}, err
 }
 
-// diffoscope answers with the first comparison of two builds of a package.
+// diffoscope returns the first comparison of two builds of p.
 func (a *API) diffoscope(ctx context.Context, p binaryPackage) (response.File, error) {
 	if p.DiffoscopeLogID == nil {
 		return response.File{}, ErrNotFound
@@ -50,7 +52,7 @@ type publicKeys struct {
 	Current []string `json:"current"`
 }
 
-// linkKeys answers with the link key of the newest policy, if it has one.
+// linkKeys serves the link key of the newest policy, if it has one.
 func (a *API) linkKeys(r *http.Request) (any, error) {
 	rules, err := a.source.Policy(r.Context())
 	if errors.Is(err, coordinator.ErrNotFound) || err == nil && rules.LinkKey.IsZero() {
@@ -63,7 +65,7 @@ func (a *API) linkKeys(r *http.Request) (any, error) {
 	return publicKeys{Current: []string{key}}, err
 }
 
-// attestation answers with the link of a package that is signed and not withdrawn.
+// attestation returns the in-toto link of p, if p is signed and not withdrawn.
 func (a *API) attestation(ctx context.Context, p binaryPackage) (response.File, error) {
 	if p.AttestationLogID == nil {
 		return response.File{}, ErrNotFound

@@ -42,7 +42,8 @@ func distributionOf(kind string) string {
 	return ""
 }
 
-// naiveTime writes a time as the clients read it: in UTC, without saying so. Nil is unknown.
+// naiveTime formats t as rebuilderd's clients expect it: in UTC, without a zone. It returns
+// nil for the zero time.
 func naiveTime(t attest.Time) *string {
 	if t.IsZero() {
 		return nil
@@ -51,19 +52,20 @@ func naiveTime(t attest.Time) *string {
 	return &text
 }
 
-// inventory is what is known of all packages, in rebuilderd's words. It is made once for
-// each change.
+// inventory is a snapshot of all packages and builds as rebuilderd's records. It is rebuilt
+// after each change of the packages.
 type inventory struct {
 	changed  time.Time
 	packages []binaryPackage // by name and id
 	builds   []rebuild       // by id
 
 	mu    sync.Mutex
-	lists map[string]response.File // answers of version 0, by filter and encoding
+	lists map[string]response.File // cached package lists of version 0, by filter and encoding
 	size  int                      // bytes in lists
 }
 
-// inventory returns the newest inventory, and makes it anew after a change.
+// inventory returns the current inventory. It rebuilds it first if the packages have
+// changed.
 func (a *API) inventory(ctx context.Context) (*inventory, error) {
 	select {
 	case a.lock <- struct{}{}:
@@ -137,10 +139,12 @@ func newInventory(packages []coordinator.Rebuild, insecure map[attest.Digest]boo
 	return in
 }
 
-// assignComparisonIDs gives an artifact id to packages with a comparison: without one, rebuildctl
-// does not ask for it. But repro-threshold asks for the attestation of every artifact id that
-// a version has, and gives up on a host at the first one that is missing. So a version that
-// is attested in another suite gets none.
+// assignComparisonIDs gives an artifact ID to the packages that have a comparison, because
+// rebuildctl requests a comparison only for a package with that ID.
+//
+// It skips a version that is attested in another suite. repro-threshold requests the
+// attestation of every artifact ID of a version, and gives up on the host if one is
+// missing.
 func assignComparisonIDs(packages []binaryPackage) {
 	type version struct{ name, version, architecture string }
 	attested := map[version]bool{}

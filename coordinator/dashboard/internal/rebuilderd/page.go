@@ -16,7 +16,8 @@ const (
 	maxRecords     = 10000
 )
 
-// numbered is a record with an id, which its clients keep in 32 bits.
+// numbered is embedded in each record to give it an ID. rebuilderd's clients store IDs in
+// 32 bits.
 type numbered struct {
 	ID int32 `json:"id"`
 }
@@ -25,16 +26,17 @@ func (n numbered) number() int32 { return n.ID }
 
 type record interface{ number() int32 }
 
-// resultPage is a part of a list.
+// resultPage is one page of a list.
 type resultPage[T record] struct {
-	Total   int `json:"total"` // in all parts
+	Total   int `json:"total"` // records on all pages
 	Records []T `json:"records"`
 }
 
-// recordFilters are the columns that lists can be narrowed by.
+// recordFilters are the JSON members by which a list can be filtered.
 var recordFilters = []string{"distribution", "release", "component", "architecture", "name", "version", "source_name", "status"}
 
-// column returns the value of a record's member as text that sorts like the member.
+// column returns a function that reads the field of T with the JSON name name, as text that
+// sorts in the same order as the field. It returns false if T has no such field.
 func column[T record](name string) (func(*T) string, bool) {
 	all := reflect.TypeFor[T]()
 	for i := range all.NumField() {
@@ -50,7 +52,7 @@ func column[T record](name string) (func(*T) string, bool) {
 				v = v.Elem()
 			}
 			switch {
-			case v.Kind() == reflect.String: // nearly all, and there are many
+			case v.Kind() == reflect.String: // a fast path for the most common kind
 				return v.String()
 			case v.CanInt():
 				return fmt.Sprintf("%010d", v.Int())
@@ -61,7 +63,8 @@ func column[T record](name string) (func(*T) string, bool) {
 	return nil, false
 }
 
-// filter returns the records that a question is about.
+// filter returns the records that match all of the recordFilters in q. It ignores a filter
+// that T has no field for.
 func filter[T record](all []T, q url.Values) []T {
 	for _, name := range recordFilters {
 		value, ok := column[T](name)
@@ -79,7 +82,8 @@ func filter[T record](all []T, q url.Values) []T {
 	return all
 }
 
-// sorted returns the records in the order of a value and of their ids.
+// sorted returns the records ordered by value and then by ID. It does not modify all, but
+// may return it.
 func sorted[T record](all []T, value func(*T) string) []T {
 	type place struct {
 		value string
@@ -107,8 +111,9 @@ func sorted[T record](all []T, value func(*T) string) []T {
 	return out
 }
 
-// pageOf returns the part of a list that a question is about. With every order, `after`
-// and `before` name a record by its id, and mean greater and smaller.
+// pageOf filters and sorts all as q says, and returns the requested page. The parameters
+// "after" and "before" name a record by its ID. They refer to the ascending order, even if
+// the direction is descending.
 func pageOf[T record](all []T, q url.Values) (resultPage[T], error) {
 	all = filter(all, q)
 	page := resultPage[T]{Total: len(all), Records: []T{}}

@@ -30,10 +30,11 @@ func Jobs(rules *policy.Policy, open []coordinator.OpenRelease) []Job {
 	return queue
 }
 
-// onlineWindow is how recent the newest sign of life of a rebuilder is that counts as being there.
+// onlineWindow is how long after it was last seen a rebuilder counts as online.
 const onlineWindow = 24 * time.Hour
 
-// workers lists the rebuilders of the newest policy, by name. Nobody is told their addresses.
+// workers lists the rebuilders of the newest policy, sorted by name. It does not disclose
+// their addresses.
 func (a *API) workers(ctx context.Context) ([]worker, error) {
 	lastSeen, err := a.source.Rebuilders(ctx)
 	if err != nil {

@@ -1,6 +1,6 @@
-// Package rebuilderd answers programs that were written for rebuilderd, such as debian-repro-status
-// and rebuildctl. It has the reading part of both versions of that API. A build is a release here,
-// and its status is the result of all its rebuilders.
+// Package rebuilderd serves the read-only part of versions 0 and 1 of rebuilderd's API, for
+// programs such as debian-repro-status and rebuildctl. A build in that API corresponds to a
+// release, and its status is the combined result of all rebuilders.
 package rebuilderd
 
 import (
@@ -22,43 +22,47 @@ type Source interface {
 	PackagesChanged(ctx context.Context) (time.Time, error)
 	Link(ctx context.Context, id int32) ([]byte, error)
 
-	// Policy returns the newest policy, and Rebuilders when each of its rebuilders was last seen.
+	// Policy returns the newest policy.
 	Policy(ctx context.Context) (*policy.Policy, error)
+	// Rebuilders returns when each rebuilder of the newest policy was last seen, by name.
 	Rebuilders(ctx context.Context) (map[string]attest.Time, error)
 	// Insecure reports whether a policy is marked as insecure.
 	Insecure(ctx context.Context, policy attest.Digest) (bool, error)
-	// Reproductions says of decided releases whether two builds agree.
+	// Reproductions returns, for each of releases whose decision is public, whether two
+	// builds agree.
 	Reproductions(ctx context.Context, releases []attest.Digest) (map[attest.Digest]standing.Compared, error)
 	// Queue returns a recent result of [Jobs].
 	Queue(ctx context.Context) ([]Job, error)
-	// Log returns what became of a release, and Comparison how two of its builds differ.
+	// Log returns a plain-text summary of the release's outcome, which stands in for a
+	// build log.
 	Log(ctx context.Context, release attest.Digest, insecure bool) ([]byte, error)
+	// Comparison returns the text of the release's comparison with the given number.
 	Comparison(ctx context.Context, release attest.Digest, number int) ([]byte, error)
 }
 
-// API is safe for concurrent use.
+// API serves rebuilderd's API from a [Source]. It is safe for concurrent use.
 type API struct {
 	source Source
-	lock   chan struct{} // a lock for newest that a context can interrupt
+	lock   chan struct{} // guards newest; a channel, so that a context can cancel the wait
 	newest *inventory
 }
 
 // New returns the API for a source.
 func New(source Source) *API { return &API{source: source, lock: make(chan struct{}, 1)} }
 
-// Handler returns a file of package response, or a value to be sent as JSON.
+// Handler returns the response to a request: a [response.File], or a value to send as JSON.
 type Handler = func(*http.Request) (any, error)
 
-// Routes calls serve for each pattern that is read with GET.
+// Routes calls serve for each GET route of the API.
 func (a *API) Routes(serve func(pattern string, h Handler)) {
 	a.routesV0(serve)
 	a.routesV1(serve)
 }
 
-// ErrNotFound means that a path names nothing.
+// ErrNotFound means that the requested record or file does not exist.
 var ErrNotFound = errors.New("not found")
 
-// RequestError tells a client what is wrong with its request.
+// RequestError is an invalid request. Its text is sent to the client.
 type RequestError string
 
 // Error implements error.

@@ -17,8 +17,8 @@ import (
 const (
 	// V0 begins the paths of version 0.
 	V0 = "/api/v0/"
-	// maxLists bounds the answers that an inventory keeps, in bytes: the whole of Debian in
-	// both encodings, and parts of it.
+	// maxLists limits the size of the responses that an inventory caches, in bytes. It
+	// allows for all of Debian in both encodings, and some filtered lists.
 	maxLists = 128 << 20
 	// maxBody bounds the body of a request, in bytes.
 	maxBody = 1024
@@ -59,7 +59,7 @@ type packageV0 struct {
 	Reproduction   standing.Comparison `json:"comparison,omitzero"` // of its release; GOOD alone does not say that two builds agree
 }
 
-// packageList answers with all packages, or those that the question is about.
+// packageList serves the packages that match the query's filters.
 func (a *API) packageList(r *http.Request) (any, error) {
 	in, err := a.inventory(r.Context())
 	if err != nil {
@@ -78,7 +78,8 @@ func (a *API) packageList(r *http.Request) (any, error) {
 	return in.list(r, wanted)
 }
 
-// list makes an answer, or returns it if it was made since the last change.
+// list returns the response with the packages that match wanted, from the inventory's cache
+// if possible.
 func (in *inventory) list(r *http.Request, wanted url.Values) (response.File, error) {
 	key := fmt.Sprintf("%t %s", response.AcceptsGzip(r.Header.Get("Accept-Encoding")), wanted.Encode())
 	in.mu.Lock()
@@ -103,7 +104,8 @@ func (in *inventory) list(r *http.Request, wanted url.Values) (response.File, er
 		return response.File{}, err
 	}
 	f.ETag = f.Tag()
-	// Questions to which there is no answer have no end.
+	// Do not cache lookups by name or empty results, because clients can make any number of
+	// those.
 	if in.size+len(f.Data) <= maxLists && !wanted.Has("name") && len(packages) > 0 {
 		in.size += len(f.Data)
 		in.lists[key] = f
@@ -168,7 +170,7 @@ type groupV0 struct {
 	Suite        string     `json:"suite"`
 	Architecture string     `json:"architecture"`
 	InputURL     string     `json:"input_url"`
-	Artifacts    []struct{} `json:"artifacts"` // nobody is told before they are built
+	Artifacts    []struct{} `json:"artifacts"` // always empty, because the files are not known before they are built
 }
 
 func jobsV0(queue []Job) []jobV0 {
@@ -181,7 +183,8 @@ func jobsV0(queue []Job) []jobV0 {
 	return jobs
 }
 
-// QueueV0 lists what is built now, at most as many as the client wants.
+// QueueV0 lists the releases that are being built, up to the limit in the request's JSON
+// body.
 func (a *API) QueueV0(w http.ResponseWriter, r *http.Request) (any, error) {
 	var question struct {
 		Limit *int `json:"limit"`

@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// binaryPackage is a file that people install. It has an artifact id only if it has an
-// attestation, or from assignComparisonIDs.
+// binaryPackage is an installable file. It has an artifact ID only if it has an
+// attestation, or if assignComparisonIDs gave it one.
 type binaryPackage struct {
 	numbered
 
@@ -30,7 +30,7 @@ type binaryPackage struct {
 	AttestationLogID *int32              `json:"attestation_log_id"`
 	LastSeen         *string             `json:"last_seen"`
 	SeenInLastSync   bool                `json:"seen_in_last_sync"`
-	Insecure         bool                `json:"insecure,omitzero"`   // not of rebuilderd; its clients ignore other members
+	Insecure         bool                `json:"insecure,omitzero"`   // an extension; rebuilderd's clients ignore unknown members
 	Reproduction     standing.Comparison `json:"comparison,omitzero"` // of its release; GOOD alone does not say that two builds agree
 
 	builtAt    *string
@@ -150,7 +150,7 @@ func (a *API) routesV1(serve func(string, Handler)) {
 	serve(v1+"meta/distributions/{distribution}/releases/{release}/architectures", architectures)
 }
 
-// fromInventory reads a list of the inventory.
+// fromInventory returns a function that calls list with the current inventory.
 func fromInventory[T record](a *API, list func(*inventory) []T) func(context.Context) ([]T, error) {
 	return func(ctx context.Context) ([]T, error) {
 		in, err := a.inventory(ctx)
@@ -161,7 +161,7 @@ func fromInventory[T record](a *API, list func(*inventory) []T) func(context.Con
 	}
 }
 
-// listOf answers with a part of a list.
+// listOf returns a handler that serves one page of the records from read.
 func listOf[T record](read func(context.Context) ([]T, error)) Handler {
 	return func(r *http.Request) (any, error) {
 		all, err := read(r.Context())
@@ -172,7 +172,7 @@ func listOf[T record](read func(context.Context) ([]T, error)) Handler {
 	}
 }
 
-// oneOf answers with one record of a list.
+// oneOf returns a handler that serves the record from read whose ID is in the path.
 func oneOf[T record](read func(context.Context) ([]T, error)) Handler {
 	return func(r *http.Request) (any, error) {
 		all, err := read(r.Context())

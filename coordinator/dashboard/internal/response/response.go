@@ -1,4 +1,5 @@
-// Package response has the responses that the dashboard and rebuilderd's API share.
+// Package response defines the response body and header values that the dashboard and
+// package rebuilderd share.
 package response
 
 import (
@@ -21,31 +22,32 @@ const (
 	TypeEvents = "text/event-stream"
 )
 
-// How long an answer may be kept.
+// Values of the Cache-Control header.
 const (
-	// CacheCheck has the client ask again, by ETag: a release moves on.
+	// CacheCheck makes the client revalidate with the ETag, for data that can change.
 	CacheCheck = "no-cache"
-	// CacheShort is for the checkpoint, which tlog-tiles wants no older than seconds.
+	// CacheShort is for the checkpoint, which C2SP tlog-tiles allows to be cached for only
+	// seconds.
 	CacheShort = "public, max-age=3"
-	// CacheForever is for what its name fixes.
+	// CacheForever is for content that never changes under its URL.
 	CacheForever = "public, max-age=31536000, immutable"
 )
 
-// File is the body of a response, with what its headers say.
+// File is the body of a response, with the values of its headers.
 type File struct {
 	Data        []byte
 	ContentType string
 	Cache       string
 	Encoding    string    // Content-Encoding; empty for none
-	Varies      bool      // by Accept-Encoding
+	Varies      bool      // the response varies by Accept-Encoding
 	ByAccept    bool      // it varies by Accept too
-	Name        string    // to save it under; empty to show it
+	Name        string    // the file name of a download; empty to show the content inline
 	Modified    time.Time // zero if that is not known
-	ETag        string    // of a large file that is sent often; else it is computed
+	ETag        string    // precomputed for a large file that is sent often; if empty, Tag computes it
 }
 
-// Tag returns the file's ETag. It is of the bytes as sent, so that both encodings
-// of one file have their own.
+// Tag returns the file's ETag. It hashes the bytes as they are sent, so the two encodings
+// of a file have different tags.
 func (f File) Tag() string {
 	if f.ETag != "" {
 		return f.ETag
@@ -54,7 +56,8 @@ func (f File) Tag() string {
 	return `"` + hex.EncodeToString(sum[:16]) + `"`
 }
 
-// Compressed returns the file as the client wants it: gzip if it accepts that.
+// Compressed returns f compressed with gzip if r accepts that, and otherwise uncompressed.
+// It sets Varies in both cases.
 func (f File) Compressed(r *http.Request) (File, error) {
 	f.Varies = true
 	if !AcceptsGzip(r.Header.Get("Accept-Encoding")) {
@@ -73,7 +76,8 @@ func (f File) Compressed(r *http.Request) (File, error) {
 	return f, nil
 }
 
-// AcceptsGzip reports whether a client named gzip and did not weigh it zero.
+// AcceptsGzip reports whether header, the value of Accept-Encoding, lists gzip with a
+// weight above zero.
 func AcceptsGzip(header string) bool {
 	for item := range strings.SplitSeq(header, ",") {
 		coding, weight, weighed := strings.Cut(item, ";")
