@@ -59,10 +59,11 @@ type queueStore interface {
 	WithdrawRequest(ctx context.Context, request attest.Digest, reason string) error
 }
 
-// storeRequest stores s, and tries to bring it to the front of the queue without waiting
-// for the queue's loop. If the request already has a release, it returns that as newest. If
-// the request must stay in the queue, waits is true. If neither is set, the caller must
-// open the request.
+// storeRequest stores s. If s joins the queue, storeRequest advances the queue at once
+// instead of waiting for the queue's loop.
+//
+// If the request already has a release, it returns that as newest. If the request must stay
+// in the queue, waits is true. If neither is set, the caller must open the request.
 func (c *Coordinator) storeRequest(ctx context.Context, s Submission, quota int, urgent bool) (newest *Release, waits bool, err error) {
 	newest, queued, err := c.store.Enqueue(ctx, s, quota, urgent)
 	if err != nil || !queued {
@@ -90,9 +91,9 @@ func (c *Coordinator) storeRequest(ctx context.Context, s Submission, quota int,
 			break
 		}
 	}
-	// Check whether the request is still queued, because a queue loop or another submission
-	// may have dequeued it meanwhile. If so, the caller opens it too, and the store keeps
-	// only one of the two openings.
+	// A queue loop or another submission may have dequeued the request meanwhile. Then
+	// waits is false and the caller opens it too, but the store keeps only one of the two
+	// openings.
 	waits, err = c.store.IsQueued(ctx, s.Digest)
 	return nil, waits, err
 }
