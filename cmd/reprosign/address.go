@@ -37,7 +37,7 @@ If it is interrupted, run it again, and it continues.`,
   reprosign address --bus tls://bus.example.org:4222 --bus-ca ca.pem
   reprosign address 127.0.0.1`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) (err error) {
+		RunE: a.runE(func(ctx context.Context, args []string) (err error) {
 			o.Dir = a.installationDir(o.Dir)
 			var m setup.Moved
 			switch {

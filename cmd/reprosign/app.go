@@ -23,9 +23,9 @@ import (
 type app struct {
 	console.Console
 
-	stdin   io.Reader
-	environ []string
-	line    []string // the arguments, with the flags
+	stdin       io.Reader
+	environ     []string
+	commandLine []string // the arguments, with the flags
 
 	config       string // --config
 	settings     settings.CLI
@@ -67,7 +67,7 @@ func (a *app) execute(ctx context.Context, args []string) error {
 	}
 	about.Prepare(root, args)
 	shortenHelp(root)
-	a.line = args
+	a.commandLine = args
 	root.SetArgs(args)
 	root.SetIn(a.stdin)
 	root.SetOut(a.Stdout)
@@ -104,20 +104,20 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 	}
 	root.PersistentFlags().StringVar(&a.config, "config", "", "configuration file (TOML)")
 	root.PersistentFlags().AddFlag(a.settingFlags.Lookup("color"))
-	section(root, "First steps:", a.initCommand(), a.submitCommand(), a.verifyCommand())
-	section(root, "For publishers of releases:",
+	addSection(root, "First steps:", a.initCommand(), a.submitCommand(), a.verifyCommand())
+	addSection(root, "For publishers of releases:",
 		a.buildCommand(), a.waitCommand(), a.statusCommand(), a.listCommand(), a.explainCommand(), a.fetchCommand(), a.attachCommand(),
 		a.retryCommand(), a.withdrawCommand(), a.recipeCommand(), a.ciSecretCommand())
-	section(root, "For maintainers of repositories:",
+	addSection(root, "For maintainers of repositories:",
 		a.publishCommand(), a.rollbackCommand(), a.indexCommand(), a.hookCommand(), a.importCommand(), a.signstarCommand())
-	section(root, "For users and auditors:", a.installedCommand(), a.evidenceCommand(), a.trustCommand(), a.logCommand())
-	section(root, "For admins and approvers:",
+	addSection(root, "For users and auditors:", a.installedCommand(), a.evidenceCommand(), a.trustCommand(), a.logCommand())
+	addSection(root, "For admins and approvers:",
 		a.policyCommand(), a.countersignCommand(), a.suiteCommand(), a.inviteCommand(), a.keygenCommand(), a.secureBootCommand(), a.approvalsCommand(),
 		a.approveCommand(), a.signCommand())
-	section(root, "For operators of machines:",
+	addSection(root, "For operators of machines:",
 		withDirFlag(a.runCommand()), a.joinCommand(), a.leaveCommand(), withDirFlag(a.doctorCommand()), a.backupCommand(), a.restoreCommand(),
 		a.upgradeCommand(), a.addressCommand(), a.busCommand(), a.natsConfigCommand(), a.witnessCommand())
-	section(root, "For administrators of the HSM and holders of its secrets:",
+	addSection(root, "For administrators of the HSM and holders of its secrets:",
 		a.hsmCommand(), a.signerCommand(), a.sealCommand(), a.unsealCommand(), a.shareCommand())
 	root.AddCommand(a.versionCommand(), exitCodesTopic())
 	groupFlags(root)
@@ -125,9 +125,9 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 	return root, nil
 }
 
-// do makes a command's action of a function that has the settings. What fails
+// runE makes a command's action of a function that has the settings. What fails
 // before it is a matter of usage.
-func (a *app) do(action func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
+func (a *app) runE(action func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		a.newConfig = a.typed(cmd).CreatesConfig(systemConfig)
 		if err := a.loadSettings(); err != nil {
@@ -180,8 +180,8 @@ func init() {
 	cobra.EnableCommandSorting = false // the most used commands come first
 }
 
-// section adds commands that the help lists under a title, in this order.
-func section(root *cobra.Command, title string, commands ...*cobra.Command) {
+// addSection adds commands that the help lists under a title, in this order.
+func addSection(root *cobra.Command, title string, commands ...*cobra.Command) {
 	root.AddGroup(&cobra.Group{ID: title, Title: title})
 	for _, cmd := range commands {
 		cmd.GroupID = title
@@ -189,8 +189,8 @@ func section(root *cobra.Command, title string, commands ...*cobra.Command) {
 	root.AddCommand(commands...)
 }
 
-// checkOf returns the command check of a long-running command.
-func checkOf[S any](a *app, example, short string, defaults S, check func(context.Context, *program.Checkup, S)) *cobra.Command {
+// checkCommandFor returns the command check of a long-running command.
+func checkCommandFor[S any](a *app, example, short string, defaults S, check func(context.Context, *program.Checkup, S)) *cobra.Command {
 	cmd := program.CheckCommand(environOf(a, defaults), short, defaults, func(ctx context.Context, c *program.Checkup, s S) {
 		a.argsParsed = true
 		check(ctx, c, s)

@@ -34,7 +34,7 @@ Without --key, it signs with the admin key that reprosign init or reprosign join
 		Example: `  reprosign approvals enable --suite stable --files --key admin-1.pem
   reprosign approvals enable --suite releases --tags --tag-key-for hello --approver approver-1.pub --approver approver-2.pub --key admin-1.pem`,
 		Args: cobra.NoArgs,
-		RunE: a.do(func(ctx context.Context, _ []string) error {
+		RunE: a.runE(func(ctx context.Context, _ []string) error {
 			if files {
 				x.Kinds = append(x.Kinds, attest.ApprovedFile)
 			}

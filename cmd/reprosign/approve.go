@@ -48,7 +48,7 @@ the policy in the trust file.`,
   reprosign countersign t.json --key admin-2.pem`,
 		Args: cobra.MaximumNArgs(2),
 	}
-	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
+	cmd.RunE = a.runE(func(ctx context.Context, args []string) error {
 		first, err := checkApproveFlags(cmd, args)
 		if err != nil {
 			return err
@@ -62,10 +62,10 @@ the policy in the trust file.`,
 			p.Progress, p.Confirm = a.showProgress(), a.confirmApproval(yes)
 			var r *approve.Result
 			if first {
-				q.File = argument(args, 0)
+				q.File = optionalArg(args, 0)
 				r, err = p.Begin(ctx, q)
 			} else {
-				r, err = p.Join(ctx, args[0], approve.Copy{File: argument(args, 1), Suite: q.Suite, Commit: q.Tag.Commit})
+				r, err = p.Join(ctx, args[0], approve.Copy{File: optionalArg(args, 1), Suite: q.Suite, Commit: q.Tag.Commit})
 			}
 			if err != nil {
 				return nil, err
@@ -91,8 +91,8 @@ the policy in the trust file.`,
 	return cmd
 }
 
-// argument returns an optional argument.
-func argument(args []string, i int) string {
+// optionalArg returns an optional argument.
+func optionalArg(args []string, i int) string {
 	if i < len(args) {
 		return args[i]
 	}

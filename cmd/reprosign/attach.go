@@ -52,7 +52,7 @@ gets a warning.`,
   reprosign attach --dir dist --trust trust.json`,
 		Args: cobra.MaximumNArgs(2),
 	}
-	cmd.RunE = a.do(func(ctx context.Context, args []string) (err error) {
+	cmd.RunE = a.runE(func(ctx context.Context, args []string) (err error) {
 		if err := console.RefuseEmpty(cmd, "dir", "out", "certificate", "trust"); err != nil {
 			return failure.New(failure.Usage, err)
 		}
@@ -100,13 +100,13 @@ func (a *app) attachAll(ctx context.Context, dir, output string) error {
 	if output == "json" {
 		return errors.Join(err, a.PrintJSON(attachDirDocument{"reprosign/attach-dir/v1", results}))
 	}
-	var said []string
+	var lastCaveats []string
 	for _, r := range results {
 		// The files of one release have the same caveats.
-		if slices.Equal(r.Caveats, said) {
+		if slices.Equal(r.Caveats, lastCaveats) {
 			r.Caveats = nil
 		} else {
-			said = r.Caveats
+			lastCaveats = r.Caveats
 		}
 		err = errors.Join(err, a.printAttached(&r, output))
 	}

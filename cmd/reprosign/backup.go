@@ -33,7 +33,7 @@ again.`,
 		Example: `  reprosign backup /mnt/backups/reprosign.age --recipient "$(cat identity.pub)"
   reprosign backup /mnt/backups --keep 14 --dir ./reprosign`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			return a.withResult(output, func() (any, error) {
 				o.File, o.Dir = args[0], cmp.Or(o.Dir, a.settingsInstallation())
 				w, err := backup.Write(ctx, o)

@@ -67,7 +67,7 @@ directory.`,
 			}
 			return cobra.MaximumNArgs(1)(cmd, args)
 		},
-		RunE: a.do(func(ctx context.Context, args []string) (err error) {
+		RunE: a.runE(func(ctx context.Context, args []string) (err error) {
 			if len(o.Compare) > 0 {
 				projects, files := splitCompared(args)
 				args = projects

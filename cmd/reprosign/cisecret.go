@@ -33,7 +33,7 @@ again; docs/guides/ci.md says when that is necessary.`,
 			if setup.IsRebuilderSettings(a.config) {
 				return a.printRebuilderSecret()
 			}
-			return a.do(a.printPublisherSecret)(cmd, args)
+			return a.runE(a.printPublisherSecret)(cmd, args)
 		},
 	}
 }

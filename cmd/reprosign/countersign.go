@@ -52,7 +52,7 @@ beside FILE and has the approved name. For the approval of a tag, run the comman
   reprosign countersign rollback-hello.json --key admin-2.pem
   reprosign countersign a.json image.iso --key admin-2.pem`,
 		Args: cobra.MinimumNArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			s.file, s.copies = args[0], args[1:]
 			return s.run(ctx)
 		}),
@@ -224,7 +224,7 @@ func (s *countersigning) signApproval(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	own := approve.Copy{File: argument(s.copies, 0)}
+	own := approve.Copy{File: optionalArg(s.copies, 0)}
 	if own.File == "" && asked.Kind == attest.ApprovedFile {
 		own.File, err = asked.CopyBeside(s.file)
 		if err != nil {

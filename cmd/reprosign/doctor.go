@@ -39,7 +39,7 @@ Notes, such as the one about a software HSM, do not count.`,
 		Example: `  reprosign doctor
   reprosign doctor ./reprosign -o json`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			o := a.doctorOptions(args)
 			o.Run = "reprosign run " + shellPath(o.Dir)
 			findings, err := doctor.Examine(ctx, o)

@@ -36,7 +36,7 @@ func (a *app) evidenceShowCommand() *cobra.Command {
 the files. Without --trust nothing is checked.`,
 		Example: `  reprosign evidence show hello.evidence.json --trust trust.json`,
 		Args:    cobra.ExactArgs(1),
-		RunE: a.do(func(_ context.Context, args []string) error {
+		RunE: a.runE(func(_ context.Context, args []string) error {
 			b, approved, err := verify.ReadEither(args[0])
 			if err != nil {
 				return err
@@ -207,7 +207,7 @@ not. Existing files are replaced only with --force.`,
     --trusted-root trust/trusted_root.json --key trust/statement-SIGNER.pub \
     --type https://slsa.dev/verification_summary/v1 hello_2.10-3_amd64.deb`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(_ context.Context, args []string) error {
+		RunE: a.runE(func(_ context.Context, args []string) error {
 			b, approved, err := verify.ReadEither(args[0])
 			if err != nil {
 				return err

@@ -26,7 +26,7 @@ except for the files.`,
 		Example: `  reprosign evidence anchor hello.anchor.sigstore.json hello.evidence.json --trust trust.json \
     --key rekor.pem --origin rekor.example.org`,
 		Args: cobra.ExactArgs(2),
-		RunE: a.do(func(_ context.Context, args []string) error {
+		RunE: a.runE(func(_ context.Context, args []string) error {
 			trust, err := a.trust()
 			if err != nil {
 				return err
@@ -73,7 +73,7 @@ A justified complaint proves that the decision was made without a statement that
 fault that was, or that the decision would have been different.`,
 		Example: `  reprosign evidence complaint complaint.json hello.evidence.json --trust trust.json`,
 		Args:    cobra.ExactArgs(2),
-		RunE: a.do(func(_ context.Context, args []string) error {
+		RunE: a.runE(func(_ context.Context, args []string) error {
 			trust, err := a.trust()
 			if err != nil {
 				return err
@@ -132,7 +132,7 @@ This does not prove that the file contains all statements. Evidence bundles prov
 		Example: `  curl -O "$DASHBOARD/api/v1/releases/$RELEASE/votes"
   reprosign evidence votes votes --trust trust.json`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(_ context.Context, args []string) error {
+		RunE: a.runE(func(_ context.Context, args []string) error {
 			trust, err := a.trust()
 			if err != nil {
 				return err

@@ -42,7 +42,7 @@ left as it is.`,
 		Example: `  reprosign evidence update hello.evidence.json --dashboard https://releases.example.org --trust trust.json
   reprosign evidence update archive/*.evidence.json --dashboard https://releases.example.org --trust trust.json`,
 		Args: cobra.MinimumNArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			files, err := userfile.Expand(args)
 			if err != nil {
 				return err

@@ -50,7 +50,7 @@ For all packages of an index, use reprosign index check.` + releaseHelp,
   reprosign explain "$RELEASE"
   reprosign explain "$RELEASE" --dashboard https://reprosign.example.org`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			t, err := query.ParseReleaseOrSource(args[0])
 			if err != nil {
 				return err

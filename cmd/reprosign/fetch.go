@@ -34,7 +34,7 @@ The files come from a rebuilder that built them, through the coordinators. The f
 		Example: `  reprosign fetch "$RELEASE" --out dist --trust trust.json
   reprosign verify --dir dist --trust trust.json`,
 		Args: cobra.MinimumNArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			if w.OutDir == "" {
 				return failure.Usagef("--out is empty; name a directory")
 			}

@@ -13,7 +13,7 @@ func (a *app) warnOfIgnoredValues(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	values := map[string][]string{}
 	// cobra has accepted this line, so neither call can fail. ParseAll reads it again without setting any flag.
-	_, line, _ := cmd.Root().Find(a.line)
+	_, line, _ := cmd.Root().Find(a.commandLine)
 	_ = flags.ParseAll(line, func(f *pflag.Flag, value string) error {
 		values[f.Name] = append(values[f.Name], value)
 		return nil

@@ -84,7 +84,7 @@ If the database is refused, clients keep the old one. If the command is interrup
 // withHook gives a command the flags of index sign, and lets it call a hook.
 func (a *app) withHook(cmd *cobra.Command, call func(context.Context, *repohook.Hook, []string) error) *cobra.Command {
 	var s indexSigning
-	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
+	cmd.RunE = a.runE(func(ctx context.Context, args []string) error {
 		stopWatching := func() {}
 		connect := func(within context.Context) (*publisher.Client, error) {
 			c, err := a.hookClient(within, s)

@@ -58,7 +58,7 @@ the flag --hsm-trust take it. It is not a PIN and not secret. No passphrase is s
 You will trust whichever device answers at this address, so use a direct cable or a network that only you control.`,
 		Example: `  reprosign hsm pin https://192.168.1.1`,
 		Args:    cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			trust, err := nethsm.Identify(ctx, args[0])
 			switch {
 			case errors.Is(err, key.ErrUnavailable):
@@ -92,7 +92,7 @@ If it is interrupted, run it again, and it continues. If nothing differs, it cha
 		Example: `  reprosign hsm setup --threshold 2 --holder first=first.pub --holder second=second.pub --holder third=third.pub
   reprosign hsm setup --share first.share --share third.share --dry-run`,
 		Args: cobra.NoArgs,
-		RunE: a.do(func(ctx context.Context, _ []string) error {
+		RunE: a.runE(func(ctx context.Context, _ []string) error {
 			return a.withHSM(f, func(d *hsm.Device) error {
 				if dryRun {
 					return a.printHSMPlan(ctx, d, o, f.hsm.newSignerPassphrase)
@@ -145,7 +145,7 @@ command needs the holders' shares; otherwise it needs the unlock passphrase. It 
 that you do not pass as a flag.`,
 		Example: `  reprosign hsm unlock --share first.share --share third.share`,
 		Args:    cobra.NoArgs,
-		RunE: a.do(func(ctx context.Context, _ []string) error {
+		RunE: a.runE(func(ctx context.Context, _ []string) error {
 			return a.withHSM(f, func(d *hsm.Device) error {
 				err := d.Unlock(ctx)
 				if err == nil {
@@ -176,7 +176,7 @@ without a file keeps that holder's key. The sealed file keeps the old passphrase
 After an interruption, run it again with the same shares. It remembers the new holders.`,
 		Example: `  reprosign hsm rotate --share first.share --share third.share --holder first --holder third --holder fourth=fourth.pub`,
 		Args:    cobra.NoArgs,
-		RunE: a.do(func(ctx context.Context, _ []string) error {
+		RunE: a.runE(func(ctx context.Context, _ []string) error {
 			return a.withHSM(f, func(d *hsm.Device) error { return d.Rotate(ctx) })
 		}),
 	}
@@ -210,7 +210,7 @@ and 5 if the HSM is unavailable.`,
 		Example: `  reprosign hsm check
   reprosign hsm check --share first.share --share third.share -o json`,
 		Args: cobra.NoArgs,
-		RunE: a.do(func(ctx context.Context, _ []string) error {
+		RunE: a.runE(func(ctx context.Context, _ []string) error {
 			return a.withHSM(f, func(d *hsm.Device) error {
 				report, err := d.Check(ctx, asAdmin || d.HasAdmin())
 				if err != nil {

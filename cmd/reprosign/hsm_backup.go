@@ -27,7 +27,7 @@ The command needs no shares. It logs in as a user who can only make backups, and
 changes the device ends with a backup too; --keep does not delete those.`,
 		Example: `  reprosign hsm backup`,
 		Args:    cobra.NoArgs,
-		RunE: a.do(func(ctx context.Context, _ []string) error {
+		RunE: a.runE(func(ctx context.Context, _ []string) error {
 			return a.withHSM(f, func(d *hsm.Device) error {
 				stored, err := d.Backup(ctx, o)
 				if err == nil {
@@ -61,8 +61,8 @@ With --rehearse, the command only tests the backup and the shares on a spare dev
 current device.`,
 		Example: `  reprosign hsm restore --url https://192.0.2.3 --share first.share --share second.share`,
 		Args:    cobra.MaximumNArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
-			o.File = argument(args, 0)
+		RunE: a.runE(func(ctx context.Context, args []string) error {
+			o.File = optionalArg(args, 0)
 			return a.withHSM(f, func(d *hsm.Device) (err error) {
 				if strings.HasPrefix(o.URL, "https:") { // a new device has a certificate of its own
 					if o.Trust, err = (netHSM{app: a}).Trust(ctx, o.URL, o.Trust); err != nil {

@@ -60,7 +60,7 @@ submit --wait does.`,
   reprosign import debian debian-security --suite stable --changed
   cut -f1 packages.txt | reprosign import - --suite stable`,
 		Args: cobra.ArbitraryArgs,
-		RunE: a.do(func(ctx context.Context, args []string) error { return a.importArchives(ctx, o, args, urgent, output) }),
+		RunE: a.runE(func(ctx context.Context, args []string) error { return a.importArchives(ctx, o, args, urgent, output) }),
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.Suite, "suite", "", "suite that the releases belong to")

@@ -120,7 +120,7 @@ The exit status is the same as for reprosign index sign: 0 if the index would be
 		Example: `  reprosign index check dists/bookworm/Release
   reprosign index check core.db.tar.gz --suite core --index core -o json`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			return a.withIndex(ctx, args[0], s, output, (*publisher.Client).CheckIndex)
 		}),
 	}
@@ -276,7 +276,7 @@ If packages are not decided yet, the command fails with exit status 3. With --wa
 		Example: `  reprosign index sign dists/bookworm/Release
   reprosign index sign core.db.tar.gz --wait --timeout=2h`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			return a.withIndex(ctx, args[0], s, output, (*publisher.Client).CheckAndSignIndex)
 		}),
 	}
@@ -318,7 +318,7 @@ reprosign countersign, or with this command. With the last required signature, i
 			}
 			return nil
 		},
-		RunE: a.do(func(ctx context.Context, args []string) (err error) {
+		RunE: a.runE(func(ctx context.Context, args []string) (err error) {
 			if err := a.adoptSettings(f.keys); err != nil {
 				return err
 			}

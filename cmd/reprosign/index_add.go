@@ -40,7 +40,7 @@ all parties and your customers' verifiers first. The command asks whether you ha
   reprosign index add --repository rpm --rule all
   reprosign index add core --repository pacman --architecture x86_64 --import-key old.key --key admin-1.pem`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			if x.Format == "" {
 				return failure.Usagef("--repository is required; pass %s", indexformat.Names())
 			}
@@ -113,7 +113,7 @@ and submits the policy when enough admins have signed.` + ownKeyHelp,
   reprosign index rule all --suite stable --index apt --key admin-1.pem --key admin-2.pem`,
 		Args:      cobra.ExactArgs(1),
 		ValidArgs: indexRules,
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			f.ownKey = f.out == ""
 			return a.withProposal(ctx, f, func(p policyedit.Proposal) (policyedit.Result, error) {
 				return p.SetRule(ctx, suite, index, attest.IndexRule(args[0]))

@@ -75,7 +75,7 @@ fingerprint, or the key's user id and type.`,
   reprosign init --name log.example.org --hsm none --database admin.dsn --bus tls://bus.example.org:4222 --bus-ca ca.pem
   reprosign init --name test --user-id Test --hsm software --dir ./reprosign --dry-run`,
 		Args: cobra.NoArgs,
-		RunE: a.do(func(ctx context.Context, _ []string) error {
+		RunE: a.runE(func(ctx context.Context, _ []string) error {
 			return a.withResult(output, func() (any, error) {
 				if err := a.readHolders(&hsm); err != nil {
 					return nil, err

@@ -59,7 +59,7 @@ dashboard. To verify a package file and its evidence, use reprosign verify.`,
   curl -o export.jsonl https://releases.example.org/api/v1/export
   reprosign installed --export export.jsonl --root /mnt`,
 		Args: cobra.ArbitraryArgs,
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			for _, text := range statuses {
 				status, err := installed.ParseStatus(text)
 				if err != nil {

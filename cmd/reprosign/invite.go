@@ -36,7 +36,7 @@ admin key.`,
 		Args:      cobra.MaximumNArgs(1),
 		ValidArgs: setup.JoinRoles(),
 	}
-	cmd.RunE = a.do(func(ctx context.Context, args []string) (err error) {
+	cmd.RunE = a.runE(func(ctx context.Context, args []string) (err error) {
 		if len(args) == 1 {
 			o.Role = args[0]
 		}

@@ -54,7 +54,7 @@ cosigns the log under the log's new key or name. After a restore, it stops cosig
   reprosign join policy-7.json --dir ./witness`,
 		Args: cobra.ExactArgs(1),
 	}
-	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
+	cmd.RunE = a.runE(func(ctx context.Context, args []string) error {
 		f.Invitation = args[0]
 		return a.withResult(output, func() (any, error) {
 			if err := a.prepareJoin(ctx, cmd, &f); err != nil {

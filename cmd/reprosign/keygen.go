@@ -43,7 +43,7 @@ and pass its .pub file to --public, and wherever else a key or an nkey seed is n
 			}
 			return failure.Usagef("--public requires --role and --name, or --nats: the public key and its checksum include the name, which is not in the file")
 		},
-		RunE: a.do(func(context.Context, []string) error {
+		RunE: a.runE(func(context.Context, []string) error {
 			file, publicKey := out, k.Create
 			if private != "" {
 				file, publicKey = private, k.Public

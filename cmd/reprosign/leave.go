@@ -21,7 +21,7 @@ other installations, other roles and admin keys stay. INSTALLATION is the name o
 Tell the admins first, because the quorum counts on you.`,
 		Example: `  reprosign leave log.example.org`,
 		Args:    cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			d, err := setup.PlanDeparture(args[0])
 			if err != nil {
 				return err

@@ -58,7 +58,7 @@ This command prints what the server answers. To verify the evidence, use reprosi
   reprosign list --dashboard https://releases.example.org --limit 0 -o json
   reprosign list --rests-on rebuilder:gamma --since 1200 -o ids`,
 		Args: cobra.NoArgs,
-		RunE: a.do(func(ctx context.Context, _ []string) error {
+		RunE: a.runE(func(ctx context.Context, _ []string) error {
 			if err := console.OneOf("state", filter.State, releaseStates...); filter.State != "" && err != nil {
 				return err
 			}

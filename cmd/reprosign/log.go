@@ -59,7 +59,7 @@ each statement. To watch a large log, use reprosign log monitor, which reads onl
 		Example: `  reprosign log verify https://log.example.org --trust trust.json
   reprosign log verify ./mirror --trust trust.json --without-evidence -o json`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			trust, err := a.trust()
 			if err != nil {
 				return err
@@ -168,7 +168,7 @@ of this program, in its metrics, and to the webhook. With --once it checks once 
 is an alarm, and 5 if a log, the HSM's count or an index could not be read.`
 	cmd.Example = `  reprosign log monitor --config /etc/reprosign/monitor.toml
   reprosign log monitor --once --state ./monitor --trust trust.json https://log.example.org https://mirror.example.net/log`
-	cmd.AddCommand(checkOf(a, "  reprosign log monitor check --config monitor.toml", "Check whether a monitor could start with this configuration", defaults, logwatch.CheckMonitor))
+	cmd.AddCommand(checkCommandFor(a, "  reprosign log monitor check --config monitor.toml", "Check whether a monitor could start with this configuration", defaults, logwatch.CheckMonitor))
 	cmd.Flags().BoolVar(&once, "once", false, "check once and exit")
 	console.OutputFlag(cmd, &output, "text", "json")
 	return cmd

@@ -46,7 +46,7 @@ enough of them have cosigned.`,
   reprosign log switch https://log2.example.org --policy policy.json --next policy-2.json --dir ended --at-once \
     --last https://witness.example.net --last https://witness.example.edu`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			var err error
 			if c.Policies, err = logkey.ReadPolicies(before, next); err != nil {
 				return err
@@ -167,7 +167,7 @@ func (a *app) nextLogPolicyCommand(change nextLogPolicy, cmd cobra.Command) *cob
 	var file, verifierKey, out, output string
 	var force bool
 	cmd.Args = cobra.ExactArgs(1)
-	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
+	cmd.RunE = a.runE(func(ctx context.Context, args []string) error {
 		key, err := attest.ParseVerifierKey(verifierKey)
 		if err != nil {
 			return failure.Usagef("--key: %w", err)

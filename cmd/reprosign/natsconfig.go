@@ -25,7 +25,7 @@ must set max_payload to at least 4 MiB + 4 KiB and must have a jetstream block.`
 		Example: `  reprosign nats-config policy.json --listen 0.0.0.0:4222 --store-dir /var/lib/nats >/etc/nats/reprosign.conf
   reprosign nats-config policy.json --accounts-only >/etc/nats/accounts.conf`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(_ context.Context, args []string) error {
+		RunE: a.runE(func(_ context.Context, args []string) error {
 			p, err := policyedit.Read(args[0])
 			if err != nil {
 				return err

@@ -40,7 +40,7 @@ FILE is a signed policy or a trust file. Its signatures are not verified; use re
 		Example: `  reprosign policy show
   reprosign policy show policy.json -o json | sha256sum`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			p, err := a.policyToShow(ctx, args)
 			if err != nil {
 				return err
@@ -111,7 +111,7 @@ placeholder in capital letters. reprosign policy check refuses a policy that sti
     --publisher "$PUBLISHER,$PUBLISHER_NATS" --rebuilder "$GAMMA,$GAMMA_NATS" --rebuilder "$DELTA,$DELTA_NATS" \
     --suite stable --kind deb --backend debian --certificate "$FINGERPRINT" >policy.yaml`,
 		Args: cobra.NoArgs,
-		RunE: a.do(func(context.Context, []string) error {
+		RunE: a.runE(func(context.Context, []string) error {
 			text, err := t.YAML(attest.At(time.Now()))
 			if err != nil {
 				return err
@@ -155,7 +155,7 @@ that are valid but unwise are shown as warnings. They do not change the exit sta
 		Example: `  reprosign policy check policy.yaml
   reprosign policy check policy-2.json --previous policy-1.json`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(_ context.Context, args []string) error {
+		RunE: a.runE(func(_ context.Context, args []string) error {
 			c, err := policyedit.Check(args[0], previous, backends.Names(), attest.At(time.Now()))
 			if err != nil {
 				return err
@@ -255,7 +255,7 @@ explains the whole policy there.`,
 		Example: `  reprosign policy sign policy.yaml --key admin-1.pem --out policy.json
   reprosign policy sign policy.json --key admin-2.pem --previous policy-1.json --out policy-2.json`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error { return a.signPolicy(ctx, args[0], s) }),
+		RunE: a.runE(func(ctx context.Context, args []string) error { return a.signPolicy(ctx, args[0], s) }),
 	}
 	cmd.Flags().StringArrayVar(&s.keys, "key", nil, "file with an admin's key; may be given several times")
 	cmd.Flags().StringVar(&s.previous, "previous", "", "file with the previous signed policy")

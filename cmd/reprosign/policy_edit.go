@@ -171,7 +171,7 @@ func (a *app) policyEditCommand() *cobra.Command {
   reprosign policy edit`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
+	cmd.RunE = a.runE(func(ctx context.Context, args []string) error {
 		if err := e.git.read(); err != nil {
 			return err
 		}

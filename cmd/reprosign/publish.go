@@ -96,7 +96,7 @@ reprosign trust export --url writes a .repo file.`,
 				p.Prune = &prune
 			}
 		},
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			c, err := a.indexClient(ctx, s)
 			if err != nil {
 				return err

@@ -25,7 +25,7 @@ func (a *app) recipeDebianCommand() *cobra.Command {
 lists, with SHA-256 and size. Rebuilders download them from the directory --url-base.`,
 		Example: `  reprosign recipe debian hello_2.10-3.dsc --url-base https://deb.example.org/pool/h/hello >hello.json`,
 		Args:    cobra.ExactArgs(1),
-		RunE: a.do(func(_ context.Context, args []string) error {
+		RunE: a.runE(func(_ context.Context, args []string) error {
 			r, err := recipe.Debian(args[0], o, backends.Check)
 			if err != nil {
 				return err
@@ -48,7 +48,7 @@ proxies serve it. Name that file with --zip, or name a file with the output of g
 		Example: `  go mod download -json example.org/hello@v1.2.3 >hello.download
   reprosign recipe golang example.org/hello@v1.2.3 example.org/hello/cmd/hello --download hello.download >hello.json`,
 		Args: cobra.MinimumNArgs(2),
-		RunE: a.do(func(_ context.Context, args []string) error {
+		RunE: a.runE(func(_ context.Context, args []string) error {
 			m.Path, m.Version, _ = strings.Cut(args[0], "@")
 			m.Packages = args[1:]
 			r, err := recipe.Golang(m, backends.Check)

@@ -22,7 +22,7 @@ prints the state of the new release. --urgent also makes a queued or open releas
 Only the publisher who made the old request can do this, with the same key. A withdrawn release cannot be retried.` + exactReleaseHelp,
 		Example: `  reprosign retry "$RELEASE" --wait --trust trust.json`,
 		Args:    cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			t, err := query.ParseName(args[0])
 			if err != nil {
 				return fmt.Errorf("release id: %w", err)

@@ -41,7 +41,7 @@ The command requires a publisher's configuration. Without --key, it uses the adm
   reprosign rollback hello=1.2 --dir /srv/apt --key admin-1.pem
   reprosign rollback hello_1.0_amd64.deb --dir /srv/apt`,
 		Args: cobra.MinimumNArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			if err := a.adoptSettings(q.Keys); err != nil {
 				return err
 			}

@@ -31,7 +31,7 @@ The file processes.toml in the directory lists the processes. Name some of them 
 		Example: `  reprosign run ./reprosign
   reprosign run ./reprosign coordinator dashboard`,
 		Args: cobra.MinimumNArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			release, err := setup.LockRun(args[0], args[1:])
 			if err != nil {
 				return err

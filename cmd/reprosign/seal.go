@@ -32,7 +32,7 @@ An existing file is never replaced, and FILE is not deleted.`,
 		Example: `  gpg --export-secret-keys archive@example.org | reprosign seal - --out primary.sealed --label "primary key of the archive" \
       --threshold 2 --holder first=first.pub --holder second=second.pub --holder third=third.pub`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			g, err := a.holderGroup(holders, sealed.Group{})
 			if err != nil {
 				return err
@@ -107,7 +107,7 @@ Compare that fingerprint with the fingerprint that you were given.`,
 		Example: `  reprosign unseal primary.sealed | gpg --import
   reprosign unseal revocation.sealed --share first.share --share third.share --out revocation.asc`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			if err := a.checkSecretOutput(out); err != nil {
 				return err
 			}

@@ -45,7 +45,7 @@ Without --key, it signs with the admin key that reprosign init or reprosign join
   reprosign secure-boot enable --suite stable --certificate issued.crt --key admin-1.pem
   reprosign secure-boot enable --suite stable --certificate db.crt --import-key db.key --key admin-1.pem`,
 		Args: cobra.NoArgs,
-		RunE: a.do(func(ctx context.Context, _ []string) error {
+		RunE: a.runE(func(ctx context.Context, _ []string) error {
 			return a.withAddition(ctx, f, func(i setup.Installer, addition setup.Addition) (setup.Added, error) {
 				result, err := i.EnableSecureBoot(ctx, addition, suite, k)
 				return setup.Added{Result: result}, err
@@ -74,7 +74,7 @@ signs nothing until a policy names it. reprosign secure-boot enable does all thi
 Run the command again after an interruption: it continues.`,
 		Example: `  reprosign secure-boot add-key stable_secureboot --subject 'Example Secure Boot'`,
 		Args:    cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			k.ID = args[0]
 			c, err := a.installer(f.hsm).AddSecureBootKey(ctx, a.signerFile(f), k)
 			if err != nil {
@@ -99,7 +99,7 @@ certificate, the suite no longer signs for Secure Boot. The key stays in the HSM
 remove the certificate from them too.`,
 		Example: `  reprosign secure-boot remove certificates/stable_secureboot.crt --key admin-1.pem`,
 		Args:    cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			return a.withProposal(ctx, f, func(p policyedit.Proposal) (policyedit.Result, error) {
 				return setup.RemoveSecureBoot(ctx, p, args[0])
 			})

@@ -40,7 +40,7 @@ The command says which file the share opens. Compare the fingerprint with the on
   reprosign share decrypt primary.sealed --identity key.txt --out -
   reprosign share decrypt var.sealed --identity key.txt --to age1... --out medium/shares/first.share`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			if err := a.checkSecretOutput(out); err != nil {
 				return err
 			}
@@ -86,7 +86,7 @@ If your key requires a plugin of age, decrypt the share with age and pass it wit
 		Example: `  reprosign share check primary.sealed --identity ~/.ssh/id_ed25519
   reprosign share export primary.sealed first | age -d -i yubikey.txt | reprosign share check primary.sealed --share -`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			f, err := sealed.Read(args[0])
 			if err != nil {
 				return err
@@ -124,7 +124,7 @@ So give the result to nobody until reprosign share check --share has accepted it
 		Example: `  (umask 077; reprosign share export primary.sealed first | age -d -i yubikey.txt >first.share)
   reprosign share check primary.sealed --share first.share`,
 		Args: cobra.ExactArgs(2),
-		RunE: a.do(func(_ context.Context, args []string) error {
+		RunE: a.runE(func(_ context.Context, args []string) error {
 			f, err := sealed.Read(args[0])
 			if err != nil {
 				return err
@@ -175,7 +175,7 @@ func (a *app) shareListCommand() *cobra.Command {
 with this label and these holders, so compare the fingerprint with the one that was printed when the shares were made.`,
 		Example: `  reprosign share list primary.sealed`,
 		Args:    cobra.ExactArgs(1),
-		RunE: a.do(func(_ context.Context, args []string) error {
+		RunE: a.runE(func(_ context.Context, args []string) error {
 			f, err := sealed.Read(args[0])
 			if err != nil {
 				return err
@@ -250,7 +250,7 @@ run reprosign hsm rotate.`,
 		Example: `  reprosign share replace primary.sealed --holder first --holder second --holder fourth=fourth.pub
   reprosign share replace primary.sealed --threshold 3 --share first.share --share second.share`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error { return a.replaceShares(ctx, args[0], shares, holders) }),
+		RunE: a.runE(func(ctx context.Context, args []string) error { return a.replaceShares(ctx, args[0], shares, holders) }),
 	}
 	shares.define(cmd)
 	holders.define(cmd)

@@ -38,8 +38,8 @@ approval has expired, unless the file or tag was withdrawn.`,
 		Example: `  reprosign sign a.json image.iso
   reprosign sign t.json`,
 		Args: cobra.RangeArgs(1, 2),
-		RunE: a.do(func(ctx context.Context, args []string) error {
-			s.File = argument(args, 1)
+		RunE: a.runE(func(ctx context.Context, args []string) error {
+			s.File = optionalArg(args, 1)
 			return a.withResult(output, func() (any, error) { return a.signApproved(ctx, args[0], s) })
 		}),
 	}

@@ -61,7 +61,7 @@ asks for the other passphrases at the terminal, unless you name files of mode 06
 Run it again after an interruption, with the same passphrases: it continues.`,
 		Example: `  reprosign signer prepare`,
 		Args:    cobra.NoArgs,
-		RunE: a.do(func(ctx context.Context, _ []string) error {
+		RunE: a.runE(func(ctx context.Context, _ []string) error {
 			return a.withHSM(f, func(d *hsm.Device) error {
 				err := d.Setup(ctx, hsm.SetupOptions{UsersOnly: true})
 				if err == nil {
@@ -126,7 +126,7 @@ again after an interruption: it continues.`,
 		Example: `  reprosign signer add-key testing --user-id 'Example testing <packages@example.org>'
   gpg --export-secret-keys FINGERPRINT | reprosign signer add-key stable.apt --import-key /dev/stdin`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			k, next := a.newKey(f), "reprosign suite add or reprosign index add"
 			k.Approved = approved
 			if approved {

@@ -23,7 +23,7 @@ interrupted, run it again, and it continues.`,
 		Example: `  reprosign signer remove --dry-run`,
 		Args:    cobra.NoArgs,
 	}
-	cmd.RunE = a.do(func(ctx context.Context, _ []string) error {
+	cmd.RunE = a.runE(func(ctx context.Context, _ []string) error {
 		r, err := a.planSignerRemoval(ctx)
 		if err != nil {
 			return err

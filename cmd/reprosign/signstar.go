@@ -29,7 +29,7 @@ signer's host, which should have no SSH server.
 A dashboard could withhold a revocation. So replace the file of --certificate when the key is extended or revoked.`,
 		Example: `  reprosign signstar --dashboard https://releases.example.org --trust trust.json --suite stable --certificate stable.asc <request.json`,
 		Args:    cobra.NoArgs,
-		RunE: a.do(func(ctx context.Context, _ []string) error {
+		RunE: a.runE(func(ctx context.Context, _ []string) error {
 			s.Dashboard, s.Trust = a.settings.Dashboard, a.settings.Trust
 			if s.Dashboard == "" || s.Trust == "" || s.Suite == "" || s.Certificate == "" || s.Timeout <= 0 {
 				return failure.Usagef("--dashboard, --trust, --suite and --certificate are required, and --timeout must be positive")

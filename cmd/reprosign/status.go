@@ -46,7 +46,7 @@ This command prints what the coordinator answers. To verify the evidence, use re
   reprosign status 'pkg:deb/debian/hello@2.10-3?arch=amd64'
   reprosign status hello_2.10-3_amd64.deb -o json`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			t, noFile := query.ParseRelease(args[0])
 			if noFile != nil && (!errors.Is(noFile, fs.ErrNotExist) || strings.Contains(args[0], "/")) {
 				return noFile

@@ -87,7 +87,7 @@ queue and the quota, and rebuilders build the release next. This also works for 
   reprosign submit hello.json --suite stable --source hello --version 2.10-3 --arch amd64 --claim hello_2.10-3_amd64.deb
   reprosign submit --policy policy-2.json`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			switch {
 			case cmd.Flags().Changed("commit") && s.Commit == "": // a variable that is not set must not turn the check off
 				return failure.Usagef("--commit is empty")

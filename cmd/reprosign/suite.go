@@ -43,7 +43,7 @@ Without --key, it signs with the admin key that reprosign init or reprosign join
   reprosign suite add testing --key admin-1.pem
   reprosign suite add testing --like stable --certificate /etc/reprosign/certificates/stable.asc --shared --key admin-1.pem`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			if err := git.read(); err != nil {
 				return err
 			}

@@ -45,7 +45,7 @@ If you trust the witnesses in the policy, you do not need this command. The file
 file.`,
 		Example: `  reprosign trust new trust.json --witness "$W1,example" --witness "$W2,university" --witness-quorum 2 >my-trust.json`,
 		Args:    cobra.ExactArgs(1),
-		RunE: a.do(func(_ context.Context, args []string) error {
+		RunE: a.runE(func(_ context.Context, args []string) error {
 			p, err := policyedit.Read(args[0])
 			if err != nil {
 				return err
@@ -134,7 +134,7 @@ another server than the repository (--web-url).`,
   reprosign trust export --trust policy.json --certificate stable.pgp --dir trust`,
 		Args: cobra.NoArgs,
 	}
-	cmd.RunE = a.do(func(ctx context.Context, _ []string) error {
+	cmd.RunE = a.runE(func(ctx context.Context, _ []string) error {
 		options.Dir = to.dir
 		options.Force = to.force
 		options.RequireServer = cmd.Flags().Changed("dashboard")

@@ -10,7 +10,7 @@ import (
 
 func (a *app) verifyCommand() *cobra.Command {
 	cmd, action := verifycmd.New("reprosign verify")
-	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
+	cmd.RunE = a.runE(func(ctx context.Context, args []string) error {
 		return action(ctx, verifycmd.Program{Console: &a.Console, Settings: a.verifySettings(), Progress: a.showProgress()}, args)
 	})
 	a.addSettingFlags(cmd, "trust")

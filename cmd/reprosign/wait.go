@@ -54,7 +54,7 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.` + rele
   reprosign wait dists/bookworm/Release --trust trust.json --timeout=0
   reprosign wait "$RELEASE" --for=agreed --timeout=0 -o json`,
 		Args: cobra.MinimumNArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			c := a.newClient()
 			var err error
 			if c.Trust, err = a.prepareWait(&w); err != nil {

@@ -49,7 +49,7 @@ Without --by, the command looks up the key's name in the policy of --trust and i
   reprosign withdraw "$SHA256" --only-file --reason "malware" --as admin --key admin-1.pem
   reprosign withdraw "$RELEASE" --reason "wrong suite" --only-release --as publisher --by press --key press.pem`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			if err := console.OneOf("as", string(q.Role), string(attest.RoleAdmin), string(attest.RolePublisher)); err != nil {
 				return err
 			}
@@ -174,7 +174,7 @@ the releases that have a freed file. On a terminal, it then asks. A withdrawal t
 		Example: `  reprosign withdraw lift hello_1.7_amd64.deb --reason "a false alarm" --key admin-1.pem --out lift.json
   reprosign countersign lift.json --key admin-2.pem`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(ctx context.Context, args []string) error {
+		RunE: a.runE(func(ctx context.Context, args []string) error {
 			if err := a.adoptSettings(f.keys); err != nil {
 				return err
 			}

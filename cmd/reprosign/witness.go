@@ -37,6 +37,6 @@ who run the log. Create the state directory once, with reprosign witness init, a
 			return nil
 		})
 	begin.Example = `  reprosign witness init --config witness.toml`
-	cmd.AddCommand(begin, checkOf(a, "  reprosign witness check --config witness.toml", "Check whether a witness could start with this configuration", defaults, logwatch.CheckWitness))
+	cmd.AddCommand(begin, checkCommandFor(a, "  reprosign witness check --config witness.toml", "Check whether a witness could start with this configuration", defaults, logwatch.CheckWitness))
 	return cmd
 }

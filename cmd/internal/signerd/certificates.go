@@ -75,9 +75,9 @@ func (l *loader) watch(ctx context.Context) error {
 func (l *loader) report(ctx context.Context, err error) {
 	causedByDevice := isTemporary(err) || errors.Is(err, key.ErrMisconfigured)
 	if len(l.loaded) == 0 && causedByDevice {
-		l.waiting.waitFor(err)
+		l.waiting.startWaiting(err)
 	} else {
-		l.waiting.proceed()
+		l.waiting.stopWaiting()
 	}
 	if err == nil {
 		l.lastLogged = ""

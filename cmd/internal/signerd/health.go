@@ -72,12 +72,12 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 	}
 	outdated := e.file.examine(current, err)
 	deviceErr := probeDevice(ctx, e.device, configured.Certificates)
-	device := ofDevice(deviceErr, e.settings.NetHSM.URL != "")
+	device := deviceFindings(deviceErr, e.settings.NetHSM.URL != "")
 	works := health.Worst(device) != health.Stopped
 	if !works && err == nil && len(outdated) > 0 {
 		device[0].Advice = outdated[0].Advice // it does not continue by itself
 	}
-	held, unusable := e.certificates(ctx, e.service.Held(), configured.Certificates, works)
+	held, unusable := e.examineCertificates(ctx, e.service.Held(), configured.Certificates, works)
 	// A signer that has halted, or is still reading the log, may not know the newest policy.
 	checkpoint, newest, err := e.logCopy.Verified(ctx)
 	if err == nil {
@@ -132,10 +132,10 @@ func (e *examiner) examineLog(ctx context.Context) (f health.Finding, hasRPMHead
 	return f, hasRPMHeaders
 }
 
-// certificates returns those that the signer can sign with or knows to be revoked, and findings
+// examineCertificates returns those that the signer can sign with or knows to be revoked, and findings
 // about configured files that it does not use. A device that fails as a whole says nothing about
 // single keys, so their certificates then count as held.
-func (e *examiner) certificates(ctx context.Context, loaded []*openpgp.Certificate, configured []settings.Certificate, deviceWorks bool) (held []keyhealth.Held, unusable []health.Finding) {
+func (e *examiner) examineCertificates(ctx context.Context, loaded []*openpgp.Certificate, configured []settings.Certificate, deviceWorks bool) (held []keyhealth.Held, unusable []health.Finding) {
 	for _, c := range loaded {
 		held = append(held, keyhealth.Held{Certificate: c})
 	}
@@ -200,8 +200,8 @@ func isKeyFault(err error) bool {
 	return errors.Is(err, key.ErrMisconfigured) || errors.Is(err, key.ErrWrongSignature)
 }
 
-// ofDevice says what an answer of [probeDevice] means. Everybody who waits sees the text.
-func ofDevice(err error, isNetHSM bool) []health.Finding {
+// deviceFindings says what an answer of [probeDevice] means. Everybody who waits sees the text.
+func deviceFindings(err error, isNetHSM bool) []health.Finding {
 	f := health.Finding{Level: health.OK, Topic: health.Device, Text: "the signing device answers"}
 	switch {
 	case err == nil:

@@ -24,7 +24,7 @@ func TestEverybodyIsToldWhyTheDeviceDoesNotSign(t *testing.T) {
 		key.ErrUnavailable: "unavailable", context.DeadlineExceeded: "busy", key.ErrMisconfigured: "not the configured one",
 	} {
 		device := answering{answer: func() (uint64, error) { return 0, fmt.Errorf("at /run/socket: %w", kind) }}
-		f := ofDevice(probeDevice(t.Context(), device, []settings.Certificate{{Key: "stable"}}), false)[0]
+		f := deviceFindings(probeDevice(t.Context(), device, []settings.Certificate{{Key: "stable"}}), false)[0]
 		if !f.ForEverybody() || !strings.Contains(f.Text, expected) || strings.Contains(f.Text, "/run") || !strings.Contains(f.Detail, "/run/socket") {
 			t.Errorf("%v: got %+v, expected %q", kind, f, expected)
 		}
@@ -37,7 +37,7 @@ func TestADeviceWithoutACountIsReadyWithANote(t *testing.T) {
 	if err := checkDevice(device, list)(t.Context()); err != nil {
 		t.Error(err)
 	}
-	if findings := ofDevice(probeDevice(t.Context(), device, list), false); health.Worst(findings) != health.Note {
+	if findings := deviceFindings(probeDevice(t.Context(), device, list), false); health.Worst(findings) != health.Note {
 		t.Errorf("got %+v, expected a note", findings)
 	}
 }
@@ -45,7 +45,7 @@ func TestADeviceWithoutACountIsReadyWithANote(t *testing.T) {
 func TestOnlyALockedNetHSMIsToBeUnlockedWithACommand(t *testing.T) {
 	t.Parallel()
 	for _, isNetHSM := range []bool{true, false} {
-		if advice := ofDevice(key.ErrLocked, isNetHSM)[0].Advice; strings.Contains(advice, "reprosign hsm unlock") != isNetHSM {
+		if advice := deviceFindings(key.ErrLocked, isNetHSM)[0].Advice; strings.Contains(advice, "reprosign hsm unlock") != isNetHSM {
 			t.Errorf("NetHSM: %v, advice %q", isNetHSM, advice)
 		}
 	}
@@ -57,8 +57,8 @@ func TestAReadablePassphraseIsNotTakenForMissingKeys(t *testing.T) {
 	testkit.Check(t, os.Chmod(in.Path("private/signer/passphrase"), 0o644))
 	e := examiner{settings: in.machine.settings, device: in.machine.device}
 	list := e.settings.Certificates
-	signertest.WantText(t, ofDevice(probeDevice(t.Context(), e.device, list), true)[0].Text, "file with its passphrase")
-	if held, unusable := e.certificates(t.Context(), nil, list, false); len(held) != len(list) || len(unusable) > 0 {
+	signertest.WantText(t, deviceFindings(probeDevice(t.Context(), e.device, list), true)[0].Text, "file with its passphrase")
+	if held, unusable := e.examineCertificates(t.Context(), nil, list, false); len(held) != len(list) || len(unusable) > 0 {
 		t.Errorf("got %d certificates and %v, expected all and no finding", len(held), unusable)
 	}
 }
@@ -90,7 +90,7 @@ func TestACertificateThatIsNotLoadedHasAFaultOnlyIfItsKeyIsWrong(t *testing.T) {
 	first := e.settings.Certificates[0]
 	other := e.settings.Certificates[slices.IndexFunc(e.settings.Certificates, func(c settings.Certificate) bool { return c.Key != first.Key })]
 	for id, expected := range map[string]error{first.Key: nil, other.Key: key.ErrMisconfigured, "deleted": key.ErrMisconfigured} {
-		held, _ := e.certificates(t.Context(), nil, []settings.Certificate{{File: first.File, Key: id}}, true)
+		held, _ := e.examineCertificates(t.Context(), nil, []settings.Certificate{{File: first.File, Key: id}}, true)
 		if len(held) != 1 {
 			t.Fatalf("key %s: got %d certificates", id, len(held))
 		}

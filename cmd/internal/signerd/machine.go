@@ -127,7 +127,7 @@ func checkTrusted(path string) error {
 func (m *Machine) Ceremony(stdout io.Writer) signingkey.Ceremony {
 	return signingkey.Ceremony{
 		Settings: m.file, Keys: keyUses(m.settings).OpenPGP, State: signingkey.State(m.settings.State),
-		Open: m.openKey, OpenSecureBoot: m.openSecureBootKey, Facts: m.facts, Policy: sync.OnceValue(m.newestPolicy),
+		Open: m.openKey, OpenSecureBoot: m.openSecureBootKey, Facts: m.readFacts, Policy: sync.OnceValue(m.newestPolicy),
 		Now: time.Now().Truncate(time.Second), Out: stdout, Notes: m.stderr,
 	}
 }
@@ -181,7 +181,7 @@ func adviseStart(err error) error {
 	return err
 }
 
-func (m *Machine) facts(take func(translog.Fact) error) error {
+func (m *Machine) readFacts(take func(translog.Fact) error) error {
 	return ledger.ReadFacts(m.settings.State, take)
 }
 

@@ -122,7 +122,7 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 		})
 		group.Go(func() error {
 			err := awaitDevice(ctx, device, s.Certificates[0].Key, p.Log, func(reason error) {
-				waiting.waitFor(reason)
+				waiting.startWaiting(reason)
 				startAnswering()
 			})
 			if err != nil {

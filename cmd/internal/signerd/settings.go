@@ -55,14 +55,14 @@ func (f settingsFile) deviceReplaced() bool {
 
 // examine takes the results of [settingsFile.read]. It warns if the signer could not start again with
 // these settings, or would then use another configuration of its device.
-func (f settingsFile) examine(now settings.Signer, unreadable error) []health.Finding {
+func (f settingsFile) examine(current settings.Signer, readErr error) []health.Finding {
 	finding := health.Finding{Level: health.Warning, Topic: health.Signer, Name: "settings"}
 	switch {
-	case unreadable != nil:
+	case readErr != nil:
 		finding.Text = "the signer can no longer read its configuration"
-		finding.Detail = unreadable.Error()
+		finding.Detail = readErr.Error()
 		finding.Advice = "fix the file, or the signer will not start again"
-	case !sameDevice(now, f.first):
+	case !sameDevice(current, f.first):
 		finding.Text = "the running signer uses a device configuration that differs from its configuration file"
 		finding.Detail = fmt.Sprintf("%s has changed since process %d started", f.from.File, os.Getpid())
 		finding.Advice = "check the file, for a NetHSM with `reprosign hsm check`; then restart the signer: " +

@@ -49,11 +49,11 @@ type waitingSigner struct {
 	refusal atomic.Pointer[bus.Error]
 }
 
-func (w *waitingSigner) waitFor(reason error) {
+func (w *waitingSigner) startWaiting(reason error) {
 	w.refusal.Store(bus.Errorf(bus.KindUnavailable, "%s", deviceFault(reason)))
 }
 
-func (w *waitingSigner) proceed() { w.refusal.Store(nil) }
+func (w *waitingSigner) stopWaiting() { w.refusal.Store(nil) }
 
 func (w *waitingSigner) unlessWaiting(answer func() bus.SignReply) bus.SignReply {
 	if refusal := w.refusal.Load(); refusal != nil {

@@ -77,7 +77,7 @@ func (p Program) verify(ctx context.Context, f *flags, args []string) error {
 
 func (p Program) verifyFiles(ctx context.Context, f *flags, args []string, trust evidence.Trust) error {
 	if len(args) == 1 {
-		args = append(args, f.beside)
+		args = append(args, f.foundEvidence)
 	}
 	last := len(args) - 1
 	files, err := userfile.Expand(args[:last])

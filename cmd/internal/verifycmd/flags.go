@@ -17,7 +17,7 @@ type flags struct {
 	options                    verify.Options
 	dir, tag, evidence, output string
 
-	beside string // the evidence that check has found for a single file
+	foundEvidence string // the evidence that check has found for a single file
 }
 
 func (f *flags) define(cmd *cobra.Command) {
@@ -61,7 +61,7 @@ func (f *flags) check(cmd *cobra.Command, args []string) error {
 			return failure.Usagef("%q is neither a file nor a command; see --help", args[0])
 		}
 		var err error
-		f.beside, err = verify.EvidenceBeside(args[0], f.options.Name)
+		f.foundEvidence, err = verify.EvidenceBeside(args[0], f.options.Name)
 		return err
 	}
 	return nil
