@@ -101,7 +101,7 @@ func (a *app) explainMoved(m setup.Moved) {
 		a.Printf("  reprosign run %s", shellPath(m.Dir))
 	}
 	switch {
-	case m.Bus == "": // it has not moved
+	case m.Bus == "": // the bus has not moved
 	case m.Local() && m.OwnBus():
 		a.Notef("other machines cannot reach this address, so their rebuilders cannot vote")
 	default:

@@ -19,7 +19,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// app is one run of the command.
+// app holds the state of one invocation of reprosign.
 type app struct {
 	console.Console
 
@@ -30,10 +30,10 @@ type app struct {
 	config       string // --config
 	settings     settings.CLI
 	settingFlags *pflag.FlagSet
-	argsParsed   bool // the arguments were understood
+	argsParsed   bool // the arguments are valid, so later errors are not syntax errors
 	newConfig    bool // the command creates the configuration file that was named
 
-	downloaded atomic.Pointer[policy.Policy] // the coordinator's newest policy, once the command has asked for it
+	downloaded atomic.Pointer[policy.Policy] // the coordinator's newest policy; nil until it is fetched
 
 	deadline time.Time // of --timeout; zero if the command does not wait
 	progress progress
@@ -43,7 +43,7 @@ type app struct {
 	noSourceCheck bool // --no-source-check
 }
 
-// run runs the command with what a process would be given, and returns its
+// run runs reprosign with the given arguments, streams and environment, and returns its
 // exit status.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer, environ []string) int {
 	a := &app{Console: console.Console{Stdout: stdout, Stderr: stderr}, stdin: stdin, environ: environ, settings: defaults()}
@@ -125,8 +125,8 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 	return root, nil
 }
 
-// runE makes a command's action of a function that has the settings. What fails
-// before it is a matter of usage.
+// runE wraps action as the RunE function of a cobra command. The wrapper loads the settings
+// and validates the command line before it calls action.
 func (a *app) runE(action func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		a.newConfig = a.typed(cmd).CreatesConfig(systemConfig)
@@ -148,7 +148,7 @@ func (a *app) runE(action func(ctx context.Context, args []string) error) func(*
 	}
 }
 
-// group is a command that only holds others.
+// group returns a command that has no action of its own, only the given subcommands.
 func group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	g := &cobra.Command{
 		Use: use, Short: short, Args: program.NoArguments,
@@ -160,7 +160,8 @@ func group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	return g
 }
 
-// addSettingFlags gives a command the flags of these settings.
+// addSettingFlags adds the flags of the named settings to cmd. It panics if a setting does
+// not exist.
 func (a *app) addSettingFlags(cmd *cobra.Command, settings ...string) {
 	for _, name := range settings {
 		f := a.settingFlags.Lookup(name)
@@ -171,8 +172,8 @@ func (a *app) addSettingFlags(cmd *cobra.Command, settings ...string) {
 	}
 }
 
-// busAnnotation marks the flags for the connection to the bus. Their names do not tell: some
-// commands have a --name or a --role of their own.
+// busAnnotation marks the flags that configure the connection to the bus. Their names do
+// not identify them, because some commands define their own --name or --role.
 const busAnnotation = "bus"
 
 // cobra has this setting only for the whole process.
@@ -189,7 +190,8 @@ func addSection(root *cobra.Command, title string, commands ...*cobra.Command) {
 	root.AddCommand(commands...)
 }
 
-// checkCommandFor returns the command check of a long-running command.
+// checkCommandFor returns the "check" subcommand of a long-running command whose settings
+// have type S.
 func checkCommandFor[S any](a *app, example, short string, defaults S, check func(context.Context, *program.Checkup, S)) *cobra.Command {
 	cmd := program.CheckCommand(environOf(a, defaults), short, defaults, func(ctx context.Context, c *program.Checkup, s S) {
 		a.argsParsed = true

@@ -91,7 +91,7 @@ the policy in the trust file.`,
 	return cmd
 }
 
-// optionalArg returns an optional argument.
+// optionalArg returns args[i], or "" if there is no such argument.
 func optionalArg(args []string, i int) string {
 	if i < len(args) {
 		return args[i]
@@ -132,7 +132,8 @@ func checkApproveFlags(cmd *cobra.Command, args []string) (first bool, err error
 	return first, nil
 }
 
-// knownPolicy returns the newest policy if the coordinator answers in time, and else the trusted one.
+// knownPolicy returns the newest policy and true if a coordinator responds within timeout.
+// Otherwise it returns the policy of the trust file and false.
 func (a *app) knownPolicy(ctx context.Context, timeout time.Duration) (p *policy.Version, newest bool, err error) {
 	trust, err := a.trust()
 	if err != nil {
@@ -151,7 +152,8 @@ func (a *app) knownPolicy(ctx context.Context, timeout time.Duration) (p *policy
 	conn, err := a.connect(ctx)
 	if err == nil {
 		defer conn.Close()
-		// For a moment after each new policy, the bus is there but no coordinator answers.
+		// For a moment after each new policy, the bus is reachable but no coordinator
+		// responds.
 		deadline, _ := ctx.Deadline()
 		conn.RepeatUntil(deadline)
 		p, err = policyedit.Newest(ctx, conn, trust.Policy)
@@ -169,7 +171,9 @@ func (a *app) knownPolicy(ctx context.Context, timeout time.Duration) (p *policy
 	return p, true, nil
 }
 
-// confirmApproval returns the function that shows what is approved, and asks a person at a terminal.
+// confirmApproval returns a function that prints the lines that describe an approval.
+// Unless yes is set or there is no terminal, the function then prompts for confirmation,
+// and returns an error if the user declines.
 func (a *app) confirmApproval(yes bool) func(context.Context, []string) error {
 	return func(ctx context.Context, lines []string) error {
 		for _, line := range lines {
@@ -186,22 +190,23 @@ func (a *app) confirmApproval(yes bool) func(context.Context, []string) error {
 	}
 }
 
-// approveDocument tells programs how far an approval has come.
+// approveDocument is the JSON output of reprosign approve.
 type approveDocument struct {
 	Schema   string              `json:"schema"`
 	Approval attest.Digest       `json:"approval"`
-	File     string              `json:"file"` // of the approval
+	File     string              `json:"file"` // path of the approval file
 	Kind     attest.ApprovedKind `json:"kind"`
 	Suite    string              `json:"suite"`
 	Name     string              `json:"name"`
 	SHA256   attest.Digest       `json:"sha256"`
 	Until    attest.Time         `json:"until"`
-	// Only if it is known who may approve:
+	// Approvers and Missing are set only if the policy's approvers are known.
 	Approvers []string `json:"approvers,omitzero"`
 	Missing   *int     `json:"missing,omitzero"`
 }
 
-// reportApproved says what is still missing, and returns the result for programs.
+// reportApproved prints the state of the approval and the next step, and returns the JSON
+// output.
 func (a *app) reportApproved(r *approve.Result) approveDocument {
 	doc := approveDocument{
 		Schema: "reprosign/approve/v1", Approval: r.Envelope.Digest(), File: r.File,

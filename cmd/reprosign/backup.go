@@ -54,7 +54,7 @@ again.`,
 	return cmd
 }
 
-// backupDocument is a finished backup, for programs.
+// backupDocument is the JSON output of reprosign backup.
 type backupDocument struct {
 	Schema string `json:"schema"`
 	backup.Written

@@ -21,7 +21,8 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// examiner finds out what keeps the signer from signing, or will.
+// examiner runs the signer's health checks. It detects conditions that prevent signing now,
+// or soon will.
 type examiner struct {
 	*health.Recent
 
@@ -32,7 +33,7 @@ type examiner struct {
 	logCopy  *ledger.Ledger
 	service  *signer.Signer
 
-	checkpoint atomic.Pointer[[]byte] // the newest that the ledger has verified
+	checkpoint atomic.Pointer[[]byte] // newest checkpoint that the ledger has verified
 }
 
 func newExaminer(s settings.Signer, file settingsFile, own attest.VerifierKey, device key.Device, logCopy *ledger.Ledger, service *signer.Signer) *examiner {
@@ -41,7 +42,8 @@ func newExaminer(s settings.Signer, file settingsFile, own attest.VerifierKey, d
 	return e
 }
 
-// report answers a coordinator.
+// report returns the signer's health for a coordinator: the findings without their details,
+// and the newest verified checkpoint.
 func (e *examiner) report(ctx context.Context) bus.Health {
 	h := bus.Health{Findings: health.WithoutDetails(e.Findings(ctx))}
 	if checkpoint := e.checkpoint.Load(); checkpoint != nil {
@@ -50,7 +52,8 @@ func (e *examiner) report(ctx context.Context) bus.Health {
 	return h
 }
 
-// revocations reads the files, and not what is loaded: the signer may still wait for its device.
+// revocations returns the revocations in the signer's files. It reads the files instead of
+// using the loaded certificates, because the signer may still be waiting for its device.
 func (e *examiner) revocations() [][]byte {
 	s := e.settings
 	if current, err := e.file.read(); err == nil {
@@ -59,6 +62,8 @@ func (e *examiner) revocations() [][]byte {
 	return readRevocations(s)
 }
 
+// examine checks the log, the disk, the settings file, the device, the policy and the
+// certificates, and returns the findings.
 func (e *examiner) examine(ctx context.Context) []health.Finding {
 	logFinding, hasRPMHeaders := e.examineLog(ctx)
 	findings := []health.Finding{logFinding, health.OfDisk(health.SignerDisk, e.settings.State)}
@@ -75,7 +80,7 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 	device := deviceFindings(deviceErr, e.settings.NetHSM.URL != "")
 	works := health.Worst(device) != health.Stopped
 	if !works && err == nil && len(outdated) > 0 {
-		device[0].Advice = outdated[0].Advice // it does not continue by itself
+		device[0].Advice = outdated[0].Advice // the settings changed, so waiting does not help
 	}
 	held, unusable := e.examineCertificates(ctx, e.service.Held(), configured.Certificates, works)
 	// A signer that has halted, or is still reading the log, may not know the newest policy.
@@ -91,10 +96,11 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 	return health.Merge(findings, unusable, unlogged, device, outdated)
 }
 
-// examineLog reads the log now. An idle ledger would notice an old database only when its
-// question for new entries times out. hasRPMHeaders reports whether the log has decided an rpm header.
+// examineLog catches up with the log and returns a finding about the result. Otherwise an
+// idle ledger would detect an outdated database only when its request for new entries times
+// out. hasRPMHeaders reports whether the log contains a decision about an rpm header.
 func (e *examiner) examineLog(ctx context.Context) (f health.Finding, hasRPMHeaders bool) {
-	const timeout = 5 * time.Second // the device needs its share of the time
+	const timeout = 5 * time.Second // leaves time for the device's check
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := e.logCopy.Ask(ctx, 0, nil, func(v ledger.View) error {
@@ -120,7 +126,7 @@ func (e *examiner) examineLog(ctx context.Context) (f health.Finding, hasRPMHead
 		f.Detail = halted.Error()
 		f.Advice = "`reprosign doctor` on its machine names the reason; docs/operate/troubleshooting.md, \"The signer has halted\", says what to do"
 	case err != nil:
-		// It passes by itself, or another finding has the cause.
+		// The error is temporary, or another finding reports its cause.
 		f.Topic = health.Process
 		f.Name = "signer"
 		f.Text = "the signer has not read the whole log"
@@ -132,9 +138,10 @@ func (e *examiner) examineLog(ctx context.Context) (f health.Finding, hasRPMHead
 	return f, hasRPMHeaders
 }
 
-// examineCertificates returns those that the signer can sign with or knows to be revoked, and findings
-// about configured files that it does not use. A device that fails as a whole says nothing about
-// single keys, so their certificates then count as held.
+// examineCertificates returns the certificates that the signer can sign with or knows to be
+// revoked, and findings about configured files that it cannot use. A faulty key is reported
+// in KeyFault. If deviceWorks is false, the keys cannot be checked, and their certificates
+// count as held.
 func (e *examiner) examineCertificates(ctx context.Context, loaded []*openpgp.Certificate, configured []settings.Certificate, deviceWorks bool) (held []keyhealth.Held, unusable []health.Finding) {
 	for _, c := range loaded {
 		held = append(held, keyhealth.Held{Certificate: c})
@@ -179,7 +186,9 @@ func (e *examiner) examineCertificates(ctx context.Context, loaded []*openpgp.Ce
 	return held, unusable
 }
 
-// checkKey asks the device about the key of a certificate. The signer has compared the two if it has loaded the certificate.
+// checkKey checks that the device has the key id, and that it is the signing key of c. If
+// isLoaded is true, the signer has already compared the key with c, so checkKey only
+// queries the key's signature count.
 func (e *examiner) checkKey(ctx context.Context, id string, c *openpgp.Certificate, isLoaded bool) error {
 	if isLoaded {
 		_, err := e.device.Signatures(ctx, id)
@@ -195,12 +204,14 @@ func (e *examiner) checkKey(ctx context.Context, id string, c *openpgp.Certifica
 	return nil
 }
 
-// isKeyFault reports whether a device that works has said that one of its keys cannot sign.
+// isKeyFault reports whether err, returned by a working device, means that a particular key
+// cannot sign.
 func isKeyFault(err error) bool {
 	return errors.Is(err, key.ErrMisconfigured) || errors.Is(err, key.ErrWrongSignature)
 }
 
-// deviceFindings says what an answer of [probeDevice] means. Everybody who waits sees the text.
+// deviceFindings converts the result of [probeDevice] to findings. Their Text is shown to
+// every client that waits for a signature.
 func deviceFindings(err error, isNetHSM bool) []health.Finding {
 	f := health.Finding{Level: health.OK, Topic: health.Device, Text: "the signing device answers"}
 	switch {
@@ -219,7 +230,7 @@ func deviceFindings(err error, isNetHSM bool) []health.Finding {
 	return []health.Finding{f}
 }
 
-// deviceFault says in a sentence for everybody why the device does not work.
+// deviceFault describes the device's error err in a sentence that is safe to publish.
 func deviceFault(err error) string {
 	if errors.Is(err, errPassphraseFile) {
 		return "the signer cannot use the file with its passphrase for the signing device"

@@ -18,12 +18,12 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
 
-// Import is what the operator says about a key that moves into a NetHSM.
+// Import holds the operator's options for importing an existing OpenPGP key into a NetHSM.
 type Import struct {
-	SecretKey, Fingerprint, Passphrase string // the key's file, which key in it, and the file that opens it
-	Settings                           string // file of the signer
-	Admin, AdminPassphrase             string // who may add keys to the device, and the file with the passphrase
-	Key, Out                           string // id in the device, and file for the certificate
+	SecretKey, Fingerprint, Passphrase string // key file, which key in it, and passphrase file
+	Settings                           string // the signer's settings file
+	Admin, AdminPassphrase             string // device user who may add keys, and passphrase file
+	Key, Out                           string // key id in the device, and output file for the certificate
 }
 
 // Run imports the key, and prints its fingerprint. After an interruption it continues where it stopped.
@@ -69,7 +69,7 @@ func (i Import) Run(ctx context.Context, environ []string, stdout, stderr io.Wri
 	if err := old.KeepSubkeys(i.Out, func(format string, args ...any) { fmt.Fprintf(stderr, format+"\n", args...) }); err != nil {
 		return err
 	}
-	if !written { // the file comes last: where it is, the device has been seen to sign
+	if !written { // written last, so that its existence proves that the device has signed
 		const mode = 0o644
 		if err := durable.Install(i.Out, old.Certificate().Armor(), mode); err != nil {
 			return fmt.Errorf("the key is imported, but writing the certificate failed; run the command again: %w", err)
@@ -83,7 +83,8 @@ func (i Import) Run(ctx context.Context, environ []string, stdout, stderr io.Wri
 	return err
 }
 
-// isWritten reports whether the certificate is in its file. Another content is an error.
+// isWritten reports whether i.Out already contains c. It returns an error if the file has
+// other content.
 func (i Import) isWritten(c *openpgp.Certificate) (bool, error) {
 	found, err := os.ReadFile(i.Out)
 	switch {
@@ -97,8 +98,9 @@ func (i Import) isWritten(c *openpgp.Certificate) (bool, error) {
 	return true, nil
 }
 
-// readPassphrase reads a passphrase from a file, or asks for it on the terminal,
-// which need not be standard input: the key may come from there.
+// readPassphrase reads a passphrase from file, the value of the named flag. If file is
+// empty, it prompts with question on the terminal. It does not use standard input, which
+// may carry the key.
 func readPassphrase(ctx context.Context, file, flag, question string) ([]byte, error) {
 	if file != "" {
 		if err := config.CheckSecretFlag(flag, file); err != nil {

@@ -26,9 +26,10 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// Machine is the signer on this machine, for a command that a person runs beside it.
+// Machine gives administrative commands access to the settings, state and device of the
+// signer on this machine.
 type Machine struct {
-	file     string // of the settings; empty if there is no signer here
+	file     string // settings file; empty if this machine has no signer
 	settings settings.Signer
 	stderr   io.Writer
 	device   key.Device // nil until a key is needed
@@ -40,7 +41,8 @@ func OpenMachine(file string, environ []string, stderr io.Writer) (*Machine, err
 	if err != nil {
 		return nil, &program.UsageError{Err: err}
 	}
-	// Only the unit gets its credentials. A person reads the file that the unit loads.
+	// Only the systemd service receives credentials. A command that is run by hand reads
+	// the file from which the unit loads them.
 	for _, d := range settings.Devices() {
 		if _, err := config.SecretFile(d.Secret(s)); err != nil {
 			d.SetSecret(&s, filepath.Join(filepath.Dir(file), "private", "signer", "passphrase"))
@@ -49,8 +51,10 @@ func OpenMachine(file string, environ []string, stderr io.Writer) (*Machine, err
 	return &Machine{file: file, settings: s, stderr: stderr}, nil
 }
 
-// FindMachine is OpenMachine for the settings that list the certificate in a file, or else for the
-// first that exist. It looks where reprosign init puts them.
+// FindMachine searches for signer.toml where reprosign init puts it, and opens it as
+// [OpenMachine] does. It prefers settings that list the certificate in the given file, and
+// otherwise uses the first that it finds. If it finds none, it returns a Machine without
+// settings. It ignores files that another user could change.
 func FindMachine(certificate string, environ []string, stderr io.Writer) (*Machine, error) {
 	fingerprint, err := signingkey.Fingerprint(certificate)
 	if err != nil {
@@ -82,8 +86,8 @@ func FindMachine(certificate string, environ []string, stderr io.Writer) (*Machi
 	return cmp.Or(first, &Machine{stderr: stderr}), nil
 }
 
-// settingsIn returns the absolute path of the settings in a directory, if it has some. No directory
-// in the path is a link.
+// settingsIn returns the absolute path of signer.toml in dir, with symlinks in dir
+// resolved. It returns an error if the file does not exist.
 func settingsIn(dir string) (file string, err error) {
 	dir, err = filepath.Abs(dir)
 	if err != nil {
@@ -98,9 +102,11 @@ func settingsIn(dir string) (file string, err error) {
 	return file, err
 }
 
-// checkTrusted fails if another user can change what an absolute path names. Settings say where a
-// passphrase is sent, so a file that another user left in a directory such as /tmp must not count.
-// It checks from the top down, so that no part can be replaced after its check.
+// checkTrusted returns an error if a user other than root or the current user could change
+// or replace the file at the absolute path. The settings determine where a passphrase is
+// sent, so a file that another user planted in a directory such as /tmp must not be used.
+// The path is checked from the root down, so that no component can be replaced after its
+// check.
 func checkTrusted(path string) error {
 	if parent := filepath.Dir(path); parent != path {
 		if err := checkTrusted(parent); err != nil {
@@ -123,7 +129,7 @@ func checkTrusted(path string) error {
 	return nil
 }
 
-// Ceremony returns what creates and changes the certificates of this signer.
+// Ceremony returns a Ceremony that creates and changes this signer's certificates.
 func (m *Machine) Ceremony(stdout io.Writer) signingkey.Ceremony {
 	return signingkey.Ceremony{
 		Settings: m.file, Keys: keyUses(m.settings).OpenPGP, State: signingkey.State(m.settings.State),
@@ -132,7 +138,8 @@ func (m *Machine) Ceremony(stdout io.Writer) signingkey.Ceremony {
 	}
 }
 
-// newestPolicy returns an empty policy if none can be read: that must not stop a revocation.
+// newestPolicy returns the newest policy that the signer knows. It returns an empty policy
+// if that cannot be read, because the failure must not block a revocation.
 func (m *Machine) newestPolicy() *policy.Policy {
 	trust, err := config.LoadPolicy(m.settings.Policy)
 	if err != nil || ledger.RecallPolicies(m.settings.State, trust) != nil {
@@ -188,6 +195,6 @@ func (m *Machine) readFacts(take func(translog.Fact) error) error {
 // Close closes the device, if it was opened.
 func (m *Machine) Close() {
 	if m.device != nil {
-		_ = m.device.Close() // it only gives up connections
+		_ = m.device.Close() // only releases connections
 	}
 }

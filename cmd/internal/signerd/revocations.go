@@ -19,12 +19,13 @@ func currentKeys(file settingsFile, keys []signingkey.Key) func() []signingkey.K
 	}
 }
 
-// examineRevocations reports each revocation that the other signers cannot know yet. It goes by the
-// signer's copy of the log, so it answers also while no coordinator is reachable.
+// examineRevocations returns a finding for each revocation that is not in the log yet, and
+// so is unknown to other signers. It uses the signer's copy of the log, so it works while
+// no coordinator is reachable.
 func (e *examiner) examineRevocations(ctx context.Context, keys []signingkey.Key) []health.Finding {
 	logged, err := e.logCopy.Revocations(ctx)
 	if err != nil {
-		return nil // examineLog reports a ledger that does not answer.
+		return nil // examineLog reports an unresponsive ledger.
 	}
 	var findings []health.Finding
 	for _, r := range revocations.FindUnlogged(keys, signingkey.State(e.settings.State), logged) {

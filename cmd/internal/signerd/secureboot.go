@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// openSecureBoot opens a key that no OpenPGP certificate of the settings has.
+// openSecureBoot opens the key id for Secure Boot. It returns an error if an OpenPGP
+// certificate in uses has the same key.
 func openSecureBoot(ctx context.Context, device key.Device, uses signingkey.Uses, id string) (key.SHA256Key, error) {
 	k, err := key.OpenSHA256(ctx, device, id)
 	if err != nil {
@@ -26,7 +27,7 @@ func openSecureBoot(ctx context.Context, device key.Device, uses signingkey.Uses
 	return k, nil
 }
 
-// openCertified is [openSecureBoot] for the key of a certificate.
+// openCertified is like [openSecureBoot], but also checks that the key belongs to c.
 func openCertified(ctx context.Context, device key.Device, uses signingkey.Uses, id string, c signingkey.X509) (key.SHA256Key, error) {
 	k, err := openSecureBoot(ctx, device, uses, id)
 	if err != nil {
@@ -35,7 +36,9 @@ func openCertified(ctx context.Context, device key.Device, uses signingkey.Uses,
 	return k, c.CheckKey(id, k.Public())
 }
 
-// loadSecureBoot loads a certificate once. It has no later versions: each change gives another fingerprint.
+// loadSecureBoot passes a Secure Boot certificate and its key to the signer, unless it is
+// already loaded. An X.509 certificate needs no reloading, because any change gives it a
+// new fingerprint.
 func (l *loader) loadSecureBoot(ctx context.Context, uses signingkey.Uses, entry signingkey.Key) error {
 	c, err := signingkey.ReadX509(entry.File)
 	if err != nil {

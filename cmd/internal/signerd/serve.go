@@ -1,7 +1,7 @@
-// Package signerd does the work of reprosign-signer: it connects package signer with a device, the
-// bus and the files of its settings.
+// Package signerd implements reprosign-signer. It connects package signer to a device, the
+// bus, and the files named in the settings.
 //
-// It is below cmd because only programs may choose among the devices.
+// It is below cmd because only programs may choose among the device drivers.
 package signerd
 
 import (
@@ -25,7 +25,8 @@ import (
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
-// Serve runs a signer until ctx ends. It reads its settings again from the source, for changed certificates.
+// Serve runs a signer with the settings s until ctx is done. It periodically reloads the
+// settings from the given source, to pick up changed certificates.
 func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 	if err := checkRequired(s); err != nil {
 		return err
@@ -108,8 +109,9 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 		carrier.Prepare(ctx)
 		group, ctx := errgroup.WithContext(ctx)
 		group.Go(func() error { return carrier.Run(ctx) })
-		// The signer starts to answer when it has loaded its certificates, or earlier if it must wait
-		// for the device. In that case waitingSigner tells each caller why nothing is signed.
+		// The signer starts serving requests when it has loaded its certificates, or
+		// earlier if it must wait for the device. In that case waitingSigner returns the
+		// device's fault to each caller.
 		startAnswering := sync.OnceFunc(func() {
 			p.Diagnose(examiner.Findings)
 			group.Go(func() error { return logCopy.Run(ctx) })

@@ -33,15 +33,17 @@ func readRevocations(s settings.Signer) openpgp.Revocations {
 	return signingkey.Revocations(keyUses(s).OpenPGP, signingkey.State(s.State))
 }
 
-// settingsFile tells how the file of a running signer has changed. Flags and variables play no part.
+// settingsFile detects changes to the settings file of a running signer. It compares the
+// file with its own earlier content, so flags and environment variables do not cause
+// differences.
 type settingsFile struct {
 	from  config.Source
-	first settings.Signer // at the start
+	first settings.Signer // as read at startup
 }
 
 func watchSettings(from config.Source) settingsFile {
 	f := settingsFile{from: from}
-	f.first, _ = f.read() // the signer has just read it
+	f.first, _ = f.read() // Serve's caller has just read it successfully
 	return f
 }
 
@@ -53,8 +55,9 @@ func (f settingsFile) deviceReplaced() bool {
 	return err == nil && s.NetHSM.URL != f.first.NetHSM.URL
 }
 
-// examine takes the results of [settingsFile.read]. It warns if the signer could not start again with
-// these settings, or would then use another configuration of its device.
+// examine returns a warning if the signer could not restart with the current settings, or
+// would then configure its device differently. current and readErr are the results of
+// [settingsFile.read].
 func (f settingsFile) examine(current settings.Signer, readErr error) []health.Finding {
 	finding := health.Finding{Level: health.Warning, Topic: health.Signer, Name: "settings"}
 	switch {

@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// isTemporary reports whether a device's error ends by itself, or when a person has seen to the device.
+// isTemporary reports whether the device error err may clear without a restart, by itself
+// or after an operator has attended to the device.
 func isTemporary(err error) bool {
 	return errors.Is(err, key.ErrUnavailable) || errors.Is(err, key.ErrLocked) || errors.Is(err, key.ErrThrottled) ||
 		errors.Is(err, key.ErrUnauthorized) || errors.Is(err, context.DeadlineExceeded)
@@ -40,12 +41,15 @@ func awaitDevice(ctx context.Context, device key.Device, id string, log *slog.Lo
 	}
 }
 
-// waitingSigner wraps a signer that may have started without its device. Such a signer holds no
-// certificate yet, and would give that as its reason to refuse. waitingSigner names the device's fault
-// instead. It still lets the signer decide about releases, so that they do not miss their deadlines.
+// waitingSigner wraps a signer that may have started without its device. Such a signer has
+// loaded no certificate yet, and would refuse requests for that reason. waitingSigner
+// returns the device's fault instead. It still lets the signer decide about releases, so
+// that they do not miss their deadlines.
 type waitingSigner struct {
 	bus.Signer
 
+	// refusal is the error that requests get while the signer waits for its device, and nil
+	// otherwise.
 	refusal atomic.Pointer[bus.Error]
 }
 

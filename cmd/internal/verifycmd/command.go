@@ -1,4 +1,5 @@
-// Package verifycmd is the command reprosign verify, which is also the root command of reprosign-verify.
+// Package verifycmd implements the command reprosign verify, which is also the root command
+// of reprosign-verify.
 package verifycmd
 
 import (
@@ -18,7 +19,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// Program is what the command needs of the program that it is part of.
+// Program holds the dependencies that the enclosing program provides to the command.
 type Program struct {
 	*console.Console
 
@@ -26,16 +27,17 @@ type Program struct {
 	Progress Progress
 }
 
-// Progress shows how a large file is read.
+// Progress displays the progress of reading a large file.
 type Progress interface {
-	// Reading returns a reader that ends with the context.
+	// Reading wraps from in a reader that displays its progress under the label what. The
+	// reader must fail once ctx is done.
 	Reading(ctx context.Context, what string, size int64, from io.Reader) io.Reader
 	// Idle is called before the results are printed.
 	Idle()
 }
 
-// New returns the command, and its action. name is what a person types to run it. The caller adds
-// the flag --trust, and a RunE that calls the action.
+// New returns the command and its action. name is the full command as the user types it.
+// The caller adds the flag --trust, and a RunE that calls the action.
 func New(name string) (*cobra.Command, func(ctx context.Context, p Program, args []string) error) {
 	var f flags
 	cmd := &cobra.Command{
@@ -95,7 +97,8 @@ func (p Program) verifyFiles(ctx context.Context, f *flags, args []string, trust
 	return p.printVerified(results, args[last], len(files) > 1, f.output)
 }
 
-// watchReading shows how much of a large file was read, and lets a person interrupt that.
+// watchReading returns a function that wraps the reader of a large file, so that its
+// progress is shown and ctx can interrupt it.
 func watchReading(ctx context.Context, progress Progress) func(path string, size int64, file io.Reader) io.Reader {
 	const large = 64 << 20 // bytes; a smaller file takes less than a second
 	return func(path string, size int64, file io.Reader) io.Reader {

@@ -12,12 +12,13 @@ import (
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
-// flags say what to verify, and what to expect of it.
+// flags holds the command's flags, which select the files to verify and the expected
+// results.
 type flags struct {
 	options                    verify.Options
 	dir, tag, evidence, output string
 
-	foundEvidence string // the evidence that check has found for a single file
+	foundEvidence string // evidence file that check found next to a single file argument
 }
 
 func (f *flags) define(cmd *cobra.Command) {
@@ -35,7 +36,8 @@ func (f *flags) define(cmd *cobra.Command) {
 	console.OutputFlag(cmd, &f.output, "text", "json")
 }
 
-// check refuses flags and arguments that do not go together.
+// check returns an error if the flags and arguments conflict. For a single file argument,
+// it also sets f.foundEvidence.
 func (f *flags) check(cmd *cobra.Command, args []string) error {
 	if err := console.RefuseEmpty(cmd, "dir", "tag", "evidence", "suite", "source", "version"); err != nil {
 		return err

@@ -43,7 +43,7 @@ index or an approved file always fails with --operators, because its evidence co
 The newest trust file verifies older evidence too, and the last line then names the policy of the decision. If keys or
 rules have changed since, the evidence needs a proof, which reprosign evidence update adds.`
 
-// examples is a format for the name of the command.
+// examples is a format string whose argument is the name of the command.
 const examples = `  %[1]s hello_2.10-3_amd64.deb hello.evidence.json --trust trust.json
   %[1]s hello_2.10-3_amd64.deb hello.evidence.json --trust trust.json --signature hello_2.10-3_amd64.deb.sig -o json
   %[1]s hello_2.10-3_amd64.deb --trust trust.json --suite stable --operators 2 --witnessed

@@ -9,27 +9,28 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
-// FileDocument is the result for a file or a tag, for programs.
+// FileDocument is the JSON output for a file or a tag.
 type FileDocument struct {
 	Schema string `json:"schema"`
 	verify.Result
 }
 
-// FilesDocument holds the results for several files.
+// FilesDocument is the JSON output for several files.
 type FilesDocument struct {
 	Schema   string         `json:"schema"`
-	Verified bool           `json:"verified"` // all of them
+	Verified bool           `json:"verified"` // true if every file is verified
 	Files    []FileDocument `json:"files"`
 }
 
-// printVerified prints the results and all errors but the worst one, which it returns.
+// printVerified prints results in the format output. It returns the most severe error among
+// them, and prints the other errors. several selects a [FilesDocument] for JSON output.
 func (p Program) printVerified(results []verify.Result, bundle string, several bool, output string) error {
 	doc := FilesDocument{Schema: "reprosign/verify-files/v1"}
 	var failures []error
 	for _, r := range results {
 		schema := "reprosign/verify/v1"
 		if r.Approval != nil {
-			schema = "reprosign/verify-approved/v1" // a program that knows only the other one must not take it for that
+			schema = "reprosign/verify-approved/v1" // a distinct schema, so that no consumer mistakes it for a rebuilt file
 		}
 		doc.Files = append(doc.Files, FileDocument{schema, r})
 		if r.Err() != nil {
@@ -87,7 +88,8 @@ func (p Program) printChecks(r *verify.Result, first bool) {
 	}
 }
 
-// Verdict is the start of every line that reports a successful verification of what was rebuilt.
+// Verdict returns the prefix of every line that reports the successful verification of
+// rebuilt files.
 func Verdict(unwitnessed bool) string {
 	if unwitnessed {
 		return "verified, unwitnessed"
@@ -95,7 +97,8 @@ func Verdict(unwitnessed bool) string {
 	return "verified"
 }
 
-// BuiltOnce ends a verdict on some files, n of which are not reproduced. It is empty if n is 0.
+// BuiltOnce returns the suffix of a verdict on the given number of files, n of which are
+// not reproduced. It is empty if n is 0.
 func BuiltOnce(n, files int) string {
 	switch {
 	case n == 0:
@@ -106,7 +109,8 @@ func BuiltOnce(n, files int) string {
 	return "; " + reproduced.BuiltOnce
 }
 
-// ApprovedVerdict is [Verdict] for what was approved. No script takes the one for the other.
+// ApprovedVerdict is like [Verdict] for an approved file or tag. Its wording differs, so
+// that scripts cannot confuse the two verdicts.
 func ApprovedVerdict(a *verify.Approval, unwitnessed bool) string {
 	if unwitnessed {
 		return "verified as " + a.Summary + ", unwitnessed"

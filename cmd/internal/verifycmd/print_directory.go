@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
-// GateDocument is the result for a directory, for programs.
+// GateDocument is the JSON output for a directory.
 type GateDocument struct {
 	Schema string `json:"schema"`
 	verify.Gate
@@ -24,7 +24,7 @@ func (p Program) printGate(g *verify.Gate, dir, output string) error {
 	} else if err := p.PrintJSON(GateDocument{"reprosign/verify-dir/v1", *g}); err != nil {
 		return err
 	}
-	var advice []string // many files may have the same
+	var advice []string // hints already printed; many files may share one
 	for _, f := range g.Files {
 		if f.Err() == nil {
 			continue

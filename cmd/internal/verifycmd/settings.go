@@ -13,7 +13,8 @@ import (
 // ErrNoTrust means that no setting names a trust file.
 var ErrNoTrust = errors.New("no trust file")
 
-// Settings are those that reprosign may take from its configuration.
+// Settings holds the command's settings that reprosign may also read from its
+// configuration.
 type Settings struct {
 	Trust     string // the trust file
 	Dashboard string // only for hints; may be empty
@@ -28,7 +29,8 @@ func (s Settings) ReadTrust() (evidence.Trust, error) {
 	return verify.ReadTrust(s.Trust)
 }
 
-// AdviseUpdate names the command that helps if the evidence in a file needs a proof.
+// AdviseUpdate adds advice to run reprosign evidence update if err means that the evidence
+// file bundle needs a proof. It returns other errors unchanged.
 func (s Settings) AdviseUpdate(err error, bundle string) error {
 	if !errors.Is(err, evidence.ErrNeedsProof) {
 		return err
