@@ -23,6 +23,16 @@
 // must present with its result. Notifications (LISTEN/NOTIFY) only wake workers sooner; the
 // rows determine which work is due.
 //
+// # SQL conventions
+//
+//   - A column named leaf is the id of a log entry, which the entry gets when it is stored.
+//     The table log_entries maps it to the entry's index once the entry is in the tree. The
+//     entry is published when a checkpoint's size exceeds that index.
+//   - claimable_at is the time from which a worker may lease a row.
+//   - OFFSET 0 keeps the planner from turning a subquery into a join, so that each row is
+//     looked up by its key.
+//   - Batches of rows are passed as parallel arrays, and expanded with unnest.
+//
 // # Failover
 //
 // With a synchronous standby, nothing is signed or acknowledged before the standby has it.

@@ -121,10 +121,11 @@ func (w *Writer) ArtifactPiece(ctx context.Context, p bus.ArtifactPiece) (data [
 // copy is kept regardless of other rebuilders' copies.
 func (w *Writer) DropCopies(ctx context.Context, limit int64) error {
 	const what = "removing copies of artifacts"
-	// The CTE first has one complete copy of each agreed artifact, and kept has the most
-	// recently used of these, up to limit. Unless it is in kept, a copy is deleted if it is
-	// complete and the embargo is over, if it is an old failed or partial upload, or if it
-	// is partial and a complete copy exists. An expired copy is deleted in any case.
+	// The CTE first has one complete copy of each agreed artifact. kept has the most
+	// recently used of these: up to limit bytes from Git releases, and as many from the
+	// rest. Unless it is in kept, a copy is deleted if it is complete and the embargo is
+	// over, if it is an old failed or partial upload, or if it is partial and a complete
+	// copy exists. An expired copy is deleted in any case.
 	rows, err := w.pool.Query(ctx, `
 		WITH first AS MATERIALIZED (SELECT DISTINCT ON (release, name) * FROM agreed_copies ORDER BY release, name, id),
 		     kept AS MATERIALIZED (

@@ -130,9 +130,9 @@ func scanJob(row pgx.CollectableRow) (coordinator.Job, error) {
 	return j, nil
 }
 
-// RetryJob moves the end of the job's lease to the time again. A non-empty reason becomes
-// the release's status text. If a file of the release has been withdrawn, RetryJob cancels
-// the release's jobs. It returns [coordinator.ErrFenced] if the lease is already lost.
+// RetryJob moves the end of the job's lease to retryAt. A non-empty reason becomes the
+// release's status text. If a file of the release has been withdrawn, RetryJob cancels the
+// release's jobs. It returns [coordinator.ErrFenced] if the lease is already lost.
 func (w *Writer) RetryJob(ctx context.Context, j coordinator.Job, reason string, retryAt time.Time) error {
 	return w.txAsync(ctx, "ending the lease of a signing job of release "+j.Release.Short(), func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, `SELECT FROM releases WHERE id = $1 FOR NO KEY UPDATE`, j.Release[:]); err != nil {
