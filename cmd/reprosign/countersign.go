@@ -64,7 +64,7 @@ beside FILE and has the approved name. For the approval of a tag, run the comman
 }
 
 func (s *countersigning) run(ctx context.Context) error {
-	const patience = 20 * time.Second
+	const timeout = 20 * time.Second
 	document, err := admin.Recognize(s.file)
 	if err != nil {
 		return err
@@ -78,7 +78,7 @@ func (s *countersigning) run(ctx context.Context) error {
 		return err
 	}
 	if s.settings.Trust != "" {
-		s.policy, s.isOnline, err = s.knownPolicy(ctx, patience)
+		s.policy, s.isOnline, err = s.knownPolicy(ctx, timeout)
 		if err != nil {
 			return err
 		}
@@ -220,15 +220,15 @@ func (s *countersigning) saveApproval(approval *admin.Approval, explain func()) 
 }
 
 func (s *countersigning) signApproval(ctx context.Context) error {
-	asked, err := approve.Read(s.file)
+	approval, err := approve.Read(s.file)
 	if err != nil {
 		return err
 	}
 	own := approve.Copy{File: optionalArg(s.copies, 0)}
-	if own.File == "" && asked.Kind == attest.ApprovedFile {
-		own.File, err = asked.CopyBeside(s.file)
+	if own.File == "" && approval.Kind == attest.ApprovedFile {
+		own.File, err = approval.CopyBeside(s.file)
 		if err != nil {
-			return failure.Advise(err, "get your own copy, and pass it: reprosign countersign %s %s --key KEY", shellPath(s.file), words.Shell(asked.Name))
+			return failure.Advise(err, "get your own copy, and pass it: reprosign countersign %s %s --key KEY", shellPath(s.file), words.Shell(approval.Name))
 		}
 	}
 	p := approve.Approver{Keys: s.keys, Dir: ".", Policy: s.policy, Newest: s.isOnline, Progress: s.showProgress(), Confirm: s.confirmApproval(s.yes)}

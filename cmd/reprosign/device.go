@@ -21,9 +21,9 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// heldKeyTest is what an existing key signs first. It says what it is, because users' tools accept
+// testSignatureText is what an existing key signs first. It says what it is, because users' tools accept
 // the signature.
-const heldKeyTest = "This is a test signature by a key that reprosign is going to use. It stands for nothing.\n"
+const testSignatureText = "This is a test signature by a key that reprosign is going to use. It stands for nothing.\n"
 
 // deviceDrivers returns what sets up each kind of [settings.Devices] that has a scheme.
 func (a *app) deviceDrivers(pinFile string) map[setup.Kind]setup.Device {
@@ -49,18 +49,18 @@ type attachedDevice struct {
 	confirmPIN func(ctx context.Context, id string) (bool, error)
 }
 
-// useHeldKey says that an existing key is used in the place of a new key. It fails if the key does
+// useExistingKey says that an existing key is used in the place of a new key. It fails if the key does
 // not have the wanted type, or cannot get a certificate. The holder names the device.
-func (a *app) useHeldKey(holder, name string, held key.Key, wanted setup.KeyType) error {
-	_, isEd25519 := held.Public().(ed25519.PublicKey)
+func (a *app) useExistingKey(deviceName, name string, existing key.Key, wanted setup.KeyType) error {
+	_, isEd25519 := existing.Public().(ed25519.PublicKey)
 	if wanted != "" && isEd25519 != (wanted == setup.Ed25519) {
-		return fmt.Errorf("%s has a key %s, and its type is not %s: omit --key-type, or choose another name", holder, name, wanted)
+		return fmt.Errorf("%s has a key %s, and its type is not %s: omit --key-type, or choose another name", deviceName, name, wanted)
 	}
-	public, isRSA := held.Public().(*rsa.PublicKey)
+	public, isRSA := existing.Public().(*rsa.PublicKey)
 	if isRSA && wanted != setup.RSA2048 && public.N.BitLen() < setup.RSA4096.RSABits() {
-		return fmt.Errorf("%s has a key %s with %d bits, which is too short for a new certificate: choose another name, or pass its certificate with --certificate", holder, name, public.N.BitLen())
+		return fmt.Errorf("%s has a key %s with %d bits, which is too short for a new certificate: choose another name, or pass its certificate with --certificate", deviceName, name, public.N.BitLen())
 	}
-	a.Say("HSM", holder+" has a key "+name+" already; it is used")
+	a.Say("HSM", deviceName+" has a key "+name+" already; it is used")
 	return nil
 }
 
@@ -73,16 +73,18 @@ func pinDirectory(at setup.Attachment) string {
 	return string(at.State)
 }
 
-// copyOf returns the file that keeps the first certificate of a key. A NetHSM stores that itself.
+// certificatePath returns the file that keeps the first certificate of a key. A NetHSM stores that itself.
 // With it, a command that was interrupted continues with the same key and fingerprint.
-func (d *attachedDevice) copyOf(name string) string { return d.Place.Private("hsm", name+".asc") }
+func (d *attachedDevice) certificatePath(name string) string {
+	return d.Place.Private("hsm", name+".asc")
+}
 
 // Certify implements [setup.HSM].
 func (d *attachedDevice) Certify(ctx context.Context, wanted setup.SigningKey, lifetime time.Duration) (*openpgp.Certificate, error) {
 	name := wanted.ID
-	made, err := signingkey.Read(d.copyOf(name))
+	made, err := signingkey.Read(d.certificatePath(name))
 	if err == nil {
-		return made.Certificate(), d.checkHolds(ctx, d.keyID(name, made.Certificate().SigningKey()), made.Certificate())
+		return made.Certificate(), d.checkKeyMatches(ctx, d.keyID(name, made.Certificate().SigningKey()), made.Certificate())
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -99,11 +101,11 @@ func (d *attachedDevice) Certify(ctx context.Context, wanted setup.SigningKey, l
 	if err != nil {
 		return nil, fmt.Errorf("certifying key %s: %w", name, err)
 	}
-	if err := os.MkdirAll(filepath.Dir(d.copyOf(name)), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Dir(d.certificatePath(name)), 0o700); err != nil {
 		return nil, err
 	}
 	d.Say("HSM", "key "+name+" signed its certificate")
-	return c, durable.Replace(d.copyOf(name), c.Armor(), 0o600)
+	return c, durable.Replace(d.certificatePath(name), c.Armor(), 0o600)
 }
 
 // CertifyX509 implements [setup.HSM].
@@ -136,7 +138,7 @@ func (d *attachedDevice) Import(ctx context.Context, name string, old *signingke
 			return err
 		}
 	}
-	if err := d.checkHolds(ctx, id, c); err != nil {
+	if err := d.checkKeyMatches(ctx, id, c); err != nil {
 		return err
 	}
 	k, err := d.signer(ctx, id, "test signature")
@@ -144,7 +146,7 @@ func (d *attachedDevice) Import(ctx context.Context, name string, old *signingke
 		return err
 	}
 	// No signature leaves package openpgp that the certificate does not verify.
-	if _, err := openpgp.SignBytes(c, k, []byte(heldKeyTest), openpgp.Options{Created: time.Now().Truncate(time.Second)}); err != nil {
+	if _, err := openpgp.SignBytes(c, k, []byte(testSignatureText), openpgp.Options{Created: time.Now().Truncate(time.Second)}); err != nil {
 		return err
 	}
 	if err := d.checkPIN(ctx, id); err != nil {
@@ -169,8 +171,8 @@ func (d *attachedDevice) checkPIN(ctx context.Context, id string) error {
 	return err
 }
 
-// checkHolds fails unless the key with an id is the one that signs in a certificate.
-func (d *attachedDevice) checkHolds(ctx context.Context, id string, c *openpgp.Certificate) error {
+// checkKeyMatches fails unless the key with an id is the one that signs in a certificate.
+func (d *attachedDevice) checkKeyMatches(ctx context.Context, id string, c *openpgp.Certificate) error {
 	k, err := d.device.Open(ctx, id)
 	if err != nil {
 		return fmt.Errorf("looking for key %s in the device: %w", c.Fingerprint(), err)
@@ -183,7 +185,7 @@ func (d *attachedDevice) checkHolds(ctx context.Context, id string, c *openpgp.C
 
 // Signer implements [setup.HSM], for a key that Certify has made.
 func (d *attachedDevice) Signer(ctx context.Context, name, purpose string) (crypto.Signer, error) {
-	made, err := signingkey.Read(d.copyOf(name))
+	made, err := signingkey.Read(d.certificatePath(name))
 	if err != nil {
 		return nil, err
 	}

@@ -63,7 +63,7 @@ func (p keyProgram) Open(_ context.Context, at setup.Attachment) (setup.HSM, err
 func (p keyProgram) generate(ctx context.Context, device *keyprogram.Device, name string, kind setup.KeyType) error {
 	held, err := device.Open(ctx, name)
 	if err == nil {
-		return p.useHeldKey("the service", name, held, kind)
+		return p.useExistingKey("the service", name, held, kind)
 	}
 	if !errors.Is(err, keyprogram.ErrNoKey) {
 		return err

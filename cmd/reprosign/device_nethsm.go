@@ -28,14 +28,14 @@ type hsmFlags struct {
 	quiet               bool // the steps on a NetHSM are not printed
 }
 
-// firstKeyFlags defines the flags with which init and join prepare a device and its first keys.
-func (f *hsmFlags) firstKeyFlags(cmd *cobra.Command, a *setup.Answers, old *setup.KeyImport) {
+// defineFirstKeyFlags defines the flags with which init and join prepare a device and its first keys.
+func (f *hsmFlags) defineFirstKeyFlags(cmd *cobra.Command, a *setup.Answers, old *setup.KeyImport) {
 	flags := cmd.Flags()
 	flags.StringVar(&a.UserID, "user-id", "", "owner of the signing key, as users see it: Name <address>")
 	flags.StringVar(&a.HSMTrust, "hsm-trust", "", "how to authenticate the NetHSM: sha256: and the digest of its TLS certificate")
 	flags.BoolVar(&a.Shared, "shared", false, "let one key sign both files and index; for pacman and rpm, --import-key includes this")
 	keyTypeFlag(cmd, &a.KeyType)
-	f.deviceFlags(cmd)
+	f.defineDeviceFlags(cmd)
 	f.holders.define(cmd)
 	f.shares.define(cmd)
 	secretFileFlag(cmd, &f.pin, "hsm-pin", "file with the PIN for gpg-agent or PKCS #11, or with the token for a key program (default: ask at the terminal)")
@@ -53,23 +53,23 @@ func (a *app) readHolders(f *hsmFlags) error {
 	return err
 }
 
-// deviceFlags defines the flags for the NetHSM's own administrator.
-func (f *hsmFlags) deviceFlags(cmd *cobra.Command) {
-	f.adminFlag(cmd)
-	f.unlockFlag(cmd)
+// defineDeviceFlags defines the flags for the NetHSM's own administrator.
+func (f *hsmFlags) defineDeviceFlags(cmd *cobra.Command) {
+	f.defineAdminFlag(cmd)
+	f.defineUnlockFlag(cmd)
 	cmd.Flags().StringVar(&f.backup, "hsm-backup-passphrase", "", "file with the passphrase that encrypts the NetHSM's backups, unless it is sealed or generated")
 }
 
-func (f *hsmFlags) adminFlag(cmd *cobra.Command) {
+func (f *hsmFlags) defineAdminFlag(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.admin, "hsm-admin-passphrase", "", "file with the passphrase of the NetHSM's user admin, unless it is sealed")
 }
 
-func (f *hsmFlags) unlockFlag(cmd *cobra.Command) {
+func (f *hsmFlags) defineUnlockFlag(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.unlock, "hsm-unlock-passphrase", "", "file with the NetHSM's unlock passphrase, unless it is sealed")
 }
 
-// changeFlags defines the flags of commands that change a NetHSM.
-func (f *hsmFlags) changeFlags(cmd *cobra.Command) {
+// defineChangeFlags defines the flags of commands that change a NetHSM.
+func (f *hsmFlags) defineChangeFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.newSignerPassphrase, "new-signer-passphrase", false, "also give the signer a new passphrase in the NetHSM")
 }
 

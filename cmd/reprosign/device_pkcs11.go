@@ -93,7 +93,7 @@ func (t pkcs11Token) Open(_ context.Context, at setup.Attachment) (setup.HSM, er
 func (t pkcs11Token) generate(ctx context.Context, device *pkcs11.Device, label string, kind setup.KeyType) error {
 	held, err := device.Open(ctx, label)
 	if err == nil {
-		return t.useHeldKey("the token", label, held, kind)
+		return t.useExistingKey("the token", label, held, kind)
 	}
 	if !errors.Is(err, key.ErrMisconfigured) {
 		return err

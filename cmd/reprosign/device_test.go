@@ -32,7 +32,7 @@ func (k rsaKey) Public() crypto.PublicKey {
 }
 
 func TestAShortKeyInTheDeviceGetsNoNewCertificate(t *testing.T) {
-	err := new(app).useHeldKey("the service", "stable.v2", rsaKey{bits: 3072}, "")
+	err := new(app).useExistingKey("the service", "stable.v2", rsaKey{bits: 3072}, "")
 	if err == nil || !strings.Contains(err.Error(), "choose another name") {
 		t.Errorf("got %v, expected the advice to choose another name", err)
 	}

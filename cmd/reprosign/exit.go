@@ -16,9 +16,9 @@ func exitCode(err error) int {
 		return status
 	}
 	// These errors carry no status.
-	var wrong *program.UsageError
+	var usageErr *program.UsageError
 	switch {
-	case errors.As(err, &wrong):
+	case errors.As(err, &usageErr):
 		return failure.Usage
 	case errors.Is(err, monitor.ErrNotVerified):
 		return failure.Unverified

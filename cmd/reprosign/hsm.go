@@ -106,9 +106,9 @@ If it is interrupted, run it again, and it continues. If nothing differs, it cha
 		}),
 	}
 	f.flags(cmd)
-	f.hsm.deviceFlags(cmd)
+	f.hsm.defineDeviceFlags(cmd)
 	f.hsm.holders.define(cmd)
-	f.hsm.changeFlags(cmd)
+	f.hsm.defineChangeFlags(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be changed, and change nothing")
 	cmd.Flags().BoolVar(&o.NewDevice, "new-device", false, "accept a different device than expected, even if it lacks the keys")
 	cmd.Flags().StringArrayVar(&o.RemoveUsers, "remove-user", nil, "delete this user from the device; may be given several times")
@@ -157,7 +157,7 @@ that you do not pass as a flag.`,
 	}
 	f.settingsFlag(cmd)
 	f.hsm.shares.define(cmd)
-	f.hsm.unlockFlag(cmd)
+	f.hsm.defineUnlockFlag(cmd)
 	return cmd
 }
 
@@ -181,7 +181,7 @@ After an interruption, run it again with the same shares. It remembers the new h
 		}),
 	}
 	f.flags(cmd)
-	f.hsm.deviceFlags(cmd)
+	f.hsm.defineDeviceFlags(cmd)
 	f.hsm.holders.define(cmd)
 	return cmd
 }
@@ -221,7 +221,7 @@ and 5 if the HSM is unavailable.`,
 		}),
 	}
 	f.flags(cmd)
-	f.hsm.adminFlag(cmd)
+	f.hsm.defineAdminFlag(cmd)
 	cmd.Flags().BoolVar(&asAdmin, "as-admin", false, "ask at the terminal for shares or the administrators' passphrases, and check everything")
 	console.OutputFlag(cmd, &output, "text", "json")
 	return cmd

@@ -81,7 +81,7 @@ current device.`,
 		}),
 	}
 	f.flags(cmd)
-	f.hsm.deviceFlags(cmd)
+	f.hsm.defineDeviceFlags(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&o.URL, "url", "", "address of the new NetHSM (default nethsm.url in the configuration)")
 	flags.StringVar(&o.Trust, "hsm-trust", "", "sha256: and the digest of the new NetHSM's TLS certificate (default nethsm.trust in the configuration; with --url, ask)")

@@ -110,7 +110,7 @@ fingerprint, or the key's user id and type.`,
 	flags.StringVar(&o.Answers.Address, "address", "", "host name or IP address of this machine for bus and dashboard (default 127.0.0.1, which others cannot reach)")
 	secretFileFlag(cmd, &o.Database, "database", databaseHelp+" (default: the coordinator runs its own)")
 	busFlags(cmd, &o.Answers.Bus, &o.BusCA)
-	hsm.firstKeyFlags(cmd, &o.Answers, &o.Import)
+	hsm.defineFirstKeyFlags(cmd, &o.Answers, &o.Import)
 	flags.StringVar(&o.Answers.Repository, "repository", "", "sign the index of a repository too: "+setup.RepositoryChoices()+", or a list such as apt,rpm (default none)")
 	flags.StringVar(&o.Answers.Rule, "rule", "", ruleHelp+" (the default with --tag-key)")
 	flags.StringArrayVar(&o.TagKeys, "tag-key", nil,

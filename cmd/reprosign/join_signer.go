@@ -8,7 +8,7 @@ import (
 
 func (f *joinFlags) defineSigner(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.Signer.Answers.HSM, "hsm", "", setup.DeviceChoices())
-	f.hsm.firstKeyFlags(cmd, &f.Signer.Answers, &f.Signer.Import)
+	f.hsm.defineFirstKeyFlags(cmd, &f.Signer.Answers, &f.Signer.Import)
 }
 
 // prepareSigner reads what the flags of a signer name.

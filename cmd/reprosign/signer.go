@@ -73,7 +73,7 @@ Run it again after an interruption, with the same passphrases: it continues.`,
 		}),
 	}
 	f.flags(cmd)
-	f.hsm.deviceFlags(cmd)
+	f.hsm.defineDeviceFlags(cmd)
 	f.hsm.holders.define(cmd)
 	return cmd
 }
@@ -91,7 +91,7 @@ func (k *newKeyFlags) flags(cmd *cobra.Command) {
 	importFlags(cmd, &k.old)
 	keyTypeFlag(cmd, &k.keyType)
 	k.signer.flags(cmd)
-	k.signer.hsm.changeFlags(cmd)
+	k.signer.hsm.defineChangeFlags(cmd)
 	cmd.MarkFlagsMutuallyExclusive("key-type", "import-key")
 	cmd.MarkFlagsMutuallyExclusive("user-id", "import-key")
 }
