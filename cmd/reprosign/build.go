@@ -132,7 +132,7 @@ directory.`,
 	return cmd
 }
 
-// anyTemplate is the value of --init alone.
+// anyTemplate is the value of --init when it is given without a kind.
 const anyTemplate = "auto"
 
 func (a *app) initBuildFile(ctx context.Context, o localbuild.Options, template string) error {
@@ -157,7 +157,8 @@ func (a *app) initBuildFile(ctx context.Context, o localbuild.Options, template 
 
 func (a *app) showLogLine(line string) { fmt.Fprintln(a.Stderr, "  "+plainLine(line)) }
 
-// plainLine keeps the indentation of a line that another program printed.
+// plainLine makes a line of another program's output safe to print. It expands tabs, so
+// that the indentation is preserved.
 func plainLine(line string) string { return words.Plain(strings.ReplaceAll(line, "\t", "    ")) }
 
 func (a *app) printBuilds(r *localbuild.Result) error {

@@ -9,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// splitCompared separates the project from further files of --compare, which a shell makes of dist/*.
-// A project is no regular file, except for a .dsc or a .buildinfo that comes first.
+// splitCompared splits args into projects and further files for --compare, which result
+// when the shell expands a pattern such as dist/*. Every regular file is a file to compare,
+// except that a leading .dsc or .buildinfo is the project if there is no other.
 func splitCompared(args []string) (projects, files []string) {
 	for _, arg := range args {
 		if info, err := os.Stat(arg); err == nil && info.Mode().IsRegular() {
@@ -52,7 +53,7 @@ func (a *app) printShipped(r *localbuild.Result) error {
 		return nil
 	}
 	err := failure.Newf(failure.Refused, "the build does not reproduce %s of --compare", words.Count(r.ShippedDiffer(), "file"))
-	for _, advice := range slices.Backward(r.ShippedAdvice()) { // the outermost is printed first
+	for _, advice := range slices.Backward(r.ShippedAdvice()) { // the outermost advice is printed first
 		err = failure.Advise(err, "%s", advice)
 	}
 	return failure.Advise(err, "the built files are in %s", r.Dir)

@@ -29,7 +29,8 @@ again; docs/guides/ci.md says when that is necessary.`,
   reprosign ci-secret --config delta/rebuilder.toml | gh secret set REBUILDER_SECRET --env rebuilder`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			// app.do would reject a rebuilder's file, whose settings are those of another program.
+			// app.runE would reject a rebuilder's file, whose settings belong to another
+			// program.
 			if setup.IsRebuilderSettings(a.config) {
 				return a.printRebuilderSecret()
 			}

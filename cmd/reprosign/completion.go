@@ -12,8 +12,8 @@ import (
 
 var indexRules = []string{string(attest.IndexReport), string(attest.IndexNew), string(attest.IndexAll)}
 
-// addCompletions offers values for the flags of a command and of all commands below it. A flag
-// keeps a completion that its command has defined.
+// addCompletions registers shell completions for the flags of cmd and its subcommands. A
+// completion that a command has already registered is kept.
 func (a *app) addCompletions(cmd *cobra.Command) {
 	add := func(f *pflag.Flag) {
 		complete := a.completionOf(cmd, f)
@@ -28,7 +28,8 @@ func (a *app) addCompletions(cmd *cobra.Command) {
 	}
 }
 
-// completionOf returns nil for a flag whose values are not known.
+// completionOf returns the completion function for the flag f of cmd, or nil if its values
+// are not known.
 func (a *app) completionOf(cmd *cobra.Command, f *pflag.Flag) cobra.CompletionFunc {
 	if f.Name == "suite" {
 		return a.completeSuite
@@ -81,7 +82,8 @@ func repositoryFormats() []string {
 	return names
 }
 
-// completeSuite offers the suites of the trust file. It asks no server, so the shell never waits.
+// completeSuite completes the names of the suites in the trust file. It contacts no server,
+// so the shell does not block.
 func (a *app) completeSuite(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 	if a.loadSettings() != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp

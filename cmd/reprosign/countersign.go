@@ -18,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// countersigning is one run of reprosign countersign.
+// countersigning holds the state of one run of reprosign countersign.
 type countersigning struct {
 	*app
 
@@ -27,8 +27,8 @@ type countersigning struct {
 	keys   []string
 	yes    bool
 
-	policy   *policy.Version // the newest that the admin can get; nil without a trust file
-	isOnline bool            // the coordinator has answered
+	policy   *policy.Version // newest available policy; nil without a trust file
+	isOnline bool            // a coordinator has responded
 }
 
 func (a *app) countersignCommand() *cobra.Command {
@@ -142,7 +142,8 @@ func (s *countersigning) signPolicyWithoutTrust(ctx context.Context, out string)
 	return nil
 }
 
-// restoredDirFlag returns the flag for the installation in whose directory a file lies, or "" if there is none.
+// restoredDirFlag returns " --dir DIR" for the installation whose directory contains file,
+// or "" if there is none.
 func restoredDirFlag(file string) string {
 	dir := setup.DirOfSettings(file)
 	if dir == "" {
@@ -188,7 +189,8 @@ func (s *countersigning) signRollback(ctx context.Context) error {
 	return s.saveUnsubmitted(approval)
 }
 
-// saveUnsubmitted writes an approval that was signed without the server, and says who gets it next.
+// saveUnsubmitted writes an approval that was signed offline, and prints whom to send it
+// to.
 func (s *countersigning) saveUnsubmitted(approval *admin.Approval) error {
 	if err := approval.Save(s.file); err != nil {
 		return err

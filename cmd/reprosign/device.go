@@ -21,11 +21,12 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// testSignatureText is what an existing key signs first. It says what it is, because users' tools accept
-// the signature.
+// testSignatureText is signed to test an existing key. The text declares itself a test,
+// because users' tools would accept the signature as valid.
 const testSignatureText = "This is a test signature by a key that reprosign is going to use. It stands for nothing.\n"
 
-// deviceDrivers returns what sets up each kind of [settings.Devices] that has a scheme.
+// deviceDrivers returns the setup driver for each kind in [settings.Devices] that has a URL
+// scheme. pinFile is the file with the device's PIN or token, and may be empty.
 func (a *app) deviceDrivers(pinFile string) map[setup.Kind]setup.Device {
 	return map[setup.Kind]setup.Device{
 		settings.GPGAgentKind:   gpgAgent{a, pinFile},
@@ -34,23 +35,27 @@ func (a *app) deviceDrivers(pinFile string) map[setup.Kind]setup.Device {
 	}
 }
 
-// attachedDevice is a device other than the NetHSM as a [setup.HSM].
+// attachedDevice implements [setup.HSM] for devices other than the NetHSM.
 type attachedDevice struct {
 	*app
 	setup.Attachment
 
 	device key.Device
-	keyID  func(name string, public crypto.PublicKey) string
-	// generate has the device create a key, unless it has one of this name, and returns its id.
+	// keyID returns the device's id for the key with the given name and public key.
+	keyID func(name string, public crypto.PublicKey) string
+	// generate creates a key in the device, and returns its id. A device that names its
+	// keys reuses an existing key of that name.
 	generate func(ctx context.Context, name string, t setup.KeyType) (id string, err error)
 	// store imports a key.
 	store func(ctx context.Context, id string, private crypto.Signer) error
-	// confirmPIN reports whether the PIN is known to be right. It is nil if each signature proves that.
+	// confirmPIN reports whether the PIN is known to be correct. It is nil for devices on
+	// which every signature proves that.
 	confirmPIN func(ctx context.Context, id string) (bool, error)
 }
 
-// useExistingKey says that an existing key is used in the place of a new key. It fails if the key does
-// not have the wanted type, or cannot get a certificate. The holder names the device.
+// useExistingKey prints that the existing key is used instead of a new key. It returns an
+// error if the key does not have the wanted type, or is too short for a new certificate.
+// deviceName is used in messages.
 func (a *app) useExistingKey(deviceName, name string, existing key.Key, wanted setup.KeyType) error {
 	_, isEd25519 := existing.Public().(ed25519.PublicKey)
 	if wanted != "" && isEd25519 != (wanted == setup.Ed25519) {
@@ -64,8 +69,9 @@ func (a *app) useExistingKey(deviceName, name string, existing key.Key, wanted s
 	return nil
 }
 
-// pinDirectory returns where a refused PIN is recorded: in the signer's state if the PIN is the
-// signer's, and otherwise nowhere.
+// pinDirectory returns the directory in which a rejected PIN is recorded. That is the
+// signer's state directory if it exists and the PIN is the signer's stored PIN. Otherwise
+// it returns "", and nothing is recorded.
 func pinDirectory(at setup.Attachment) string {
 	if _, err := os.Stat(string(at.State)); err != nil || !at.Stored {
 		return ""
@@ -73,8 +79,9 @@ func pinDirectory(at setup.Attachment) string {
 	return string(at.State)
 }
 
-// certificatePath returns the file that keeps the first certificate of a key. A NetHSM stores that itself.
-// With it, a command that was interrupted continues with the same key and fingerprint.
+// certificatePath returns the file that stores the first certificate of the named key. The
+// file lets an interrupted command resume with the same key and fingerprint. A NetHSM
+// stores that certificate itself.
 func (d *attachedDevice) certificatePath(name string) string {
 	return d.Place.Private("hsm", name+".asc")
 }
@@ -145,7 +152,8 @@ func (d *attachedDevice) Import(ctx context.Context, name string, old *signingke
 	if err != nil {
 		return err
 	}
-	// No signature leaves package openpgp that the certificate does not verify.
+	// SignBytes verifies the signature against the certificate, so success proves that the
+	// key works.
 	if _, err := openpgp.SignBytes(c, k, []byte(testSignatureText), openpgp.Options{Created: time.Now().Truncate(time.Second)}); err != nil {
 		return err
 	}
@@ -171,7 +179,7 @@ func (d *attachedDevice) checkPIN(ctx context.Context, id string) error {
 	return err
 }
 
-// checkKeyMatches fails unless the key with an id is the one that signs in a certificate.
+// checkKeyMatches returns an error unless the device's key id is the signing key of c.
 func (d *attachedDevice) checkKeyMatches(ctx context.Context, id string, c *openpgp.Certificate) error {
 	k, err := d.device.Open(ctx, id)
 	if err != nil {
@@ -192,8 +200,10 @@ func (d *attachedDevice) Signer(ctx context.Context, name, purpose string) (cryp
 	return d.signer(ctx, d.keyID(name, made.Certificate().SigningKey()), purpose)
 }
 
+// signer opens the key id, and records that it is about to make a signature for purpose.
 func (d *attachedDevice) signer(ctx context.Context, id, purpose string) (crypto.Signer, error) {
-	// Now, because a request would time out while a person types.
+	// Read the PIN first, because a request to the device would time out while the user
+	// types.
 	if _, err := d.PIN(); err != nil {
 		return nil, err
 	}
@@ -208,4 +218,4 @@ func (d *attachedDevice) signer(ctx context.Context, id, purpose string) (crypto
 func (*attachedDevice) Finish(context.Context) error { return nil }
 
 // Close implements [setup.HSM].
-func (d *attachedDevice) Close() { _ = d.device.Close() } // it only gives up connections
+func (d *attachedDevice) Close() { _ = d.device.Close() } // only releases connections

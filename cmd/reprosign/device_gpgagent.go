@@ -15,7 +15,8 @@ import (
 	"github.com/reprosign/reprosign/signer/gpgagent"
 )
 
-// agentTimeout leaves a person the time to type a PIN, and the agent the time to create an RSA key.
+// agentTimeout is long enough for the user to type a PIN, and for the agent to generate an
+// RSA key.
 const agentTimeout = 3 * time.Minute
 
 // gpgAgent is the [setup.Device] for the keys of a gpg-agent.
@@ -25,10 +26,11 @@ type gpgAgent struct {
 	pinFile string
 }
 
-// Locate implements [setup.Device]. If socket is empty, it uses the socket of the person's own agent.
+// Locate implements [setup.Device]. If socket is empty, it uses the socket of the user's
+// own agent.
 func (gpgAgent) Locate(ctx context.Context, socket string) (string, error) {
 	own, err := ownAgentSocket(ctx)
-	if socket == "" || socket == own { // Open starts that one
+	if socket == "" || socket == own { // Open starts the user's own agent
 		return own, failure.Advise(err, "install GnuPG, or name the socket: --hsm gpg-agent:SOCKET")
 	}
 	if socket, err = filepath.Abs(socket); err != nil {
@@ -61,7 +63,8 @@ func (gpgAgent) KeyID(_ string, public crypto.PublicKey) string {
 // Open implements [setup.Device].
 func (g gpgAgent) Open(ctx context.Context, at setup.Attachment) (setup.HSM, error) {
 	if own, err := ownAgentSocket(ctx); err == nil && own == at.Location {
-		// As gpg does. If it fails, Ping says that the agent is not running.
+		// Start the agent, as gpg does. If this fails, Ping reports that the agent is not
+		// running.
 		_ = process.Run(ctx, process.Streams{}, "gpgconf", "--launch", "gpg-agent")
 	}
 	device := gpgagent.Open(gpgagent.Config{

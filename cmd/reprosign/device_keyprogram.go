@@ -41,7 +41,7 @@ func (keyProgram) KeyID(name string, _ crypto.PublicKey) string { return name }
 
 // Open implements [setup.Device].
 func (p keyProgram) Open(_ context.Context, at setup.Attachment) (setup.HSM, error) {
-	// The person types the token now, so that no request times out meanwhile.
+	// Read the token first, so that no request times out while the user types.
 	if _, err := at.PIN(); err != nil {
 		return nil, err
 	}
@@ -59,7 +59,8 @@ func (p keyProgram) Open(_ context.Context, at setup.Attachment) (setup.HSM, err
 	return &attachedDevice{app: p.app, Attachment: at, device: device, keyID: p.KeyID, generate: generate, store: store}, nil
 }
 
-// generate has the service create a key, unless it has a key of this name and type.
+// generate creates the named key in the service. If the key already exists, it is used,
+// provided that its type is suitable.
 func (p keyProgram) generate(ctx context.Context, device *keyprogram.Device, name string, kind setup.KeyType) error {
 	held, err := device.Open(ctx, name)
 	if err == nil {

@@ -15,17 +15,17 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
-// hsmFlags give access to a signing device.
+// hsmFlags holds the flags that give access to a signing device.
 type hsmFlags struct {
-	// Files with the passphrases of a NetHSM, or the PIN of another device. For an empty name the
-	// person is asked, unless the passphrases are sealed.
+	// Files with the passphrases of a NetHSM, or the PIN of another device. If a name is
+	// empty, the user is prompted, unless the passphrases are sealed.
 	admin, unlock, backup, namespace, pin string
 
 	shares              shareFlags
 	holders             holderFlags
-	group               *sealed.Group // of holders, if their keys were read already
+	group               *sealed.Group // set once readHolders has read the holders' keys
 	newSignerPassphrase bool
-	quiet               bool // the steps on a NetHSM are not printed
+	quiet               bool // do not print the steps performed on a NetHSM
 }
 
 // defineFirstKeyFlags defines the flags with which init and join prepare a device and its first keys.
@@ -43,7 +43,8 @@ func (f *hsmFlags) defineFirstKeyFlags(cmd *cobra.Command, a *setup.Answers, old
 	heldKeyFlag(cmd, old)
 }
 
-// readHolders reads the holders' keys now, so that a mistake is found before anything is created.
+// readHolders reads the holders' keys into f.group, if any were given. Call it early, so
+// that a mistake is detected before anything is created.
 func (a *app) readHolders(f *hsmFlags) error {
 	if !f.holders.given() {
 		return nil
@@ -73,14 +74,15 @@ func (f *hsmFlags) defineChangeFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.newSignerPassphrase, "new-signer-passphrase", false, "also give the signer a new passphrase in the NetHSM")
 }
 
-// netHSM connects a NetHSM with the person who has its passphrases or shares. It is a [setup.Driver].
+// netHSM implements [setup.Driver] for a NetHSM. It obtains passphrases and shares from the
+// user's flags or prompts.
 type netHSM struct {
 	*app
 
 	flags hsmFlags
 }
 
-// open returns the device of a signer's settings.
+// open opens the NetHSM that is configured in the signer's settings s.
 func (n netHSM) open(s *setup.Signer) (*hsm.Device, error) {
 	f := n.flags
 	return hsm.Open(s, hsm.Access{
@@ -108,7 +110,8 @@ func (n netHSM) step(format string, args ...any) {
 	}
 }
 
-// Trust implements [setup.Driver]. If nothing is given, the person confirms the device's certificate.
+// Trust implements [setup.Driver]. If given is empty, it asks the user to confirm the
+// device's TLS certificate.
 func (n netHSM) Trust(ctx context.Context, url, given string) (string, error) {
 	if given != "" {
 		if _, err := nethsm.ParseTrust(given); err != nil {

@@ -15,7 +15,8 @@ import (
 	"github.com/reprosign/reprosign/signer/pkcs11"
 )
 
-// moduleVariables name the configuration files of common PKCS #11 modules.
+// moduleVariables are the environment variables that name the configuration files of common
+// PKCS #11 modules.
 var moduleVariables = []string{"KMS_PKCS11_CONFIG", "OPENSC_CONF", "SOFTHSM2_CONF", "YUBIHSM_PKCS11_CONF"}
 
 // pkcs11Token is the [setup.Device] for a token behind a PKCS #11 module.
@@ -44,7 +45,8 @@ func (pkcs11Token) Locate(ctx context.Context, location string) (string, error) 
 	return location, err
 }
 
-// tokenRequiresPIN fails unless exactly one token is at a location.
+// tokenRequiresPIN reports whether the token at location requires a PIN. It returns an
+// error unless location matches exactly one token.
 func tokenRequiresPIN(ctx context.Context, location string) (bool, error) {
 	uri, err := pkcs11.ParseURI(location)
 	if err != nil {
@@ -72,7 +74,7 @@ func (t pkcs11Token) Open(_ context.Context, at setup.Attachment) (setup.HSM, er
 	if err != nil {
 		return nil, err
 	}
-	// Now, so that a missing PIN is not reported as a fault of the token.
+	// Read the PIN first, so that a missing PIN is not reported as a fault of the token.
 	if _, err := at.PIN(); err != nil {
 		return nil, err
 	}
@@ -89,7 +91,8 @@ func (t pkcs11Token) Open(_ context.Context, at setup.Attachment) (setup.HSM, er
 	return &attachedDevice{app: t.app, Attachment: at, device: device, keyID: t.KeyID, generate: generate, store: device.Import}, nil
 }
 
-// generate has the token create a key, unless it has one of this label and type.
+// generate creates a key with the given label in the token. If the key already exists, it
+// is used, provided that its type is suitable.
 func (t pkcs11Token) generate(ctx context.Context, device *pkcs11.Device, label string, kind setup.KeyType) error {
 	held, err := device.Open(ctx, label)
 	if err == nil {

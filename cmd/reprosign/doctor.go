@@ -60,7 +60,7 @@ func (a *app) doctorOptions(args []string) doctor.Options {
 	}
 	o := doctor.Options{Trust: a.settings.Trust}
 	var places []string
-	if file, _ := a.configFile(); file != "" { // its error has ended the command before
+	if file, _ := a.configFile(); file != "" { // an error here would already have ended the command
 		places = append(places, filepath.Dir(file))
 	}
 	if a.settings.NATS.URL != "" {
@@ -79,7 +79,8 @@ func (a *app) doctorOptions(args []string) doctor.Options {
 	return o
 }
 
-// printFindings returns an error with the exit status, unless all is well.
+// printFindings prints findings in the format output. If there is a warning or worse, it
+// returns an error that carries the exit status.
 func (a *app) printFindings(findings []health.Finding, output string) error {
 	worst := health.Worst(findings)
 	if output == "json" {

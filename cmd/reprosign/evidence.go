@@ -64,8 +64,9 @@ the files. Without --trust nothing is checked.`,
 	return cmd
 }
 
-// verifyIfTrusted verifies the evidence from a file if there is a trust file. Otherwise it warns, and
-// the report is nil.
+// verifyIfTrusted verifies bundle, which was read from path, by calling check with the
+// configured trust file. If no trust file is configured, it prints a warning and returns a
+// nil report.
 func verifyIfTrusted[B, R any](a *app, check func(B, evidence.Trust) (*R, error), bundle B, path string) (report *R, err error) {
 	if a.settings.Trust == "" {
 		a.Warnf("nothing was verified; use --trust FILE to verify it")
@@ -79,7 +80,7 @@ func verifyIfTrusted[B, R any](a *app, check func(B, evidence.Trust) (*R, error)
 	return report, a.explainEvidence(err, path)
 }
 
-// printWitnesses prints who saw a decision, if anybody did.
+// printWitnesses prints the witnesses that cosigned a decision, if there are any.
 func (a *app) printWitnesses(seen attest.Time, by []verify.Witness) {
 	var names []string
 	for _, w := range by {

@@ -74,7 +74,8 @@ func (a *app) updater(ctx context.Context) (*refresh.Updater, error) {
 	return refresh.NewUpdater(ctx, dashboard, trust)
 }
 
-// updateFiles continues after a file that fails, and returns the worst error.
+// updateFiles updates each evidence file and prints the results. It continues after a
+// failure, and returns the most severe error.
 func (a *app) updateFiles(ctx context.Context, updater *refresh.Updater, files []string, output string) error {
 	doc := updateDocument{Schema: "reprosign/evidence-update/v1"}
 	var failures []error
@@ -102,7 +103,8 @@ func (a *app) updateFiles(ctx context.Context, updater *refresh.Updater, files [
 	return a.ReportButWorst(failures, exitCode)
 }
 
-// explainEvidence adds what to do if the evidence in a file does not fit the trust file.
+// explainEvidence adds advice to err if the evidence file bundle does not match the trust
+// file.
 func (a *app) explainEvidence(err error, bundle string) error {
 	return a.verifySettings().AdviseUpdate(verify.Explain(err), bundle)
 }
