@@ -41,7 +41,7 @@ const (
 )
 
 // itemQueries has the query for each kind of item. The boolean column after the log index
-// is the field Over, which takes an item off the list.
+// becomes bus.Item.Over, which is true if the item needs no withdrawal.
 var itemQueries = map[bus.ItemKind]itemQuery{
 	// A decision is under embargo until logged_at. After that, the release is over only if
 	// an admin has withdrawn its files or it has a successor. Its state does not suffice:
