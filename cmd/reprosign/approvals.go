@@ -57,6 +57,6 @@ Without --key, it signs with the admin key that reprosign init or reprosign join
 		"who may approve: a name in the policy, a public key as reprosign keygen prints it, or a file with one; may be given several times (default as before, or the admins)")
 	flags.IntVar(&x.Threshold, "threshold", 0, "how many must approve (default more than half of --approver)")
 	flags.StringArrayVar(&x.TagKeyFor, "tag-key-for", nil, "source that the suite releases from approved tags: a name, or a prefix and *; may be given several times")
-	a.additionFlags(cmd, &f)
+	a.defineAdditionFlags(cmd, &f)
 	return cmd
 }

@@ -153,7 +153,7 @@ func restoredDirFlag(file string) string {
 }
 
 func (s *countersigning) signExemption(ctx context.Context) error {
-	c := s.askingAdmin(s.yes)
+	c := s.confirmingAdminClient(s.yes)
 	if s.isOnline {
 		approval, listable, err := c.CountersignExemption(ctx, s.file, s.copies, s.keys)
 		if err != nil {
@@ -172,7 +172,7 @@ func (s *countersigning) signExemption(ctx context.Context) error {
 }
 
 func (s *countersigning) signRollback(ctx context.Context) error {
-	c := s.askingAdmin(s.yes)
+	c := s.confirmingAdminClient(s.yes)
 	if s.isOnline {
 		approval, err := c.CountersignRollback(ctx, s.file, s.copies, s.keys)
 		if err != nil {
@@ -209,7 +209,7 @@ func (s *countersigning) signLift(ctx context.Context) error {
 		return failure.Advise(failure.Newf(failure.Unavailable, "%s lifts withdrawals, and only the server can say which files that frees; nothing was signed", s.file),
 			"run this command on a machine that can reach the bus, and name its configuration with --config if it is not beside the key")
 	}
-	approval, err := s.askingAdmin(s.yes).Lift(ctx, s.file, "", s.keys)
+	approval, err := s.confirmingAdminClient(s.yes).Lift(ctx, s.file, "", s.keys)
 	if err != nil {
 		return err
 	}

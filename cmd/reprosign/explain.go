@@ -20,7 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-type explanation struct {
+type explainDocument struct {
 	Schema string `json:"schema"`
 	query.Explanation
 }
@@ -60,7 +60,7 @@ For all packages of an index, use reprosign index check.` + releaseHelp,
 				return err
 			}
 			if output == "json" {
-				return a.PrintJSON(explanation{"reprosign/explain/v1", x})
+				return a.PrintJSON(explainDocument{"reprosign/explain/v1", x})
 			}
 			a.printExplanation(x)
 			return nil
@@ -108,13 +108,13 @@ func (a *app) explain(ctx context.Context, t query.Target) (query.Explanation, e
 			x.Differences.NotCompared = "" // it advises this very command
 		}
 	case t.File != "" && x.Release != nil && x.Release.State == "signed" && !x.Uncovered:
-		a.noteUncounted(ctx, conn, &x, t.File)
+		a.addUncountedNote(ctx, conn, &x, t.File)
 	}
 	return x, err
 }
 
-// noteUncounted says why an index refuses a package although the package is signed.
-func (a *app) noteUncounted(ctx context.Context, conn *bus.Conn, x *query.Explanation, file string) {
+// addUncountedNote says why an index refuses a package although the package is signed.
+func (a *app) addUncountedNote(ctx context.Context, conn *bus.Conn, x *query.Explanation, file string) {
 	p, err := a.newestPolicy(ctx, conn)
 	if err != nil { // The rest of the explanation needs no trust file.
 		return
@@ -321,7 +321,7 @@ func (a *app) printDifferences(d *bus.Differences) {
 	if len(d.Files) > 0 {
 		for _, r := range d.Environment {
 			if r.Differs {
-				a.Printf("  %s: %s", r.Name, valuesOf(r, d.Builds))
+				a.Printf("  %s: %s", r.Name, formatEnvironmentRow(r, d.Builds))
 			}
 		}
 	}
@@ -358,8 +358,8 @@ func (a *app) printComparison(c bus.ComparisonOf) {
 	}
 }
 
-// valuesOf lists the values of a row, each with the rebuilders that name it.
-func valuesOf(r bus.EnvironmentRow, builds []bus.BuildOf) string {
+// formatEnvironmentRow lists the values of a row, each with the rebuilders that name it.
+func formatEnvironmentRow(r bus.EnvironmentRow, builds []bus.BuildOf) string {
 	var values []string
 	by := map[string][]string{}
 	for i, v := range r.Values[:min(len(r.Values), len(builds))] {

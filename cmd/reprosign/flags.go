@@ -16,8 +16,8 @@ import (
 )
 
 // durationFlag defines a flag for a duration, which may be in days.
-func durationFlag(cmd *cobra.Command, value *time.Duration, name string, usual time.Duration, help string) {
-	*value = usual
+func durationFlag(cmd *cobra.Command, value *time.Duration, name string, defaultValue time.Duration, help string) {
+	*value = defaultValue
 	cmd.Flags().Var((*durationValue)(value), name, help)
 }
 
@@ -36,8 +36,8 @@ func (d *durationValue) String() string { return time.Duration(*d).String() }
 // Type implements pflag.Value.
 func (*durationValue) Type() string { return "duration" }
 
-// secretFile is the annotation of flags that name a file with a secret.
-const secretFile = "reprosign-secret-file"
+// secretFileAnnotation is the annotation of flags that name a file with a secret.
+const secretFileAnnotation = "reprosign-secret-file"
 
 // secretFileFlag defines a flag that names a file with a secret, which must exist when the command
 // starts. It does not suit a passphrase that only a first run needs: people delete that file.
@@ -47,14 +47,14 @@ func secretFileFlag(cmd *cobra.Command, file *string, name, help string) {
 }
 
 func markSecretFile(cmd *cobra.Command, name string) {
-	cmd.Flags().Lookup(name).Annotations = map[string][]string{secretFile: nil}
+	cmd.Flags().Lookup(name).Annotations = map[string][]string{secretFileAnnotation: nil}
 }
 
 // checkSecretFiles fails if such a flag names no file. A flag's own parser cannot do this,
 // because pflag repeats the value in its error.
 func checkSecretFiles(cmd *cobra.Command) (err error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
-		if _, secret := f.Annotations[secretFile]; !secret || err != nil {
+		if _, secret := f.Annotations[secretFileAnnotation]; !secret || err != nil {
 			return
 		}
 		files := []string{f.Value.String()}

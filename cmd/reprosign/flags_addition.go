@@ -23,14 +23,14 @@ type additionFlags struct {
 	proposal proposalFlags
 }
 
-func (a *app) additionFlags(cmd *cobra.Command, f *additionFlags) {
+func (a *app) defineAdditionFlags(cmd *cobra.Command, f *additionFlags) {
 	f.key.flags(cmd)
 	cmd.Flags().StringVar(&f.addition.Certificate, "certificate", "", "file with the certificate of a key that the signer has already")
 	cmd.Flags().BoolVar(&f.addition.Shared, "shared", false, "allow a key that the policy already uses for something else; verdicts then say what this weakens")
 	a.proposalFlags(cmd, &f.proposal)
 }
 
-func (f *additionFlags) publisherFlag(cmd *cobra.Command) {
+func (f *additionFlags) definePublisherFlag(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&f.addition.Publishers, "publisher", nil, "who may request it, even if it exists already; may be given several times (default the setting name)")
 }
 

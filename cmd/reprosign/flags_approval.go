@@ -13,22 +13,22 @@ import (
 	"github.com/reprosign/reprosign/internal/service/program"
 )
 
-func (a *app) admin() admin.Client {
+func (a *app) adminClient() admin.Client {
 	return admin.Client{
 		Connect: a.connect, Newest: a.newestPolicy, Invocation: a.invocation(),
 		Done: a.Donef, Note: a.Notef, Hint: a.Hintf, Warn: a.Warnf,
 	}
 }
 
-// askingAdmin is [app.admin] for commands that ask on a terminal, unless the person gave --yes.
-func (a *app) askingAdmin(yes bool) admin.Client {
-	c := a.admin()
-	c.Confirm = a.asker(yes)
+// confirmingAdminClient is [app.adminClient] for commands that ask on a terminal, unless the person gave --yes.
+func (a *app) confirmingAdminClient(yes bool) admin.Client {
+	c := a.adminClient()
+	c.Confirm = a.confirmFunc(yes)
 	return c
 }
 
-// asker returns a function that asks the person at the terminal, or nil if nobody is to be asked.
-func (a *app) asker(yes bool) func(ctx context.Context, question string) (bool, error) {
+// confirmFunc returns a function that asks the person at the terminal, or nil if nobody is to be asked.
+func (a *app) confirmFunc(yes bool) func(ctx context.Context, question string) (bool, error) {
 	if yes || !a.interactive() || !console.IsTerminal(a.Stderr) { // The question needs the messages before it.
 		return nil
 	}
@@ -44,7 +44,7 @@ type approvalFlags struct {
 	output string
 }
 
-func (f *approvalFlags) flags(cmd *cobra.Command) {
+func (f *approvalFlags) define(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.reason, "reason", "", "the reason, which is public")
 	cmd.Flags().StringArrayVar(&f.keys, "key", nil, "file with an admin's key; may be given several times")
 	cmd.Flags().StringVar(&f.out, "out", "", "file for the approval if signatures are still missing (default standard output)")

@@ -12,8 +12,8 @@ import (
 
 const rolesAnnotation = "roles"
 
-// roleFlags marks the flags that define adds to a command as being only for some roles.
-func roleFlags(cmd *cobra.Command, define func(*cobra.Command), roles ...string) {
+// defineRoleFlags marks the flags that define adds to a command as being only for some roles.
+func defineRoleFlags(cmd *cobra.Command, define func(*cobra.Command), roles ...string) {
 	before := map[string]bool{}
 	cmd.Flags().VisitAll(func(f *pflag.Flag) { before[f.Name] = true })
 	define(cmd)

@@ -79,13 +79,13 @@ func groupFlags(cmd *cobra.Command) {
 	for _, group := range flagGroups[cmd.CommandPath()] {
 		about.GroupFlags(cmd, "Flags for "+group.purpose, strings.Fields(group.names)...)
 	}
-	var ofBus []string
+	var busFlagNames []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if _, marked := f.Annotations[busAnnotation]; marked {
-			ofBus = append(ofBus, f.Name)
+			busFlagNames = append(busFlagNames, f.Name)
 		}
 	})
-	about.GroupFlags(cmd, "Flags for the bus (usually set in the configuration file)", ofBus...)
+	about.GroupFlags(cmd, "Flags for the bus (usually set in the configuration file)", busFlagNames...)
 	for _, below := range cmd.Commands() {
 		groupFlags(below)
 	}

@@ -83,7 +83,7 @@ If the database is refused, clients keep the old one. If the command is interrup
 
 // withHook gives a command the flags of index sign, and lets it call a hook.
 func (a *app) withHook(cmd *cobra.Command, call func(context.Context, *repohook.Hook, []string) error) *cobra.Command {
-	var s indexSigning
+	var s indexSignFlags
 	cmd.RunE = a.runE(func(ctx context.Context, args []string) error {
 		stopWatching := func() {}
 		connect := func(within context.Context) (*publisher.Client, error) {
@@ -104,13 +104,13 @@ func (a *app) withHook(cmd *cobra.Command, call func(context.Context, *repohook.
 		hook := &repohook.Hook{Signer: signer, Timeout: s.timeout, Stdout: a.Stdout, Stderr: a.Stderr, Warn: a.Warnf, Unlisted: func(file string) { a.printUnlisted(file) }}
 		return call(ctx, hook, args)
 	})
-	s.flags(cmd)
+	s.define(cmd)
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	return cmd
 }
 
 // hookClient is indexClient with advice that fits a hook, to which a tool passes no flags.
-func (a *app) hookClient(ctx context.Context, s indexSigning) (*publisher.Client, error) {
+func (a *app) hookClient(ctx context.Context, s indexSignFlags) (*publisher.Client, error) {
 	if file, err := a.configFile(); err == nil && file == "" && a.settings.Key == "" {
 		return nil, failure.Advise(failure.Usagef("no configuration file was found, so there is no publisher key"),
 			"set %s to the publisher's file, or put it at ~/.config/reprosign/config.toml or %s", config.FileVariable, systemConfig)

@@ -25,27 +25,27 @@ func (a *app) indexCommand() *cobra.Command {
 		a.indexCheckCommand(), a.indexSignCommand(), a.indexExemptCommand(), a.indexAddCommand(), a.indexRuleCommand())
 }
 
-// indexSigning is what the flags say of a command that has an index signed.
-type indexSigning struct {
+// indexSignFlags is what the flags say of a command that has an index signed.
+type indexSignFlags struct {
 	name    publisher.IndexName
 	wait    bool
 	timeout time.Duration
 }
 
-func (s *indexSigning) flags(cmd *cobra.Command) {
-	s.nameFlags(cmd)
+func (s *indexSignFlags) define(cmd *cobra.Command) {
+	s.defineNameFlags(cmd)
 	cmd.Flags().BoolVar(&s.wait, "wait", false, "wait for packages that are not decided yet")
 	durationFlag(cmd, &s.timeout, "timeout", 30*time.Minute, "how long to wait for the signature, and for a server that is unavailable")
 }
 
-func (s *indexSigning) nameFlags(cmd *cobra.Command) {
+func (s *indexSignFlags) defineNameFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&s.name.Suite, "suite", "", "suite of the policy that the index belongs to")
 	cmd.Flags().StringVar(&s.name.Index, "index", "", "name of the index in the policy (default: found from the file)")
 }
 
 // indexClient connects, and returns a client with the newest policy. The time of --timeout
 // begins now. Close the client's connection at the end.
-func (a *app) indexClient(ctx context.Context, s indexSigning) (*publisher.Client, error) {
+func (a *app) indexClient(ctx context.Context, s indexSignFlags) (*publisher.Client, error) {
 	c, err := a.newPublisher()
 	if err != nil {
 		return nil, err
@@ -65,7 +65,7 @@ func (a *app) indexClient(ctx context.Context, s indexSigning) (*publisher.Clien
 type indexAction func(*publisher.Client, context.Context, *publisher.Index, publisher.IndexTarget) (*publisher.IndexResult, error)
 
 // withIndex does something with an index file, and prints the verdict.
-func (a *app) withIndex(ctx context.Context, file string, s indexSigning, output string, do indexAction) error {
+func (a *app) withIndex(ctx context.Context, file string, s indexSignFlags, output string, do indexAction) error {
 	x, err := publisher.ReadIndex(file)
 	if err != nil {
 		return err
@@ -84,8 +84,8 @@ func (a *app) withIndex(ctx context.Context, file string, s indexSigning, output
 	return errors.Join(a.printIndex(result, output), err)
 }
 
-// indexResult is the verdict on an index, for programs.
-type indexResult struct {
+// indexDocument is the verdict on an index, for programs.
+type indexDocument struct {
 	Schema          string           `json:"schema"`
 	Suite           string           `json:"suite"`
 	Index           string           `json:"index"`
@@ -107,7 +107,7 @@ type indexResult struct {
 }
 
 func (a *app) indexCheckCommand() *cobra.Command {
-	var s indexSigning
+	var s indexSignFlags
 	var output string
 	cmd := &cobra.Command{
 		Use:   "check FILE",
@@ -124,15 +124,15 @@ The exit status is the same as for reprosign index sign: 0 if the index would be
 			return a.withIndex(ctx, args[0], s, output, (*publisher.Client).CheckIndex)
 		}),
 	}
-	s.nameFlags(cmd)
+	s.defineNameFlags(cmd)
 	durationFlag(cmd, &s.timeout, "timeout", time.Minute, "how long to retry while a server is unavailable")
 	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	return cmd
 }
 
-func indexResultOf(r *publisher.IndexResult) indexResult {
-	d := indexResult{
+func indexDocumentOf(r *publisher.IndexResult) indexDocument {
+	d := indexDocument{
 		Schema: "reprosign/index/v1", Suite: r.Suite, Index: r.Index, SHA256: r.SHA256, Request: r.Request,
 		Problems: []string{}, Uncovered: []string{}, Written: r.Written, Unlisted: r.Left, Changes: r.Changes,
 	}
@@ -180,7 +180,7 @@ func (p *indexPrinter) print(r *publisher.IndexResult) error {
 		return nil
 	}
 	if p.output == "json" {
-		return p.app.PrintJSON(indexResultOf(r))
+		return p.app.PrintJSON(indexDocumentOf(r))
 	}
 	if !slices.Equal(p.written, r.Written) {
 		p.flush()
@@ -200,7 +200,7 @@ func (p *indexPrinter) flush() {
 }
 
 func (a *app) printVerdict(r *publisher.IndexResult) {
-	d := indexResultOf(r)
+	d := indexDocumentOf(r)
 	if r.Verdict == nil {
 		a.printChanges(d.Changes)
 		return
@@ -247,7 +247,7 @@ func (a *app) printPackages(word string, lines []string, all int) {
 }
 
 func (a *app) indexSignCommand() *cobra.Command {
-	var s indexSigning
+	var s indexSignFlags
 	var output string
 	cmd := &cobra.Command{
 		Use:   "sign FILE",
@@ -280,7 +280,7 @@ If packages are not decided yet, the command fails with exit status 3. With --wa
 			return a.withIndex(ctx, args[0], s, output, (*publisher.Client).CheckAndSignIndex)
 		}),
 	}
-	s.flags(cmd)
+	s.define(cmd)
 	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	return cmd
@@ -325,9 +325,9 @@ reprosign countersign, or with this command. With the last required signature, i
 			var approval *admin.Approval
 			var listable []string
 			if names.IsZero() {
-				approval, listable, err = a.admin().Exempt(ctx, args, until, f.reason, f.keys)
+				approval, listable, err = a.adminClient().Exempt(ctx, args, until, f.reason, f.keys)
 			} else {
-				approval, err = a.admin().ExemptNames(ctx, names, until, f.reason, f.keys)
+				approval, err = a.adminClient().ExemptNames(ctx, names, until, f.reason, f.keys)
 			}
 			if err != nil {
 				return err
@@ -335,7 +335,7 @@ reprosign countersign, or with this command. With the last required signature, i
 			return a.printApproval(f, approval, func() { a.explainExemption(approval, listable) })
 		}),
 	}
-	f.flags(cmd)
+	f.define(cmd)
 	cmd.Flags().StringArrayVar(&names.Packages, "package", nil, "exact name of a package whose versions are all exempt; may be given several times")
 	cmd.Flags().StringVar(&names.File, "packages-from", "", "file with one such name in each line; # begins a comment")
 	cmd.Flags().StringVar(&names.Suite, "suite", "", "suite in which the names are exempt (default the only suite with indexes)")

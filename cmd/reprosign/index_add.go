@@ -52,7 +52,7 @@ all parties and your customers' verifiers first. The command asks whether you ha
 				x.Name = args[0]
 			}
 			f.addition.AcceptsUpgrade = f.proposal.yes
-			f.addition.ConfirmUpgrade = a.asker(false)
+			f.addition.ConfirmUpgrade = a.confirmFunc(false)
 			f.proposal.ownKey = f.proposal.out == ""
 			return a.withAddition(ctx, f, func(i setup.Installer, addition setup.Addition) (setup.Added, error) {
 				return i.AddIndex(ctx, addition, suite, x)
@@ -65,9 +65,9 @@ all parties and your customers' verifiers first. The command asks whether you ha
 	flags.StringVar((*string)(&x.Rule), "rule", "", ruleHelp)
 	flags.StringVar(&x.PublishedAs, "published-as", "", publishedAsHelp)
 	flags.StringVar(&x.Architecture, "architecture", "", "architecture of a pacman database, such as x86_64 (default the architecture of the first database)")
-	a.additionFlags(cmd, &f)
+	a.defineAdditionFlags(cmd, &f)
 	cmd.Flags().Lookup("yes").Usage = "sign without asking, and confirm that all programs are upgraded if the index requires that"
-	f.publisherFlag(cmd)
+	f.definePublisherFlag(cmd)
 	return cmd
 }
 

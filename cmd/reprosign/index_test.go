@@ -320,7 +320,7 @@ func TestIndexCheckBringsWhatIsMissingAndSignsNothing(t *testing.T) {
 	}
 	p.signing.refuse(-1, evil)
 	out = p.run(t, failure.Refused, "index", "check", release, "-o", "json")
-	var result indexResult
+	var result indexDocument
 	if err := json.Unmarshal([]byte(out[:strings.Index(out, "\n}")+2]), &result); err != nil || result.Refused != 1 || !slices.Equal(result.Problems, []string{evil}) {
 		t.Errorf("%v: %+v", err, result)
 	}

@@ -86,32 +86,32 @@ func (f *joinFlags) define(cmd *cobra.Command) {
 	flags.StringVar(&f.Name, "name", "", "your name in the policy, such as gamma: lower-case letters, digits and hyphens; for a witness or a bus, a host name")
 	flags.StringVar(&f.Dir, "dir", "", "directory for everything (default as for reprosign init)")
 	flags.BoolVar(&f.DryRun, "dry-run", false, "show what would be created, and create nothing")
-	roleFlags(cmd, func(*cobra.Command) {
+	defineRoleFlags(cmd, func(*cobra.Command) {
 		flags.BoolVar(&f.Admin, "admin", false, "also create an admin key, which signs policies")
 		flags.StringVar(&f.AdminKey, "admin-key", "", "OpenSSH public key file of your admin key in ssh-agent; implies --admin")
 		flags.StringVar(&f.Architecture, "arch", "", "architecture that it builds for (default this machine's architecture)")
 	}, "rebuilder")
-	roleFlags(cmd, func(*cobra.Command) {
+	defineRoleFlags(cmd, func(*cobra.Command) {
 		flags.StringVar(&f.Key, "key", "", "OpenSSH public key file of its key in ssh-agent; no key file is created for it")
 	}, "publisher", "rebuilder")
-	roleFlags(cmd, func(*cobra.Command) {
+	defineRoleFlags(cmd, func(*cobra.Command) {
 		flags.StringVar(&f.Listen, "listen", "", "IP address and port of a signer's metrics (default 127.0.0.1:9465), or of a witness "+
 			"(default port 8081 of the address that reaches the bus; with --url, of 127.0.0.1)")
 	}, "signer", "witness")
-	roleFlags(cmd, func(*cobra.Command) {
+	defineRoleFlags(cmd, func(*cobra.Command) {
 		flags.StringVar(&f.URL, "url", "", "URL at which coordinators reach it, such as the URL of a TLS proxy (default http:// and --listen)")
 	}, "witness")
-	roleFlags(cmd, func(*cobra.Command) {
+	defineRoleFlags(cmd, func(*cobra.Command) {
 		flags.StringVar(&f.Operator, "operator", "", "who runs it; use your first rebuilder's name if you have one "+
 			"(default for a rebuilder its own name, and example for witness.example.net)")
 	}, "rebuilder", "witness")
-	roleFlags(cmd, func(*cobra.Command) {
+	defineRoleFlags(cmd, func(*cobra.Command) {
 		flags.StringVar(&f.Address, "address", "", "host name or IP address at which others reach this machine")
 	}, "coordinator", "witness")
-	roleFlags(cmd, f.identity.define, "coordinator", "rebuilder", "signer")
-	roleFlags(cmd, f.defineBus, "bus")
-	roleFlags(cmd, f.defineMonitor, "monitor")
-	roleFlags(cmd, f.defineSigner, "signer")
+	defineRoleFlags(cmd, f.identity.define, "coordinator", "rebuilder", "signer")
+	defineRoleFlags(cmd, f.defineBus, "bus")
+	defineRoleFlags(cmd, f.defineMonitor, "monitor")
+	defineRoleFlags(cmd, f.defineSigner, "signer")
 }
 
 // prepareJoin checks the flags against the role, and reads the keys that they name.

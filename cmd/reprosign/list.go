@@ -204,7 +204,7 @@ func (a *app) listResting(ctx context.Context, q admin.Reliance, since, output s
 	} else if q.Since, err = parseSince(since, time.Now()); err != nil {
 		return err
 	}
-	items, err := a.admin().RestsOn(ctx, q)
+	items, err := a.adminClient().RestsOn(ctx, q)
 	if err != nil {
 		return err
 	}

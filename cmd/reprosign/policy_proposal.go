@@ -147,7 +147,7 @@ func (a *app) policySubmitter() func(context.Context, string) error {
 	if a.settings.NATS.URL == "" || a.settings.Role != string(bus.RolePublisher) {
 		return nil
 	}
-	client := a.admin()
+	client := a.adminClient()
 	client.Warn = func(string, ...any) {} // The proposal has shown the same warnings.
 	return func(ctx context.Context, file string) error {
 		p, policies, err := a.sendPolicy(ctx, client, file)

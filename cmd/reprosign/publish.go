@@ -12,7 +12,7 @@ import (
 )
 
 func (a *app) publishCommand() *cobra.Command {
-	var s indexSigning
+	var s indexSignFlags
 	var p publisher.Publication
 	var output string
 	var prune time.Duration
@@ -109,7 +109,7 @@ reprosign trust export --url writes a .repo file.`,
 				p.Add = args[1:]
 			}
 			p.Name = s.name
-			p.Confirm = a.asker(yes)
+			p.Confirm = a.confirmFunc(yes)
 			p.AcceptsLosses = yes
 			hasResult := false
 			printer := indexPrinter{app: a, output: output}
@@ -137,7 +137,7 @@ reprosign trust export --url writes a .repo file.`,
 	cmd.Flags().BoolVar(&p.Restore, "restore", false, "first bring DIR back to what the last signed index lists, with files from the server")
 	durationFlag(cmd, &prune, "prune", 0, "delete package files that no index has listed for this long, such as 7d")
 	cmd.Flags().Lookup("prune").DefValue = "" // without the flag, nothing is deleted
-	s.flags(cmd)
+	s.define(cmd)
 	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	return cmd

@@ -23,7 +23,7 @@ func TestPrintedJSONHasTheMembersOfAReleasedVersion(t *testing.T) {
 		wiretest.Full[releaseDocument](), wiretest.Full[submitDocument](), wiretest.Full[waitDocument](), wiretest.Full[verifyDocument](),
 		wiretest.Full[logVerifyDocument](), wiretest.Full[monitorDocument](), wiretest.Full[versionDocument](), wiretest.Full[approvalDocument](),
 		wiretest.Full[evidenceDocument](), wiretest.Full[anchorDocument](), wiretest.Full[complaintDocument](), wiretest.Full[votesDocument](),
-		wiretest.Full[explanation](), wiretest.Full[filesDocument](), wiretest.Full[importDocument](), wiretest.Full[indexResult](),
+		wiretest.Full[explainDocument](), wiretest.Full[filesDocument](), wiretest.Full[importDocument](), wiretest.Full[indexDocument](),
 		wiretest.Full[planDocument](), wiretest.Full[installedDocument](), wiretest.Full[keyDocument](), wiretest.Full[listDocument](),
 		wiretest.Full[switchDocument](), wiretest.Full[policyCheckDocument](), wiretest.Full[editDocument](), wiretest.Full[verifiedFiles](),
 		wiretest.Full[withdrawDocument](),

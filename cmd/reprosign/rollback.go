@@ -14,7 +14,7 @@ import (
 
 func (a *app) rollbackCommand() *cobra.Command {
 	var q admin.Rollback
-	var s indexSigning
+	var s indexSignFlags
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "rollback NAME[=VERSION]|FILE… [--remote REMOTE | --dir REPOSITORY]",
@@ -60,7 +60,7 @@ The command requires a publisher's configuration. Without --key, it uses the adm
 			if q.Keys == nil {
 				q.OwnKeys = a.ownAdminKeys(c.Policy)
 			}
-			return a.askingAdmin(yes).RollBack(ctx, c, q, func(result *publisher.IndexResult) error { return a.printIndex(result, "text") })
+			return a.confirmingAdminClient(yes).RollBack(ctx, c, q, func(result *publisher.IndexResult) error { return a.printIndex(result, "text") })
 		}),
 	}
 	cmd.Flags().StringVar(&q.Dir, "dir", "", "directory of the repository, if reprosign publish manages it")
@@ -68,7 +68,7 @@ The command requires a publisher's configuration. Without --key, it uses the adm
 	cmd.Flags().StringArrayVar(&q.Keys, "key", nil, "file with an admin's key; may be given several times")
 	cmd.Flags().StringVar(&q.Reason, "reason", "", "what is wrong with the bad version; this is public")
 	cmd.Flags().BoolVar(&yes, "yes", false, "sign without asking; without a terminal, the command never asks")
-	s.nameFlags(cmd)
+	s.defineNameFlags(cmd)
 	durationFlag(cmd, &s.timeout, "timeout", 30*time.Minute, "how long to wait for the signature, and for a server that is unavailable")
 	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	return cmd

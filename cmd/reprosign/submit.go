@@ -197,7 +197,7 @@ func (a *app) submitPolicy(ctx context.Context, file, output string) error {
 	if err := console.OneOf("output", output, "text", "json"); err != nil {
 		return err
 	}
-	p, policies, err := a.sendPolicy(ctx, a.admin(), file)
+	p, policies, err := a.sendPolicy(ctx, a.adminClient(), file)
 	if err != nil {
 		return err
 	}
@@ -219,7 +219,7 @@ func (a *app) reportAccepted(p *policy.Version) {
 // tryPolicy shows what submitPolicy would change.
 func (a *app) tryPolicy(ctx context.Context, file, output string) error {
 	return a.withResult(output, func() (any, error) {
-		current, next, err := a.admin().TryPolicy(ctx, file, a.settings.Name)
+		current, next, err := a.adminClient().TryPolicy(ctx, file, a.settings.Name)
 		if err != nil {
 			return nil, err
 		}

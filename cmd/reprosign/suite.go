@@ -78,8 +78,8 @@ Without --key, it signs with the admin key that reprosign init or reprosign join
 	cmd.Flags().BoolVar(&fromGit, "git", false, "release from Git tags")
 	cmd.Flags().BoolVar(&rpm, "rpm", false, "with --git: release rpm packages, with the signatures that rpm and dnf read")
 	git.define(cmd)
-	a.additionFlags(cmd, &f)
-	f.publisherFlag(cmd)
+	a.defineAdditionFlags(cmd, &f)
+	f.definePublisherFlag(cmd)
 	return cmd
 }
 

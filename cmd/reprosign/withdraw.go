@@ -60,7 +60,7 @@ Without --by, the command looks up the key's name in the policy of --trust and i
 			if err := a.adoptSettings([]string{q.Key}); err != nil {
 				return err
 			}
-			w, err := a.askingAdmin(yes).Withdraw(ctx, q)
+			w, err := a.confirmingAdminClient(yes).Withdraw(ctx, q)
 			if err != nil {
 				return err
 			}
@@ -178,14 +178,14 @@ the releases that have a freed file. On a terminal, it then asks. A withdrawal t
 			if err := a.adoptSettings(f.keys); err != nil {
 				return err
 			}
-			approval, err := a.askingAdmin(yes).Lift(ctx, args[0], f.reason, f.keys)
+			approval, err := a.confirmingAdminClient(yes).Lift(ctx, args[0], f.reason, f.keys)
 			if err != nil {
 				return err
 			}
 			return a.printApproval(f, approval, a.explainLift)
 		}),
 	}
-	f.flags(cmd)
+	f.define(cmd)
 	cmd.Flags().BoolVar(&yes, "yes", false, "sign without asking; without a terminal, the command never asks")
 	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	return cmd
