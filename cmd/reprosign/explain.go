@@ -71,7 +71,9 @@ For all packages of an index, use reprosign index check.` + releaseHelp,
 	return cmd
 }
 
-// explain asks a coordinator, unless --dashboard is given or only a dashboard is set.
+// explain fetches the explanation for t. It queries the dashboard if --dashboard is given
+// or if only a dashboard is configured, and otherwise a coordinator. With a coordinator, it
+// also compares the user's file with the signed or rebuilt file if they differ.
 func (a *app) explain(ctx context.Context, t query.Target) (query.Explanation, error) {
 	if a.settingFlags.Changed("dashboard") || a.settings.Dashboard != "" && a.settings.NATS.URL == "" {
 		dashboard, err := query.OpenDashboard(a.settings.Dashboard)
@@ -105,7 +107,7 @@ func (a *app) explain(ctx context.Context, t query.Target) (query.Explanation, e
 	case t.File != "" && x.Release != nil && x.Release.ContradictsClaim():
 		x.Comparison = a.compareWithRebuilt(ctx, conn, x.Release, t.File)
 		if x.Comparison != nil && x.Differences != nil && len(x.Differences.Files) == 0 {
-			x.Differences.NotCompared = "" // it advises this very command
+			x.Differences.NotCompared = "" // this text would advise running the current command
 		}
 	case t.File != "" && x.Release != nil && x.Release.State == "signed" && !x.Uncovered:
 		a.addUncountedNote(ctx, conn, &x, t.File)
@@ -113,7 +115,8 @@ func (a *app) explain(ctx context.Context, t query.Target) (query.Explanation, e
 	return x, err
 }
 
-// addUncountedNote says why an index refuses a package although the package is signed.
+// addUncountedNote adds a note to x if an index would refuse the package in file even
+// though the package is signed.
 func (a *app) addUncountedNote(ctx context.Context, conn *bus.Conn, x *query.Explanation, file string) {
 	p, err := a.newestPolicy(ctx, conn)
 	if err != nil { // The rest of the explanation needs no trust file.
@@ -124,7 +127,8 @@ func (a *app) addUncountedNote(ctx context.Context, conn *bus.Conn, x *query.Exp
 	}
 }
 
-// warnOfMissingAgents names the stopped or missing processes that a release waits for.
+// warnOfMissingAgents warns about stopped or missing rebuilder processes that the release d
+// is waiting for.
 func (a *app) warnOfMissingAgents(ctx context.Context, conn *bus.Conn, d *query.Release) {
 	reply, err := conn.Status(ctx, bus.StatusRequest{Release: d.Release})
 	if err == nil && reply.Release != nil { // The explanation is complete without the warning.
@@ -132,7 +136,8 @@ func (a *app) warnOfMissingAgents(ctx context.Context, conn *bus.Conn, d *query.
 	}
 }
 
-// compareWithRebuilt says how a claimed file differs from the rebuilders' file.
+// compareWithRebuilt returns lines that describe how the claimed file at path differs from
+// the rebuilders' file, or why the two could not be compared.
 func (a *app) compareWithRebuilt(ctx context.Context, conn *bus.Conn, d *query.Release, path string) []string {
 	if a.settings.Role != string(bus.RolePublisher) {
 		return archivediff.Describe(nil, errors.New("only the release's publisher can download the rebuilders' file"))
@@ -220,7 +225,7 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 		views []policy.View
 	}{
 		{pending, []policy.View{policy.ViewPending}},
-		{"answered", []policy.View{"reported"}}, // what, is secret until it is decided
+		{"answered", []policy.View{"reported"}}, // the result is secret until the release is decided
 		{"agreed", []policy.View{policy.ViewAgrees}},
 		{differing, []policy.View{policy.ViewDiffers}},
 		{"could not build it", []policy.View{policy.ViewBuildFailed, policy.ViewInfraError}},
@@ -276,7 +281,8 @@ func (a *app) printWithdrawals(withdrawals []query.Withdrawal) {
 	}
 }
 
-// printVoters names the rebuilders that have one of these views of a release.
+// printVoters prints the rebuilders whose vote has one of the given views, on a line
+// labeled what. It prints nothing if there are none.
 func (a *app) printVoters(what string, votes []query.Vote, views []policy.View) {
 	var names []string
 	for _, v := range votes {
@@ -358,7 +364,8 @@ func (a *app) printComparison(c bus.ComparisonOf) {
 	}
 }
 
-// formatEnvironmentRow lists the values of a row, each with the rebuilders that name it.
+// formatEnvironmentRow lists the distinct values in r, each followed by the rebuilders that
+// reported it.
 func formatEnvironmentRow(r bus.EnvironmentRow, builds []bus.BuildOf) string {
 	var values []string
 	by := map[string][]string{}

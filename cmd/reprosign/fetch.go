@@ -66,7 +66,8 @@ The files come from a rebuilder that built them, through the coordinators. The f
 	return cmd
 }
 
-// checkOut refuses at once what would keep the files from the directory of --out after a long wait.
+// checkOut returns a usage error if the files could not be downloaded to --out. Checking
+// this early avoids a failure after a long wait.
 func (a *app) checkOut(w *waitFlags) error {
 	switch info, err := os.Stat(w.OutDir); {
 	case w.OutDir == "" && w.BinarySignatures:

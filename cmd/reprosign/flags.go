@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/program"
 )
 
-// durationFlag defines a flag for a duration, which may be in days.
+// durationFlag defines a duration flag that also accepts days, such as 7d.
 func durationFlag(cmd *cobra.Command, value *time.Duration, name string, defaultValue time.Duration, help string) {
 	*value = defaultValue
 	cmd.Flags().Var((*durationValue)(value), name, help)
@@ -39,8 +39,9 @@ func (*durationValue) Type() string { return "duration" }
 // secretFileAnnotation is the annotation of flags that name a file with a secret.
 const secretFileAnnotation = "reprosign-secret-file"
 
-// secretFileFlag defines a flag that names a file with a secret, which must exist when the command
-// starts. It does not suit a passphrase that only a first run needs: people delete that file.
+// secretFileFlag defines a flag that names a file with a secret. The file must exist when
+// the command starts, so do not use this for a passphrase that only the first run needs:
+// users delete such files.
 func secretFileFlag(cmd *cobra.Command, file *string, name, help string) {
 	cmd.Flags().StringVar(file, name, "", help)
 	markSecretFile(cmd, name)
@@ -50,8 +51,9 @@ func markSecretFile(cmd *cobra.Command, name string) {
 	cmd.Flags().Lookup(name).Annotations = map[string][]string{secretFileAnnotation: nil}
 }
 
-// checkSecretFiles fails if such a flag names no file. A flag's own parser cannot do this,
-// because pflag repeats the value in its error.
+// checkSecretFiles returns a usage error if a flag marked with secretFileAnnotation does
+// not name a file. The flag's own parser cannot check this, because pflag would print the
+// value in its error, and the value may be the secret itself.
 func checkSecretFiles(cmd *cobra.Command) (err error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if _, secret := f.Annotations[secretFileAnnotation]; !secret || err != nil {
@@ -68,7 +70,8 @@ func checkSecretFiles(cmd *cobra.Command) (err error) {
 	return err
 }
 
-// writeOut writes a result to a file, or to standard output if none is named.
+// writeOut writes data to file, or to standard output if file is empty. force allows
+// replacing an existing file.
 func (a *app) writeOut(file string, data []byte, force bool) error {
 	if file == "" {
 		_, err := a.Stdout.Write(data)
@@ -90,12 +93,12 @@ func (f *exportFlags) define(cmd *cobra.Command) {
 	program.Require(cmd, "dir")
 }
 
-// filesDocument says for programs which files a command wrote.
+// filesDocument is the JSON output that lists the files that a command wrote.
 type filesDocument struct {
 	Schema string   `json:"schema"`
 	Dir    string   `json:"dir"`
 	Files  []string `json:"files"` // relative to the directory
-	// Only for trust export:
+	// Policy and Version are set only by trust export.
 	Policy  uint64 `json:"policy_serial,omitzero"`
 	Version string `json:"keyring_version,omitzero"`
 }
@@ -108,7 +111,8 @@ func (a *app) writeExport(to exportFlags, files []export.File) error {
 	return a.printExported(to, filesDocument{}, files)
 }
 
-// printExported prints the names of files, for programs with the rest of a document.
+// printExported prints the names of files. For JSON output, it adds them to doc and prints
+// doc.
 func (a *app) printExported(to exportFlags, doc filesDocument, files []export.File) error {
 	doc.Schema, doc.Dir = "reprosign/files/v1", to.dir
 	for _, f := range files {

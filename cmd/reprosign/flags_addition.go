@@ -34,8 +34,9 @@ func (f *additionFlags) definePublisherFlag(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&f.addition.Publishers, "publisher", nil, "who may request it, even if it exists already; may be given several times (default the setting name)")
 }
 
-// withAddition calls add with what the flags describe, and prints its result: first what becomes
-// of the policy, then what explain says about the addition.
+// withAddition calls add with the addition that f describes, and prints the state of the
+// resulting policy. If a certificate file resulted and this is not a dry run, it then calls
+// explain.
 func (a *app) withAddition(ctx context.Context, f additionFlags, add func(setup.Installer, setup.Addition) (setup.Added, error), explain func(setup.Added)) error {
 	addition := f.addition
 	addition.NewKey, addition.SignerIsHere = a.newKey(f.key), f.key.signer.settings != ""

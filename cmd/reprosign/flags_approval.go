@@ -20,22 +20,26 @@ func (a *app) adminClient() admin.Client {
 	}
 }
 
-// confirmingAdminClient is [app.adminClient] for commands that ask on a terminal, unless the person gave --yes.
+// confirmingAdminClient is like [app.adminClient], but the client prompts for confirmation
+// at a terminal unless yes is set.
 func (a *app) confirmingAdminClient(yes bool) admin.Client {
 	c := a.adminClient()
 	c.Confirm = a.confirmFunc(yes)
 	return c
 }
 
-// confirmFunc returns a function that asks the person at the terminal, or nil if nobody is to be asked.
+// confirmFunc returns a function that asks the user a yes/no question at the terminal. It
+// returns nil if yes is set or there is no terminal.
 func (a *app) confirmFunc(yes bool) func(ctx context.Context, question string) (bool, error) {
-	if yes || !a.interactive() || !console.IsTerminal(a.Stderr) { // The question needs the messages before it.
+	// The user must see the messages that precede the question.
+	if yes || !a.interactive() || !console.IsTerminal(a.Stderr) {
 		return nil
 	}
 	return func(ctx context.Context, question string) (bool, error) { return confirm(ctx, question, "no") }
 }
 
-// approvalFlags are the flags of an approval, which several admins sign.
+// approvalFlags are the flags of commands that create an approval, which several admins
+// sign.
 type approvalFlags struct {
 	reason string
 	keys   []string
@@ -53,16 +57,16 @@ func (f *approvalFlags) define(cmd *cobra.Command) {
 	program.Require(cmd, "key")
 }
 
-// approvalDocument is an approval that was accepted, for programs.
+// approvalDocument is the JSON output for an accepted approval.
 type approvalDocument struct {
 	Schema   string              `json:"schema"`
 	Approval attest.Digest       `json:"approval"`
 	Kind     attest.ApprovalKind `json:"kind"`
-	Digests  []attest.Digest     `json:"digests"` // of withdrawals or files, by kind
+	Digests  []attest.Digest     `json:"digests"` // of withdrawals or of files, depending on Kind
 	Reason   string              `json:"reason"`
 	Until    attest.Time         `json:"until,omitzero"`
-	Suite    string              `json:"suite,omitzero"`    // of an exemption by name
-	Packages []string            `json:"packages,omitzero"` // that it names
+	Suite    string              `json:"suite,omitzero"`    // only for an exemption by name
+	Packages []string            `json:"packages,omitzero"` // only for an exemption by name
 }
 
 // printApproval prints the digest of an approval that the coordinator has accepted, and calls
@@ -96,7 +100,8 @@ func (a *app) printApproval(f approvalFlags, approval *admin.Approval, explain f
 	return nil
 }
 
-// hintMissingSignatures says who must still sign the approval in a file, and how. file is empty for standard output.
+// hintMissingSignatures prints who must still sign the approval that was written to file,
+// and how. file is empty for standard output.
 func (a *app) hintMissingSignatures(approval *admin.Approval, file string) {
 	a.Notef("nothing is %s yet: it needs %s", approval.Effect, approval.Tally)
 	if file == "" {

@@ -7,12 +7,14 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// warnOfIgnoredValues names each flag that takes one text, but was given different texts. The warning has no
-// values, because somebody may have typed a secret in place of a file's name.
+// warnOfIgnoredValues warns about each string flag that was given several times with
+// different values. The warning omits the values, because the user may have typed a secret
+// instead of a file name.
 func (a *app) warnOfIgnoredValues(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	values := map[string][]string{}
-	// cobra has accepted this line, so neither call can fail. ParseAll reads it again without setting any flag.
+	// cobra has accepted this command line, so neither call can fail. ParseAll parses it
+	// again without setting any flag.
 	_, line, _ := cmd.Root().Find(a.commandLine)
 	_ = flags.ParseAll(line, func(f *pflag.Flag, value string) error {
 		values[f.Name] = append(values[f.Name], value)

@@ -10,9 +10,11 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
+// rolesAnnotation is the flag annotation that lists the roles to which a flag applies.
 const rolesAnnotation = "roles"
 
-// defineRoleFlags marks the flags that define adds to a command as being only for some roles.
+// defineRoleFlags calls define, and restricts the flags that it adds to cmd to the given
+// roles. [checkRoleFlags] enforces the restriction.
 func defineRoleFlags(cmd *cobra.Command, define func(*cobra.Command), roles ...string) {
 	before := map[string]bool{}
 	cmd.Flags().VisitAll(func(f *pflag.Flag) { before[f.Name] = true })
@@ -25,7 +27,7 @@ func defineRoleFlags(cmd *cobra.Command, define func(*cobra.Command), roles ...s
 	})
 }
 
-// checkRoleFlags refuses a flag that is only for other roles.
+// checkRoleFlags returns a usage error if a flag was set that does not apply to role.
 func checkRoleFlags(cmd *cobra.Command, role string) (err error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if roles := f.Annotations[rolesAnnotation]; err == nil && roles != nil && !slices.Contains(roles, role) {

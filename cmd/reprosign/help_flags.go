@@ -9,7 +9,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/program/about"
 )
 
-// flagGroup is some flags that the help lists under the heading "Flags for PURPOSE".
+// flagGroup is a set of flags that the help lists under the heading "Flags for PURPOSE".
+// The names are separated by spaces.
 type flagGroup struct{ purpose, names string }
 
 // These groups belong to several commands.
@@ -20,8 +21,8 @@ var (
 	policyFilesGroup = flagGroup{"the files of the policy", "policy trust out"}
 )
 
-// flagGroups divides the long lists of flags, by command. The common flags are in no group, so
-// that the help lists them first.
+// flagGroups maps a command's path to the groups into which its flags are divided.
+// Frequently used flags are in no group, so that the help lists them first.
 var flagGroups = map[string][]flagGroup{
 	"reprosign init": {
 		importGroup,

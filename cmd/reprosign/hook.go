@@ -81,7 +81,8 @@ If the database is refused, clients keep the old one. If the command is interrup
 	})
 }
 
-// withHook gives a command the flags of index sign, and lets it call a hook.
+// withHook adds the flags of index sign to cmd, makes cmd run call with a configured hook,
+// and returns cmd.
 func (a *app) withHook(cmd *cobra.Command, call func(context.Context, *repohook.Hook, []string) error) *cobra.Command {
 	var s indexSignFlags
 	cmd.RunE = a.runE(func(ctx context.Context, args []string) error {
@@ -109,7 +110,8 @@ func (a *app) withHook(cmd *cobra.Command, call func(context.Context, *repohook.
 	return cmd
 }
 
-// hookClient is indexClient with advice that fits a hook, to which a tool passes no flags.
+// hookClient is like indexClient, but if there is no configuration, its advice mentions no
+// flags, because repository tools pass none to a hook.
 func (a *app) hookClient(ctx context.Context, s indexSignFlags) (*publisher.Client, error) {
 	if file, err := a.configFile(); err == nil && file == "" && a.settings.Key == "" {
 		return nil, failure.Advise(failure.Usagef("no configuration file was found, so there is no publisher key"),

@@ -32,7 +32,8 @@ func (a *app) hookObjectStoreCommand() *cobra.Command {
 	return cmd
 }
 
-// forObjectStore is like do, but it reads no settings. Every failure has the script's exit status, even a wrong address.
+// forObjectStore is like runE, but reads no settings. It turns usage errors, such as an
+// invalid address, into ordinary failures, to match the script's exit status.
 func (a *app) forObjectStore(transfer func(ctx context.Context, from, to string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		a.argsParsed = true

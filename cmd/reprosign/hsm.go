@@ -27,7 +27,7 @@ func (a *app) hsmCommand() *cobra.Command {
 	)
 }
 
-// withHSM calls work with the NetHSM of the signer's settings.
+// withHSM opens the NetHSM in the signer's settings, calls work, and closes the device.
 func (a *app) withHSM(f signerFlags, work func(*hsm.Device) error) error {
 	s, err := setup.RequireSigner(a.signerFile(f))
 	if err != nil {
@@ -227,7 +227,8 @@ and 5 if the HSM is unavailable.`,
 	return cmd
 }
 
-// printHSMReport returns an error with the exit status, unless all is well.
+// printHSMReport prints report in the format output. If it contains a warning or worse,
+// printHSMReport returns an error that carries the exit status.
 func (a *app) printHSMReport(report hsm.Report, output string) error {
 	worst := health.Worst(report.Findings)
 	if output == "json" {

@@ -64,7 +64,7 @@ current device.`,
 		RunE: a.runE(func(ctx context.Context, args []string) error {
 			o.File = optionalArg(args, 0)
 			return a.withHSM(f, func(d *hsm.Device) (err error) {
-				if strings.HasPrefix(o.URL, "https:") { // a new device has a certificate of its own
+				if strings.HasPrefix(o.URL, "https:") { // a new device has a different TLS certificate
 					if o.Trust, err = (netHSM{app: a}).Trust(ctx, o.URL, o.Trust); err != nil {
 						return err
 					}

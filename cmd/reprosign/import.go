@@ -18,15 +18,15 @@ import (
 	"github.com/reprosign/reprosign/internal/service/program"
 )
 
-// importDocument is what a run of import did, for programs.
+// importDocument is the JSON output of reprosign import.
 type importDocument struct {
 	Schema     string          `json:"schema"`
-	Requested  int             `json:"requested"`  // sources
-	Failed     int             `json:"failed"`     // sources, which the next run tries again
-	Remembered int             `json:"remembered"` // sources that were there before the first run
+	Requested  int             `json:"requested"`  // number of sources requested
+	Failed     int             `json:"failed"`     // sources that failed; the next run retries them
+	Remembered int             `json:"remembered"` // sources that existed before the first run
 	Releases   []attest.Digest `json:"releases"`
-	Tries      int             `json:"tries"` // further tries among the releases
-	// Requests say what each of the releases builds.
+	Tries      int             `json:"tries"` // how many of Releases are further tries
+	// Requests describes what each release in Releases builds.
 	Requests []importer.Requested `json:"requests"`
 	// PassedOver are the sources that rebuilders cannot build, with the reasons.
 	PassedOver []importer.PassedOver `json:"passed_over,omitzero"`
@@ -121,7 +121,7 @@ func (a *app) printRequested(r importer.Requested) {
 	a.Printf("%v  %s", r.Release, words.Plain(what))
 }
 
-// printImport prints what a run did. Without a result it prints nothing.
+// printImport prints the result of an import. It prints nothing if r is nil.
 func (a *app) printImport(r *importer.Result, output string) error {
 	switch {
 	case r == nil:

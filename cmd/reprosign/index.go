@@ -25,7 +25,7 @@ func (a *app) indexCommand() *cobra.Command {
 		a.indexCheckCommand(), a.indexSignCommand(), a.indexExemptCommand(), a.indexAddCommand(), a.indexRuleCommand())
 }
 
-// indexSignFlags is what the flags say of a command that has an index signed.
+// indexSignFlags holds the flags of commands that check an index or request its signature.
 type indexSignFlags struct {
 	name    publisher.IndexName
 	wait    bool
@@ -43,8 +43,8 @@ func (s *indexSignFlags) defineNameFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&s.name.Index, "index", "", "name of the index in the policy (default: found from the file)")
 }
 
-// indexClient connects, and returns a client with the newest policy. The time of --timeout
-// begins now. Close the client's connection at the end.
+// indexClient returns a connected client that has the newest policy, and starts the
+// --timeout period. The caller must close the client's connection.
 func (a *app) indexClient(ctx context.Context, s indexSignFlags) (*publisher.Client, error) {
 	c, err := a.newPublisher()
 	if err != nil {
@@ -61,10 +61,11 @@ func (a *app) indexClient(ctx context.Context, s indexSignFlags) (*publisher.Cli
 	return c, nil
 }
 
-// indexAction is what is done with an index: checking it, or signing it.
+// indexAction is a method of publisher.Client that checks or signs an index.
 type indexAction func(*publisher.Client, context.Context, *publisher.Index, publisher.IndexTarget) (*publisher.IndexResult, error)
 
-// withIndex does something with an index file, and prints the verdict.
+// withIndex reads the index in file, connects, applies do to the index, and prints the
+// verdict.
 func (a *app) withIndex(ctx context.Context, file string, s indexSignFlags, output string, do indexAction) error {
 	x, err := publisher.ReadIndex(file)
 	if err != nil {
@@ -84,7 +85,7 @@ func (a *app) withIndex(ctx context.Context, file string, s indexSignFlags, outp
 	return errors.Join(a.printIndex(result, output), err)
 }
 
-// indexDocument is the verdict on an index, for programs.
+// indexDocument is the JSON output for the verdict on an index.
 type indexDocument struct {
 	Schema          string           `json:"schema"`
 	Suite           string           `json:"suite"`
@@ -94,16 +95,16 @@ type indexDocument struct {
 	Rule            attest.IndexRule `json:"rule,omitzero"`
 	Packages        int              `json:"packages"`
 	Covered         int              `json:"covered"`
-	Uncompared      int              `json:"uncompared,omitzero"` // of the covered ones
+	Uncompared      int              `json:"uncompared,omitzero"` // covered packages whose relations were not compared
 	Exempt          int              `json:"exempt"`
 	Kept            int              `json:"kept"`
 	Refused         int              `json:"refused"`
 	Problems        []string         `json:"problems"`
 	Uncovered       []string         `json:"uncovered"`
 	UncomparedFiles []string         `json:"uncompared_files,omitzero"`
-	Written         []string         `json:"written,omitzero"`  // files, if it was signed
-	Unlisted        []string         `json:"unlisted,omitzero"` // package files that publish took out of the index
-	Changes         []offer.Update   `json:"changes,omitzero"`  // what publish has changed for clients
+	Written         []string         `json:"written,omitzero"`  // files written, if the index was signed
+	Unlisted        []string         `json:"unlisted,omitzero"` // package files that publish removed from the index
+	Changes         []offer.Update   `json:"changes,omitzero"`  // changes by publish that clients will see
 }
 
 func (a *app) indexCheckCommand() *cobra.Command {
@@ -159,20 +160,21 @@ func indexDocumentOf(r *publisher.IndexResult) indexDocument {
 	return d
 }
 
-// printIndex prints the verdict: the counts, then a line for each package that nothing
-// covers, those that must not be listed first. Without a result it prints nothing.
+// printIndex prints the verdict on an index: the counts, then the refused packages, then
+// the other uncovered packages. It prints nothing if r is nil.
 func (a *app) printIndex(r *publisher.IndexResult, output string) error {
 	p := indexPrinter{app: a, output: output}
 	defer p.flush()
 	return p.print(r)
 }
 
-// indexPrinter prints the results for several indexes. If they were written to the same place, it names
-// that place only once, after the last of them. Call flush at the end.
+// indexPrinter prints the results for several indexes. If consecutive results wrote the
+// same files, it lists those files only once, after the last such result. Call flush at the
+// end.
 type indexPrinter struct {
 	app     *app
 	output  string
-	written []string // by the last result, and not printed yet
+	written []string // files of the last result, not printed yet
 }
 
 func (p *indexPrinter) print(r *publisher.IndexResult) error {
@@ -237,6 +239,8 @@ func (a *app) printUnlisted(files ...string) {
 	a.PrintStep("unlisted", strings.Join(names, ", "))
 }
 
+// printPackages prints lines, each labeled with word. If all, the total number of packages,
+// is larger, it also prints how many were omitted.
 func (a *app) printPackages(word string, lines []string, all int) {
 	for _, line := range lines {
 		a.PrintStep(word, line)
@@ -344,7 +348,8 @@ reprosign countersign, or with this command. With the last required signature, i
 	return cmd
 }
 
-// explainExemption says what an accepted exemption changes for the files that are not withdrawn.
+// explainExemption prints the effect of an accepted exemption. listable names the exempted
+// files that are not withdrawn.
 func (a *app) explainExemption(approval *admin.Approval, listable []string) {
 	until := approval.Until
 	if x := approval.Names; x != nil {

@@ -71,7 +71,8 @@ all parties and your customers' verifiers first. The command asks whether you ha
 	return cmd
 }
 
-// explainClients prints the entry for the clients of an index, and says what its rule does not protect.
+// explainClients prints the configuration that clients of the repository r need. It warns
+// if the index's rule allows packages that were not rebuilt.
 func (a *app) explainClients(r setup.Repository) {
 	if r.SharesKey {
 		a.Printf("Index %s shares its key. The certificate's file is named after the key's first use, and is right for this index too.", r.Index.Name)
