@@ -129,7 +129,7 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 // and validates the command line before it calls action.
 func (a *app) runE(action func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		a.newConfig = a.typed(cmd).CreatesConfig(systemConfig)
+		a.newConfig = a.describeCommand(cmd).CreatesConfig(systemConfig)
 		if err := a.loadSettings(); err != nil {
 			return err
 		}
@@ -140,7 +140,7 @@ func (a *app) runE(action func(ctx context.Context, args []string) error) func(*
 		if err := console.CheckOutput(cmd); err != nil {
 			return err
 		}
-		if err := a.typed(cmd).CheckFirstArgument(); err != nil {
+		if err := a.describeCommand(cmd).CheckFirstArgument(); err != nil {
 			return err
 		}
 		a.warnOfIgnoredValues(cmd)

@@ -88,6 +88,6 @@ func (a *app) completeSuite(cmd *cobra.Command, _ []string, _ string) ([]string,
 	if a.loadSettings() != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	_, suites := a.typed(cmd).Suites()
+	_, suites := a.describeCommand(cmd).Suites()
 	return suites, cobra.ShellCompDirectiveNoFileComp
 }

@@ -40,7 +40,7 @@ func (f *hsmFlags) defineFirstKeyFlags(cmd *cobra.Command, a *setup.Answers, old
 	f.shares.define(cmd)
 	secretFileFlag(cmd, &f.pin, "hsm-pin", "file with the PIN for gpg-agent or PKCS #11, or with the token for a key program (default: ask at the terminal)")
 	importFlags(cmd, old)
-	heldKeyFlag(cmd, old)
+	existingKeyFlag(cmd, old)
 }
 
 // readHolders reads the holders' keys into f.group, if any were given. Call it early, so

@@ -133,8 +133,8 @@ func busFlags(cmd *cobra.Command, urls, ca *string) {
 }
 
 // serviceFlags defines the flags that name services for Debian's archives.
-func serviceFlags(cmd *cobra.Command, s *setup.DebianServices, usual string) {
-	cmd.Flags().StringVar(&s.Snapshots, "snapshots", "", "snapshots of Debian's archives: debian, none, or a URL with the directories debian and debian-security"+usual)
+func serviceFlags(cmd *cobra.Command, s *setup.DebianServices, defaultHelp string) {
+	cmd.Flags().StringVar(&s.Snapshots, "snapshots", "", "snapshots of Debian's archives: debian, none, or a URL with the directories debian and debian-security"+defaultHelp)
 	cmd.Flags().StringVar(&s.Buildinfo, "buildinfo", "", "pool of Debian's .buildinfo files: debian, none or a URL (default as --snapshots, unless that is a URL)")
 }
 
@@ -191,8 +191,8 @@ func importFlags(cmd *cobra.Command, k *setup.KeyImport) {
 	f.StringVar(&k.PassphraseFile, "import-passphrase", "", "file with the passphrase of that key (default: ask at the terminal)")
 }
 
-// heldKeyFlag defines the flag for a key that the device holds already. Call it after [importFlags].
-func heldKeyFlag(cmd *cobra.Command, k *setup.KeyImport) {
+// existingKeyFlag defines the flag for a key that the device holds already. Call it after [importFlags].
+func existingKeyFlag(cmd *cobra.Command, k *setup.KeyImport) {
 	cmd.Flags().StringVar(&k.Certificate, "certificate", "", "use a key that the device holds already: a file from gpg --export, or /dev/stdin")
 	cmd.MarkFlagsMutuallyExclusive("certificate", "import-key")
 	cmd.MarkFlagsMutuallyExclusive("certificate", "import-passphrase")

@@ -63,7 +63,7 @@ This command prints what the server answers. To verify the evidence, use reprosi
 				return err
 			}
 			if len(keys) > 0 {
-				return a.listResting(ctx, admin.Reliance{Keys: keys, Suite: filter.Suite, Source: filter.Source, State: filter.State}, since, output)
+				return a.listDependents(ctx, admin.Reliance{Keys: keys, Suite: filter.Suite, Source: filter.Source, State: filter.State}, since, output)
 			}
 			var err error
 			if filter.Since, err = parseSince(since, time.Now()); err != nil {
@@ -197,8 +197,8 @@ type itemsDocument struct {
 	Items  []bus.Item `json:"items"`
 }
 
-// listResting is reprosign list --rests-on.
-func (a *app) listResting(ctx context.Context, q admin.Reliance, since, output string) error {
+// listDependents is reprosign list --rests-on.
+func (a *app) listDependents(ctx context.Context, q admin.Reliance, since, output string) error {
 	if entry, err := strconv.ParseInt(since, 10, 64); err == nil && entry >= 0 {
 		q.SinceEntry = entry
 	} else if q.Since, err = parseSince(since, time.Now()); err != nil {

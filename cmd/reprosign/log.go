@@ -83,7 +83,7 @@ each statement. To watch a large log, use reprosign log monitor, which reads onl
 
 func (a *app) printLogVerified(log, output string, r *monitor.Report, err error) error {
 	if output == "json" {
-		if err := a.PrintJSON(documentOfLog(log, r, err)); err != nil {
+		if err := a.PrintJSON(logVerifyDocumentOf(log, r, err)); err != nil {
 			return err
 		}
 	} else {
@@ -108,7 +108,7 @@ func (a *app) printLogVerified(log, output string, r *monitor.Report, err error)
 	return err
 }
 
-func documentOfLog(log string, r *monitor.Report, err error) logVerifyDocument {
+func logVerifyDocumentOf(log string, r *monitor.Report, err error) logVerifyDocument {
 	doc := logVerifyDocument{
 		Schema: "reprosign/log-verify/v1", Verified: err == nil, Log: words.Plain(log),
 		Origin: r.Checkpoint.Origin, Size: r.Checkpoint.Size, Root: r.Checkpoint.Root, Policy: r.Policy,

@@ -208,18 +208,18 @@ func (a *app) nextLogPolicyCommand(change nextLogPolicy, cmd cobra.Command) *cob
 
 // hintLogSteps says what is left to do before the log has its new key, in order.
 func (a *app) hintLogSteps(url, newest, out string, next policy.Policy) {
-	typed, signed := out, fmt.Sprintf("policy-%d.json", next.Serial)
-	if typed == "" {
-		typed = fmt.Sprintf("policy-%d.yaml", next.Serial)
-	} else if ext := filepath.Ext(typed); ext != ".json" {
-		signed = strings.TrimSuffix(typed, ext) + ".json"
+	unsigned, signed := out, fmt.Sprintf("policy-%d.json", next.Serial)
+	if unsigned == "" {
+		unsigned = fmt.Sprintf("policy-%d.yaml", next.Serial)
+	} else if ext := filepath.Ext(unsigned); ext != ".json" {
+		signed = strings.TrimSuffix(unsigned, ext) + ".json"
 	}
 	steps := []string{"coordinators: set next_log_key to the file of the new key, and restart them one at a time"}
 	if !next.Witnesses.IsZero() {
 		steps = append(steps, fmt.Sprintf("witnesses: add %s to logs, keep the old key there, and restart; at least %d of them must do so: %s", next.Log.Key, next.Witnesses.Quorum, strings.Join(next.Witnesses.Names(), ", ")))
 	}
 	steps = append(steps,
-		fmt.Sprintf("admins, %d of %s: reprosign policy sign %s --previous %s --key ADMIN.pem --out %s (each further admin: reprosign countersign %[5]s --key KEY)", next.Admins.Threshold, words.Names(next.Admins.Keys), typed, newest, signed),
+		fmt.Sprintf("admins, %d of %s: reprosign policy sign %s --previous %s --key ADMIN.pem --out %s (each further admin: reprosign countersign %[5]s --key KEY)", next.Admins.Threshold, words.Names(next.Admins.Keys), unsigned, newest, signed),
 		fmt.Sprintf("ask publishers to submit nothing, and then: reprosign log switch %s --policy %s --next %s --dir DIR --wait", url, newest, signed))
 	for i, step := range steps {
 		a.Hintf("%d. %s", i+1, step)

@@ -17,8 +17,8 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// typed describes the command line, with the settings that are loaded by now.
-func (a *app) typed(cmd *cobra.Command) mistake.Command {
+// describeCommand describes the command line, with the settings that are loaded by now.
+func (a *app) describeCommand(cmd *cobra.Command) mistake.Command {
 	c := mistake.Command{
 		Path: cmd.CommandPath(), Args: cmd.Flags().Args(), Flags: map[string]string{},
 		Trust: a.settings.Trust, Downloaded: a.downloaded.Load(), Owner: a.keyOwner(),
@@ -34,7 +34,7 @@ func (a *app) explainMistake(cmd *cobra.Command, line []string, err error) error
 	if !a.argsParsed {
 		err = console.ExplainUsage(cmd, preferUnknownCommand(cmd, err))
 	}
-	c := a.typed(cmd)
+	c := a.describeCommand(cmd)
 	c.Line = line
 	if errors.Is(err, console.ErrUnexpectedArgument) {
 		err = c.AdviseSeveralValues(err, repeatableFlags(cmd))
@@ -44,7 +44,7 @@ func (a *app) explainMistake(cmd *cobra.Command, line []string, err error) error
 	}
 	// Somebody who only verifies files needs no configuration.
 	usesBus := cmd.Flags().Lookup("nats-url") != nil
-	if errors.Is(err, verifycmd.ErrNoTrust) && usesBus && a.unconfigured() {
+	if errors.Is(err, verifycmd.ErrNoTrust) && usesBus && a.isUnconfigured() {
 		return mistake.NoConfiguration("no trust file", "--trust FILE")
 	}
 	return c.Explain(err)
@@ -82,8 +82,8 @@ func repeatableFlags(cmd *cobra.Command) []string {
 	return spellings
 }
 
-// unconfigured reports whether there is no configuration file, and no variable or flag names a bus.
-func (a *app) unconfigured() bool {
+// isUnconfigured reports whether there is no configuration file, and no variable or flag names a bus.
+func (a *app) isUnconfigured() bool {
 	file, err := a.configFile()
 	return err == nil && file == "" && a.settings.NATS.URL == ""
 }

@@ -24,7 +24,7 @@ func (a *app) newPublisher() (*publisher.Client, error) {
 	if a.settings.Role != string(bus.RolePublisher) {
 		return nil, failure.Usagef("role is %q; only publishers submit", a.settings.Role)
 	}
-	if a.settings.Key == "" && a.unconfigured() {
+	if a.settings.Key == "" && a.isUnconfigured() {
 		return nil, mistake.NoConfiguration("no publisher key", "--key FILE and the flags of the bus")
 	}
 	if a.settings.Key == "" {

@@ -122,7 +122,7 @@ func (a *app) getenv(name string) string {
 // retried until the command's deadline, or for the patience in the settings.
 func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	s := a.settings
-	if a.unconfigured() {
+	if a.isUnconfigured() {
 		return nil, mistake.NoConfiguration("no bus to connect to", "--name, --nats-url and --nats-seed")
 	}
 	var missing []error

@@ -144,7 +144,7 @@ again after an interruption: it continues.`,
 		}),
 	}
 	f.flags(cmd)
-	heldKeyFlag(cmd, &f.old)
+	existingKeyFlag(cmd, &f.old)
 	cmd.Flags().BoolVar(&approved, "approved", false, "the key is for approvals; the user id of a new key gets the comment (approved, not rebuilt)")
 	cmd.MarkFlagsMutuallyExclusive("certificate", "user-id")
 	return cmd
