@@ -132,13 +132,15 @@ func busFlags(cmd *cobra.Command, urls, ca *string) {
 	cmd.Flags().StringVar(ca, "bus-ca", "", "file with the certificate authority of these servers")
 }
 
-// serviceFlags defines the flags that name services for Debian's archives.
+// serviceFlags defines the flags that select the snapshot and buildinfo services for
+// Debian's archives. defaultHelp is appended to the help text of --snapshots.
 func serviceFlags(cmd *cobra.Command, s *setup.DebianServices, defaultHelp string) {
 	cmd.Flags().StringVar(&s.Snapshots, "snapshots", "", "snapshots of Debian's archives: debian, none, or a URL with the directories debian and debian-security"+defaultHelp)
 	cmd.Flags().StringVar(&s.Buildinfo, "buildinfo", "", "pool of Debian's .buildinfo files: debian, none or a URL (default as --snapshots, unless that is a URL)")
 }
 
-// installer returns an installer that talks to the person, and has a driver for each kind of device.
+// installer returns a setup.Installer that prints to the console, prompts at the terminal
+// if there is one, and has a driver for each kind of device.
 func (a *app) installer(f hsmFlags) setup.Installer {
 	i := setup.Installer{
 		Driver:  netHSM{a, f},
@@ -169,7 +171,8 @@ func (a *app) installer(f hsmFlags) setup.Installer {
 	return i
 }
 
-// postponeAdvice holds back all hints, and the advice about an imported key, until show is called.
+// postponeAdvice buffers all hints, and the advice about an imported key, until show is
+// called.
 func (a *app) postponeAdvice(i *setup.Installer) (show func()) {
 	releaseHints := a.HoldHints()
 	advise := i.KeyImported
@@ -183,7 +186,8 @@ func (a *app) postponeAdvice(i *setup.Installer) (show func()) {
 	}
 }
 
-// importFlags defines the flags for a key that users trust already. Secrets are only in files.
+// importFlags defines the flags for importing a key that users already trust. The flags
+// take file names, never the secrets themselves.
 func importFlags(cmd *cobra.Command, k *setup.KeyImport) {
 	f := cmd.Flags()
 	f.StringVar(&k.File, "import-key", "", "use the key that users trust already: a file of mode 0600 from gpg --export-secret-keys, or /dev/stdin")
@@ -198,11 +202,11 @@ func existingKeyFlag(cmd *cobra.Command, k *setup.KeyImport) {
 	cmd.MarkFlagsMutuallyExclusive("certificate", "import-passphrase")
 }
 
-// planDocument is an installation for programs.
+// planDocument is the JSON output that describes an installation.
 type planDocument struct {
 	Schema   string              `json:"schema"`
 	Files    []plannedFile       `json:"files"`
-	Services map[string][]string `json:"services"` // addresses that they listen on, by name
+	Services map[string][]string `json:"services"` // listening addresses, by service name
 }
 
 type plannedFile struct {
@@ -224,7 +228,7 @@ func planDocumentOf(o setup.Outcome) *planDocument {
 	return d
 }
 
-// printPlan says what init would do.
+// printPlan prints the files and processes that a run without --dry-run would create.
 func (a *app) printPlan(place setup.Place, o setup.Outcome) {
 	if len(o.Missing) == 0 {
 		a.Printf("Nothing to do: all %s exist.", words.Count(len(o.Files), "file"))
@@ -247,7 +251,8 @@ func (a *app) printPlan(place setup.Place, o setup.Outcome) {
 	}
 }
 
-// printKeyFiles names what the plan lacks, because it depends on what the device holds already.
+// printKeyFiles prints where setting up the HSM would add files. The plan cannot list those
+// files, because they depend on what the device already holds.
 func (a *app) printKeyFiles(in setup.Installation, o setup.Outcome) {
 	if len(o.Missing) == 0 || !in.HasSigner() {
 		return

@@ -7,8 +7,8 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// explainInstallation prints the result, what to type next, and what is weak. adminFile is the file
-// that the user passed with --database.
+// explainInstallation prints the result of init, the next commands to run, and the
+// installation's weaknesses. adminFile is the file that the user passed with --database.
 func (a *app) explainInstallation(in setup.Installation, o setup.Outcome, adminFile string) error {
 	if len(o.Missing) == 0 {
 		a.Printf("Nothing to do: everything is installed in %s.", in.Public(""))
@@ -105,7 +105,8 @@ func (a *app) warnOfSoftHSM(in setup.Installation) {
 	}
 }
 
-// adminKeyPage says how an admin's key leaves the machine on which init has created it.
+// adminKeyPage is the page that explains how to move the admin key off the machine on which
+// init created it.
 const adminKeyPage = "docs/operate/keys-and-policy.md#move-the-admin-key-off-the-server"
 
 // warnOfOneMachine names all weaknesses of a new installation in one warning. The command doctor
@@ -127,7 +128,8 @@ func (a *app) warnOfOneMachine(in setup.Installation, command string) {
 	a.Hintf("before real releases, move your admin key %s off this machine: %s", shellPath(in.AdminKey()), adminKeyPage)
 }
 
-// explainBusServers says how separate servers of the bus are set up.
+// explainBusServers prints how to set up the bus servers, if the installation uses separate
+// servers.
 func (a *app) explainBusServers(in setup.Installation) {
 	if in.OwnBus() {
 		return
@@ -137,7 +139,7 @@ func (a *app) explainBusServers(in setup.Installation) {
 	a.Printf("  reprosign join bus.json --role bus --name HOST --tls-cert FILE --tls-key FILE")
 }
 
-// explainJoining says how an installation gets its first signer and rebuilder.
+// explainJoining prints how to add the first signer and rebuilder to the installation.
 func (a *app) explainJoining(in setup.Installation, command string) {
 	a.warnOfLocalBus(in, command)
 	if !in.System() {
@@ -162,8 +164,8 @@ func (a *app) explainJoining(in setup.Installation, command string) {
 	a.Hintf("docs/operate/several-machines.md also shows witnesses, publishers and monitors")
 }
 
-// explainRepository says how packages are published, and what the clients of the index need. It says
-// nothing if the installation has no repository.
+// explainRepository prints how to publish packages, and the configuration that clients
+// need. It prints nothing if the installation has no repository.
 func (a *app) explainRepository(in setup.Installation, command string) error {
 	if in.Repository == "" {
 		return nil

@@ -107,7 +107,8 @@ dashboard. To verify a package file and its evidence, use reprosign verify.`,
 	return cmd
 }
 
-// printInstalled prints what matters most at the end, where it stays on the screen.
+// printInstalled prints the report r. In text output, the most important packages and the
+// totals come last, so that they stay on the screen.
 func (a *app) printInstalled(r installed.Report, output string) error {
 	if output == "json" {
 		return a.PrintJSON(installedDocument{"reprosign/installed/v1", r})
@@ -141,7 +142,8 @@ func (a *app) printInstalled(r installed.Report, output string) error {
 	return nil
 }
 
-// comparisonMarks has the words for a signed or decided package on which no two builds agree.
+// comparisonMarks holds the labels for a signed or decided package on which no two builds
+// agree.
 var comparisonMarks = map[standing.Comparison]string{standing.BuiltOnce: reproduced.BuiltOnce, standing.NotReproduced: "not reproduced"}
 
 func installedLine(p installed.Package) string {

@@ -134,7 +134,7 @@ func (a *app) prepareJoin(ctx context.Context, cmd *cobra.Command, f *joinFlags)
 	return a.prepareSigner(f)
 }
 
-// explainJoined says what the operator has to do next.
+// explainJoined prints the result of reprosign join, and the operator's next steps.
 func (a *app) explainJoined(j setup.Joined) {
 	if len(j.Changed) > 0 {
 		a.explainUpdated(j)
@@ -174,7 +174,8 @@ func (a *app) explainJoined(j setup.Joined) {
 	}
 }
 
-// explainVote says whose vote a rebuilder casts, so that nobody becomes a second operator by mistake.
+// explainVote prints for which operator the rebuilder votes, so that nobody becomes a
+// second operator by mistake.
 func (a *app) explainVote(j setup.Joined) {
 	r := j.Request
 	switch {
@@ -188,7 +189,7 @@ func (a *app) explainVote(j setup.Joined) {
 	}
 }
 
-// explainStart says how to start the processes, unless systemd has done that.
+// explainStart prints how to start the processes, unless systemd has started them.
 func (a *app) explainStart(j setup.Joined) {
 	if j.System() || len(j.Outcome.Services) == 0 {
 		return
@@ -236,7 +237,8 @@ func (a *app) explainJoinedAdmin(j setup.Joined) {
 	a.Printf("  %s countersign policy-%d.json --key %s", command, j.Trusted.Serial+1, shellPath(key))
 }
 
-// explainSchedule names the alternative to a rebuilder that runs permanently.
+// explainSchedule prints that a scheduled CI job can replace a permanently running
+// rebuilder.
 func (a *app) explainSchedule(j setup.Joined) {
 	if j.System() || j.SharesKeys {
 		return
@@ -244,7 +246,8 @@ func (a *app) explainSchedule(j setup.Joined) {
 	a.Printf("If a scheduled CI job builds for you instead, follow docs/reference/scheduled-rebuilders.md.")
 }
 
-// explainUpdated says what a newer invitation or policy has changed.
+// explainUpdated prints the changes made by a newer invitation or policy, and which
+// processes to restart.
 func (a *app) explainUpdated(j setup.Joined) {
 	a.printChanged(j.Changed)
 	if j.Request.Witness() {

@@ -11,14 +11,15 @@ func (f *joinFlags) defineSigner(cmd *cobra.Command) {
 	f.hsm.defineFirstKeyFlags(cmd, &f.Signer.Answers, &f.Signer.Import)
 }
 
-// prepareSigner reads what the flags of a signer name.
+// prepareSigner derives the signer's options from the flags, and reads the holders' keys.
 func (a *app) prepareSigner(f *joinFlags) error {
 	f.Signer.Seal = f.hsm.holders.given()
 	f.Signer.PIN = f.hsm.pin != ""
 	return a.readHolders(&f.hsm)
 }
 
-// explainJoinedSigner says what is weak about a first signer's keys, and what their users need.
+// explainJoinedSigner prints, for an installation's first signer, a warning if it uses a
+// software HSM, and the configuration that repository clients need.
 func (a *app) explainJoinedSigner(j setup.Joined) {
 	in, first := j.FirstSigner()
 	if !first {

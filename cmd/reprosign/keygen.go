@@ -85,12 +85,12 @@ and pass its .pub file to --public, and wherever else a key or an nkey seed is n
 	return cmd
 }
 
-// keyDocument is a public key for programs.
+// keyDocument is the JSON output of reprosign keygen.
 type keyDocument struct {
 	Schema   string `json:"schema"`
-	Public   string `json:"public"`            // as it stands in the policy
-	Checksum string `json:"checksum,omitzero"` // as admins see it; not for an nkey
+	Public   string `json:"public"`            // in the format of the policy
+	Checksum string `json:"checksum,omitzero"` // shown to admins; empty for an nkey
 	Role     string `json:"role,omitzero"`
 	Name     string `json:"name,omitzero"`
-	File     string `json:"file"` // of the private key
+	File     string `json:"file"` // value of --out or --public
 }

@@ -86,7 +86,8 @@ This command prints what the server answers. To verify the evidence, use reprosi
 	return cmd
 }
 
-// parseSince reads a moment: a day, a time or how long ago it was.
+// parseSince parses the value of --since: a date, an RFC 3339 time, or a duration before
+// now. It returns 0 for empty text.
 func parseSince(text string, now time.Time) (attest.Time, error) {
 	if text == "" {
 		return 0, nil
@@ -103,7 +104,8 @@ func parseSince(text string, now time.Time) (attest.Time, error) {
 	return attest.At(now.Add(-ago)), nil
 }
 
-// list asks the dashboard if one is set, and otherwise a coordinator.
+// list prints the releases that match filter. It queries the dashboard if one is
+// configured, and otherwise a coordinator.
 func (a *app) list(ctx context.Context, filter query.Filter, output string) error {
 	if a.settings.Dashboard != "" {
 		dashboard, err := query.OpenDashboard(a.settings.Dashboard)
@@ -138,7 +140,7 @@ func (a *app) listFrom(ctx context.Context, list query.Lister, filter query.Filt
 	return nil
 }
 
-// hintAtSuites names the suites if the trust file lacks the suite that was asked for.
+// hintAtSuites prints the suites of the trust file's policy if suite is not among them.
 func (a *app) hintAtSuites(suite string) {
 	serial, suites := mistake.Command{Trust: a.settings.Trust}.Suites()
 	if len(suites) > 0 && !slices.Contains(suites, suite) {
@@ -146,7 +148,8 @@ func (a *app) hintAtSuites(suite string) {
 	}
 }
 
-// hintAtQueue says how many requests wait. An older server has no queue, so an error is not reported.
+// hintAtQueue prints how many matching requests are queued. It ignores errors, because
+// older servers have no queue.
 func (a *app) hintAtQueue(ctx context.Context, list query.Lister, filter query.Filter) {
 	filter.State = bus.StateQueued
 	filter.Limit = bus.MaxList
@@ -197,7 +200,8 @@ type itemsDocument struct {
 	Items  []bus.Item `json:"items"`
 }
 
-// listDependents is reprosign list --rests-on.
+// listDependents implements reprosign list --rests-on. It prints the items that depend on
+// the keys in q.
 func (a *app) listDependents(ctx context.Context, q admin.Reliance, since, output string) error {
 	if entry, err := strconv.ParseInt(since, 10, 64); err == nil && entry >= 0 {
 		q.SinceEntry = entry
@@ -218,7 +222,7 @@ func (a *app) listDependents(ctx context.Context, q admin.Reliance, since, outpu
 	return nil
 }
 
-// hintAtLift says how the admins undo the withdrawals among items.
+// hintAtLift prints how the admins can lift the withdrawals among items.
 func (a *app) hintAtLift(items []bus.Item) {
 	liftable := slices.DeleteFunc(slices.Clone(items), func(item bus.Item) bool {
 		return item.Kind != bus.ItemWithdrawal || item.State == bus.StateNoFiles

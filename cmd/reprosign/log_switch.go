@@ -91,15 +91,15 @@ enough of them have cosigned.`,
 	return cmd
 }
 
-// switchDocument is a finished change of the log's key, for programs.
+// switchDocument is the JSON output of reprosign log switch.
 type switchDocument struct {
 	Schema string        `json:"schema"`
-	Policy attest.Digest `json:"policy"` // that made the change
+	Policy attest.Digest `json:"policy"` // the policy that changed the key
 	Key    string        `json:"key"`    // the log's verifier key
-	Dir    string        `json:"dir"`    // with the record
+	Dir    string        `json:"dir"`    // directory with the record of the change
 }
 
-// printSwitchProgress prints what happens while the key changes.
+// printSwitchProgress prints the progress message what in the style that suits its kind.
 func (a *app) printSwitchProgress(kind logkey.Kind, what, output string) {
 	switch {
 	case kind == logkey.Waiting:
@@ -115,7 +115,8 @@ func (a *app) printSwitchProgress(kind logkey.Kind, what, output string) {
 	}
 }
 
-// hintAfterSwitch says what is left to do when the log has its new key.
+// hintAfterSwitch prints the steps that remain after the log has switched to its new key.
+// file contains the new policy.
 func (a *app) hintAfterSwitch(c logkey.Change, file string) {
 	a.Hintf("publish %s, and distribute new trust files: reprosign trust export --trust %s --dir DIR", c.Dir, file)
 	a.Hintf("coordinators: destroy the old key, move the new key to the path that the old key had, remove next_log_key, and restart")
@@ -206,7 +207,9 @@ func (a *app) nextLogPolicyCommand(change nextLogPolicy, cmd cobra.Command) *cob
 	return &cmd
 }
 
-// hintLogSteps says what is left to do before the log has its new key, in order.
+// hintLogSteps prints the numbered steps that lead to the log's new key. newest is the file
+// with the current policy. out is the file to which next was written, or empty for standard
+// output.
 func (a *app) hintLogSteps(url, newest, out string, next policy.Policy) {
 	unsigned, signed := out, fmt.Sprintf("policy-%d.json", next.Serial)
 	if unsigned == "" {

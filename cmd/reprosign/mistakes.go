@@ -1,6 +1,7 @@
 package main
 
-// This file hands the command line to package mistake, for all commands.
+// This file passes the command line to package mistake, which adds advice to the errors of
+// all commands.
 
 import (
 	"cmp"
@@ -17,7 +18,8 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// describeCommand describes the command line, with the settings that are loaded by now.
+// describeCommand describes the command line of cmd, and the settings loaded so far, for
+// package mistake.
 func (a *app) describeCommand(cmd *cobra.Command) mistake.Command {
 	c := mistake.Command{
 		Path: cmd.CommandPath(), Args: cmd.Flags().Args(), Flags: map[string]string{},
@@ -29,7 +31,8 @@ func (a *app) describeCommand(cmd *cobra.Command) mistake.Command {
 	return c
 }
 
-// explainMistake adds what only the command line knows to the error of a command.
+// explainMistake returns err, the error of cmd, with advice that is derived from the
+// command line.
 func (a *app) explainMistake(cmd *cobra.Command, line []string, err error) error {
 	if !a.argsParsed {
 		err = console.ExplainUsage(cmd, preferUnknownCommand(cmd, err))
@@ -50,8 +53,8 @@ func (a *app) explainMistake(cmd *cobra.Command, line []string, err error) error
 	return c.Explain(err)
 }
 
-// preferUnknownCommand returns the error about an unknown command, if there is one. cobra complains
-// first about the flags that follow it.
+// preferUnknownCommand returns an error about an unknown subcommand if there is one, and
+// otherwise err. cobra would first report the flags that follow the unknown subcommand.
 func preferUnknownCommand(cmd *cobra.Command, err error) error {
 	needsArguments := cmd.ValidateArgs(nil) != nil // Then its first argument is not the name of a command.
 	if !cmd.HasSubCommands() || needsArguments {
@@ -88,10 +91,11 @@ func (a *app) isUnconfigured() bool {
 	return err == nil && file == "" && a.settings.NATS.URL == ""
 }
 
-// startAdvice says how to start the installation that the configuration file belongs to. It is empty
-// unless that installation is in a directory, and none of its processes runs.
+// startAdvice returns advice on starting the installation that the configuration file
+// belongs to. It returns "" unless that installation is in a single directory and none of
+// its processes is running.
 func (a *app) startAdvice() string {
-	file, _ := a.configFile() // its error has ended the command before
+	file, _ := a.configFile() // an error here would already have ended the command
 	dir := mistake.StoppedInstallation(file)
 	if dir == "" {
 		return ""
@@ -99,16 +103,18 @@ func (a *app) startAdvice() string {
 	return "the installation is not running; start it with: reprosign run " + shellPath(dir)
 }
 
-// newAddressAdvice says how the configured publisher follows the bus to another address. It may be empty.
+// newAddressAdvice returns advice on updating the configuration after the bus has moved to
+// another address, or "".
 func (a *app) newAddressAdvice() string {
-	file, _ := a.configFile() // Its error has ended the command before.
+	file, _ := a.configFile() // an error here would already have ended the command
 	if file == "" {
 		return ""
 	}
 	return setup.NewAddressAdvice(filepath.Dir(file))
 }
 
-// withDirFlag lets a command take its first argument as --dir, as init does.
+// withDirFlag lets cmd accept its first argument as the flag --dir, as init does. It
+// returns cmd.
 func withDirFlag(cmd *cobra.Command) *cobra.Command {
 	dir := cmd.Flags().String("dir", "", "directory of the installation, in place of the argument DIRECTORY")
 	withDir := func(args []string) []string {
