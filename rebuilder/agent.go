@@ -258,16 +258,16 @@ func (a *Agent) serve(ctx context.Context) error {
 	started := time.Now()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error {
-		return a.keepSubscribed(ctx, "receipts", func() error { return a.Bus.Receipts(ctx, a.Name, a.receive) })
+		return a.keepSubscribed(ctx, "receipts", func() error { return a.Bus.Receipts(ctx, a.Name, a.handleReceipt) })
 	})
 	group.Go(func() error { return a.takeTasks(ctx, builds) })
 	group.Go(func() error { return a.untilHalted(ctx, stop) })
 	group.Go(func() error { return a.resendLoop(ctx, started) })
 	group.Go(func() error { return a.pendingResultsLoop(ctx) })
 	group.Go(func() error {
-		return a.keepSubscribed(ctx, "log", func() error { return a.watch(ctx) })
+		return a.keepSubscribed(ctx, "log", func() error { return a.watchLog(ctx) })
 	})
-	group.Go(func() error { return a.complain(ctx) })
+	group.Go(func() error { return a.complaintLoop(ctx) })
 	group.Go(func() error { return a.cleanLoop(ctx) })
 	group.Go(func() error { return a.deliverOutputs(ctx) })
 	if a.Explainer != nil {

@@ -69,10 +69,10 @@ func (a *Agent) Once(ctx context.Context, o OnceOptions) (Summary, error) {
 		return Summary{}, err
 	}
 	defer a.startHeartbeats(ctx, bus.ScheduledAgent)()
-	defer a.showCheckpoint(ctx)()
+	defer a.sendCheckpoint(ctx)()
 	// Find the log position before voting. A new spool starts at the newest entry, which
 	// must precede the decisions on this run's votes.
-	log, logErr := a.resume(ctx)
+	log, logErr := a.resumeLogReader(ctx)
 	if err := r.work(ctx); err != nil {
 		return r.summary, err
 	}
@@ -111,7 +111,7 @@ func (r *run) prepare(ctx context.Context, every time.Duration) error {
 	if listed, err := newest.Rebuilder(r.Name); err != nil || listed.Key.String() != r.Key.VerifierKey.String() {
 		return bus.Errorf(bus.KindDenied, "policy %d does not have this attestation key for rebuilder %s; check the settings key and policy", newest.Serial, r.Name)
 	}
-	if err := r.askReceipts(ctx, slices.Collect(maps.Keys(r.Spool.Pending(0)))); err != nil {
+	if err := r.fetchReceipts(ctx, slices.Collect(maps.Keys(r.Spool.Pending(0)))); err != nil {
 		return err
 	}
 	for statement, release := range r.Spool.Pending(0) {
@@ -189,22 +189,22 @@ func (r *run) uploadWanted(ctx context.Context) error {
 }
 
 // checkDecisions reads the log to its end, and complains about decisions that omit a statement.
-func (r *run) checkDecisions(ctx context.Context, log *reading) error {
+func (r *run) checkDecisions(ctx context.Context, log *logReader) error {
 	if err := r.disputeAll(); err != nil {
 		return err
 	}
 	for more := true; more; {
-		origin := log.kept.Origin
+		origin := log.position.Origin
 		reply, err := r.Bus.ReadLog(ctx, bus.LogRequest{From: log.tree.Size()})
 		if err == nil {
-			err = log.take(ctx, reply)
+			err = log.handleReply(ctx, reply)
 		}
 		if err != nil {
 			return err
 		}
 		// Stop once the entries have reached the checkpoint, because a busy log would
 		// always have more.
-		more = log.kept.Origin != origin || len(reply.Entries) > 0 && log.next.Size > 0
+		more = log.position.Origin != origin || len(reply.Entries) > 0 && log.next.Size > 0
 	}
 	return r.deliverComplaints(ctx)
 }
@@ -215,7 +215,7 @@ func (r *run) deliverComplaints(ctx context.Context) error {
 	waiting, cancel := context.WithTimeout(ctx, r.Patience)
 	defer cancel()
 	for pauses := r.resubscribe; ; {
-		if err := r.deliver(ctx); err != nil || !r.complaintNeedsKey.Load() {
+		if err := r.sendComplaints(ctx); err != nil || !r.complaintNeedsKey.Load() {
 			return err
 		}
 		if pauses.Wait(waiting) != nil {

@@ -187,7 +187,7 @@ func (r *run) send(ctx context.Context, release attest.Digest) error {
 			}
 		}
 		if err == nil {
-			err = r.askReceipts(ctx, []attest.Digest{v.Statement()})
+			err = r.fetchReceipts(ctx, []attest.Digest{v.Statement()})
 		}
 		switch {
 		case !r.Spool.Waiting(v.Statement()):

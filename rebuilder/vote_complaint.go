@@ -16,15 +16,15 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// decided looks at a logged decision. If it is about a release that the spool
+// handleDecision looks at a logged decision. If it is about a release that the spool
 // has a statement on, and does not list that, it is kept and disputed.
-func (a *Agent) decided(ctx context.Context, e *attest.Envelope) error {
+func (a *Agent) handleDecision(ctx context.Context, e *attest.Envelope) error {
 	claimed, err := attest.ParseDecision(e.Payload)
 	if err != nil {
 		return nil //nolint:nilerr // no decision, whatever it says
 	}
-	said, err := a.Spool.has(claimed.Release, voteFile)
-	if err != nil || !said {
+	hasStatement, err := a.Spool.has(claimed.Release, voteFile)
+	if err != nil || !hasStatement {
 		return err
 	}
 	select {
@@ -43,11 +43,11 @@ func (a *Agent) decided(ctx context.Context, e *attest.Envelope) error {
 		version, known = a.Trust.ByDigest(claimed.Policy)
 	}
 	if !known {
-		return a.suspect(ctx, "decision about release %s under policy %d, which does not follow from the pinned one, or is older", claimed.Release, claimed.PolicySerial)
+		return a.reportInvalidEntry(ctx, "decision about release %s under policy %d, which does not follow from the pinned one, or is older", claimed.Release, claimed.PolicySerial)
 	}
 	decision, err := attest.OpenDecision(e, version.SignerKey)
 	if err != nil {
-		return a.suspect(ctx, "decision about release %s: %w", claimed.Release, err)
+		return a.reportInvalidEntry(ctx, "decision about release %s: %w", claimed.Release, err)
 	}
 	if slices.Contains(decision.Votes, v.Envelope.Digest()) {
 		return nil
@@ -61,8 +61,8 @@ func (a *Agent) decided(ctx context.Context, e *attest.Envelope) error {
 	return a.dispute(decision.Release)
 }
 
-// confirmed disputes a decision that was there before the receipt of a statement.
-func (a *Agent) confirmed(statement attest.Digest) error {
+// disputeAfterReceipt disputes a decision that was there before the receipt of a statement.
+func (a *Agent) disputeAfterReceipt(statement attest.Digest) error {
 	if release, lacks := a.Spool.Lacking()[statement]; lacks {
 		return a.dispute(release)
 	}
@@ -117,7 +117,7 @@ func (a *Agent) dispute(release attest.Digest) error {
 	} else if err != nil {
 		return err
 	}
-	if err := a.justified(release, decision, q); errors.Is(err, policy.ErrUnjustified) {
+	if err := a.checkJustified(release, decision, q); errors.Is(err, policy.ErrUnjustified) {
 		a.Log.Info("the decision omits our statement for a valid reason", slog.Any("release", release), slog.Any("reason", err))
 		return a.Spool.DropDecision(release)
 	} else if err != nil {
@@ -137,8 +137,8 @@ func (a *Agent) dispute(release attest.Digest) error {
 	return nil
 }
 
-// justified judges an own complaint as everybody else will.
-func (a *Agent) justified(release attest.Digest, decision *attest.Envelope, q bus.ComplainRequest) error {
+// checkJustified judges an own complaint as everybody else will.
+func (a *Agent) checkJustified(release attest.Digest, decision *attest.Envelope, q bus.ComplainRequest) error {
 	task, err := a.Spool.Task(release)
 	if err != nil {
 		return err
@@ -155,11 +155,11 @@ func (a *Agent) justified(release attest.Digest, decision *attest.Envelope, q bu
 	return err
 }
 
-// complain delivers complaints, at once and then every time that patience ends,
+// complaintLoop delivers complaints, at once and then every time that patience ends,
 // until the log shows them.
-func (a *Agent) complain(ctx context.Context) error {
+func (a *Agent) complaintLoop(ctx context.Context) error {
 	for {
-		if err := a.deliver(ctx); err != nil && ctx.Err() == nil {
+		if err := a.sendComplaints(ctx); err != nil && ctx.Err() == nil {
 			a.metrics.failures.WithLabelValues("complaint").Inc()
 			a.Log.WarnContext(ctx, "sending complaints failed, retrying; if this continues, publish the files yourself (docs/operate/troubleshooting.md)", slog.Any("reason", err))
 		}
@@ -177,7 +177,7 @@ func (a *Agent) complain(ctx context.Context) error {
 	}
 }
 
-func (a *Agent) deliver(ctx context.Context) error {
+func (a *Agent) sendComplaints(ctx context.Context) error {
 	var undelivered []error
 	if a.complaintNeedsKey.Swap(false) {
 		if err := a.disputeAll(); err != nil {
@@ -200,9 +200,9 @@ func (a *Agent) deliver(ctx context.Context) error {
 	return errors.Join(undelivered...)
 }
 
-// recorded looks whether a record brings a complaint of ours into the log, with
+// handleRecord looks whether a record brings a complaint of ours into the log, with
 // all that shows that it is justified.
-func (a *Agent) recorded(e translog.Entry) error {
+func (a *Agent) handleRecord(e translog.Entry) error {
 	unheard := a.Spool.Unheard()
 	if len(unheard) == 0 {
 		return nil

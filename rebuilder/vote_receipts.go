@@ -14,11 +14,11 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// receive takes a receipt or rejection, pushed or asked for. What does not
+// handleReceipt takes a receipt or rejection, pushed or asked for. What does not
 // verify is ignored: only a coordinator of the newest policy can end the duty
 // to send, and only with a word to this rebuilder. A rejection of the same
 // bytes under another's name says nothing about them.
-func (a *Agent) receive(e *attest.Envelope) error {
+func (a *Agent) handleReceipt(e *attest.Envelope) error {
 	keys := a.Trust.Newest().CoordinatorKey
 	receipt, notReceipt := attest.OpenReceipt(e, keys)
 	if notReceipt == nil && receipt.Rebuilder == a.Name {
@@ -28,7 +28,7 @@ func (a *Agent) receive(e *attest.Envelope) error {
 				return err
 			}
 			if ours { // else of another agent of this rebuilder, or known already
-				if err := a.confirmed(d); err != nil {
+				if err := a.disputeAfterReceipt(d); err != nil {
 					return err
 				}
 				a.metrics.receipts.WithLabelValues("received").Inc()
@@ -101,7 +101,7 @@ func (a *Agent) waitUntilOverdue(ctx context.Context, pauses *retry.Pauses) erro
 // resends the statements that still have none.
 func (a *Agent) resendPending(ctx context.Context, quiet time.Duration) error {
 	asked := a.Spool.Pending(quiet)
-	if err := a.askReceipts(ctx, slices.Collect(maps.Keys(asked))); err != nil {
+	if err := a.fetchReceipts(ctx, slices.Collect(maps.Keys(asked))); err != nil {
 		return err
 	}
 	var unsent []error
@@ -126,15 +126,15 @@ func (a *Agent) resendPending(ctx context.Context, quiet time.Duration) error {
 	return errors.Join(unsent...)
 }
 
-// askReceipts stores the receipts and rejections that the coordinator has for statements.
-func (a *Agent) askReceipts(ctx context.Context, statements []attest.Digest) error {
+// fetchReceipts stores the receipts and rejections that the coordinator has for statements.
+func (a *Agent) fetchReceipts(ctx context.Context, statements []attest.Digest) error {
 	for some := range slices.Chunk(statements, attest.MaxReceipt) {
 		reply, err := a.Bus.AskReceipts(ctx, a.Name, bus.ReceiptsRequest{Statements: some})
 		if err != nil {
 			return fmt.Errorf("asking for receipts: %w", err)
 		}
 		for _, e := range reply.Envelopes {
-			if err := a.receive(e); err != nil {
+			if err := a.handleReceipt(e); err != nil {
 				return err
 			}
 		}

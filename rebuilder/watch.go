@@ -23,33 +23,33 @@ func alarm(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", errAlarm, fmt.Errorf(format, args...))
 }
 
-// suspect reports what no honest log shows but no reader must stop at: nobody
+// reportInvalidEntry reports what no honest log shows but no reader must stop at: nobody
 // else takes such an entry for what it pretends to be either.
-func (a *Agent) suspect(ctx context.Context, format string, args ...any) error {
+func (a *Agent) reportInvalidEntry(ctx context.Context, format string, args ...any) error {
 	a.metrics.alarms.Inc()
 	a.Log.ErrorContext(ctx, "log entry is invalid, ignoring it", slog.Any("reason", fmt.Errorf(format, args...)))
 	return nil
 }
 
-// reading is an agent's way through the log. Entries are looked at as they
+// logReader is an agent's way through the log. Entries are looked at as they
 // come, and compared with the checkpoint as soon as they fill its tree; only
 // then the place is kept, so that entries of no checkpoint are read again.
-type reading struct {
-	agent *Agent
-	kept  logPosition
-	tree  translog.Range      // of all entries up to the last one read
-	next  translog.Checkpoint // that the tree is compared with; of size zero if there is none
-	noted translog.Checkpoint // that the spool got last
+type logReader struct {
+	agent      *Agent
+	position   logPosition
+	tree       translog.Range      // of all entries up to the last one read
+	next       translog.Checkpoint // that the tree is compared with; of size zero if there is none
+	lastStored translog.Checkpoint // that the spool got last
 }
 
-// watch reads the log from where the agent left it, the first time from the
+// watchLog reads the log from where the agent left it, the first time from the
 // newest entry on, until something fails.
-func (a *Agent) watch(ctx context.Context) error {
-	defer a.showCheckpoint(ctx)()
+func (a *Agent) watchLog(ctx context.Context) error {
+	defer a.sendCheckpoint(ctx)()
 	err := func() error {
-		r, err := a.resume(ctx)
+		r, err := a.resumeLogReader(ctx)
 		for err == nil {
-			err = r.ask(ctx)
+			err = r.poll(ctx)
 		}
 		return err
 	}()
@@ -60,37 +60,37 @@ func (a *Agent) watch(ctx context.Context) error {
 	return err
 }
 
-func (a *Agent) resume(ctx context.Context) (*reading, error) {
+func (a *Agent) resumeLogReader(ctx context.Context) (*logReader, error) {
 	kept, err := a.Spool.logPosition()
 	if errors.Is(err, fs.ErrNotExist) {
-		return a.begin(ctx)
+		return a.startLogReader(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
 	a.metrics.read.Set(float64(kept.Size))
-	r := &reading{agent: a, kept: kept}
+	r := &logReader{agent: a, position: kept}
 	r.tree, err = resumeRange(kept.Size, kept.Edge)
 	return r, err
 }
 
-// begin starts at the newest entry. What was decided before concerns no
+// startLogReader starts at the newest entry. What was decided before concerns no
 // statement of an agent that begins, or of one that was told to begin again.
-func (a *Agent) begin(ctx context.Context) (*reading, error) {
+func (a *Agent) startLogReader(ctx context.Context) (*logReader, error) {
 	reply, err := a.Bus.ReadLog(ctx, bus.LogRequest{Newest: true})
 	if err != nil {
 		return nil, fmt.Errorf("asking for the newest log entry: %w", err)
 	}
-	r := &reading{agent: a, kept: logPosition{Origin: a.Trust.Newest().Log.Origin}}
+	r := &logReader{agent: a, position: logPosition{Origin: a.Trust.Newest().Log.Origin}}
 	if len(reply.Entries) > 0 {
 		if r.tree, err = resumeRange(reply.Entries[0].Index, reply.Edge); err != nil {
 			return nil, err
 		}
 	}
-	if err := r.take(ctx, reply); err != nil {
+	if err := r.handleReply(ctx, reply); err != nil {
 		return nil, err
 	}
-	a.Log.InfoContext(ctx, "started reading the log", slog.String("log", r.kept.Origin), slog.Int64("entry", r.tree.Size()))
+	a.Log.InfoContext(ctx, "started reading the log", slog.String("log", r.position.Origin), slog.Int64("entry", r.tree.Size()))
 	return r, nil
 }
 
@@ -102,14 +102,14 @@ func resumeRange(size int64, edge []attest.Digest) (translog.Range, error) {
 	return translog.ResumeRange(size, hashes)
 }
 
-// ask waits for further entries and takes them.
-func (r *reading) ask(ctx context.Context) error {
+// poll waits for further entries and takes them.
+func (r *logReader) poll(ctx context.Context) error {
 	asked := time.Now()
 	reply, err := r.agent.Bus.ReadLog(ctx, bus.LogRequest{From: r.tree.Size(), WaitSeconds: bus.MaxLogWait})
 	if err != nil {
 		return fmt.Errorf("asking for log entries from %d on: %w", r.tree.Size(), err)
 	}
-	if err := r.take(ctx, reply); err != nil {
+	if err := r.handleReply(ctx, reply); err != nil {
 		return err
 	}
 	if len(reply.Entries) == 0 && time.Since(asked) < firstPause {
@@ -118,21 +118,21 @@ func (r *reading) ask(ctx context.Context) error {
 	return nil
 }
 
-func (r *reading) take(ctx context.Context, reply bus.LogReply) error {
+func (r *logReader) handleReply(ctx context.Context, reply bus.LogReply) error {
 	if len(reply.Checkpoint) == 0 {
 		if r.tree.Size() > 0 || len(reply.Entries) > 0 {
-			return alarm("log without checkpoint, of which %d entries were read; was the database restored from a backup?", r.kept.Size)
+			return alarm("log without checkpoint, of which %d entries were read; was the database restored from a backup?", r.position.Size)
 		}
 		return nil
 	}
-	newest, err := r.open(ctx, reply.Checkpoint)
+	newest, err := r.verifyCheckpoint(ctx, reply.Checkpoint)
 	if err != nil {
 		return err
 	}
-	if newest.Origin != r.kept.Origin {
+	if newest.Origin != r.position.Origin {
 		// Only admins can name another log, in a policy.
-		r.agent.Log.WarnContext(ctx, "the policy names another log, reading it from its first entry", slog.String("before", r.kept.Origin), slog.String("log", newest.Origin))
-		r.kept = logPosition{Origin: newest.Origin}
+		r.agent.Log.WarnContext(ctx, "the policy names another log, reading it from its first entry", slog.String("before", r.position.Origin), slog.String("log", newest.Origin))
+		r.position = logPosition{Origin: newest.Origin}
 		r.tree = translog.Range{}
 		r.next = translog.Checkpoint{}
 		return nil
@@ -143,33 +143,33 @@ func (r *reading) take(ctx context.Context, reply bus.LogReply) error {
 	if r.next.Size == 0 {
 		r.next = newest
 	}
-	if err := r.compare(newest); err != nil { // nothing may have come since the last time
+	if err := r.verifyProgress(newest); err != nil { // nothing may have come since the last time
 		return err
 	}
 	for _, e := range reply.Entries {
 		if e.Index != r.tree.Size() || e.Index >= newest.Size {
 			return alarm("received entry %d, expected entry %d of %d", e.Index, r.tree.Size(), newest.Size)
 		}
-		if err := r.agent.entry(ctx, e); err != nil {
+		if err := r.agent.handleEntry(ctx, e); err != nil {
 			return fmt.Errorf("log entry %d: %w", e.Index, err)
 		}
 		if err := r.tree.Append(translog.LeafHash(e.Leaf)); err != nil {
 			return err
 		}
-		if err := r.compare(newest); err != nil {
+		if err := r.verifyProgress(newest); err != nil {
 			return err
 		}
 	}
-	if r.kept.Size != newest.Size || r.noted == newest {
+	if r.position.Size != newest.Size || r.lastStored == newest {
 		return nil
 	}
-	r.noted = newest
+	r.lastStored = newest
 	return r.agent.Spool.putCheckpoint(reply.Checkpoint)
 }
 
-// open verifies a checkpoint under the newest policy, which may be newer than
+// verifyCheckpoint verifies a checkpoint under the newest policy, which may be newer than
 // those that the agent knows.
-func (r *reading) open(ctx context.Context, note []byte) (translog.Checkpoint, error) {
+func (r *logReader) verifyCheckpoint(ctx context.Context, note []byte) (translog.Checkpoint, error) {
 	verify := func() (translog.Checkpoint, error) {
 		p := r.agent.Trust.Newest()
 		c, err := translog.OpenCheckpoint(note, p.Log.Key)
@@ -188,9 +188,9 @@ func (r *reading) open(ctx context.Context, note []byte) (translog.Checkpoint, e
 	return verify()
 }
 
-// compare compares the tree with the checkpoint that it fills, if it does, and
+// verifyProgress compares the tree with the checkpoint that it fills, if it does, and
 // keeps the place. The newest checkpoint is the one to reach next.
-func (r *reading) compare(newest translog.Checkpoint) error {
+func (r *logReader) verifyProgress(newest translog.Checkpoint) error {
 	if r.tree.Size() != r.next.Size {
 		return nil
 	}
@@ -204,19 +204,19 @@ func (r *reading) compare(newest translog.Checkpoint) error {
 			return alarm("two checkpoints of size %d are signed over different entries; save them and show them to the admins", newest.Size)
 		}
 	}
-	if r.kept.Size == r.tree.Size() && r.kept.Size > 0 {
+	if r.position.Size == r.tree.Size() && r.position.Size > 0 {
 		return nil
 	}
-	r.kept = logPosition{Origin: r.kept.Origin, Size: r.tree.Size()}
+	r.position = logPosition{Origin: r.position.Origin, Size: r.tree.Size()}
 	for _, h := range r.tree.Edges() {
-		r.kept.Edge = append(r.kept.Edge, attest.Digest(h))
+		r.position.Edge = append(r.position.Edge, attest.Digest(h))
 	}
-	r.agent.metrics.read.Set(float64(r.kept.Size))
-	return r.agent.Spool.putLogPosition(r.kept)
+	r.agent.metrics.read.Set(float64(r.position.Size))
+	return r.agent.Spool.putLogPosition(r.position)
 }
 
-// entry looks at one entry: decisions and complaints are what an agent cares about.
-func (a *Agent) entry(ctx context.Context, e translog.Entry) error {
+// handleEntry looks at one entry: decisions and complaints are what an agent cares about.
+func (a *Agent) handleEntry(ctx context.Context, e translog.Entry) error {
 	body, err := translog.BodyOf(e.Leaf)
 	if err != nil {
 		return nil //nolint:nilerr // no statement of anybody, and not for an agent to judge
@@ -226,9 +226,9 @@ func (a *Agent) entry(ctx context.Context, e translog.Entry) error {
 	}
 	switch attest.PredicateType(e.Envelope.Payload) {
 	case attest.DecisionType:
-		return a.decided(ctx, e.Envelope)
+		return a.handleDecision(ctx, e.Envelope)
 	case attest.RecordType:
-		return a.recorded(e)
+		return a.handleRecord(e)
 	}
 	return nil
 }

@@ -21,10 +21,10 @@ func (s *Spool) putCheckpoint(note []byte) error {
 	return nil
 }
 
-// showCheckpoint shows the coordinator the newest checkpoint that the agent has verified. If the
+// sendCheckpoint shows the coordinator the newest checkpoint that the agent has verified. If the
 // whole installation was replaced by an old copy, only those outside it can tell. It retries in
 // the background while no coordinator answers, until stop is called.
-func (a *Agent) showCheckpoint(ctx context.Context) (stop func()) {
+func (a *Agent) sendCheckpoint(ctx context.Context) (stop func()) {
 	note, err := os.ReadFile(filepath.Join(a.Spool.dir, checkpointFile))
 	if err != nil { // nothing else depends on the file
 		return func() {}

@@ -282,7 +282,7 @@ func (archlinux) Build(ctx context.Context, job Job, site *Site, log io.Writer) 
 		if tool := job.Recipe.Parameters["buildtool"]; tool == "devtools" { // it exports them, so the build's programs see them
 			spec.Env["BUILDTOOL"], spec.Env["BUILDTOOLVER"] = tool, job.Recipe.Parameters["buildtoolver"]
 		}
-		site.offerLocked(spec)
+		site.setLockedEnv(spec)
 	})
 }
 

@@ -88,9 +88,9 @@ func searchFile(ctx context.Context, sources *pkglocks.Sources, site *Site, s at
 	return refuse("%w", err)
 }
 
-// offerLocked lets the tools of a build find the locked files. It leaves their directories to the PKGBUILD,
+// setLockedEnv lets the tools of a build find the locked files. It leaves their directories to the PKGBUILD,
 // since those get into the packages.
-func (s *Site) offerLocked(spec *sandbox.Spec) {
+func (s *Site) setLockedEnv(spec *sandbox.Spec) {
 	if s.locked == nil {
 		return
 	}

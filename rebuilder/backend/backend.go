@@ -155,8 +155,8 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 			r.Environment[name] = printable(version)
 		}
 	}
-	said := &tailBuffer{}
-	result, err := b.Build(ctx, job, site, io.MultiWriter(o.Log, said))
+	tail := &tailBuffer{}
+	result, err := b.Build(ctx, job, site, io.MultiWriter(o.Log, tail))
 	if !result.Finished.IsZero() {
 		r.Log, r.LogTruncated = result.LogDigest, result.LogTruncated
 		site.describe(r.Environment, result)
@@ -164,7 +164,7 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 	if err != nil {
 		return fmt.Errorf("building: %w", err)
 	}
-	if err := judge(result, said); err != nil {
+	if err := checkExit(result, tail); err != nil {
 		return err
 	}
 	return r.collect(ctx, job, site, rules, o)
@@ -206,12 +206,12 @@ func failed(result sandbox.Result) bool { return result.ExitCode != 0 && !result
 // errExitStatus marks a failure about which the agent knows no more than the build has printed.
 var errExitStatus = errors.New("build command ended with status")
 
-// judge says what the end of the build command means if the machine had no part in it.
-func judge(result sandbox.Result, said *tailBuffer) error {
+// checkExit says what the end of the build command means if the machine had no part in it.
+func checkExit(result sandbox.Result, tail *tailBuffer) error {
 	switch {
 	case result.TimedOut:
 		return failure(attest.TimedOut, "build timed out after %v", result.Finished.Sub(result.Started).Round(time.Second))
-	case result.ExitCode != 0 && lacksNetwork.Match(said.kept):
+	case result.ExitCode != 0 && lacksNetwork.Match(tail.kept):
 		return failure(attest.BuildFailed, "build command ended with status %d after it had tried to use the network, which builds do not have: "+
 			"the source must contain all that it needs", result.ExitCode)
 	case result.ExitCode != 0:

@@ -222,8 +222,8 @@ func (c command) Build(ctx context.Context, job Job, site *Site, log io.Writer) 
 	}
 	args := []string{site.path(commandExecutable), site.path(path.Join(commandSources, input))}
 	network := c.executables[job.Recipe.Parameters["command"]].Network
-	said := &tailBuffer{}
-	result, err := site.run(ctx, io.MultiWriter(log, said), `exec "$1" "$2"`, args, func(spec *sandbox.Spec) {
+	tail := &tailBuffer{}
+	result, err := site.run(ctx, io.MultiWriter(log, tail), `exec "$1" "$2"`, args, func(spec *sandbox.Spec) {
 		spec.Network = network
 		spec.RootInside = true
 		spec.Env = map[string]string{
@@ -246,7 +246,7 @@ func (c command) Build(ctx context.Context, job Job, site *Site, log io.Writer) 
 			spec.Env["SOURCE_DATE_EPOCH"] = epoch
 		}
 	})
-	if err == nil && network && failed(result) && lacksNetwork.Match(said.kept) {
+	if err == nil && network && failed(result) && lacksNetwork.Match(tail.kept) {
 		err = &Failure{Outcome: attest.FetchFailed, Err: &explained{
 			fmt.Errorf("command ended with status %d after it could not reach the network", result.ExitCode),
 			because(attest.CauseDownload, "let this rebuilder reach the hosts that the end of the build log names"),

@@ -177,7 +177,7 @@ var (
 )
 
 // quoteLog returns the failure of a command with the line of its log that most likely says why, or
-// nil if [judge] knows better. The whole log reaches the coordinators only later, so this line is
+// nil if [checkExit] knows better. The whole log reaches the coordinators only later, so this line is
 // all that a publisher who waits for the release sees.
 func quoteLog(result sandbox.Result, p *project.Project, said []byte) error {
 	lines := slices.DeleteFunc(strings.Split(string(said), "\n"), func(line string) bool {
