@@ -16,12 +16,12 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// handleDecision looks at a logged decision. If it is about a release that the spool
-// has a statement on, and does not list that, it is kept and disputed.
+// handleDecision handles the logged decision e. If the spool has a statement about the
+// release and the decision omits it, handleDecision stores the decision and calls dispute.
 func (a *Agent) handleDecision(ctx context.Context, e *attest.Envelope) error {
 	claimed, err := attest.ParseDecision(e.Payload)
 	if err != nil {
-		return nil //nolint:nilerr // no decision, whatever it says
+		return nil //nolint:nilerr // not a valid decision
 	}
 	hasStatement, err := a.Spool.has(claimed.Release, voteFile)
 	if err != nil || !hasStatement {
@@ -29,7 +29,7 @@ func (a *Agent) handleDecision(ctx context.Context, e *attest.Envelope) error {
 	}
 	select {
 	case a.decisionLogged <- struct{}{}:
-	default: // it is noted already
+	default: // a signal is already pending
 	}
 	v, err := a.Spool.Vote(claimed.Release)
 	if err != nil {
@@ -53,7 +53,7 @@ func (a *Agent) handleDecision(ctx context.Context, e *attest.Envelope) error {
 		return nil
 	}
 	if kept, err := a.Spool.has(decision.Release, decisionFile); kept || err != nil {
-		return err // there is one decision, read again after a restart
+		return err // already stored: the entry is being read again after a restart
 	}
 	if err := a.Spool.PutDecision(decision.Release, v.Envelope.Digest(), e); err != nil {
 		return err
@@ -61,7 +61,8 @@ func (a *Agent) handleDecision(ctx context.Context, e *attest.Envelope) error {
 	return a.dispute(decision.Release)
 }
 
-// disputeAfterReceipt disputes a decision that was there before the receipt of a statement.
+// disputeAfterReceipt is called when statement gets its receipt. It disputes a decision
+// that omitted the statement and was logged before the receipt arrived.
 func (a *Agent) disputeAfterReceipt(statement attest.Digest) error {
 	if release, lacks := a.Spool.Lacking()[statement]; lacks {
 		return a.dispute(release)
@@ -69,7 +70,7 @@ func (a *Agent) disputeAfterReceipt(statement attest.Digest) error {
 	return nil
 }
 
-// disputeAll disputes every decision that was kept.
+// disputeAll calls dispute for every stored decision that omits a statement.
 func (a *Agent) disputeAll() error {
 	for _, release := range a.Spool.Lacking() {
 		if err := a.dispute(release); err != nil {
@@ -79,9 +80,10 @@ func (a *Agent) disputeAll() error {
 	return nil
 }
 
-// dispute signs a complaint about a decision that was kept, if a receipt says
-// that the statement is counted and nothing excuses the decision. The complaint
-// is signed once and durable before anybody hears of it.
+// dispute signs a complaint about the stored decision on release, if a receipt confirms the
+// statement as counted and the decision had no valid reason to omit it. It stores the
+// complaint durably before it can be sent, and stores at most one for a release. If the
+// receipt or the key is not available yet, it returns nil, and is called again later.
 func (a *Agent) dispute(release attest.Digest) error {
 	a.complaintMu.Lock()
 	defer a.complaintMu.Unlock()
@@ -90,7 +92,7 @@ func (a *Agent) dispute(release attest.Digest) error {
 	}
 	receipt, err := a.Spool.Receipt(release)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // it may still come
+		return nil // the receipt may still arrive
 	}
 	if err != nil {
 		return err
@@ -137,7 +139,8 @@ func (a *Agent) dispute(release attest.Digest) error {
 	return nil
 }
 
-// checkJustified judges an own complaint as everybody else will.
+// checkJustified judges the agent's own complaint q in the same way as coordinators and
+// monitors will. The error wraps [policy.ErrUnjustified] if it is unjustified.
 func (a *Agent) checkJustified(release attest.Digest, decision *attest.Envelope, q bus.ComplainRequest) error {
 	task, err := a.Spool.Task(release)
 	if err != nil {
@@ -155,8 +158,8 @@ func (a *Agent) checkJustified(release attest.Digest, decision *attest.Envelope,
 	return err
 }
 
-// complaintLoop delivers complaints, at once and then every time that patience ends,
-// until the log shows them.
+// complaintLoop sends complaints until ctx ends. It sends a new complaint at once, and
+// repeats it every Patience until it is in the log.
 func (a *Agent) complaintLoop(ctx context.Context) error {
 	for {
 		if err := a.sendComplaints(ctx); err != nil && ctx.Err() == nil {
@@ -177,6 +180,8 @@ func (a *Agent) complaintLoop(ctx context.Context) error {
 	}
 }
 
+// sendComplaints signs the complaints that were waiting for the key, and sends every
+// complaint that is not in the log yet.
 func (a *Agent) sendComplaints(ctx context.Context) error {
 	var undelivered []error
 	if a.complaintNeedsKey.Swap(false) {
@@ -194,14 +199,15 @@ func (a *Agent) sendComplaints(ctx context.Context) error {
 			undelivered = append(undelivered, fmt.Errorf("complaint %s: %w", a.Spool.path(release, complaintFile), err))
 		}
 		if bus.KindOf(err) == bus.KindUnavailable {
-			break // the others would fare no better
+			break // the remaining complaints would fail too
 		}
 	}
 	return errors.Join(undelivered...)
 }
 
-// handleRecord looks whether a record brings a complaint of ours into the log, with
-// all that shows that it is justified.
+// handleRecord checks whether the record in e logs one of this agent's complaints, together
+// with the receipt and statement that justify it. If so, it marks the complaint as
+// published.
 func (a *Agent) handleRecord(e translog.Entry) error {
 	unheard := a.Spool.Unheard()
 	if len(unheard) == 0 {
@@ -209,7 +215,7 @@ func (a *Agent) handleRecord(e translog.Entry) error {
 	}
 	record, err := attest.OpenRecord(e.Envelope, a.Trust.Newest().CoordinatorKey)
 	if err != nil || record.Kind != attest.RecordComplaint {
-		return nil //nolint:nilerr // nobody takes it for a complaint
+		return nil //nolint:nilerr // not a valid complaint record
 	}
 	for _, release := range unheard {
 		ours, err := a.Spool.Complaint(release)

@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// depositLabel is signed to get the secret of a rebuilder's deposits. Every other message that an
-// attestation key signs begins with "DSSEv1", so nobody else ever sees this signature.
+// depositLabel is the message whose signature is the secret for a rebuilder's deposits.
+// Every other message that an attestation key signs begins with "DSSEv1", so this signature
+// is never published.
 const depositLabel = "reprosign deposit key v1"
 
 // depositCipher returns the cipher for the deposits of one key about one release. Signing keys
@@ -35,7 +36,8 @@ func depositCipher(key attest.SigningKey, release attest.Digest) (cipher.AEAD, e
 	return cipher.NewGCMWithRandomNonce(block)
 }
 
-// sealDeposit encrypts a statement. If another deposit wins, this one must be of no use to anybody.
+// sealDeposit encrypts a statement for a deposit. If another deposit wins, nobody must be
+// able to use this statement as a second vote.
 func sealDeposit(key attest.SigningKey, release attest.Digest, v bus.EncodedVote) ([]byte, error) {
 	aead, err := depositCipher(key, release)
 	if err != nil {
@@ -44,7 +46,8 @@ func sealDeposit(key attest.SigningKey, release attest.Digest, v bus.EncodedVote
 	return aead.Seal(nil, nil, v.Data(), nil), nil //nolint:gosec // this cipher chooses a random nonce itself
 }
 
-// errForeignDeposit is why a rebuilder cannot answer a release: a statement may be out already.
+// errForeignDeposit means that a release's deposit cannot be decrypted. The rebuilder then
+// makes no statement, because another statement may already have been published.
 var errForeignDeposit = errors.New("the coordinator has a deposit that this attestation key did not make for this release; " +
 	"tell the admins, since the database is damaged or somebody else has this rebuilder's nkey")
 

@@ -14,10 +14,10 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// handleReceipt takes a receipt or rejection, pushed or asked for. What does not
-// verify is ignored: only a coordinator of the newest policy can end the duty
-// to send, and only with a word to this rebuilder. A rejection of the same
-// bytes under another's name says nothing about them.
+// handleReceipt handles a receipt or rejection, whether it was pushed or requested. Only a
+// message that a coordinator of the newest policy has signed, and that is addressed to this
+// rebuilder, stops the resending of a statement. Anything else is logged and ignored. In
+// particular, a rejection of the same bytes under another rebuilder's name does not count.
 func (a *Agent) handleReceipt(e *attest.Envelope) error {
 	keys := a.Trust.Newest().CoordinatorKey
 	receipt, notReceipt := attest.OpenReceipt(e, keys)
@@ -27,7 +27,7 @@ func (a *Agent) handleReceipt(e *attest.Envelope) error {
 			if err != nil {
 				return err
 			}
-			if ours { // else of another agent of this rebuilder, or known already
+			if ours { // otherwise it is another agent's statement, or already acknowledged
 				if err := a.disputeAfterReceipt(d); err != nil {
 					return err
 				}
@@ -62,7 +62,8 @@ func (a *Agent) handleReceipt(e *attest.Envelope) error {
 func (a *Agent) resendLoop(ctx context.Context, started time.Time) error {
 	pauses := retry.Pauses{First: a.receiptDue(), Longest: a.Patience}
 	for {
-		// First the policy: it may name a new coordinator, whose receipts count.
+		// Refresh the policy first: it may name a new coordinator, whose receipts must be
+		// accepted.
 		if err := a.refreshPolicies(ctx); err != nil && ctx.Err() == nil {
 			a.metrics.failures.WithLabelValues("policies").Inc()
 			a.Log.WarnContext(ctx, "refreshing policies failed, retrying", slog.Any("reason", err))
@@ -79,15 +80,16 @@ func (a *Agent) resendLoop(ctx context.Context, started time.Time) error {
 	}
 }
 
-// receiptDue returns the age at which a statement without receipt may have been lost by the bus. It
-// is longer for an agent with more patience than the default.
+// receiptDue returns the age at which a statement without a receipt is presumed lost. It
+// grows with Patience if that is well above the default.
 func (a *Agent) receiptDue() time.Duration {
 	const usual = 3 * time.Second
 	return min(a.Patience, usual*max(1, a.Patience/DefaultPatience))
 }
 
-// waitUntilOverdue waits until a receipt is overdue, or patience ends. The pauses grow as long as one is
-// overdue, so that a coordinator that is only behind does not get everything many times.
+// waitUntilOverdue waits until a receipt is overdue, or Patience has elapsed. The pauses
+// grow for as long as a receipt is overdue, so that a coordinator that is merely slow is
+// not flooded with duplicates.
 func (a *Agent) waitUntilOverdue(ctx context.Context, pauses *retry.Pauses) error {
 	for begun := time.Now(); time.Since(begun) < a.Patience; pauses.Reset() {
 		if err := pauses.Wait(ctx); err != nil || len(a.Spool.Pending(pauses.First)) > 0 {
@@ -117,7 +119,7 @@ func (a *Agent) resendPending(ctx context.Context, quiet time.Duration) error {
 			unsent = append(unsent, fmt.Errorf("resending the statement on release %s: %w", release, err))
 		}
 		if bus.KindOf(err) == bus.KindUnavailable {
-			break // the others would fare no better
+			break // the remaining statements would fail too
 		}
 		if err == nil {
 			a.metrics.resent.Inc()
@@ -126,7 +128,8 @@ func (a *Agent) resendPending(ctx context.Context, quiet time.Duration) error {
 	return errors.Join(unsent...)
 }
 
-// fetchReceipts stores the receipts and rejections that the coordinator has for statements.
+// fetchReceipts requests the receipts and rejections for statements from the coordinator,
+// and stores them.
 func (a *Agent) fetchReceipts(ctx context.Context, statements []attest.Digest) error {
 	for some := range slices.Chunk(statements, attest.MaxReceipt) {
 		reply, err := a.Bus.AskReceipts(ctx, a.Name, bus.ReceiptsRequest{Statements: some})

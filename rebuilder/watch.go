@@ -16,34 +16,37 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// errAlarm is wrapped by what no honest log shows: somebody has to look.
+// errAlarm is wrapped by errors about something that an honest log never shows. They need a
+// person's attention.
 var errAlarm = errors.New("alarm")
 
 func alarm(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", errAlarm, fmt.Errorf(format, args...))
 }
 
-// reportInvalidEntry reports what no honest log shows but no reader must stop at: nobody
-// else takes such an entry for what it pretends to be either.
+// reportInvalidEntry logs and counts an entry that an honest log would not contain. It
+// returns nil so that reading continues, because other readers of the log reject such an
+// entry too.
 func (a *Agent) reportInvalidEntry(ctx context.Context, format string, args ...any) error {
 	a.metrics.alarms.Inc()
 	a.Log.ErrorContext(ctx, "log entry is invalid, ignoring it", slog.Any("reason", fmt.Errorf(format, args...)))
 	return nil
 }
 
-// logReader is an agent's way through the log. Entries are looked at as they
-// come, and compared with the checkpoint as soon as they fill its tree; only
-// then the place is kept, so that entries of no checkpoint are read again.
+// logReader follows the log for an agent. It handles entries as they arrive, and verifies
+// them once they reach the size of a checkpoint. Only then does it store its position, so
+// that unverified entries are read again after a restart.
 type logReader struct {
-	agent      *Agent
+	agent *Agent
+	// the last verified position
 	position   logPosition
-	tree       translog.Range      // of all entries up to the last one read
-	next       translog.Checkpoint // that the tree is compared with; of size zero if there is none
-	lastStored translog.Checkpoint // that the spool got last
+	tree       translog.Range      // the tree of all entries read so far
+	next       translog.Checkpoint // the checkpoint to verify tree against; its size is zero if there is none
+	lastStored translog.Checkpoint // the checkpoint that was last stored in the spool
 }
 
-// watchLog reads the log from where the agent left it, the first time from the
-// newest entry on, until something fails.
+// watchLog follows the log until an error occurs. It continues at the stored position, or
+// starts at the newest entry if there is none.
 func (a *Agent) watchLog(ctx context.Context) error {
 	defer a.sendCheckpoint(ctx)()
 	err := func() error {
@@ -74,8 +77,8 @@ func (a *Agent) resumeLogReader(ctx context.Context) (*logReader, error) {
 	return r, err
 }
 
-// startLogReader starts at the newest entry. What was decided before concerns no
-// statement of an agent that begins, or of one that was told to begin again.
+// startLogReader returns a reader that starts at the newest entry. It is for a new agent,
+// or one whose stored position was removed, and skips the earlier decisions.
 func (a *Agent) startLogReader(ctx context.Context) (*logReader, error) {
 	reply, err := a.Bus.ReadLog(ctx, bus.LogRequest{Newest: true})
 	if err != nil {
@@ -102,7 +105,7 @@ func resumeRange(size int64, edge []attest.Digest) (translog.Range, error) {
 	return translog.ResumeRange(size, hashes)
 }
 
-// poll waits for further entries and takes them.
+// poll waits for further entries, and handles them.
 func (r *logReader) poll(ctx context.Context) error {
 	asked := time.Now()
 	reply, err := r.agent.Bus.ReadLog(ctx, bus.LogRequest{From: r.tree.Size(), WaitSeconds: bus.MaxLogWait})
@@ -113,11 +116,14 @@ func (r *logReader) poll(ctx context.Context) error {
 		return err
 	}
 	if len(reply.Entries) == 0 && time.Since(asked) < firstPause {
-		return retry.Sleep(ctx, firstPause) // else an answer that does not wait would make us ask without end
+		return retry.Sleep(ctx, firstPause) // avoid a busy loop if the coordinator responds without waiting
 	}
 	return nil
 }
 
+// handleReply verifies the checkpoint in reply, handles its entries and advances the
+// reader. If the checkpoint has a new origin, it resets the reader to the start of that log
+// instead.
 func (r *logReader) handleReply(ctx context.Context, reply bus.LogReply) error {
 	if len(reply.Checkpoint) == 0 {
 		if r.tree.Size() > 0 || len(reply.Entries) > 0 {
@@ -143,7 +149,7 @@ func (r *logReader) handleReply(ctx context.Context, reply bus.LogReply) error {
 	if r.next.Size == 0 {
 		r.next = newest
 	}
-	if err := r.verifyProgress(newest); err != nil { // nothing may have come since the last time
+	if err := r.verifyProgress(newest); err != nil { // the tree may already have the checkpoint's size
 		return err
 	}
 	for _, e := range reply.Entries {
@@ -167,8 +173,8 @@ func (r *logReader) handleReply(ctx context.Context, reply bus.LogReply) error {
 	return r.agent.Spool.putCheckpoint(reply.Checkpoint)
 }
 
-// verifyCheckpoint verifies a checkpoint under the newest policy, which may be newer than
-// those that the agent knows.
+// verifyCheckpoint verifies the signed checkpoint note under the newest policy. If that
+// fails, it fetches newer policies and tries once more.
 func (r *logReader) verifyCheckpoint(ctx context.Context, note []byte) (translog.Checkpoint, error) {
 	verify := func() (translog.Checkpoint, error) {
 		p := r.agent.Trust.Newest()
@@ -188,8 +194,8 @@ func (r *logReader) verifyCheckpoint(ctx context.Context, note []byte) (translog
 	return verify()
 }
 
-// verifyProgress compares the tree with the checkpoint that it fills, if it does, and
-// keeps the place. The newest checkpoint is the one to reach next.
+// verifyProgress does nothing until the tree has the size of r.next. Then it compares their
+// roots, stores the position, and makes newest the next checkpoint to reach.
 func (r *logReader) verifyProgress(newest translog.Checkpoint) error {
 	if r.tree.Size() != r.next.Size {
 		return nil
@@ -215,11 +221,12 @@ func (r *logReader) verifyProgress(newest translog.Checkpoint) error {
 	return r.agent.Spool.putLogPosition(r.position)
 }
 
-// handleEntry looks at one entry: decisions and complaints are what an agent cares about.
+// handleEntry handles one log entry. An agent is interested only in decisions and in
+// records of complaints.
 func (a *Agent) handleEntry(ctx context.Context, e translog.Entry) error {
 	body, err := translog.BodyOf(e.Leaf)
 	if err != nil {
-		return nil //nolint:nilerr // no statement of anybody, and not for an agent to judge
+		return nil //nolint:nilerr // not a reprosign leaf; auditing it is not the agent's job
 	}
 	if e.Envelope == nil || translog.BodyDigest(e.Envelope) != body {
 		return alarm("statement %s is missing, or a different one was served", body.Short())

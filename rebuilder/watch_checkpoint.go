@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// checkpointFile has the newest checkpoint of the log that the agent has verified.
+// checkpointFile holds the newest checkpoint of the log that the agent has verified.
 const checkpointFile = "checkpoint.txt"
 
 func (s *Spool) putCheckpoint(note []byte) error {
@@ -21,9 +21,10 @@ func (s *Spool) putCheckpoint(note []byte) error {
 	return nil
 }
 
-// sendCheckpoint shows the coordinator the newest checkpoint that the agent has verified. If the
-// whole installation was replaced by an old copy, only those outside it can tell. It retries in
-// the background while no coordinator answers, until stop is called.
+// sendCheckpoint sends the coordinator the newest checkpoint that the agent has verified.
+// If the whole installation was replaced by an old copy, only an outside party can detect
+// that. It retries in the background while no coordinator is available, until stop is
+// called.
 func (a *Agent) sendCheckpoint(ctx context.Context) (stop func()) {
 	note, err := os.ReadFile(filepath.Join(a.Spool.dir, checkpointFile))
 	if err != nil { // nothing else depends on the file

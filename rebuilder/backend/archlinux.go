@@ -58,7 +58,8 @@ const (
 	ownDirectory  = `(?:/[A-Za-z0-9@_+~][A-Za-z0-9@._+~-]*)+`
 
 	pkgbuildName = "PKGBUILD"
-	// makepkgConfig is what makepkg reads. No source can have this name.
+	// makepkgConfig is the name of the generated makepkg.conf among the inputs. No source
+	// can have this name.
 	makepkgConfig = ".makepkg.conf"
 
 	// Directories of devtools, besides /build.
@@ -72,12 +73,13 @@ const (
 // devtoolsAccount is the user of makechrootpkg and of archlinux-repro.
 var devtoolsAccount = sandbox.Account{Name: "builduser", Home: buildPath, Shell: "/bin/bash"}
 
-// archlinuxScript puts the sources beside the PKGBUILD, where makepkg looks for them before it would download them. It makes
-// repositories of git bundles. Its arguments end with mode, source and file name of each source. A pinned repository has
-// the mode "repository".
+// archlinuxScript copies the sources beside the PKGBUILD, where makepkg looks before it
+// tries to download them, and clones git bundles into repositories. Its last arguments are
+// a triple of mode, source name and file name for each source. A pinned repository has the
+// mode "repository".
 //
-// As in devtools, a login shell runs makepkg, and only LANG names the locale. LC_ALL would override the LANG=C with which
-// makepkg packs the files.
+// As in devtools, a login shell runs makepkg, and only LANG sets the locale. LC_ALL would
+// override the LANG=C with which makepkg packs the files.
 const archlinuxScript = `set -e
 unset LC_ALL TZ
 in=$1 start=$2 build=$3 check=$4
@@ -104,7 +106,8 @@ type archlinux struct{ cfg GitConfig }
 // or REPOSITORY.git.refs. Artifacts are all packages of the PKGBUILD.
 func Archlinux(f Fetcher) Backend { return ArchlinuxWith(GitConfig{Fetcher: f}) }
 
-// ArchlinuxWith is [Archlinux] with the servers and the cache for what lock files list.
+// ArchlinuxWith is like [Archlinux], and also configures the servers and the cache for the
+// dependencies that lock files list.
 func ArchlinuxWith(cfg GitConfig) Backend { return archlinux{cfg} }
 
 var _ Backend = archlinux{}
@@ -179,7 +182,8 @@ func makepkgConfigOf(job Job, site *Site) string {
 	for _, variable := range slices.Sorted(maps.Keys(values)) {
 		fmt.Fprintf(&b, "%s=%s\n", variable, words.ShellQuote(values[variable]))
 	}
-	// Patterns admit nothing in these that a shell would read otherwise.
+	// These values need no quoting, because their parameter patterns allow no characters
+	// that the shell would interpret.
 	fmt.Fprintf(&b, "BUILDENV=(%s)\nOPTIONS=(%s)\n", job.Recipe.Parameters["buildenv"], job.Recipe.Parameters["options"])
 	return b.String()
 }
@@ -205,7 +209,8 @@ func localeOf(job Job) string {
 // oldDevtools matches the versions before 1:1.0.0, which were dates.
 var oldDevtools = fullMatch(`20[0-9]{6}.*`)
 
-// startdirFiles returns mode, source and file name of each file beside the PKGBUILD.
+// startdirFiles returns the arguments for archlinuxScript that describe the files beside
+// the PKGBUILD: mode, source name and file name for each.
 func startdirFiles(job Job) ([]string, error) {
 	var args []string
 	executable := strings.Fields(job.Recipe.Parameters["executable"])
@@ -271,7 +276,8 @@ func (archlinux) Build(ctx context.Context, job Job, site *Site, log io.Writer) 
 	return site.run(ctx, log, archlinuxScript, append([]string{site.path(inPath), start, build, check}, files...), func(spec *sandbox.Spec) {
 		spec.Mounts = append(spec.Mounts, mounts...)
 		if inDevtoolsDirectories(job) {
-			// Unless a packager sets SRCDEST, devtools shows the PKGBUILD's directory there too.
+			// Unless a packager sets SRCDEST, devtools mounts the PKGBUILD's directory
+			// there too.
 			spec.Mounts = append(spec.Mounts, sandbox.Mount{Host: mounts[0].Host, Inside: devtoolsSources, Writable: true})
 			spec.Mounts[slices.IndexFunc(spec.Mounts, func(m sandbox.Mount) bool { return m.Host == site.Out })].Inside = devtoolsPackages
 		}
@@ -286,7 +292,8 @@ func (archlinux) Build(ctx context.Context, job Job, site *Site, log io.Writer) 
 	})
 }
 
-// workMounts gives the build a directory of its own at the top of each path, unless it has one there.
+// workMounts returns mounts that give the build a private writable directory at the
+// top-level component of each path, unless it already has one there.
 func (s *Site) workMounts(paths ...string) ([]sandbox.Mount, error) {
 	mounted := []string{s.scratch}
 	var mounts []sandbox.Mount
@@ -305,7 +312,8 @@ func (s *Site) workMounts(paths ...string) ([]sandbox.Mount, error) {
 	return mounts, nil
 }
 
-// Toolchain is empty: the build environment names every program.
+// Toolchain returns an empty map, because the build environment already lists every
+// program.
 func (archlinux) Toolchain(context.Context, Job) (map[string]string, error) {
 	return map[string]string{}, nil
 }

@@ -14,11 +14,12 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// repositoriesDir is the directory among the inputs that has a repository for each pin, under the name of the pin's source.
-// No source can have this name.
+// repositoriesDir is the directory among the inputs that holds the repository of each pin,
+// under the name of the pin's source. No source can have this name.
 const repositoriesDir = ".repositories"
 
-// isPin reports whether a source pins a Git repository. Without the parameter, such a name has no meaning.
+// isPin reports whether s is a pin: a source that names a Git repository for the rebuilder
+// to download. Its file name has that meaning only if the recipe sets the parameter git.
 func isPin(job Job, s attest.Source) bool {
 	return job.Recipe.Parameters["git"] != "" && strings.HasSuffix(s.Name, pacman.GitPin)
 }
@@ -87,7 +88,8 @@ func fetchRepository(ctx context.Context, s attest.Source, site *Site) (*gitsour
 	if err == nil {
 		return mirror, nil
 	}
-	// What a server does says nothing of whether the source builds, so neither case is a failed build.
+	// A server's behavior does not show whether the source builds, so neither case is
+	// reported as a failed build.
 	why := because(attest.CauseDownload, "let this rebuilder reach the repository; git's message is in its log")
 	why[attest.EnvironmentFound] = "the Git repository " + pin.URL + " could not be downloaded"
 	if errors.Is(err, gitsource.ErrContradiction) {

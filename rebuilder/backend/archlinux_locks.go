@@ -31,7 +31,8 @@ func checkLocks(job Job, sources []string) error {
 	return nil
 }
 
-// fetchLocked brings what the recipe's lock files list into site.In, which has the sources.
+// fetchLocked downloads the dependencies that the recipe's lock files list into site.In,
+// which must already contain the sources.
 func (a archlinux) fetchLocked(ctx context.Context, job Job, site *Site, repositories map[string]*gitsource.Mirror) (Inputs, error) {
 	if len(locksOf(job)) == 0 {
 		return nil, nil
@@ -71,7 +72,9 @@ func readLocks(ctx context.Context, job Job, site *Site, repositories map[string
 	return locked, nil
 }
 
-// searchRepository blames no error on the source, since git has verified the repository.
+// searchRepository adds the repository of pin to the sources that are searched for lock
+// files. A read error is not blamed on the recipe, because git has already verified the
+// repository.
 func searchRepository(ctx context.Context, sources *pkglocks.Sources, job Job, pin attest.Source, repositories map[string]*gitsource.Mirror) error {
 	name, err := repositoryName(job, pin)
 	if err != nil {
@@ -80,6 +83,8 @@ func searchRepository(ctx context.Context, sources *pkglocks.Sources, job Job, p
 	return sources.AddTar(ctx, pin.Name, repositories[name].Archive)
 }
 
+// searchFile adds the file s to the sources that are searched for lock files. Errors other
+// than those of the file system are blamed on the recipe.
 func searchFile(ctx context.Context, sources *pkglocks.Sources, site *Site, s attest.Source) error {
 	err := sources.AddFile(ctx, s.Name, filepath.Join(site.In, s.Name))
 	if _, onDisk := errors.AsType[*fs.PathError](err); onDisk || err == nil {
@@ -88,8 +93,9 @@ func searchFile(ctx context.Context, sources *pkglocks.Sources, site *Site, s at
 	return refuse("%w", err)
 }
 
-// setLockedEnv lets the tools of a build find the locked files. It leaves their directories to the PKGBUILD,
-// since those get into the packages.
+// setLockedEnv sets the variables in spec with which the build's tools find the locked
+// dependencies. It leaves the choice of the tools' own directories to the PKGBUILD, because
+// those paths end up in the packages.
 func (s *Site) setLockedEnv(spec *sandbox.Spec) {
 	if s.locked == nil {
 		return

@@ -15,30 +15,36 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// Backend is one way to build. Implementations hold configuration only and may be used by several slots at once.
+// Backend is one way to build a recipe. Implementations must hold only configuration, and
+// be safe for concurrent use by several slots.
 type Backend interface {
-	// Name is what recipes call the back-end.
+	// Name returns the name by which recipes select the back-end.
 	Name() string
-	// Check refuses a recipe that Fetch or Build would not understand. It looks at nothing but the job.
+	// Check returns an error for a recipe that Fetch or Build would not understand. It must
+	// depend only on the job.
 	Check(Job) error
-	// Fetch brings every input into site.In, checked by digest, and lists it. It may use the network and must not run
-	// code of the source.
+	// Fetch downloads every input into site.In, verifies it by digest, and returns the list
+	// of inputs. It may use the network, and must not run code of the source.
 	Fetch(context.Context, Job, *Site) (Inputs, error)
-	// Build runs the source in site's slot, without a network unless the operator configured one, and leaves the
-	// artifacts, regular files and nothing else, in site.Out. It returns the sandbox's result whenever a command ran.
+	// Build runs the build in site's slot, without a network unless the operator configured
+	// one, and writes its log to the writer. It leaves the artifacts in site.Out, which
+	// must contain only regular files. If a command ran, Build returns the sandbox's result
+	// even with an error.
 	Build(context.Context, Job, *Site, io.Writer) (sandbox.Result, error)
-	// Toolchain names the programs that decide what comes out, for the statement's environment.
+	// Toolchain returns the versions of the programs that determine the output, by name,
+	// for the statement's environment.
 	Toolchain(context.Context, Job) (map[string]string, error)
 }
 
-// Job is what a release asks an agent to build.
+// Job describes what an agent must build for a release.
 type Job struct {
 	Source       string
 	Version      string
 	Architecture string
 	Recipe       attest.Recipe
-	// Archives are those that the release's policy lets a build environment be made from. Its packages are kept for
-	// KeepPackages after the build.
+	// Archives are the archives from which the release's policy allows a build environment
+	// to be installed. The environment's packages are kept for KeepPackages after the
+	// build.
 	Archives     []policy.Archive
 	KeepPackages time.Duration
 	// Opened is when the release was opened. A source file that an archive has removed since then is downloaded from its
@@ -55,33 +61,38 @@ func JobOf(r attest.Request) Job {
 	return Job{Source: r.Source, Version: r.Version, Architecture: r.Architecture, Recipe: r.Recipe}
 }
 
-// Options are the agent's wishes for one run.
+// Options configures one call to [Run].
 type Options struct {
 	// Log receives the beginning of the build log, at most LogLimit bytes. Zero is sandbox.DefaultLogLimit.
 	Log      io.Writer
 	LogLimit int64
-	// Keep is a directory that receives a copy of every artifact, KeepEvidence one for every piece of evidence; they must
-	// exist and be empty. They are two, for a build may give any name to either. Copies are written while they are
-	// hashed, so they are what the digests say. Empty keeps none.
+	// Keep is a directory that receives a copy of every artifact, and KeepEvidence a
+	// directory for the evidence files. Each must exist and be empty, or be "" to keep no
+	// copies. They are separate because an artifact and an evidence file may have the same
+	// name. Copies are written while the files are hashed, so they match the digests.
 	Keep, KeepEvidence string
-	// NoVote says that the report is only for people. The artifacts then keep the names that the build gave them, and
-	// lists of checksums are checked only since version 2 of the rules for Git tags (docs/spec/git-backend.md).
+	// NoVote is set if the report will not become a vote. The artifacts then keep the names
+	// that the build gave them, and lists of checksums are checked only since version 2 of
+	// the rules for Git tags (docs/spec/git-backend.md).
 	NoVote bool
 	// Timeout bounds the build command; zero is sandbox.DefaultTimeout.
 	Timeout time.Duration
-	// Roots makes build environments; without it a recipe that has one is not built.
+	// Roots creates build environments. If it is nil, a recipe that needs one is not built.
 	Roots *roots.Store
 }
 
-// Report is how a job ended, all that a rebuild statement needs except the release and the keys.
+// Report is the result of a job. It has everything that a rebuild statement needs, except
+// the release and the keys.
 type Report struct {
 	Outcome attest.Outcome
-	// Err is why the outcome is not built.
+	// Err is the reason if Outcome is not [attest.Built].
 	Err error
-	// Artifacts and States are set when the outcome is built, sorted by name. They include derived values.
+	// Artifacts and States are set if Outcome is [attest.Built], and are sorted by name.
+	// They include derived values.
 	Artifacts attest.Artifacts
 	States    []attest.State
-	// Evidence are files that explain the build and are not agreed on, such as a .buildinfo.
+	// Evidence lists files that document the build, such as a .buildinfo. Rebuilders need
+	// not agree on them.
 	Evidence    attest.Artifacts
 	Inputs      Inputs
 	Environment map[string]string
@@ -93,12 +104,14 @@ type Report struct {
 	Finished     time.Time
 }
 
-// Run takes a job through all steps in a fresh slot. It always gives a report: the agent signs every outcome.
+// Run checks, fetches, builds and collects job with b in slot, which must be fresh.
+// Failures are described in the report instead of being returned as errors, because the
+// agent signs a statement about them too.
 func Run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot, o Options) Report {
 	report := Report{Started: time.Now(), Isolation: slot.Level()}
 	report.Err = report.run(ctx, b, job, slot, o)
 	if report.Err != nil && ctx.Err() != nil {
-		// Whatever failed then, it failed because the agent cut it off.
+		// Any failure after the cancellation is attributed to the cancellation.
 		report.Err = fmt.Errorf("build aborted: %w", context.Cause(ctx))
 	}
 	report.Outcome = attest.Built
@@ -170,7 +183,8 @@ func (r *Report) run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot
 	return r.collect(ctx, job, site, rules, o)
 }
 
-// collect checks what a build has left, and adds it to the report.
+// collect checks and hashes the build's outputs and evidence, and adds them to the report
+// with derived values and lists of checksums.
 func (r *Report) collect(ctx context.Context, job Job, site *Site, rules derive.Rules, o Options) (err error) {
 	if r.Artifacts, r.States, err = collectRequested(ctx, job, site.Out, o.Keep); err != nil {
 		return fmt.Errorf("collecting outputs: %w", err)
@@ -193,20 +207,21 @@ func (r *Report) collect(ctx context.Context, job Job, site *Site, rules derive.
 	return err
 }
 
-// lacksNetwork is how programs say that they cannot reach another machine.
+// lacksNetwork matches the messages that programs print when they cannot reach the network.
 var lacksNetwork = regexp.MustCompile(`(?i)could not resolve host|temporary failure (in name resolution|resolving)|network is unreachable|name or service not known|` +
 	`unable to resolve host|couldn't resolve host|bad address '|EAI_AGAIN|` + // wget, cargo, BusyBox, npm
 	`curl: \(7\) |unable to access '\S+': failed to connect|\.\.\. failed: connection refused|` + // curl, git, wget
 	`failed to establish a new connection|no matching distribution found|` + // pip
 	`dial (tcp|udp)\b|module lookup disabled|reading file://\S*/` + regexp.QuoteMeta(goProxy)) // go
 
-// failed reports whether a command ended by itself, and without success.
+// failed reports whether a command ended with a nonzero status, other than by a timeout.
 func failed(result sandbox.Result) bool { return result.ExitCode != 0 && !result.TimedOut }
 
 // errExitStatus marks a failure about which the agent knows no more than the build has printed.
 var errExitStatus = errors.New("build command ended with status")
 
-// checkExit says what the end of the build command means if the machine had no part in it.
+// checkExit returns the failure for a build command that timed out or ended with a nonzero
+// status. It assumes that the machine was not at fault. tail is the end of the build log.
 func checkExit(result sandbox.Result, tail *tailBuffer) error {
 	switch {
 	case result.TimedOut:

@@ -22,7 +22,8 @@ func (g git) CachedPaths() []string { return oldestFirst(g.cfg.Go.Dir, "") }
 // operator has chosen their directory, so it may hold other files too.
 func (g golang) CachedPaths() []string { return oldestFirst(g.cfg.Cache, "uid-") }
 
-// oldestFirst returns the paths of the entries of a directory whose names have a prefix.
+// oldestFirst returns the paths of the entries of dir whose names begin with prefix, oldest
+// first.
 func oldestFirst(dir, prefix string) []string {
 	entries, _ := os.ReadDir(dir) // The cache may be disabled, or not used yet.
 	var files []fs.FileInfo

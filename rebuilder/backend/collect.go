@@ -16,22 +16,25 @@ import (
 )
 
 const (
-	// MaxOutputBytes bounds the sum of all artifacts of one build. Debian's largest source gives some 20 GB.
+	// MaxOutputBytes is the maximum total size of the artifacts of one build. Debian's
+	// largest source produces about 20 GB.
 	MaxOutputBytes = 64 << 30
 
 	maxEvidence      = 16
 	maxEvidenceBytes = 64 << 20
 )
 
-// Collect opens, parses and hashes the files in dir, each in one pass, and copies them to keep unless that is empty. The
-// build's processes must be dead. Everything in dir must be a regular file with a usable name: a symbolic link, a device
-// or a directory is refused, since rebuilders could take it for different things.
+// Collect opens, parses and hashes the files in dir, each in one pass, and copies them to
+// keep unless that is empty. The build's processes must have ended. Everything in dir must
+// be a regular file with a valid artifact name. A symlink, a device or a directory is
+// refused, because rebuilders could interpret it differently.
 func Collect(dir, keep string) (attest.Artifacts, []attest.State, error) {
 	return collectArtifacts(dir, keep, anyFile)
 }
 
-// collectRequested is Collect for a job: a package that says of itself that it is not what the job asks for is refused, and so
-// is a file whose signature would serve another purpose.
+// collectRequested is like Collect, and also checks the outputs against job. It refuses a
+// package whose metadata contradicts the job, and a file whose signature could serve
+// another purpose.
 func collectRequested(ctx context.Context, job Job, dir, keep string) (attest.Artifacts, []attest.State, error) {
 	return collectArtifacts(dir, keep, func(f *os.File, size int64, name string) (string, error) {
 		file := whileLasts(ctx, f)
@@ -77,7 +80,8 @@ func collect(dir, keep string, maxFiles int, maxBytes int64, check checkFile) (a
 	if err != nil {
 		return nil, nil, fmt.Errorf("checking the output directory: %w", err)
 	}
-	// A root agent could read it all the same, and would then vote where others cannot.
+	// An agent that runs as root could still read the directory, and would then vote where
+	// other agents cannot.
 	if info.Mode()&0o500 != 0o500 {
 		return nil, nil, failure(attest.BuildFailed, "the build made its output directory unreadable (%v)", info.Mode())
 	}
@@ -136,7 +140,8 @@ func collectFile(root *os.Root, name, keep string, left int64, check checkFile) 
 	if info, err := root.Lstat(name); err != nil || info.Mode()&0o400 == 0 {
 		return attest.Artifact{}, nil, failure(attest.BuildFailed, "output %q is unreadable", name)
 	}
-	// O_NONBLOCK keeps a named pipe from blocking; the second look at the type is on what was opened.
+	// O_NONBLOCK keeps a named pipe from blocking the open. The file type is checked again
+	// below, on the opened file.
 	f, err := root.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return attest.Artifact{}, nil, failure(attest.BuildFailed, "opening output: %w", err)

@@ -21,7 +21,7 @@ import (
 // maxExecutable bounds a pinned executable, in bytes.
 const maxExecutable = 256 << 20
 
-// argumentPrefix marks the recipe parameters that are handed to the executable.
+// argumentPrefix marks the recipe parameters that are passed to the executable.
 const argumentPrefix = "arg."
 
 // commandParameters are the recipe's parameters, besides any that begin with argumentPrefix.
@@ -43,8 +43,9 @@ type Executable struct {
 	Path string
 	// SHA256 pins it: a file with another digest is never run.
 	SHA256 attest.Digest
-	// Network lets it use the host's network while building, as archlinux-repro and debrebuild do to fetch what the
-	// build depends on. The statement's environment says so.
+	// Network lets it use the host's network while building, as archlinux-repro and
+	// debrebuild do to download build dependencies. The statement's environment records
+	// that.
 	Network bool
 }
 
@@ -87,7 +88,7 @@ func (command) Check(job Job) error {
 	return err
 }
 
-// inputOf is the source that the executable gets as its argument.
+// inputOf returns the name of the source that is passed to the executable as its argument.
 func inputOf(r attest.Recipe) (string, error) {
 	name := r.Parameters["input"]
 	if name == "" && len(r.Sources) == 1 {
@@ -111,7 +112,8 @@ const (
 )
 
 func (c command) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
-	// What is missing here is the agent's fault: others may have it installed.
+	// A missing or different executable is a fault of this agent, not of the recipe: other
+	// agents may have it.
 	name := job.Recipe.Parameters["command"]
 	exe, ok := c.executables[name]
 	if !ok {
@@ -139,13 +141,15 @@ func (c command) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error)
 	return append(inputs, Input{Name: "command/" + name, SHA256: exe.SHA256, Size: size}).sorted(), nil
 }
 
-// Check reports why the executable could not be run: it is not there, or another one than was pinned.
+// Check returns an error if the executable cannot be read, or does not have the pinned
+// digest.
 func (e Executable) Check() error {
 	_, err := e.copyTo(io.Discard)
 	return err
 }
 
-// installPinned copies an executable and checks the copy's digest, so that what was checked is what runs.
+// installPinned copies exe to the path to, and verifies the digest of the bytes that it
+// copies, so that the verified bytes are the ones that run. It returns their size.
 func installPinned(exe Executable, to string) (int64, error) {
 	// A process that another slot starts meanwhile would inherit the open file. Running the copy
 	// could then fail with "text file busy", which would be reported as a failed build.
@@ -255,7 +259,8 @@ func (c command) Build(ctx context.Context, job Job, site *Site, log io.Writer) 
 	return result, err
 }
 
-// Toolchain names the executable, and says so when it has the network.
+// Toolchain returns the executable's name and digest, and records whether it may use the
+// network.
 func (c command) Toolchain(_ context.Context, job Job) (map[string]string, error) {
 	name := job.Recipe.Parameters["command"]
 	exe, ok := c.executables[name]

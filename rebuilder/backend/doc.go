@@ -1,16 +1,20 @@
 // Package backend turns a release's recipe into artifacts.
 //
-// A back-end knows one way to build: Debian source packages, PKGBUILDs, Go modules, or whatever an executable pinned on
-// the agent does. [Run] takes all of them through the same steps, so that the votes of different agents can be compared:
+// A back-end implements one way to build, for example Debian source packages, PKGBUILDs, Go
+// modules, or running an executable that is pinned on the agent. [Run] takes every back-end
+// through the same steps, so that the votes of different agents can be compared:
 //
-//  1. Check: the recipe is understood to the last parameter, or refused.
-//  2. Fetch: every input is brought in over the network and checked by digest. Nothing of the source runs.
-//  3. Build: the source runs, in a sandbox without a network, and sees only what was fetched.
-//  4. Collect: when every process is dead, the outputs are opened, parsed and hashed in one pass.
+//  1. Check: the recipe is refused unless every parameter is understood.
+//  2. Fetch: every input is downloaded and verified by digest. No code of the source runs.
+//  3. Build: the source is built in a sandbox without a network, and sees only the fetched
+//     inputs.
+//  4. Collect: once every process of the build has ended, the outputs are opened, parsed
+//     and hashed in one pass.
 //
-// Each step that ends otherwise ends in one of the signed outcomes, told apart by [Failure]: a recipe or source that gives
-// nothing is build-failed, a mirror that gives nothing or something else is fetch-failed, and what is the agent's own
-// fault is infra-error. Whoever builds the same must arrive at the same class.
+// A step that fails produces one of the signed outcomes, which a [Failure] carries. A
+// recipe or source that cannot be built is build-failed, a missing or wrong download is
+// fetch-failed, and a fault of the agent's machine is infra-error. Agents that build the
+// same job must classify a failure in the same way.
 //
-// Make a back-end first, for example with [Debian] or [Golang], then call [Run].
+// Create a back-end first, for example with [Debian] or [Golang], then call [Run].
 package backend
