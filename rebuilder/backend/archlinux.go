@@ -120,7 +120,7 @@ func (archlinux) Check(job Job) error {
 		return err
 	}
 	for _, name := range []string{"builddir", "startdir"} {
-		if top := topOf(p[name]); slices.Contains(occupied, top) {
+		if top := topOf(p[name]); slices.Contains(systemDirs, top) {
 			return refuse("parameter %q is in the system directory /%s; choose another directory", name, top)
 		}
 	}

@@ -118,7 +118,7 @@ func Run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot, o Options)
 	if report.Err != nil {
 		report = report.Explain(report.Err)
 		if job.Recipe.Backend == attest.GitBackend || !errors.Is(report.Err, errExitStatus) {
-			report.stateReason()
+			report.addSourceReason()
 		}
 	}
 	report.Finished = time.Now()

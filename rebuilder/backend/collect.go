@@ -37,7 +37,7 @@ func Collect(dir, keep string) (attest.Artifacts, []attest.State, error) {
 // another purpose.
 func collectRequested(ctx context.Context, job Job, dir, keep string) (attest.Artifacts, []attest.State, error) {
 	return collectArtifacts(dir, keep, func(f *os.File, size int64, name string) (string, error) {
-		file := whileLasts(ctx, f)
+		file := cancelableReaderAt(ctx, f)
 		kind := outputname.Kind(job.request(), name, file, size)
 		return kind, job.admitOutput(ctx, file, size, name, kind)
 	})

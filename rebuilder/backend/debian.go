@@ -68,13 +68,13 @@ func (b *tailBuffer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// unmet is how dpkg-checkbuilddeps names what is missing or in the way, by package names and versions alone: the operator
+// unmetDependencyLine is how dpkg-checkbuilddeps names what is missing or in the way, by package names and versions alone: the operator
 // reads it, and a source could print anything.
-var unmet = regexp.MustCompile(`(?m)^dpkg-checkbuilddeps: error: ((?i)unmet build dependencies|(?:unmet )?build conflicts): ([A-Za-z0-9+.:~(<>=)|, -]+)$`)
+var unmetDependencyLine = regexp.MustCompile(`(?m)^dpkg-checkbuilddeps: error: ((?i)unmet build dependencies|(?:unmet )?build conflicts): ([A-Za-z0-9+.:~(<>=)|, -]+)$`)
 
 func (b *tailBuffer) remedy() string {
 	var steps []string
-	for _, m := range unmet.FindAllSubmatch(b.kept, -1) {
+	for _, m := range unmetDependencyLine.FindAllSubmatch(b.kept, -1) {
 		step := "remove "
 		if strings.EqualFold(string(m[1]), "unmet build dependencies") {
 			step = "install "
@@ -170,14 +170,14 @@ func (debian) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sa
 		return buildInRoot(ctx, job, site, log, dsc, kind)
 	}
 	args := []string{site.path(path.Join(inPath, dsc)), site.path(outPath), site.path(evidencePath), kind}
-	said := &tailBuffer{}
-	result, err := site.run(ctx, io.MultiWriter(log, said), debianScript, args, func(spec *sandbox.Spec) {
+	tail := &tailBuffer{}
+	result, err := site.run(ctx, io.MultiWriter(log, tail), debianScript, args, func(spec *sandbox.Spec) {
 		// Packages that chown need uid 0 or fakeroot, and fakeroot does not work in a user namespace.
 		spec.RootInside = true
 		spec.Env = debianVariables(job.Recipe, "/usr/sbin:/usr/bin:/sbin:/bin")
 	})
 	if err == nil && result.ExitCode == unmetDependencies {
-		err = Fault(attest.CauseDependencies, said.remedy(), errors.New("build dependencies are not installed on this machine; the build log lists them"))
+		err = Fault(attest.CauseDependencies, tail.remedy(), errors.New("build dependencies are not installed on this machine; the build log lists them"))
 	}
 	return result, err
 }

@@ -43,8 +43,8 @@ const sbuildPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 
 var sbuildAccount = sandbox.Account{Name: "sbuild", Home: "/sbuild-nonexistent", Shell: "/bin/bash", Host: "sbuild"}
 
-// occupied are directories of every system, in which no source can be unpacked.
-var occupied = []string{"bin", "boot", "dev", "etc", "evidence", "in", "lib", "lib32", "lib64", "libx32", "out", "proc", "root", "run", "sbin", "sys", "usr", "var"}
+// systemDirs are directories of every system, in which no source can be unpacked.
+var systemDirs = []string{"bin", "boot", "dev", "etc", "evidence", "in", "lib", "lib32", "lib64", "libx32", "out", "proc", "root", "run", "sbin", "sys", "usr", "var"}
 
 // checkRootParameters checks the parameters that need a build environment.
 func checkRootParameters(r attest.Recipe) error {
@@ -54,7 +54,7 @@ func checkRootParameters(r attest.Recipe) error {
 			return refuse("parameter %q requires a build environment: a source named build-environment.json", name)
 		}
 	}
-	if top := topOf(r.Parameters["build_path"]); slices.Contains(occupied, top) {
+	if top := topOf(r.Parameters["build_path"]); slices.Contains(systemDirs, top) {
 		return refuse("parameter \"build_path\" is in the system directory /%s; choose another directory", top)
 	}
 	return nil

@@ -42,7 +42,7 @@ func (r *Report) addValue(ctx context.Context, d attest.Derivation, dir string, 
 		return err
 	}
 	defer f.Close()
-	value, err := derive.Value(d, whileLasts(ctx, f), file)
+	value, err := derive.Value(d, cancelableReaderAt(ctx, f), file)
 	if err != nil || value == nil {
 		return err
 	}

@@ -142,9 +142,9 @@ func (r Report) Explain(err error) Report {
 	return r
 }
 
-// stateReason copies the error of a source that does not build into the statement, since the build itself may have
+// addSourceReason copies the error of a source that does not build into the statement, since the build itself may have
 // printed nothing about it. What follows a semicolon is the next step.
-func (r *Report) stateReason() {
+func (r *Report) addSourceReason() {
 	f, ok := errors.AsType[*Failure](r.Err)
 	if !ok || r.Environment[attest.EnvironmentCause] != string(attest.CauseSource) {
 		return

@@ -58,27 +58,27 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 		steps = append([]project.Step{{Script: programs}}, steps...) // while the checkout is clean
 	}
 	calls, args := callsOf(slices.Concat(useLFS(c, env), c.CheckoutSteps(c.submodules), useLocked(site, c.Project, env), steps))
-	said := &tailBuffer{}
-	result, err := site.run(ctx, io.MultiWriter(log, said), strings.Join(append(script, calls...), "\n"), args, func(spec *sandbox.Spec) { spec.Env = env })
+	tail := &tailBuffer{}
+	result, err := site.run(ctx, io.MultiWriter(log, tail), strings.Join(append(script, calls...), "\n"), args, func(spec *sandbox.Spec) { spec.Env = env })
 	switch {
 	case failed(result) && result.Fault.Cause == "":
-		if err := missedOldFiles(site); err != nil {
+		if err := checkHistorySufficed(site); err != nil {
 			return result, err
 		}
-		if err := lacking(site, c.Project, said.kept, err != nil); err != nil {
+		if err := diagnoseMissing(site, c.Project, tail.kept, err != nil); err != nil {
 			return result, err
 		}
 		if err != nil {
 			return result, err
 		}
-		return result, quoteLog(result, c.Project, said.kept)
+		return result, quoteLog(result, c.Project, tail.kept)
 	case err != nil || !result.OK():
 		return result, err
 	}
-	if err := missedOldFiles(site); err != nil {
+	if err := checkHistorySufficed(site); err != nil {
 		return result, err
 	}
-	return result, takeOutputs(ctx, job, site, c.Project)
+	return result, copyOutputs(ctx, job, site, c.Project)
 }
 
 // useLFS returns the step that replaces Git LFS pointers, if the checkout has any, and adds its variable to env.
@@ -109,8 +109,8 @@ func callsOf(steps []project.Step) (lines, args []string) {
 	return lines, args
 }
 
-// takeOutputs copies what the build file's outputs match to site.Out. The build's processes must be dead.
-func takeOutputs(ctx context.Context, job Job, site *Site, p *project.Project) error {
+// copyOutputs copies what the build file's outputs match to site.Out. The build's processes must be dead.
+func copyOutputs(ctx context.Context, job Job, site *Site, p *project.Project) error {
 	if !p.HasOutputs() {
 		return nil
 	}
@@ -165,32 +165,32 @@ func copyOutput(ctx context.Context, built *os.Root, name, dir string, limit int
 	case err != nil:
 		return 0, fmt.Errorf("storing output: %w", err)
 	}
-	size, err := io.Copy(to, io.NewSectionReader(whileLasts(ctx, from), 0, info.Size()))
+	size, err := io.Copy(to, io.NewSectionReader(cancelableReaderAt(ctx, from), 0, info.Size()))
 	return size, errors.Join(err, to.Close())
 }
 
 var (
-	// complaint matches how compilers, interpreters and test runners report a fault.
-	complaint = regexp.MustCompile(`(?i)(error|fatal|failed)\b|^\S+:\d+:\d+: `)
-	// summary matches lines that only say that something before them has failed.
-	summary = regexp.MustCompile(`^g?make(\[\d+\])?: (\*\*\* .*Error \d+|Leaving )|^ERROR Backend subprocess|^collect2: |^\d+ errors? generated|^compilation terminated|: (warning|note): `)
+	// errorLine matches how compilers, interpreters and test runners report a fault.
+	errorLine = regexp.MustCompile(`(?i)(error|fatal|failed)\b|^\S+:\d+:\d+: `)
+	// summaryLine matches lines that only say that something before them has failed.
+	summaryLine = regexp.MustCompile(`^g?make(\[\d+\])?: (\*\*\* .*Error \d+|Leaving )|^ERROR Backend subprocess|^collect2: |^\d+ errors? generated|^compilation terminated|: (warning|note): `)
 )
 
 // quoteLog returns the failure of a command with the line of its log that most likely says why, or
 // nil if [checkExit] knows better. The whole log reaches the coordinators only later, so this line is
 // all that a publisher who waits for the release sees.
-func quoteLog(result sandbox.Result, p *project.Project, said []byte) error {
-	lines := slices.DeleteFunc(strings.Split(string(said), "\n"), func(line string) bool {
-		return strings.TrimSpace(line) == "" || summary.MatchString(line)
+func quoteLog(result sandbox.Result, p *project.Project, tail []byte) error {
+	lines := slices.DeleteFunc(strings.Split(string(tail), "\n"), func(line string) bool {
+		return strings.TrimSpace(line) == "" || summaryLine.MatchString(line)
 	})
-	if len(lines) == 0 || lacksNetwork.Match(said) {
+	if len(lines) == 0 || lacksNetwork.Match(tail) {
 		return nil
 	}
 	const lastLines = 12 // before these, builds report errors that they then ignore
 	lines = lines[max(0, len(lines)-lastLines):]
 	slices.Reverse(lines)
-	line := lines[max(0, slices.IndexFunc(lines, complaint.MatchString))]
+	line := lines[max(0, slices.IndexFunc(lines, errorLine.MatchString))]
 	// A semicolon would end the reason, and let the source write the advice to operators.
 	line = strings.ReplaceAll(strings.TrimSpace(line), ";", ",")
-	return &Failure{Outcome: attest.BuildFailed, Err: adviseOnLog(fmt.Errorf("exit status %d after %.100q", result.ExitCode, line), p, said)}
+	return &Failure{Outcome: attest.BuildFailed, Err: adviseOnLog(fmt.Errorf("exit status %d after %.100q", result.ExitCode, line), p, tail)}
 }

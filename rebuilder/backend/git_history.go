@@ -11,9 +11,9 @@ import (
 // oldFilesMarker is created in the scratch directory when git misses an object.
 const oldFilesMarker = ".git-missed-objects"
 
-// missedOldFiles returns the failure of a build in which git required more than the history has,
+// checkHistorySufficed returns the failure of a build in which git required more than the history has,
 // else nil. Its status does not count: $(git log -1 -- FILE) would just be empty on all rebuilders.
-func missedOldFiles(site *Site) error {
+func checkHistorySufficed(site *Site) error {
 	_, err := os.Lstat(filepath.Join(site.Build, oldFilesMarker))
 	missed := err == nil
 	switch {

@@ -26,7 +26,7 @@ func TestWhatAnEnvironmentLacksIsNamedAndFinal(t *testing.T) {
 		"a.c:1:1: error: unknown type name\nmake: *** [Makefile:2: a] Error 1\n":         "",
 		"sh: 1: optional: not found\n" + strings.Repeat("compiling\n", 300) + "failed\n": "",
 	} {
-		err := lacking(&Site{Root: "/root"}, &project.Project{}, []byte(said), false)
+		err := diagnoseMissing(&Site{Root: "/root"}, &project.Project{}, []byte(said), false)
 		if want == "" && err != nil || want != "" && (OutcomeOf(err) != attest.BuildFailed || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%q: got %v, want …%s…", said, err, want)
 		}
@@ -54,7 +54,7 @@ func TestAMessageAboutAnOldToolNamesTheFlagForANewerOne(t *testing.T) {
 		{"DocBook (docbook-xml and docbook-xsl)", `a2x: ERROR: "xmllint" --nonet --noout --valid "a.xml" returned non-zero exit status 4`},
 		{"the program uv", "sh: 1: uv: not found"},
 	} {
-		err := lacking(&Site{Root: "/root"}, &project.Project{}, []byte(c[1]+"\n"), false)
+		err := diagnoseMissing(&Site{Root: "/root"}, &project.Project{}, []byte(c[1]+"\n"), false)
 		if err == nil || !strings.Contains(err.Error(), "requires "+c[0]+",") || !strings.Contains(err.Error(), "--debian trixie") {
 			t.Errorf("%q: got %v, want %s and the flag", c[1], err, c[0])
 		}

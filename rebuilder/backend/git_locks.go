@@ -69,10 +69,10 @@ func useLocked(site *Site, p *project.Project, env map[string]string) []project.
 var lacksLocked = regexp.MustCompile("code ENOTCACHED|location searched: directory source|you're using offline mode")
 
 // networkFailure returns the failure of a build whose log says that it wanted to download something, else nil.
-func networkFailure(p *project.Project, said []byte) error {
+func networkFailure(p *project.Project, tail []byte) error {
 	const tried = triedNetwork + "; "
 	switch {
-	case !lacksNetwork.Match(said) && !lacksLocked.Match(said):
+	case !lacksNetwork.Match(tail) && !lacksLocked.Match(tail):
 		return nil
 	case p.Rules == project.Rules1:
 		return failure(attest.BuildFailed, tried+"add what it downloads to the repository, or to inputs or packages in %s", project.FileName)

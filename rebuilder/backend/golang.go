@@ -144,7 +144,7 @@ func (g golang) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) 
 		return nil, err
 	}
 	defer func() { _ = os.Remove(filepath.Join(dir, proxyFile)) }()
-	var said strings.Builder
+	var goOutput strings.Builder
 	adapt := func(spec *sandbox.Spec) {
 		spec.Network = true
 		spec.Mounts = append(spec.Mounts, sandbox.Mount{Host: dir, Inside: fetchPath, Writable: true})
@@ -162,13 +162,13 @@ func (g golang) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) 
 		spec.Env["REPROSIGN_PROXY"] = at(path.Join(fetchPath, proxyFile))
 		maps.Copy(spec.Env, g.cfg.Env)
 	}
-	result, err := site.run(ctx, &said, golangFetch, g.args(job), adapt)
+	result, err := site.run(ctx, &goOutput, golangFetch, g.args(job), adapt)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s", err, lastLine(said.String()))
+		return nil, fmt.Errorf("%w: %s", err, lastLine(goOutput.String()))
 	}
 	if !result.OK() {
 		// go says the same whether a proxy is away or a package does not exist; the next attempt may find either.
-		return nil, failure(attest.FetchFailed, "go found no modules to build: %s", lastLine(said.String()))
+		return nil, failure(attest.FetchFailed, "go found no modules to build: %s", lastLine(goOutput.String()))
 	}
 	download := filepath.Join(dir, "mod", "cache", "download")
 	return importModules(download, filepath.Join(site.In, "proxy"), job)

@@ -43,8 +43,8 @@ type readerAt func(p []byte, at int64) (int, error)
 
 func (r readerAt) ReadAt(p []byte, at int64) (int, error) { return r(p, at) }
 
-// whileLasts returns f for as long as ctx lasts: a small package can unpack to so much that reading it takes hours.
-func whileLasts(ctx context.Context, f io.ReaderAt) io.ReaderAt {
+// cancelableReaderAt returns f for as long as ctx lasts: a small package can unpack to so much that reading it takes hours.
+func cancelableReaderAt(ctx context.Context, f io.ReaderAt) io.ReaderAt {
 	return readerAt(func(p []byte, at int64) (int, error) {
 		if err := ctx.Err(); err != nil {
 			return 0, err

@@ -34,7 +34,7 @@ func checkLists(ctx context.Context, job Job, files attest.Artifacts, dir string
 		return struct {
 			io.Reader
 			io.Closer
-		}{io.NewSectionReader(whileLasts(ctx, f), 0, MaxOutputBytes), f}, nil
+		}{io.NewSectionReader(cancelableReaderAt(ctx, f), 0, MaxOutputBytes), f}, nil
 	})
 	if _, refused := errors.AsType[*checksums.Error](err); !refused {
 		return err
