@@ -40,8 +40,10 @@ const (
 	debianProfile = `[a-z0-9][a-z0-9.+-]*`
 )
 
-// debianScript unpacks and builds where Debian's own builders do, then sorts what came out. dpkg sets SOURCE_DATE_EPOCH
-// from the changelog. Build dependencies are not checked (-d): what is installed is in the environment record.
+// debianScript unpacks and builds the source in the same directory as Debian's builders,
+// and then copies the results to the output and evidence directories. dpkg sets
+// SOURCE_DATE_EPOCH from the changelog. The script checks the build dependencies itself, so
+// that it can exit with unmetDependencies, and therefore passes -d to dpkg-buildpackage.
 const debianScript = `set -e
 dsc=$1 out=$2 evidence=$3; shift 3
 mkdir reproducible-path && cd reproducible-path
@@ -54,8 +56,8 @@ for f in *.deb *.udeb; do if [ -f "$f" ]; then cp -- "$f" "$out/"; fi; done
 for f in *.buildinfo *.changes; do if [ -f "$f" ]; then cp -- "$f" "$evidence/"; fi; done
 `
 
-// unmetDependencies is how debianScript ends when something that the source builds with is not installed: a fault of
-// the machine, not of the source, and gone once it is.
+// unmetDependencies is the exit status of debianScript if the build dependencies are not
+// satisfied. That is a fault of the machine, not of the source.
 const unmetDependencies = 75
 
 // tailBuffer keeps the last bytes that were written to it.
@@ -68,10 +70,13 @@ func (b *tailBuffer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// unmetDependencyLine is how dpkg-checkbuilddeps names what is missing or in the way, by package names and versions alone: the operator
-// reads it, and a source could print anything.
+// unmetDependencyLine matches the line in which dpkg-checkbuilddeps lists missing or
+// conflicting packages. It accepts only the characters of package names and versions,
+// because the text is shown to the operator and a source could print anything.
 var unmetDependencyLine = regexp.MustCompile(`(?m)^dpkg-checkbuilddeps: error: ((?i)unmet build dependencies|(?:unmet )?build conflicts): ([A-Za-z0-9+.:~(<>=)|, -]+)$`)
 
+// remedy returns advice on which packages to install or remove, based on the output of
+// dpkg-checkbuilddeps in b.
 func (b *tailBuffer) remedy() string {
 	var steps []string
 	for _, m := range unmetDependencyLine.FindAllSubmatch(b.kept, -1) {
@@ -89,9 +94,11 @@ func (b *tailBuffer) remedy() string {
 
 type debian struct{ fetcher Fetcher }
 
-// Debian returns the back-end for Debian source packages: exactly one .dsc and the files it lists, built by
-// dpkg-buildpackage with what is installed on the agent. Artifacts are the .deb and .udeb files, the .buildinfo and
-// .changes are evidence: they hold the time of the build and are never equal.
+// Debian returns the back-end for Debian source packages, which consist of exactly one .dsc
+// and the files that it lists. dpkg-buildpackage builds them in the recipe's build
+// environment, or else with the packages installed on the agent. The artifacts are the .deb
+// and .udeb files. The .buildinfo and .changes files are only evidence, because they
+// contain the time of the build.
 func Debian(f Fetcher) Backend { return debian{f} }
 
 var _ Backend = debian{}
@@ -130,7 +137,8 @@ func dscOf(sources []attest.Source) (string, error) {
 	return dsc, nil
 }
 
-// Fetch refuses a source that is not the requested one: its .dsc has the say, and nothing of it has run yet.
+// Fetch downloads the sources, and refuses them if the .dsc does not describe the requested
+// source. This check precedes running any code of the source.
 func (d debian) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 	inputs, err := d.fetcher.Sources(ctx, archive.WithSnapshots(job.Recipe.Sources, job.Archives, job.Architecture, job.Opened), site.In)
 	if err != nil {

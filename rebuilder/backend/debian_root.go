@@ -13,8 +13,9 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// debianRootScript builds in a build environment as Debian's builders do. dpkg-buildpackage says which dependencies the list
-// lacks, if any. It has --sanitize-env since Debian 11.
+// debianRootScript builds in a build environment, as Debian's builders do.
+// dpkg-buildpackage itself reports any dependencies that the environment lacks. Its option
+// --sanitize-env exists only since Debian 11.
 const debianRootScript = `set -e
 dsc=$1 out=$2 evidence=$3 dir=$4 entry=$5; shift 5
 if [ -n "$dir" ]; then
@@ -38,12 +39,14 @@ for f in *.deb *.udeb; do if [ -f "$f" ]; then cp -- "$f" "$out/"; fi; done
 for f in *.buildinfo *.changes; do if [ -f "$f" ]; then cp -- "$f" "$evidence/"; fi; done
 `
 
-// What sbuild gives a build in its mode unshare, which Debian's builders and debrebuild use.
+// sbuildPath and sbuildAccount are the PATH and the account that sbuild gives a build in
+// its unshare mode, which Debian's builders and debrebuild use.
 const sbuildPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/usr/games"
 
 var sbuildAccount = sandbox.Account{Name: "sbuild", Home: "/sbuild-nonexistent", Shell: "/bin/bash", Host: "sbuild"}
 
-// systemDirs are directories of every system, in which no source can be unpacked.
+// systemDirs lists the top-level directories of the system and the sandbox, in which no
+// source may be unpacked.
 var systemDirs = []string{"bin", "boot", "dev", "etc", "evidence", "in", "lib", "lib32", "lib64", "libx32", "out", "proc", "root", "run", "sbin", "sys", "usr", "var"}
 
 // checkRootParameters checks the parameters that need a build environment.
@@ -60,7 +63,7 @@ func checkRootParameters(r attest.Recipe) error {
 	return nil
 }
 
-// topOf returns the first name of an absolute path.
+// topOf returns the first component of an absolute path.
 func topOf(absolute string) string {
 	top, _, _ := strings.Cut(strings.TrimPrefix(absolute, "/"), "/")
 	return top

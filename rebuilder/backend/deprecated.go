@@ -20,7 +20,7 @@ const (
 	KindFile       = packaging.File
 )
 
-// Kind says what the bytes are, whatever the name.
+// Kind returns the kind of a file from its content, regardless of its name.
 //
 // Deprecated: use [packaging.KindOf].
 func Kind(r io.ReaderAt, size int64) string { return packaging.KindOf(r, size) }

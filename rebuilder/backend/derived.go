@@ -11,7 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/format/derive"
 )
 
-// addDerived adds the values that a recipe asks for to the artifacts, which were collected from dir.
+// addDerived computes the derived values that rules select from the artifacts in dir, and
+// adds them to r.Artifacts.
 func (r *Report) addDerived(ctx context.Context, rules derive.Rules, dir string) error {
 	for _, file := range r.Artifacts.Files() {
 		d, ok := rules.For(file.Kind)

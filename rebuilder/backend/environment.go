@@ -16,11 +16,12 @@ import (
 	"github.com/reprosign/reprosign/internal/base/process"
 )
 
-// maxEnvironmentValue is the limit of package attest on one value.
+// maxEnvironmentValue is the maximum length that package attest allows for a value in a
+// statement's environment.
 const maxEnvironmentValue = 256
 
-// Names in a statement's environment for a container image: as the recipe names it, and the digest of the manifest
-// that was chosen for this platform.
+// Keys in a statement's environment that describe a container image: its reference in the
+// recipe, and the digest of the manifest that was chosen for this platform.
 const (
 	environmentImage    = "image"
 	environmentManifest = "manifest"
@@ -85,7 +86,8 @@ func cpuModel() string {
 	return "unknown"
 }
 
-// output runs one of the agent's own programs in a closed environment. Without HOME it leaves no files behind.
+// output runs a program of the agent's host with a fixed environment, and returns its
+// standard output. HOME is unset, so that the program leaves no files behind.
 func output(ctx context.Context, name string, args ...string) (string, error) {
 	env := []string{"PATH=/usr/bin:/bin", "LC_ALL=C.UTF-8", "GOENV=off", "GOTOOLCHAIN=local", "GOFLAGS="}
 	out, _, err := process.Tool{Program: name, Args: args, Dir: "/", Env: env}.Output(ctx)
@@ -103,7 +105,8 @@ func firstLine(s string) string {
 	return strings.TrimSpace(line)
 }
 
-// printable makes a value fit for a statement.
+// printable makes s a valid value for a statement's environment. It replaces everything but
+// printable ASCII with "?", and truncates the result.
 func printable(s string) string {
 	s = strings.Map(func(r rune) rune {
 		if r < ' ' || r > '~' {

@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/fetch"
 )
 
-// Failure is an error that knows which outcome it is. Every other error is an infra-error.
+// Failure is an error that carries the outcome of a build. Any other error counts as
+// [attest.InfraError].
 type Failure struct {
 	Outcome attest.Outcome
 	Err     error
@@ -24,8 +25,8 @@ func (f *Failure) Error() string { return f.Err.Error() }
 // Unwrap implements errors.Unwrap.
 func (f *Failure) Unwrap() error { return f.Err }
 
-// explained is an error with what the statement says of the reason, by the names
-// in package attest; the cause is among it.
+// explained is an error with entries for the statement's environment that explain it. The
+// keys are constants of package attest, and include [attest.EnvironmentCause].
 type explained struct {
 	error
 	environment map[string]string
@@ -34,27 +35,30 @@ type explained struct {
 // Unwrap implements errors.Unwrap.
 func (e *explained) Unwrap() error { return e.error }
 
-// failure makes an error of the given outcome.
+// failure returns a [Failure] with the given outcome and a formatted message.
 func failure(outcome attest.Outcome, format string, args ...any) error {
 	return &Failure{Outcome: outcome, Err: fmt.Errorf(format, args...)}
 }
 
-// refuse makes the error for a recipe that no agent can build: that is the recipe's fault and the same everywhere.
+// refuse returns the [Failure] for a recipe that no agent can build. Its outcome is
+// [attest.BuildFailed].
 func refuse(format string, args ...any) error {
 	return failure(attest.BuildFailed, "recipe: %w", fmt.Errorf(format, args...))
 }
 
-// Fault makes an infra-error: a fault of this machine, which is gone once its operator has done what remedy says.
+// Fault returns a [Failure] for a fault of this machine, with the outcome
+// [attest.InfraError]. remedy tells the operator how to fix it.
 func Fault(cause attest.Cause, remedy string, err error) error {
 	return &Failure{Outcome: attest.InfraError, Err: &explained{err, because(cause, remedy)}}
 }
 
+// because returns the environment entries for a cause and its remedy.
 func because(cause attest.Cause, remedy string) map[string]string {
 	return map[string]string{attest.EnvironmentCause: string(cause), attest.EnvironmentRemedy: remedy}
 }
 
-// shortages are errors by which the kernel says that the machine has no more of something. They are never the source's
-// fault, whatever was being done.
+// shortages lists the kernel errors for exhausted resources and failing disks. They count
+// as faults of the machine, in whichever step they occur.
 var shortages = []struct {
 	err    error
 	cause  attest.Cause
@@ -70,13 +74,14 @@ var shortages = []struct {
 	{unix.EROFS, attest.CauseOther, "check the machine's disks: one became read-only"},
 }
 
-// OutcomeOf classes an error of a back-end or of Run's other steps; nil is built.
+// OutcomeOf returns the outcome for an error of a back-end or of another step of [Run]. For
+// nil, it returns [attest.Built].
 func OutcomeOf(err error) attest.Outcome {
 	outcome, _ := classify(err)
 	return outcome
 }
 
-// classify returns the outcome that an error is, and what is to be said of the reason.
+// classify returns the outcome for err, and the environment entries that explain it.
 func classify(err error) (attest.Outcome, map[string]string) {
 	if err == nil {
 		return attest.Built, nil
@@ -106,8 +111,9 @@ func classify(err error) (attest.Outcome, map[string]string) {
 	}
 }
 
-// failedDownload says which file could not be downloaded and what its servers did, as far as err
-// tells. ifMissing is the remedy if they all answer that they do not have it.
+// failedDownload returns the environment entries for a failed download. They name the file
+// and the servers' responses, as far as err records them. ifMissing is the remedy if all
+// servers report that they do not have the file.
 func failedDownload(err error, ifMissing string) map[string]string {
 	summary, ok := fetch.Summarize(err)
 	remedy := "let this rebuilder reach the mirrors, whose responses are in its log"
@@ -124,7 +130,8 @@ func failedDownload(err error, ifMissing string) map[string]string {
 	return why
 }
 
-// Explain returns a report on a build that did not happen, or gave nothing that can be used, for the reason err.
+// Explain returns a copy of r that reports the failure err. It sets the outcome, adds the
+// explanation to the environment, and removes the artifacts.
 func (r Report) Explain(err error) Report {
 	r.Err = err
 	r.Artifacts = nil
@@ -142,8 +149,9 @@ func (r Report) Explain(err error) Report {
 	return r
 }
 
-// addSourceReason copies the error of a source that does not build into the statement, since the build itself may have
-// printed nothing about it. What follows a semicolon is the next step.
+// addSourceReason copies the error into the statement's environment if the source is at
+// fault, because the build itself may have printed nothing about it. The text after the
+// first "; " becomes the remedy.
 func (r *Report) addSourceReason() {
 	f, ok := errors.AsType[*Failure](r.Err)
 	if !ok || r.Environment[attest.EnvironmentCause] != string(attest.CauseSource) {

@@ -23,17 +23,17 @@ import (
 type Fetcher struct {
 	// Client makes the requests; nil is a client with Go's defaults, proxies of the environment included.
 	Client *http.Client
-	// FileRoots are the directories that file URLs may name. A recipe comes from a publisher, and without this an agent
-	// would tell publishers which files it has.
+	// FileRoots are the directories that file URLs may refer to. Recipes come from
+	// publishers, who could otherwise probe which files an agent has.
 	FileRoots []string
 	// Open opens a source without URL, which the coordinators store. If it is nil, a recipe with such a source is refused.
 	// It is also tried for a source that has only file URLs, if these fail.
 	Open func(context.Context, attest.Source) (io.ReadCloser, error)
 }
 
-// Sources downloads every source of the recipe into dir, under its name. Each is written and checked in one pass: what has
-// the wrong size or digest never gets its name. The mirrors of a source are tried in order, and retried a few times after
-// temporary faults.
+// Sources downloads each of sources into dir, under its name. A file is verified while it
+// is written, and gets its final name only if its size and digest are right. The mirrors of
+// a source are tried in order, and retried a few times after temporary faults.
 func (f Fetcher) Sources(ctx context.Context, sources []attest.Source, dir string) (Inputs, error) {
 	inputs := make(Inputs, 0, len(sources))
 	for _, s := range sources {
@@ -104,7 +104,7 @@ func isLocal(s attest.Source) bool {
 	return !slices.ContainsFunc(s.URLs, func(u string) bool { return !strings.HasPrefix(u, "file:") })
 }
 
-// errNotAllowed is why a file URL is not followed.
+// errNotAllowed is returned for a file URL outside [Fetcher.FileRoots].
 var errNotAllowed = errors.New("not below a directory in this rebuilder's sources.file_roots")
 
 func (f Fetcher) openFile(name string) (*os.File, error) {
@@ -113,7 +113,7 @@ func (f Fetcher) openFile(name string) (*os.File, error) {
 		if err != nil || !filepath.IsLocal(rel) {
 			continue
 		}
-		// Links inside the root may not lead out of it, and a pipe must not block.
+		// Symlinks must not lead out of the root, and opening a named pipe must not block.
 		return openInRoot(root, rel)
 	}
 	return nil, errNotAllowed

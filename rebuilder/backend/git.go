@@ -40,7 +40,7 @@ const (
 	inputsDir   = "inputs"
 )
 
-// GitConfig is how an agent downloads for the back-ends git and archlinux.
+// GitConfig configures the downloads of the back-ends git and archlinux.
 type GitConfig struct {
 	Fetcher Fetcher
 	Go      GoDownloads
@@ -49,13 +49,14 @@ type GitConfig struct {
 
 type git struct{ cfg GitConfig }
 
-// Git returns the back-end for a tag of a Git repository. It reads how to build from the tree, and refuses a recipe that
-// differs from it. It runs no program outside the sandbox.
+// Git returns the back-end for a tag of a Git repository. It reads the build instructions
+// from the tagged tree, and refuses a recipe that contradicts them. It runs no program
+// outside the sandbox.
 func Git(cfg GitConfig) Backend { return git{cfg} }
 
 var _ Backend = git{}
 
-// checkout is what Fetch has learnt from the tree.
+// checkout is the information about the tree that Fetch passes to Build.
 type checkout struct {
 	*project.Project
 
@@ -68,7 +69,8 @@ func (git) Name() string { return attest.GitBackend }
 
 func (git) Check(job Job) error {
 	p := job.Recipe.Parameters
-	// First, since later rules may come with further parameters.
+	// Check the version of the rules first, because newer rules may add parameters that
+	// this program would refuse.
 	if rules := project.RulesOf(job.Recipe); rules > project.NewestRules {
 		return Fault(attest.CauseConfiguration, "upgrade reprosign-rebuilder to the publisher's version", rules.Check())
 	}
@@ -111,8 +113,9 @@ func choicesOf(job Job) project.Choices {
 	return project.Choices{Source: job.Source, Version: job.Version, Tag: p["tag"], Subdirectory: p[project.ParamSubdirectory], OnHosts: !hasRoot(job.Recipe)}
 }
 
-// checkGitSources refuses sources that are not worth their download. Packs are read before the tree can vouch for
-// anything, so they come only from the coordinators.
+// checkGitSources returns an error if the commit's pack is missing, or if sources are too
+// large to download. It also refuses packs with a URL: packs are read before the tree can
+// vouch for any URL, so they must come from the coordinators.
 func checkGitSources(sources []attest.Source, commit string) error {
 	if !slices.ContainsFunc(sources, func(s attest.Source) bool { return s.Name == gitsource.PackName(commit) }) {
 		return refuse("no source is named %s", gitsource.PackName(commit))
@@ -134,7 +137,8 @@ func checkGitSources(sources []attest.Source, commit string) error {
 	return nil
 }
 
-// checkMachine returns a fault unless the programs of this host, and so of its images, are of the architecture.
+// checkMachine returns a [Fault] unless this host's architecture, which its images share,
+// suits a release for architecture.
 func checkMachine(architecture string) error {
 	wanted, machine := packaging.Architecture(architecture), packaging.Architecture(runtime.GOARCH)
 	if wanted == packaging.Independent || wanted == machine || cmp.Or(goArchitectures[wanted], otherArchitectures[wanted]) == runtime.GOARCH {
@@ -144,12 +148,14 @@ func checkMachine(architecture string) error {
 		fmt.Errorf("the release is for architecture %s, and this machine is %s", architecture, machine))
 }
 
-// Toolchain names nothing: the recipe pins Go, and the digest of the host's packages stands for the rest.
+// Toolchain returns an empty map. The recipe pins the Go version, and the digest of the
+// host's packages covers the other tools.
 func (git) Toolchain(context.Context, Job) (map[string]string, error) {
 	return map[string]string{}, nil
 }
 
-// Fetch checks the packs first, so that no other URL is followed unless the tree names it.
+// Fetch verifies the packs first, so that no other URL is followed unless the tree names
+// it.
 func (g git) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 	var packs, lists, further []attest.Source
 	for _, s := range job.Recipe.Sources {
@@ -191,7 +197,8 @@ func (g git) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 	return slices.Concat(inputs, listed, named, locked).sorted(), checkOut(ctx, tree, site)
 }
 
-// openTree downloads the packs, and returns their tree if the tag names it and is signed as the policy requires.
+// openTree downloads the packs and returns the commit's tree. It verifies that the tag
+// points to the commit, and is signed if the policy requires that.
 func (g git) openTree(ctx context.Context, job Job, site *Site, packs []attest.Source) (*gitsource.Tree, Inputs, error) {
 	dir, err := site.Slot.Dir("packs", sandbox.AgentWrites)
 	if err != nil {
@@ -231,7 +238,8 @@ func admitTree(ctx context.Context, job Job, tree *gitsource.Tree) error {
 	return nil
 }
 
-// refuseSource makes the failure for an error of package gitsource, unless that is the machine's.
+// refuseSource converts an error of package gitsource into a failed build if the source is
+// at fault. It returns other errors, and nil, unchanged.
 func refuseSource(err error) error {
 	if errors.Is(err, gitsource.ErrMalformed) || errors.Is(err, gitsource.ErrContradiction) || errors.Is(err, gitsource.ErrUntrusted) {
 		return &Failure{Outcome: attest.BuildFailed, Err: err}
@@ -239,7 +247,8 @@ func refuseSource(err error) error {
 	return err
 }
 
-// readProject reads how the tree is built, and refuses a job that says otherwise.
+// readProject reads the build instructions from tree, and returns an error if job
+// contradicts them.
 func readProject(ctx context.Context, job Job, tree fs.FS, inputs []attest.Source) (*project.Project, error) {
 	p, err := project.ReadIn(ctx, tree, choicesOf(job).Subdirectory, project.RulesOf(job.Recipe))
 	if ctx.Err() != nil {
@@ -260,8 +269,9 @@ func readProject(ctx context.Context, job Job, tree fs.FS, inputs []attest.Sourc
 	return p, nil
 }
 
-// fetchList downloads the list of packages, if the recipe has one. Whether it has the required packages and no others shows
-// when the archives' indexes are read.
+// fetchList downloads the build environment's list of packages, if the recipe has one.
+// Whether the list has the required packages and no others is checked later, when the
+// archives' indexes are read.
 func (g git) fetchList(ctx context.Context, job Job, site *Site, p *project.Project, lists []attest.Source) (Inputs, error) {
 	if lists == nil {
 		return nil, nil
@@ -290,8 +300,9 @@ func (g git) fetchList(ctx context.Context, job Job, site *Site, p *project.Proj
 	return inputs, nil
 }
 
-// checkOut writes the tree into the scratch directory. It must belong to the build, or git would refuse to read it.
-// Its links may lead anywhere: neither WalkDir nor Give follows one.
+// checkOut writes the tree into the scratch directory, and gives its files to the build's
+// user, because git refuses a repository with another owner. Symlinks in the tree may point
+// anywhere: neither WalkDir nor Give follows them.
 func checkOut(ctx context.Context, tree *gitsource.Tree, site *Site) error {
 	dir := filepath.Join(site.Build, checkoutDir)
 	if err := tree.CheckoutWatched(ctx, dir, site.path(filepath.Join(site.scratch, oldFilesMarker))); err != nil {

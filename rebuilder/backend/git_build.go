@@ -91,8 +91,10 @@ func useLFS(c *checkout, env map[string]string) []project.Step {
 	return []project.Step{c.LFSStep(c.lfs, c.submodules)}
 }
 
-// callsOf returns a line of shell for each step, and the arguments that these lines refer to. So no text of the tree is
-// quoted, and a step cannot change the directory or the variables of the next.
+// callsOf returns a line of shell code for each step, and the positional arguments that
+// these lines refer to. Passing the steps as arguments avoids quoting text from the tree.
+// Each step runs in its own shell, so it cannot change the directory or the variables of
+// the next.
 func callsOf(steps []project.Step) (lines, args []string) {
 	refer := func(arg string) string {
 		args = append(args, arg)
@@ -109,7 +111,8 @@ func callsOf(steps []project.Step) (lines, args []string) {
 	return lines, args
 }
 
-// copyOutputs copies what the build file's outputs match to site.Out. The build's processes must be dead.
+// copyOutputs copies the files that match the build file's outputs to site.Out. The build's
+// processes must have ended.
 func copyOutputs(ctx context.Context, job Job, site *Site, p *project.Project) error {
 	if !p.HasOutputs() {
 		return nil
@@ -155,7 +158,7 @@ func copyOutput(ctx context.Context, built *os.Root, name, dir string, limit int
 	if info.Size() > limit {
 		return 0, failure(attest.BuildFailed, "with %q, the outputs together are larger than the limit", name)
 	}
-	// With O_EXCL, no link that the build has left there is followed.
+	// O_EXCL avoids following a symlink that the build may have left there.
 	to, err := os.OpenFile(path.Join(dir, path.Base(name)), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	switch {
 	case errors.Is(err, fs.ErrExist):
@@ -172,13 +175,15 @@ func copyOutput(ctx context.Context, built *os.Root, name, dir string, limit int
 var (
 	// errorLine matches how compilers, interpreters and test runners report a fault.
 	errorLine = regexp.MustCompile(`(?i)(error|fatal|failed)\b|^\S+:\d+:\d+: `)
-	// summaryLine matches lines that only say that something before them has failed.
+	// summaryLine matches lines that do not state the cause of a failure: summaries of
+	// earlier errors, warnings and notes.
 	summaryLine = regexp.MustCompile(`^g?make(\[\d+\])?: (\*\*\* .*Error \d+|Leaving )|^ERROR Backend subprocess|^collect2: |^\d+ errors? generated|^compilation terminated|: (warning|note): `)
 )
 
-// quoteLog returns the failure of a command with the line of its log that most likely says why, or
-// nil if [checkExit] knows better. The whole log reaches the coordinators only later, so this line is
-// all that a publisher who waits for the release sees.
+// quoteLog returns the failure of a command, quoting the line in tail that most likely
+// states the cause. It returns nil if [checkExit] should describe the failure instead. The
+// whole log reaches the coordinators only later, so this line is all that a waiting
+// publisher sees.
 func quoteLog(result sandbox.Result, p *project.Project, tail []byte) error {
 	lines := slices.DeleteFunc(strings.Split(string(tail), "\n"), func(line string) bool {
 		return strings.TrimSpace(line) == "" || summaryLine.MatchString(line)

@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// addChecksums adds the lists of checksums that the build file asks for. They are
-// written only to keep, which the build cannot have touched.
+// addChecksums adds the lists of checksums that the build file requests to the artifacts.
+// They are written only to the directory keep, which the build cannot have touched.
 func (r *Report) addChecksums(ctx context.Context, job Job, site *Site, keep string) error {
 	if site.checkout == nil {
 		return nil
@@ -61,8 +61,9 @@ func (r *Report) addList(ctx context.Context, job Job, name string, listed attes
 	return os.WriteFile(filepath.Join(keep, name), list, 0o644)
 }
 
-// listable returns the files that reprosign attach cannot change. Whether a suite
-// signs the others must not matter: the same tag gives the same list everywhere.
+// listable returns the files that a list of checksums may name. It omits rpm packages and
+// EFI programs, which reprosign attach can change. It omits them whether or not the suite
+// signs them, so that the same tag gives the same list everywhere.
 func listable(files attest.Artifacts, dir string) (attest.Artifacts, error) {
 	var listed attest.Artifacts
 	for _, a := range files {

@@ -16,7 +16,9 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 )
 
-// Where the back-end git has Go, below the inputs and below the scratch directory. No source has a name that begins with a dot.
+// The directories that the back-end git uses for Go. goRoot and goProxy are below the
+// inputs, and goScratch is below the scratch directory. They cannot collide with a source,
+// whose name cannot begin with a dot.
 const (
 	goRoot    = ".go/root"
 	goProxy   = ".go/proxy"
@@ -25,7 +27,8 @@ const (
 
 // GoDownloads says where the back-end git gets Go toolchains and modules.
 type GoDownloads struct {
-	// Proxy is GOPROXY. Version control systems are never asked, so "direct" has no effect.
+	// Proxy is GOPROXY. Version control systems are never contacted, so "direct" has no
+	// effect.
 	Proxy string
 	// SumDB is GOSUMDB, which verifies toolchains. With "off", no Go module is built.
 	SumDB string
@@ -42,7 +45,8 @@ type goToolchain struct {
 	name, root string
 }
 
-// fetch brings a toolchain, unless its name is empty, and the module's dependencies into site.In.
+// fetch downloads the dependencies of m into site.In, and the named Go toolchain unless
+// toolchain is empty.
 func (d GoDownloads) fetch(ctx context.Context, site *Site, m *gomodules.Module, toolchain string) (Inputs, error) {
 	downloader, root := gomodules.Downloader(d), filepath.Join(site.In, goRoot)
 	stored, err := downloader.Download(ctx, m, toolchain, root, filepath.Join(site.In, goProxy))
@@ -71,7 +75,8 @@ func (d GoDownloads) fetch(ctx context.Context, site *Site, m *gomodules.Module,
 	return inputs, nil
 }
 
-// goEnvironment returns the variables with which a command finds what fetch has brought. Other programs are in searchPath.
+// goEnvironment returns the variables with which a build finds the toolchain and modules
+// that fetch has downloaded. searchPath is appended to PATH, for other programs.
 func goEnvironment(site *Site, searchPath string) map[string]string {
 	env := goModulesEnvironment(site)
 	env["GOROOT"] = site.path(path.Join(inPath, goRoot)) // an image may set its own
@@ -79,8 +84,9 @@ func goEnvironment(site *Site, searchPath string) map[string]string {
 	return env
 }
 
-// goModulesEnvironment returns the variables with which any Go finds the modules. Each build compiles into a cache of
-// its own, since the project's code may run in it.
+// goModulesEnvironment returns the variables with which any Go toolchain finds the
+// downloaded modules. Each build gets its own compile cache, because the project's code may
+// run during the build and could modify it.
 func goModulesEnvironment(site *Site) map[string]string {
 	scratch := site.path(path.Join(site.scratch, goScratch))
 	return map[string]string{

@@ -8,11 +8,13 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// oldFilesMarker is created in the scratch directory when git misses an object.
+// oldFilesMarker is created in the scratch directory when git needs an object that the
+// checkout does not have.
 const oldFilesMarker = ".git-missed-objects"
 
-// checkHistorySufficed returns the failure of a build in which git required more than the history has,
-// else nil. Its status does not count: $(git log -1 -- FILE) would just be empty on all rebuilders.
+// checkHistorySufficed returns a failure if git needed objects during the build that the
+// checkout lacks. This applies even if the build succeeded, because something like $(git
+// log -1 -- FILE) would silently be empty on all rebuilders.
 func checkHistorySufficed(site *Site) error {
 	_, err := os.Lstat(filepath.Join(site.Build, oldFilesMarker))
 	missed := err == nil

@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// missingKind decides which next step helps a build.
+// missingKind classifies what a build is missing, which determines the advice.
 type missingKind int
 
 const (
@@ -22,15 +22,21 @@ const (
 	lacksPythonPackage
 )
 
-// missingPattern is how a program says that something is not installed, or too old.
+// missingPattern recognizes a message in a build log that something is not installed, or
+// too old.
 type missingPattern struct {
 	kind     missingKind
-	template string // with the pattern's groups as $1 and $2
+	template string // describes what is missing, with the pattern's groups as $1 and $2
 	pattern  func() *regexp.Regexp
 }
 
-// logPattern compiles a pattern for lines of a log. Only names and versions are taken: people read them, and a source could print anything.
-// It does so at the first use, because these patterns would add 10 ms to the start of every command.
+// logPattern returns a function that compiles pattern, a regular expression for lines of a
+// build log. NAME, NUMBER and REQUIREMENT in pattern become groups that match only short
+// names, versions and Python requirements, because the captured text is shown to people and
+// a source could print anything.
+//
+// The pattern is compiled on first use, because compiling all of them would add 10 ms to
+// the start of every command.
 func logPattern(pattern string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp {
 		groups := strings.NewReplacer("NAME", `([\w.+-]{1,80})`, "NUMBER", `(\d{1,8}(?:\.\d{1,8}){0,3})`, "REQUIREMENT", `([\w.*~!<=>,\[\] -]{1,80})`)
@@ -38,7 +44,8 @@ func logPattern(pattern string) func() *regexp.Regexp {
 	})
 }
 
-// The first that matches counts, so those that end a build come before those that may be about something optional.
+// missingPatterns is tried in order, and the first match wins. So messages about fatal
+// errors come before messages that may be about something optional.
 var missingPatterns = []missingPattern{
 	{lacksPythonPackage, "the Python package $1", logPattern(`ERROR.* (?:Missing|Unmet) dependencies.*:\n\tREQUIREMENT`)},
 	{lacksPythonPackage, "a Python back-end that does not leave out $1", logPattern(`^ERROR The back-end leaves out (project\.[a-z-]{1,30}|py\.typed and \*\.pyi)$`)},
@@ -73,7 +80,7 @@ var missingPatterns = []missingPattern{
 	{lacksProgram, "the program $1", logPattern(`^(?:error: command|(?:/usr/bin/)?env:) ['‘](?:[\w/]*/)?NAME['’](?: failed)?: No such file or directory$`)},
 }
 
-// What pip and the built-in rule for Python say.
+// Messages of pip and of the built-in rule for Python.
 var (
 	pipFindsNothing = logPattern(`No matching distribution found for REQUIREMENT`)
 	backendAsked    = logPattern(`^The back-end asked for REQUIREMENT`)
@@ -83,8 +90,9 @@ var (
 	wheelEmpty      = logPattern(`^ERROR The wheel is empty$`)
 )
 
-// diagnoseMissing returns the failure of a build whose log says that it lacks the network or something that is not installed, else
-// nil. notRun says that its status confirms that a program is missing.
+// diagnoseMissing returns a failure if tail, the end of the build log, shows that the build
+// needed the network or something that is not installed. Otherwise it returns nil. notRun
+// is true if the exit status confirms that a program is missing.
 func diagnoseMissing(site *Site, p *project.Project, tail []byte, notRun bool) error {
 	if err := diagnoseWheel(p, tail); err != nil {
 		return &Failure{Outcome: attest.BuildFailed, Err: err}
@@ -97,7 +105,9 @@ func diagnoseMissing(site *Site, p *project.Project, tail []byte, notRun bool) e
 	tail = tail[max(0, len(tail)-lastBytes):]
 	for _, a := range missingPatterns {
 		all := a.pattern().FindAllSubmatchIndex(tail, -1)
-		// On a host the build would be retried, so there the log alone is not enough.
+		// Without a build environment, a missing dependency is a fault of the machine and
+		// the build is retried. So there, do not rely on the log alone for packages and
+		// programs.
 		if all == nil || site.Root == "" && (a.kind == lacksPackage || a.kind == lacksProgram && !notRun) {
 			continue
 		}
@@ -116,7 +126,8 @@ func diagnoseMissing(site *Site, p *project.Project, tail []byte, notRun bool) e
 
 const triedNetwork = "the build failed after it had tried to use the network, which builds do not have"
 
-// diagnoseWheel returns the error of a build that has found no suitable wheel or has made an empty one, else nil.
+// diagnoseWheel returns an error if the build found no suitable wheel or made an empty one,
+// and nil otherwise.
 func diagnoseWheel(p *project.Project, tail []byte) error {
 	if wheelEmpty().Match(tail) {
 		return errors.New("the wheel is empty; name the project's modules in its settings, and include them in the sdist, from which the wheel is built")
@@ -160,15 +171,18 @@ func (a missingPattern) inEnvironment(p *project.Project, name string, tail []by
 	return fmt.Errorf("%w; %s", err, step)
 }
 
-// otherEngine is npm's warning of a package that asks for another Node.js. Such a tool then fails in any way.
+// otherEngine matches npm's warning that a package requires another version of Node.js.
+// Such a tool may then fail in arbitrary ways.
 var otherEngine = logPattern(`^npm (?i:warn) EBADENGINE`)
 
 // staleCargoLock matches cargo's error for a lock file that does not fit the manifest, as after a change of version.
 var staleCargoLock = logPattern(`^error: .*lock file .* --locked was passed`)
 
-// adviseOnLog adds the next step to the error of a build whose log names nothing that is missing.
+// adviseOnLog appends advice to err, the error of a build whose log names nothing that is
+// missing.
 func adviseOnLog(err error, p *project.Project, tail []byte) error {
-	// An old back-end takes a newer setting for a mistake, and does not say that it is old.
+	// An old Python build back-end reports a newer setting as invalid, without mentioning
+	// its own version.
 	if unlockedFailed().Match(tail) {
 		return p.AdviseLock(fmt.Errorf("%w, perhaps because Python's build tools are too old", err), p.NewerTools(), requirementsIn(tail, backendAsked())...)
 	}

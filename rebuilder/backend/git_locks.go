@@ -14,10 +14,11 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// locksDir has the locked files, below the inputs.
+// locksDir is the directory below the inputs for the dependencies that lock files list.
 const locksDir = ".locks"
 
-// fetchLocked brings all that lock files and a Go module, which may be nil, require into site.In.
+// fetchLocked downloads the dependencies in locks, and those of the Go module m, into
+// site.In. m may be nil.
 func (c GitConfig) fetchLocked(ctx context.Context, job Job, site *Site, locks *lockfile.Set, m *gomodules.Module) (Inputs, error) {
 	d := lockfile.Downloader{Mirrors: c.Mirrors, HTTP: c.Fetcher.Client, Cache: c.Go.Dir, Downloading: c.Go.Downloading}
 	stored, err := d.Download(ctx, locks, job.Architecture, filepath.Join(site.In, locksDir))
@@ -51,7 +52,8 @@ func lockFailure(err error) error {
 	return err
 }
 
-// useLocked adds the variables to env with which tools find the locked files, and returns the steps that must run before these.
+// useLocked adds to env the variables with which tools find the locked dependencies, and
+// returns the steps that must run before those tools.
 func useLocked(site *Site, p *project.Project, env map[string]string) []project.Step {
 	if p.GoModules != nil {
 		maps.Copy(env, goModulesEnvironment(site))
@@ -65,10 +67,12 @@ func useLocked(site *Site, p *project.Project, env map[string]string) []project.
 	return []project.Step{{Script: script, Args: []string{downloads}}}
 }
 
-// lacksLocked is how npm and cargo say that they are offline, and require a package that was not downloaded.
+// lacksLocked matches the messages that npm and cargo print when they are offline and need
+// a package that was not downloaded.
 var lacksLocked = regexp.MustCompile("code ENOTCACHED|location searched: directory source|you're using offline mode")
 
-// networkFailure returns the failure of a build whose log says that it wanted to download something, else nil.
+// networkFailure returns a failure if tail shows that the build tried to download
+// something, and nil otherwise.
 func networkFailure(p *project.Project, tail []byte) error {
 	const tried = triedNetwork + "; "
 	switch {

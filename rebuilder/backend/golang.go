@@ -20,16 +20,17 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// golangParameters are the recipe's parameters. The one source is the module's zip file as module proxies serve it; its
-// digest pins everything, since it holds the go.sum that every dependency must match.
+// golangParameters are the recipe's parameters. The only source is the module's zip file,
+// as module proxies serve it. Its digest pins all inputs, because it contains the go.sum
+// that every dependency must match.
 //
 //	module    module path
 //	version   exact version, as v1.2.3
 //	packages  import paths to install, separated by one space; all within the module
 //	goos      target system, default linux
-//	goarch    target architecture in Go's words, default what the release's architecture means
+//	goarch    target architecture as Go names it, default that of the release
 //	tags      build tags, separated by commas
-//	names     versioned calls artifacts NAME_VERSION_GOOS_GOARCH; without it they have the program's name alone
+//	names     "versioned" names artifacts NAME_VERSION_GOOS_GOARCH instead of NAME
 var golangParameters = map[string]parameter{
 	"module":   {pattern: fullMatch(`[A-Za-z0-9._~/-]+`), required: true},
 	"version":  {pattern: fullMatch(`v[0-9A-Za-z.+-]+`), required: true},
@@ -46,13 +47,16 @@ var goArchitectures = map[string]string{
 	"ppc64el": "ppc64le", "riscv64": "riscv64", "s390x": "s390x", "loong64": "loong64",
 }
 
-// GolangConfig is an agent's Go.
+// GolangConfig configures the back-end that [Golang] returns.
 type GolangConfig struct {
-	// Go is the go command by absolute path. Builds can read the directory it lies in and its GOROOT.
+	// Go is the absolute path of the go command. Builds can read its directory and its
+	// GOROOT.
 	Go string
-	// Proxy is GOPROXY for fetching. Version control systems are never asked, so "direct" has no effect.
+	// Proxy is GOPROXY for fetching. Version control systems are never contacted, so
+	// "direct" has no effect.
 	Proxy string
-	// SumDB is GOSUMDB for fetching; "off" leaves it to the source digest and go.sum alone, which suffice.
+	// SumDB is GOSUMDB for fetching. With "off", verification relies on the source digest
+	// and go.sum, which suffice.
 	SumDB string
 	// Env is added while fetching, for HTTPS_PROXY and SSL_CERT_FILE.
 	Env map[string]string
@@ -63,8 +67,9 @@ type GolangConfig struct {
 
 type golang struct{ cfg GolangConfig }
 
-// Golang returns the back-end for Go modules: what `go install -trimpath PACKAGE@VERSION` gives, without cgo and with the
-// agent's own toolchain. Compiling Go runs no code of the module.
+// Golang returns the back-end for Go modules. It builds as `go install -trimpath
+// PACKAGE@VERSION` does, without cgo and with the agent's own toolchain. Compiling Go runs
+// no code of the module.
 func Golang(cfg GolangConfig) Backend { return golang{cfg} }
 
 var _ Backend = golang{}
@@ -113,16 +118,20 @@ func goos(job Job) string {
 	return "linux"
 }
 
-// fetchPath is where the fetching go command keeps its caches. Only checked copies of the modules get from there to In.
+// fetchPath is where the go command keeps its caches while it fetches. Only verified copies
+// of the modules are moved from there to the inputs.
 const fetchPath = "/fetch"
 
-// golangFetch only lists what it would do (-n): to do so go must load every package, and downloads its module.
+// golangFetch downloads the modules by running go install with -n. That compiles nothing,
+// but go must still load every package, and so downloads its module.
 const golangFetch = `set -a; . "$REPROSIGN_PROXY"; set +a; go=$1; shift; exec "$go" install -n -trimpath -buildvcs=false "$@"`
 
-// proxyFile in fetchPath has the variables of the proxy. Only the build's user can reach that directory.
+// proxyFile, in fetchPath, holds the environment variables for the HTTP proxy. Only the
+// build's user can reach that directory.
 const proxyFile = "proxy.env"
 
-// proxy returns the rebuilder's own, unless the configuration has an environment for fetching.
+// proxy returns the HTTP proxy variables of the rebuilder's process, or nil if
+// [GolangConfig.Env] is set.
 func (g golang) proxy() proxy.Variables {
 	if len(g.cfg.Env) > 0 {
 		return nil
@@ -139,7 +148,8 @@ func (g golang) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) 
 	if err != nil {
 		return nil, err
 	}
-	// A proxy's password would be public in the arguments of the sandbox. The file is gone before the build.
+	// Pass the variables in a file, because a proxy's password would be visible in the
+	// sandbox's command line. The file is removed before the build.
 	if err := durable.Install(filepath.Join(dir, proxyFile), g.proxy().Encode(), 0o644); err != nil {
 		return nil, err
 	}
@@ -167,7 +177,8 @@ func (g golang) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) 
 		return nil, fmt.Errorf("%w: %s", err, lastLine(goOutput.String()))
 	}
 	if !result.OK() {
-		// go says the same whether a proxy is away or a package does not exist; the next attempt may find either.
+		// go reports an unreachable proxy and a nonexistent package in the same way, so
+		// this failure is not final.
 		return nil, failure(attest.FetchFailed, "go found no modules to build: %s", lastLine(goOutput.String()))
 	}
 	download := filepath.Join(dir, "mod", "cache", "download")
@@ -211,7 +222,8 @@ func (g golang) Build(ctx context.Context, job Job, site *Site, log io.Writer) (
 	})
 }
 
-// toolchainMounts shows the go command and its GOROOT where they are, unless the system's /usr holds them anyway.
+// toolchainMounts returns the mounts that make the go command and its GOROOT visible at
+// their host paths. Directories below /usr need no mount.
 func (g golang) toolchainMounts(ctx context.Context) ([]sandbox.Mount, error) {
 	root, err := output(ctx, g.cfg.Go, "env", "GOROOT")
 	if err != nil {
@@ -226,7 +238,8 @@ func (g golang) toolchainMounts(ctx context.Context) ([]sandbox.Mount, error) {
 	return mounts, nil
 }
 
-// env is everything that decides what go does, below the given directory.
+// env returns the environment for the go command, with its caches and temporary files below
+// dir.
 func (g golang) env(job Job, dir string) map[string]string {
 	return map[string]string{
 		"CGO_ENABLED": "0",
@@ -257,8 +270,8 @@ func (g golang) args(job Job) []string {
 	return args
 }
 
-// cacheDir is the agent's compile cache for the slot's uid. Slots do not share it, since at most levels they have
-// different uids.
+// cacheDir returns the compile cache for the slot's uid, or "" if caching is off. There is
+// one for each uid, because at most isolation levels the slots have different uids.
 func (g golang) cacheDir(site *Site) (string, error) {
 	if g.cfg.Cache == "" {
 		return "", nil

@@ -9,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 )
 
-// otherArchitectures have no default for parameter goarch, but allow only one value. A default would make agents of
-// different versions disagree on whether a recipe can be built.
+// otherArchitectures maps further architectures to the only value that the parameter goarch
+// may have for them. That value is not a default, because agents of different versions
+// would then disagree on whether a recipe can be built.
 var otherArchitectures = map[string]string{
 	"arm": "arm", "armel": "arm", "armv6h": "arm", "armv6l": "arm", "ppc64": "ppc64", "wasm": "wasm",
 	"mips": "mips", "mipsel": "mipsle", "mips64": "mips64", "mips64el": "mips64le",
@@ -19,8 +20,9 @@ var otherArchitectures = map[string]string{
 	"s390": "s390", "sh4": "sh", "sparc": "sparc", "sparc64": "sparc64", "x32": "amd64p32",
 }
 
-// checkGoSource refuses a request that calls the module something else than it is. A request may name the module by its
-// path, by the last element of that, or by a program that it asks for.
+// checkGoSource returns an error if the request's source name, version or architecture
+// contradicts the recipe. The source name may be the module's path, or the program name
+// that follows from that path or from one of the packages.
 func checkGoSource(job Job) error {
 	p := job.Recipe.Parameters
 	contradiction := func(what, requested, found string) error {
@@ -43,11 +45,13 @@ func checkGoSource(job Job) error {
 	return nil
 }
 
-// versionedNames is the value of parameter names by which every version and architecture of a program has a file name of
-// its own. A file name is given once in a suite, and would otherwise belong to the first version for ever.
+// versionedNames is the value of the parameter names that gives every version and
+// architecture of a program its own file name. A file name can have only one content in a
+// suite, so a plain name would belong to the first version forever.
 const versionedNames = "versioned"
 
-// goSuffix is what the recipe adds to the names of programs, before an .exe.
+// goSuffix returns the suffix that the recipe adds to the names of programs, before any
+// .exe.
 func goSuffix(job Job) string {
 	p := job.Recipe.Parameters
 	if p["names"] != versionedNames {

@@ -13,17 +13,18 @@ import (
 
 var hostPackages = &dpkgDatabase{dir: "/var/lib/dpkg"}
 
-// dpkgDatabase remembers what is installed until that changes. Asking dpkg takes longer than a small build.
+// dpkgDatabase caches the digest of the installed packages until dpkg's database changes.
+// Querying dpkg takes longer than a small build.
 type dpkgDatabase struct {
 	dir string
 
 	mu     sync.Mutex
-	status fs.FileInfo // of the file from which known was read
+	status fs.FileInfo // the status file at the time when known was computed
 	known  string
 }
 
-// digest is "dpkg-sha256:" and the digest of the sorted list of installed packages with versions; it is empty on
-// systems without dpkg.
+// digest returns "dpkg-sha256:" followed by the digest of the sorted list of installed
+// packages and their versions. It returns "" on systems without dpkg.
 func (d *dpkgDatabase) digest(ctx context.Context) (string, error) {
 	const query = "/usr/bin/dpkg-query"
 	if _, err := os.Stat(query); errors.Is(err, fs.ErrNotExist) {
@@ -31,7 +32,8 @@ func (d *dpkgDatabase) digest(ctx context.Context) (string, error) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	// dpkg notes changes in the directory updates, and replaces the file status when it ends.
+	// dpkg journals changes in the directory "updates", and replaces the file "status" when
+	// it finishes.
 	updates, _ := os.ReadDir(filepath.Join(d.dir, "updates"))
 	status, err := os.Stat(filepath.Join(d.dir, "status"))
 	if err == nil && len(updates) == 0 && os.SameFile(status, d.status) && status.ModTime().Equal(d.status.ModTime()) {

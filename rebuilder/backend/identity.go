@@ -12,15 +12,17 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// A publisher may request some source names only, and the policy knows the request alone. So each agent sees to it that
-// what it builds is what the request names.
+// The policy restricts which source names a publisher may request, but it can check only
+// the request. So each agent verifies that what it builds is what the request names.
 
-// request returns what the job was made from, as far as a source or a package can contradict it.
+// request returns the parts of the job's request that a source or a package could
+// contradict.
 func (j Job) request() attest.Request {
 	return attest.Request{Source: j.Source, Version: j.Version, Architecture: j.Architecture, Recipe: j.Recipe}
 }
 
-// contradicted makes the failure for a source or file that is not what was requested. Every agent finds the same.
+// contradicted converts a [packaging.Contradiction] into a failed build, because every
+// agent would find the same contradiction. It returns other errors, and nil, unchanged.
 func contradicted(err error) error {
 	var c *packaging.Contradiction
 	if !errors.As(err, &c) {
@@ -33,17 +35,18 @@ func contradicted(err error) error {
 	}}}
 }
 
-// checkFile judges an output before it is hashed, and returns its kind.
+// checkFile checks an output before it is hashed, and returns its kind.
 type checkFile func(f *os.File, size int64, name string) (kind string, err error)
 
 func anyFile(f *os.File, size int64, _ string) (string, error) { return packaging.KindOf(f, size), nil }
 
-// readerAt is a file as a function.
+// readerAt adapts a function to [io.ReaderAt].
 type readerAt func(p []byte, at int64) (int, error)
 
 func (r readerAt) ReadAt(p []byte, at int64) (int, error) { return r(p, at) }
 
-// cancelableReaderAt returns f for as long as ctx lasts: a small package can unpack to so much that reading it takes hours.
+// cancelableReaderAt returns a reader of f that fails once ctx has ended. A small package
+// can decompress to so much data that reading it takes hours.
 func cancelableReaderAt(ctx context.Context, f io.ReaderAt) io.ReaderAt {
 	return readerAt(func(p []byte, at int64) (int, error) {
 		if err := ctx.Err(); err != nil {
@@ -66,7 +69,8 @@ func (j Job) checkOutput(f io.ReaderAt, size int64, name, kind string) error {
 	if err := description.Check(name, j.request()); err != nil {
 		return contradicted(err)
 	}
-	// A tag rule reserves only file names that go on with a version.
+	// A tag rule reserves only file names in which a version follows the name, so check the
+	// package's own name here.
 	if fits, hasVersion := tagpackage.Package(description).FitsName(name); fits && !hasVersion {
 		return j.checkReserved(description.Name)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Input is one thing that was fetched. Module sums are Go's h1 hashes.
+// Input describes one fetched file. Sum is the h1 hash if the file belongs to a Go module.
 type Input struct {
 	Name   string        `json:"name"`
 	SHA256 attest.Digest `json:"sha256"`
@@ -16,8 +16,9 @@ type Input struct {
 	Sum    string        `json:"sum,omitzero"`
 }
 
-// Inputs is the input manifest: everything that was fetched, sorted by name. Its digest goes into the rebuild statement,
-// so that rebuilders that differ can see whether they started from the same.
+// Inputs is the input manifest: everything that was fetched, sorted by name. Its digest
+// goes into the rebuild statement, so that rebuilders whose outputs differ can see whether
+// their inputs were the same.
 type Inputs []Input
 
 func (in Inputs) sorted() Inputs {
@@ -37,7 +38,7 @@ func (in Inputs) Encode() ([]byte, error) {
 	return data, nil
 }
 
-// Digest is the SHA-256 of Encode, zero for an empty manifest.
+// Digest returns the SHA-256 of [Inputs.Encode], or zero for an empty manifest.
 func (in Inputs) Digest() (attest.Digest, error) {
 	if len(in) == 0 {
 		return attest.Digest{}, nil
