@@ -43,7 +43,7 @@ func NewUpdater(ctx context.Context, dashboard query.Dashboard, trust evidence.T
 func Trusts(ctx context.Context, dashboard query.Dashboard, trust evidence.Trust) ([]evidence.Trust, error) {
 	policies, err := dashboard.Policies(ctx)
 	if err != nil {
-		return nil, unreachable(err)
+		return nil, adviseIfUnreachable(err)
 	}
 	newest, err := verify.Follow(trust, policies)
 	if err != nil || !sharesPolicy(newest, policies) {
@@ -76,7 +76,7 @@ func (u *Updater) Update(ctx context.Context, path string) (bool, error) {
 	if u.verify(f) == nil {
 		return false, nil
 	}
-	if data, err = u.prove(ctx, f); err != nil {
+	if data, err = u.updateProof(ctx, f); err != nil {
 		return false, fmt.Errorf("%s: %w", path, err)
 	}
 	if err := replace(path, data); err != nil {
@@ -94,8 +94,8 @@ func (u *Updater) verify(f *evidencefile.File) error {
 	return nil
 }
 
-// prove returns evidence with a new proof, if it needs one, and verifies it.
-func (u *Updater) prove(ctx context.Context, f *evidencefile.File) ([]byte, error) {
+// updateProof returns evidence with a new proof, if it needs one, and verifies it.
+func (u *Updater) updateProof(ctx context.Context, f *evidencefile.File) ([]byte, error) {
 	data, err := f.SetProof(nil) // it may be damaged
 	if err != nil {
 		return nil, err
@@ -126,14 +126,14 @@ func (u *Updater) download(ctx context.Context, f *evidencefile.File) (*evidence
 				"ask the admins, and download the evidence again once they have had the file signed again")
 	}
 	if err != nil {
-		return nil, unreachable(err)
+		return nil, adviseIfUnreachable(err)
 	}
 	data, err := u.dashboard.Proof(ctx, f.LogIndex)
 	if errors.Is(err, monitor.ErrMissing) {
 		return nil, failure.Advise(failure.Newf(failure.Unavailable, "the published log has no policy after the decision yet"), "retry in a minute")
 	}
 	if err != nil {
-		return nil, unreachable(err)
+		return nil, adviseIfUnreachable(err)
 	}
 	proof, err := evidencefile.ParseProof(data)
 	if err != nil {
@@ -146,7 +146,7 @@ func (u *Updater) download(ctx context.Context, f *evidencefile.File) (*evidence
 	return proof, nil
 }
 
-func unreachable(err error) error {
+func adviseIfUnreachable(err error) error {
 	if errors.Is(err, monitor.ErrUnreachable) {
 		return failure.Advise(failure.New(failure.Unavailable, err), "check the URL and that the dashboard is running")
 	}

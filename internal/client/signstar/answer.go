@@ -42,7 +42,7 @@ func (s Service) Answer(ctx context.Context, r Request, now time.Time) (_ Respon
 	if err := a.open(ctx, s, now); err != nil {
 		return Response{}, nil, fmt.Errorf("%s: %w", unavailable, err)
 	}
-	signature, caveats, err := a.answer(ctx)
+	signature, caveats, err := a.findSignature(ctx)
 	if _, refused := errors.AsType[*refusal](err); err != nil && !refused {
 		err = fmt.Errorf("%s: %w", unavailable, err)
 	}
@@ -134,23 +134,23 @@ func readCertificate(file string, now time.Time) (*openpgp.Published, error) {
 	return published, nil
 }
 
-// answer tries the suite's releases of the file, newest first. If no release gives a signature,
+// findSignature tries the suite's releases of the file, newest first. If no release gives a signature,
 // answer returns the error for the newest release.
-func (e *exchange) answer(ctx context.Context) (signature []byte, caveats []string, err error) {
+func (e *exchange) findSignature(ctx context.Context) (signature []byte, caveats []string, err error) {
 	releases, err := e.dashboard.ReleasesWith(ctx, e.SHA512, e.suite)
 	if err != nil {
 		return nil, nil, err
 	}
 	if len(releases) == 0 {
-		return nil, nil, e.undecided(ctx)
+		return nil, nil, e.explainUndecided(ctx)
 	}
 	var errs []error
 	for _, release := range releases {
 		if release.State != "signed" {
-			errs = append(errs, unsigned(release))
+			errs = append(errs, explainUnsigned(release))
 			continue
 		}
-		signature, caveats, err := e.stored(ctx, release)
+		signature, caveats, err := e.storedSignature(ctx, release)
 		if err == nil || errors.Is(err, monitor.ErrUnreachable) {
 			return signature, caveats, err
 		}
@@ -159,11 +159,11 @@ func (e *exchange) answer(ctx context.Context) (signature []byte, caveats []stri
 	return nil, nil, errs[0]
 }
 
-// stored returns the signature in the evidence of a release. It trusts nothing that the dashboard said.
-func (e *exchange) stored(ctx context.Context, release query.Listed) (signature []byte, caveats []string, err error) {
+// storedSignature returns the signature in the evidence of a release. It trusts nothing that the dashboard said.
+func (e *exchange) storedSignature(ctx context.Context, release query.Listed) (signature []byte, caveats []string, err error) {
 	data, err := e.dashboard.Evidence(ctx, release.Release)
 	if errors.Is(err, monitor.ErrMissing) {
-		return nil, nil, unsigned(release)
+		return nil, nil, explainUnsigned(release)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -190,9 +190,9 @@ func (e *exchange) stored(ctx context.Context, release query.Listed) (signature 
 	})
 	switch {
 	case signed < 0 && report.Unsigned():
-		return nil, nil, unsigned(release)
+		return nil, nil, explainUnsigned(release)
 	case signed < 0:
-		return nil, nil, failure.Advise(refusef(otherKey, "%s was signed, but not by certificate %s", title(release), e.certificate.Fingerprint()),
+		return nil, nil, failure.Advise(refusef(otherKey, "%s was signed, but not by certificate %s", releaseTitle(release), e.certificate.Fingerprint()),
 			"a new key signs only later releases; use the account of the earlier key, or submit a new version")
 	}
 	signature = bundle.Signatures[signed].Signature

@@ -42,27 +42,27 @@ func refusef(kind, format string, args ...any) error {
 // Unwrap implements errors.Unwrap.
 func (r *refusal) Unwrap() error { return r.error }
 
-func title(r query.Listed) string {
+func releaseTitle(r query.Listed) string {
 	return fmt.Sprintf("%s %s %s (release %s)", r.Source, r.Version, r.Architecture, r.Release.Short())
 }
 
 func notVerified(r query.Listed, err error) error {
-	return refusef(unverified, "the evidence of %s: %w", title(r), err)
+	return refusef(unverified, "the evidence of %s: %w", releaseTitle(r), err)
 }
 
-// unsigned explains a decided release that gives no signature.
-func unsigned(r query.Listed) error {
+// explainUnsigned explains a decided release that gives no signature.
+func explainUnsigned(r query.Listed) error {
 	if r.State == "withdrawn" {
-		return refusef(withdrawn, "%s: %s", title(r), strings.TrimPrefix(r.Reason, "withdrawn: "))
+		return refusef(withdrawn, "%s: %s", releaseTitle(r), strings.TrimPrefix(r.Reason, "withdrawn: "))
 	}
 	if r.State == "stolen" {
-		return failure.Advise(refusef(stolenKey, "%s: %s", title(r), r.Reason), adviceOnTheft)
+		return failure.Advise(refusef(stolenKey, "%s: %s", releaseTitle(r), r.Reason), adviceOnTheft)
 	}
-	return failure.Advise(refusef(notYet, "%s is decided: %s", title(r), r.Reason), "retry later")
+	return failure.Advise(refusef(notYet, "%s is decided: %s", releaseTitle(r), r.Reason), "retry later")
 }
 
-// undecided explains a file that no decision of the suite has.
-func (e *exchange) undecided(ctx context.Context) error {
+// explainUndecided explains a file that no decision of the suite has.
+func (e *exchange) explainUndecided(ctx context.Context) error {
 	r, named, err := e.releaseByName(ctx)
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func (e *exchange) undecided(ctx context.Context) error {
 	case err != nil:
 		return err
 	case own >= 0: // it was decided just now
-		return unsigned(elsewhere[own])
+		return explainUnsigned(elsewhere[own])
 	case named:
 		return e.explainByName(r)
 	}
@@ -93,26 +93,26 @@ func (e *exchange) undecided(ctx context.Context) error {
 // explainByName says what became of the release that the name of the file points to. The answer is
 // the same for all bytes, so it does not tell what a rebuilder has voted for.
 func (e *exchange) explainByName(r query.Listed) error {
-	say := func(kind, advice string) error {
-		return failure.Advise(refusef(kind, "judging by its name, the file belongs to %s: %s", title(r), r.Reason), "%s", advice)
+	refuse := func(kind, advice string) error {
+		return failure.Advise(refusef(kind, "judging by its name, the file belongs to %s: %s", releaseTitle(r), r.Reason), "%s", advice)
 	}
 	explain := "see reprosign explain " + r.Release.Short()
 	switch {
 	case r.State == "withdrawn":
-		return say(withdrawn, "submit another version")
+		return refuse(withdrawn, "submit another version")
 	case r.State == "stolen":
-		return say(stolenKey, adviceOnTheft)
+		return refuse(stolenKey, adviceOnTheft)
 	case r.State == "conflict":
-		return say(conflict, explain)
+		return refuse(conflict, explain)
 	case r.State == "expired" && r.Final:
-		return say(expired, explain)
+		return refuse(expired, explain)
 	case r.State == "agreed":
-		return say(notYet, "retry later")
+		return refuse(notYet, "retry later")
 	case isPublic(r):
-		return failure.Advise(refusef(differs, "judging by its name, the file belongs to %s, but the rebuilders agreed on other bytes", title(r)),
+		return failure.Advise(refusef(differs, "judging by its name, the file belongs to %s, but the rebuilders agreed on other bytes", releaseTitle(r)),
 			"reprosign fetch %s downloads the files that they built", r.Release.Short())
 	}
-	return say(waiting, "retry when reprosign wait "+r.Release.Short()+" returns")
+	return refuse(waiting, "retry when reprosign wait "+r.Release.Short()+" returns")
 }
 
 // explainByVersion is explainByName for an open release that has only the version of the file.
@@ -121,7 +121,7 @@ func explainByVersion(r query.Listed) error {
 	if r.State == "agreed" {
 		kind = notYet
 	}
-	return failure.Advise(refusef(kind, "judging by its version, the file may belong to %s: %s", title(r), r.Reason), "retry when reprosign wait %s returns", r.Release.Short())
+	return failure.Advise(refusef(kind, "judging by its version, the file may belong to %s: %s", releaseTitle(r), r.Reason), "retry when reprosign wait %s returns", r.Release.Short())
 }
 
 // isPublic reports whether a release is decided, and the embargo on its files is over.

@@ -35,8 +35,8 @@ const (
 	maxFileName = 255
 )
 
-// sendPrepared is the advice for input that is no request at all, such as the file itself.
-const sendPrepared = "send the output of signstar-request-signature prepare FILE on standard input"
+// adviceSendPrepared is the advice for input that is no request at all, such as the file itself.
+const adviceSendPrepared = "send the output of signstar-request-signature prepare FILE on standard input"
 
 // The only types of input and output that version 1 defines.
 const (
@@ -46,10 +46,10 @@ const (
 
 // Offsets in the state of the Rust crate sha2 0.11. Its numbers are little-endian.
 const (
-	atBlocks  = 64 // after eight chaining words: the number of whole blocks, in 128 bits
-	atFill    = 80 // how many bytes of the buffer are used
-	atBuffer  = 81
-	stateSize = 208
+	blocksOffset = 64 // after eight chaining words: the number of whole blocks, in 128 bits
+	fillOffset   = 80 // how many bytes of the buffer are used
+	bufferOffset = 81
+	stateSize    = 208
 )
 
 var isVersion1 = regexp.MustCompile(`^1(\.(0|[1-9][0-9]*)){2}(-[0-9A-Za-z.-]+)?(\+[0-9A-Za-z.-]+)?$`).MatchString
@@ -94,17 +94,17 @@ func ReadRequest(ctx context.Context, input io.Reader) (Request, error) {
 func parse(data []byte) (Request, error) {
 	switch {
 	case len(bytes.TrimSpace(data)) == 0:
-		return Request{}, errors.New("it is empty; " + sendPrepared)
+		return Request{}, errors.New("it is empty; " + adviceSendPrepared)
 	case len(data) > MaxRequest:
-		return Request{}, fmt.Errorf("more than %d bytes; %s", MaxRequest, sendPrepared)
+		return Request{}, fmt.Errorf("more than %d bytes; %s", MaxRequest, adviceSendPrepared)
 	case bytes.TrimSpace(data)[0] != '{':
-		return Request{}, errors.New("it is not a JSON object; " + sendPrepared)
+		return Request{}, errors.New("it is not a JSON object; " + adviceSendPrepared)
 	}
 	var head struct {
 		Version string `json:"version"`
 	}
 	if err := json.Unmarshal(data, &head); err != nil {
-		return Request{}, fmt.Errorf("%w; %s", jsonerror.Plain(err), sendPrepared)
+		return Request{}, fmt.Errorf("%w; %s", jsonerror.Plain(err), adviceSendPrepared)
 	}
 	if !isVersion1(head.Version) { // first, since another version may have other members
 		return Request{}, fmt.Errorf("version %.40q, expected 1.x.y", head.Version)
@@ -140,7 +140,7 @@ func parse(data []byte) (Request, error) {
 		}
 		content = append(content, *b)
 	}
-	r, err := finish(content)
+	r, err := convertState(content)
 	if err != nil {
 		return Request{}, fmt.Errorf("required.input.content: %w", err)
 	}
@@ -150,27 +150,27 @@ func parse(data []byte) (Request, error) {
 	return r, nil
 }
 
-// finish converts a state to Go's form (docs/spec/sha512-state.md), and finishes the hash.
-func finish(content []byte) (Request, error) {
+// convertState converts a state to Go's form (docs/spec/sha512-state.md), and finishes the hash.
+func convertState(content []byte) (Request, error) {
 	if len(content) != stateSize {
 		return Request{}, fmt.Errorf("%d numbers, expected %d", len(content), stateSize)
 	}
 	const maxBlocks = math.MaxUint64 / 8 / sha512.BlockSize // Go counts bits in 64 bits
-	blocks := binary.LittleEndian.Uint64(content[atBlocks:])
-	fill := int(content[atFill])
+	blocks := binary.LittleEndian.Uint64(content[blocksOffset:])
+	fill := int(content[fillOffset])
 	switch {
-	case blocks > maxBlocks || binary.LittleEndian.Uint64(content[atBlocks+8:]) != 0:
+	case blocks > maxBlocks || binary.LittleEndian.Uint64(content[blocksOffset+8:]) != 0:
 		return Request{}, errors.New("the count of blocks is larger than any file")
 	case fill >= sha512.BlockSize:
 		return Request{}, fmt.Errorf("%d bytes in the buffer, expected less than %d", fill, sha512.BlockSize)
-	case len(bytes.Trim(content[atBuffer+fill:], "\x00")) != 0:
+	case len(bytes.Trim(content[bufferOffset+fill:], "\x00")) != 0:
 		return Request{}, errors.New("the unused bytes of the buffer are not zero")
 	}
 	state := []byte("sha\x07")
-	for at := 0; at < atBlocks; at += 8 {
+	for at := 0; at < blocksOffset; at += 8 {
 		state = binary.BigEndian.AppendUint64(state, binary.LittleEndian.Uint64(content[at:]))
 	}
-	state = append(append(state, content[atBuffer:]...), 0)
+	state = append(append(state, content[bufferOffset:]...), 0)
 	state = binary.BigEndian.AppendUint64(state, blocks*sha512.BlockSize+uint64(fill))
 	h := sha512.New()
 	resumable, ok := h.(encoding.BinaryUnmarshaler)

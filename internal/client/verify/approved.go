@@ -20,8 +20,8 @@ type Approvals struct {
 	Watch func(path string, size int64, file io.Reader) io.Reader
 }
 
-// admit returns why valid evidence of an approval is refused.
-func (a Approvals) admit(report *evidence.ApprovedReport) error {
+// checkAccepted returns why valid evidence of an approval is refused.
+func (a Approvals) checkAccepted(report *evidence.ApprovedReport) error {
 	if a.Accept {
 		return nil
 	}
@@ -114,7 +114,7 @@ func (r *Result) checkApproved(report *evidence.ApprovedReport, path, name strin
 	if a.Kind == attest.ApprovedTag {
 		return failure.Advise(refusedf("the evidence is for %s, not for a file", a.Subject()), "run reprosign verify --tag %s in the repository", a.Name)
 	}
-	if err := approvals.admit(report); err != nil {
+	if err := approvals.checkAccepted(report); err != nil {
 		return err
 	}
 	if !userfile.IsPiped(path) { // a pipe has no name

@@ -50,7 +50,7 @@ func openRelease(path string, data []byte, trust evidence.Trust) (*Evidence, err
 			if r.Attached != "" && o.Signature != "" {
 				return failure.Advise(errDetached(outputname.Short(r.Artifact.Name)), "leave out --signature")
 			}
-			return r.checkDetached(o.Signature, func(s []byte) error { return hasSignature(bundle, r.Artifact.Name, s) })
+			return r.checkDetached(o.Signature, func(s []byte) error { return checkSignatureInEvidence(bundle, r.Artifact.Name, s) })
 		},
 	}, nil
 }
@@ -90,7 +90,7 @@ func (r *Result) checkArtifact(report *evidence.Report, path, name string) error
 	case derive.Allowed(report, attest.DeriveAuthenticode) && efi.Is(f, r.Artifact.Size):
 		r.Caveats = append(r.Caveats, short+" is an EFI program, but its release has no signature for Secure Boot; reprosign attach says how to get one")
 	}
-	return r.noteUncheckedList(report, f, file.Artifact)
+	return r.addUncheckedListCaveat(report, f, file.Artifact)
 }
 
 // checkPackage compares the metadata of a verified file with the request: rebuilders agree on
@@ -125,9 +125,9 @@ func Describe(f io.ReaderAt, size int64, name string, q attest.Request) (packagi
 	return d, err
 }
 
-// hasSignature requires the very bytes that are in the evidence: a certificate signs an
+// checkSignatureInEvidence requires the very bytes that are in the evidence: a certificate signs an
 // artifact only once.
-func hasSignature(b *evidence.Bundle, artifact string, signature []byte) error {
+func checkSignatureInEvidence(b *evidence.Bundle, artifact string, signature []byte) error {
 	if isAmong(b.Signatures, artifact, BinaryEnding, signature) {
 		return nil
 	}

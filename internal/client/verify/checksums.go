@@ -13,10 +13,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// noteUncheckedList adds a caveat for a list of checksums that vouches for more than its release.
+// addUncheckedListCaveat adds a caveat for a list of checksums that vouches for more than its release.
 // Only version 2 of the rules for Git tags shows that the rebuilders have refused such lists: older
 // programs vote on all other recipes.
-func (r *Result) noteUncheckedList(report *evidence.Report, f io.ReaderAt, a attest.Artifact) error {
+func (r *Result) addUncheckedListCaveat(report *evidence.Report, f io.ReaderAt, a attest.Artifact) error {
 	if a.Kind != packaging.File || tagpackage.Applies(report.Request.Recipe) {
 		return nil
 	}

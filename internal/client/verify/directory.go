@@ -76,7 +76,7 @@ func (d *directory) check(trust evidence.Trust, want Expected, approvals Approva
 	}
 	for _, f := range d.gate.Files {
 		if f.Kind == "" {
-			f.err = d.whyUnknown(f)
+			f.err = d.explainUnknown(f)
 			f.Kind = KindOther
 		}
 	}
@@ -89,15 +89,15 @@ func (d *directory) check(trust evidence.Trust, want Expected, approvals Approva
 
 // directory is one call of [Directory].
 type directory struct {
-	path    string
-	entries map[string]*GateFile      // by their paths
-	naming  map[string][]*GateRelease // by the [AssetName] of each of their files
-	gate    *Gate
-	batch   *evidence.Batch
+	path        string
+	entries     map[string]*GateFile      // by their paths
+	byAssetName map[string][]*GateRelease // by the [AssetName] of each of their files
+	gate        *Gate
+	batch       *evidence.Batch
 }
 
 func newDirectory(path string) *directory {
-	return &directory{path: path, entries: map[string]*GateFile{}, naming: map[string][]*GateRelease{}, gate: &Gate{Releases: []*GateRelease{}, Files: []*GateFile{}}}
+	return &directory{path: path, entries: map[string]*GateFile{}, byAssetName: map[string][]*GateRelease{}, gate: &Gate{Releases: []*GateRelease{}, Files: []*GateFile{}}}
 }
 
 func (d *directory) pathOf(f *GateFile) string { return filepath.Join(d.path, f.name) }
@@ -173,7 +173,7 @@ func (d *directory) readEvidence(f *GateFile, trust evidence.Trust, want Expecte
 	d.gate.Releases = append(d.gate.Releases, r)
 	for _, a := range report.Decision.Files() {
 		name := AssetName(a.Name)
-		d.naming[name] = append(d.naming[name], r)
+		d.byAssetName[name] = append(d.byAssetName[name], r)
 	}
 }
 
@@ -181,7 +181,7 @@ func (d *directory) readEvidence(f *GateFile, trust evidence.Trust, want Expecte
 // Of these, those with their evidence beside it lead: two versions may have the same file.
 func (d *directory) releasesNaming(f *GateFile) []*GateRelease {
 	var beside, expected, others []*GateRelease
-	for _, r := range d.naming[AssetName(path.Base(f.name))] {
+	for _, r := range d.byAssetName[AssetName(path.Base(f.name))] {
 		switch {
 		case !hasArtifact(r.report, path.Base(f.name)):
 		case r.unexpected == nil && path.Dir(r.file.name) == path.Dir(f.name):
@@ -226,7 +226,7 @@ func (d *directory) checkArtifact(f *GateFile) error {
 		}
 		return nil
 	}
-	return requireArmored(f, armored, fmt.Sprintf("reprosign fetch %v --out %s writes it", r.Release, filepath.Dir(d.pathOf(f))))
+	return checkHasArmored(f, armored, fmt.Sprintf("reprosign fetch %v --out %s writes it", r.Release, filepath.Dir(d.pathOf(f))))
 }
 
 // matchingRelease chooses among the releases that name a file, if no detached signature says which it is of.
@@ -241,9 +241,9 @@ func (d *directory) matchingRelease(f *GateFile, releases []*GateRelease) *GateR
 	return releases[0]
 }
 
-// requireArmored reports why the file that has the name of an armored signature, if there is one,
+// checkHasArmored reports why the file that has the name of an armored signature, if there is one,
 // is no signature. The remedy says how to get it.
-func requireArmored(of, armored *GateFile, remedy string) error {
+func checkHasArmored(of, armored *GateFile, remedy string) error {
 	name := path.Base(of.name) + ArmoredEnding
 	switch {
 	case armored == nil:
@@ -316,8 +316,8 @@ func isAmong(signatures []evidence.Signature, artifact, ending string, data []by
 	})
 }
 
-// whyUnknown returns the error for a file that no release names.
-func (d *directory) whyUnknown(f *GateFile) error {
+// explainUnknown returns the error for a file that no release names.
+func (d *directory) explainUnknown(f *GateFile) error {
 	name := path.Base(f.name)
 	if ending := path.Ext(name); ending == ArmoredEnding || ending == BinaryEnding {
 		signed := strings.TrimSuffix(f.Path, ending)

@@ -70,5 +70,5 @@ func (d *directory) checkApproved(a *GateApproval, want Expected, approvals Appr
 		return err
 	}
 	f.Signatures = result.Signatures
-	return requireArmored(f, armored, writes+" it")
+	return checkHasArmored(f, armored, writes+" it")
 }

@@ -46,7 +46,7 @@ func (r *Result) checkTag(report *evidence.ApprovedReport, name string, object [
 	if err := want.checkApproval(report); err != nil {
 		return err
 	}
-	if err := approvals.admit(report); err != nil {
+	if err := approvals.checkAccepted(report); err != nil {
 		return err
 	}
 	r.stepf("tag", "%s has the text that was approved, and points to commit %s", name, r.Approval.Commit)
