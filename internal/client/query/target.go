@@ -21,36 +21,38 @@ import (
 )
 
 var (
-	// ErrUnknown says that the coordinator shows no such release. An artifact that is not decided
-	// yet and one that never will be look the same.
+	// ErrUnknown means that the coordinator reports no such release. It does not
+	// distinguish an artifact that is not decided yet from an artifact that never will be.
 	ErrUnknown = errors.New("no such release, or no decided release with this artifact")
-	// ErrWithdrawn says that an admin withdrew a file that is in no decision.
+	// ErrWithdrawn means that an admin withdrew a file that is in no decision.
 	ErrWithdrawn = errors.New("will not be signed")
 )
 
 // shortID matches the start of a digest.
 var shortID = regexp.MustCompile(`^[0-9a-fA-F]{6,63}$`)
 
-// Target names a release: by its id, by an artifact's digest, or by an artifact.
+// Target identifies a release by its id, by an artifact's digest, or by the artifact file
+// itself.
 type Target struct {
-	Given string // as it was typed
+	Given string // the argument as the user typed it
 	File  string // the path, if it is a file that can be read again
-	// Digest is the SHA-256 of the file. Without a file it is a release id, an artifact's
-	// SHA-256 or the digest of a request, which look alike.
+	// Digest is the SHA-256 of the file. If the user gave a digest, it may be a release id,
+	// an artifact's SHA-256 or the digest of a request, since these have the same form.
 	Digest attest.Digest
-	// Derived is zero unless reprosign attach seems to have signed the file. It is the SHA-256 of the
-	// derived value, which the decision has too.
+	// Derived is the SHA-256 of the file's derived value, which the decision also lists. It
+	// is zero unless the file seems to have been signed by reprosign attach.
 	Derived attest.Digest
 	// Request is the digest of the release's request, if the caller has submitted it.
 	Request attest.Digest
 	// Build is any or all, if one name or one submission stands for both builds of a Debian source.
 	Build string
-	// Item is what [Target.Identify] has found for an id or a document. Digest is then its file, or the release.
+	// Item is the result of [Target.Identify] for an id or a document. Digest then
+	// identifies the item's file or its release.
 	Item *bus.Item
 
-	document  *document    // if the file is about something else
+	document  *document    // set if the file is a document that refers to something else
 	isRelease bool         // Digest is known to be a release id
-	query     search.Query // what was typed in place of a digest or a file
+	query     search.Query // the search terms, if they were given instead of a digest or a file
 }
 
 // Submitted returns the target for a release that the caller has requested. request may be zero.
@@ -58,8 +60,9 @@ func Submitted(release, request attest.Digest) Target {
 	return Target{Given: release.String(), Digest: release, Request: request, isRelease: true}
 }
 
-// ParseTarget takes 64 hexadecimal digits for a digest, and anything else for a file, which it
-// hashes. A file with such a name can be given as ./NAME.
+// ParseTarget parses s as a digest if it consists of 64 hexadecimal digits. Otherwise it
+// treats s as a path and hashes the file. A file whose name looks like a digest can be
+// given as ./NAME.
 func ParseTarget(s string) (Target, error) {
 	if digest, err := userfile.ParseDigest(s); err == nil {
 		return Target{Given: s, Digest: digest}, nil
@@ -170,9 +173,10 @@ func FileTarget(path string) (Target, error) {
 	return t, err
 }
 
-// Withdrawable returns the decided releases that hold the target, and the withdrawals that cover it.
-// Unless a release has these very bytes, a file with an attached signature also stands for the one
-// that was built.
+// Withdrawable returns the decided releases that contain the target, and the withdrawals
+// that cover it. If the target has an attached signature and no release contains its exact
+// bytes, the releases are looked up by its derived value, and the withdrawals of both
+// digests are returned.
 func (t Target) Withdrawable(ctx context.Context, c Coordinator) (*bus.Withdrawable, error) {
 	own, err := c.Withdrawable(ctx, t.Digest)
 	if err != nil || t.Derived.IsZero() || len(own.Holders) > 0 {
@@ -186,10 +190,11 @@ func (t Target) Withdrawable(ctx context.Context, c Coordinator) (*bus.Withdrawa
 	return built, nil
 }
 
-// findAttached returns the newest release that decided the derived value of a signed file, if possible
-// under its name. The request for a status knows only files as they were built.
+// findAttached returns the newest release that decided the derived value of a file with an
+// attached signature. It prefers a release that has an artifact with the file's name. The
+// lookup uses Withdrawable, because a status request finds files only as they were built.
 func (t Target) findAttached(ctx context.Context, c Coordinator) (*bus.ReleaseStatus, error) {
-	if t.File == "" { // it could not be compared with the evidence afterwards
+	if t.File == "" { // a pipe cannot be read again for comparison with the evidence
 		return nil, fmt.Errorf("%s has an attached signature; name the file itself, not a pipe", t.Given)
 	}
 	found, err := c.Withdrawable(ctx, t.Derived)

@@ -1,5 +1,6 @@
-// Package refresh gets from a dashboard what offline verification may lack: newer policies, and the
-// proofs that old evidence needs under them. It does the work of reprosign evidence update.
+// Package refresh downloads from a dashboard the data that offline verification may lack:
+// newer policies, and the proofs that old evidence needs under them. It implements
+// reprosign evidence update.
 package refresh
 
 import (
@@ -22,14 +23,16 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// Updater adds to files of evidence the proof that their decision was logged before its policy ended.
+// Updater adds to evidence files the proof that their decision was logged before its policy
+// ended.
 type Updater struct {
 	dashboard query.Dashboard
 	// Evidence must verify with the user's trust file, and with the newest policy that follows from it.
 	trusts []evidence.Trust
 }
 
-// NewUpdater downloads the policies of a dashboard, which is not trusted.
+// NewUpdater downloads the policies from dashboard and returns an Updater that uses them.
+// The dashboard is not trusted: its policies are verified against trust.
 func NewUpdater(ctx context.Context, dashboard query.Dashboard, trust evidence.Trust) (*Updater, error) {
 	trusts, err := Trusts(ctx, dashboard, trust)
 	if err != nil {
@@ -38,8 +41,9 @@ func NewUpdater(ctx context.Context, dashboard query.Dashboard, trust evidence.T
 	return &Updater{dashboard, trusts}, nil
 }
 
-// Trusts returns two trusts, and evidence must verify with both. The first has the dashboard's
-// newest policy that follows from the trust file. The second is the trust file itself.
+// Trusts downloads the dashboard's policies and returns two trusts. The first is trust
+// extended to the newest policy that follows from it, and the second is trust itself.
+// Callers must verify evidence with both.
 func Trusts(ctx context.Context, dashboard query.Dashboard, trust evidence.Trust) ([]evidence.Trust, error) {
 	policies, err := dashboard.Policies(ctx)
 	if err != nil {
@@ -59,8 +63,8 @@ func sharesPolicy(t evidence.Trust, policies []*attest.Envelope) bool {
 	})
 }
 
-// Update replaces a file of evidence if it needs another proof, and reports whether it did. The new
-// content is verified first. After an error the file is unchanged.
+// Update rewrites the evidence file at path if it needs a new proof, and reports whether it
+// did. The new content is verified first. After an error the file is unchanged.
 func (u *Updater) Update(ctx context.Context, path string) (bool, error) {
 	if userfile.IsPiped(path) {
 		return false, failure.Usagef("%s cannot be replaced; save the evidence in a file", path)
@@ -94,9 +98,10 @@ func (u *Updater) verify(f *evidencefile.File) error {
 	return nil
 }
 
-// updateProof returns evidence with a new proof, if it needs one, and verifies it.
+// updateProof removes the proof from f, downloads a new proof if f needs one, verifies the
+// result, and returns its encoding.
 func (u *Updater) updateProof(ctx context.Context, f *evidencefile.File) ([]byte, error) {
-	data, err := f.SetProof(nil) // it may be damaged
+	data, err := f.SetProof(nil) // the existing proof may be damaged
 	if err != nil {
 		return nil, err
 	}
@@ -118,6 +123,9 @@ func (u *Updater) updateProof(ctx context.Context, f *evidencefile.File) ([]byte
 	return data, verify.Explain(err)
 }
 
+// download fetches the proof for f's decision. It checks that the dashboard's log contains
+// the decision and that the proof refers to the end of f's policy. The caller must verify
+// the proof.
 func (u *Updater) download(ctx context.Context, f *evidencefile.File) (*evidence.Proof, error) {
 	hash, err := u.dashboard.LeafHash(ctx, f.LogIndex)
 	if errors.Is(err, monitor.ErrMissing) || err == nil && hash != translog.LeafHash(f.Leaf) {
@@ -153,7 +161,7 @@ func adviseIfUnreachable(err error) error {
 	return err
 }
 
-// replace replaces the file that a path leads to, and keeps its mode.
+// replace overwrites the regular file at path, following symlinks, and keeps its mode.
 func replace(path string, data []byte) error {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -165,7 +173,8 @@ func replace(path string, data []byte) error {
 	return durable.File{Path: path, Data: data, Mode: info.Mode().Perm(), Preserve: true}.Write()
 }
 
-// endsPolicy reports whether a proof claims to be about the end of a policy.
+// endsPolicy reports whether the first policy in proof names ended as its predecessor. It
+// verifies no signature.
 func endsPolicy(proof *evidence.Proof, ended attest.Digest) bool {
 	if len(proof.Policies) == 0 || proof.Policies[0] == nil {
 		return false

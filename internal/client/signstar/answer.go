@@ -20,15 +20,18 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// DefaultTimeout is how long an answer may take. Signstar's client gives up after 5 seconds.
+// DefaultTimeout is the default time limit for [Service.Answer]. Signstar's client gives up
+// after 5 seconds.
 const DefaultTimeout = 4 * time.Second
 
-// Service is what the forced command fixes. No request can change it.
+// Service is the configuration that the operator sets in the SSH forced command. A request
+// cannot change it.
 type Service struct {
 	Dashboard string // URL
-	Trust     string // file
+	Trust     string // path of the trust file
 	Suite     string
-	// Certificate is a file, as users get it. A dashboard could withhold its revocation.
+	// Certificate is the path of the certificate as it is distributed to users. It is a
+	// local file because a dashboard could withhold a revocation.
 	Certificate string
 	Timeout     time.Duration
 }
@@ -52,7 +55,7 @@ func (s Service) Answer(ctx context.Context, r Request, now time.Time) (_ Respon
 	return Response{Version: "1.0.0", Signature: string(openpgp.Armor(signature))}, caveats, nil
 }
 
-// exchange is the work on one request.
+// exchange holds the state for answering one request.
 type exchange struct {
 	Request
 
@@ -62,7 +65,9 @@ type exchange struct {
 	trusts      []evidence.Trust // the newest policy, and the pinned one
 }
 
-// open reads the service's files and the policies, and checks that they fit together.
+// open loads the certificate, the trust file and the dashboard's policies. It checks that
+// the newest policy lets the certificate sign for the suite, and that the certificate is
+// not revoked.
 func (e *exchange) open(ctx context.Context, s Service, now time.Time) error {
 	published, err := readCertificate(s.Certificate, now)
 	if err != nil {
@@ -107,7 +112,8 @@ func checkNotRevoked(p *openpgp.Published) error {
 	return nil
 }
 
-// readCertificate returns a certificate whose signatures clients accept now.
+// readCertificate reads a certificate from file. It fails if the certificate is revoked, or
+// has expired at the time now.
 func readCertificate(file string, now time.Time) (*openpgp.Published, error) {
 	data, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
 	if err != nil {
@@ -115,7 +121,7 @@ func readCertificate(file string, now time.Time) (*openpgp.Published, error) {
 	}
 	var revocations openpgp.Revocations
 	revocations.Collect(data)
-	// The files of trust export begin with text for people.
+	// The files of reprosign trust export have human-readable text before the armor.
 	armor := bytes.Index(data, []byte("\n-----BEGIN PGP PUBLIC KEY BLOCK-----"))
 	if !bytes.HasPrefix(data, []byte("-----BEGIN")) && utf8.Valid(data) {
 		data = data[armor+1:]
@@ -134,8 +140,9 @@ func readCertificate(file string, now time.Time) (*openpgp.Published, error) {
 	return published, nil
 }
 
-// findSignature tries the suite's releases of the file, newest first. If no release gives a signature,
-// answer returns the error for the newest release.
+// findSignature searches the suite's releases that contain the file, newest first, and
+// returns the first verified signature. If there is none, it returns the error for the
+// newest release. It stops early if the dashboard is unreachable.
 func (e *exchange) findSignature(ctx context.Context) (signature []byte, caveats []string, err error) {
 	releases, err := e.dashboard.ReleasesWith(ctx, e.SHA512, e.suite)
 	if err != nil {
@@ -159,7 +166,9 @@ func (e *exchange) findSignature(ctx context.Context) (signature []byte, caveats
 	return nil, nil, errs[0]
 }
 
-// storedSignature returns the signature in the evidence of a release. It trusts nothing that the dashboard said.
+// storedSignature downloads the evidence of release and returns its signature over the
+// requested file. It verifies the evidence and the signature, because the dashboard is not
+// trusted.
 func (e *exchange) storedSignature(ctx context.Context, release query.Listed) (signature []byte, caveats []string, err error) {
 	data, err := e.dashboard.Evidence(ctx, release.Release)
 	if errors.Is(err, monitor.ErrMissing) {

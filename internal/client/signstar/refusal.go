@@ -50,7 +50,8 @@ func notVerified(r query.Listed, err error) error {
 	return refusef(unverified, "the evidence of %s: %w", releaseTitle(r), err)
 }
 
-// explainUnsigned explains a decided release that gives no signature.
+// explainUnsigned returns the refusal for a release that is decided but provides no
+// signature.
 func explainUnsigned(r query.Listed) error {
 	if r.State == "withdrawn" {
 		return refusef(withdrawn, "%s: %s", releaseTitle(r), strings.TrimPrefix(r.Reason, "withdrawn: "))
@@ -61,7 +62,8 @@ func explainUnsigned(r query.Listed) error {
 	return failure.Advise(refusef(notYet, "%s is decided: %s", releaseTitle(r), r.Reason), "retry later")
 }
 
-// explainUndecided explains a file that no decision of the suite has.
+// explainUndecided returns the refusal for a file that is in no decision of the suite. To
+// give a useful reason, it guesses the file's release from the file name.
 func (e *exchange) explainUndecided(ctx context.Context) error {
 	r, named, err := e.releaseByName(ctx)
 	if err != nil {
@@ -90,8 +92,9 @@ func (e *exchange) explainUndecided(ctx context.Context) error {
 		"a file is known only after the rebuilders agree on it, so an approval is not enough; if its source is submitted, reprosign list shows the state; otherwise run reprosign submit --wait, and retry")
 }
 
-// explainByName says what became of the release that the name of the file points to. The answer is
-// the same for all bytes, so it does not tell what a rebuilder has voted for.
+// explainByName returns a refusal that describes the state of r, the release that matches
+// the file's name. The refusal does not depend on the file's content, so it cannot reveal a
+// rebuilder's vote.
 func (e *exchange) explainByName(r query.Listed) error {
 	refuse := func(kind, advice string) error {
 		return failure.Advise(refusef(kind, "judging by its name, the file belongs to %s: %s", releaseTitle(r), r.Reason), "%s", advice)
@@ -115,7 +118,8 @@ func (e *exchange) explainByName(r query.Listed) error {
 	return refuse(waiting, "retry when reprosign wait "+r.Release.Short()+" returns")
 }
 
-// explainByVersion is explainByName for an open release that has only the version of the file.
+// explainByVersion is like explainByName, for an open release that matches only the version
+// in the file's name.
 func explainByVersion(r query.Listed) error {
 	kind := waiting
 	if r.State == "agreed" {
@@ -130,7 +134,8 @@ func isPublic(r query.Listed) bool { return r.State == "logged" || r.State == "s
 // versioned matches names such as hello-1.2.tar.gz and hello_1.2_linux_amd64.
 var versioned = regexp.MustCompile(`^(.+?)[-_](v?[0-9]+(?:\.[0-9]+)*)`)
 
-// parseName returns what the name of the file says, which may be nothing.
+// parseName extracts the package name and version from the request's file name. They are
+// empty if the name has no known form.
 func (e *exchange) parseName() packaging.FileName {
 	file, ok := packaging.ParseFileName(e.FileName)
 	if m := versioned.FindStringSubmatch(e.FileName); !ok && m != nil {
@@ -143,9 +148,10 @@ func (e *exchange) parseName() packaging.FileName {
 // maxOpen is how many of the newest releases in each state are compared with the version of a file.
 const maxOpen = 200
 
-// openWithVersion returns the suite's open releases that have the version in the name of
-// the file, first those whose source is a part of that name. It finds what releaseByName cannot: a
-// package may be named differently from its source, and the names of deb and rpm files omit the epoch.
+// openWithVersion returns the suite's open releases whose version matches the version in
+// the file name. Releases whose source name occurs in the package name come first. It finds
+// releases that releaseByName misses: a package may be named differently from its source,
+// and the names of deb and rpm files omit the epoch.
 func (e *exchange) openWithVersion(ctx context.Context) ([]query.Listed, error) {
 	file := e.parseName()
 	if file.Version == "" {
@@ -170,8 +176,12 @@ func (e *exchange) openWithVersion(ctx context.Context) ([]query.Listed, error) 
 	return append(named, others...), nil
 }
 
-// releaseByName returns the suite's newest release with the name and version in the name of the file.
-// Before a decision, nothing public leads from a digest to a release.
+// releaseByName returns the suite's newest release that matches the package name and
+// version in the file name, preferring a release for the file's architecture. If that
+// release's files are public, found is true only if they include the file name.
+//
+// The search is by name because no public data links a digest to a release before the
+// decision.
 func (e *exchange) releaseByName(ctx context.Context) (_ query.Listed, found bool, err error) {
 	file := e.parseName()
 	q, err := search.Parse(file.Name + "=" + file.Version)

@@ -1,8 +1,9 @@
-// Package signstar answers the signing requests of Signstar's clients (docs/guides/signstar.md).
-// It does the work of reprosign signstar.
+// Package signstar answers the signing requests of Signstar's clients
+// (docs/guides/signstar.md). It implements reprosign signstar.
 //
-// A request has the SHA-512 state of a file. The answer is the signature that is stored for that
-// file, after it was verified. A request never causes a signature, and the package needs no secret.
+// A request contains the SHA-512 state of a file. The response is the stored signature for
+// that file, which is verified first. A request never causes a new signature to be made,
+// and the package needs no secret.
 package signstar
 
 import (
@@ -29,9 +30,10 @@ import (
 const (
 	// MaxRequest bounds a request, in bytes. Signstar's client sends less than 1 KiB.
 	MaxRequest = 64 << 10
-	// RequestTime bounds the wait for a request. In a pipe, the client hashes its file meanwhile.
+	// RequestTime limits the time for reading a request. If the client writes to a pipe,
+	// this includes the time it takes to hash its file.
 	RequestTime = time.Minute
-	// maxFileName bounds the name that a request gives its file, in bytes. A longer one is ignored.
+	// maxFileName limits the file name in a request, in bytes. A longer name is ignored.
 	maxFileName = 255
 )
 
@@ -57,13 +59,15 @@ var isVersion1 = regexp.MustCompile(`^1(\.(0|[1-9][0-9]*)){2}(-[0-9A-Za-z.-]+)?(
 // Request asks for the signature of a file.
 type Request struct {
 	State  attest.State
-	SHA512 attest.Digest512 // what State finishes to
-	// FileName is the client's word, and may be empty. It only serves to explain a refusal.
+	SHA512 attest.Digest512 // the digest that results from finalizing State
+	// FileName is supplied by the client, is not verified, and may be empty. It is used
+	// only to explain a refusal.
 	FileName string
 }
 
-// ReadRequest reads a request up to the end of the input, within [MaxRequest] and [RequestTime].
-// If it gives up, a goroutine goes on reading until the input ends.
+// ReadRequest reads input until EOF and parses it as a request. The limits [MaxRequest] and
+// [RequestTime] apply. After a timeout or cancellation, a goroutine keeps reading until the
+// input ends.
 func ReadRequest(ctx context.Context, input io.Reader) (Request, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, RequestTime, fmt.Errorf("it did not end within %v; send it on standard input, and close that", RequestTime))
 	defer cancel()
@@ -90,7 +94,8 @@ func ReadRequest(ctx context.Context, input io.Reader) (Request, error) {
 	return r, nil
 }
 
-// parse refuses unknown and repeated members, except that anything may be in optional.
+// parse decodes a request. It rejects unknown and duplicate JSON members, but allows any
+// name in the object "optional".
 func parse(data []byte) (Request, error) {
 	switch {
 	case len(bytes.TrimSpace(data)) == 0:
@@ -150,7 +155,8 @@ func parse(data []byte) (Request, error) {
 	return r, nil
 }
 
-// convertState converts a state to Go's form (docs/spec/sha512-state.md), and finishes the hash.
+// convertState converts a SHA-512 state from the layout of the Rust crate to Go's
+// (docs/spec/sha512-state.md). It returns a Request with that state and the final digest.
 func convertState(content []byte) (Request, error) {
 	if len(content) != stateSize {
 		return Request{}, fmt.Errorf("%d numbers, expected %d", len(content), stateSize)

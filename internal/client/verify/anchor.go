@@ -6,16 +6,16 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// Anchored is the place of a release's decision in another transparency log.
+// Anchored is the position of a release's decision in an external transparency log.
 type Anchored struct {
 	Release  attest.Digest `json:"release"`
-	Log      string        `json:"log"` // its origin
+	Log      string        `json:"log"` // the origin of the log
 	Index    int64         `json:"index"`
 	TreeSize int64         `json:"tree_size"`
 }
 
-// Anchor verifies the evidence in the file bundle, and then that the Sigstore bundle in the
-// file anchor proves that another log contains its decision.
+// Anchor verifies the evidence at the path bundle. It then checks that the Sigstore bundle
+// at the path anchor proves the decision's inclusion in the external log whose key is log.
 func Anchor(anchor, bundle string, trust evidence.Trust, log attest.VerifierKey) (Anchored, error) {
 	b, err := ReadBundle(bundle)
 	if err != nil {

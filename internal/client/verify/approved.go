@@ -12,15 +12,17 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Approvals says how to treat what was approved and not rebuilt. The zero value refuses it.
+// Approvals configures the handling of files and tags that were approved instead of
+// rebuilt. The zero value rejects them.
 type Approvals struct {
 	Accept bool
-	// Watch, if set, returns the reader through which an approved file is read. An image takes
-	// minutes, so the reader may show progress, and end with an error.
+	// Watch, if set, wraps the reader of an approved file. Hashing a disk image takes
+	// minutes, so the wrapper may show progress, or abort by returning an error.
 	Watch func(path string, size int64, file io.Reader) io.Reader
 }
 
-// checkAccepted returns why valid evidence of an approval is refused.
+// checkAccepted returns an error that describes the approval in report, unless a.Accept is
+// set.
 func (a Approvals) checkAccepted(report *evidence.ApprovedReport) error {
 	if a.Accept {
 		return nil
@@ -70,7 +72,8 @@ func approvalOf(d attest.ApprovedDecision) *Approval {
 // Title names the file or the tag for people.
 func (a *Approval) Title() string { return a.subject + " (" + a.Suite + ")" }
 
-// verifyApproved parses and verifies the evidence of an approval, but does not admit it.
+// verifyApproved parses and verifies the evidence of an approval. It does not check whether
+// the user accepts approvals; see checkAccepted.
 func verifyApproved(path string, data []byte, trust evidence.Trust) (*evidence.ApprovedBundle, *evidence.ApprovedReport, error) {
 	bundle, err := evidence.ParseApproved(data)
 	if err != nil {
@@ -80,7 +83,8 @@ func verifyApproved(path string, data []byte, trust evidence.Trust) (*evidence.A
 	return bundle, report, err
 }
 
-// approvedResult has none of the members by which a program knows the result about a release.
+// approvedResult converts report to a Result. It leaves the release-specific fields empty,
+// so that a program cannot mistake an approval for a rebuilt release.
 func approvedResult(report *evidence.ApprovedReport) Result {
 	return Result{
 		Steps: StepsOf(report.Steps), Caveats: report.Caveats(), Suite: report.Approval.Suite, Ground: string(attest.GroundApproval),
@@ -108,7 +112,10 @@ func openApproved(path string, data []byte, trust evidence.Trust) (*Evidence, er
 	}, nil
 }
 
-// checkApproved compares the name too: else an old image would pass under the name of a new one.
+// checkApproved checks the file at path against the approval in report, and records the
+// steps in r. An empty name defaults to the base name of path, unless path is a pipe. The
+// name is compared as well as the content, because otherwise an old image would pass under
+// the name of a new image.
 func (r *Result) checkApproved(report *evidence.ApprovedReport, path, name string, approvals Approvals) error {
 	a := report.Approval
 	if a.Kind == attest.ApprovedTag {
@@ -145,9 +152,9 @@ func (r *Result) checkApproved(report *evidence.ApprovedReport, path, name strin
 	return nil
 }
 
-// ApprovedContents is what the statements in the evidence of an approval say.
+// ApprovedContents summarizes the statements in the evidence of an approval.
 type ApprovedContents struct {
-	Verified  bool      `json:"verified"` // the evidence, but no file or tag
+	Verified  bool      `json:"verified"` // the evidence was verified; no file or tag was checked
 	Caveats   []string  `json:"caveats"`
 	Ground    string    `json:"ground"`
 	Approval  *Approval `json:"approval"`

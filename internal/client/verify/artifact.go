@@ -19,6 +19,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
+// openRelease parses and verifies the evidence of a release. data is the content of the
+// file at path.
 func openRelease(path string, data []byte, trust evidence.Trust) (*Evidence, error) {
 	bundle, err := evidence.Parse(data)
 	if err != nil {
@@ -61,6 +63,8 @@ func File(report *evidence.Report, path string) error {
 	return new(Result).checkArtifact(report, path, "")
 }
 
+// checkArtifact implements [File], and records the steps and caveats in r. If name is not
+// empty, it is used instead of the file's own name.
 func (r *Result) checkArtifact(report *evidence.Report, path, name string) error {
 	name = cmp.Or(name, nameOfFile(report, path))
 	f, err := userfile.Open(path)
@@ -93,9 +97,9 @@ func (r *Result) checkArtifact(report *evidence.Report, path, name string) error
 	return r.addUncheckedListCaveat(report, f, file.Artifact)
 }
 
-// checkPackage compares the metadata of a verified file with the request: rebuilders agree on
-// bytes, but package managers go by the name inside them. If the metadata cannot be read, the
-// bytes are still those that were decided, so that is only a caveat.
+// checkPackage compares the metadata of a verified file with the request q. Rebuilders
+// agree only on bytes, but package managers use the name inside the package. Unreadable
+// metadata adds a caveat instead of failing, because the bytes still match the decision.
 func (r *Result) checkPackage(f *os.File, a attest.Artifact, q attest.Request) error {
 	info, err := f.Stat() // an attached signature may have changed the size
 	if err != nil {
@@ -125,8 +129,9 @@ func Describe(f io.ReaderAt, size int64, name string, q attest.Request) (packagi
 	return d, err
 }
 
-// checkSignatureInEvidence requires the very bytes that are in the evidence: a certificate signs an
-// artifact only once.
+// checkSignatureInEvidence returns an error unless signature is byte-identical to a
+// signature over artifact in b, or to all of them concatenated. Comparing bytes is enough,
+// because a certificate signs an artifact only once.
 func checkSignatureInEvidence(b *evidence.Bundle, artifact string, signature []byte) error {
 	if isAmong(b.Signatures, artifact, BinaryEnding, signature) {
 		return nil
@@ -140,9 +145,9 @@ func checkSignatureInEvidence(b *evidence.Bundle, artifact string, signature []b
 	return fmt.Errorf("%w: detached signature: it differs from the signature in the evidence, which is by %s", evidence.ErrNotVerified, strings.Join(signers, ", "))
 }
 
-// renamedFrom returns the right name of a file that fails only because of its name, or "".
-// If it has the name of another file of the release, somebody may have swapped the two, and
-// the result is "" too.
+// renamedFrom returns the name under which f's content was decided, or "" if it matches no
+// artifact. It also returns "" if name belongs to an artifact of the release, because
+// somebody may have swapped two files.
 func renamedFrom(report *evidence.Report, name string, f *os.File) string {
 	if hasArtifact(report, name) {
 		return ""

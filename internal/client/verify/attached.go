@@ -12,11 +12,11 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// match is a file that is an artifact of a release.
+// match describes the artifact of a release that a file has matched.
 type match struct {
 	evidence.File
 
-	attached attest.Derivation // what the signatures in the file are over; empty if it is as it was built
+	attached attest.Derivation // the derived value that the attached signatures cover; empty for a file as built
 }
 
 // matchFile is [evidence.Report.CheckFile], but also accepts the file with attached signatures. The
@@ -64,7 +64,8 @@ func (r *Result) addContent(m match) {
 	}
 }
 
-// addSignatures records the signatures in a file, or else those over it.
+// addSignatures records the file's attached signatures or, if it has none, its detached
+// signatures.
 func (r *Result) addSignatures(m match) {
 	for _, s := range m.Signatures {
 		switch m.attached {
@@ -79,7 +80,9 @@ func (r *Result) addSignatures(m match) {
 	}
 }
 
-// errDetached refuses a detached signature for a file that has attached ones. gpg would call it bad.
+// errDetached returns the error for a detached signature of a file that has attached
+// signatures. Attaching changes the file, so gpg would report the detached signature as
+// bad.
 func errDetached(name string) error {
 	return refusedf("%s has its signature inside; a detached signature is valid only for the file as it was built", name)
 }

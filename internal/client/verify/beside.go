@@ -15,7 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// ApprovedEvidenceOf returns where the evidence of an approved file is kept: beside it.
+// ApprovedEvidenceOf returns the path of the evidence for the approved file at path. Both
+// files are in the same directory.
 func ApprovedEvidenceOf(path string) string { return path + indexformat.EvidenceEnding }
 
 // TagEvidence returns the name of the file with the evidence of an approved tag.
@@ -23,12 +24,15 @@ func TagEvidence(tag string) string {
 	return strings.ReplaceAll(tag, "/", "_") + indexformat.EvidenceEnding
 }
 
-// ErrNoEvidence says that no evidence was named, and none was found.
+// ErrNoEvidence means that the user named no evidence file, and none was found.
 var ErrNoEvidence = errors.New("name a file and its evidence; get the evidence with reprosign wait --evidence, or from the page of the release or approval")
 
-// EvidenceBeside returns the path of FILE.evidence.json, or else of the one RELEASE.evidence.json in
-// the file's directory that lists its name, if possible with its bytes. An empty name means the
-// file's own. Nothing is verified.
+// EvidenceBeside returns the path of the evidence for the file at path. That is
+// PATH.evidence.json if it exists, and otherwise the RELEASE.evidence.json in the same
+// directory that lists name, preferring a release with the file's digest. It fails if there
+// is no candidate, or more than one.
+//
+// An empty name defaults to the base name of path. The evidence is not verified.
 func EvidenceBeside(path, name string) (string, error) {
 	own := ApprovedEvidenceOf(path)
 	if _, err := os.Stat(own); err == nil {
@@ -45,8 +49,10 @@ func EvidenceBeside(path, name string) (string, error) {
 	}
 }
 
-// evidenceListing returns the files RELEASE.evidence.json beside a file that list a name. It skips
-// what it cannot read. A release that has added a derived value to the file stands for those without one.
+// evidenceListing returns the paths of the release evidence files in file's directory that
+// list an artifact called name. It skips unreadable files. If several match, it prefers
+// releases with file's digest, and then releases that also have a derived value for the
+// artifact.
 func evidenceListing(file, name string) (paths []string) {
 	digests := map[string]attest.Digest{}
 	hasValue := map[string]bool{}
@@ -79,7 +85,8 @@ func evidenceListing(file, name string) (paths []string) {
 	return prefer(paths, func(path string) bool { return hasValue[path] })
 }
 
-// prefer returns the better ones of a list, or all if there are none.
+// prefer returns the elements of all that satisfy better, or all of them if none does. It
+// may modify all.
 func prefer[T any](all []T, better func(T) bool) []T {
 	if !slices.ContainsFunc(all, better) {
 		return all

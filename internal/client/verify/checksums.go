@@ -13,9 +13,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// addUncheckedListCaveat adds a caveat for a list of checksums that vouches for more than its release.
-// Only version 2 of the rules for Git tags shows that the rebuilders have refused such lists: older
-// programs vote on all other recipes.
+// addUncheckedListCaveat adds a caveat if f is a checksum list with an entry that is not in
+// the decision. It skips releases under version 2 of the Git tag rules, whose rebuilders
+// reject such lists. For any other recipe, a vote may come from an older rebuilder that
+// does not check them.
 func (r *Result) addUncheckedListCaveat(report *evidence.Report, f io.ReaderAt, a attest.Artifact) error {
 	if a.Kind != packaging.File || tagpackage.Applies(report.Request.Recipe) {
 		return nil

@@ -14,16 +14,16 @@ import (
 type Justified struct {
 	Release   attest.Digest  `json:"release"`
 	Rebuilder string         `json:"rebuilder"`
-	Statement attest.Digest  `json:"statement"` // that the decision leaves out
+	Statement attest.Digest  `json:"statement"` // the statement that the decision omits
 	Outcome   attest.Outcome `json:"outcome"`
 	Dissents  bool           `json:"dissents"` // the statement is a vote for other files than the decided ones
-	TooLate   bool           `json:"too_late"` // nothing may be signed on the decision
+	TooLate   bool           `json:"too_late"` // witnesses saw the decision too late, so it permits no signature
 	WhyLate   string         `json:"-"`
 }
 
-// Complaint checks a complaint from a rebuilder's spool against the evidence in the file bundle,
-// which may be of a decision that witnesses saw too late. A complaint that is not justified is
-// failure.Unverified.
+// Complaint checks the file at the path complaint, which comes from a rebuilder's spool,
+// against the evidence at the path bundle. It also accepts the evidence of a decision that
+// witnesses saw too late. An unjustified complaint yields a failure.Unverified error.
 func Complaint(complaint, bundle string, trust evidence.Trust) (Justified, error) {
 	b, err := ReadBundle(bundle)
 	if err != nil {
@@ -59,7 +59,8 @@ func Complaint(complaint, bundle string, trust evidence.Trust) (Justified, error
 	return j, nil
 }
 
-// maxComplaint bounds a complaint's file, in bytes. The bus takes no larger request.
+// maxComplaint limits the size of a complaint file, in bytes. The bus accepts no larger
+// request.
 const maxComplaint = 1 << 20
 
 // complaintFile is how a rebuilder stores a complaint: as the request that it sends on the bus.

@@ -10,9 +10,9 @@ import (
 
 const nothingVerified = "nothing was verified"
 
-// Contents is what the statements in the evidence of a release say.
+// Contents summarizes the statements in the evidence of a release.
 type Contents struct {
-	Verified     bool              `json:"verified"` // the evidence, but no file
+	Verified     bool              `json:"verified"` // the evidence was verified; no file was checked
 	Signed       bool              `json:"signed"`
 	Caveats      []string          `json:"caveats"`
 	Release      attest.Digest     `json:"release"`

@@ -20,26 +20,27 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// Endings of detached signatures.
+// File name extensions of detached signatures.
 const (
 	ArmoredEnding = ".asc"
 	BinaryEnding  = ".sig"
 )
 
-// Directory verifies every file in and below a directory. It passes only if there is at least one
-// artifact, and each file is one of these:
+// Directory verifies every file in and below dir. The directory passes only if it has at
+// least one artifact, and each file is one of these:
 //
-//   - an artifact, with the name and bytes of a signed release whose evidence is in the directory,
-//     and with NAME.asc beside it;
+//   - an artifact, with the name and bytes of a signed release whose evidence is in the
+//     directory, and with NAME.asc beside it;
 //   - NAME.asc or NAME.sig beside such an artifact, with its signatures from the evidence;
-//   - such an artifact with signatures from the evidence attached, and without NAME.asc and NAME.sig;
-//   - valid evidence of an expected release, in a file *.evidence.json or *.rpm-evidence.json, of which
-//     there is an artifact;
-//   - if approvals are accepted: an approved file with NAME.asc and NAME.evidence.json beside it, or
-//     one of these. It counts as an artifact.
+//   - such an artifact with signatures from the evidence attached, and without NAME.asc and
+//     NAME.sig;
+//   - valid evidence (*.evidence.json or *.rpm-evidence.json) of an expected release that
+//     has at least one artifact in the directory;
+//   - if approvals are accepted: an approved file with NAME.asc and NAME.evidence.json
+//     beside it, or either of those two files. The approved file counts as an artifact.
 //
-// Each artifact is hashed in constant memory. The error says that the directory cannot be
-// listed; all other faults are in the result.
+// Each artifact is hashed in constant memory. Directory returns an error only if dir cannot
+// be listed; verification failures are reported in the [Gate].
 func Directory(dir string, trust evidence.Trust, want Expected, approvals Approvals) (*Gate, error) {
 	d := newDirectory(dir)
 	if err := d.list(); err != nil {
@@ -48,7 +49,7 @@ func Directory(dir string, trust evidence.Trust, want Expected, approvals Approv
 	return d.check(trust, want, approvals), nil
 }
 
-// check gives the verdict on the files that were added.
+// check classifies and verifies the files that were added to d, and returns the results.
 func (d *directory) check(trust evidence.Trust, want Expected, approvals Approvals) *Gate {
 	// An artifact may have any name, even the name of a signature or of an evidence file. So check
 	// reads the evidence first, and the evidence then decides what each file is.
@@ -87,11 +88,11 @@ func (d *directory) check(trust evidence.Trust, want Expected, approvals Approva
 	return d.gate
 }
 
-// directory is one call of [Directory].
+// directory holds the state of one call of [Directory].
 type directory struct {
 	path        string
-	entries     map[string]*GateFile      // by their paths
-	byAssetName map[string][]*GateRelease // by the [AssetName] of each of their files
+	entries     map[string]*GateFile      // keyed by relative path
+	byAssetName map[string][]*GateRelease // keyed by the [AssetName] of each of a release's files
 	gate        *Gate
 	batch       *evidence.Batch
 }
@@ -106,7 +107,8 @@ func refusedf(format string, args ...any) error {
 	return failure.Newf(failure.Unverified, format, args...)
 }
 
-// list finds all files. It follows no link below the directory.
+// list adds all files below the directory to d. It does not follow symlinks below the
+// directory.
 func (d *directory) list() error {
 	if _, err := os.ReadDir(d.path); err != nil {
 		return fmt.Errorf("listing the files to verify: %w", err)
@@ -119,7 +121,8 @@ func (d *directory) list() error {
 	})
 }
 
-// add adds the file at a path below the directory, or the reason why it cannot be read.
+// add records the file at the path at. A file that is unreadable or not regular is recorded
+// as failed.
 func (d *directory) add(at string, entry fs.DirEntry, unreadable error) error {
 	name, err := filepath.Rel(d.path, at)
 	if err != nil {
@@ -142,7 +145,8 @@ func (d *directory) add(at string, entry fs.DirEntry, unreadable error) error {
 	return nil
 }
 
-// readEvidence adds the release or approval of a file of evidence, or the reason why it does not verify.
+// readEvidence verifies the evidence file f, and adds its release or approval to the gate.
+// It stores any error in f.err.
 func (d *directory) readEvidence(f *GateFile, trust evidence.Trust, want Expected) {
 	f.Kind = KindEvidence
 	data, err := ReadEvidence(d.pathOf(f))
@@ -177,8 +181,9 @@ func (d *directory) readEvidence(f *GateFile, trust evidence.Trust, want Expecte
 	}
 }
 
-// releasesNaming returns the releases that have an artifact with the name of a file, the expected ones first.
-// Of these, those with their evidence beside it lead: two versions may have the same file.
+// releasesNaming returns the releases that have an artifact with f's name. Expected
+// releases come first, starting with those whose evidence is in f's directory, because two
+// versions may contain the same file.
 func (d *directory) releasesNaming(f *GateFile) []*GateRelease {
 	var beside, expected, others []*GateRelease
 	for _, r := range d.byAssetName[AssetName(path.Base(f.name))] {
@@ -195,7 +200,8 @@ func (d *directory) releasesNaming(f *GateFile) []*GateRelease {
 	return slices.Concat(beside, expected, others)
 }
 
-// checkArtifact verifies a file that a release names, and gives a verdict on the signatures beside it.
+// checkArtifact verifies f, whose name occurs in at least one release. It also checks the
+// detached signatures beside f, and stores their errors in their own entries.
 func (d *directory) checkArtifact(f *GateFile) error {
 	name := path.Base(f.name)
 	releases := d.releasesNaming(f)
@@ -229,7 +235,8 @@ func (d *directory) checkArtifact(f *GateFile) error {
 	return checkHasArmored(f, armored, fmt.Sprintf("reprosign fetch %v --out %s writes it", r.Release, filepath.Dir(d.pathOf(f))))
 }
 
-// matchingRelease chooses among the releases that name a file, if no detached signature says which it is of.
+// matchingRelease returns the first of releases against which f verifies, or releases[0] if
+// there is none. It is used when no detached signature identifies f's release.
 func (d *directory) matchingRelease(f *GateFile, releases []*GateRelease) *GateRelease {
 	if len(releases) > 1 {
 		for _, r := range releases {
@@ -241,8 +248,8 @@ func (d *directory) matchingRelease(f *GateFile, releases []*GateRelease) *GateR
 	return releases[0]
 }
 
-// checkHasArmored reports why the file that has the name of an armored signature, if there is one,
-// is no signature. The remedy says how to get it.
+// checkHasArmored returns an error if armored, the entry for the NAME.asc of the file of,
+// is nil or is not a signature. remedy tells the user how to get the signature.
 func checkHasArmored(of, armored *GateFile, remedy string) error {
 	name := path.Base(of.name) + ArmoredEnding
 	switch {
@@ -254,8 +261,10 @@ func checkHasArmored(of, armored *GateFile, remedy string) error {
 	return nil
 }
 
-// checkSignature compares the detached signature beside an artifact with those in the evidence, which
-// are verified with the artifact. It returns the release that has it, and the file; each may be nil.
+// checkSignature compares the file of.name+ending with the signatures in the evidence of
+// releases. It returns the release that contains the signature, and the signature file;
+// either may be nil. The signatures in the evidence are verified later, together with the
+// artifact.
 func (d *directory) checkSignature(of *GateFile, ending string, releases []*GateRelease) (*GateRelease, *GateFile) {
 	var has *GateRelease
 	f := d.checkBeside(of, ending, func(f *GateFile, data []byte) error {
@@ -271,9 +280,9 @@ func (d *directory) checkSignature(of *GateFile, ending string, releases []*Gate
 	return has, f
 }
 
-// checkBeside returns the file that has the name of another one with an ending, or nil. Unless that is
-// known to be something else, it is a signature, and compare gives the verdict on it. A file that is
-// too long is compared as an empty one.
+// checkBeside returns the entry for of.name+ending, or nil if there is none. If the entry
+// is not classified yet, checkBeside marks it as a signature and stores the result of
+// compare as its error. A file that is too long is compared as empty.
 func (d *directory) checkBeside(of *GateFile, ending string, compare func(f *GateFile, data []byte) error) *GateFile {
 	f := d.entries[of.name+ending]
 	if f == nil || f.Kind != "" {
@@ -295,7 +304,8 @@ func errOtherSignature(of *GateFile) error {
 	return refusedf("it differs from the signature over %s in the evidence", path.Base(of.name))
 }
 
-// isSignature reports whether data is a signature in the form that the ending of its file stands for.
+// isSignature reports whether data equals signature, in armored form if ending is
+// [ArmoredEnding].
 func isSignature(data []byte, ending string, signature []byte) bool {
 	if ending == ArmoredEnding {
 		signature = openpgp.Armor(signature)
@@ -303,7 +313,8 @@ func isSignature(data []byte, ending string, signature []byte) bool {
 	return bytes.Equal(signature, data)
 }
 
-// isAmong reports whether data is one signature over an artifact, or all of them, with nothing else.
+// isAmong reports whether data is exactly one of the signatures over artifact, or all of
+// them concatenated. ending selects the armored or the binary form.
 func isAmong(signatures []evidence.Signature, artifact, ending string, data []byte) bool {
 	var each [][]byte
 	for _, s := range signatures {
@@ -343,13 +354,14 @@ func (d *directory) explainUnknown(f *GateFile) error {
 		"remove the files that are not to be published; if one is signed, reprosign fetch FILE --out %s gets its signature and evidence", d.path)
 }
 
-// findMissing finds the artifacts of a release that the directory lacks. Evidence fails without any.
+// findMissing records in r.Missing the artifacts of r that are not in the directory. If all
+// are missing, it marks r's evidence file as failed.
 func (d *directory) findMissing(r *GateRelease) {
 	present := map[string]bool{}
 	for _, f := range d.gate.Files {
 		switch {
 		case f.Kind != KindArtifact:
-		case f.Artifact == nil: // it is wrong, and has its own error
+		case f.Artifact == nil: // the file failed verification, and has its own error
 			present[outputname.Short(DecidedName(r.report, path.Base(f.name)))] = true
 		default:
 			a := *f.Artifact

@@ -18,13 +18,15 @@ type GateApproval struct {
 
 	report    *evidence.ApprovedReport
 	signature []byte
-	file      *GateFile // the approved one
+	file      *GateFile // the approved file
 }
 
 // Unwitnessed is as [Result.Unwitnessed].
 func (a *GateApproval) Unwitnessed() bool { return a.report.Unwitnessed }
 
-// readApproved adds the approval of the file beside a file of evidence, or returns why it cannot.
+// readApproved verifies the approval evidence in f, whose content is data, and adds the
+// approval to the gate. It fails if the approval is for a tag, or if the approved file is
+// not beside f.
 func (d *directory) readApproved(f *GateFile, data []byte, trust evidence.Trust) error {
 	bundle, report, err := verifyApproved(d.pathOf(f), data, trust)
 	if err != nil {
@@ -46,7 +48,8 @@ func (d *directory) readApproved(f *GateFile, data []byte, trust evidence.Trust)
 	return nil
 }
 
-// checkApproved verifies an approved file, and gives a verdict on the signatures beside it.
+// checkApproved verifies an approved file. It also checks the detached signatures beside
+// the file, and stores their errors in their own entries.
 func (d *directory) checkApproved(a *GateApproval, want Expected, approvals Approvals) error {
 	const writes = "reprosign sign APPROVAL FILE writes"
 	f := a.file

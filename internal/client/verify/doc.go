@@ -1,14 +1,16 @@
-// Package verify checks files on disk against their evidence, offline. It does the work of
-// reprosign verify, of reprosign-verify and of the commands below reprosign evidence.
+// Package verify checks files on disk against their evidence, offline. It implements
+// reprosign verify, reprosign-verify and the subcommands of reprosign evidence.
 //
-// The rules of evidence are in attest/evidence. This package reads the files that a person names,
-// compares a package's metadata with the request, and adds exit statuses and advice to errors.
+// The verification rules are in attest/evidence. This package reads the files that the user
+// names, compares a package's metadata with the request, and adds exit statuses and advice
+// to errors.
 //
-// Read a trust file with [ReadTrust], then call [Files], [Directory] or [Tag]. They refuse what was approved
-// and not rebuilt, unless their [Approvals] accept it.
+// Read a trust file with [ReadTrust], then call [Files], [Directory] or [Tag]. They reject
+// files and tags that were approved instead of rebuilt, unless [Approvals] accepts them.
 //
-// Texts in the results contain no control characters, and their JSON is part of the commands' output.
+// Strings in the results contain no control characters. The JSON encoding of the results is
+// part of the commands' output.
 //
-// With all that it imports, the package uses no network, runs no program, and compiles for macOS and
-// Windows too.
+// The package and its dependencies use no network, run no programs, and also compile for
+// macOS and Windows.
 package verify

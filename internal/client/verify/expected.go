@@ -11,17 +11,18 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Expected is what a user requires beyond valid evidence. A zero member requires nothing.
+// Expected holds the user's requirements in addition to valid evidence. A zero field
+// requires nothing.
 type Expected struct {
 	Suite, Source string
 	Version       string // or the Git tag that the release was built from
-	// Operators is the least number of [evidence.Report].Operators. No index and no approval meets
-	// it, because their evidence has no votes.
+	// Operators is the minimum number of operators in [evidence.Report].Operators. Indexes
+	// and approvals cannot meet it, because their evidence has no votes.
 	Operators int
 	Witnessed bool // refuses the verdict "unwitnessed"
 }
 
-// CheckRelease returns why a release is not as expected.
+// CheckRelease returns an error if the release in r does not meet the requirements in e.
 func (e Expected) CheckRelease(r *evidence.Report) error {
 	q := r.Request
 	if g, ok := q.Recipe.Git(); ok && e.Version == g.Tag {
@@ -42,7 +43,8 @@ func (e Expected) CheckRelease(r *evidence.Report) error {
 	return e.checkWitnessed(r.Unwitnessed)
 }
 
-// CheckIndex returns why a repository index is not as expected.
+// CheckIndex returns an error if the repository index in r does not meet the requirements
+// in e.
 func (e Expected) CheckIndex(r *evidence.IndexReport) error {
 	switch {
 	case e.Suite != "" && r.Decision.Suite != e.Suite:
@@ -56,8 +58,9 @@ func (e Expected) CheckIndex(r *evidence.IndexReport) error {
 	return e.checkWitnessed(r.Unwitnessed)
 }
 
-// checkApproval returns why an approval is not an expected one. A file names no source and no
-// version, so nothing could keep an old one from passing as the expected one.
+// checkApproval returns an error if the approval in r does not meet the requirements in e.
+// An approved file has no source or version, so it fails if either is required; otherwise
+// an old file could pass as the expected version.
 func (e Expected) checkApproval(r *evidence.ApprovedReport) error {
 	switch a := r.Approval; {
 	case e.Suite != "" && a.Suite != e.Suite:
