@@ -86,7 +86,7 @@ func (p *Policy) checkRequest(r *attest.Request) (*Suite, error) {
 	if !slices.Contains(publisher.Suites, suite.Name) {
 		return nil, fmt.Errorf("publisher %q may not request releases of suite %q; the policy lists its suites", r.Publisher, suite.Name)
 	}
-	if !slices.ContainsFunc(publisher.Sources, func(pattern string) bool { return matches(pattern, r.Source) }) {
+	if !slices.ContainsFunc(publisher.Sources, func(pattern string) bool { return matchesSource(pattern, r.Source) }) {
 		return nil, fmt.Errorf("publisher %q may not request releases of source %q; the policy lists its source names", r.Publisher, clip(r.Source))
 	}
 	backend := r.Recipe.Backend

@@ -37,7 +37,7 @@ type Version struct {
 type Chain struct {
 	mu       sync.RWMutex
 	versions []*Version
-	signedBy map[signing]bool // caches the signatures that [Chain.To] has verified
+	signedBy map[policySigner]bool // caches the signatures that [Chain.To] has verified
 }
 
 // Pin starts a chain with a policy that the caller trusts, such as one in a trust file

@@ -22,39 +22,39 @@ func (c *Chain) To(target attest.Digest, also ...attest.Digest) []*attest.Envelo
 	if last < 0 {
 		return nil
 	}
-	before := make([]int, last+1) // the policy before each one in the shortest chain to it
-	first := 0                    // the newest policy so far that the admins before it did not sign: no chain leads to it
+	predecessor := make([]int, last+1) // the policy before each one in the shortest chain to it
+	first := 0                         // the newest policy so far that the admins before it did not sign: no chain leads to it
 	// The terms since the newest policy that cannot be left out.
-	terms := []term{c.termOf(0, 0)}
+	runs := []adminRun{c.newAdminRun(0, 0)}
 	wanted := func(v *Version) bool { return slices.Contains(also, v.Digest) }
 	oldest := slices.IndexFunc(c.versions[:last+1], wanted)
 	unbroken := oldest >= 0 && last-oldest <= maxUnbroken
 	for i := 1; i <= last; i++ {
-		from, found := c.shortestFrom(terms, c.versions[i])
+		from, found := c.bestPredecessor(runs, c.versions[i])
 		if !found {
 			first = i
 		}
-		before[i] = from.best
-		own := c.termOf(i, from.steps+1)
-		switch current := &terms[len(terms)-1]; {
+		predecessor[i] = from.best
+		own := c.newAdminRun(i, from.steps+1)
+		switch current := &runs[len(runs)-1]; {
 		case !found || wanted(c.versions[i]) || unbroken && i >= oldest:
-			terms = append(terms[:0], own)
+			runs = append(runs[:0], own)
 		case own.Threshold != current.Threshold || !slices.Equal(own.fingerprints, current.fingerprints):
-			terms = append(terms, own)
+			runs = append(runs, own)
 		case own.steps <= current.steps:
 			*current = own
 		}
 	}
 	chain := []*attest.Envelope{c.versions[last].Envelope}
-	for i := last; i > first; i = before[i] {
-		chain = append(chain, c.versions[before[i]].Envelope)
+	for i := last; i > first; i = predecessor[i] {
+		chain = append(chain, c.versions[predecessor[i]].Envelope)
 	}
 	slices.Reverse(chain)
 	return chain
 }
 
-// term is a run of policies with the same admins. A later policy follows from all of them or from none.
-type term struct {
+// adminRun is a run of policies with the same admins. A later policy follows from all of them or from none.
+type adminRun struct {
 	Admins
 
 	fingerprints []attest.Digest // of the admins' keys
@@ -62,19 +62,19 @@ type term struct {
 	steps        int             // from the start of the chain to best
 }
 
-func (c *Chain) termOf(i, steps int) term {
-	t := term{Admins: c.versions[i].Admins, best: i, steps: steps}
+func (c *Chain) newAdminRun(i, steps int) adminRun {
+	t := adminRun{Admins: c.versions[i].Admins, best: i, steps: steps}
 	for _, key := range t.Keys {
 		t.fingerprints = append(t.fingerprints, key.Fingerprint())
 	}
 	return t
 }
 
-// shortestFrom returns the term from which the chain to v is shortest. It goes back only as far as
+// bestPredecessor returns the term from which the chain to v is shortest. It goes back only as far as
 // the admins of each term signed v, because somebody may have pinned any of their policies.
-func (c *Chain) shortestFrom(terms []term, v *Version) (shortest term, found bool) {
-	for _, t := range slices.Backward(terms) {
-		if !c.signedIn(t, v) {
+func (c *Chain) bestPredecessor(runs []adminRun, v *Version) (shortest adminRun, found bool) {
+	for _, t := range slices.Backward(runs) {
+		if !c.signedByAdminsOf(t, v) {
 			break
 		}
 		if !found || t.steps < shortest.steps {
@@ -85,23 +85,23 @@ func (c *Chain) shortestFrom(terms []term, v *Version) (shortest term, found boo
 	return shortest, found
 }
 
-// signing is a policy's digest and a key's fingerprint.
-type signing struct{ policy, key attest.Digest }
+// policySigner is a policy's digest and a key's fingerprint.
+type policySigner struct{ policy, key attest.Digest }
 
-// signedIn reports whether the admins of a term signed v. It verifies signatures only if the known
+// signedByAdminsOf reports whether the admins of a term signed v. It verifies signatures only if the known
 // signers of v are too few, so their cost does not grow with the chain. The caller holds the lock.
-func (c *Chain) signedIn(t term, v *Version) bool {
+func (c *Chain) signedByAdminsOf(t adminRun, v *Version) bool {
 	if c.signedBy == nil {
-		c.signedBy = map[signing]bool{}
+		c.signedBy = map[policySigner]bool{}
 	}
 	missing := t.Threshold
 	for _, key := range t.fingerprints {
-		if c.signedBy[signing{v.Digest, key}] {
+		if c.signedBy[policySigner{v.Digest, key}] {
 			missing--
 		}
 	}
 	for i, key := range t.fingerprints {
-		pair := signing{v.Digest, key}
+		pair := policySigner{v.Digest, key}
 		if _, known := c.signedBy[pair]; known || missing <= 0 {
 			continue
 		}

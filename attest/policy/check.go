@@ -113,7 +113,7 @@ func (p Policy) checkPublisher(b *Publisher) error {
 			return fmt.Errorf("%w: %w", attest.ErrMalformed, err)
 		}
 	}
-	return checkList("source pattern", b.Sources, checkPattern)
+	return checkList("source pattern", b.Sources, checkSourcePattern)
 }
 
 func (r *Rebuilder) check() error {
@@ -151,8 +151,8 @@ func checkCount(what string, n, least, most int) error {
 	return nil
 }
 
-// checkPattern admits a source name, or the beginning of one followed by an asterisk.
-func checkPattern(s string) error {
+// checkSourcePattern admits a source name, or the beginning of one followed by an asterisk.
+func checkSourcePattern(s string) error {
 	if s == "*" {
 		return nil
 	}
@@ -177,7 +177,7 @@ func checkWord(s string) error {
 	return nil
 }
 
-func matches(pattern, source string) bool {
+func matchesSource(pattern, source string) bool {
 	if prefix, ok := strings.CutSuffix(pattern, "*"); ok {
 		return strings.HasPrefix(source, prefix)
 	}

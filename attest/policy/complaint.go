@@ -41,15 +41,15 @@ type Dispute struct {
 // lost it, by a fault or on purpose, nor that the decision would have been
 // another one with it.
 func (d Dispute) Judge() (attest.Complaint, error) {
-	c, err := underEither(d, d.Complaint, attest.OpenComplaint, (*Policy).RebuilderKey)
+	c, err := openWithEitherPolicy(d, d.Complaint, attest.OpenComplaint, (*Policy).RebuilderKey)
 	if err != nil {
 		return attest.Complaint{}, unjustified("%w", err)
 	}
-	release, err := d.release()
+	release, err := d.verifiedCase()
 	if err != nil {
 		return attest.Complaint{}, unjustified("%w", err)
 	}
-	statement, err := d.counted(c)
+	statement, err := d.countedStatement(c)
 	if err != nil {
 		return attest.Complaint{}, unjustified("%w", err)
 	}
@@ -71,17 +71,17 @@ func (d Dispute) Judge() (attest.Complaint, error) {
 	if slices.Contains(decision.Votes, c.Statement) {
 		return attest.Complaint{}, unjustified("the decision lists the statement")
 	}
-	if reason := release.ignores(statement, decision); reason != "" {
+	if reason := release.reasonToOmit(statement, decision); reason != "" {
 		return attest.Complaint{}, unjustified("the signer had to leave the statement out: %s", reason)
 	}
-	if d.full(c.Rebuilder, decision) {
+	if d.isListFull(c.Rebuilder, decision) {
 		return attest.Complaint{}, unjustified("the decision lists %d statements of this rebuilder, as many as it may", MaxListed)
 	}
 	return c, nil
 }
 
-// underEither opens an envelope with the key of the release's policy or of the newest.
-func underEither[S any](d Dispute, e *attest.Envelope, open func(*attest.Envelope, attest.Keys) (S, error),
+// openWithEitherPolicy opens an envelope with the key of the release's policy or of the newest.
+func openWithEitherPolicy[S any](d Dispute, e *attest.Envelope, open func(*attest.Envelope, attest.Keys) (S, error),
 	key func(*Policy, string) (attest.VerifierKey, error),
 ) (S, error) {
 	var opened S
@@ -98,8 +98,8 @@ func underEither[S any](d Dispute, e *attest.Envelope, open func(*attest.Envelop
 	return opened, err
 }
 
-// release verifies what the release was opened with.
-func (d Dispute) release() (*Case, error) {
+// verifiedCase verifies what the release was opened with.
+func (d Dispute) verifiedCase() (*Case, error) {
 	if d.Policy == nil {
 		return nil, errors.New("the policy of the release is not known")
 	}
@@ -118,13 +118,13 @@ func (d Dispute) release() (*Case, error) {
 	return c, err
 }
 
-// counted returns the statement, if the receipt says that it is counted.
-func (d Dispute) counted(c attest.Complaint) (Vote, error) {
+// countedStatement returns the statement, if the receipt says that it is counted.
+func (d Dispute) countedStatement(c attest.Complaint) (Vote, error) {
 	statement, err := attest.OpenRebuild(d.Statement, d.Policy.RebuilderKey)
 	if err != nil {
 		return Vote{}, err
 	}
-	receipt, err := underEither(d, d.Receipt, attest.OpenReceipt, (*Policy).CoordinatorKey)
+	receipt, err := openWithEitherPolicy(d, d.Receipt, attest.OpenReceipt, (*Policy).CoordinatorKey)
 	if err != nil {
 		return Vote{}, err
 	}
@@ -146,22 +146,22 @@ func (d Dispute) counted(c attest.Complaint) (Vote, error) {
 	return v, nil
 }
 
-// ignores says why a statement has no place in a decision, or nothing.
-func (c *Case) ignores(v Vote, d attest.Decision) string {
+// reasonToOmit says why a statement has no place in a decision, or nothing.
+func (c *Case) reasonToOmit(v Vote, d attest.Decision) string {
 	suite, err := c.Policy.Suite(c.Request.Suite)
 	if err != nil {
 		return err.Error()
 	}
 	t := newTally(c, suite, d.Decided, c.Opening.Opened)
-	t.take(&v)
+	t.addStatement(&v)
 	t.candidate = d.Set
 	t.listAccepted()
 	return t.ignored[v.Statement]
 }
 
-// full reports whether the decision lists as many statements of a rebuilder as
+// isListFull reports whether the decision lists as many statements of a rebuilder as
 // it may.
-func (d Dispute) full(rebuilder string, decision attest.Decision) bool {
+func (d Dispute) isListFull(rebuilder string, decision attest.Decision) bool {
 	listed := map[attest.Digest]bool{}
 	for _, e := range d.Listed {
 		s, err := attest.OpenRebuild(e, d.Policy.RebuilderKey)

@@ -53,8 +53,8 @@ func (s *Suite) SigningCertificates(set attest.Artifacts) []string {
 	return list
 }
 
-// switches names the member of a policy that allows each derivation.
-var switches = map[attest.Derivation]string{
+// derivationSettings names the member of a policy that allows each derivation.
+var derivationSettings = map[attest.Derivation]string{
 	attest.DeriveAuthenticode: "a certificate in secure_boot",
 	attest.DeriveRelations:    "an index with relations: true",
 	attest.DeriveRPMHeader:    "rpm_headers: true",
@@ -68,7 +68,7 @@ func (p *Policy) checkDerivations(s *Suite, r attest.Recipe) error {
 	}
 	for _, d := range asked {
 		if !slices.Contains(p.Derivations(s), d) {
-			return fmt.Errorf("the recipe asks to derive %s, which requires that suite %q has %s", d, s.Name, switches[d])
+			return fmt.Errorf("the recipe asks to derive %s, which requires that suite %q has %s", d, s.Name, derivationSettings[d])
 		}
 	}
 	return nil
@@ -80,7 +80,7 @@ func (s *Suite) checkDerived(a attest.Artifact) error {
 	lacksSecureBoot := d == attest.DeriveAuthenticode && s.SecureBoot == nil
 	lacksRPMHeaders := d == attest.DeriveRPMHeader && !s.RPMHeaders
 	if lacksSecureBoot || lacksRPMHeaders {
-		return fmt.Errorf("suite %q: the derived value %q requires %s", s.Name, a.Name, switches[d])
+		return fmt.Errorf("suite %q: the derived value %q requires %s", s.Name, a.Name, derivationSettings[d])
 	}
 	return nil
 }

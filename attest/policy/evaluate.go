@@ -89,7 +89,7 @@ func evaluate(c Case, at, since attest.Time) Verdict {
 	t := newTally(&c, suite, at, since)
 	t.count()
 	v := t.verdict()
-	t.judge(&v)
+	t.setOutcome(&v)
 	v.Explanation, v.ExplanationCode = t.explain(&v, true)
 	v.Progress, v.ProgressCode = t.explain(&v, false)
 	return v
@@ -131,8 +131,8 @@ func (c *Case) checkAdmitted() (*Suite, error) {
 	return suite, nil
 }
 
-// judge sets the verdict's outcome by rule 4 and rules 6 to 13 of [Evaluate].
-func (t *tally) judge(v *Verdict) {
+// setOutcome sets the verdict's outcome by rule 4 and rules 6 to 13 of [Evaluate].
+func (t *tally) setOutcome(v *Verdict) {
 	threshold := t.suite.Threshold
 	maxDissent := t.suite.MaxDissent
 	opening := &t.c.Opening
@@ -143,11 +143,11 @@ func (t *tally) judge(v *Verdict) {
 		v.Outcome = Withdrawn
 		t.why = whyWithdrawn
 		return
-	case t.agree < threshold && t.other >= threshold: // rule 6
+	case t.agree < threshold && t.againstClaim >= threshold: // rule 6
 		v.Outcome = Conflict
 		t.why = whyClaim
 		return
-	case mayAgree < threshold && mayAgree+t.hopeful < threshold: // rule 7
+	case mayAgree < threshold && mayAgree+t.recoverable < threshold: // rule 7
 		v.Outcome = Conflict
 		t.why = whyOutOfReach
 		return
@@ -162,13 +162,13 @@ func (t *tally) judge(v *Verdict) {
 	case t.at > opening.Deadline.Add(Grace): // rule 9
 		t.expire(v, whyDeadline)
 		return
-	case mayAgree+t.returning < threshold: // rule 10
+	case mayAgree+t.retrying < threshold: // rule 10
 		t.expire(v, whyOutOfReach)
 		return
 	case t.agree >= threshold && t.dissent > maxDissent: // rule 11
 		v.Outcome = Held
 		t.why = whyDissent
-	case t.agree >= threshold && (t.outstanding+t.dissent <= maxDissent || t.at >= t.settled()): // rule 12
+	case t.agree >= threshold && (t.outstanding+t.dissent <= maxDissent || t.at >= t.settleDeadline()): // rule 12
 		v.Outcome = Agreed
 		v.Set = t.candidate
 		v.Reproduced = t.c.Policy.SLSAProperties && t.agree >= slsaReproducers
@@ -177,14 +177,14 @@ func (t *tally) judge(v *Verdict) {
 		v.Outcome = Waiting
 		if t.agree >= threshold {
 			t.why = whySettle
-			next = min(next, t.settled())
+			next = min(next, t.settleDeadline())
 		}
 	}
 	if v.Outcome != Agreed && t.at > opening.Deadline { // rule 13
 		t.expire(v, whyDeadline)
 		return
 	}
-	v.Next = min(next, t.c.Policy.Expires, t.lapse)
+	v.Next = min(next, t.c.Policy.Expires, t.nextKeyExpiry)
 }
 
 // expire ends this attempt, and lets the coordinator open another.

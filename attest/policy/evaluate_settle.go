@@ -6,12 +6,12 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// settled is when n operators that agree wait no longer for those who have not answered (rule 12
+// settleDeadline is when n operators that agree wait no longer for those who have not answered (rule 12
 // of [Evaluate]). The caller has checked that n agree, and that the suite tolerates the dissent.
 //
 // The time of the quorum comes from the rebuilders' clocks, and the deadline from the coordinator.
 // Neither can end the wait earlier than the settle time after the opening.
-func (t *tally) settled() attest.Time {
+func (t *tally) settleDeadline() attest.Time {
 	wait := t.suite.Settle.Duration()
 	afterOpening := t.c.Opening.Opened.Add(wait)
 	if !t.suite.SettleFromQuorum || wait == 0 {

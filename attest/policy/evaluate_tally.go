@@ -15,21 +15,21 @@ type tally struct {
 	since attest.Time // a key counts only if it was already valid at this time
 	why   why
 
-	invited   []*Rebuilder
-	operators []operator
-	seats     []seat // seats[i] belongs to invited[i]
-	accepted  []accepted
-	ignored   map[attest.Digest]string
+	invited    []*Rebuilder
+	operators  []operator
+	rebuilders []rebuilderTally // seats[i] belongs to invited[i]
+	accepted   []accepted
+	ignored    map[attest.Digest]string
 
-	candidate attest.Digest // zero if there is none
-	agree     int           // A: operators that stand for the candidate, or for each set that leads
-	other     int           // the most operators that stand for one set that contradicts the claim
-	dissent   int           // D
+	candidate    attest.Digest // zero if there is none
+	agree        int           // A: operators that stand for the candidate, or for each set that leads
+	againstClaim int           // the most operators that stand for one set that contradicts the claim
+	dissent      int           // D
 
-	outstanding int         // O: operators that have not answered, and may still vote in this attempt
-	hopeful     int         // operators without a vote that another attempt may bring back
-	returning   int         // hopeful operators that have said that they try again in this attempt
-	lapse       attest.Time // when the next key lapses
+	outstanding   int         // O: operators that have not answered, and may still vote in this attempt
+	recoverable   int         // operators without a vote that another attempt may bring back
+	retrying      int         // hopeful operators that have said that they try again in this attempt
+	nextKeyExpiry attest.Time // when the next key lapses
 }
 
 // operator is what the rebuilders of one operator have said together.
@@ -41,7 +41,7 @@ type operator struct {
 	equivocated  bool // it voted for two sets
 	hasValidKey  bool // one of its rebuilders has a key that is still valid
 	unanswered   bool // a rebuilder with such a key has not answered
-	triesAgain   bool // a rebuilder with such a key tries again
+	retriesBuild bool // a rebuilder with such a key tries again
 	ended        ending
 	last         *Vote // the last report with that ending
 	late         late
@@ -61,17 +61,17 @@ const (
 	classEquivocated
 	classFailed
 	classErrored
-	classes // how many there are
+	numClasses // how many there are
 )
 
-// seat is what one invited rebuilder has said.
-type seat struct {
+// rebuilderTally is what one invited rebuilder has said.
+type rebuilderTally struct {
 	operator int  // an index into tally.operators
 	lapsed   bool // its key is not valid for this release
 	voted    bool
 	ended    ending
 	last     *Vote // its last report with that ending
-	final    bool  // one of its reports says that it does not try again before the deadline
+	noRetry  bool  // one of its reports says that it does not try again before the deadline
 	late     late
 	listed   int // how many of its statements the verdict lists
 }
@@ -79,7 +79,7 @@ type seat struct {
 // accepted is a statement accepted by rule 1.
 type accepted struct {
 	statement attest.Digest
-	seat      int
+	rebuilder int
 	vote      bool
 	set       attest.Digest // of a vote
 	finished  attest.Time
@@ -88,11 +88,11 @@ type accepted struct {
 // newTally gives each invited rebuilder a seat, and groups the seats by operator.
 func newTally(c *Case, suite *Suite, at, since attest.Time) *tally {
 	t := &tally{
-		c: c, suite: suite, at: at, since: since, lapse: math.MaxInt64,
+		c: c, suite: suite, at: at, since: since, nextKeyExpiry: math.MaxInt64,
 		invited: c.Policy.Invited(suite, c.Request.Architecture),
 	}
 	t.operators = make([]operator, 0, len(t.invited))
-	t.seats = make([]seat, len(t.invited))
+	t.rebuilders = make([]rebuilderTally, len(t.invited))
 	t.accepted = make([]accepted, 0, len(c.Votes))
 	for i, r := range t.invited {
 		index := slices.IndexFunc(t.operators, func(o operator) bool { return o.name == r.Operator })
@@ -100,7 +100,7 @@ func newTally(c *Case, suite *Suite, at, since attest.Time) *tally {
 			index = len(t.operators)
 			t.operators = append(t.operators, operator{name: r.Operator})
 		}
-		s := &t.seats[i]
+		s := &t.rebuilders[i]
 		s.operator = index
 		s.lapsed = t.at >= r.ValidUntil
 		if r.ValidFrom > since {
@@ -108,7 +108,7 @@ func newTally(c *Case, suite *Suite, at, since attest.Time) *tally {
 		}
 		if !s.lapsed {
 			t.operators[index].hasValidKey = true
-			t.lapse = min(t.lapse, r.ValidUntil)
+			t.nextKeyExpiry = min(t.nextKeyExpiry, r.ValidUntil)
 		}
 	}
 	return t
@@ -117,59 +117,59 @@ func newTally(c *Case, suite *Suite, at, since attest.Time) *tally {
 // count fills the tally from the case.
 func (t *tally) count() {
 	for i := range t.c.Votes {
-		t.take(&t.c.Votes[i])
+		t.addStatement(&t.c.Votes[i])
 	}
 	for _, o := range t.c.Objections {
 		if o.Kind != ObjectionEquivocation {
 			continue
 		}
-		if i := t.seatOf(o.Rebuilder); i >= 0 {
-			t.operators[t.seats[i].operator].equivocated = true
+		if i := t.rebuilderIndex(o.Rebuilder); i >= 0 {
+			t.operators[t.rebuilders[i].operator].equivocated = true
 		}
 	}
-	for i := range t.seats {
-		s := &t.seats[i]
-		t.operators[s.operator].addSeat(s)
+	for i := range t.rebuilders {
+		s := &t.rebuilders[i]
+		t.operators[s.operator].addRebuilder(s)
 	}
-	t.nominate()
+	t.chooseCandidate()
 	for i := range t.operators {
 		t.classify(&t.operators[i])
 	}
-	t.hearLate()
+	t.addLateStatements()
 }
 
-// addSeat adds the reports of one rebuilder to its operator. The most hopeful ending counts.
-func (o *operator) addSeat(s *seat) {
-	moreHopeful := s.ended > o.ended
+// addRebuilder adds the reports of one rebuilder to its operator. The most hopeful ending counts.
+func (o *operator) addRebuilder(s *rebuilderTally) {
+	moreRecoverable := s.ended > o.ended
 	sameButLater := s.last != nil && s.ended == o.ended && s.last.after(o.last)
-	if moreHopeful || sameButLater {
+	if moreRecoverable || sameButLater {
 		o.ended = s.ended
 		o.last = s.last
 	}
 	if s.lapsed || s.voted {
 		return
 	}
-	if s.ended == endedNot {
+	if s.ended == noFailure {
 		o.unanswered = true
-	} else if !s.final {
-		o.triesAgain = true
+	} else if !s.noRetry {
+		o.retriesBuild = true
 	}
 }
 
-// seatOf returns the index of a rebuilder's seat, or -1 if the rebuilder is not invited.
-func (t *tally) seatOf(rebuilder string) int {
+// rebuilderIndex returns the index of a rebuilder's seat, or -1 if the rebuilder is not invited.
+func (t *tally) rebuilderIndex(rebuilder string) int {
 	return slices.IndexFunc(t.invited, func(r *Rebuilder) bool { return r.Key.Name() == rebuilder })
 }
 
 // reasonToIgnore returns why a statement counts for nothing (rule 1), or "" if it is accepted.
-func (t *tally) reasonToIgnore(v *Vote, seat int) string {
+func (t *tally) reasonToIgnore(v *Vote, index int) string {
 	if v.Release != t.c.Release {
 		return "names another release"
 	}
-	if seat < 0 {
+	if index < 0 {
 		return "its rebuilder is not invited"
 	}
-	rebuilder := t.invited[seat]
+	rebuilder := t.invited[index]
 	if rebuilder.ValidFrom > t.since || rebuilder.ValidUntil <= t.c.Opening.Opened {
 		return "its key was not valid when the release was opened"
 	}
@@ -185,30 +185,30 @@ func (t *tally) reasonToIgnore(v *Vote, seat int) string {
 	return ""
 }
 
-// take counts one vote or report, or notes why it is ignored.
-func (t *tally) take(v *Vote) {
-	i := t.seatOf(v.Rebuilder)
+// addStatement counts one vote or report, or notes why it is ignored.
+func (t *tally) addStatement(v *Vote) {
+	i := t.rebuilderIndex(v.Rebuilder)
 	if reason := t.reasonToIgnore(v, i); reason != "" {
 		t.ignore(v.Statement, reason)
 		return
 	}
-	s := &t.seats[i]
+	s := &t.rebuilders[i]
 	isVote := v.Outcome == attest.Built
 	// A vote under a lapsed key is kept, because its dissent still counts (rule 2).
 	if s.lapsed && !isVote {
 		t.ignore(v.Statement, reasonLapsed)
 		return
 	}
-	t.accepted = append(t.accepted, accepted{statement: v.Statement, seat: i, vote: isVote, set: v.Set, finished: v.Finished})
+	t.accepted = append(t.accepted, accepted{statement: v.Statement, rebuilder: i, vote: isVote, set: v.Set, finished: v.Finished})
 	if isVote {
-		t.takeVote(s, v)
+		t.addVote(s, v)
 	} else {
-		t.takeReport(s, v)
+		t.addReport(s, v)
 	}
 }
 
-// takeReport notes that a rebuilder could not build. Its least hopeful report counts.
-func (t *tally) takeReport(s *seat, v *Vote) {
+// addReport notes that a rebuilder could not build. Its least hopeful report counts.
+func (t *tally) addReport(s *rebuilderTally, v *Vote) {
 	ended := endingOf(v.Outcome)
 	if s.last == nil || ended < s.ended || ended == s.ended && v.after(s.last) {
 		s.ended = ended
@@ -216,12 +216,12 @@ func (t *tally) takeReport(s *seat, v *Vote) {
 	}
 	// A source that fails to build fails in the same way at every try.
 	if ended == endedFailed || v.Again().IsZero() || v.Again() >= t.c.Opening.Deadline {
-		s.final = true
+		s.noRetry = true
 	}
 }
 
-// takeVote notes the set that a rebuilder has built, for the rebuilder's operator (rule 2).
-func (t *tally) takeVote(s *seat, v *Vote) {
+// addVote notes the set that a rebuilder has built, for the rebuilder's operator (rule 2).
+func (t *tally) addVote(s *rebuilderTally, v *Vote) {
 	o := &t.operators[s.operator]
 	if o.voted && o.set != v.Set {
 		o.equivocated = true
@@ -238,21 +238,21 @@ func (t *tally) takeVote(s *seat, v *Vote) {
 	o.hasValidVote = true
 }
 
-// nominate finds the candidate, and counts the operators that stand for it (rule 3).
-func (t *tally) nominate() {
+// chooseCandidate finds the candidate, and counts the operators that stand for it (rule 3).
+func (t *tally) chooseCandidate() {
 	leaders := 0
 	for i := range t.operators {
 		o := &t.operators[i]
 		if !o.mayAgree() {
 			continue
 		}
-		if countStandingFor(t.operators[:i], o.set) > 0 {
+		if countSupporters(t.operators[:i], o.set) > 0 {
 			continue // the loop has counted this set already
 		}
-		size := countStandingFor(t.operators, o.set)
+		size := countSupporters(t.operators, o.set)
 		switch {
 		case !t.fitsClaim(o.set):
-			t.other = max(t.other, size)
+			t.againstClaim = max(t.againstClaim, size)
 		case size > t.agree:
 			t.agree = size
 			t.candidate = o.set
@@ -286,8 +286,8 @@ func (t *tally) fitsClaim(set attest.Digest) bool {
 // mayAgree reports whether the operator's vote can count towards the threshold.
 func (o *operator) mayAgree() bool { return o.hasValidVote && !o.equivocated }
 
-// countStandingFor returns how many of some operators stand for a set.
-func countStandingFor(operators []operator, set attest.Digest) int {
+// countSupporters returns how many of some operators stand for a set.
+func countSupporters(operators []operator, set attest.Digest) int {
 	n := 0
 	for i := range operators {
 		if operators[i].mayAgree() && operators[i].set == set {
@@ -298,7 +298,7 @@ func countStandingFor(operators []operator, set attest.Digest) int {
 }
 
 // classify puts an operator into one list of the verdict, and counts it as outstanding,
-// dissenting or hopeful. [tally.nominate] has counted those that agree.
+// dissenting or hopeful. [tally.chooseCandidate] has counted those that agree.
 func (t *tally) classify(o *operator) {
 	switch {
 	case o.equivocated:
@@ -309,7 +309,7 @@ func (t *tally) classify(o *operator) {
 		o.class = classAgree
 	case !o.hasValidKey:
 		o.class = classLapsed
-	case o.unanswered || o.ended == endedNot:
+	case o.unanswered || o.ended == noFailure:
 		o.class = classWaiting
 	case o.ended == endedErrored:
 		o.class = classErrored
@@ -322,9 +322,9 @@ func (t *tally) classify(o *operator) {
 	case o.class == classDiffer, o.class == classEquivocated:
 		t.dissent++
 	case o.class == classLapsed, o.class != classAgree && o.ended > endedFailed:
-		t.hopeful++
-		if t.returns(o) {
-			t.returning++
+		t.recoverable++
+		if t.willRetry(o) {
+			t.retrying++
 		}
 	}
 }

@@ -40,12 +40,12 @@ const maxNames = 6
 // explain says in one sentence how the verdict came about, who did not build and
 // why, and what is waited for. Before the release is decided not all may be said:
 // then it leaves out who agrees with whom, and what reports quote.
-func (t *tally) explain(v *Verdict, all bool) (string, ReasonCode) {
-	head, kind := t.head(v, all)
+func (t *tally) explain(v *Verdict, detailed bool) (string, ReasonCode) {
+	head, kind := t.headline(v, detailed)
 	if t.why == whyWithdrawn || t.why == whyClock {
 		return head, ReasonCode{Kind: kind}
 	}
-	failures, code := t.failures(all)
+	failures, code := t.describeFailures(detailed)
 	code.Kind = kind
 	code.Unclaimed = kind == ReasonSuiteRefuses
 	parts := []string{head}
@@ -55,30 +55,30 @@ func (t *tally) explain(v *Verdict, all bool) (string, ReasonCode) {
 		case 1:
 			parts = append(parts, names[0]+" "+one)
 		default:
-			parts = append(parts, list(names)+" "+many)
+			parts = append(parts, joinNames(names)+" "+many)
 		}
 	}
-	if all {
-		differ := t.differences()
-		code.Differ = len(differ) > 0 || len(t.came(lateDiffers)) > 0
+	if detailed {
+		differ := t.dissentersByPhrase()
+		code.Differ = len(differ) > 0 || len(t.lateOperators(lateDiffers)) > 0
 		for _, how := range slices.Sorted(maps.Keys(differ)) {
 			add(differ[how], "differs"+strings.TrimPrefix(how, fromOneAnother), "differ"+how)
 		}
 		add(v.Equivocated, "voted for two sets", "voted for two sets")
-		recanted := t.names(func(o *operator) bool { return o.voted && o.class != classEquivocated && o.late == lateTwice })
+		recanted := t.operatorNames(func(o *operator) bool { return o.voted && o.class != classEquivocated && o.late == lateEquivocates })
 		add(recanted, "voted for another set afterwards", "voted for other sets afterwards")
-		add(t.came(lateAgrees), "agrees, too late to count", "agree, too late to count")
+		add(t.lateOperators(lateAgrees), "agrees, too late to count", "agree, too late to count")
 		if t.unitedAgainstClaim() > 0 {
-			add(t.came(lateDiffers), "built the same files, too late to count", "built the same files, too late to count")
+			add(t.lateOperators(lateDiffers), "built the same files, too late to count", "built the same files, too late to count")
 		} else {
-			add(t.came(lateDiffers), "differs, too late to count", "differ, too late to count")
+			add(t.lateOperators(lateDiffers), "differs, too late to count", "differ, too late to count")
 		}
-		add(t.came(lateTwice), "voted for two sets, too late to count", "voted for two sets, too late to count")
-		add(t.came(lateNothing), "reported a failure, too late to count", "reported failures, too late to count")
+		add(t.lateOperators(lateEquivocates), "voted for two sets, too late to count", "voted for two sets, too late to count")
+		add(t.lateOperators(lateFailure), "reported a failure, too late to count", "reported failures, too late to count")
 	}
 	parts = append(parts, failures...)
 	add(v.Lapsed, "has no valid key", "have no valid keys")
-	if end := t.end(v); end != "" {
+	if end := t.describeWait(v); end != "" {
 		parts = append(parts, end)
 	}
 	return strings.Join(parts, "; "), code
@@ -86,12 +86,12 @@ func (t *tally) explain(v *Verdict, all bool) (string, ReasonCode) {
 
 const fromOneAnother = " from one another"
 
-// differences returns the operators that voted for another set, by what it differs from.
-func (t *tally) differences() map[string][]string {
+// dissentersByPhrase returns the operators that voted for another set, by what it differs from.
+func (t *tally) dissentersByPhrase() map[string][]string {
 	by := map[string][]string{}
 	for i := range t.operators {
 		if o := &t.operators[i]; o.class == classDiffer {
-			how := t.difference(o.set)
+			how := t.describeDifference(o.set)
 			by[how] = append(by[how], o.name)
 		}
 	}
@@ -101,8 +101,8 @@ func (t *tally) differences() map[string][]string {
 	return by
 }
 
-// difference says what a set differs from, and in which claimed files, if that is known.
-func (t *tally) difference(set attest.Digest) string {
+// describeDifference says what a set differs from, and in which claimed files, if that is known.
+func (t *tally) describeDifference(set attest.Digest) string {
 	claim := t.c.Claim
 	built, known := t.c.Lists[set]
 	switch {
@@ -113,7 +113,7 @@ func (t *tally) difference(set attest.Digest) string {
 		for _, name := range t.suite.unclaimed(claim, built) {
 			files = append(files, outputname.Short(name))
 		}
-		return " from the claim, which lacks " + list(files)
+		return " from the claim, which lacks " + joinNames(files)
 	case claim != nil && known && !t.fitsClaim(set):
 		var files []string
 		for _, f := range claim.Contradicted(built) {
@@ -122,7 +122,7 @@ func (t *tally) difference(set attest.Digest) string {
 			}
 			files = append(files, outputname.Short(f.Name))
 		}
-		return " from the claim in " + list(files)
+		return " from the claim in " + joinNames(files)
 	case t.candidate.IsZero():
 		return fromOneAnother
 	}
@@ -135,39 +135,39 @@ func (t *tally) onlyUnclaimed(set attest.Digest) bool {
 	return len(t.suite.unclaimed(t.c.Claim, built)) > 0 && len(t.c.Claim.Contradicted(built)) == 0
 }
 
-func (t *tally) head(v *Verdict, all bool) (string, ReasonKind) {
+func (t *tally) headline(v *Verdict, detailed bool) (string, ReasonKind) {
 	switch t.why {
 	case whyWithdrawn:
 		return headWithdrawn, ReasonOther
 	case whyClaim:
-		return t.claimHead(v, t.other)
+		return t.claimHeadline(v, t.againstClaim)
 	case whyOutOfReach:
 		reach := fmt.Sprintf("at most %d of %s can agree, %d needed", t.agree+t.outstanding, plural(v.Operators, "operator", "operators"), v.Threshold)
 		switch {
-		case !all:
+		case !detailed:
 			return "in this attempt too few operators can agree any more", ReasonAttemptFailed
 		case v.Retry:
 			return "in this attempt " + reach, ReasonAttemptFailed
 		}
 		// The first vote against the claim can end a release before rule 6 does. The reason must not depend on that.
 		if builders := t.unitedAgainstClaim(); builders > 0 {
-			return t.claimHead(v, builders)
+			return t.claimHeadline(v, builders)
 		}
-		return cmp.Or(t.split(v), reach), ReasonOutOfReach
+		return cmp.Or(t.describeSplit(v), reach), ReasonOutOfReach
 	case whyClock:
 		return "the clock is before the time of the opening", ReasonOther
 	case whyPolicy:
-		return fmt.Sprintf("policy %d expired at %s before the release was decided; the admins must sign its successor", t.c.Policy.Serial, t.clock(t.c.Policy.Expires)), ReasonOther
+		return fmt.Sprintf("policy %d expired at %s before the release was decided; the admins must sign its successor", t.c.Policy.Serial, t.formatTime(t.c.Policy.Expires)), ReasonOther
 	case whyDeadline:
-		have, _ := t.have(v, all)
-		return fmt.Sprintf("the deadline of %s passed before the release was decided; %s", t.clock(t.c.Opening.Deadline), have), ReasonDeadline
+		have, _ := t.describeAgreement(v, detailed)
+		return fmt.Sprintf("the deadline of %s passed before the release was decided; %s", t.formatTime(t.c.Opening.Deadline), have), ReasonDeadline
 	case whyCount, whyDissent, whySettle:
 	}
-	return t.have(v, all)
+	return t.describeAgreement(v, detailed)
 }
 
-// claimHead says that a number of operators built one set, which does not fit the claim.
-func (t *tally) claimHead(v *Verdict, builders int) (string, ReasonKind) {
+// claimHeadline says that a number of operators built one set, which does not fit the claim.
+func (t *tally) claimHeadline(v *Verdict, builders int) (string, ReasonKind) {
 	contradicts := func(o operator) bool { return o.mayAgree() && !t.fitsClaim(o.set) && !t.onlyUnclaimed(o.set) }
 	if !slices.ContainsFunc(t.operators, contradicts) {
 		return fmt.Sprintf("suite %q signs only confirmed builds, so every built file must be claimed", t.suite.Name), ReasonSuiteRefuses
@@ -187,7 +187,7 @@ func (t *tally) claimHead(v *Verdict, builders int) (string, ReasonKind) {
 // unitedAgainstClaim returns how many operators have voted, in time or late, if all of them voted for one
 // set that does not fit the claim. Otherwise it returns 0.
 func (t *tally) unitedAgainstClaim() int {
-	if t.other == 0 {
+	if t.againstClaim == 0 {
 		return 0
 	}
 	var set attest.Digest
@@ -197,7 +197,7 @@ func (t *tally) unitedAgainstClaim() int {
 		if o.set.IsZero() {
 			continue
 		}
-		if o.equivocated || o.late == lateTwice || builders > 0 && o.set != set {
+		if o.equivocated || o.late == lateEquivocates || builders > 0 && o.set != set {
 			return 0
 		}
 		set = o.set
@@ -206,9 +206,9 @@ func (t *tally) unitedAgainstClaim() int {
 	return builders
 }
 
-// split says how the builds differ, including those that came too late to count. It returns
+// describeSplit says how the builds differ, including those that came too late to count. It returns
 // nothing if the operators did not build different files.
-func (t *tally) split(v *Verdict) string {
+func (t *tally) describeSplit(v *Verdict) string {
 	builds, most := 0, 0
 	bySet := map[attest.Digest]int{}
 	for i := range t.operators {
@@ -221,7 +221,7 @@ func (t *tally) split(v *Verdict) string {
 		most = max(most, bySet[o.set])
 	}
 	switch {
-	case most == builds, most >= v.Threshold, len(t.differences()) == 0:
+	case most == builds, most >= v.Threshold, len(t.dissentersByPhrase()) == 0:
 		return ""
 	case most > 1:
 		return fmt.Sprintf("only %d of %d builds agree, but %d must agree", most, builds, v.Threshold)
@@ -231,12 +231,12 @@ func (t *tally) split(v *Verdict) string {
 	return fmt.Sprintf("all %d builds differ, but %d must agree", builds, v.Threshold)
 }
 
-// have says how many agree, and what the rules ask for if that is not enough.
-func (t *tally) have(v *Verdict, all bool) (string, ReasonKind) {
+// describeAgreement says how many agree, and what the rules ask for if that is not enough.
+func (t *tally) describeAgreement(v *Verdict, detailed bool) (string, ReasonKind) {
 	agree, answered := len(v.Agree), v.Operators-len(v.Waiting)
-	have := fmt.Sprintf("%d of %s", agree, counted(v.Operators, agree, "agrees", "agree"))
+	have := fmt.Sprintf("%d of %s", agree, operatorsWithVerb(v.Operators, agree, "agrees", "agree"))
 	switch dissent := t.agree >= v.Threshold && t.dissent > t.suite.MaxDissent; {
-	case dissent && !all:
+	case dissent && !detailed:
 		return "more operators differ than the suite allows", ReasonOther
 	case dissent && t.suite.MaxDissent > 0:
 		return fmt.Sprintf("%s, but the suite allows at most %d dissenting", have, t.suite.MaxDissent), ReasonEnoughAgree
@@ -244,57 +244,57 @@ func (t *tally) have(v *Verdict, all bool) (string, ReasonKind) {
 		return have + ", but the suite allows no dissent", ReasonEnoughAgree
 	case agree >= v.Threshold:
 		return have, ReasonEnoughAgree
-	case all:
+	case detailed:
 		return fmt.Sprintf("%s, %d needed", have, v.Threshold), ReasonOther
 	}
-	return fmt.Sprintf("%d of %s, %d must agree", answered, counted(v.Operators, answered, "has answered", "have answered"), v.Threshold), ReasonOther
+	return fmt.Sprintf("%d of %s, %d must agree", answered, operatorsWithVerb(v.Operators, answered, "has answered", "have answered"), v.Threshold), ReasonOther
 }
 
-// end says who is waited for, until when, and what happens then; or who was
+// describeWait says who is waited for, until when, and what happens then; or who was
 // waited for in vain.
-func (t *tally) end(v *Verdict) string {
+func (t *tally) describeWait(v *Verdict) string {
 	until, then := min(t.c.Opening.Deadline, t.c.Policy.Expires), "then it ends unsigned"
 	if t.c.Opening.Attempt <= t.suite.Retries {
 		then = fmt.Sprintf("then attempt %d follows", t.c.Opening.Attempt+1)
 	}
-	waiting := t.names(func(o *operator) bool {
-		return o.class == classWaiting && o.late == lateNot || v.Outcome == Waiting && t.why == whyCount && t.returns(o)
+	waiting := t.operatorNames(func(o *operator) bool {
+		return o.class == classWaiting && o.late == lateNone || v.Outcome == Waiting && t.why == whyCount && t.willRetry(o)
 	})
 	switch {
 	case v.Outcome == Held:
-		return fmt.Sprintf("held until %s, %s", t.clock(until), then)
+		return fmt.Sprintf("held until %s, %s", t.formatTime(until), then)
 	case len(waiting) == 0:
 		return ""
 	case v.Outcome != Waiting:
-		return "no answer from " + list(waiting)
-	case t.why == whySettle && t.settled() <= t.c.Opening.Deadline && t.settled() < t.c.Policy.Expires:
-		until, then = t.settled(), "then it is signed without it"
+		return "no answer from " + joinNames(waiting)
+	case t.why == whySettle && t.settleDeadline() <= t.c.Opening.Deadline && t.settleDeadline() < t.c.Policy.Expires:
+		until, then = t.settleDeadline(), "then it is signed without it"
 		if len(waiting) > 1 {
 			then = "then it is signed without them"
 		}
 	}
-	return fmt.Sprintf("waiting for %s until %s, %s", list(waiting), t.clock(until), then)
+	return fmt.Sprintf("waiting for %s until %s, %s", joinNames(waiting), t.formatTime(until), then)
 }
 
-// failures says which operators did not build and why, with one clause for all operators that have
+// describeFailures says which operators did not build and why, with one clause for all operators that have
 // the same reason. It also returns the reason code of the first clause.
-func (t *tally) failures(all bool) (clauses []string, first ReasonCode) {
+func (t *tally) describeFailures(detailed bool) (clauses []string, first ReasonCode) {
 	codes := map[string]ReasonCode{}
-	of := map[string][]string{}
+	operatorsByReason := map[string][]string{}
 	for i := range t.operators {
 		o := &t.operators[i]
-		if o.class != classFailed && o.class != classErrored || o.late > lateNothing {
+		if o.class != classFailed && o.class != classErrored || o.late > lateFailure {
 			continue
 		}
-		reason, code := t.failure(o.last, all)
-		if of[reason] == nil {
+		reason, code := t.describeFailure(o.last, detailed)
+		if operatorsByReason[reason] == nil {
 			codes[reason] = code
 		}
-		of[reason] = append(of[reason], o.name)
+		operatorsByReason[reason] = append(operatorsByReason[reason], o.name)
 	}
-	for reason, names := range of {
+	for reason, names := range operatorsByReason {
 		slices.Sort(names)
-		clause := list(names) + " " + reason
+		clause := joinNames(names) + " " + reason
 		clauses = append(clauses, clause)
 		if clause == slices.Min(clauses) {
 			first = codes[reason]
@@ -304,8 +304,8 @@ func (t *tally) failures(all bool) (clauses []string, first ReasonCode) {
 	return clauses, first
 }
 
-// causes say what was missing, for people.
-var causes = map[attest.Cause]string{
+// causeTexts say what was missing, for people.
+var causeTexts = map[attest.Cause]string{
 	attest.CauseContradiction: "source or files are not what the request says",
 	attest.CauseLookalike:     "a client would take a built file for an index or a Git object",
 	attest.CauseDependencies:  "a build dependency is not installed",
@@ -325,17 +325,17 @@ var gitRemedies = map[string]string{
 	"upgrade reprosign-rebuilder to the publisher's version": "upgrade reprosign-rebuilder to the publisher's version, or submit with --rules 1",
 }
 
-// failure says why a report gives no artifacts, who has to do what, and when
+// describeFailure says why a report gives no artifacts, who has to do what, and when
 // the agent tries again.
-func (t *tally) failure(report *Vote, all bool) (string, ReasonCode) {
-	said, cause := "could not build", causes[report.Cause()]
+func (t *tally) describeFailure(report *Vote, detailed bool) (string, ReasonCode) {
+	text, cause := "could not build", causeTexts[report.Cause()]
 	switch report.Outcome {
 	case attest.BuildFailed:
-		said = "failed to build"
+		text = "failed to build"
 	case attest.TimedOut:
-		said = "timed out"
+		text = "timed out"
 	case attest.FetchFailed:
-		cause = causes[attest.CauseDownload]
+		cause = causeTexts[attest.CauseDownload]
 	case attest.InfraError:
 		if cause == "" {
 			cause = "the machine had a fault"
@@ -349,49 +349,49 @@ func (t *tally) failure(report *Vote, all bool) (string, ReasonCode) {
 		remedy = cmp.Or(gitRemedies[remedy], remedy)
 	}
 	// What is wrong with a tag or a tree is no secret. Other reports may quote built files.
-	mayQuote := fromGit || all && report.Cause() == attest.CauseSource
+	mayQuote := fromGit || detailed && report.Cause() == attest.CauseSource
 	if mayQuote && cause == "" && requested == "" {
 		cause = found
 	}
 	code := ReasonCode{Failure: report.Outcome, Detail: cause}
-	if cause != "" && cause == causes[report.Cause()] { // only if the sentence names it
+	if cause != "" && cause == causeTexts[report.Cause()] { // only if the sentence names it
 		code.Cause = report.Cause()
 	}
 	if cause != "" {
-		said += ": " + cause
+		text += ": " + cause
 	}
 	if report.Outcome == attest.FetchFailed && requested == "" && found != "" {
-		said += ": " + found // an input and what its servers answered, which is no secret
+		text += ": " + found // an input and what its servers answered, which is no secret
 		code.Download = found
 	}
 	var more []string
-	if all && requested != "" && found != "" {
+	if detailed && requested != "" && found != "" {
 		more = append(more, "requested: "+requested, "found: "+found)
 	}
 	if remedy != "" {
 		more = append(more, "fix: "+remedy)
 	}
 	if again := report.Again(); !again.IsZero() {
-		more = append(more, "it tries again from "+t.clock(again)+" on")
+		more = append(more, "it tries again from "+t.formatTime(again)+" on")
 	}
 	if len(more) > 0 {
-		said += " (" + strings.Join(more, "; ") + ")"
+		text += " (" + strings.Join(more, "; ") + ")"
 	}
-	return said, code
+	return text, code
 }
 
-// came returns the operators that had said less in time than what came too late.
-func (t *tally) came(said late) []string {
-	return t.names(func(o *operator) bool {
-		return o.late == said && !o.voted && (said != lateNothing || o.ended == endedNot)
+// lateOperators returns the operators that had said less in time than what came too late.
+func (t *tally) lateOperators(result late) []string {
+	return t.operatorNames(func(o *operator) bool {
+		return o.late == result && !o.voted && (result != lateFailure || o.ended == noFailure)
 	})
 }
 
-// names returns the sorted names of some operators.
-func (t *tally) names(of func(*operator) bool) []string {
+// operatorNames returns the sorted names of some operators.
+func (t *tally) operatorNames(match func(*operator) bool) []string {
 	var names []string
 	for i := range t.operators {
-		if of(&t.operators[i]) {
+		if match(&t.operators[i]) {
 			names = append(names, t.operators[i].name)
 		}
 	}
@@ -399,24 +399,24 @@ func (t *tally) names(of func(*operator) bool) []string {
 	return names
 }
 
-// clock formats a time for people. It omits the date if the release was opened on the same day.
-func (t *tally) clock(at attest.Time) string {
+// formatTime formats a time for people. It omits the date if the release was opened on the same day.
+func (t *tally) formatTime(at attest.Time) string {
 	if opened := t.c.Opening.Opened.Time(); at.Time().Format(time.DateOnly) == opened.Format(time.DateOnly) {
 		return at.Time().Format("15:04 UTC")
 	}
 	return at.Time().Format("2006-01-02 15:04 UTC")
 }
 
-// list joins names, and counts those beyond maxNames.
-func list(names []string) string {
+// joinNames joins names, and counts those beyond maxNames.
+func joinNames(names []string) string {
 	if len(names) <= maxNames {
 		return strings.Join(names, ", ")
 	}
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames-1], ", "), len(names)-maxNames+1)
 }
 
-// counted says of some of all operators what they do: "3 operators agree".
-func counted(all, some int, one, many string) string {
+// operatorsWithVerb says of some of all operators what they do: "3 operators agree".
+func operatorsWithVerb(all, some int, one, many string) string {
 	if some == 1 || all == 1 {
 		many = one
 	}

@@ -14,7 +14,7 @@ import (
 type ending int
 
 const (
-	endedNot ending = iota
+	noFailure ending = iota
 	endedFailed
 	endedTimedOut
 	endedErrored
@@ -30,7 +30,7 @@ func endingOf(o attest.Outcome) ending {
 		return endedFailed
 	case attest.Built:
 	}
-	return endedNot
+	return noFailure
 }
 
 // after orders reports by the end of their builds, and then by digest, so that
@@ -42,9 +42,9 @@ func (v *Vote) after(other *Vote) bool {
 	return bytes.Compare(v.Statement[:], other.Statement[:]) > 0
 }
 
-// returns reports whether an operator without vote tries again in this attempt.
-func (t *tally) returns(o *operator) bool {
-	return o.triesAgain && (o.class == classErrored || o.class == classFailed)
+// willRetry reports whether an operator without vote tries again in this attempt.
+func (t *tally) willRetry(o *operator) bool {
+	return o.retriesBuild && (o.class == classErrored || o.class == classFailed)
 }
 
 // late is what a statement says that came after the votes were closed. Among several
@@ -52,15 +52,15 @@ func (t *tally) returns(o *operator) bool {
 type late int
 
 const (
-	lateNot late = iota
-	lateNothing
+	lateNone late = iota
+	lateFailure
 	lateAgrees
 	lateDiffers
-	lateTwice // its operator voted for another set before
+	lateEquivocates // its operator voted for another set before
 )
 
-// hearLate notes the statements that came too late to count. They change only views and explanations.
-func (t *tally) hearLate() {
+// addLateStatements notes the statements that came too late to count. They change only views and explanations.
+func (t *tally) addLateStatements() {
 	reference := t.candidate
 	if t.agree == 0 && reference.IsZero() {
 		// No operator agreed in time, so the late votes are compared with one another.
@@ -88,21 +88,21 @@ func (t *tally) lowestLateSet() attest.Digest {
 
 // hear notes a statement that came too late to count.
 func (t *tally) hear(v *Vote, reference attest.Digest) {
-	i := t.seatOf(v.Rebuilder)
+	i := t.rebuilderIndex(v.Rebuilder)
 	if t.reasonToIgnore(v, i) != "" {
 		return
 	}
-	s := &t.seats[i]
+	s := &t.rebuilders[i]
 	o := &t.operators[s.operator]
 	if o.set.IsZero() {
 		o.set = v.Set // the count is over, so this cannot change the outcome
 	}
-	said := lateNothing
+	said := lateFailure
 	switch {
 	case v.Outcome != attest.Built:
 		s.ended = max(s.ended, endingOf(v.Outcome))
 	case v.Set != o.set:
-		said = lateTwice
+		said = lateEquivocates
 	case v.Set == reference:
 		said = lateAgrees
 	default:

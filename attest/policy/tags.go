@@ -28,7 +28,7 @@ func NormalName(name string) string {
 
 // TagRule returns the one rule that counts for a source: that with its name, else that with
 // the longest prefix of its name. It returns nil if no rule covers the source.
-func (s *Suite) TagRule(source string) *TagRule { return s.narrowest(source, matches) }
+func (s *Suite) TagRule(source string) *TagRule { return s.narrowest(source, matchesSource) }
 
 // narrowest returns the rule that covers a name, or nil. Exact rules come before prefixes, and
 // longer ones before shorter ones. covers gets a pattern and the name in their normal forms.
@@ -120,7 +120,7 @@ var (
 // normal names. An exact pattern such as hello leaves hello-extras-1.0.tar.gz to its source.
 func reserves(pattern, file string) bool {
 	if strings.HasSuffix(pattern, "*") {
-		return matches(pattern, file)
+		return matchesSource(pattern, file)
 	}
 	rest, ok := strings.CutPrefix(file, pattern)
 	return ok && versionNext.MatchString(rest)
@@ -189,7 +189,7 @@ func (s *Suite) checkGit() error {
 }
 
 func (r *TagRule) check() error {
-	if err := checkPattern(r.Source); err != nil {
+	if err := checkSourcePattern(r.Source); err != nil {
 		return fmt.Errorf("source: %w", err)
 	}
 	if err := checkCount("keys", len(r.Keys), 1, MaxTagKeys); err != nil {

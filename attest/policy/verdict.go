@@ -8,9 +8,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// verdict returns a verdict that says who said what. [tally.judge] adds the outcome.
+// verdict returns a verdict that says who said what. [tally.setOutcome] adds the outcome.
 func (t *tally) verdict() Verdict {
-	v := Verdict{Threshold: t.suite.Threshold, Operators: len(t.operators), Views: make(map[string]View, len(t.seats))}
+	v := Verdict{Threshold: t.suite.Threshold, Operators: len(t.operators), Views: make(map[string]View, len(t.rebuilders))}
 	lists := v.lists()
 	for i := range t.operators {
 		o := &t.operators[i]
@@ -19,8 +19,8 @@ func (t *tally) verdict() Verdict {
 	for _, list := range lists {
 		slices.Sort(*list)
 	}
-	for i := range t.seats {
-		v.Views[t.invited[i].Key.Name()] = t.view(&t.seats[i])
+	for i := range t.rebuilders {
+		v.Views[t.invited[i].Key.Name()] = t.view(&t.rebuilders[i])
 	}
 	v.Accepted = t.listAccepted()
 	v.Ignored = t.ignored
@@ -28,17 +28,17 @@ func (t *tally) verdict() Verdict {
 }
 
 // lists returns the lists of operators by class.
-func (v *Verdict) lists() [classes]*[]string {
-	return [classes]*[]string{
+func (v *Verdict) lists() [numClasses]*[]string {
+	return [numClasses]*[]string{
 		classWaiting: &v.Waiting, classLapsed: &v.Lapsed, classAgree: &v.Agree, classDiffer: &v.Differ,
 		classEquivocated: &v.Equivocated, classFailed: &v.Failed, classErrored: &v.Errored,
 	}
 }
 
-func (t *tally) view(s *seat) View {
+func (t *tally) view(s *rebuilderTally) View {
 	o := &t.operators[s.operator]
 	switch {
-	case o.class == classEquivocated, o.late == lateTwice:
+	case o.class == classEquivocated, o.late == lateEquivocates:
 		return ViewEquivocated
 	case s.voted && o.class == classDiffer:
 		return ViewDiffers
@@ -50,7 +50,7 @@ func (t *tally) view(s *seat) View {
 		return ViewAgrees
 	case s.ended == endedErrored:
 		return ViewInfraError
-	case s.ended != endedNot:
+	case s.ended != noFailure:
 		return ViewBuildFailed
 	}
 	return ViewPending
@@ -75,7 +75,7 @@ func (t *tally) listAccepted() []attest.Digest {
 	})
 	out := make([]attest.Digest, 0, len(t.accepted))
 	for _, a := range slices.Compact(t.accepted) {
-		s := &t.seats[a.seat]
+		s := &t.rebuilders[a.rebuilder]
 		switch {
 		case s.lapsed && a.set == t.candidate:
 			t.ignore(a.statement, reasonLapsed)
