@@ -11,20 +11,22 @@ import (
 
 // Errors of a chain that its callers act on.
 var (
-	// ErrTwoPolicies says that the admins signed two policies with one serial.
-	// Both envelopes prove it. Sign nothing until the admins have resolved it.
+	// ErrTwoPolicies indicates that the admins signed two different policies with the same
+	// serial. The two envelopes are the proof. The caller must sign nothing until the
+	// admins have resolved the conflict.
 	ErrTwoPolicies = errors.New("two policies with one serial")
-	// ErrNotSigned says that too few of the admins who had to sign a policy did.
+	// ErrNotSigned indicates that a policy lacks the required number of admin signatures.
 	ErrNotSigned = errors.New("too few admins signed the policy")
-	// ErrStale says that a policy is unknown, and older than one that is known.
+	// ErrStale indicates that a policy is not in the chain, and is older than a policy that
+	// is.
 	ErrStale = errors.New("policy is older than what is known")
-	// ErrBroken says that a policy does not follow the one before it: another
-	// one was signed in between, or its previous digest is mistaken.
+	// ErrBroken indicates that a policy does not name its predecessor in the chain: either
+	// the admins signed a different predecessor, or the policy's Previous digest is wrong.
 	ErrBroken = errors.New("policy does not follow the one before")
 )
 
-// Version is a policy that its admins signed, with the digest that openings
-// and decisions name it by and the bytes that were signed.
+// Version is a signed policy. Openings and decisions refer to it by Digest, and Envelope
+// holds the signed bytes.
 type Version struct {
 	Policy
 
@@ -32,16 +34,17 @@ type Version struct {
 	Envelope *attest.Envelope
 }
 
-// Chain is the policies that follow from a pinned one, oldest first. It only
-// grows. Its methods may be called concurrently; its versions must not be changed.
+// Chain is the sequence of policies that are linked to a pinned policy, oldest first.
+// Policies are never removed. Its methods are safe for concurrent use, but callers must not
+// modify the versions that they return.
 type Chain struct {
 	mu       sync.RWMutex
 	versions []*Version
 	signedBy map[policySigner]bool // caches the signatures that [Chain.To] has verified
 }
 
-// Pin starts a chain with a policy that the caller trusts, such as one in a trust file
-// from the admins. Its own admins' threshold must have signed it.
+// Pin starts a chain with a policy that the caller trusts, such as a policy from the
+// admins' trust file. The policy must be signed by the threshold of its own admins.
 func Pin(e *attest.Envelope) (*Chain, error) {
 	v, err := readVersion(e)
 	if err != nil {
@@ -54,14 +57,16 @@ func Pin(e *attest.Envelope) (*Chain, error) {
 	return c, nil
 }
 
-// Add appends a newer policy. The thresholds of the newest policy's admins and
-// of its own must both have signed it. Its serial must be higher; serials may
-// be skipped, but the very next one must name the newest policy's digest. A
-// known policy is not added twice, and that is no error.
+// Add appends a newer policy to the chain. The policy must be signed both by the threshold
+// of the newest policy's admins and by the threshold of its own admins. Its serial must be
+// higher than the newest. Serials may be skipped, but a policy with the very next serial
+// must name the newest policy's digest. Adding a policy that is already in the chain does
+// nothing and returns nil.
 //
-// The error wraps [ErrTwoPolicies] if the right admins signed another policy under a known
-// serial, and [ErrStale] for an unknown policy with a lower serial. If this program cannot
-// read the policy, the error wraps [ErrUnreadable] only if the newest policy's admins signed it.
+// The error wraps [ErrTwoPolicies] if a properly signed policy has the serial of a
+// different known policy, and [ErrStale] for an unknown policy with a lower serial than the
+// newest. If this program cannot parse the policy, the error wraps [ErrUnreadable] only if
+// the newest policy's admins signed it.
 func (c *Chain) Add(e *attest.Envelope) error {
 	v, err := readVersion(e)
 	if err != nil {
@@ -79,9 +84,12 @@ func (c *Chain) Add(e *attest.Envelope) error {
 	return nil
 }
 
-// checkFollows refuses v unless it can be appended to the chain. It compares v with the newest
-// policy that has a lower serial. It checks the signatures before it looks for a policy with the
-// same serial, so that only admins can cause [ErrTwoPolicies].
+// checkFollows returns an error unless v can be appended to the chain. The caller must hold
+// c.mu.
+//
+// It verifies v's signatures against the admins of the newest policy with a lower serial,
+// or of the oldest policy if there is none. It does so before it looks for a policy with
+// the same serial, so that only admins can cause [ErrTwoPolicies].
 func (c *Chain) checkFollows(v *Version) error {
 	pinned := c.versions[0]
 	newest := c.versions[len(c.versions)-1]
@@ -116,9 +124,10 @@ func (c *Chain) checkFollows(v *Version) error {
 	return nil
 }
 
-// explainUnreadable returns the error for an envelope that could not be read because of cause. It is
-// an [*UnreadableError], which halts the caller, only if the newest policy's admins signed the
-// envelope and its serial is not lower than the newest. So nobody else can halt the caller.
+// explainUnreadable returns the error for an envelope that failed to parse with the error
+// cause. An [*UnreadableError] halts the caller, so it is returned only if the newest
+// policy's admins signed the envelope and its serial is not lower than the newest. This
+// keeps anyone else from halting the caller. The caller must not hold c.mu.
 func (c *Chain) explainUnreadable(e *attest.Envelope, cause error) error {
 	if e == nil || e.PayloadType != attest.PolicyType || e.Check() != nil {
 		return cause
@@ -137,7 +146,8 @@ func (c *Chain) explainUnreadable(e *attest.Envelope, cause error) error {
 	return &UnreadableError{h, e, whyUnreadable(e.Payload, h, cause)}
 }
 
-// Clone returns a chain with the same policies, which grows on its own.
+// Clone returns a copy of the chain. Adding a policy to either chain does not affect the
+// other.
 func (c *Chain) Clone() *Chain {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -151,7 +161,7 @@ func (c *Chain) Newest() *Version {
 	return c.versions[len(c.versions)-1]
 }
 
-// ByDigest returns the policy that an opening names.
+// ByDigest returns the policy with digest d, or false if it is not in the chain.
 func (c *Chain) ByDigest(d attest.Digest) (*Version, bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

@@ -8,8 +8,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Concerns reports why a decision is not about the case: it names another release,
-// request or policy, or says otherwise than the request whether the votes were blind.
+// Concerns returns an error unless decision d is about this case: d must name the same
+// release, request and policy, and must agree with the request on whether the votes were
+// blind.
 func (c *Case) Concerns(d attest.Decision) error {
 	if d.Release != c.Release {
 		return errors.New("it is about another release")
@@ -26,14 +27,14 @@ func (c *Case) Concerns(d attest.Decision) error {
 	return nil
 }
 
-// Follows reports why a decision does not follow from the case: a signer that has
-// the same policy, statements and objections decides something else at the decision's
-// time, or nothing. The signer asks before each signature, and so does everybody who
-// verifies evidence, because the decision's own signature proves only who had the key.
+// Follows checks that decision d follows from case c. It returns an error if a signer with
+// the same policy, statements and objections would have made a different decision, or none,
+// at the decision's time. The signer calls it before each signature. So does every verifier
+// of evidence, because the signature on a decision proves only who held the key.
 //
-// The verdict is the one of [Evaluate] at the decision's time. It is returned with an
-// error too, unless the decision does not concern the case. Neither the artifact list
-// ([attest.Decision.Decides]) nor the time of the witnesses ([Confirm]) is looked at.
+// Follows returns the verdict of [Evaluate] at the decision's time, even with an error,
+// unless [Case.Concerns] fails. It checks neither the artifact list (see
+// [attest.Decision.Decides]) nor the witnesses' timestamps (see [Confirm]).
 func Follows(c Case, d attest.Decision) (Verdict, error) {
 	if err := c.Concerns(d); err != nil {
 		return Verdict{}, err

@@ -6,15 +6,19 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// To returns the signed policies of an evidence bundle, oldest first: the oldest known policy, the policy
-// with the digest target, and each policy between them whose digest is in also. It leaves out as many other
-// policies as it can, provided that a verifier who pinned any known policy can still reach target through the
-// remaining policies (see [Chain.Add]). It returns nil if target is not known. If a policy was pinned that
-// the admins before it did not sign, the result begins with that policy.
+// To returns the signed policies for an evidence bundle, oldest first. They include the
+// oldest known policy, the policy with the digest target, and each policy between the two
+// whose digest is in also. To omits as many other policies as it can, provided that a
+// verifier who pinned any known policy can still reach target through the remaining
+// policies (see [Chain.Add]). It returns nil if target is not in the chain.
 //
-// To leaves out no policy after the oldest policy in also, so that a verifier who pinned a newer policy can
-// get back to it by the digests that the policies name (see [Chain.Precede]). But if that oldest policy is
-// more than 64 policies away from target, To leaves out policies between the two as well.
+// If the chain has a policy that its predecessor's admins did not sign, which can happen
+// after a new policy was pinned, the result begins with the newest such policy up to
+// target.
+//
+// To omits no policy after the oldest policy in also, so that a verifier who pinned a newer
+// policy can walk back to it through the Previous digests (see [Chain.Precede]). This does
+// not apply if that policy is more than 64 policies before target.
 func (c *Chain) To(target attest.Digest, also ...attest.Digest) []*attest.Envelope {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -22,13 +26,15 @@ func (c *Chain) To(target attest.Digest, also ...attest.Digest) []*attest.Envelo
 	if last < 0 {
 		return nil
 	}
-	predecessor := make([]int, last+1) // the policy before each one in the shortest chain to it
-	first := 0                         // the newest policy so far that the admins before it did not sign: no chain leads to it
-	// The terms since the newest policy that cannot be left out.
+	predecessor := make([]int, last+1) // for each policy, the previous policy on the shortest path to it
+	first := 0                         // where the result starts: the newest policy so far that no path leads to
+	// runs holds the possible predecessors of the next policy. It starts at the newest
+	// policy that cannot be omitted.
 	runs := []adminRun{c.newAdminRun(0, 0)}
 	wanted := func(v *Version) bool { return slices.Contains(also, v.Digest) }
 	oldest := slices.IndexFunc(c.versions[:last+1], wanted)
 	unbroken := oldest >= 0 && last-oldest <= maxUnbroken
+	// Compute the shortest path to each policy in turn.
 	for i := 1; i <= last; i++ {
 		from, found := c.bestPredecessor(runs, c.versions[i])
 		if !found {
@@ -45,6 +51,7 @@ func (c *Chain) To(target attest.Digest, also ...attest.Digest) []*attest.Envelo
 			*current = own
 		}
 	}
+	// Follow the shortest path backward from target.
 	chain := []*attest.Envelope{c.versions[last].Envelope}
 	for i := last; i > first; i = predecessor[i] {
 		chain = append(chain, c.versions[predecessor[i]].Envelope)
@@ -53,15 +60,18 @@ func (c *Chain) To(target attest.Digest, also ...attest.Digest) []*attest.Envelo
 	return chain
 }
 
-// adminRun is a run of policies with the same admins. A later policy follows from all of them or from none.
+// adminRun is a run of consecutive policies with the same admin keys and threshold. The
+// signatures on a later policy satisfy either all of them or none.
 type adminRun struct {
 	Admins
 
 	fingerprints []attest.Digest // of the admins' keys
-	best         int             // the newest of its policies that need the fewest steps
-	steps        int             // from the start of the chain to best
+	best         int             // index of the run's policy with the shortest path; the newest wins a tie
+	steps        int             // length of the path to best
 }
 
+// newAdminRun returns a run that consists of the policy at index i, whose shortest path has
+// the length steps.
 func (c *Chain) newAdminRun(i, steps int) adminRun {
 	t := adminRun{Admins: c.versions[i].Admins, best: i, steps: steps}
 	for _, key := range t.Keys {
@@ -70,8 +80,10 @@ func (c *Chain) newAdminRun(i, steps int) adminRun {
 	return t
 }
 
-// bestPredecessor returns the term from which the chain to v is shortest. It goes back only as far as
-// the admins of each term signed v, because somebody may have pinned any of their policies.
+// bestPredecessor returns the run through which the path to v is shortest. It searches runs
+// from newest to oldest and stops at the first run whose admins did not sign v. Skipping
+// that run would strand a verifier who pinned one of its policies. found is false if the
+// admins of the newest run did not sign v.
 func (c *Chain) bestPredecessor(runs []adminRun, v *Version) (shortest adminRun, found bool) {
 	for _, t := range slices.Backward(runs) {
 		if !c.signedByAdminsOf(t, v) {
@@ -85,11 +97,13 @@ func (c *Chain) bestPredecessor(runs []adminRun, v *Version) (shortest adminRun,
 	return shortest, found
 }
 
-// policySigner is a policy's digest and a key's fingerprint.
+// policySigner is the key of the cache Chain.signedBy: a policy's digest and an admin key's
+// fingerprint.
 type policySigner struct{ policy, key attest.Digest }
 
-// signedByAdminsOf reports whether the admins of a term signed v. It verifies signatures only if the known
-// signers of v are too few, so their cost does not grow with the chain. The caller holds the lock.
+// signedByAdminsOf reports whether the threshold of t's admins signed v. It caches results,
+// and verifies further signatures only while the known signers are too few, so the cost
+// does not grow with the chain. The caller must hold c.mu for writing.
 func (c *Chain) signedByAdminsOf(t adminRun, v *Version) bool {
 	if c.signedBy == nil {
 		c.signedBy = map[policySigner]bool{}

@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Check reports why the policy is not valid (docs/reference/policy.md, "Validity").
-// The error says which entry to change.
+// Check returns an error if the policy is not valid (docs/reference/policy.md, "Validity").
+// The error names the entry to change.
 func (p Policy) Check() error {
 	for _, check := range []func() error{p.checkHead, p.checkAdmins, p.checkLog, p.checkWitnesses, p.checkParties, p.checkApprovers, p.checkKeys, p.checkStolen, p.checkArchives, p.checkSuites} {
 		if err := check(); err != nil {
@@ -19,6 +19,7 @@ func (p Policy) Check() error {
 	return nil
 }
 
+// checkHead validates the serial, the predecessor's digest and the validity period.
 func (p Policy) checkHead() error {
 	if p.Serial < 1 || p.Serial > maxSerial {
 		return malformed("serial %d, 1 to %d allowed", p.Serial, uint64(maxSerial))
@@ -126,7 +127,8 @@ func (r *Rebuilder) check() error {
 	return checkList("architecture", r.Architectures, checkWord)
 }
 
-// checkList refuses a list that is empty or too long, or has an invalid or repeated entry.
+// checkList returns an error if list is empty or too long, or has an entry that is repeated
+// or fails check. what labels the entries in errors.
 func checkList(what string, list []string, check func(string) error) error {
 	if err := checkCount("list of "+what, len(list), 1, MaxEntries); err != nil {
 		return err
@@ -151,7 +153,8 @@ func checkCount(what string, n, least, most int) error {
 	return nil
 }
 
-// checkSourcePattern admits a source name, or the beginning of one followed by an asterisk.
+// checkSourcePattern returns an error unless s is a source name, or a possibly empty prefix
+// followed by an asterisk.
 func checkSourcePattern(s string) error {
 	if s == "*" {
 		return nil
@@ -166,7 +169,8 @@ func checkSourcePattern(s string) error {
 	return nil
 }
 
-// checkWord admits what requests admit as source name and architecture.
+// checkWord returns an error unless s has 1 to [attest.MaxText] printable ASCII characters
+// and no space. Requests have the same rule for source names and architectures.
 func checkWord(s string) error {
 	if s == "" || len(s) > attest.MaxText {
 		return malformed("%d bytes, 1 to %d allowed", len(s), attest.MaxText)
@@ -177,6 +181,8 @@ func checkWord(s string) error {
 	return nil
 }
 
+// matchesSource reports whether source equals pattern or, if pattern ends in an asterisk,
+// begins with the rest of it.
 func matchesSource(pattern, source string) bool {
 	if prefix, ok := strings.CutSuffix(pattern, "*"); ok {
 		return strings.HasPrefix(source, prefix)

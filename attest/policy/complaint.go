@@ -8,38 +8,39 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// ErrUnjustified is wrapped by what says why a complaint is not justified.
+// ErrUnjustified is wrapped by the errors of [Dispute.Judge].
 var ErrUnjustified = errors.New("complaint is not justified")
 
 func unjustified(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrUnjustified, fmt.Errorf(format, args...))
 }
 
-// Dispute is a complaint with everything that it is judged by. Nothing in it
-// needs to be verified before.
+// Dispute is a complaint together with the envelopes needed to judge it. The caller need
+// not verify the envelopes; [Dispute.Judge] does.
 type Dispute struct {
-	// Policy is the one that the release was opened under. Newest is the newest
-	// one that is known, or nil: a party may have got another key since.
+	// Policy is the policy under which the release was opened. Newest is the newest known
+	// policy, or nil. It is needed if the rebuilder or the coordinator has changed its key
+	// since the opening.
 	Policy, Newest *Version
-	// Opening, Request and Decision are the release's, as the log has them.
+	// Opening, Request and Decision are the release's envelopes from the log.
 	Opening, Request, Decision *attest.Envelope
-	// Complaint, Receipt and Statement are what the rebuilder shows.
+	// Complaint, Receipt and Statement are the envelopes that the rebuilder presents.
 	Complaint, Receipt, Statement *attest.Envelope
-	// Listed are statements that the decision lists, as far as they are known. A
-	// decision lists at most [MaxListed] of one rebuilder, and those who hold so
-	// many of this one show with them that the signer had to leave out the others.
+	// Listed holds the statements that the decision lists, as far as the caller has them. A
+	// decision lists at most [MaxListed] statements per rebuilder. If Listed has that many
+	// from the complaining rebuilder, this proves that the signer had to omit any others.
 	Listed []*attest.Envelope
 }
 
-// Judge returns the complaint if it is justified: a coordinator has signed that
-// it counted a statement of this rebuilder about this release, the release's
-// decision does not list the statement, and nothing in the policy lets the
-// signer leave it out. Else the error wraps [ErrUnjustified] and says why.
+// Judge verifies the complaint, and returns it if it is justified. A complaint is justified
+// if a coordinator signed a receipt that it counted the rebuilder's statement about the
+// release, the release's decision does not list that statement, and the policy gives the
+// signer no reason to omit it. Otherwise the error wraps [ErrUnjustified] and gives the
+// reason.
 //
-// A justified complaint shows that a counted statement was missing where the
-// decision was made. It does not show whether the coordinator or the signer
-// lost it, by a fault or on purpose, nor that the decision would have been
-// another one with it.
+// A justified complaint proves that a counted statement was missing when the decision was
+// made. It does not show whether the coordinator or the signer lost the statement, whether
+// that was deliberate, or whether the statement would have changed the decision.
 func (d Dispute) Judge() (attest.Complaint, error) {
 	c, err := openWithEitherPolicy(d, d.Complaint, attest.OpenComplaint, (*Policy).RebuilderKey)
 	if err != nil {
@@ -80,7 +81,9 @@ func (d Dispute) Judge() (attest.Complaint, error) {
 	return c, nil
 }
 
-// openWithEitherPolicy opens an envelope with the key of the release's policy or of the newest.
+// openWithEitherPolicy verifies and parses e with open. It looks up the signing key with
+// key, first in the release's policy and then in the newest policy. If both fail, it
+// returns the last error.
 func openWithEitherPolicy[S any](d Dispute, e *attest.Envelope, open func(*attest.Envelope, attest.Keys) (S, error),
 	key func(*Policy, string) (attest.VerifierKey, error),
 ) (S, error) {
@@ -98,7 +101,8 @@ func openWithEitherPolicy[S any](d Dispute, e *attest.Envelope, open func(*attes
 	return opened, err
 }
 
-// verifiedCase verifies what the release was opened with.
+// verifiedCase verifies the release's opening and request, and returns them as a case
+// without votes.
 func (d Dispute) verifiedCase() (*Case, error) {
 	if d.Policy == nil {
 		return nil, errors.New("the policy of the release is not known")
@@ -114,11 +118,12 @@ func (d Dispute) verifiedCase() (*Case, error) {
 	if d.Request == nil || d.Request.Digest() != opening.Request {
 		return nil, errors.New("the request is not the one that the opening names")
 	}
-	c.Request, err = attest.ParseRequest(d.Request.Payload) // the opening's digest fixes every byte
+	c.Request, err = attest.ParseRequest(d.Request.Payload) // authenticated by its digest in the opening
 	return c, err
 }
 
-// countedStatement returns the statement, if the receipt says that it is counted.
+// countedStatement verifies the statement and the receipt that complaint c names. It
+// returns the statement, and an error unless the receipt lists it as counted.
 func (d Dispute) countedStatement(c attest.Complaint) (Vote, error) {
 	statement, err := attest.OpenRebuild(d.Statement, d.Policy.RebuilderKey)
 	if err != nil {
@@ -146,7 +151,8 @@ func (d Dispute) countedStatement(c attest.Complaint) (Vote, error) {
 	return v, nil
 }
 
-// reasonToOmit says why a statement has no place in a decision, or nothing.
+// reasonToOmit returns the reason why the policy excludes statement v from decision d, or
+// "" if it does not.
 func (c *Case) reasonToOmit(v Vote, d attest.Decision) string {
 	suite, err := c.Policy.Suite(c.Request.Suite)
 	if err != nil {
@@ -159,8 +165,8 @@ func (c *Case) reasonToOmit(v Vote, d attest.Decision) string {
 	return t.ignored[v.Statement]
 }
 
-// isListFull reports whether the decision lists as many statements of a rebuilder as
-// it may.
+// isListFull reports whether d.Listed proves that decision already lists [MaxListed]
+// statements of rebuilder.
 func (d Dispute) isListFull(rebuilder string, decision attest.Decision) bool {
 	listed := map[attest.Digest]bool{}
 	for _, e := range d.Listed {

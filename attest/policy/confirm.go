@@ -7,30 +7,32 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// ErrTooLate says that the log's witnesses saw a decision too late, or that keys were
-// not valid until then. The release expires and is tried again.
+// ErrTooLate indicates that the log's witnesses saw a decision too late, or that keys were
+// not valid by the witnesses' timestamps. The release expires and is retried.
 var ErrTooLate = errors.New("decision is invalid by the witnesses' time")
 
-// Seen are the times of the log's witnesses: of the quorum's last cosignature
-// over the checkpoint that shows the opening, or the decision, in the log.
+// Seen holds the times at which the log's witnesses saw a release's opening and its
+// decision. Each is the time of the cosignature that completed the witness quorum, on a
+// checkpoint that includes the entry.
 type Seen struct {
 	Opening  attest.Time
 	Decision attest.Time
 }
 
-// Confirm judges a decision again by the time of the witnesses, because coordinator and
-// signer could set their own clocks as they like. Call it for a decision that follows from
-// the case ([Follows]) and comes after its opening in the log. Coordinator, signer and
-// offline verifier call it before they rely on a decision.
+// Confirm evaluates a decision again with the witnesses' timestamps, because the
+// coordinator and the signer could set their own clocks to any time. The coordinator, the
+// signer and the offline verifier call it before they rely on a decision. The caller must
+// have checked that d follows from c (see [Follows]) and comes after its opening in the
+// log.
 //
-// The case must be Agreed on the decided set also
+// The case must still be Agreed on the decided set under two stricter conditions:
 //
-//   - at the later one of the decision's time and of when it was seen, so that
-//     what was not seen in time is Expired, and with it what a policy or a key
-//     that ended in between would have to carry;
-//   - with keys that were valid since the earlier one of the opening's time and of
-//     when it was seen. Whoever shows the decision in the log shows the opening
-//     too, so it counts as seen when the decision was, at the latest.
+//   - It is evaluated at the later of the decision's own time and seen.Decision. So a
+//     decision fails if the witnesses saw it too late for the deadline, or after the expiry
+//     of the policy or of a key that the agreement depends on.
+//   - Rebuilder keys must have been valid from the earliest of the opening's own time,
+//     seen.Opening and seen.Decision. The last counts because a checkpoint that includes
+//     the decision also includes the opening.
 //
 // Errors wrap [ErrTooLate].
 func Confirm(c Case, d attest.Decision, seen Seen) error {

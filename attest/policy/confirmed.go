@@ -15,8 +15,9 @@ func (s *Suite) checkClaims(r *attest.Request) error {
 	return nil
 }
 
-// unclaimed returns the names of the built files that the suite requires the claim to have, and that
-// the claim lacks. Derived values need no claim, because rebuilders compute them from the claimed bytes.
+// unclaimed returns the names of the built files that are missing from claim, if the suite
+// requires confirmed builds and claim lists individual files. Otherwise it returns nil.
+// Derived values need no claim, because rebuilders compute them from the claimed bytes.
 func (s *Suite) unclaimed(claim *attest.Claim, built attest.Artifacts) (names []string) {
 	if !s.ConfirmedBuilds || claim == nil || claim.Files == nil {
 		return nil

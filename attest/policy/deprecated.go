@@ -35,7 +35,7 @@ func (p *Policy) Changes(before *Policy) (gone, added, keys []string) {
 	return gone, added, keys
 }
 
-// namedKey is a key, or a key for the bus, and whose it is.
+// namedKey is a verifier key or NATS key, with a label for its owner.
 type namedKey struct{ who, key string }
 
 func (p *Policy) namedKeys() []namedKey {

@@ -7,9 +7,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Derivations returns the values, sorted, that the policy has a use for in releases of a suite. A
-// request may ask for no others, so programs that cannot read such values meet them only after a
-// policy that they cannot read either.
+// Derivations returns, sorted, the derived values that the policy uses for releases of s. A
+// request may not ask for any other. So a program that does not support a derived value
+// meets it only under a policy that the program cannot read either.
 func (p *Policy) Derivations(s *Suite) []attest.Derivation {
 	var list []attest.Derivation
 	if s.SecureBoot != nil {
@@ -24,7 +24,8 @@ func (p *Policy) Derivations(s *Suite) []attest.Derivation {
 	return list
 }
 
-// ComparesRelations reports whether an index with Relations counts the decisions of a suite.
+// ComparesRelations reports whether an index with Relations set accepts decisions of suite,
+// either because it belongs to suite or because it lists suite in Also.
 func (p *Policy) ComparesRelations(suite string) bool {
 	for i := range p.Suites {
 		s := &p.Suites[i]
@@ -38,8 +39,9 @@ func (p *Policy) ComparesRelations(suite string) bool {
 	return false
 }
 
-// SigningCertificates returns the fingerprints of the certificates that sign a release with this
-// set, in the policy's order. Those for Secure Boot come last, and only if it has an EFI program.
+// SigningCertificates returns the fingerprints of the certificates that sign a release with
+// the artifacts in set, in the policy's order. The Secure Boot certificates come last, and
+// are included only if set has the Authenticode digest of an EFI program.
 func (s *Suite) SigningCertificates(set attest.Artifacts) []string {
 	var list []string
 	for _, c := range s.Certificates {
@@ -53,7 +55,8 @@ func (s *Suite) SigningCertificates(set attest.Artifacts) []string {
 	return list
 }
 
-// derivationSettings names the member of a policy that allows each derivation.
+// derivationSettings describes, for error messages, the policy setting that enables each
+// derivation.
 var derivationSettings = map[attest.Derivation]string{
 	attest.DeriveAuthenticode: "a certificate in secure_boot",
 	attest.DeriveRelations:    "an index with relations: true",
@@ -74,7 +77,8 @@ func (p *Policy) checkDerivations(s *Suite, r attest.Recipe) error {
 	return nil
 }
 
-// checkDerived refuses a value that would be signed in a way that the suite does not allow.
+// checkDerived returns an error if a is an Authenticode digest or an rpm header, and the
+// suite does not enable that kind of signature.
 func (s *Suite) checkDerived(a attest.Artifact) error {
 	d := a.Derivation()
 	lacksSecureBoot := d == attest.DeriveAuthenticode && s.SecureBoot == nil
@@ -85,6 +89,8 @@ func (s *Suite) checkDerived(a attest.Artifact) error {
 	return nil
 }
 
+// checkSecureBoot validates the Secure Boot certificates of s. No other suite may list any
+// of them.
 func (p Policy) checkSecureBoot(s *Suite) error {
 	if s.SecureBoot == nil {
 		return nil

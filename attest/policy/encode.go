@@ -6,7 +6,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Parse reads what admins signed: the canonical JSON of a valid policy.
+// Parse decodes and validates the payload of a signed policy, which must be canonical JSON.
+// It verifies no signature.
 func Parse(payload []byte) (Policy, error) {
 	// The format is checked first, because a policy of a later format may break any other rule.
 	h, err := ReadHead(payload)
@@ -41,8 +42,9 @@ func (p Policy) Encode() ([]byte, error) {
 	return data, nil
 }
 
-// Seal signs the policy as its first admin. The others add their signatures
-// with [attest.Envelope.AddSignature]. Any key can seal. [Chain.Add] decides whose signatures count.
+// Seal encodes the policy and returns an envelope that is signed with key. Further admins
+// add their signatures with [attest.Envelope.AddSignature]. Seal does not check that key
+// belongs to an admin; [Chain.Add] decides whose signatures count.
 func (p Policy) Seal(key attest.SigningKey) (*attest.Envelope, error) {
 	payload, err := p.Encode()
 	if err != nil {

@@ -8,70 +8,73 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Evaluate judges a case at a time. It is pure and the order of votes and
-// objections does not matter, so coordinator, signer and offline verifier
-// reach the same verdict from the same case.
+// Evaluate returns the verdict on case c at time at. It is a pure function, and the order
+// of votes and objections does not matter, so the coordinator, the signer and the offline
+// verifier reach the same verdict from the same case.
 //
-// Counted are operators, not rebuilders: m is the number of distinct operators
-// that the suite invites for the architecture, n its threshold.
+// Evaluate counts operators, not rebuilders. Below, m is the number of distinct operators
+// that the suite invites for the architecture, and n is the suite's threshold. Rules 1 to 3
+// count the statements:
 //
-//  1. A statement is accepted if it names this release, its rebuilder is
-//     invited and that rebuilder's key was valid when the release was opened. A
-//     vote must also be of the suite's minimum isolation, and never of level
-//     none unless the policy is insecure. All else is ignored.
-//  2. An operator with votes for two sets, or with an objection of
-//     equivocation, has equivocated and agrees with nothing. An operator with votes for
-//     one set stands for that set, whatever it reported before or after. A key
-//     that is no longer valid agrees with nothing, but its dissent stands.
-//  3. The candidate is the claim's set if there is a claim about all files, else
-//     the set that most operators stand for; if several lead, there is none. If the
-//     claim is about some files, only sets that hold them can lead, and in a suite
-//     of confirmed builds only sets that hold no other file. A is the number
-//     of operators that stand for the candidate, or for each leading set. D, the
-//     dissent, is the number that stand for another set or equivocated. O is
-//     the number outstanding: without vote, and with a rebuilder whose key is
-//     valid and who has not answered.
+//  1. A statement is accepted if it names this release, its rebuilder is invited, and that
+//     rebuilder's key was valid when the release was opened. A vote must also meet the
+//     suite's minimum isolation, and may have the level none only if the policy is
+//     insecure. All other statements are ignored.
+//  2. An operator has equivocated if it voted for two different sets, or if an objection
+//     reports its equivocation. It then supports no set. An operator that voted for one set
+//     supports that set, whatever failures it reported before or afterwards. A vote under a
+//     key that is no longer valid supports no set, but still counts as dissent if it
+//     differs.
+//  3. If the case has a claim that covers all files, the candidate is the claimed set.
+//     Otherwise it is the set that most operators support; in a tie there is no candidate.
+//     If the claim covers only some files, only sets that contain those files can lead, and
+//     in a suite of confirmed builds only sets that contain no other file. A is the number
+//     of operators that support the candidate or, in a tie, each leading set. D, the
+//     dissent, is the number that voted for another set or equivocated. O is the number
+//     that are outstanding: they have not voted, and have a rebuilder with a valid key that
+//     has not answered.
 //
-// The first of these rules that applies gives the outcome:
+// The first of the following rules that applies determines the outcome:
 //
 //  4. A withdrawn release is Withdrawn.
-//  5. A case that the policy does not admit is a Conflict: another policy or
-//     request than the opening names, a request not admitted, a claim that is
-//     missing or does not open its salted digest, an attempt beyond the suite's
-//     retries, a deadline beyond the suite's, a policy not in force at the opening.
-//  6. If n operators stand for one set that contradicts the claim, and A is below
-//     n, the case is a Conflict.
-//  7. If A and O, and those that another attempt may bring back, together are
-//     below n, the case is a Conflict: no set can reach n. Another attempt may
-//     bring back the operators that reported infra-error, fetch-failed or
-//     timed-out, and those without valid key. Of one rebuilder's reports
-//     build-failed counts, else timed-out, else another.
-//  8. Before the opening's time the case is Waiting.
-//  9. From the policy's expiry, and later than [Grace] after the deadline, it is
-//     Expired, to be tried again.
-//  10. If A, O and the operators that try again together are below n, it is
-//     Expired, to be tried again. An operator tries again if it is not outstanding,
-//     and all that one of its rebuilders with a valid key has said are reports of
-//     a fault of its machine that name a time before the deadline for the next try.
-//  11. If A ≥ n and D > max_dissent, it is Held, until the deadline.
-//  12. If A ≥ n, and O + D ≤ max_dissent or the settle time has passed since
-//     the opening, it is Agreed. With settle_from_quorum, a settle time other than 0
-//     must also have passed since the n-th of the agreeing operators finished its
-//     build, unless the deadline has come.
-//  13. It is Waiting until the deadline, and then Expired, to be tried again, as
-//     is what was Held.
+//  5. The outcome is Conflict if the policy does not admit the case: the opening names
+//     another policy or request, the request is not admitted, the claim is missing or does
+//     not match the request's salted digest, the attempt exceeds the suite's retries, the
+//     deadline is later than the suite allows, or the policy was not in force at the
+//     opening.
+//  6. The outcome is Conflict if n operators support one set that contradicts the claim,
+//     and A < n.
+//  7. The outcome is Conflict if A + O + the number of recoverable operators is below n,
+//     because no set can reach n in any attempt. An operator is recoverable if it reported
+//     infra-error, fetch-failed or timed-out, or has no valid key. Among one rebuilder's
+//     reports, build-failed takes precedence over timed-out, and timed-out over the others.
+//  8. Before the time of the opening, the outcome is Waiting.
+//  9. From the policy's expiry on, or more than [Grace] after the deadline, the outcome is
+//     Expired, with Retry set.
+//  10. The outcome is Expired, with Retry set, if A + O + the number of retrying operators
+//     is below n. An operator is retrying if it is not outstanding, and one of its
+//     rebuilders with a valid key has sent only reports of machine faults, each of which
+//     announces a retry before the deadline.
+//  11. If A ≥ n and D > max_dissent, the outcome is Held until the deadline.
+//  12. The outcome is Agreed if A ≥ n, and either O + D ≤ max_dissent or the settle time has
+//     passed since the opening. With settle_from_quorum, a nonzero settle time must also
+//     have passed since the n-th agreeing operator finished its build, unless the deadline
+//     has been reached.
+//  13. Otherwise the outcome is Waiting until the deadline. After the deadline, Waiting and
+//     Held become Expired, with Retry set.
 //
-// More votes never lose agreement: a vote for the agreed set or a report
-// leaves an Agreed case Agreed on that set, and so does any vote of an operator
-// that was outstanding while O + D ≤ max_dissent.
+// The rules guarantee three properties:
 //
-// More objections never gain it: a case that is not Agreed on a set does not
-// become so by an equivocation, a withdrawal or a vote for another set.
+//   - A case that is Agreed stays Agreed on the same set after a report or a vote for that
+//     set. It also does after any vote of an operator that was outstanding while O + D ≤
+//     max_dissent.
+//   - A case that is not Agreed on a set does not become so through an equivocation, a
+//     withdrawal or a vote for another set.
+//   - Once a case is Agreed on a set, no further statement can make it Agreed on a
+//     different set.
 //
-// Once a case is Agreed on a set, no further statement of anybody can make it
-// Agreed on another one.
-//
-// The time is the caller's. [Confirm] judges a decision by the time of the log's witnesses.
+// Evaluate trusts at. Use [Confirm] to check a decision against the timestamps of the log's
+// witnesses.
 func Evaluate(c Case, at attest.Time) Verdict { return evaluate(c, at, c.Opening.Opened) }
 
 // evaluate is [Evaluate] with a stricter rule for keys: a rebuilder's key must have been valid
@@ -131,7 +134,8 @@ func (c *Case) checkAdmitted() (*Suite, error) {
 	return suite, nil
 }
 
-// setOutcome sets the verdict's outcome by rule 4 and rules 6 to 13 of [Evaluate].
+// setOutcome sets the verdict's outcome by rule 4 and rules 6 to 13 of [Evaluate]. It also
+// records the reason in t.why, for the explanation.
 func (t *tally) setOutcome(v *Verdict) {
 	threshold := t.suite.Threshold
 	maxDissent := t.suite.MaxDissent
@@ -187,7 +191,8 @@ func (t *tally) setOutcome(v *Verdict) {
 	v.Next = min(next, t.c.Policy.Expires, t.nextKeyExpiry)
 }
 
-// expire ends this attempt, and lets the coordinator open another.
+// expire marks v as Expired for the given reason, and allows the coordinator to open
+// another attempt.
 func (t *tally) expire(v *Verdict, reason why) {
 	v.Outcome = Expired
 	v.Retry = true

@@ -6,11 +6,13 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// settleDeadline is when n operators that agree wait no longer for those who have not answered (rule 12
-// of [Evaluate]). The caller has checked that n agree, and that the suite tolerates the dissent.
+// settleDeadline returns the time at which a quorum stops waiting for the operators that
+// have not answered (rule 12 of [Evaluate]). The caller must have checked that at least n
+// operators agree, and that the suite tolerates the dissent.
 //
-// The time of the quorum comes from the rebuilders' clocks, and the deadline from the coordinator.
-// Neither can end the wait earlier than the settle time after the opening.
+// The quorum's time comes from the rebuilders' clocks, and the deadline from the
+// coordinator. Neither can end the wait before the settle time has passed since the
+// opening.
 func (t *tally) settleDeadline() attest.Time {
 	wait := t.suite.Settle.Duration()
 	afterOpening := t.c.Opening.Opened.Add(wait)
@@ -22,8 +24,9 @@ func (t *tally) settleDeadline() attest.Time {
 	return max(afterOpening, afterQuorum)
 }
 
-// quorumTime is when the n-th of the agreeing operators finished its build, as its vote says.
-// A further vote can only make that time earlier, so no surplus voter can delay the release.
+// quorumTime returns the time at which the n-th agreeing operator finished its build,
+// according to its vote. A further vote can only make that time earlier, so a voter beyond
+// the quorum cannot delay the release.
 func (t *tally) quorumTime() attest.Time {
 	var finished []attest.Time
 	for i := range t.operators {

@@ -7,50 +7,54 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// tally counts the operators of a case (rules 1 to 3 of [Evaluate]).
+// tally is the working state of one call of [Evaluate]. It collects the statements per
+// rebuilder, combines them per operator, and counts the operators (rules 1 to 3). The
+// letters A, D and O refer to those rules.
 type tally struct {
 	c     *Case
 	suite *Suite
 	at    attest.Time
 	since attest.Time // a key counts only if it was already valid at this time
-	why   why
+	// why is the reason for the outcome. It selects the first clause of the explanation.
+	why why
 
 	invited    []*Rebuilder
 	operators  []operator
-	rebuilders []rebuilderTally // seats[i] belongs to invited[i]
+	rebuilders []rebuilderTally // rebuilders[i] belongs to invited[i]
 	accepted   []accepted
 	ignored    map[attest.Digest]string
 
 	candidate    attest.Digest // zero if there is none
-	agree        int           // A: operators that stand for the candidate, or for each set that leads
-	againstClaim int           // the most operators that stand for one set that contradicts the claim
+	agree        int           // A: operators that support the candidate or, in a tie, each leading set
+	againstClaim int           // size of the largest group that supports one set contradicting the claim
 	dissent      int           // D
 
 	outstanding   int         // O: operators that have not answered, and may still vote in this attempt
-	recoverable   int         // operators without a vote that another attempt may bring back
-	retrying      int         // hopeful operators that have said that they try again in this attempt
-	nextKeyExpiry attest.Time // when the next key lapses
+	recoverable   int         // operators that cannot agree now, but may in another attempt (rule 7)
+	retrying      int         // recoverable operators that announced a retry within this attempt (rule 10)
+	nextKeyExpiry attest.Time // the earliest expiry among the valid rebuilder keys
 }
 
-// operator is what the rebuilders of one operator have said together.
+// operator combines the statements of all rebuilders of one operator.
 type operator struct {
 	name         string
 	set          attest.Digest // the set that it voted for
 	voted        bool
 	hasValidVote bool // one of its votes is under a key that is still valid
-	equivocated  bool // it voted for two sets
+	equivocated  bool // it voted for two sets, or an objection reports that it did
 	hasValidKey  bool // one of its rebuilders has a key that is still valid
-	unanswered   bool // a rebuilder with such a key has not answered
-	retriesBuild bool // a rebuilder with such a key tries again
-	ended        ending
-	last         *Vote // the last report with that ending
-	late         late
-	class        class
+	unanswered   bool // a rebuilder with a valid key has not answered
+	retriesBuild bool // a rebuilder with a valid key announced a retry before the deadline
+	// ended is the most recoverable failure among its rebuilders.
+	ended ending
+	last  *Vote // the last report with that ending
+	late  late
+	class class
 
 	finished attest.Time // the earliest end of a build among its votes under valid keys
 }
 
-// class says in which list of a verdict an operator is.
+// class determines which of a [Verdict]'s lists contains an operator.
 type class int
 
 const (
@@ -61,19 +65,20 @@ const (
 	classEquivocated
 	classFailed
 	classErrored
-	numClasses // how many there are
+	numClasses // the number of classes
 )
 
-// rebuilderTally is what one invited rebuilder has said.
+// rebuilderTally collects the statements of one invited rebuilder.
 type rebuilderTally struct {
 	operator int  // an index into tally.operators
-	lapsed   bool // its key is not valid for this release
+	lapsed   bool // its key has expired, or became valid too late for this release
 	voted    bool
-	ended    ending
-	last     *Vote // its last report with that ending
-	noRetry  bool  // one of its reports says that it does not try again before the deadline
-	late     late
-	listed   int // how many of its statements the verdict lists
+	// ended is the least recoverable failure among its reports.
+	ended   ending
+	last    *Vote // its last report with that ending
+	noRetry bool  // one of its reports rules out a retry before the deadline
+	late    late
+	listed  int // how many of its statements the verdict lists
 }
 
 // accepted is a statement accepted by rule 1.
@@ -85,7 +90,9 @@ type accepted struct {
 	finished  attest.Time
 }
 
-// newTally gives each invited rebuilder a seat, and groups the seats by operator.
+// newTally returns an empty tally with an entry for each invited rebuilder and for each of
+// their operators. A rebuilder's key is valid if its validity covers the period from since
+// to at.
 func newTally(c *Case, suite *Suite, at, since attest.Time) *tally {
 	t := &tally{
 		c: c, suite: suite, at: at, since: since, nextKeyExpiry: math.MaxInt64,
@@ -138,7 +145,8 @@ func (t *tally) count() {
 	t.addLateStatements()
 }
 
-// addRebuilder adds the reports of one rebuilder to its operator. The most hopeful ending counts.
+// addRebuilder merges one rebuilder's reports into its operator. The most recoverable
+// failure takes precedence.
 func (o *operator) addRebuilder(s *rebuilderTally) {
 	moreRecoverable := s.ended > o.ended
 	sameButLater := s.last != nil && s.ended == o.ended && s.last.after(o.last)
@@ -156,12 +164,14 @@ func (o *operator) addRebuilder(s *rebuilderTally) {
 	}
 }
 
-// rebuilderIndex returns the index of a rebuilder's seat, or -1 if the rebuilder is not invited.
+// rebuilderIndex returns the index of the named rebuilder in t.invited and t.rebuilders, or
+// -1 if it is not invited.
 func (t *tally) rebuilderIndex(rebuilder string) int {
 	return slices.IndexFunc(t.invited, func(r *Rebuilder) bool { return r.Key.Name() == rebuilder })
 }
 
-// reasonToIgnore returns why a statement counts for nothing (rule 1), or "" if it is accepted.
+// reasonToIgnore returns why statement v does not count (rule 1), or "" if it is accepted.
+// index is the result of [tally.rebuilderIndex] for v's rebuilder.
 func (t *tally) reasonToIgnore(v *Vote, index int) string {
 	if v.Release != t.c.Release {
 		return "names another release"
@@ -185,7 +195,7 @@ func (t *tally) reasonToIgnore(v *Vote, index int) string {
 	return ""
 }
 
-// addStatement counts one vote or report, or notes why it is ignored.
+// addStatement counts a vote or report, or records why it is ignored.
 func (t *tally) addStatement(v *Vote) {
 	i := t.rebuilderIndex(v.Rebuilder)
 	if reason := t.reasonToIgnore(v, i); reason != "" {
@@ -207,7 +217,8 @@ func (t *tally) addStatement(v *Vote) {
 	}
 }
 
-// addReport notes that a rebuilder could not build. Its least hopeful report counts.
+// addReport records a rebuilder's failure report. The least recoverable failure takes
+// precedence, and among equal failures the latest report.
 func (t *tally) addReport(s *rebuilderTally, v *Vote) {
 	ended := endingOf(v.Outcome)
 	if s.last == nil || ended < s.ended || ended == s.ended && v.after(s.last) {
@@ -220,7 +231,7 @@ func (t *tally) addReport(s *rebuilderTally, v *Vote) {
 	}
 }
 
-// addVote notes the set that a rebuilder has built, for the rebuilder's operator (rule 2).
+// addVote records a rebuilder's vote for its operator, and detects equivocation (rule 2).
 func (t *tally) addVote(s *rebuilderTally, v *Vote) {
 	o := &t.operators[s.operator]
 	if o.voted && o.set != v.Set {
@@ -238,7 +249,7 @@ func (t *tally) addVote(s *rebuilderTally, v *Vote) {
 	o.hasValidVote = true
 }
 
-// chooseCandidate finds the candidate, and counts the operators that stand for it (rule 3).
+// chooseCandidate sets t.candidate, t.agree and t.againstClaim (rule 3).
 func (t *tally) chooseCandidate() {
 	leaders := 0
 	for i := range t.operators {
@@ -263,14 +274,15 @@ func (t *tally) chooseCandidate() {
 	}
 	switch {
 	case t.c.Claim != nil && t.c.Claim.Files == nil:
-		t.candidate = t.c.Claim.Set // even if no operator stands for it
+		t.candidate = t.c.Claim.Set // even if no operator supports it
 	case leaders > 1:
 		t.candidate = attest.Digest{}
 	}
 }
 
-// fitsClaim reports whether a set is the claimed one, or holds the claimed files if others
-// may be built too. Without a claim every set may lead.
+// fitsClaim reports whether set is compatible with the claim. Without a claim, every set
+// is. If the claim lists individual files, a set also fits if its artifact list is known
+// and contains those files, and in a suite of confirmed builds no other file.
 func (t *tally) fitsClaim(set attest.Digest) bool {
 	c := t.c
 	if c.Claim == nil || c.Claim.Set == set {
@@ -286,7 +298,8 @@ func (t *tally) fitsClaim(set attest.Digest) bool {
 // mayAgree reports whether the operator's vote can count towards the threshold.
 func (o *operator) mayAgree() bool { return o.hasValidVote && !o.equivocated }
 
-// countSupporters returns how many of some operators stand for a set.
+// countSupporters returns how many of operators have a valid vote for set and have not
+// equivocated.
 func countSupporters(operators []operator, set attest.Digest) int {
 	n := 0
 	for i := range operators {
@@ -297,8 +310,8 @@ func countSupporters(operators []operator, set attest.Digest) int {
 	return n
 }
 
-// classify puts an operator into one list of the verdict, and counts it as outstanding,
-// dissenting or hopeful. [tally.chooseCandidate] has counted those that agree.
+// classify sets o.class, and counts o as outstanding, dissenting or recoverable where that
+// applies. [tally.chooseCandidate] has already counted the operators that agree.
 func (t *tally) classify(o *operator) {
 	switch {
 	case o.equivocated:

@@ -13,7 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
-// why is what an explanation begins with.
+// why is the reason for an outcome. It selects the first clause of the explanation; see
+// [tally.headline]. The zero value, whyCount, selects the plain count of votes.
 type why int
 
 const (
@@ -28,6 +29,7 @@ const (
 	whySettle
 )
 
+// Fixed first clauses of explanations.
 const (
 	headWithdrawn = "the release was withdrawn"
 	headPublished = "a rebuilt file differs from the published one"
@@ -37,9 +39,13 @@ const (
 // maxNames is how many operators or files an explanation names before it counts the rest.
 const maxNames = 6
 
-// explain says in one sentence how the verdict came about, who did not build and
-// why, and what is waited for. Before the release is decided not all may be said:
-// then it leaves out who agrees with whom, and what reports quote.
+// explain returns one sentence that explains v, and the matching reason code. The sentence
+// states how the outcome came about, who failed to build and why, and what the release is
+// waiting for.
+//
+// If detailed is false, the sentence is safe to show before the release is decided: it
+// omits who agrees with whom, and the parts of reports that may quote built files. The
+// functions below use detailed in the same way.
 func (t *tally) explain(v *Verdict, detailed bool) (string, ReasonCode) {
 	head, kind := t.headline(v, detailed)
 	if t.why == whyWithdrawn || t.why == whyClock {
@@ -49,6 +55,8 @@ func (t *tally) explain(v *Verdict, detailed bool) (string, ReasonCode) {
 	code.Kind = kind
 	code.Unclaimed = kind == ReasonSuiteRefuses
 	parts := []string{head}
+	// add appends a clause about names, if there are any, with the singular or plural verb
+	// phrase.
 	add := func(names []string, one, many string) {
 		switch len(names) {
 		case 0:
@@ -86,7 +94,8 @@ func (t *tally) explain(v *Verdict, detailed bool) (string, ReasonCode) {
 
 const fromOneAnother = " from one another"
 
-// dissentersByPhrase returns the operators that voted for another set, by what it differs from.
+// dissentersByPhrase groups the sorted names of the operators that voted for another set by
+// the result of [tally.describeDifference].
 func (t *tally) dissentersByPhrase() map[string][]string {
 	by := map[string][]string{}
 	for i := range t.operators {
@@ -101,7 +110,8 @@ func (t *tally) dissentersByPhrase() map[string][]string {
 	return by
 }
 
-// describeDifference says what a set differs from, and in which claimed files, if that is known.
+// describeDifference returns the phrase that follows "differs" in an explanation, such as "
+// from the claim in a.deb". It returns "" if set simply differs from the candidate.
 func (t *tally) describeDifference(set attest.Digest) string {
 	claim := t.c.Claim
 	built, known := t.c.Lists[set]
@@ -135,6 +145,7 @@ func (t *tally) onlyUnclaimed(set attest.Digest) bool {
 	return len(t.suite.unclaimed(t.c.Claim, built)) > 0 && len(t.c.Claim.Contradicted(built)) == 0
 }
 
+// headline returns the first clause of the explanation, and its reason kind.
 func (t *tally) headline(v *Verdict, detailed bool) (string, ReasonKind) {
 	switch t.why {
 	case whyWithdrawn:
@@ -149,7 +160,8 @@ func (t *tally) headline(v *Verdict, detailed bool) (string, ReasonKind) {
 		case v.Retry:
 			return "in this attempt " + reach, ReasonAttemptFailed
 		}
-		// The first vote against the claim can end a release before rule 6 does. The reason must not depend on that.
+		// The first vote against the claim can end a release by rule 7 before rule 6
+		// applies. Give the same reason in both cases.
 		if builders := t.unitedAgainstClaim(); builders > 0 {
 			return t.claimHeadline(v, builders)
 		}
@@ -166,7 +178,8 @@ func (t *tally) headline(v *Verdict, detailed bool) (string, ReasonKind) {
 	return t.describeAgreement(v, detailed)
 }
 
-// claimHeadline says that a number of operators built one set, which does not fit the claim.
+// claimHeadline returns the headline for votes that do not fit the claim. builders is the
+// number of operators that built the same set.
 func (t *tally) claimHeadline(v *Verdict, builders int) (string, ReasonKind) {
 	contradicts := func(o operator) bool { return o.mayAgree() && !t.fitsClaim(o.set) && !t.onlyUnclaimed(o.set) }
 	if !slices.ContainsFunc(t.operators, contradicts) {
@@ -206,8 +219,9 @@ func (t *tally) unitedAgainstClaim() int {
 	return builders
 }
 
-// describeSplit says how the builds differ, including those that came too late to count. It returns
-// nothing if the operators did not build different files.
+// describeSplit describes how many builds agree with each other, including builds that came
+// too late to count. It returns "" if no counted vote differs, if all builds are equal, or
+// if enough of them are equal to reach the threshold.
 func (t *tally) describeSplit(v *Verdict) string {
 	builds, most := 0, 0
 	bySet := map[attest.Digest]int{}
@@ -231,7 +245,9 @@ func (t *tally) describeSplit(v *Verdict) string {
 	return fmt.Sprintf("all %d builds differ, but %d must agree", builds, v.Threshold)
 }
 
-// describeAgreement says how many agree, and what the rules ask for if that is not enough.
+// describeAgreement returns a clause that states how many operators agree and, if that is
+// not enough, what the suite requires. Without detailed, and below the threshold, it states
+// how many have answered instead.
 func (t *tally) describeAgreement(v *Verdict, detailed bool) (string, ReasonKind) {
 	agree, answered := len(v.Agree), v.Operators-len(v.Waiting)
 	have := fmt.Sprintf("%d of %s", agree, operatorsWithVerb(v.Operators, agree, "agrees", "agree"))
@@ -250,8 +266,9 @@ func (t *tally) describeAgreement(v *Verdict, detailed bool) (string, ReasonKind
 	return fmt.Sprintf("%d of %s, %d must agree", answered, operatorsWithVerb(v.Operators, answered, "has answered", "have answered"), v.Threshold), ReasonOther
 }
 
-// describeWait says who is waited for, until when, and what happens then; or who was
-// waited for in vain.
+// describeWait returns the last clause of the explanation: whom the release is waiting for,
+// until when, and what happens then. If the wait is over, the clause names the operators
+// that did not answer. It returns "" if the release is not held and no operator is missing.
 func (t *tally) describeWait(v *Verdict) string {
 	until, then := min(t.c.Opening.Deadline, t.c.Policy.Expires), "then it ends unsigned"
 	if t.c.Opening.Attempt <= t.suite.Retries {
@@ -276,8 +293,9 @@ func (t *tally) describeWait(v *Verdict) string {
 	return fmt.Sprintf("waiting for %s until %s, %s", joinNames(waiting), t.formatTime(until), then)
 }
 
-// describeFailures says which operators did not build and why, with one clause for all operators that have
-// the same reason. It also returns the reason code of the first clause.
+// describeFailures returns sorted clauses that state which operators failed to build and
+// why. Operators with the same reason share a clause. It also returns the reason code of
+// the first clause.
 func (t *tally) describeFailures(detailed bool) (clauses []string, first ReasonCode) {
 	codes := map[string]ReasonCode{}
 	operatorsByReason := map[string][]string{}
@@ -304,7 +322,7 @@ func (t *tally) describeFailures(detailed bool) (clauses []string, first ReasonC
 	return clauses, first
 }
 
-// causeTexts say what was missing, for people.
+// causeTexts holds the human-readable description of each cause of a failure.
 var causeTexts = map[attest.Cause]string{
 	attest.CauseContradiction: "source or files are not what the request says",
 	attest.CauseLookalike:     "a client would take a built file for an index or a Git object",
@@ -317,16 +335,18 @@ var causeTexts = map[attest.Cause]string{
 	attest.CauseRestart:       "the rebuilder was stopped during the build",
 }
 
-// gitRemedies replace the remedies that older rebuilders name for a release from Git.
+// gitRemedies maps the remedies that older rebuilders suggest for a release from Git to
+// more accurate texts.
 var gitRemedies = map[string]string{
-	// No setting has the back-end's name.
+	// No rebuilder setting is named after this back-end.
 	"configure the back-end git": "upgrade the rebuilder to a version with the back-end git, and let it install build environments (packages.dir)",
-	// The publisher need not wait for that.
+	// The publisher can work around this without waiting for an upgrade.
 	"upgrade reprosign-rebuilder to the publisher's version": "upgrade reprosign-rebuilder to the publisher's version, or submit with --rules 1",
 }
 
-// describeFailure says why a report gives no artifacts, who has to do what, and when
-// the agent tries again.
+// describeFailure returns the text and the reason code for a failure report. The text
+// states why the build failed and, if the report has them, the suggested fix and the time
+// of the next try.
 func (t *tally) describeFailure(report *Vote, detailed bool) (string, ReasonCode) {
 	text, cause := "could not build", causeTexts[report.Cause()]
 	switch report.Outcome {
@@ -348,7 +368,8 @@ func (t *tally) describeFailure(report *Vote, detailed bool) (string, ReasonCode
 	if fromGit {
 		remedy = cmp.Or(gitRemedies[remedy], remedy)
 	}
-	// What is wrong with a tag or a tree is no secret. Other reports may quote built files.
+	// Problems with a tag or a source tree are not secret. Other reports may quote built
+	// files.
 	mayQuote := fromGit || detailed && report.Cause() == attest.CauseSource
 	if mayQuote && cause == "" && requested == "" {
 		cause = found
@@ -361,7 +382,7 @@ func (t *tally) describeFailure(report *Vote, detailed bool) (string, ReasonCode
 		text += ": " + cause
 	}
 	if report.Outcome == attest.FetchFailed && requested == "" && found != "" {
-		text += ": " + found // an input and what its servers answered, which is no secret
+		text += ": " + found // names an input and its servers' responses, which are not secret
 		code.Download = found
 	}
 	var more []string
@@ -380,14 +401,16 @@ func (t *tally) describeFailure(report *Vote, detailed bool) (string, ReasonCode
 	return text, code
 }
 
-// lateOperators returns the operators that had said less in time than what came too late.
+// lateOperators returns the sorted names of the operators that did not vote in time, and
+// whose late statements have the given result. For lateFailure it omits operators that had
+// already reported a failure in time.
 func (t *tally) lateOperators(result late) []string {
 	return t.operatorNames(func(o *operator) bool {
 		return o.late == result && !o.voted && (result != lateFailure || o.ended == noFailure)
 	})
 }
 
-// operatorNames returns the sorted names of some operators.
+// operatorNames returns the sorted names of the operators for which match returns true.
 func (t *tally) operatorNames(match func(*operator) bool) []string {
 	var names []string
 	for i := range t.operators {
@@ -399,7 +422,8 @@ func (t *tally) operatorNames(match func(*operator) bool) []string {
 	return names
 }
 
-// formatTime formats a time for people. It omits the date if the release was opened on the same day.
+// formatTime formats at for an explanation. It omits the date if that is the date of the
+// opening.
 func (t *tally) formatTime(at attest.Time) string {
 	if opened := t.c.Opening.Opened.Time(); at.Time().Format(time.DateOnly) == opened.Format(time.DateOnly) {
 		return at.Time().Format("15:04 UTC")
@@ -407,7 +431,8 @@ func (t *tally) formatTime(at attest.Time) string {
 	return at.Time().Format("2006-01-02 15:04 UTC")
 }
 
-// joinNames joins names, and counts those beyond maxNames.
+// joinNames joins names with commas. It shortens a list of more than maxNames names, and
+// ends it with "and N more".
 func joinNames(names []string) string {
 	if len(names) <= maxNames {
 		return strings.Join(names, ", ")
@@ -415,7 +440,9 @@ func joinNames(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames-1], ", "), len(names)-maxNames+1)
 }
 
-// operatorsWithVerb says of some of all operators what they do: "3 operators agree".
+// operatorsWithVerb returns the end of a phrase such as "2 of 3 operators agree", from "3"
+// on. It uses the singular verb one if some or all is 1, and otherwise the plural verb
+// many.
 func operatorsWithVerb(all, some int, one, many string) string {
 	if some == 1 || all == 1 {
 		many = one
@@ -423,7 +450,7 @@ func operatorsWithVerb(all, some int, one, many string) string {
 	return plural(all, "operator", "operators") + " " + many
 }
 
-// plural counts in words: "1 operator", "3 operators".
+// plural returns n with the singular or plural noun: "1 operator", "3 operators".
 func plural(n int, one, many string) string {
 	if n == 1 {
 		return "1 " + one
