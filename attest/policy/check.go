@@ -80,9 +80,9 @@ func (p Policy) checkParties() error {
 		n, min, max int
 	}{
 		{"coordinators", len(p.Coordinators), 1, MaxParties},
-		{"signers", len(p.Signers), p.leastParties(), MaxParties},
+		{"signers", len(p.Signers), p.minParties(), MaxParties},
 		{"publishers", len(p.Publishers), 0, MaxPublishers},
-		{"rebuilders", len(p.Rebuilders), p.leastParties(), MaxRebuilders},
+		{"rebuilders", len(p.Rebuilders), p.minParties(), MaxRebuilders},
 		{"suites", len(p.Suites), 1, MaxSuites},
 	} {
 		if err := checkCount(c.what, c.n, c.min, c.max); err != nil {

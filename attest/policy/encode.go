@@ -14,7 +14,7 @@ func Parse(payload []byte) (Policy, error) {
 	if err == nil && h.Format > KnownFormat() {
 		return Policy{}, fmt.Errorf("parsing policy: %w", malformed("policy %d %s", h.Serial, whyUnreadable(payload, h, nil)))
 	}
-	var s signed
+	var s signedPolicy
 	if err := attest.UnmarshalStrict(payload, MaxPolicy, &s); err != nil {
 		return Policy{}, fmt.Errorf("parsing policy: %w", err)
 	}

@@ -48,7 +48,7 @@ type operator struct {
 	// ended is the most recoverable failure among its rebuilders.
 	ended ending
 	last  *Vote // the last report with that ending
-	late  late
+	late  lateResult
 	class class
 
 	finished attest.Time // the earliest end of a build among its votes under valid keys
@@ -77,7 +77,7 @@ type rebuilderTally struct {
 	ended   ending
 	last    *Vote // its last report with that ending
 	noRetry bool  // one of its reports rules out a retry before the deadline
-	late    late
+	late    lateResult
 	listed  int // how many of its statements the verdict lists
 }
 

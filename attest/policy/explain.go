@@ -404,7 +404,7 @@ func (t *tally) describeFailure(report *Vote, detailed bool) (string, ReasonCode
 // lateOperators returns the sorted names of the operators that did not vote in time, and
 // whose late statements have the given result. For lateFailure it omits operators that had
 // already reported a failure in time.
-func (t *tally) lateOperators(result late) []string {
+func (t *tally) lateOperators(result lateResult) []string {
 	return t.operatorNames(func(o *operator) bool {
 		return o.late == result && !o.voted && (result != lateFailure || o.ended == noFailure)
 	})

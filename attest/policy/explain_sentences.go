@@ -13,50 +13,50 @@ import (
 // line. Lines that begin with a space go on about the suite of the line before.
 func (p *Policy) Sentences() []string {
 	var all []string
-	say := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
-	say("Policy %d is in force from %v until %v.", p.Serial, p.Issued, p.Expires)
-	say("Programs must support policy format %d to use it.", p.Format())
-	say("A change takes %d of %s: %s.", p.Admins.Threshold, plural(len(p.Admins.Keys), "admin", "admins"), keyNames(p.Admins.Keys))
+	addLine := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
+	addLine("Policy %d is in force from %v until %v.", p.Serial, p.Issued, p.Expires)
+	addLine("Programs must support policy format %d to use it.", p.Format())
+	addLine("A change takes %d of %s: %s.", p.Admins.Threshold, plural(len(p.Admins.Keys), "admin", "admins"), keyNames(p.Admins.Keys))
 	if p.Approvers != nil {
-		say("These approvers are not admins: %s.", keyNames(p.Approvers))
+		addLine("These approvers are not admins: %s.", keyNames(p.Approvers))
 	}
-	say("Decisions are logged at %s%s.", p.Log.Origin, p.witnesses())
+	addLine("Decisions are logged at %s%s.", p.Log.Origin, p.witnessClause())
 	for _, w := range p.Witnesses.Keys {
 		if w.URL != "" {
-			say("Witness %s is reached at %s.", w.Key.Name(), w.URL)
+			addLine("Witness %s is reached at %s.", w.Key.Name(), w.URL)
 		}
 	}
-	say("Releases are opened by %s and decided by %s.", partyNames(p.Coordinators), cmp.Or(partyNames(p.Signers), "nobody, until a signer has joined"))
+	addLine("Releases are opened by %s and decided by %s.", partyNames(p.Coordinators), cmp.Or(partyNames(p.Signers), "nobody, until a signer has joined"))
 	if !p.LinkKey.IsZero() {
-		say("Signed files get attestations for repro-threshold, by key %v.", p.LinkKey)
+		addLine("Signed files get attestations for repro-threshold, by key %v.", p.LinkKey)
 	}
 	if p.SLSAProperties {
-		say("If two or more operators built a release, its decision says SLSA_BUILD_REPRODUCED.")
+		addLine("If two or more operators built a release, its decision says SLSA_BUILD_REPRODUCED.")
 	}
 	for _, r := range p.Archives {
-		say("Archive %s is %s at %s, signed by %s.", r.Name, r.Release, strings.Join(r.URLs, ", "), strings.Join(r.Keys, ", "))
+		addLine("Archive %s is %s at %s, signed by %s.", r.Name, r.Release, strings.Join(r.URLs, ", "), strings.Join(r.Keys, ", "))
 		if r.Buildinfo != "" {
-			say("  Its .buildinfo files are at %s.", r.Buildinfo)
+			addLine("  Its .buildinfo files are at %s.", r.Buildinfo)
 		}
 		if r.BuiltIn != nil || r.SnapshotKeys != nil {
 			keys, releases := r.Vouching(true)
-			say("  Its snapshots at %s are of %s, signed by %s.", r.Snapshots, strings.Join(releases, ", "), strings.Join(keys, ", "))
+			addLine("  Its snapshots at %s are of %s, signed by %s.", r.Snapshots, strings.Join(releases, ", "), strings.Join(keys, ", "))
 		}
 	}
 	for i := range p.Publishers {
 		b := &p.Publishers[i]
-		say("Publisher %s may request releases of %s in %s, at most %d at a time.", b.Key.Name(), sourceNames(b.Sources), strings.Join(b.Suites, ", "), b.Quota)
+		addLine("Publisher %s may request releases of %s in %s, at most %d at a time.", b.Key.Name(), sourceNames(b.Sources), strings.Join(b.Suites, ", "), b.Quota)
 	}
 	for i := range p.Rebuilders {
 		r := &p.Rebuilders[i]
-		say("Rebuilder %s of operator %s builds %s; its key is valid from %v until %v.",
+		addLine("Rebuilder %s of operator %s builds %s; its key is valid from %v until %v.",
 			r.Key.Name(), r.Operator, strings.Join(r.Architectures, ", "), r.ValidFrom, r.ValidUntil)
 	}
 	for _, m := range p.Monitors {
-		say("Monitor %s reports its alarms to the coordinators.", m.Name)
+		addLine("Monitor %s reports its alarms to the coordinators.", m.Name)
 	}
 	for _, s := range p.Stolen {
-		say("Key %v is stolen: it does not count in decisions from log entry %d on.", s.Key, s.Since)
+		addLine("Key %v is stolen: it does not count in decisions from log entry %d on.", s.Key, s.Since)
 	}
 	for i := range p.Suites {
 		all = append(all, p.SuiteSentences(&p.Suites[i])...)
@@ -67,44 +67,44 @@ func (p *Policy) Sentences() []string {
 // SuiteSentences returns the lines of [Policy.Sentences] that are about one suite.
 func (p *Policy) SuiteSentences(s *Suite) []string {
 	var all []string
-	say := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
-	say("Suite %s signs %s when %d of %s agree.", s.Name, strings.Join(s.Kinds, ", "), s.Threshold, plural(p.Operators(s), "operator", "operators"))
+	addLine := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
+	addLine("Suite %s signs %s when %d of %s agree.", s.Name, strings.Join(s.Kinds, ", "), s.Threshold, plural(p.Operators(s), "operator", "operators"))
 	if s.ConfirmedBuilds {
-		say("  It signs only confirmed builds: the publisher must have built the same files.")
+		addLine("  It signs only confirmed builds: the publisher must have built the same files.")
 	}
-	say("  %s %s", dissentSentence(s), settleSentence(s))
-	say("  A release expires if it is not decided within %v. It is %s.", s.Deadline, triedAgain(s.Retries))
-	say("  Allowed build methods (back-ends): %s. %s", strings.Join(s.Backends, ", "), recipesSentence(s))
-	say("  %s (isolation level %s).", isolationRules[s.MinIsolation], s.MinIsolation)
+	addLine("  %s %s", dissentSentence(s), settleSentence(s))
+	addLine("  A release expires if it is not decided within %v. It is %s.", s.Deadline, retriesPhrase(s.Retries))
+	addLine("  Allowed build methods (back-ends): %s. %s", strings.Join(s.Backends, ", "), recipesSentence(s))
+	addLine("  %s (isolation level %s).", isolationRules[s.MinIsolation], s.MinIsolation)
 	if s.Archives != nil {
-		say("  Build environments are made from the archives %s.", strings.Join(s.Archives, ", "))
+		addLine("  Build environments are made from the archives %s.", strings.Join(s.Archives, ", "))
 	}
 	for _, image := range s.Images {
-		say("  Builds from Git may run in the image %s.", image)
+		addLine("  Builds from Git may run in the image %s.", image)
 	}
 	for j := range s.Tags {
-		say("  %s", s.Tags[j].sentence())
+		addLine("  %s", s.Tags[j].sentence())
 	}
 	if s.SignedTagsOnly {
-		say("  A source without tag keys is not released.")
+		addLine("  A source without tag keys is not released.")
 	}
 	if slices.Contains(s.Backends, attest.GitBackend) && !s.RequiresSignedTags() {
-		say("  For a source without tag keys, the publisher chooses the commit.")
+		addLine("  For a source without tag keys, the publisher chooses the commit.")
 	}
 	for j := range s.Indexes {
-		say("  %s", s.Indexes[j].sentence())
+		addLine("  %s", s.Indexes[j].sentence())
 	}
 	for j := range s.Approvals {
-		say("  %s", p.approvalSentence(&s.Approvals[j]))
+		addLine("  %s", p.approvalSentence(&s.Approvals[j]))
 	}
 	for _, c := range s.Certificates {
-		say("  %s", c.sentence())
+		addLine("  %s", c.sentence())
 	}
 	if s.RPMHeaders {
-		say("  Its rpm packages also get the signature that rpm and dnf read.")
+		addLine("  Its rpm packages also get the signature that rpm and dnf read.")
 	}
 	for _, fingerprint := range s.SecureBoot {
-		say("  Its EFI programs are signed for Secure Boot with X.509 certificate %s.", fingerprint)
+		addLine("  Its EFI programs are signed for Secure Boot with X.509 certificate %s.", fingerprint)
 	}
 	return all
 }
@@ -155,8 +155,8 @@ func (c Certificate) sentence() string {
 	return fmt.Sprintf("%s signed with OpenPGP key %s.", what, c.Fingerprint)
 }
 
-// witnesses says who must have cosigned the log.
-func (p *Policy) witnesses() string {
+// witnessClause says who must have cosigned the log.
+func (p *Policy) witnessClause() string {
 	if p.Witnesses.IsZero() {
 		return ", without witnesses"
 	}
@@ -237,7 +237,7 @@ func recipesSentence(s *Suite) string {
 	return fmt.Sprintf("The policy lists %s by digest, and allows no others.", plural(len(s.Recipes), "recipe", "recipes"))
 }
 
-func triedAgain(retries int) string {
+func retriesPhrase(retries int) string {
 	switch retries {
 	case 0:
 		return "not tried again"

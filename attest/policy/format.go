@@ -11,12 +11,12 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 )
 
-// later says what came with each format after the first: later[i] reports
+// laterFormats says what came with each format after the first: later[i] reports
 // whether a policy uses something that only readers of format i+2 understand, a
 // member or a new value of an old one. Whoever adds such a thing adds a format
 // here, in docs/reference/policy.md and in the table of CHANGELOG.md, unless the newest
 // one was not released yet.
-var later = []func(*Policy) bool{
+var laterFormats = []func(*Policy) bool{
 	// 2: indexes of a suite, and the certificates that sign them; witnesses' keys of type
 	// ML-DSA-44; SLSA's properties in decisions; archives for build environments; the link key.
 	func(p *Policy) bool {
@@ -27,7 +27,7 @@ var later = []func(*Policy) bool{
 	// recorded builds and more keys of an archive; approvers, rules for approvals and their certificates;
 	// relations, rpm headers and Secure Boot.
 	func(p *Policy) bool {
-		return p.tiesIndexes() || p.sharesArtifacts() || p.signsAnIndexTwice() || p.Stolen != nil || p.locatesWitnesses() || p.usesGit() ||
+		return p.usesIndexIdentity() || p.sharesArtifacts() || p.usesSeveralIndexCertificates() || p.Stolen != nil || p.usesWitnessURLs() || p.usesGit() ||
 			p.extendsArchives() || p.usesApprovals() || p.usesDerivations()
 	},
 	// 4: suites that release only signed tags; monitors; no signers or no rebuilders; the interval between checkpoints.
@@ -44,28 +44,28 @@ var later = []func(*Policy) bool{
 }
 
 // KnownFormat returns the newest format of policies that this program reads.
-func KnownFormat() uint64 { return 1 + uint64(len(later)) }
+func KnownFormat() uint64 { return 1 + uint64(len(laterFormats)) }
 
 // Format returns the lowest format that a program must know to read the policy.
 func (p *Policy) Format() uint64 {
-	for i := len(later) - 1; i >= 0; i-- {
-		if later[i](p) {
+	for i := len(laterFormats) - 1; i >= 0; i-- {
+		if laterFormats[i](p) {
 			return uint64(i) + 2
 		}
 	}
 	return 1
 }
 
-// signed is a policy in the form that admins sign: with its format, which
+// signedPolicy is a policy in the form that admins sign: with its format, which
 // follows from the rest, so that nobody types it.
-type signed struct {
+type signedPolicy struct {
 	Policy
 
 	Format uint64 `json:"format,omitzero"` // absent for 1
 }
 
-func (p Policy) signed() signed {
-	s := signed{Policy: p}
+func (p Policy) signed() signedPolicy {
+	s := signedPolicy{Policy: p}
 	if f := p.Format(); f > 1 {
 		s.Format = f
 	}
@@ -130,7 +130,7 @@ func whyUnreadable(payload []byte, h Head, cause error) string {
 			h.Format, known, h.Format)
 	}
 	what := attest.CleanReason(cause.Error())
-	err := json.Unmarshal(payload, &signed{}, json.RejectUnknownMembers(true))
+	err := json.Unmarshal(payload, &signedPolicy{}, json.RejectUnknownMembers(true))
 	unknown, ok := errors.AsType[*json.SemanticError](err)
 	if ok && errors.Is(unknown, json.ErrUnknownName) {
 		what = fmt.Sprintf("this program does not know its member %q", clip(string(unknown.JSONPointer)))

@@ -20,9 +20,9 @@ func TestAPolicyIsWrittenInTheLowestFormatThatHasItsMembers(t *testing.T) { //no
 	if err != nil || without.Format() != 1 {
 		t.Fatalf("format %d, %v", without.Format(), err)
 	}
-	before := later
-	later = []func(*Policy) bool{func(p *Policy) bool { return !p.Witnesses.IsZero() }}
-	defer func() { later = before }()
+	before := laterFormats
+	laterFormats = []func(*Policy) bool{func(p *Policy) bool { return !p.Witnesses.IsZero() }}
+	defer func() { laterFormats = before }()
 
 	p, err := Parse(plain)
 	if err != nil || p.Format() != 1 {

@@ -8,16 +8,16 @@ import "fmt"
 // incomplete reports whether signers or rebuilders are still to join.
 func (p *Policy) incomplete() bool { return len(p.Signers) == 0 || len(p.Rebuilders) == 0 }
 
-// leastParties returns how many signers, and how many rebuilders, the policy needs.
-func (p *Policy) leastParties() int {
+// minParties returns how many signers, and how many rebuilders, the policy needs.
+func (p *Policy) minParties() int {
 	if p.Insecure {
 		return 0
 	}
 	return 1
 }
 
-// leastCertificates returns how many certificates the files of a suite need, and each index.
-func (p *Policy) leastCertificates() int { return min(1, len(p.Signers)) }
+// minCertificates returns how many certificates the files of a suite need, and each index.
+func (p *Policy) minCertificates() int { return min(1, len(p.Signers)) }
 
 // checkHasSigner refuses a request that nobody could decide.
 func (p *Policy) checkHasSigner() error {

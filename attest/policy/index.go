@@ -21,15 +21,15 @@ const (
 	IndexRPM    IndexFormat = "rpm"    // repomd.xml with its lists of packages, for dnf and zypper
 )
 
-// formatMembers says which optional members of the policy a format may have.
-type formatMembers struct {
+// formatFeatures says which optional members of the policy a format may have.
+type formatFeatures struct {
 	validity, unchecked, architecture, relations, publishedAs bool // of an [Index]
 	// archive says that an [Archive] may have the format. With components it must name some.
 	archive, components bool
 }
 
 // indexFormats are the formats that a policy may name. Package internal/pure/indexformat describes them.
-var indexFormats = map[IndexFormat]formatMembers{
+var indexFormats = map[IndexFormat]formatFeatures{
 	IndexApt:    {validity: true, unchecked: true, relations: true, publishedAs: true, archive: true, components: true},
 	IndexPacman: {architecture: true, relations: true, publishedAs: true, archive: true},
 	IndexRPM:    {},
@@ -82,8 +82,8 @@ func (p *Policy) usesIndexes() bool {
 	})
 }
 
-// tiesIndexes reports whether the policy says which file one of its indexes is.
-func (p *Policy) tiesIndexes() bool {
+// usesIndexIdentity reports whether the policy says which file one of its indexes is.
+func (p *Policy) usesIndexIdentity() bool {
 	return slices.ContainsFunc(p.Suites, func(s Suite) bool {
 		return slices.ContainsFunc(s.Indexes, func(x Index) bool { return x.PublishedAs != "" || x.Architecture != "" })
 	})
@@ -103,8 +103,8 @@ func (p *Policy) usesRPMIndex() bool {
 	})
 }
 
-// signsAnIndexTwice reports whether an index has more than one certificate.
-func (p *Policy) signsAnIndexTwice() bool {
+// usesSeveralIndexCertificates reports whether an index has more than one certificate.
+func (p *Policy) usesSeveralIndexCertificates() bool {
 	return slices.ContainsFunc(p.Suites, func(s Suite) bool {
 		return slices.ContainsFunc(s.Indexes, func(x Index) bool { return len(s.IndexCertificates(x.Name)) > 1 })
 	})
@@ -138,7 +138,7 @@ func (p Policy) checkIndexes(s *Suite) error {
 	}
 	for _, x := range s.Indexes {
 		signing := s.IndexCertificates(x.Name)
-		if len(signing) < p.leastCertificates() || len(signing) > MaxIndexCertificates {
+		if len(signing) < p.minCertificates() || len(signing) > MaxIndexCertificates {
 			return malformed("index %q is signed by %d certificates, must be one, or two while its key is replaced", x.Name, len(signing))
 		}
 		if len(signing) > 1 && signing[0].Fingerprint == signing[1].Fingerprint {
@@ -149,7 +149,7 @@ func (p Policy) checkIndexes(s *Suite) error {
 }
 
 func (p Policy) checkIndex(s *Suite, x *Index) error {
-	may, known := indexFormats[x.Format]
+	allowed, known := indexFormats[x.Format]
 	if !known {
 		return malformed("format %q, expected one of %v", clip(string(x.Format)), IndexFormats())
 	}
@@ -179,30 +179,30 @@ func (p Policy) checkIndex(s *Suite, x *Index) error {
 			return err
 		}
 	}
-	if x.Validity != 0 && !may.validity {
+	if x.Validity != 0 && !allowed.validity {
 		return malformed("an index for %s has no validity", x.Format)
 	}
-	if x.Unchecked != nil && !may.unchecked {
+	if x.Unchecked != nil && !allowed.unchecked {
 		return malformed("an index for %s has no unchecked files", x.Format)
 	}
-	if x.Architecture != "" && !may.architecture {
+	if x.Architecture != "" && !allowed.architecture {
 		return malformed("an index for %s has no architecture", x.Format)
 	}
-	if x.PublishedAs != "" && !may.publishedAs {
+	if x.PublishedAs != "" && !allowed.publishedAs {
 		return malformed("an index for %s has no published_as, because clients know it only by its URL", x.Format)
 	}
-	if x.Relations && !may.relations {
+	if x.Relations && !allowed.relations {
 		return malformed("an index for %s has no member relations, because the signer always compares its entries with the packages", x.Format)
 	}
 	const most = Seconds(MaxValidity / time.Second)
 	if x.Validity < 0 || x.Validity > most {
 		return malformed("validity %v, 1s to %v allowed", x.Validity, most)
 	}
-	return x.checkTie()
+	return x.checkIdentity()
 }
 
-// checkTie checks the members that say which file the index is.
-func (x *Index) checkTie() error {
+// checkIdentity checks the members that say which file the index is.
+func (x *Index) checkIdentity() error {
 	if x.PublishedAs != "" {
 		if err := checkWord(x.PublishedAs); err != nil {
 			return fmt.Errorf("published_as: %w", err)

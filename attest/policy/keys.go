@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// holder is one verifier key of a policy and the role it is held in.
-type holder struct {
+// roleKey is one verifier key of a policy and the role it is held in.
+type roleKey struct {
 	role string
 	key  attest.VerifierKey
 	alg  attest.Algorithm // the algorithm that the role needs; [Witnesses.Check] checks it for witnesses
@@ -25,32 +25,32 @@ const (
 	roleLink     = "link"
 )
 
-// holders lists every key of the policy.
-func (p Policy) holders() []holder {
-	list := []holder{{roleLog, p.Log.Key, attest.Ed25519, ""}}
+// roleKeys lists every key of the policy.
+func (p Policy) roleKeys() []roleKey {
+	list := []roleKey{{roleLog, p.Log.Key, attest.Ed25519, ""}}
 	for _, w := range p.Witnesses.Keys {
-		list = append(list, holder{roleWitness, w.Key, w.Key.Algorithm(), ""})
+		list = append(list, roleKey{roleWitness, w.Key, w.Key.Algorithm(), ""})
 	}
 	for _, k := range p.Admins.Keys {
-		list = append(list, holder{roleAdmin, k, attest.Ed25519, ""})
+		list = append(list, roleKey{roleAdmin, k, attest.Ed25519, ""})
 	}
 	for _, k := range p.Approvers {
-		list = append(list, holder{roleApprover, k, attest.Ed25519, ""})
+		list = append(list, roleKey{roleApprover, k, attest.Ed25519, ""})
 	}
 	for _, c := range p.Coordinators {
-		list = append(list, holder{"coordinator", c.Key, attest.ECDSAP256, c.NATS})
+		list = append(list, roleKey{"coordinator", c.Key, attest.ECDSAP256, c.NATS})
 	}
 	for _, s := range p.Signers {
-		list = append(list, holder{"signer", s.Key, attest.ECDSAP256, s.NATS})
+		list = append(list, roleKey{"signer", s.Key, attest.ECDSAP256, s.NATS})
 	}
 	for _, b := range p.Publishers {
-		list = append(list, holder{"publisher", b.Key, attest.Ed25519, b.NATS})
+		list = append(list, roleKey{"publisher", b.Key, attest.Ed25519, b.NATS})
 	}
 	for _, r := range p.Rebuilders {
-		list = append(list, holder{"rebuilder", r.Key, attest.Ed25519, r.NATS})
+		list = append(list, roleKey{"rebuilder", r.Key, attest.Ed25519, r.NATS})
 	}
 	if !p.LinkKey.IsZero() {
-		list = append(list, holder{roleLink, p.LinkKey, attest.Ed25519, ""})
+		list = append(list, roleKey{roleLink, p.LinkKey, attest.Ed25519, ""})
 	}
 	return list
 }
@@ -68,7 +68,7 @@ func (p Policy) checkKeys() error {
 		keys[key] = holder
 		return nil
 	}
-	for _, h := range p.holders() {
+	for _, h := range p.roleKeys() {
 		who := fmt.Sprintf("%s %q", h.role, clip(h.key.Name()))
 		if h.key.Algorithm() != h.alg {
 			return malformed("%s: key is %v, expected %v", who, h.key.Algorithm(), h.alg)

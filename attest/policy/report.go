@@ -47,12 +47,12 @@ func (t *tally) willRetry(o *operator) bool {
 	return o.retriesBuild && (o.class == classErrored || o.class == classFailed)
 }
 
-// late is what a statement says that came after the votes were closed. Among several
+// lateResult is what a statement says that came after the votes were closed. Among several
 // such statements, the highest value counts.
-type late int
+type lateResult int
 
 const (
-	lateNone late = iota
+	lateNone lateResult = iota
 	lateFailure
 	lateAgrees
 	lateDiffers
@@ -67,7 +67,7 @@ func (t *tally) addLateStatements() {
 		reference = t.lowestLateSet()
 	}
 	for i := range t.c.Late {
-		t.hear(&t.c.Late[i], reference)
+		t.addLateStatement(&t.c.Late[i], reference)
 	}
 }
 
@@ -86,8 +86,8 @@ func (t *tally) lowestLateSet() attest.Digest {
 	return lowest
 }
 
-// hear notes a statement that came too late to count.
-func (t *tally) hear(v *Vote, reference attest.Digest) {
+// addLateStatement notes a statement that came too late to count.
+func (t *tally) addLateStatement(v *Vote, reference attest.Digest) {
 	i := t.rebuilderIndex(v.Rebuilder)
 	if t.reasonToIgnore(v, i) != "" {
 		return
@@ -97,17 +97,17 @@ func (t *tally) hear(v *Vote, reference attest.Digest) {
 	if o.set.IsZero() {
 		o.set = v.Set // the count is over, so this cannot change the outcome
 	}
-	said := lateFailure
+	result := lateFailure
 	switch {
 	case v.Outcome != attest.Built:
 		s.ended = max(s.ended, endingOf(v.Outcome))
 	case v.Set != o.set:
-		said = lateEquivocates
+		result = lateEquivocates
 	case v.Set == reference:
-		said = lateAgrees
+		result = lateAgrees
 	default:
-		said = lateDiffers
+		result = lateDiffers
 	}
-	s.late = max(s.late, said)
-	o.late = max(o.late, said)
+	s.late = max(s.late, result)
+	o.late = max(o.late, result)
 }

@@ -46,7 +46,7 @@ func (p Policy) checkStolen() error {
 		}
 		stolen[s.Key.Fingerprint()] = true
 	}
-	for _, h := range p.holders() {
+	for _, h := range p.roleKeys() {
 		if stolen[h.key.Fingerprint()] {
 			return malformed("the key of %s %q is declared stolen; replace it, or remove the %s", h.role, clip(h.key.Name()), h.role)
 		}

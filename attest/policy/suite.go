@@ -13,7 +13,7 @@ import (
 func (p Policy) checkSuites() error {
 	names := map[string]bool{}
 	fingerprints := map[string]Certificate{}
-	checks := []func(*Suite) error{p.checkRules, (*Suite).checkGit, (*Suite).checkTimes, p.checkQuorum, p.checkIndexes, p.checkApprovals, p.checkBuildsWith, p.checkSecureBoot, p.checkConfirmed}
+	checks := []func(*Suite) error{p.checkBuildAndSigningRules, (*Suite).checkGit, (*Suite).checkTimes, p.checkQuorum, p.checkIndexes, p.checkApprovals, p.checkBuildEnvironment, p.checkSecureBoot, p.checkConfirmed}
 	for i := range p.Suites {
 		s := &p.Suites[i]
 		if err := attest.CheckName(s.Name); err != nil {
@@ -43,8 +43,8 @@ func (p Policy) checkSuites() error {
 	return nil
 }
 
-// checkRules checks what a suite builds and signs with.
-func (p Policy) checkRules(s *Suite) error {
+// checkBuildAndSigningRules checks what a suite builds and signs with.
+func (p Policy) checkBuildAndSigningRules(s *Suite) error {
 	if s.Mode != ModeEnforce {
 		return malformed("mode %q, expected %q", clip(string(s.Mode)), ModeEnforce)
 	}
@@ -78,7 +78,7 @@ func (p Policy) checkRules(s *Suite) error {
 		}
 		artifacts++
 	}
-	return checkCount("artifact certificates", artifacts, p.leastCertificates(), MaxCertificates)
+	return checkCount("artifact certificates", artifacts, p.minCertificates(), MaxCertificates)
 }
 
 func (c Certificate) check() error {
@@ -115,8 +115,8 @@ func (s *Suite) checkTimes() error {
 	return nil
 }
 
-// checkBuildsWith checks what build environments are made from.
-func (p Policy) checkBuildsWith(s *Suite) error {
+// checkBuildEnvironment checks what build environments are made from.
+func (p Policy) checkBuildEnvironment(s *Suite) error {
 	const longest = Seconds(MaxValidity / time.Second)
 	if s.KeepPackages < 0 || s.KeepPackages > longest {
 		return malformed("keep_packages %v, 1s to %v allowed", s.KeepPackages, longest)

@@ -28,11 +28,11 @@ func NormalName(name string) string {
 
 // TagRule returns the one rule that counts for a source: that with its name, else that with
 // the longest prefix of its name. It returns nil if no rule covers the source.
-func (s *Suite) TagRule(source string) *TagRule { return s.narrowest(source, matchesSource) }
+func (s *Suite) TagRule(source string) *TagRule { return s.narrowestTagRule(source, matchesSource) }
 
-// narrowest returns the rule that covers a name, or nil. Exact rules come before prefixes, and
+// narrowestTagRule returns the rule that covers a name, or nil. Exact rules come before prefixes, and
 // longer ones before shorter ones. covers gets a pattern and the name in their normal forms.
-func (s *Suite) narrowest(name string, covers func(pattern, name string) bool) *TagRule {
+func (s *Suite) narrowestTagRule(name string, covers func(pattern, name string) bool) *TagRule {
 	if s.Tags == nil {
 		return nil
 	}
@@ -100,7 +100,7 @@ func (s *Suite) CheckFileName(source, file string) error {
 	if owner != "" && owner != source {
 		return fmt.Errorf("suite %q: the file name %q is qualified for another source, %s", s.Name, file, owner)
 	}
-	rule := s.narrowest(file, reserves)
+	rule := s.narrowestTagRule(file, reservesFileName)
 	if rule != nil && rule.Source == "*" && owner != "" && !versionInside.MatchString(file) {
 		return nil // the rule * reserves no name such as SHA256SUMS, which every project has
 	}
@@ -112,18 +112,18 @@ func (s *Suite) CheckFileName(source, file string) error {
 }
 
 var (
-	versionNext   = regexp.MustCompile(`^(-v?[0-9]|$)`)
-	versionInside = regexp.MustCompile(`[0-9]\.[0-9]|-v?[0-9]+\.`)
+	versionAtStart = regexp.MustCompile(`^(-v?[0-9]|$)`)
+	versionInside  = regexp.MustCompile(`[0-9]\.[0-9]|-v?[0-9]+\.`)
 )
 
-// reserves reports whether a file is named for a source that the pattern matches. Both are
+// reservesFileName reports whether a file is named for a source that the pattern matches. Both are
 // normal names. An exact pattern such as hello leaves hello-extras-1.0.tar.gz to its source.
-func reserves(pattern, file string) bool {
+func reservesFileName(pattern, file string) bool {
 	if strings.HasSuffix(pattern, "*") {
 		return matchesSource(pattern, file)
 	}
 	rest, ok := strings.CutPrefix(file, pattern)
-	return ok && versionNext.MatchString(rest)
+	return ok && versionAtStart.MatchString(rest)
 }
 
 // HasAll reports whether there are keys, and each is one of the rule's. A tag that one of

@@ -79,8 +79,8 @@ func (p *Policy) usesMLDSA() bool {
 	return slices.ContainsFunc(p.Witnesses.Keys, func(w Witness) bool { return w.Key.Algorithm() == attest.CosignatureMLDSA44 })
 }
 
-// locatesWitnesses reports whether the policy has the address of a witness.
-func (p *Policy) locatesWitnesses() bool {
+// usesWitnessURLs reports whether the policy has the address of a witness.
+func (p *Policy) usesWitnessURLs() bool {
 	return slices.ContainsFunc(p.Witnesses.Keys, func(w Witness) bool { return w.URL != "" })
 }
 
@@ -126,10 +126,10 @@ func (p Policy) checkWitnesses() error {
 	if !p.Witnesses.IsZero() && p.Log.Operator == "" {
 		return malformed("log: operator is missing: it is required with witnesses, to identify those that are independent of the log")
 	}
-	return p.checkInterval()
+	return p.checkCheckpointInterval()
 }
 
-func (p Policy) checkInterval() error {
+func (p Policy) checkCheckpointInterval() error {
 	// A release requires up to three checkpoints, and the newest is renewed at a third of its age.
 	const checkpoints = 3
 	longest := MaxCheckpointInterval
