@@ -9,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Sentences returns the rules of the policy in plain English, one sentence or two on each
-// line. Lines that begin with a space go on about the suite of the line before.
+// Sentences returns the rules of the policy in plain English, with one or two sentences per
+// line. An indented line belongs to the suite or archive that the last unindented line
+// introduced.
 func (p *Policy) Sentences() []string {
 	var all []string
 	addLine := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
@@ -155,7 +156,8 @@ func (c Certificate) sentence() string {
 	return fmt.Sprintf("%s signed with OpenPGP key %s.", what, c.Fingerprint)
 }
 
-// witnessClause says who must have cosigned the log.
+// witnessClause returns the end of the sentence about the log, which names the witnesses
+// and their quorum.
 func (p *Policy) witnessClause() string {
 	if p.Witnesses.IsZero() {
 		return ", without witnesses"
@@ -174,7 +176,7 @@ func (p *Policy) Operators(s *Suite) int {
 	return len(operators)
 }
 
-// Names returns the witnesses with their operators.
+// Names returns a label of the form "NAME (OPERATOR)" for each witness.
 func (w Witnesses) Names() []string {
 	names := make([]string, len(w.Keys))
 	for i, k := range w.Keys {

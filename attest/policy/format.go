@@ -11,11 +11,13 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 )
 
-// laterFormats says what came with each format after the first: later[i] reports
-// whether a policy uses something that only readers of format i+2 understand, a
-// member or a new value of an old one. Whoever adds such a thing adds a format
-// here, in docs/reference/policy.md and in the table of CHANGELOG.md, unless the newest
-// one was not released yet.
+// laterFormats has one function for each policy format after the first. laterFormats[i]
+// reports whether a policy uses a feature that format i+2 introduced: a new member, or a
+// new value of an existing member.
+//
+// When you add such a feature, add a format here, in docs/reference/policy.md and in the
+// table of CHANGELOG.md. If the newest format has not been released yet, extend that format
+// instead.
 var laterFormats = []func(*Policy) bool{
 	// 2: indexes of a suite, and the certificates that sign them; witnesses' keys of type
 	// ML-DSA-44; SLSA's properties in decisions; archives for build environments; the link key.
@@ -56,14 +58,15 @@ func (p *Policy) Format() uint64 {
 	return 1
 }
 
-// signedPolicy is a policy in the form that admins sign: with its format, which
-// follows from the rest, so that nobody types it.
+// signedPolicy is the JSON form of a policy that admins sign. It adds the format number,
+// which is computed from the policy's content rather than written by hand.
 type signedPolicy struct {
 	Policy
 
 	Format uint64 `json:"format,omitzero"` // absent for 1
 }
 
+// signed returns p with its format number.
 func (p Policy) signed() signedPolicy {
 	s := signedPolicy{Policy: p}
 	if f := p.Format(); f > 1 {
@@ -72,16 +75,16 @@ func (p Policy) signed() signedPolicy {
 	return s
 }
 
-// Head is what policies of every format say in the same way. It tells a program
-// about a policy that it cannot read.
+// Head holds the members that have the same form in every policy format. It lets a program
+// identify a policy that it cannot parse in full.
 type Head struct {
-	Format   uint64        `json:"format"` // 1 if the policy does not say it
+	Format   uint64        `json:"format"` // 1 if the policy has no format member
 	Previous attest.Digest `json:"previous"`
 	Serial   uint64        `json:"serial"`
 }
 
-// ReadHead reads the head of a policy and passes over everything else. It
-// reads at most as much as an envelope may hold, and verifies nothing.
+// ReadHead parses the [Head] of a policy's payload and ignores all other members. It
+// rejects a payload larger than [attest.MaxPayload], and verifies no signature.
 func ReadHead(payload []byte) (Head, error) {
 	var h Head
 	if len(payload) > attest.MaxPayload {
@@ -97,17 +100,18 @@ func ReadHead(payload []byte) (Head, error) {
 	return h, nil
 }
 
-// ErrUnreadable says that the admins of the newest known policy signed one that
-// this program cannot read. It may take keys away that the known policies
-// trust, so whoever meets it does nothing under those any more. The error is an
+// ErrUnreadable indicates that the admins of the newest known policy signed a policy that
+// this program cannot read. That policy may revoke keys that the known policies trust, so
+// the caller must stop acting under the known policies. The concrete error is an
 // [*UnreadableError].
 var ErrUnreadable = errors.New("the admins signed a policy that this program cannot read")
 
-// UnreadableError says which policy it is, and what to install.
+// UnreadableError identifies a policy that this program cannot read. Its message tells the
+// user what to install.
 type UnreadableError struct {
 	Head
 
-	// Envelope is what the admins signed: a later program can tell what became of it.
+	// Envelope is the signed policy, so that a newer version of the program can examine it.
 	Envelope *attest.Envelope
 
 	why string
@@ -121,8 +125,9 @@ func (u *UnreadableError) Error() string {
 // Unwrap returns [ErrUnreadable].
 func (u *UnreadableError) Unwrap() error { return ErrUnreadable }
 
-// whyUnreadable says why this program cannot read a policy, and what to install. cause is the
-// parser's error. It may be nil if the policy names a later format than this program knows.
+// whyUnreadable returns a message that explains why this program cannot read a policy, and
+// what to install. cause is the parser's error. It may be nil only if h names a later
+// format than this program knows.
 func whyUnreadable(payload []byte, h Head, cause error) string {
 	known := KnownFormat()
 	if h.Format > known {

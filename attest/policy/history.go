@@ -7,7 +7,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Check reports why [Chain.Add] would not take a policy, without adding it.
+// Check returns an error if [Chain.Add] would reject the policy in e. It does not change
+// the chain.
 func (c *Chain) Check(e *attest.Envelope) error {
 	v, err := readVersion(e)
 	if err != nil {
@@ -32,10 +33,12 @@ func (c *Chain) Oldest() *Version {
 	return c.versions[0]
 }
 
-// Precede puts a policy before the oldest policy, which must name it by digest. The digest
-// shows that it belongs to the chain, so Precede does not verify its signatures. A reader of
-// the log needs the keys of policies before the pinned policy to verify old entries. If this
-// program cannot read the policy, the error wraps [ErrUnreadable].
+// Precede prepends the policy in e to the chain. Readers of the log use it because they
+// need the keys of policies older than the pinned policy to verify old entries.
+//
+// The chain's oldest policy must name e as its predecessor. That digest authenticates e, so
+// Precede does not verify its signatures. If the digest matches but this program cannot
+// read more than the policy's [Head], the error wraps [ErrUnreadable].
 func (c *Chain) Precede(e *attest.Envelope) error {
 	v, err := readVersion(e)
 	c.mu.Lock()

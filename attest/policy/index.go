@@ -11,20 +11,21 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// IndexFormat is the form of a repository index.
+// IndexFormat is the file format of a repository index.
 type IndexFormat string
 
-// The forms that a signer reads.
+// The index formats that a signer can read.
 const (
 	IndexApt    IndexFormat = "apt"    // a Release file with its lists of packages
 	IndexPacman IndexFormat = "pacman" // a database
 	IndexRPM    IndexFormat = "rpm"    // repomd.xml with its lists of packages, for dnf and zypper
 )
 
-// formatFeatures says which optional members of the policy a format may have.
+// formatFeatures lists the optional policy members that are allowed with an index format.
 type formatFeatures struct {
 	validity, unchecked, architecture, relations, publishedAs bool // of an [Index]
-	// archive says that an [Archive] may have the format. With components it must name some.
+	// archive is true if an [Archive] may have this format. If components is true, such an
+	// archive must list components; otherwise it must not.
 	archive, components bool
 }
 
@@ -38,34 +39,39 @@ var indexFormats = map[IndexFormat]formatFeatures{
 // IndexFormats returns all formats that an [Index] may have, sorted.
 func IndexFormats() []IndexFormat { return slices.Sorted(maps.Keys(indexFormats)) }
 
-// Index is a repository index that the suite's signers sign, and what it must
-// fulfil. It is signed with the certificates whose use is [UseIndex] and that name it.
+// Index describes a repository index that the suite's signers sign, and the requirements
+// that it must meet. It is signed with the certificates that have the use [UseIndex] and
+// name this index.
 type Index struct {
-	// Also are other suites whose decisions cover packages too: packages move from
-	// a testing suite to a stable one without a rebuild.
+	// Also lists other suites whose decisions also cover packages in this index. This lets
+	// a package move from a testing suite to a stable suite without a rebuild.
 	Also []string `json:"also,omitzero"`
-	// Architecture is the only one that the packages of a pacman database may have, besides
-	// any. It tells databases with the same name apart. If it is empty, a database must have
-	// the architecture of the one before it.
+	// Architecture is the architecture that all packages in a pacman database must have,
+	// unless theirs is "any". It distinguishes databases with the same name. If it is
+	// empty, a database must have the same architecture as the previous database of this
+	// index.
 	Architecture string `json:"architecture,omitzero"`
 	// ExemptNames lets the index list the packages of an [attest.NameExemption] without a decision.
 	ExemptNames bool        `json:"exemptNames,omitzero"`
 	Format      IndexFormat `json:"format"`
-	// KeepExempted makes what the admins decide about a file last. A listed file may stay when its
-	// exemption ends, and a version that an admin has withdrawn holds no lower version back.
+	// KeepExempted makes the admins' statements about a file last. A file that is already
+	// listed may stay after its exemption ends, and a version that an admin has withdrawn
+	// no longer blocks lower versions.
 	KeepExempted bool   `json:"keepExempted,omitzero"`
 	Name         string `json:"name"`
-	// PublishedAs is the name that clients know: the Codename or Suite of a Release file, or
-	// the name of a pacman database. If it is empty, a Release file must have the name of the
-	// one before it, and a database has the name of the index.
+	// PublishedAs is the name by which clients know the index: the Codename or Suite of a
+	// Release file, or the name of a pacman database. If it is empty, a Release file must
+	// have the same name as the previous Release file, and a database has the name of the
+	// index.
 	PublishedAs string   `json:"publishedAs,omitzero"`
 	Publishers  []string `json:"publishers"` // who may request it
 	// Relations makes the signer compare each entry with the fields of its package that the
 	// rebuilders voted on, see [attest.DeriveRelations].
 	Relations bool             `json:"relations,omitzero"`
 	Rule      attest.IndexRule `json:"rule"`
-	// Unchecked are patterns ([path.Match]) of files in the Release that need not be
-	// there: nobody reads what clients find in them.
+	// Unchecked holds patterns ([path.Match]) for files that the Release file lists but
+	// that may be missing from the repository that the signer reads. The content that
+	// clients get for a missing file is not checked.
 	Unchecked []string `json:"unchecked,omitzero"`
 	// Validity is the longest time from Date to Valid-Until. If it is set, an index
 	// without Valid-Until is refused. See [Index.LongestValidity].
@@ -75,14 +81,15 @@ type Index struct {
 // MaxIndexes bounds the indexes of a suite.
 const MaxIndexes = 32
 
-// usesIndexes reports whether the policy has what came with format 2.
+// usesIndexes reports whether the policy has indexes, index certificates or shared
+// certificates, which require format 2.
 func (p *Policy) usesIndexes() bool {
 	return slices.ContainsFunc(p.Suites, func(s Suite) bool {
 		return s.Indexes != nil || slices.ContainsFunc(s.Certificates, func(c Certificate) bool { return c.Use == UseIndex || c.Index != "" || c.Shared })
 	})
 }
 
-// usesIndexIdentity reports whether the policy says which file one of its indexes is.
+// usesIndexIdentity reports whether any index sets PublishedAs or Architecture.
 func (p *Policy) usesIndexIdentity() bool {
 	return slices.ContainsFunc(p.Suites, func(s Suite) bool {
 		return slices.ContainsFunc(s.Indexes, func(x Index) bool { return x.PublishedAs != "" || x.Architecture != "" })
@@ -110,7 +117,7 @@ func (p *Policy) usesSeveralIndexCertificates() bool {
 	})
 }
 
-// checkIndexes checks the indexes of a suite with their certificates.
+// checkIndexes validates the indexes of s, and the certificates that sign them.
 func (p Policy) checkIndexes(s *Suite) error {
 	if s.Indexes != nil {
 		if err := checkCount("indexes", len(s.Indexes), 1, MaxIndexes); err != nil {
@@ -201,7 +208,8 @@ func (p Policy) checkIndex(s *Suite, x *Index) error {
 	return x.checkIdentity()
 }
 
-// checkIdentity checks the members that say which file the index is.
+// checkIdentity validates PublishedAs and Architecture, which bind the index to a
+// particular published file.
 func (x *Index) checkIdentity() error {
 	if x.PublishedAs != "" {
 		if err := checkWord(x.PublishedAs); err != nil {
@@ -237,8 +245,9 @@ func (s *Suite) Index(name string) (*Index, error) {
 	return nil, fmt.Errorf("suite %s: %w", s.Name, unknown("index", name))
 }
 
-// IndexCertificates returns the certificates that sign one of the suite's indexes, in the
-// policy's order: one or two, and none if the suite has no such index.
+// IndexCertificates returns the certificates that sign the named index, in the policy's
+// order. There is usually one, and there are two during a key rotation. There are none if
+// the suite has no such index, and there may be none while the policy has no signer.
 func (s *Suite) IndexCertificates(index string) []Certificate {
 	var signing []Certificate
 	for _, c := range s.Certificates {
@@ -257,8 +266,8 @@ func (s *Suite) IndexCertificate(index string) (Certificate, error) {
 	return Certificate{}, fmt.Errorf("suite %s: certificate of %w", s.Name, unknown("index", index))
 }
 
-// AdmitIndex returns the suite and the index that a publisher asks to have signed,
-// or why that publisher may not. The error says what to change.
+// AdmitIndex checks that publisher may request a signature for the named index of suite,
+// and returns that suite and index. The error message tells the user what to change.
 func (p *Policy) AdmitIndex(publisher, suite, index string) (*Suite, *Index, error) {
 	if err := p.checkHasSigner(); err != nil {
 		return nil, nil, err
@@ -277,8 +286,8 @@ func (p *Policy) AdmitIndex(publisher, suite, index string) (*Suite, *Index, err
 	return s, x, nil
 }
 
-// MayMiss reports whether a file of the Release may be missing from the repository
-// that the signer reads.
+// MayMiss reports whether the named file, which a Release file lists, may be missing from
+// the repository that the signer reads.
 func (x *Index) MayMiss(name string) bool {
 	return slices.ContainsFunc(x.Unchecked, func(pattern string) bool {
 		match, _ := path.Match(pattern, name) // checkFilePattern has refused malformed patterns
@@ -286,8 +295,8 @@ func (x *Index) MayMiss(name string) bool {
 	})
 }
 
-// LongestValidity returns the longest time from Date to Valid-Until: a year if the
-// policy does not say.
+// LongestValidity returns the longest allowed time from a Release file's Date to its
+// Valid-Until: Validity, or [MaxValidity] if that is not set.
 func (x *Index) LongestValidity() Seconds {
 	return cmp.Or(x.Validity, Seconds(MaxValidity/time.Second))
 }

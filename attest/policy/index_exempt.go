@@ -7,16 +7,17 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// exemptsNames reports whether an index of the suite obeys exemptions by name.
+// exemptsNames reports whether any index of the suite honors exemptions by name.
 func (s *Suite) exemptsNames() bool {
 	return slices.ContainsFunc(s.Indexes, func(x Index) bool { return x.ExemptNames })
 }
 
-// AdmitNameExemption says why the admins cannot give an exemption by name under this policy, or
-// returns nil. It checks no signature.
+// AdmitNameExemption returns an error unless this policy allows the admins to grant
+// exemption x. It verifies no signature.
 //
-// The policy must have [Index].ExemptNames, and so format 5. Programs that do not know the statement
-// stop at that policy, so no two programs disagree about whether the exemption counts.
+// An index of the suite must set [Index].ExemptNames, which requires policy format 5.
+// Programs that do not know exemptions by name cannot read such a policy and stop, so no
+// two programs disagree about whether the exemption counts.
 func (p *Policy) AdmitNameExemption(x attest.NameExemption) error {
 	if x.Log != p.Log.Origin {
 		return fmt.Errorf("the exemption is for the log %s, not for %s", x.Log, p.Log.Origin)
@@ -32,7 +33,7 @@ func (p *Policy) AdmitNameExemption(x attest.NameExemption) error {
 	return nil
 }
 
-// usesExemptNames reports whether any index obeys exemptions by name.
+// usesExemptNames reports whether any index honors exemptions by name.
 func (p *Policy) usesExemptNames() bool {
 	return slices.ContainsFunc(p.Suites, func(s Suite) bool { return s.exemptsNames() })
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// AdmitRollback says why the admins cannot give a permission to go back under this policy, or returns
-// nil. It checks no signature.
+// AdmitRollback returns an error unless rollback r names this policy's log, and an existing
+// suite and index. It verifies no signature.
 func (p *Policy) AdmitRollback(r attest.Rollback) error {
 	if r.Log != p.Log.Origin {
 		return fmt.Errorf("the rollback is for the log %s, not for %s", r.Log, p.Log.Origin)

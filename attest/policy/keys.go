@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// roleKey is one verifier key of a policy and the role it is held in.
+// roleKey is a verifier key of a policy, together with its role.
 type roleKey struct {
 	role string
 	key  attest.VerifierKey
@@ -16,7 +16,7 @@ type roleKey struct {
 	nats string           // empty if the role has no NATS key
 }
 
-// Roles whose keys sign nothing on NATS.
+// Roles that have no NATS key.
 const (
 	roleLog      = "log"
 	roleWitness  = "witness"
@@ -25,7 +25,7 @@ const (
 	roleLink     = "link"
 )
 
-// roleKeys lists every key of the policy.
+// roleKeys returns the verifier keys of all roles in the policy.
 func (p Policy) roleKeys() []roleKey {
 	list := []roleKey{{roleLog, p.Log.Key, attest.Ed25519, ""}}
 	for _, w := range p.Witnesses.Keys {
@@ -121,7 +121,7 @@ func parseNKey(s string) (attest.Digest, error) {
 	return attest.SHA256(append([]byte{byte(attest.Ed25519)}, body[1:]...)), nil
 }
 
-// crc16 is CRC-16/XMODEM, which nkeys end with.
+// crc16 computes CRC-16/XMODEM, the checksum at the end of an nkey.
 func crc16(data []byte) uint16 {
 	const polynomial = 0x1021
 	var crc uint16

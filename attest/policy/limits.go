@@ -13,16 +13,17 @@ const (
 	MaxPolicy = 256 << 10
 	// MaxAdmins bounds the admins: each may put one signature on the envelope.
 	MaxAdmins = attest.MaxSignatures
-	// MaxApprovers bounds the approvers who are no admins.
+	// MaxApprovers bounds the approvers that are not admins.
 	MaxApprovers = 256
 	// MaxParties bounds the coordinators, the signers, and the monitors.
 	MaxParties    = 64
 	MaxPublishers = 1024
 	MaxRebuilders = 128
 	MaxSuites     = 128
-	// MaxEntries bounds each list of words of a publisher, a rebuilder or a suite.
+	// MaxEntries bounds each list of names or patterns in a publisher, a rebuilder or a
+	// suite.
 	MaxEntries = 1024
-	// MaxCertificates bounds the certificates of a suite, old and new ones together.
+	// MaxCertificates bounds a suite's certificates for artifacts, old and new together.
 	MaxCertificates = 8
 	// MaxIndexCertificates bounds the certificates of an index: the old and the new one
 	// while its key is replaced.
@@ -43,42 +44,45 @@ const (
 	MaxImageReference = 384
 	// MaxStolen bounds the keys that a policy declares stolen.
 	MaxStolen = 1024
-	// MaxWitnesses bounds the witnesses: with the log's own, the signatures under a
-	// checkpoint stay within the 16 that every C2SP reader must take.
+	// MaxWitnesses bounds the witnesses. Together with the log's own signature, a
+	// checkpoint then has at most the 16 signatures that every C2SP reader must accept.
 	MaxWitnesses = 15
 	// MaxQuota bounds the releases that a publisher may have open at one time.
 	MaxQuota = 1_000_000
-	// MaxListed bounds the statements of one rebuilder that a verdict lists: two
-	// votes prove an equivocation, the rest are reports of agents that crashed.
+	// MaxListed bounds the statements of one rebuilder that a verdict lists. Two votes are
+	// enough to prove an equivocation; the rest is room for failure reports, such as after
+	// a crash.
 	MaxListed = 8
 
 	// MaxValidity is the longest time from issue to expiry: a leap year.
 	MaxValidity = 366 * 24 * time.Hour
 	// MaxDeadline is the longest time that a suite may wait for its rebuilders.
 	MaxDeadline = 90 * 24 * time.Hour
-	// DefaultMaxCheckpointAge is how old a signer's view of the log may be in a
-	// suite that does not say so itself.
+	// DefaultMaxCheckpointAge is how old a signer's newest checkpoint may be, for a suite
+	// that does not set MaxCheckpointAge.
 	DefaultMaxCheckpointAge = time.Hour
-	// MaxCheckpointInterval keeps checkpoints more frequent than commands and monitors wait for them.
+	// MaxCheckpointInterval bounds the time between checkpoints, so that commands and
+	// monitors that wait for a checkpoint do not time out.
 	MaxCheckpointInterval = 5 * time.Minute
-	// LongestCheckpointAge bounds what a suite may say.
+	// LongestCheckpointAge is the largest MaxCheckpointAge that a suite may set.
 	LongestCheckpointAge = 7 * 24 * time.Hour
 	// MaxRetries bounds the attempts after the first.
 	MaxRetries = attest.MaxAttempts - 1
-	// maxUnbroken bounds how far back a bundle's policies leave none out, in policies.
-	// Even of the largest policies they leave room for the rest of the bundle.
+	// maxUnbroken is how many policies back [Chain.To] includes every policy in a bundle.
+	// Even if all are of the maximum size, they leave room for the rest of the bundle.
 	maxUnbroken = 64
 	// Grace is how long after its deadline a release whose quorum is complete
 	// may still be decided.
 	Grace = 10 * time.Minute
 
-	// slsaReproducers is how many builders SLSA 1.2 wants for SLSA_BUILD_REPRODUCED.
+	// slsaReproducers is how many builders SLSA 1.2 requires for SLSA_BUILD_REPRODUCED.
 	slsaReproducers = 2
 
 	// maxSerial keeps serials exact in JSON.
 	maxSerial = 1<<53 - 1
 
-	// Below these a policy must call itself insecure.
+	// The lowest admin threshold, and the lowest threshold of a suite or approval rule,
+	// that a policy may have without being marked insecure.
 	secureAdmins    = 2
 	secureThreshold = 2
 )

@@ -7,8 +7,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// ErrUnknown is wrapped by every error that says: the policy knows no such
-// party or suite.
+// ErrUnknown indicates that the policy has no party, suite or other item with the requested
+// name.
 var ErrUnknown = errors.New("not in the policy")
 
 // ErrUnknownSuite is [ErrUnknown] for a suite, and wraps it.
@@ -95,15 +95,15 @@ func (p *Policy) AdminKey(name string) (attest.VerifierKey, error) {
 	return attest.VerifierKey{}, unknown("admin", name)
 }
 
-// AuthorKey returns the key of whoever may withdraw a release, in the role
-// that the withdrawal names.
+// AuthorKey returns the key of a withdrawal's author, given the role and the name in the
+// withdrawal. Only admins and publishers may withdraw.
 func (p *Policy) AuthorKey(role attest.Role, name string) (attest.VerifierKey, error) {
 	switch role {
 	case attest.RoleAdmin:
 		return p.AdminKey(name)
 	case attest.RolePublisher:
 		return p.PublisherKey(name)
-	case attest.RoleApprover: // withdraws nothing
+	case attest.RoleApprover: // approvers cannot withdraw
 	}
 	return attest.VerifierKey{}, unknown("role", string(role))
 }

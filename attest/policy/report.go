@@ -6,11 +6,12 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// ending is how the builds of a rebuilder without a vote ended. A higher value is more hopeful:
-// another attempt can help against everything but endedFailed.
+// ending classifies how a build failed. A higher value is more recoverable: another attempt
+// may succeed after any failure except endedFailed.
 //
-// Among one rebuilder's reports the least hopeful counts, because a try that got past a fault of
-// the machine says more about the source. Among an operator's rebuilders the most hopeful counts.
+// Among one rebuilder's reports the least recoverable counts, because a try that got past a
+// machine fault reveals more about the source. Among an operator's rebuilders the most
+// recoverable counts.
 type ending int
 
 const (
@@ -33,8 +34,8 @@ func endingOf(o attest.Outcome) ending {
 	return noFailure
 }
 
-// after orders reports by the end of their builds, and then by digest, so that
-// the order in which the caller lists them does not matter.
+// after reports whether v's build finished later than other's. Ties are broken by digest,
+// so that the order in which the caller lists statements does not matter.
 func (v *Vote) after(other *Vote) bool {
 	if v.Finished != other.Finished {
 		return v.Finished > other.Finished
@@ -42,13 +43,14 @@ func (v *Vote) after(other *Vote) bool {
 	return bytes.Compare(v.Statement[:], other.Statement[:]) > 0
 }
 
-// willRetry reports whether an operator without vote tries again in this attempt.
+// willRetry reports whether o has failed to build, but announced a retry within this
+// attempt.
 func (t *tally) willRetry(o *operator) bool {
 	return o.retriesBuild && (o.class == classErrored || o.class == classFailed)
 }
 
-// lateResult is what a statement says that came after the votes were closed. Among several
-// such statements, the highest value counts.
+// lateResult classifies a statement that arrived after voting closed. Among several late
+// statements, the highest value counts.
 type lateResult int
 
 const (
@@ -59,7 +61,8 @@ const (
 	lateEquivocates // its operator voted for another set before
 )
 
-// addLateStatements notes the statements that came too late to count. They change only views and explanations.
+// addLateStatements records the statements that arrived too late to count. They affect only
+// views and explanations.
 func (t *tally) addLateStatements() {
 	reference := t.candidate
 	if t.agree == 0 && reference.IsZero() {
@@ -86,7 +89,7 @@ func (t *tally) lowestLateSet() attest.Digest {
 	return lowest
 }
 
-// addLateStatement notes a statement that came too late to count.
+// addLateStatement records one late statement. A vote agrees if its set equals reference.
 func (t *tally) addLateStatement(v *Vote, reference attest.Digest) {
 	i := t.rebuilderIndex(v.Rebuilder)
 	if t.reasonToIgnore(v, i) != "" {

@@ -6,16 +6,18 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Stolen is a key of an earlier policy that somebody else may have had from some entry of
-// the log on. It is an entry and not a time, because a thief can sign any time.
+// Stolen declares that a key of an earlier policy may have been compromised from a given
+// log entry on. It uses an entry index rather than a time, because a thief can put any time
+// into a statement.
 type Stolen struct {
 	Key attest.VerifierKey `json:"key"`
-	// Since is the index of the first entry at which the key no longer counts. With 0 it never did.
+	// Since is the index of the first log entry at which the key no longer counts. If it is
+	// 0, the key counts nowhere.
 	Since int64 `json:"since"`
 }
 
-// StolenAt returns the declaration by which a key, under any name, does not count in a
-// decision at an entry of the log.
+// StolenAt returns the declaration that makes key invalid at the log index entry, or false
+// if there is none. It compares keys by fingerprint, so their names do not matter.
 func (p *Policy) StolenAt(key attest.VerifierKey, entry int64) (Stolen, bool) {
 	i := slices.IndexFunc(p.Stolen, func(s Stolen) bool { return s.Since <= entry && s.Key.Fingerprint() == key.Fingerprint() })
 	if i < 0 {

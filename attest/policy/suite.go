@@ -43,7 +43,8 @@ func (p Policy) checkSuites() error {
 	return nil
 }
 
-// checkBuildAndSigningRules checks what a suite builds and signs with.
+// checkBuildAndSigningRules validates the suite's mode, back-ends, artifact kinds, recipes
+// and certificates.
 func (p Policy) checkBuildAndSigningRules(s *Suite) error {
 	if s.Mode != ModeEnforce {
 		return malformed("mode %q, expected %q", clip(string(s.Mode)), ModeEnforce)
@@ -115,7 +116,8 @@ func (s *Suite) checkTimes() error {
 	return nil
 }
 
-// checkBuildEnvironment checks what build environments are made from.
+// checkBuildEnvironment validates the suite's settings for build environments: KeepPackages
+// and Archives.
 func (p Policy) checkBuildEnvironment(s *Suite) error {
 	const longest = Seconds(MaxValidity / time.Second)
 	if s.KeepPackages < 0 || s.KeepPackages > longest {
@@ -127,8 +129,10 @@ func (p Policy) checkBuildEnvironment(s *Suite) error {
 	return p.checkArchiveNames("archives", s.Archives)
 }
 
-// checkQuorum checks n against m, the distinct operators among the suite's
-// rebuilders. More than half of them must agree, or two sets could both reach n.
+// checkQuorum validates the suite's rebuilders, threshold, tolerated dissent and minimum
+// isolation. The threshold n is compared with m, the number of distinct operators among the
+// rebuilders. Unless the policy is insecure, n must be more than half of m, because
+// otherwise two different sets could both reach n.
 func (p Policy) checkQuorum(s *Suite) error {
 	if len(p.Rebuilders) > 0 {
 		if err := checkList("rebuilder", s.Rebuilders, attest.CheckName); err != nil {
@@ -167,8 +171,8 @@ func (p Policy) checkQuorum(s *Suite) error {
 	return nil
 }
 
-// CheckRelease is [Suite.CheckArtifacts] and [Suite.CheckFileName] for the files of a
-// release of a source.
+// CheckRelease checks the artifacts of a release of source: it calls [Suite.CheckArtifacts]
+// on set, and [Suite.CheckFileName] on each file in it.
 func (s *Suite) CheckRelease(source string, set attest.Artifacts) error {
 	if err := s.CheckArtifacts(set); err != nil {
 		return err

@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// TagRule says that some sources are released only from Git tags that one of its keys signed.
+// TagRule requires that the matching sources are released only from Git tags that are
+// signed with one of Keys.
 type TagRule struct {
 	Keys []TagKey `json:"keys"`
 	// Source is a source name, or a prefix followed by *. It covers every spelling with the
@@ -26,12 +27,13 @@ func NormalName(name string) string {
 	return separators.ReplaceAllString(strings.ToLower(name), "-")
 }
 
-// TagRule returns the one rule that counts for a source: that with its name, else that with
-// the longest prefix of its name. It returns nil if no rule covers the source.
+// TagRule returns the rule that applies to source: the rule with exactly its name, or else
+// the rule with the longest matching prefix. It returns nil if no rule matches.
 func (s *Suite) TagRule(source string) *TagRule { return s.narrowestTagRule(source, matchesSource) }
 
-// narrowestTagRule returns the rule that covers a name, or nil. Exact rules come before prefixes, and
-// longer ones before shorter ones. covers gets a pattern and the name in their normal forms.
+// narrowestTagRule returns the most specific rule for which covers returns true, or nil.
+// Exact patterns take precedence over prefixes, and longer patterns over shorter ones.
+// covers receives the rule's pattern and name, both normalized with [NormalName].
 func (s *Suite) narrowestTagRule(name string, covers func(pattern, name string) bool) *TagRule {
 	if s.Tags == nil {
 		return nil
@@ -53,8 +55,9 @@ func (s *Suite) narrowestTagRule(name string, covers func(pattern, name string) 
 	return best
 }
 
-// TagKeys returns the keys of which one must have signed the tag of a source. If there are
-// none, the publisher chooses the commit, unless the suite has SignedTagsOnly.
+// TagKeys returns the keys that may sign the tags of source; a signature by any of them is
+// enough. If there are none, the publisher chooses the commit, unless the suite sets
+// SignedTagsOnly.
 func (s *Suite) TagKeys(source string) []TagKey {
 	if rule := s.TagRule(source); rule != nil {
 		return rule.Keys
@@ -62,8 +65,9 @@ func (s *Suite) TagKeys(source string) []TagKey {
 	return nil
 }
 
-// RequiresSignedTags reports whether each release of the suite needs a signed tag. Otherwise a
-// publisher can release some source without one, and its packages can have any name inside.
+// RequiresSignedTags reports whether every release of the suite needs a signed tag. If not,
+// a publisher can release some source without a signed tag, and that source's packages can
+// declare any package name.
 func (s *Suite) RequiresSignedTags() bool {
 	return s.SignedTagsOnly || slices.ContainsFunc(s.Tags, func(r TagRule) bool { return r.Source == "*" })
 }
@@ -90,11 +94,16 @@ func (s *Suite) checkGitRequest(r *attest.Request) error {
 		s.Name, s.Name, from.Image)
 }
 
-// CheckFileName reports why a release of a source may not have a file of this name. Those
-// who check a signature with gpg see only the name. So a tag rule also reserves the names
-// of its sources' files. The narrowest rule that reserves a name must have all keys of the source.
+// CheckFileName returns an error if a release of source may not contain a file with the
+// name file.
 //
-// A qualified name (docs/spec/git-backend.md) must be the source's own, and its short name counts.
+// A user who verifies a signature with gpg sees only the file's name, not its source. A tag
+// rule therefore also reserves the file names that look like those of its sources. The
+// source may use a reserved name only if it has tag keys, and all of them are in the most
+// specific rule that reserves the name.
+//
+// A qualified name (docs/spec/git-backend.md) must be qualified for source. The rules then
+// apply to its short name.
 func (s *Suite) CheckFileName(source, file string) error {
 	owner, file := outputname.Split(file)
 	if owner != "" && owner != source {
@@ -116,8 +125,9 @@ var (
 	versionInside  = regexp.MustCompile(`[0-9]\.[0-9]|-v?[0-9]+\.`)
 )
 
-// reservesFileName reports whether a file is named for a source that the pattern matches. Both are
-// normal names. An exact pattern such as hello leaves hello-extras-1.0.tar.gz to its source.
+// reservesFileName reports whether file looks like a file of a source that pattern matches.
+// Both must be normalized with [NormalName]. An exact pattern must be followed by a version
+// or by nothing, so hello reserves hello-1.0.tar.gz but not hello-extras-1.0.tar.gz.
 func reservesFileName(pattern, file string) bool {
 	if strings.HasSuffix(pattern, "*") {
 		return matchesSource(pattern, file)
@@ -126,8 +136,8 @@ func reservesFileName(pattern, file string) bool {
 	return ok && versionAtStart.MatchString(rest)
 }
 
-// HasAll reports whether there are keys, and each is one of the rule's. A tag that one of
-// them signed then satisfies the rule.
+// HasAll reports whether keys is not empty and each of them is in r.Keys. A tag signed with
+// any of keys then satisfies the rule.
 func (r *TagRule) HasAll(keys []TagKey) bool {
 	for _, k := range keys {
 		if !slices.ContainsFunc(r.Keys, k.Equal) {

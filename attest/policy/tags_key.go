@@ -12,17 +12,18 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 )
 
-// TagKey is a public key that may sign Git tags. Exactly one member is set.
+// TagKey is a public key that may sign Git tags. Exactly one field is set.
 //
-// A policy checks only the form of a key, so that its validity does not depend on the
-// algorithms that a reader supports. A key that an agent cannot read verifies no tag.
+// Policy validation checks only the syntax of a key, so that a policy's validity does not
+// depend on the algorithms that a reader supports. If a rebuilder cannot parse a key, it
+// accepts no tag signed with that key.
 type TagKey struct {
 	OpenPGP []byte `json:"openpgp,omitzero"` // one binary certificate, at most [MaxTagKey] bytes
 	SSH     string `json:"ssh,omitzero"`     // type, one space and base64, as in a .pub file without its comment
 }
 
-// Equal reports whether both have the same bytes. A renewed OpenPGP key is not equal to
-// its earlier version, although it has the same fingerprint.
+// Equal reports whether k and other have the same bytes. A renewed OpenPGP key is not equal
+// to its earlier version, although it has the same fingerprint.
 func (k TagKey) Equal(other TagKey) bool {
 	return k.SSH == other.SSH && bytes.Equal(k.OpenPGP, other.OpenPGP)
 }
@@ -83,8 +84,9 @@ func (k TagKey) check() error {
 	return nil
 }
 
-// sshBlob returns the bytes of a key in the form "TYPE BASE64". They begin with the type
-// again (RFC 4253, section 6.6).
+// sshBlob decodes an SSH public key of the form "TYPE BASE64". ok is false unless the
+// base64 is canonical and the decoded bytes begin with the same type (RFC 4253, section
+// 6.6).
 func sshBlob(key string) (blob []byte, ok bool) {
 	kind, text, _ := strings.Cut(key, " ")
 	blob, err := base64.StdEncoding.DecodeString(text)

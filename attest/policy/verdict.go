@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// verdict returns a verdict that says who said what. [tally.setOutcome] adds the outcome.
+// verdict returns a verdict with the operator lists, the views, and the accepted and
+// ignored statements. [tally.setOutcome] adds the outcome.
 func (t *tally) verdict() Verdict {
 	v := Verdict{Threshold: t.suite.Threshold, Operators: len(t.operators), Views: make(map[string]View, len(t.rebuilders))}
 	lists := v.lists()
@@ -27,7 +28,7 @@ func (t *tally) verdict() Verdict {
 	return v
 }
 
-// lists returns the lists of operators by class.
+// lists returns pointers to v's lists of operators, indexed by class.
 func (v *Verdict) lists() [numClasses]*[]string {
 	return [numClasses]*[]string{
 		classWaiting: &v.Waiting, classLapsed: &v.Lapsed, classAgree: &v.Agree, classDiffer: &v.Differ,
@@ -35,6 +36,8 @@ func (v *Verdict) lists() [numClasses]*[]string {
 	}
 }
 
+// view returns the publicly shown result of rebuilder s, taking late statements into
+// account.
 func (t *tally) view(s *rebuilderTally) View {
 	o := &t.operators[s.operator]
 	switch {
@@ -67,7 +70,8 @@ func (t *tally) listAccepted() []attest.Digest {
 			}
 			return 1
 		}
-		// A verifier must get the earliest vote of each rebuilder, to find the same time of the quorum.
+		// Keep each rebuilder's earliest vote within the limit, so that a verifier computes
+		// the same quorum time.
 		if t.suite.SettleFromQuorum && a.vote && a.finished != b.finished {
 			return cmp.Compare(a.finished, b.finished)
 		}

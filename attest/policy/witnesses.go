@@ -9,18 +9,19 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Witness is a cosigner of the log's checkpoints: a key of a type that
-// [attest.Algorithm.Cosigns], under whatever name it cosigns, and who runs it.
+// Witness is a party that cosigns the log's checkpoints. Key must have an algorithm for
+// which [attest.Algorithm.Cosigns] is true, and the name under which the witness cosigns.
+// Operator identifies who runs the witness.
 type Witness struct {
 	Key      attest.VerifierKey `json:"key"`
 	Operator string             `json:"operator"`
-	// URL is its submission prefix (C2SP tlog-witness), where coordinators reach it unless
-	// their settings name another address. No verdict depends on it.
+	// URL is the witness's submission prefix (C2SP tlog-witness). Coordinators use it
+	// unless their settings give another address. No verdict depends on it.
 	URL string `json:"url,omitzero"`
 }
 
-// CheckWitnessURL reports why a text cannot be the submission prefix of a witness: an https
-// or http URL that [attest.CheckURL] admits, without a query and without a slash at its end.
+// CheckWitnessURL returns an error unless s is a valid submission prefix of a witness: an
+// https or http URL that [attest.CheckURL] accepts, without a query or a trailing slash.
 func CheckWitnessURL(s string) error {
 	if !strings.HasPrefix(s, "http") || strings.Contains(s, "?") {
 		return malformed("%q is not an https or http URL without a query", clip(s))
@@ -28,19 +29,19 @@ func CheckWitnessURL(s string) error {
 	return checkDirectoryURL(s)
 }
 
-// Witnesses are those whose cosignatures count, and how many of them it takes
-// for a checkpoint to be witnessed. The zero value means that there are none.
+// Witnesses lists the witnesses whose cosignatures count, and how many of them must cosign
+// a checkpoint. The zero value means that there are no witnesses.
 type Witnesses struct {
 	Keys   []Witness `json:"keys"`
 	Quorum int       `json:"quorum"`
 }
 
-// IsZero reports whether there are no witnesses, so that policies without them
-// are spelled as they were before there were any.
+// IsZero reports whether there are no witnesses. The JSON encoding of a policy then omits
+// the member.
 func (w Witnesses) IsZero() bool { return w.Keys == nil && w.Quorum == 0 }
 
-// Check reports why the witnesses are not valid by themselves. That a key
-// holds no other role is for the policy's own check.
+// Check validates w on its own. It does not check that the keys have no other role;
+// [Policy.Check] does.
 func (w Witnesses) Check() error {
 	if w.IsZero() {
 		return nil
@@ -74,12 +75,13 @@ func (w Witnesses) Check() error {
 	return nil
 }
 
-// usesMLDSA reports whether a witness has a key that only readers of format 2 know.
+// usesMLDSA reports whether any witness has an ML-DSA-44 key, which requires policy format
+// 2.
 func (p *Policy) usesMLDSA() bool {
 	return slices.ContainsFunc(p.Witnesses.Keys, func(w Witness) bool { return w.Key.Algorithm() == attest.CosignatureMLDSA44 })
 }
 
-// usesWitnessURLs reports whether the policy has the address of a witness.
+// usesWitnessURLs reports whether any witness has a URL.
 func (p *Policy) usesWitnessURLs() bool {
 	return slices.ContainsFunc(p.Witnesses.Keys, func(w Witness) bool { return w.URL != "" })
 }
@@ -102,12 +104,13 @@ func (w Witnesses) Independent(logOperators ...string) bool {
 	return w.Quorum > own+most
 }
 
-// Witnessed reports whether the policy's witnesses are independent of the log
-// ([Witnesses.Independent]). If not, every verdict under it says "unwitnessed".
+// Witnessed reports whether the policy's witnesses are independent of the log (see
+// [Witnesses.Independent]). If they are not, every verdict under the policy is marked
+// "unwitnessed".
 func (p *Policy) Witnessed() bool { return p.Witnesses.Independent(p.Log.Operator) }
 
-// CheckWitnesses reports why w cannot witness the log in place of the policy's own witnesses:
-// w is not valid, or has a key that the policy has in another role or declares stolen.
+// CheckWitnesses returns an error if w cannot replace the policy's own witnesses: w is
+// invalid, or contains a key that the policy uses in another role or declares stolen.
 func (p Policy) CheckWitnesses(w Witnesses) error {
 	if err := w.Check(); err != nil {
 		return err
@@ -130,7 +133,8 @@ func (p Policy) checkWitnesses() error {
 }
 
 func (p Policy) checkCheckpointInterval() error {
-	// A release requires up to three checkpoints, and the newest is renewed at a third of its age.
+	// A release needs up to three checkpoints before its deadline, and the newest
+	// checkpoint is renewed after a third of its maximum age.
 	const checkpoints = 3
 	longest := MaxCheckpointInterval
 	for _, s := range p.Suites {
@@ -144,8 +148,8 @@ func (p Policy) checkCheckpointInterval() error {
 	return nil
 }
 
-// CheckpointAge is how old the newest checkpoint that a signer has seen may be
-// when it signs for the suite.
+// CheckpointAge returns the maximum age that a signer's newest checkpoint may have when it
+// signs for the suite.
 func (s *Suite) CheckpointAge() time.Duration {
 	if s.MaxCheckpointAge == 0 {
 		return DefaultMaxCheckpointAge
