@@ -176,7 +176,7 @@ func (d indexDocument) index() Index {
 	}
 }
 
-func documentOf(x Index) indexDocument {
+func indexDocumentOf(x Index) indexDocument {
 	return indexDocument{
 		ExemptNames: x.ExemptNames,
 		Name:        x.Name, Format: x.Format, PublishedAs: x.PublishedAs, Architecture: x.Architecture,
@@ -233,12 +233,12 @@ func (d *duration) UnmarshalText(text []byte) error {
 // ParseYAML reads a policy as admins type it (docs/reference/policy.md). What it
 // returns is valid, but signed by nobody.
 func ParseYAML(data []byte) (Policy, error) {
-	value, lines, err := jsonOfYAML(data)
+	value, lines, err := yamlToJSON(data)
 	if err != nil {
 		return Policy{}, fmt.Errorf("reading policy: %w", err)
 	}
 	var d document
-	if err := json.Unmarshal(value, &d, json.RejectUnknownMembers(true), typedTimes); err != nil {
+	if err := json.Unmarshal(value, &d, json.RejectUnknownMembers(true), lenientTimes); err != nil {
 		return Policy{}, fmt.Errorf("reading policy: %w", lines.explain(err))
 	}
 	p := Policy{
@@ -310,7 +310,7 @@ func (p Policy) YAML() ([]byte, error) {
 			suite.MaxCheckpointAge = &age
 		}
 		for _, x := range s.Indexes {
-			suite.Indexes = append(suite.Indexes, documentOf(x))
+			suite.Indexes = append(suite.Indexes, indexDocumentOf(x))
 		}
 		for _, rule := range s.Approvals {
 			suite.Approvals = append(suite.Approvals, approvalDocumentOf(rule))

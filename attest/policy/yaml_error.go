@@ -13,11 +13,11 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// places says where in the YAML each value of its JSON stands.
-type places map[jsontext.Pointer]ast.Node
+// nodesByPointer says where in the YAML each value of its JSON stands.
+type nodesByPointer map[jsontext.Pointer]ast.Node
 
 // explain returns an error about the JSON in the words of the YAML that the admin typed.
-func (p places) explain(err error) error {
+func (p nodesByPointer) explain(err error) error {
 	e, ok := errors.AsType[*json.SemanticError](err)
 	if !ok {
 		return malformed("%s", attest.CleanReason(err.Error()))
@@ -31,7 +31,7 @@ func (p places) explain(err error) error {
 	for p[at] == nil && at != "" { // the name of a member has no place of its own
 		at = at.Parent()
 	}
-	where := place(p[at])
+	where := position(p[at])
 	if member == "" {
 		member = "the whole file"
 	}
@@ -41,10 +41,10 @@ func (p places) explain(err error) error {
 	case e.Err != nil:
 		return malformed("%s: %s: %s", where, clip(member), strings.TrimPrefix(e.Err.Error(), attest.ErrMalformed.Error()+": "))
 	}
-	return malformed("%s: %s is %s, must be %s", where, clip(member), kindOf(e.JSONKind), typeOf(e.GoType))
+	return malformed("%s: %s is %s, must be %s", where, clip(member), describeJSONKind(e.JSONKind), describeGoType(e.GoType))
 }
 
-func kindOf(k jsontext.Kind) string {
+func describeJSONKind(k jsontext.Kind) string {
 	switch k {
 	case jsontext.KindString:
 		return "text"
@@ -59,7 +59,7 @@ func kindOf(k jsontext.Kind) string {
 	}
 }
 
-func typeOf(t reflect.Type) string {
+func describeGoType(t reflect.Type) string {
 	if t == nil {
 		return "something else"
 	}

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// keyLine is how many bytes of an OpenPGP key one line of YAML holds: 76 characters of base64.
-const keyLine = 57
+// keyBytesPerLine is how many bytes of an OpenPGP key one line of YAML holds: 76 characters of base64.
+const keyBytesPerLine = 57
 
 type tagDocument struct {
 	Source string           `json:"source"`
@@ -57,7 +57,7 @@ func tagDocumentOf(rule TagRule) tagDocument {
 	d := tagDocument{Source: rule.Source}
 	for _, key := range rule.Keys {
 		typed := tagKeyDocument{Fingerprint: key.Fingerprint(), SSH: key.SSH}
-		for line := range slices.Chunk(key.OpenPGP, keyLine) {
+		for line := range slices.Chunk(key.OpenPGP, keyBytesPerLine) {
 			typed.OpenPGP = append(typed.OpenPGP, base64.StdEncoding.EncodeToString(line))
 		}
 		d.Keys = append(d.Keys, typed)

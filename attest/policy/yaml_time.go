@@ -12,25 +12,25 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// typedTimes makes every time of a document one that [parseTypedTime] reads.
-var typedTimes = json.WithUnmarshalers(json.UnmarshalFromFunc(func(d *jsontext.Decoder, t *attest.Time) error {
+// lenientTimes makes every time of a document one that [parseLenientTime] reads.
+var lenientTimes = json.WithUnmarshalers(json.UnmarshalFromFunc(func(d *jsontext.Decoder, t *attest.Time) error {
 	token, err := d.ReadToken()
 	if err != nil {
 		return err
 	}
-	*t, err = parseTypedTime(token.String())
+	*t, err = parseLenientTime(token.String())
 	return err
 }))
 
-// typedTime has the groups date, hours and minutes, seconds, and offset. It accepts a zone name
+// lenientTimePattern has the groups date, hours and minutes, seconds, and offset. It accepts a zone name
 // only if the name means UTC, because other names, such as IST, stand for several offsets.
-var typedTime = regexp.MustCompile(`(?i)^(\d{4}-\d\d?-\d\d?)` +
+var lenientTimePattern = regexp.MustCompile(`(?i)^(\d{4}-\d\d?-\d\d?)` +
 	`(?:(?:T|\s+)(\d\d?:\d\d)(?:(:\d\d)(?:[.,]\d+)?)?\s*(?:Z|UTC|GMT|([+-]\d\d(?::?\d\d)?)(?: UTC)?)?)?$`)
 
-// parseTypedTime reads a time as people type it. As in YAML, a time without an offset is in UTC,
+// parseLenientTime reads a time as people type it. As in YAML, a time without an offset is in UTC,
 // and a date alone is the beginning of its day. A fraction of a second is dropped.
-func parseTypedTime(text string) (attest.Time, error) {
-	if m := typedTime.FindStringSubmatch(strings.TrimSpace(text)); m != nil {
+func parseLenientTime(text string) (attest.Time, error) {
+	if m := lenientTimePattern.FindStringSubmatch(strings.TrimSpace(text)); m != nil {
 		offset := (strings.ReplaceAll(cmp.Or(m[4], "+00"), ":", "") + "00")[:len("+0000")]
 		t, err := time.Parse("2006-1-2 15:04:05 -0700", m[1]+" "+cmp.Or(m[2], "00:00")+cmp.Or(m[3], ":00")+" "+offset)
 		if err != nil {

@@ -17,11 +17,11 @@ const (
 	maxYAMLFlow = 4096 // opening brackets and braces
 )
 
-// jsonOfYAML returns the JSON that one YAML document spells, and where each value stands. Only mappings,
+// yamlToJSON returns the JSON that one YAML document spells, and where each value stands. Only mappings,
 // sequences, strings, decimal integers and booleans are admitted: anchors,
 // tags, merge keys, null, block scalars and several documents are errors. An
 // admin reviews what will be signed, so it must not be able to mean more than it shows.
-func jsonOfYAML(data []byte) ([]byte, places, error) {
+func yamlToJSON(data []byte) ([]byte, nodesByPointer, error) {
 	data = bytes.TrimPrefix(data, []byte("\ufeff")) // some editors put it before UTF-8
 	if len(data) > MaxPolicy {
 		return nil, nil, malformed("%d bytes of YAML, at most %d allowed", len(data), MaxPolicy)
@@ -37,35 +37,35 @@ func jsonOfYAML(data []byte) ([]byte, places, error) {
 		return nil, nil, malformed("%d YAML documents, expected one", len(file.Docs))
 	}
 	var out bytes.Buffer
-	w := writer{jsontext.NewEncoder(&out), places{}}
-	if err := w.value(file.Docs[0].Body); err != nil {
+	w := jsonWriter{jsontext.NewEncoder(&out), nodesByPointer{}}
+	if err := w.writeValue(file.Docs[0].Body); err != nil {
 		return nil, nil, err
 	}
-	return out.Bytes(), w.places, nil
+	return out.Bytes(), w.nodes, nil
 }
 
-// writer writes the JSON that YAML spells.
-type writer struct {
+// jsonWriter writes the JSON that YAML spells.
+type jsonWriter struct {
 	*jsontext.Encoder
 
-	places places
+	nodes nodesByPointer
 }
 
-func (w writer) value(node ast.Node) error {
-	err := w.one(node)
-	w.places[w.StackPointer()] = node
+func (w jsonWriter) writeValue(node ast.Node) error {
+	err := w.writeNode(node)
+	w.nodes[w.StackPointer()] = node
 	return err
 }
 
-func (w writer) one(node ast.Node) error {
+func (w jsonWriter) writeNode(node ast.Node) error {
 	var err error
 	switch n := node.(type) {
 	case *ast.MappingNode:
-		return w.mapping(n.Values)
+		return w.writeMapping(n.Values)
 	case *ast.MappingValueNode:
-		return w.mapping([]*ast.MappingValueNode{n})
+		return w.writeMapping([]*ast.MappingValueNode{n})
 	case *ast.SequenceNode:
-		return w.sequence(n.Values)
+		return w.writeSequence(n.Values)
 	case *ast.StringNode:
 		err = w.WriteToken(jsontext.String(n.Value))
 	case *ast.BoolNode:
@@ -74,15 +74,15 @@ func (w writer) one(node ast.Node) error {
 		// As it was typed: what JSON does not call a number, such as 0x10 or 010, is refused.
 		err = w.WriteValue(jsontext.Value(n.GetToken().Value))
 	default:
-		return malformed("YAML %v at %s: only mappings, sequences, strings, integers and booleans are allowed; put words that look like something else in quotes", node.Type(), place(node))
+		return malformed("YAML %v at %s: only mappings, sequences, strings, integers and booleans are allowed; put words that look like something else in quotes", node.Type(), position(node))
 	}
 	if err != nil {
-		return fmt.Errorf("%w: YAML at %s: %w", attest.ErrMalformed, place(node), err)
+		return fmt.Errorf("%w: YAML at %s: %w", attest.ErrMalformed, position(node), err)
 	}
 	return nil
 }
 
-func (w writer) mapping(pairs []*ast.MappingValueNode) error {
+func (w jsonWriter) writeMapping(pairs []*ast.MappingValueNode) error {
 	if err := w.WriteToken(jsontext.BeginObject); err != nil {
 		return err
 	}
@@ -92,28 +92,28 @@ func (w writer) mapping(pairs []*ast.MappingValueNode) error {
 			return malformed("key %s is not a plain word", clip(pair.Key.String()))
 		}
 		if err := w.WriteToken(jsontext.String(key.Value)); err != nil {
-			return fmt.Errorf("%w: YAML at %s: %w", attest.ErrMalformed, place(key), err)
+			return fmt.Errorf("%w: YAML at %s: %w", attest.ErrMalformed, position(key), err)
 		}
-		if err := w.value(pair.Value); err != nil {
+		if err := w.writeValue(pair.Value); err != nil {
 			return err
 		}
 	}
 	return w.WriteToken(jsontext.EndObject)
 }
 
-func (w writer) sequence(values []ast.Node) error {
+func (w jsonWriter) writeSequence(values []ast.Node) error {
 	if err := w.WriteToken(jsontext.BeginArray); err != nil {
 		return err
 	}
 	for _, value := range values {
-		if err := w.value(value); err != nil {
+		if err := w.writeValue(value); err != nil {
 			return err
 		}
 	}
 	return w.WriteToken(jsontext.EndArray)
 }
 
-func place(node ast.Node) string {
+func position(node ast.Node) string {
 	if node == nil || node.GetToken() == nil || node.GetToken().Position == nil {
 		return "an unknown place"
 	}

@@ -20,7 +20,7 @@ type Recall func(TextID) (Entry, bool)
 // Entry.Text, and does not parse a paragraph that recall knows. It also does not open a list whose files
 // have the same digests as the files of the list before it. All digests and limits are checked.
 func (r *Release) ReadAgain(open func(File) (io.ReadCloser, error), mayMiss func(name string) bool, recall Recall, each func(Entry) error) error {
-	reader := &againReader{lists: r.Lists, open: open, recall: recall}
+	reader := &cachingReader{lists: r.Lists, open: open, recall: recall}
 	return r.readLists(mayMiss, each, reader.readList)
 }
 

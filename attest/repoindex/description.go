@@ -197,11 +197,11 @@ func (d *description) toEntry() (Entry, error) {
 	_, e.HasSignature = d.fields["%PGPSIG%"]
 	_, listed := d.fields["%FILES%"]
 	e.HasFileList = listed || d.members["files"]
-	e.noteIrregular("name", pacmanName.checkWord(e.Name))
-	e.noteIrregular("version", pacmanVersion.checkWord(e.Version))
-	e.noteIrregular("architecture", architecture.checkWord(e.Architecture))
-	e.noteIrregular("file name", checkPath(e.File))
-	e.noteIrregular("source", pacmanName.checkWord(e.Source))
+	e.markIrregular("name", pacmanName.checkWord(e.Name))
+	e.markIrregular("version", pacmanVersion.checkWord(e.Version))
+	e.markIrregular("architecture", architecture.checkWord(e.Architecture))
+	e.markIrregular("file name", checkPath(e.File))
+	e.markIrregular("source", pacmanName.checkWord(e.Source))
 	e.setSize([]byte(d.fields["%CSIZE%"]))
 	if err := e.setSHA256([]byte(d.fields["%SHA256SUM%"])); err != nil {
 		return Entry{}, malformed("%w", err)

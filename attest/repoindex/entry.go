@@ -58,8 +58,8 @@ const (
 	maxPath = 4096 // PATH_MAX
 )
 
-// noteIrregular notes why no decision can cover the entry. It keeps the first reason, and ignores a nil reason.
-func (e *Entry) noteIrregular(what string, reason error) {
+// markIrregular notes why no decision can cover the entry. It keeps the first reason, and ignores a nil reason.
+func (e *Entry) markIrregular(what string, reason error) {
 	if reason != nil && e.Irregular == "" {
 		e.Irregular = what + " " + reason.Error()
 	}
@@ -73,7 +73,7 @@ func (e *Entry) setSize(text []byte) {
 		err = errors.New("is missing or zero")
 	}
 	e.Size = size
-	e.noteIrregular("size", err)
+	e.markIrregular("size", err)
 }
 
 // setSHA512 reads the SHA-512, which an entry need not have.
@@ -83,7 +83,7 @@ func (e *Entry) setSHA512(text []byte) {
 	}
 	if err := e.SHA512.UnmarshalText(text); err != nil {
 		e.SHA512 = attest.Digest512{}
-		e.noteIrregular("SHA512", errors.New("is not 128 hexadecimal digits in lower case"))
+		e.markIrregular("SHA512", errors.New("is not 128 hexadecimal digits in lower case"))
 	}
 }
 
@@ -94,7 +94,7 @@ func (e *Entry) setSHA256(text []byte) error {
 		if err := e.SHA256.UnmarshalText(bytes.ToLower(text)); err != nil {
 			e.SHA256 = attest.Digest{}
 		}
-		e.noteIrregular("SHA256", errors.New("has capitals, so it matches no file for clients"))
+		e.markIrregular("SHA256", errors.New("has capitals, so it matches no file for clients"))
 	}
 	if e.SHA256.IsZero() {
 		return fmt.Errorf("package %.80q has no SHA256 of 64 hexadecimal digits, so withdrawals cannot be checked", e.Name)

@@ -72,9 +72,9 @@ func (p *Paragraph) Entry() (Entry, error) {
 	}
 	file = bytes.TrimPrefix(file, []byte("./")) // repositories without directories write ./name
 	e := Entry{Name: string(name), Version: string(version), Architecture: string(architecture), File: string(file)}
-	e.noteDebianIrregularities()
+	e.markDebianIrregularities()
 	e.setSource(source)
-	e.noteAmbiguousName()
+	e.markAmbiguousName()
 	e.setSize(size)
 	e.setSHA512(sha512)
 	if err := e.setSHA256(sha256); err != nil {
@@ -97,13 +97,13 @@ func (p *Paragraph) entryWithRelations() (Entry, error) {
 	return e, nil
 }
 
-// noteDebianIrregularities notes why no decision can cover the entry, if there is a reason. It then
+// markDebianIrregularities notes why no decision can cover the entry, if there is a reason. It then
 // changes an irregular name or architecture to the value that apt would use.
-func (e *Entry) noteDebianIrregularities() {
-	e.noteIrregular("name", underscoredName.checkWord(e.Name))
-	e.noteIrregular("version", debianVersion.checkWord(e.Version))
-	e.noteIrregular("architecture", architecture.checkWord(e.Architecture))
-	e.noteIrregular("file name", checkPath(e.File))
+func (e *Entry) markDebianIrregularities() {
+	e.markIrregular("name", underscoredName.checkWord(e.Name))
+	e.markIrregular("version", debianVersion.checkWord(e.Version))
+	e.markIrregular("architecture", architecture.checkWord(e.Architecture))
+	e.markIrregular("file name", checkPath(e.File))
 	if e.Irregular != "" && !strings.Contains(e.Name, "/") {
 		e.Name = string(toLower([]byte(e.Name)))
 	}
@@ -112,13 +112,13 @@ func (e *Entry) noteDebianIrregularities() {
 	}
 }
 
-// noteAmbiguousName makes an entry with _ in a name irregular if its file could pass for another package.
-func (e *Entry) noteAmbiguousName() {
+// markAmbiguousName makes an entry with _ in a name irregular if its file could pass for another package.
+func (e *Entry) markAmbiguousName() {
 	p := tagpackage.Package{
 		Kind: "deb", Name: e.Name, Version: e.Version, Architecture: e.Architecture, Source: e.Source, SourceVersion: e.SourceVersion,
 	}
 	if p.HasUnderscore() {
-		e.noteIrregular("name or source has the character '_', so", p.CheckUnambiguous(path.Base(e.File)))
+		e.markIrregular("name or source has the character '_', so", p.CheckUnambiguous(path.Base(e.File)))
 	}
 }
 
@@ -131,28 +131,28 @@ func (e *Entry) setSource(text []byte) {
 	}
 	name, rest, versioned := strings.Cut(string(text), " ")
 	e.Source = name
-	e.noteIrregular("source", underscoredName.checkWord(name))
+	e.markIrregular("source", underscoredName.checkWord(name))
 	if !versioned {
 		return
 	}
 	version, opened := strings.CutPrefix(strings.TrimLeft(rest, " \t"), "(")
 	version, closed := strings.CutSuffix(version, ")")
 	if !opened || !closed {
-		e.noteIrregular("source", fmt.Errorf("%.80q is not name (version)", text))
+		e.markIrregular("source", fmt.Errorf("%.80q is not name (version)", text))
 		return
 	}
 	e.SourceVersion = version
-	e.noteIrregular("version of the source", debianVersion.checkWord(version))
+	e.markIrregular("version of the source", debianVersion.checkWord(version))
 }
 
 // IrregularSource returns why no decision can cover a paragraph of a Sources file, or "", like
 // [Entry.Irregular] for a package. It checks the name, the version and the directory.
 func (p *Paragraph) IrregularSource() string {
 	var e Entry
-	e.noteIrregular("name", debianName.checkWord(p.Get("Package")))
-	e.noteIrregular("version", debianVersion.checkWord(p.Get("Version")))
+	e.markIrregular("name", debianName.checkWord(p.Get("Package")))
+	e.markIrregular("version", debianVersion.checkWord(p.Get("Version")))
 	if directory := path.Clean(p.Get("Directory")); directory != "." {
-		e.noteIrregular("directory", checkPath(directory))
+		e.markIrregular("directory", checkPath(directory))
 	}
 	return e.Irregular
 }

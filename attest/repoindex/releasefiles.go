@@ -10,14 +10,14 @@ import (
 // every file that any section names, and takes its size from the first section. So the section SHA256
 // must name all lists, and the other sections must not contradict it.
 type releaseFiles struct {
-	files  []File
-	lines  []int          // the line on which each file is first named
-	places map[string]int // the index in files, by name
+	files       []File
+	lines       []int          // the line on which each file is first named
+	indexByName map[string]int // the index in files, by name
 }
 
 // filesOf returns the files that have a SHA-256 and a plain path, and their lines.
 func filesOf(p *Paragraph) (files []File, lines []int, err error) {
-	all := releaseFiles{places: make(map[string]int)}
+	all := releaseFiles{indexByName: make(map[string]int)}
 	// SHA256 comes first, because addLine compares the other sections with it.
 	for _, section := range []string{"SHA256", "SHA512", "SHA1", "MD5Sum"} {
 		f := p.findField(section)
@@ -50,7 +50,7 @@ func (r *releaseFiles) addLine(section string, words []string, line int, digests
 		return fmt.Errorf("path has more than %d bytes", maxPath)
 	}
 
-	place, known := r.places[name]
+	place, known := r.indexByName[name]
 	earlier, repeated := digests[name]
 	digestDiffers := repeated && earlier != digest
 	sizeDiffers := known && r.files[place].Size != size
@@ -76,7 +76,7 @@ func (r *releaseFiles) addLine(section string, words []string, line int, digests
 
 	if !known {
 		place = len(r.files)
-		r.places[name] = place
+		r.indexByName[name] = place
 		r.files = append(r.files, File{Name: name, Size: size})
 		r.lines = append(r.lines, line)
 	}

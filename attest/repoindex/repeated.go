@@ -9,9 +9,9 @@ import (
 // maxRepeatedList is the size in bytes up to which a reader keeps the entries of a list for its repetitions.
 const maxRepeatedList = 8 << 20
 
-// againReader reads the lists for [Release.ReadAgain]. A repository whose packages are mostly for all
+// cachingReader reads the lists for [Release.ReadAgain]. A repository whose packages are mostly for all
 // architectures has the same list for many architectures, so the reader parses only the first of these lists.
-type againReader struct {
+type cachingReader struct {
 	lists  []List
 	open   func(File) (io.ReadCloser, error)
 	recall Recall
@@ -27,12 +27,12 @@ type entryAt struct {
 }
 
 // readList must be called for each list in turn, and not after an error.
-func (r *againReader) readList(i int, mayMiss func(string) bool, seen *tally, each func(Entry) error) error {
+func (r *cachingReader) readList(i int, mayMiss func(string) bool, seen *tally, each func(Entry) error) error {
 	l := r.lists[i]
 	isRepeatedNext := i+1 < len(r.lists) && l.hasDigestsOf(r.lists[i+1])
 	if r.isKept {
 		r.isKept = isRepeatedNext
-		return r.repeat(l.Name, checkedBy(seen.count, each))
+		return r.replayKept(l.Name, checkedBy(seen.count, each))
 	}
 	each = checkedBy(seen.addEntry, each)
 	// A form that may be missing stays unchecked, so it cannot stand for a form of the next list.
@@ -48,7 +48,7 @@ func (r *againReader) readList(i int, mayMiss func(string) bool, seen *tally, ea
 	return l.readAllForms(r.open, mayMiss, func(text io.Reader) error { return r.recall.readPackages(text, keepAndPass) })
 }
 
-func (r *againReader) repeat(list string, each func(Entry) error) error {
+func (r *cachingReader) replayKept(list string, each func(Entry) error) error {
 	for _, k := range r.kept {
 		if err := passEntry(k.entry, list, k.line, each); err != nil {
 			return err

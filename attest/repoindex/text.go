@@ -25,7 +25,7 @@ const (
 var (
 	firstCharacters = alphabetOf(alphanumeric)
 	debianName      = alphabetOf(lowerCase + "+-.")  // dpkg takes Foo for foo
-	underscoredName = alphabetOf(lowerCase + "+-._") // see [Entry.noteAmbiguousName]
+	underscoredName = alphabetOf(lowerCase + "+-._") // see [Entry.markAmbiguousName]
 	debianVersion   = alphabetOf(alphanumeric + "+-.:~")
 	pacmanName      = alphabetOf(alphanumeric + "+-._@")
 	pacmanVersion   = alphabetOf(alphanumeric + "+-._:~")
