@@ -12,9 +12,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// document is a policy as admins type it. YAML is read as the JSON that it
-// spells, so this struct is decoded as strictly as everything else: unknown or
-// repeated keys, 1.5 or "2" for a number and null are errors.
+// document is the YAML form of a policy, which admins edit. The YAML is first converted to
+// JSON, so that it is decoded as strictly as all other input: unknown or duplicate keys,
+// null, and 1.5 or "2" for an integer are errors.
 type document struct {
 	Serial       uint64               `json:"serial"`
 	Previous     attest.Digest        `json:"previous,omitzero"`
@@ -47,7 +47,7 @@ type rebuilderDocument struct {
 	ValidUntil    attest.Time        `json:"valid_until"`
 }
 
-// archiveDocument is an [Archive] with the names that admins type.
+// archiveDocument is an [Archive] with the member names of the YAML form.
 type archiveDocument struct {
 	Buildinfo    string      `json:"buildinfo,omitzero"`
 	BuiltIn      []string    `json:"built_in,omitzero"`
@@ -64,7 +64,7 @@ type archiveDocument struct {
 
 type stolenDocument struct {
 	Key   attest.VerifierKey `json:"key"`
-	Since *int64             `json:"since"` // required: 0 would discard all that the key ever signed
+	Since *int64             `json:"since"` // required, because a default of 0 would void all that the key ever signed
 }
 
 type suiteDocument struct {
@@ -74,7 +74,7 @@ type suiteDocument struct {
 	Rebuilders       []string           `json:"rebuilders"`
 	ConfirmedBuilds  bool               `json:"confirmed_builds,omitzero"`
 	MaxDissent       int                `json:"max_dissent"`
-	Settle           *duration          `json:"settle"` // what has no safe default is required
+	Settle           *duration          `json:"settle"` // required, because there is no safe default
 	SettleFromQuorum bool               `json:"settle_from_quorum,omitzero"`
 	Deadline         duration           `json:"deadline"`
 	Retries          int                `json:"retries"`
@@ -95,6 +95,8 @@ type suiteDocument struct {
 	Tags             []tagDocument      `json:"tags,omitzero"`
 }
 
+// suite converts d to a [Suite]. It reports the errors that the conversion would hide, such
+// as a missing settle time; [Policy.Check] validates the rest.
 func (d *suiteDocument) suite() (Suite, error) {
 	if d.Settle == nil {
 		return Suite{}, malformed("settle is missing: how long to wait for the other operators once enough agree, 0s for no wait")
@@ -109,7 +111,7 @@ func (d *suiteDocument) suite() (Suite, error) {
 	for _, x := range d.Indexes {
 		suite.Indexes = append(suite.Indexes, x.index())
 	}
-	if d.Approvals != nil { // an empty list is an error
+	if d.Approvals != nil { // keep an empty list non-nil, so that Check rejects it
 		suite.Approvals = make([]ApprovalRule, len(d.Approvals))
 	}
 	for i, a := range d.Approvals {
@@ -185,8 +187,8 @@ func indexDocumentOf(x Index) indexDocument {
 	}
 }
 
-// ParseDuration reads a duration as people type it: as in Go, such as 90s or 1h30m, or with
-// weeks and days of 24 hours before it, such as 2d, 1w or 1d12h.
+// ParseDuration is like [time.ParseDuration], but also accepts leading weeks and days, such
+// as 2d, 1w or 1d12h. A day is 24 hours.
 func ParseDuration(text string) (time.Duration, error) {
 	rest, sign := strings.CutPrefix(text, "-")
 	var sum time.Duration
@@ -216,7 +218,7 @@ func ParseDuration(text string) (time.Duration, error) {
 	return sum, nil
 }
 
-// duration is typed as [ParseDuration] reads it, in whole seconds.
+// duration is a whole number of seconds, written in the syntax of [ParseDuration].
 type duration Seconds
 
 func (d duration) MarshalText() ([]byte, error) { return []byte(Seconds(d).String()), nil }
@@ -230,8 +232,8 @@ func (d *duration) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// ParseYAML reads a policy as admins type it (docs/reference/policy.md). What it
-// returns is valid, but signed by nobody.
+// ParseYAML parses and validates the YAML form of a policy (docs/reference/policy.md). The
+// result is not signed.
 func ParseYAML(data []byte) (Policy, error) {
 	value, lines, err := yamlToJSON(data)
 	if err != nil {
@@ -252,7 +254,7 @@ func ParseYAML(data []byte) (Policy, error) {
 			ValidFrom: r.ValidFrom, ValidUntil: r.ValidUntil,
 		})
 	}
-	if d.Archives != nil { // an empty list is an error
+	if d.Archives != nil { // keep an empty list non-nil, so that Check rejects it
 		p.Archives = make([]Archive, len(d.Archives))
 	}
 	for i, a := range d.Archives {
@@ -278,7 +280,8 @@ func ParseYAML(data []byte) (Policy, error) {
 	return p, nil
 }
 
-// YAML returns the policy as admins type it; [ParseYAML] reads the same policy from it.
+// YAML returns the YAML form of the policy, which [ParseYAML] parses back into the same
+// policy.
 func (p Policy) YAML() ([]byte, error) {
 	d := document{
 		Serial: p.Serial, Previous: p.Previous, Issued: p.Issued, Expires: p.Expires, Insecure: p.Insecure,

@@ -13,10 +13,11 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// nodesByPointer says where in the YAML each value of its JSON stands.
+// nodesByPointer maps each value in the converted JSON to the YAML node that it came from.
 type nodesByPointer map[jsontext.Pointer]ast.Node
 
-// explain returns an error about the JSON in the words of the YAML that the admin typed.
+// explain rewrites a JSON decoding error in terms of the YAML that the admin wrote, with
+// the line, the column and the setting's name.
 func (p nodesByPointer) explain(err error) error {
 	e, ok := errors.AsType[*json.SemanticError](err)
 	if !ok {
@@ -24,11 +25,11 @@ func (p nodesByPointer) explain(err error) error {
 	}
 	at := e.JSONPointer
 	member := at.LastToken()
-	for list := at; member != "" && strings.Trim(member, "0123456789") == ""; { // an item of a list
+	for list := at; member != "" && strings.Trim(member, "0123456789") == ""; { // for a list item, use the list's name
 		list = list.Parent()
 		member = list.LastToken()
 	}
-	for p[at] == nil && at != "" { // the name of a member has no place of its own
+	for p[at] == nil && at != "" { // an unknown position falls back to its parent's
 		at = at.Parent()
 	}
 	where := position(p[at])

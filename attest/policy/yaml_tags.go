@@ -15,8 +15,9 @@ type tagDocument struct {
 	Keys   []tagKeyDocument `json:"keys"`
 }
 
-// tagKeyDocument is a key as admins see it. The fingerprint is not signed. It tells them
-// which key the base64 is, so it must be the key's if it is there.
+// tagKeyDocument is the YAML form of a [TagKey]. Fingerprint is optional and is not part of
+// the signed policy. Admins rely on it to recognize the key, so if present it must match
+// the key.
 type tagKeyDocument struct {
 	Fingerprint string   `json:"fingerprint,omitzero"`
 	SSH         string   `json:"ssh,omitzero"`

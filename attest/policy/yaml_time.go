@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// lenientTimes makes every time of a document one that [parseLenientTime] reads.
+// lenientTimes is a JSON option that decodes every [attest.Time] with [parseLenientTime].
 var lenientTimes = json.WithUnmarshalers(json.UnmarshalFromFunc(func(d *jsontext.Decoder, t *attest.Time) error {
 	token, err := d.ReadToken()
 	if err != nil {
@@ -22,13 +22,15 @@ var lenientTimes = json.WithUnmarshalers(json.UnmarshalFromFunc(func(d *jsontext
 	return err
 }))
 
-// lenientTimePattern has the groups date, hours and minutes, seconds, and offset. It accepts a zone name
-// only if the name means UTC, because other names, such as IST, stand for several offsets.
+// lenientTimePattern captures the date, the hours and minutes, the seconds, and the offset.
+// It accepts a zone name only if the name means UTC, because other names, such as IST,
+// stand for several offsets.
 var lenientTimePattern = regexp.MustCompile(`(?i)^(\d{4}-\d\d?-\d\d?)` +
 	`(?:(?:T|\s+)(\d\d?:\d\d)(?:(:\d\d)(?:[.,]\d+)?)?\s*(?:Z|UTC|GMT|([+-]\d\d(?::?\d\d)?)(?: UTC)?)?)?$`)
 
-// parseLenientTime reads a time as people type it. As in YAML, a time without an offset is in UTC,
-// and a date alone is the beginning of its day. A fraction of a second is dropped.
+// parseLenientTime parses a time in one of the common handwritten forms. As in YAML, a time
+// without an offset is in UTC, and a date alone means the start of that day. A fraction of
+// a second is dropped.
 func parseLenientTime(text string) (attest.Time, error) {
 	if m := lenientTimePattern.FindStringSubmatch(strings.TrimSpace(text)); m != nil {
 		offset := (strings.ReplaceAll(cmp.Or(m[4], "+00"), ":", "") + "00")[:len("+0000")]

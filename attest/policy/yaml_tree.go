@@ -17,12 +17,14 @@ const (
 	maxYAMLFlow = 4096 // opening brackets and braces
 )
 
-// yamlToJSON returns the JSON that one YAML document spells, and where each value stands. Only mappings,
-// sequences, strings, decimal integers and booleans are admitted: anchors,
-// tags, merge keys, null, block scalars and several documents are errors. An
-// admin reviews what will be signed, so it must not be able to mean more than it shows.
+// yamlToJSON converts a single YAML document to JSON, and returns the YAML node of each
+// JSON value for use in errors.
+//
+// It accepts only mappings, sequences, strings, decimal integers and booleans. Anchors,
+// tags, merge keys, null, block scalars and multiple documents are errors. Admins review
+// the YAML before they sign it, so it must not be able to mean more than it shows.
 func yamlToJSON(data []byte) ([]byte, nodesByPointer, error) {
-	data = bytes.TrimPrefix(data, []byte("\ufeff")) // some editors put it before UTF-8
+	data = bytes.TrimPrefix(data, []byte("\ufeff")) // some editors add a byte order mark
 	if len(data) > MaxPolicy {
 		return nil, nil, malformed("%d bytes of YAML, at most %d allowed", len(data), MaxPolicy)
 	}
@@ -44,13 +46,14 @@ func yamlToJSON(data []byte) ([]byte, nodesByPointer, error) {
 	return out.Bytes(), w.nodes, nil
 }
 
-// jsonWriter writes the JSON that YAML spells.
+// jsonWriter encodes YAML nodes as JSON.
 type jsonWriter struct {
 	*jsontext.Encoder
 
 	nodes nodesByPointer
 }
 
+// writeValue writes node, and records it under its JSON pointer.
 func (w jsonWriter) writeValue(node ast.Node) error {
 	err := w.writeNode(node)
 	w.nodes[w.StackPointer()] = node
@@ -71,7 +74,8 @@ func (w jsonWriter) writeNode(node ast.Node) error {
 	case *ast.BoolNode:
 		err = w.WriteToken(jsontext.Bool(n.Value))
 	case *ast.IntegerNode:
-		// As it was typed: what JSON does not call a number, such as 0x10 or 010, is refused.
+		// Pass the original text through, so that forms that are not JSON numbers, such as
+		// 0x10 or 010, are rejected.
 		err = w.WriteValue(jsontext.Value(n.GetToken().Value))
 	default:
 		return malformed("YAML %v at %s: only mappings, sequences, strings, integers and booleans are allowed; put words that look like something else in quotes", node.Type(), position(node))

@@ -7,23 +7,29 @@ import (
 	"golang.org/x/crypto/blake2b"
 )
 
-// TextID identifies the exact bytes of a paragraph. It is their BLAKE2b, because SHA-256 takes three
-// times as long on a processor without special instructions. No program stores a TextID, so the choice is free.
+// TextID is the BLAKE2b hash of a paragraph's exact bytes, and serves as a cache key.
+// SHA-256 takes three times as long on a processor without special instructions. No program
+// persists a TextID, so the hash function can be changed.
 type TextID [blake2b.Size256]byte
 
-// Recall returns the entry that [Release.ReadAgain] has found in the same text before, or false.
-// The entry needs only the fields that count towards the limits of an index: names, versions,
-// Architecture, File and SHA256.
+// Recall looks up a paragraph in the caller's cache. It returns the entry that
+// [Release.ReadAgain] parsed from the same text earlier, or false. The entry needs only the
+// fields that count towards the limits of an index: names, versions, Architecture, File and
+// SHA256.
 type Recall func(TextID) (Entry, bool)
 
-// ReadAgain is [Release.Read] for a caller that keeps the entries of an earlier index. It sets
-// Entry.Text, and does not parse a paragraph that recall knows. It also does not open a list whose files
-// have the same digests as the files of the list before it. All digests and limits are checked.
+// ReadAgain is like [Release.Read], but faster for a caller that caches the entries of an
+// earlier index. It sets Entry.Text to the cache key, and does not parse a paragraph that
+// recall finds. It may also skip opening a list whose files have the same digests as those
+// of the preceding list, and pass that list's entries again. All digests and limits are
+// checked.
 func (r *Release) ReadAgain(open func(File) (io.ReadCloser, error), mayMiss func(name string) bool, recall Recall, each func(Entry) error) error {
 	reader := &cachingReader{lists: r.Lists, open: open, recall: recall}
 	return r.readLists(mayMiss, each, reader.readList)
 }
 
+// readPackages calls each for every entry of the uncompressed list r, using cached entries
+// where it can.
 func (recall Recall) readPackages(r io.Reader, each func(e Entry, line int) error) error {
 	s := newScanner(r, maxParagraph)
 	for {
@@ -64,11 +70,13 @@ func (recall Recall) nextEntry(s *scanner) (e Entry, line int, err error) {
 	return e, p.fields[0].line, err
 }
 
-// peekParagraph returns the text that [scanner.nextParagraph] would read, and the number of its lines.
+// peekParagraph returns the text that [scanner.nextParagraph] would read next, and its
+// number of lines, without consuming it.
 //
-// The caller recalls an entry by this text, so the text must mean the same at any place of any list.
-// That is so if it begins with a field, and ends with its only empty line. peekParagraph returns nil
-// for other text, and for a paragraph that is only partly in the buffer.
+// The text serves as a cache key, so it must have the same meaning at any position in any
+// list. That holds if it begins with a field and ends with its only empty line.
+// peekParagraph returns nil for any other text, and for a paragraph that is only partly
+// buffered.
 func (s *scanner) peekParagraph() (text []byte, lines int) {
 	text, _ = s.r.Peek(min(s.r.Buffered(), MaxList-s.total)) // reads nothing, so it cannot fail
 	if len(text) == 0 || isBlank(rune(text[0])) {

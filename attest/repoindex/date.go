@@ -31,8 +31,8 @@ var timeForms = [...]struct {
 	{regexp.MustCompile(weekdayPart + `\S+, ` + dayPart + `-` + monthPart + `-(?P<year>\d{1,4}) ` + clockPart + ` ` + zonePart), 1900},
 }
 
-// parseTime reads a time of a Release file as apt does. It refuses what apt only guesses, such
-// as an unknown month or the 30th of February.
+// parseTime parses a time in a Release file as apt does. It rejects values for which apt
+// would have to guess, such as an unknown month or February 30.
 func parseTime(text string) (time.Time, error) {
 	spaced := strings.Join(strings.FieldsFunc(text, isBlank), " ")
 	for _, form := range timeForms {

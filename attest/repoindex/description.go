@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/internal/relations"
 )
 
-// fieldKind says how pacman reads a field of a database.
+// fieldKind describes how pacman parses a field of a database.
 type fieldKind int
 
 const (
@@ -35,8 +35,9 @@ var pacmanFields = map[string]fieldKind{
 	"%PROVIDES%": listField, "%FILES%": listField, "%DATA%": listField, "%DELTAS%": listField,
 }
 
-// description is what the members of one directory say about a package. pacman reads the same
-// fields from desc, depends and files, and keeps the last value of each field.
+// description collects the fields of one package from the archive members in its directory.
+// pacman parses the members desc, depends and files in the same way, and keeps the last
+// value of each field.
 type description struct {
 	directory, name, version string
 
@@ -83,7 +84,8 @@ func (d *description) readFields(member string, content *bufio.Reader) (lines in
 		if tooLong || lines > maxLines {
 			return lines, malformed("line %d: member has more than %d lines, or a line has more than %d bytes", lines, maxLines, maxLine)
 		}
-		// Like pacman, this takes the end of the member for the end of one more line.
+		// Like pacman, treat the end of the member as the end of a final, possibly empty,
+		// line.
 		if err := state.addLine(bytes.TrimSuffix(line, []byte("\n"))); err != nil {
 			return lines, malformed("line %d: %w", lines, err)
 		}
@@ -96,7 +98,7 @@ func (d *description) readFields(member string, content *bufio.Reader) (lines in
 	}
 }
 
-// memberState says which field of a member is being read.
+// memberState is the parser's state within one member: the field that is being read.
 type memberState struct {
 	*description
 
@@ -125,7 +127,8 @@ func (s *memberState) addLine(line []byte) error {
 	if s.field == "%PGPSIG%" {
 		s.fields[s.field] = string(line)
 	}
-	// The member files has no relations. It has only paths, and a database has millions of them.
+	// Skip the member "files": it has no relations, only paths, and a database has millions
+	// of those.
 	if s.kind == listField && s.member != "files" {
 		s.lists.AddListed(s.field, line)
 	}

@@ -1,8 +1,8 @@
 // Package repoindex reads the index of a package repository: apt's Release file with its
-// Packages lists, or a pacman database. For each package it returns name, version,
+// Packages lists, or a pacman database. For each package it returns the name, version,
 // architecture and digests, so that a signer can compare them with the log.
 //
-// For apt call [ParseRelease] and then [Release.Read], for pacman [ReadPacman]:
+// For apt call [ParseRelease] and then [Release.Read]; for pacman call [ReadPacman]:
 //
 //	release, err := repoindex.ParseRelease(text)
 //	…
@@ -10,18 +10,20 @@
 //		return covered(e.Name, e.Version, e.Architecture, e.SHA256)
 //	})
 //
-// The text in an InRelease file is returned by openpgp.DecodeCleartext.
+// To extract the text of an InRelease file, use openpgp.DecodeCleartext.
 //
 // # What is refused
 //
-// If apt or pacman reads an index without a warning and it has one meaning, this package reads
-// it too. An entry that no decision can cover is returned with [Entry.Irregular] set.
+// This package accepts an index if it is unambiguous and apt or pacman reads it without a
+// warning. An entry that no decision can cover is returned with [Entry.Irregular] set.
 //
-// Programs read some indexes in different ways. If a field is given twice, for example, apt
-// takes the last one and other programs the first one. An attacker could then show the signer
-// one package and a client another one. Such an index is an error, which names the line.
-// docs/spec/repository-index.md lists these cases and the limits.
+// Some indexes are parsed differently by different programs. If a field occurs twice, for
+// example, apt uses the last value and other programs use the first. An attacker could then
+// show one package to the signer and another to a client. Such an index is rejected with an
+// error that names the line. docs/spec/repository-index.md lists these cases and the
+// limits.
 //
-// This package does not use package deb822, which reads as dpkg does and not as apt does. In
-// deb822, a line of blanks ends a paragraph, and a signature may surround the text.
+// This package does not use package deb822, which follows dpkg's parser rather than apt's.
+// In deb822, a whitespace-only line ends a paragraph, and the text may be wrapped in a
+// signature.
 package repoindex

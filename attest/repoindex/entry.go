@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// ErrMalformed is wrapped by errors about an index that is damaged, or that clients could
-// read in different ways. Do not try the same index again.
+// ErrMalformed indicates that an index is damaged, or that clients could parse it in
+// different ways. Retrying with the same index does not help.
 var ErrMalformed = errors.New("malformed repository index")
 
 func malformed(format string, args ...any) error {
@@ -30,25 +30,28 @@ type Entry struct {
 	SHA256        attest.Digest
 	SHA512        attest.Digest512 // zero if the entry has none
 
-	// Served is zero, except in an index for dnf and zypper. Their packages contain a signature, so SHA256 is
-	// there the digest of the file as it was built, and Served is the digest of the file that clients download.
+	// Served is set only for an index for dnf and zypper, whose packages have an embedded
+	// signature. It is the digest of the signed file that clients download, while SHA256 is
+	// the digest of the file as it was built.
 	Served attest.Digest
-	// HasSignature says that the entry contains a signature of the package. pacman then checks
-	// this signature, and not SHA256.
+	// HasSignature is true if the entry contains a signature of the package. pacman then
+	// checks this signature instead of SHA256.
 	HasSignature bool
-	// HasFileList says that the entry of a pacman database has a list of the package's files,
-	// as in NAME.files.
+	// HasFileList is true if the entry of a pacman database lists the package's files, as
+	// in NAME.files.
 	HasFileList bool
-	// Irregular is empty, or says why no decision can cover this entry: its name has capitals,
-	// for example, or its file name has an escape such as %3a. The other fields are then filled
-	// as the client reads them. They may hold any text, so do not use them as a path or as an
-	// argument of a program.
+	// Irregular is empty, or gives the reason why no decision can cover this entry: for
+	// example, its name has capital letters, or its file name has an escape such as %3a.
+	// The other fields then hold the values that a client would read. They may contain any
+	// text, so do not use them as a path or as an argument of a program.
 	Irregular string
-	// Relations is the text of docs/spec/relations.md. If the entry is correct, packaging.Relations
-	// returns the same text for the package file.
+	// Relations is the entry's dependency fields in the text form of
+	// docs/spec/relations.md. If the entry is correct, packaging.Relations returns the same
+	// text for the package file.
 	Relations string
-	// Text is set by [Release.ReadAgain] for most entries, and for every entry of an rpm package. An entry
-	// whose Text is zero cannot be recalled.
+	// Text is the entry's cache key for [Recall]. It is set by [Release.ReadAgain] for most
+	// entries, and for every entry of an rpm package. An entry whose Text is zero cannot be
+	// cached.
 	Text TextID
 }
 
@@ -58,15 +61,16 @@ const (
 	maxPath = 4096 // PATH_MAX
 )
 
-// markIrregular notes why no decision can cover the entry. It keeps the first reason, and ignores a nil reason.
+// markIrregular sets e.Irregular to the field name what followed by reason. It does nothing
+// if reason is nil or e is already irregular.
 func (e *Entry) markIrregular(what string, reason error) {
 	if reason != nil && e.Irregular == "" {
 		e.Irregular = what + " " + reason.Error()
 	}
 }
 
-// setSize reads the size. A bad size only makes the entry irregular, because clients install the file
-// with the digest even if they know no size.
+// setSize parses text into e.Size. An invalid size is not an error but makes the entry
+// irregular, because clients install the file with the listed digest even without a size.
 func (e *Entry) setSize(text []byte) {
 	size, err := parseSize(text)
 	if err == nil && size == 0 {
@@ -76,7 +80,7 @@ func (e *Entry) setSize(text []byte) {
 	e.markIrregular("size", err)
 }
 
-// setSHA512 reads the SHA-512, which an entry need not have.
+// setSHA512 parses the optional SHA-512. An invalid value makes the entry irregular.
 func (e *Entry) setSHA512(text []byte) {
 	if len(text) == 0 {
 		return
@@ -87,7 +91,8 @@ func (e *Entry) setSHA512(text []byte) {
 	}
 }
 
-// setSHA256 reads the digest. Without it nobody can tell whether the file is withdrawn.
+// setSHA256 parses text into e.SHA256. A missing or invalid digest is an error, because the
+// file could not be checked against withdrawals.
 func (e *Entry) setSHA256(text []byte) error {
 	if err := e.SHA256.UnmarshalText(text); err != nil {
 		// A digest with capitals is still read, so that the caller can compare it with withdrawals.

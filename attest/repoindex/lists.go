@@ -30,7 +30,8 @@ type List struct {
 	Packed []File // in the order of [Endings]
 }
 
-// forms returns the uncompressed file and the compressed files.
+// forms returns the files that hold the list: the uncompressed file first, then the
+// compressed files.
 func (l List) forms() []File { return append([]File{l.File}, l.Packed...) }
 
 // listOf returns the name of the list that a file contains, such as Packages for Packages.xz. It
@@ -86,16 +87,16 @@ func listsOf(files []File, lines []int) ([]List, error) {
 }
 
 // Read calls each for every entry of every list, and stops at the first error. Do not use
-// the entries before Read returns nil, because the digest of a list is compared only at its
-// end.
+// the entries before Read returns nil, because a list's digest is verified only after its
+// last entry.
 //
 // open opens a file of the repository. If the file does not exist, its error must wrap
 // [ErrMissing]. All compressed files of a list must exist and have the same content, since
-// clients do not compare them. The uncompressed file may be missing if there is a compressed
-// one.
+// clients do not compare them. The uncompressed file may be missing if a compressed file
+// exists.
 //
-// mayMiss reports whether another file, given by its name, may be missing too. Clients might
-// then read a list that nobody has checked. A nil mayMiss allows none.
+// mayMiss reports whether the named file may be missing in spite of these rules. Clients
+// might then read a list that nobody has checked. A nil mayMiss allows no exceptions.
 func (r *Release) Read(open func(File) (io.ReadCloser, error), mayMiss func(name string) bool, each func(Entry) error) error {
 	return r.readLists(mayMiss, each, func(i int, mayMiss func(string) bool, seen *tally, each func(Entry) error) error {
 		l := r.Lists[i]
@@ -117,7 +118,8 @@ func checkedBy(check, each func(Entry) error) func(Entry) error {
 	}
 }
 
-// readLists is [Release.Read] with the reader that the caller chooses.
+// readLists calls read for each list in turn, with one tally for the whole index. It
+// implements [Release.Read] and [Release.ReadAgain].
 func (r *Release) readLists(mayMiss func(string) bool, each func(Entry) error, read listReader) error {
 	seen := newTally(r.Lists)
 	if mayMiss == nil {
@@ -131,8 +133,9 @@ func (r *Release) readLists(mayMiss func(string) bool, each func(Entry) error, r
 	return nil
 }
 
-// Needed returns the files that [Release.Read] cannot do without: all compressed lists, and
-// uncompressed lists of which there is no compressed file. Empty files are left out.
+// Needed returns the files that [Release.Read] requires: all compressed lists, and each
+// uncompressed list that has no compressed form. It omits empty files, and files for which
+// mayMiss returns true. mayMiss must not be nil.
 func (r *Release) Needed(mayMiss func(name string) bool) []File {
 	var needed []File
 	for _, l := range r.Lists {
@@ -158,8 +161,9 @@ func ReadList(f File, r io.Reader, each func(Entry) error) error {
 	return SearchList(f, r, nil, each)
 }
 
-// SearchList is [ReadList] for the packages whose name, in lower case, is wanted. It is faster,
-// because it checks only the syntax of the other packages. A nil wanted selects all packages.
+// SearchList is like [ReadList], but calls each only for packages whose lower-case name
+// wanted accepts. It is faster, because it checks only the syntax of the other entries. A
+// nil wanted selects all packages.
 func SearchList(f File, r io.Reader, wanted func(name string) bool, each func(Entry) error) error {
 	source := newCheckedReader(r, f)
 	plain, err := Unpack(f.Name, source)

@@ -11,7 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// readPackages streams the entries of a Packages file.
+// readPackages calls each for the entries of the uncompressed Packages file r whose
+// lower-case name wanted accepts, or for all entries if wanted is nil. list is the file's
+// name.
 func readPackages(list string, r io.Reader, wanted func(string) bool, each func(Entry) error) error {
 	return ReadParagraphs(r, func(p *Paragraph) error {
 		if wanted != nil && !wanted(strings.ToLower(p.Get("package"))) {
@@ -83,7 +85,7 @@ func (p *Paragraph) Entry() (Entry, error) {
 	return e, nil
 }
 
-// entryWithRelations is [Paragraph.Entry] with Relations.
+// entryWithRelations is like [Paragraph.Entry], but also sets Relations.
 func (p *Paragraph) entryWithRelations() (Entry, error) {
 	e, err := p.Entry()
 	if err != nil {
@@ -97,8 +99,9 @@ func (p *Paragraph) entryWithRelations() (Entry, error) {
 	return e, nil
 }
 
-// markDebianIrregularities notes why no decision can cover the entry, if there is a reason. It then
-// changes an irregular name or architecture to the value that apt would use.
+// markDebianIrregularities marks the entry as irregular if its name, version, architecture
+// or file name is invalid. It then changes an irregular name or architecture to the value
+// that apt would use.
 func (e *Entry) markDebianIrregularities() {
 	e.markIrregular("name", underscoredName.checkWord(e.Name))
 	e.markIrregular("version", debianVersion.checkWord(e.Version))
@@ -112,7 +115,8 @@ func (e *Entry) markDebianIrregularities() {
 	}
 }
 
-// markAmbiguousName makes an entry with _ in a name irregular if its file could pass for another package.
+// markAmbiguousName marks the entry as irregular if its name or source has an underscore,
+// and its file name could therefore be mistaken for that of another package.
 func (e *Entry) markAmbiguousName() {
 	p := tagpackage.Package{
 		Kind: "deb", Name: e.Name, Version: e.Version, Architecture: e.Architecture, Source: e.Source, SourceVersion: e.SourceVersion,

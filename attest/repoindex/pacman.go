@@ -16,7 +16,7 @@ const MaxDatabase = 256 << 20
 // Limits of the members of a database. Arch Linux has 600 MB of file lists, and up to 300,000
 // files in a package.
 const (
-	maxDesc      = 1 << 20 // bytes of a member that is no file list
+	maxDesc      = 1 << 20 // bytes of a member other than a file list
 	maxFileList  = 256 << 20
 	maxFileLists = 2 << 30
 	maxLine      = 512 << 10 // bytes, pacman's own limit
@@ -31,15 +31,15 @@ func ReadPacman(database io.Reader, each func(Entry) error) error {
 	return SearchPacman(database, nil, each)
 }
 
-// SearchPacman is [ReadPacman] for the packages whose name is wanted. It is faster, because it does not
-// read the fields of the other packages: pacman takes a package's name from its directory. A nil wanted
-// selects all packages.
+// SearchPacman is like [ReadPacman], but calls each only for packages whose name wanted
+// accepts. It is faster, because it does not parse the fields of the other packages: pacman
+// takes a package's name from its directory. A nil wanted selects all packages.
 func SearchPacman(database io.Reader, wanted func(name string) bool, each func(Entry) error) error {
 	return SearchPacmanSigned(database, wanted, func(e Entry, _ string) error { return each(e) })
 }
 
-// SearchPacmanSigned is [SearchPacman], and also passes the signature of each package as its entry has it,
-// in base64. The signature is empty if the entry has none.
+// SearchPacmanSigned is like [SearchPacman], but also passes each package's base64
+// signature from its entry. The signature is empty if the entry has none.
 func SearchPacmanSigned(database io.Reader, wanted func(name string) bool, each func(e Entry, signature string) error) error {
 	if err := readPacman(database, wanted, each); err != nil {
 		return fmt.Errorf("pacman database: %w", err)

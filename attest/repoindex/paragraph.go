@@ -11,8 +11,8 @@ import (
 
 // Limits of a paragraph.
 const (
-	// maxParagraph is in bytes, with the empty lines before it. apt gives up between one and
-	// two MiB; Debian's longest has 76 KB.
+	// maxParagraph is in bytes, and includes the empty lines before the paragraph. apt's
+	// own limit lies between 1 and 2 MiB; Debian's longest paragraph has 76 KB.
 	maxParagraph = 1 << 20
 	maxFields    = 1024
 	maxFieldName = 256 // bytes
@@ -31,8 +31,8 @@ type field struct {
 	begin, end int    // where its value is in the paragraph's text; it begins after the colon
 }
 
-// Get returns the value of a field without blanks at its ends, or "" if there is no such
-// field. Upper and lower case of the name do not matter.
+// Get returns the value of the named field without surrounding whitespace, or "" if there
+// is no such field. name is case-insensitive.
 func (p *Paragraph) Get(name string) string {
 	f := p.findField(name)
 	return string(bytes.TrimFunc(p.text[f.begin:f.end], isBlank))
@@ -80,12 +80,13 @@ func ReadParagraphs(list io.Reader, each func(*Paragraph) error) error {
 	}
 }
 
-// scanner reads paragraphs. It refuses what readers are known to take apart in different ways:
+// scanner reads paragraphs. It rejects input that parsers are known to interpret
+// differently:
 //
-//   - a field given twice, in any case: apt takes the last one, others the first;
+//   - a repeated field, regardless of case: apt uses the last value, others the first;
 //   - a comment or another line without a colon, which apt joins with the next line;
-//   - a line of blanks between fields: apt continues the paragraph, others end it;
-//   - NUL, and a carriage return within a line: some readers end the line there.
+//   - a whitespace-only line between fields: apt continues the paragraph, others end it;
+//   - NUL, and a carriage return within a line: some parsers end the line there.
 type scanner struct {
 	r     *bufio.Reader
 	limit int // bytes of a paragraph
@@ -96,7 +97,8 @@ type scanner struct {
 	names       map[string]*fieldName // by each spelling, and in lower case
 }
 
-// fieldName remembers where a field was last seen. With it, the scanner finds a repeated field in constant time.
+// fieldName records the line on which a field last occurred, so that the scanner can detect
+// a repeated field in constant time.
 type fieldName struct {
 	name string
 	line int // where it was last seen
@@ -120,7 +122,7 @@ func (s *scanner) nextParagraph() (*Paragraph, error) {
 	if len(s.names) > maxFields {
 		clear(s.names)
 	}
-	blank := 0 // number of the first line of blanks since the last field
+	blank := 0 // number of the first whitespace-only line since the last field, or 0
 	for {
 		begin := len(p.text)
 		line, err := s.readLine()
@@ -139,7 +141,8 @@ func (s *scanner) nextParagraph() (*Paragraph, error) {
 		case empty && s.line > 1:
 			// Further empty lines between paragraphs mean nothing.
 		case empty || isLineOfBlanks(line):
-			// For apt, an empty first line of the file begins a paragraph, as a line of blanks does.
+			// For apt, an empty first line of the file begins a paragraph, as a
+			// whitespace-only line does.
 			p.text = p.text[:begin]
 			if blank == 0 {
 				blank = s.line
@@ -155,8 +158,8 @@ func (s *scanner) nextParagraph() (*Paragraph, error) {
 	}
 }
 
-// isLineOfBlanks reports whether a line, which must not be empty, has only blanks. The first byte
-// settles this for most lines.
+// isLineOfBlanks reports whether line, which must not be empty, has only whitespace.
+// Testing the first byte is a fast path.
 func isLineOfBlanks(line []byte) bool {
 	return isBlank(rune(line[0])) && len(bytes.TrimLeftFunc(line, isBlank)) == 0
 }
@@ -254,6 +257,6 @@ func isFieldName(name []byte) bool {
 	if len(name) == 0 || len(name) > maxFieldName {
 		return false
 	}
-	// Some readers take such a line for a comment, or for the frame of a signature.
+	// Some parsers treat such a line as a comment, or as an OpenPGP armor line.
 	return name[0] != '#' && name[0] != '-'
 }

@@ -23,13 +23,14 @@ type Release struct {
 
 	Architectures, Components []string
 
-	// ByHash says that lists can also be fetched by their digests (Acquire-By-Hash).
+	// ByHash is true if lists can also be fetched by their digests (Acquire-By-Hash).
 	ByHash bool
-	// AllInEveryList says that the list of each architecture also has the packages for all
-	// architectures (No-Support-for-Architecture-all).
+	// AllInEveryList is true if each architecture's list also contains the
+	// architecture-independent packages (No-Support-for-Architecture-all).
 	AllInEveryList bool
-	// NotAutomatic says that apt installs the release's packages only where no other version will do.
-	// ButAutomaticUpgrades ranks these packages above the packages of other NotAutomatic releases.
+	// NotAutomatic is true if apt installs the release's packages only when no other
+	// version is suitable. ButAutomaticUpgrades ranks these packages above those of other
+	// NotAutomatic releases.
 	NotAutomatic, ButAutomaticUpgrades bool
 
 	Files []File // the files that the Release file names with a SHA-256 and a plain path
@@ -65,13 +66,14 @@ func ParseRelease(text []byte) (*Release, error) {
 	return r, nil
 }
 
-// scanRelease returns the only paragraph of a Release file. apt removes blanks at the ends of lines
-// from InRelease, but not from Release, so the fields must be the same with and without these blanks.
+// scanRelease returns the only paragraph of a Release file. apt strips trailing whitespace
+// from the lines of InRelease, but not of Release, so the fields must be the same with and
+// without it.
 func scanRelease(text []byte) (*Paragraph, error) {
 	if len(text) > MaxRelease {
 		return nil, malformed("file has more than %d bytes", MaxRelease)
 	}
-	// apt takes some control characters for blanks.
+	// Reject control characters, because apt treats some of them as whitespace.
 	isForbidden := func(r rune) bool { return isControl(r) && r != '\t' && r != '\n' && r != '\r' }
 	if at := bytes.IndexFunc(text, isForbidden); at >= 0 {
 		line := 1 + bytes.Count(text[:at], []byte("\n"))
@@ -96,7 +98,7 @@ func scanRelease(text []byte) (*Paragraph, error) {
 // verifies a signature.
 const maxReleaseValue = 16 << 10
 
-// releaseOf returns what the paragraph of a Release file says.
+// releaseOf builds a [Release] from the paragraph of a Release file.
 func releaseOf(p *Paragraph) (*Release, error) {
 	isYes := func(field string) bool {
 		return slices.Contains([]string{"yes", "true", "with", "on", "enable", "1"}, strings.ToLower(p.Get(field)))

@@ -37,7 +37,8 @@ func filesOf(p *Paragraph) (files []File, lines []int, err error) {
 
 // addLine records the words of a line. digests holds the digests from earlier lines of the same section.
 func (r *releaseFiles) addLine(section string, words []string, line int, digests map[string]string) error {
-	// apt ignores the ends of lines here, so it would pair the words differently than other programs.
+	// apt ignores line breaks here, so with another number of words it would group them
+	// differently than other programs.
 	if len(words) != 3 {
 		return fmt.Errorf("%.80q is not digest, size and name", strings.Join(words, " "))
 	}
@@ -59,8 +60,9 @@ func (r *releaseFiles) addLine(section string, words []string, line int, digests
 	}
 	digests[name] = digest
 
-	// The signer can check a file only if the file has a plain path and a SHA-256. An unchecked list could
-	// offer any package to clients. Other files say nothing about packages, and are ignored.
+	// The signer can check a file only if the file has a plain path and a SHA-256. An
+	// unchecked list could offer any package to clients, so it is an error. Other files
+	// describe no packages, and are ignored.
 	if err := checkPath(name); err != nil {
 		if listOf(name) == "" {
 			return nil

@@ -6,17 +6,20 @@ import (
 	"strings"
 )
 
-// maxRepeatedList is the size in bytes up to which a reader keeps the entries of a list for its repetitions.
+// maxRepeatedList is the size in bytes of the largest list whose entries are kept in memory
+// for reuse with an identical next list.
 const maxRepeatedList = 8 << 20
 
-// cachingReader reads the lists for [Release.ReadAgain]. A repository whose packages are mostly for all
-// architectures has the same list for many architectures, so the reader parses only the first of these lists.
+// cachingReader reads the lists for [Release.ReadAgain]. A repository of mostly
+// architecture-independent packages has the same list for many architectures, so the reader
+// parses only the first of consecutive identical lists.
 type cachingReader struct {
 	lists  []List
 	open   func(File) (io.ReadCloser, error)
 	recall Recall
 
-	// kept are the entries of the previous list, if isKept says that the next list is the same.
+	// If isKept is true, the next list is identical to the previous one, and kept holds its
+	// entries.
 	kept   []entryAt
 	isKept bool
 }
@@ -26,7 +29,8 @@ type entryAt struct {
 	line  int
 }
 
-// readList must be called for each list in turn, and not after an error.
+// readList is the [listReader] of [Release.ReadAgain]. It must be called for each list in
+// order, and not after an error.
 func (r *cachingReader) readList(i int, mayMiss func(string) bool, seen *tally, each func(Entry) error) error {
 	l := r.lists[i]
 	isRepeatedNext := i+1 < len(r.lists) && l.hasDigestsOf(r.lists[i+1])
@@ -35,7 +39,8 @@ func (r *cachingReader) readList(i int, mayMiss func(string) bool, seen *tally, 
 		return r.replayKept(l.Name, checkedBy(seen.count, each))
 	}
 	each = checkedBy(seen.addEntry, each)
-	// A form that may be missing stays unchecked, so it cannot stand for a form of the next list.
+	// A file that may be missing may go unchecked, so it cannot substitute for the same
+	// file of the next list.
 	mayBeMissing := func(f File) bool { return mayMiss(f.Name) }
 	r.isKept = isRepeatedNext && l.Size <= maxRepeatedList && !slices.ContainsFunc(l.forms(), mayBeMissing)
 	r.kept = nil
