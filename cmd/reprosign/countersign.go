@@ -243,7 +243,7 @@ func (s *countersigning) signApproval(ctx context.Context) error {
 		return nil
 	}
 	_, err = s.signApproved(ctx, s.file, approve.Signing{Dir: ".", File: own.File, Timeout: signTimeout})
-	return failure.Advise(err, "%s has enough signatures; to try again, run `%s sign %s`", shellPath(s.file), s.self(), signArguments(s.file, own.File))
+	return failure.Advise(err, "%s has enough signatures; to try again, run `%s sign %s`", shellPath(s.file), s.commandPrefix(), signArguments(s.file, own.File))
 }
 
 // signArguments returns the arguments of reprosign sign. file is empty for a tag.

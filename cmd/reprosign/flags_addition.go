@@ -27,7 +27,7 @@ func (a *app) defineAdditionFlags(cmd *cobra.Command, f *additionFlags) {
 	f.key.flags(cmd)
 	cmd.Flags().StringVar(&f.addition.Certificate, "certificate", "", "file with the certificate of a key that the signer has already")
 	cmd.Flags().BoolVar(&f.addition.Shared, "shared", false, "allow a key that the policy already uses for something else; verdicts then say what this weakens")
-	a.proposalFlags(cmd, &f.proposal)
+	a.defineProposalFlags(cmd, &f.proposal)
 }
 
 func (f *additionFlags) definePublisherFlag(cmd *cobra.Command) {
@@ -45,7 +45,7 @@ func (a *app) withAddition(ctx context.Context, f additionFlags, add func(setup.
 		addition.Publishers = []string{a.settings.Name}
 	}
 	return a.withResult(f.proposal.output, func() (_ any, err error) {
-		if addition.Proposal, err = a.proposal(ctx, f.proposal); err != nil {
+		if addition.Proposal, err = a.loadProposal(ctx, f.proposal); err != nil {
 			return nil, err
 		}
 		added, err := add(a.installer(f.key.signer.hsm), addition)

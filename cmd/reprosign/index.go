@@ -53,7 +53,7 @@ func (a *app) indexClient(ctx context.Context, s indexSignFlags) (*publisher.Cli
 	if c.Trust, err = a.trust(); err != nil {
 		return nil, err
 	}
-	a.waitAtMost(&s.timeout)
+	a.setDeadline(&s.timeout)
 	c.AwaitPackages = s.wait
 	if err := a.connectClient(ctx, c, true); err != nil {
 		return nil, err

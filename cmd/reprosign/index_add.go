@@ -123,6 +123,6 @@ and submits the policy when enough admins have signed.` + ownKeyHelp,
 	}
 	cmd.Flags().StringVar(&suite, "suite", "", "suite that the index belongs to")
 	cmd.Flags().StringVar(&index, "index", "", "name of the index in the policy (both are required only if there are several)")
-	a.proposalFlags(cmd, &f)
+	a.defineProposalFlags(cmd, &f)
 	return cmd
 }

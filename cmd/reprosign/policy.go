@@ -313,7 +313,7 @@ func (a *app) signPolicy(ctx context.Context, file string, s policySigning) erro
 			return errors.New("not signed; nothing was written")
 		}
 	}
-	if err := c.Sign(loaded, a.signedAlready); err != nil {
+	if err := c.Sign(loaded, a.warnSignedAlready); err != nil {
 		return err
 	}
 	content, err := c.Content()

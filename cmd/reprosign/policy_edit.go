@@ -37,8 +37,8 @@ func (e editFlags) isZero() bool {
 		e.derived.IsZero() && e.confirmed.Required == nil
 }
 
-// shareSuite gives --suite to all changes that take it.
-func (e *editFlags) shareSuite() error {
+// applySuiteFlag gives --suite to all changes that take it.
+func (e *editFlags) applySuiteFlag() error {
 	e.approvals.Suite, e.derived.Suite = e.git.Suite, e.git.Suite
 	e.confirmed.Suite = e.git.Suite
 	if e.git.Suite != "" && e.git.IsZero() && e.approvals.IsZero() && e.derived.IsZero() && e.confirmed.Required == nil {
@@ -50,8 +50,8 @@ func (e *editFlags) shareSuite() error {
 	return nil
 }
 
-// onOrOff returns the parser of a flag that switches something.
-func onOrOff(to **bool) func(string) error {
+// onOffParser returns the parser of a flag that switches something.
+func onOffParser(to **bool) func(string) error {
 	return func(value string) error {
 		if value != "on" && value != "off" {
 			return errors.New("must be on or off")
@@ -61,8 +61,8 @@ func onOrOff(to **bool) func(string) error {
 	}
 }
 
-// seconds returns the parser of a flag that sets a duration of the policy.
-func seconds(to **policy.Seconds) func(string) error {
+// secondsParser returns the parser of a flag that sets a duration of the policy.
+func secondsParser(to **policy.Seconds) func(string) error {
 	return func(value string) error {
 		d, err := policy.ParseDuration(value)
 		if err == nil && d%time.Second != 0 {
@@ -175,7 +175,7 @@ func (a *app) policyEditCommand() *cobra.Command {
 		if err := e.git.read(); err != nil {
 			return err
 		}
-		if err := e.shareSuite(); err != nil {
+		if err := e.applySuiteFlag(); err != nil {
 			return err
 		}
 		if len(args) == 1 && !e.isZero() {
@@ -198,7 +198,7 @@ func (a *app) policyEditCommand() *cobra.Command {
 		})
 	})
 	e.define(cmd)
-	a.proposalFlags(cmd, &p)
+	a.defineProposalFlags(cmd, &p)
 	return cmd
 }
 
@@ -223,9 +223,9 @@ func (e *editFlags) define(cmd *cobra.Command) {
 	f.IntVar(&o.Threshold, "threshold", 0, "operators that must agree, in every suite (default more than half, when operators change)")
 	f.IntVar(&o.WitnessQuorum, "witness-quorum", 0, "witnesses that must cosign the log (default more than half, when witnesses change)")
 	f.StringArrayVar(&o.Witnesses, "witness", nil, "KEY,OPERATOR,URL of a public witness to add"+several)
-	f.Func("checkpoint-interval", "least `duration` between two checkpoints that witnesses are asked to cosign, up to 5m; 0s for none", seconds(&o.CheckpointInterval))
-	f.Func("settle", "`duration` for which a release waits for more votes than it needs, in every suite", seconds(&o.Settle))
-	f.Func("settle-from-quorum", "`on|off`: count the settle time from the vote that completes the quorum, not from the start of the release, in every suite", onOrOff(&o.SettleFromQuorum))
+	f.Func("checkpoint-interval", "least `duration` between two checkpoints that witnesses are asked to cosign, up to 5m; 0s for none", secondsParser(&o.CheckpointInterval))
+	f.Func("settle", "`duration` for which a release waits for more votes than it needs, in every suite", secondsParser(&o.Settle))
+	f.Func("settle-from-quorum", "`on|off`: count the settle time from the vote that completes the quorum, not from the start of the release, in every suite", onOffParser(&o.SettleFromQuorum))
 	f.StringVar(&o.LogOperator, "log-operator", "", "who runs the log; that operator's witnesses are not independent (default as it is, or example for log.example.org)")
 	f.StringArrayVar(&e.theft.Keys, "stolen", nil, "key that was stolen: NAME, ROLE:NAME or its verifier key"+several)
 	f.StringVar(&e.since, "since", "", "number of the first entry of the log at which the stolen keys do not count")
@@ -235,12 +235,12 @@ func (e *editFlags) define(cmd *cobra.Command) {
 	e.git.define(cmd)
 	f.StringVar(&e.git.Suite, "suite", "", "suite whose tag keys, images, Debian release, rules for approvals, indexes or rpm headers change (default the only suite that can have them; for indexes, all suites)")
 	f.StringVar(&e.derived.Index, "index", "", "index that --relations, --keep-exempted and --exempt-names apply to (default all)")
-	f.Func("confirmed-builds", "`on|off`: sign only files that the publisher has built too", onOrOff(&e.confirmed.Required))
+	f.Func("confirmed-builds", "`on|off`: sign only files that the publisher has built too", onOffParser(&e.confirmed.Required))
 	f.IntVar(&o.AdminThreshold, "admin-threshold", 0, "number of admins who must sign a policy")
-	f.Func("relations", "`on|off`: compare the entries of indexes with the relations in their packages", onOrOff(&e.derived.Relations))
-	f.Func("keep-exempted", "`on|off`: let listed files stay when their exemptions end", onOrOff(&e.derived.KeepExempted))
-	f.Func("exempt-names", "`on|off`: let indexes list packages that the admins exempt by name", onOrOff(&e.derived.ExemptNames))
-	f.Func("rpm-headers", "`on|off`: sign the headers of rpm packages", onOrOff(&e.derived.RPMHeaders))
+	f.Func("relations", "`on|off`: compare the entries of indexes with the relations in their packages", onOffParser(&e.derived.Relations))
+	f.Func("keep-exempted", "`on|off`: let listed files stay when their exemptions end", onOffParser(&e.derived.KeepExempted))
+	f.Func("exempt-names", "`on|off`: let indexes list packages that the admins exempt by name", onOffParser(&e.derived.ExemptNames))
+	f.Func("rpm-headers", "`on|off`: sign the headers of rpm packages", onOffParser(&e.derived.RPMHeaders))
 	f.StringArrayVar(&e.git.RemoveTagKeys, "remove-tag-key", nil, "[SOURCE=]FINGERPRINT of a tag key to remove"+several)
 	f.StringArrayVar(&e.git.RemoveTagRules, "remove-tag-rule", nil, "source or pattern whose tag keys are all removed"+several)
 	f.StringArrayVar(&e.git.RemoveImages, "remove-image", nil, "container image that is no longer allowed"+several)

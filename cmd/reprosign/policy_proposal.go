@@ -37,7 +37,7 @@ type proposalFlags struct {
 	theft     policyedit.Theft // the keys that the change declares stolen
 }
 
-func (a *app) proposalFlags(cmd *cobra.Command, p *proposalFlags) {
+func (a *app) defineProposalFlags(cmd *cobra.Command, p *proposalFlags) {
 	f := cmd.Flags()
 	f.StringVar(&p.current, "policy", "", "file with the signed policy in force (default: ask the coordinator)")
 	f.StringArrayVar(&p.keys, "key", nil, "file with an admin's key; may be given several times")
@@ -75,7 +75,7 @@ func (a *app) reportDryRun(current, next *policy.Version) editDocument {
 // withProposal calls propose with the proposal that the flags describe, and prints its result.
 func (a *app) withProposal(ctx context.Context, f proposalFlags, propose func(policyedit.Proposal) (policyedit.Result, error)) error {
 	return a.withResult(f.output, func() (any, error) {
-		p, err := a.proposal(ctx, f)
+		p, err := a.loadProposal(ctx, f)
 		if err != nil {
 			return nil, err
 		}
@@ -87,8 +87,8 @@ func (a *app) withProposal(ctx context.Context, f proposalFlags, propose func(po
 	})
 }
 
-// proposal connects a proposal with the person, and with the policy in force.
-func (a *app) proposal(ctx context.Context, f proposalFlags) (p policyedit.Proposal, err error) {
+// loadProposal connects a proposal with the person, and with the policy in force.
+func (a *app) loadProposal(ctx context.Context, f proposalFlags) (p policyedit.Proposal, err error) {
 	p = a.newProposal(f)
 	if f.current != "" {
 		err = p.ReadCurrent(f.current, "--policy")
@@ -111,7 +111,7 @@ func (a *app) proposal(ctx context.Context, f proposalFlags) (p policyedit.Propo
 // newProposal returns a proposal that talks to the person. It lacks the policy in force, and submits nothing.
 func (a *app) newProposal(f proposalFlags) policyedit.Proposal {
 	return policyedit.Proposal{
-		Keys: f.keys, Out: f.out, DryRun: f.dryRun, Note: a.Notef, Warn: a.Warnf, SignedAlready: a.signedAlready, Confirm: a.confirmPolicy(f.yes),
+		Keys: f.keys, Out: f.out, DryRun: f.dryRun, Note: a.Notef, Warn: a.Warnf, SignedAlready: a.warnSignedAlready, Confirm: a.confirmPolicy(f.yes),
 		Review: func(before, after policy.Policy) {
 			a.explainChanges(a.Stdout, before, after, f.dryRun)
 			a.warnOwnRemoval(before, after)
@@ -209,7 +209,7 @@ func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedi
 		a.Printf("Nothing to do: policy %d has %s.", r.Serial, r.Present)
 	case r.State == policyedit.Shown:
 		if len(p.Keys) == 0 {
-			a.Hintf("no key would sign; name one with --key %s", a.adminKey(f))
+			a.Hintf("no key would sign; name one with --key %s", a.adminKeyArg(f))
 		}
 		a.noteDryRun()
 	case r.State == policyedit.Unsigned:
@@ -218,7 +218,7 @@ func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedi
 			state = "has this change and is not signed"
 		}
 		a.Warnf("nothing has changed yet: no admin has signed policy %d, so policy %d stays in force", r.Serial, p.Current.Serial)
-		a.Hintf("%s %s; an admin continues with %s --out %s --key %s", file, state, a.continueCommand(f, r.File), shellPath(r.Out), a.adminKey(f))
+		a.Hintf("%s %s; an admin continues with %s --out %s --key %s", file, state, a.continueCommand(f, r.File), shellPath(r.Out), a.adminKeyArg(f))
 	case r.State == policyedit.PartlySigned:
 		for _, line := range missingSignatures(r.Draft, &policyedit.Draft{Policy: p.Current.Policy}) {
 			a.Printf("Policy %d needs %s.", r.Serial, line)
@@ -234,7 +234,7 @@ func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedi
 	case r.Unchanged:
 		a.Printf("Policy %d is in force.", r.Serial)
 	default:
-		a.Hintf("policy %d is in %s; write the new trust files for your users with %s trust export --dir trust", r.Serial, file, a.self())
+		a.Hintf("policy %d is in %s; write the new trust files for your users with %s trust export --dir trust", r.Serial, file, a.commandPrefix())
 		a.hintOutdatedTrust(p.Current.Policy, r.Policy)
 		a.hintConsequences(f, p.Current.Policy, r)
 	}
@@ -270,9 +270,9 @@ func (a *app) hintConsequences(f proposalFlags, before policy.Policy, r policyed
 	if keys.Len() == 0 {
 		return
 	}
-	a.Hintf("to see what depends on the stolen key: %s list%s --since %d", a.self(), keys.String(), since)
+	a.Hintf("to see what depends on the stolen key: %s list%s --since %d", a.commandPrefix(), keys.String(), since)
 	a.Hintf("to keep a release that you know to be good, have it rebuilt with submit --again")
-	a.Hintf("an affected release has the state stolen until other keys confirm it, or you withdraw it: %s withdraw RELEASE --reason 'stolen key' --as admin --key %s", a.self(), a.adminKey(f))
+	a.Hintf("an affected release has the state stolen until other keys confirm it, or you withdraw it: %s withdraw RELEASE --reason 'stolen key' --as admin --key %s", a.commandPrefix(), a.adminKeyArg(f))
 	a.Hintf("then remove its files from each repository, as with publish --remove; to have the package signed again, submit it with a higher version")
 	a.Hintf("every other publisher must replace its trust file (the setting trust) with trust/trust.json; until then reprosign verify accepts affected releases")
 }
@@ -282,12 +282,12 @@ func (a *app) invocation() invocation.Invocation {
 	return invocation.Invocation{Config: pathArgument(a.config)}
 }
 
-// self returns the beginning of a command that the person is to run on this machine.
-func (a *app) self() string { return a.invocation().Here() }
+// commandPrefix returns the beginning of a command that the person is to run on this machine.
+func (a *app) commandPrefix() string { return a.invocation().Here() }
 
 // continueCommand returns the command that continues with the policy in a file, on this machine.
 func (a *app) continueCommand(f proposalFlags, file string) string {
-	command := a.self() + " policy edit " + shellPath(file)
+	command := a.commandPrefix() + " policy edit " + shellPath(file)
 	if f.current != "" {
 		command += " --policy " + shellPath(f.current)
 	}
@@ -299,8 +299,8 @@ func (a *app) continueCommand(f proposalFlags, file string) string {
 	return command
 }
 
-// adminKey returns the file with the person's admin key for a command line, or KEY if it is not known.
-func (a *app) adminKey(f proposalFlags) string {
+// adminKeyArg returns the file with the person's admin key for a command line, or KEY if it is not known.
+func (a *app) adminKeyArg(f proposalFlags) string {
 	if len(f.keys) > 0 {
 		return shellPath(f.keys[0])
 	}

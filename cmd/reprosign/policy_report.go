@@ -63,7 +63,7 @@ func (a *app) hintPrevious(p policy.Policy, flag string) {
 	}
 }
 
-func (a *app) signedAlready(admin string) { a.Warnf("%s has signed already", admin) }
+func (a *app) warnSignedAlready(admin string) { a.Warnf("%s has signed already", admin) }
 
 // missingSignatures returns a line for each group of admins of which too few have signed a policy.
 // The policy before may be nil.

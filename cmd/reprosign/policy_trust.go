@@ -94,7 +94,7 @@ func (a *app) advanceTrust(accepted []*attest.Envelope) {
 func (a *app) hintOutdatedTrust(before, current policy.Policy) {
 	if fault := policyedit.OutdatedTrust(&before, &current); fault != "" {
 		a.Hintf("an older trust file %s; create CI's secret again with %s ci-secret, publish each repository, and then give the new trust.json to your users",
-			fault, a.self())
+			fault, a.commandPrefix())
 	}
 	if a.ownTrustFault(&current) != "" {
 		a.Hintf("your own trust file is outdated too, so replace it first: cp trust/trust.json %s", shellPath(a.settings.Trust))

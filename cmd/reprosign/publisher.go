@@ -65,9 +65,9 @@ func (a *app) connectClient(ctx context.Context, c *publisher.Client, withPolicy
 	return err
 }
 
-// waitAtMost sets the deadline of the command. It replaces a negative time-out by what that means.
+// setDeadline sets the deadline of the command. It replaces a negative time-out by what that means.
 // A time-out also limits the patience in the settings, except 0, which asks for one answer.
-func (a *app) waitAtMost(timeout *time.Duration) {
+func (a *app) setDeadline(timeout *time.Duration) {
 	if *timeout < 0 {
 		*timeout = longWait
 	}

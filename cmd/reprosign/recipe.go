@@ -73,8 +73,8 @@ proxies serve it. Name that file with --zip, or name a file with the output of g
 }
 
 // debianFlags defines the flags for a .dsc. otherwise says what holds without --url-base.
-func debianFlags(cmd *cobra.Command, o *recipe.DebianOptions, otherwise string) {
-	cmd.Flags().StringVar(&o.URLBase, "url-base", "", "URL from which rebuilders download the files of a .dsc: their directory, or one of them ("+otherwise+")")
+func debianFlags(cmd *cobra.Command, o *recipe.DebianOptions, defaultHelp string) {
+	cmd.Flags().StringVar(&o.URLBase, "url-base", "", "URL from which rebuilders download the files of a .dsc: their directory, or one of them ("+defaultHelp+")")
 	cmd.Flags().StringVar(&o.Build, "build", "", "which packages of a .dsc to build: any (architecture-dependent), all (independent) or binary (both)")
 	cmd.Flags().StringVar(&o.Options, "build-options", "", "DEB_BUILD_OPTIONS for Debian's packages")
 	console.Complete(cmd, "build", "binary", "any", "all")

@@ -55,7 +55,7 @@ Without --key, it signs with the admin key that reprosign init or reprosign join
 	cmd.Flags().StringVar(&suite, "suite", "", "suite that signs EFI programs (default the only one)")
 	cmd.Flags().StringVar(&k.ID, "key-id", "", "id of the key in the HSM (default SUITE_secureboot)")
 	secureBootKeyFlags(cmd, &k, &f.key.signer)
-	a.proposalFlags(cmd, &f.proposal)
+	a.defineProposalFlags(cmd, &f.proposal)
 	return cmd
 }
 
@@ -105,6 +105,6 @@ remove the certificate from them too.`,
 			})
 		}),
 	}
-	a.proposalFlags(cmd, &f)
+	a.defineProposalFlags(cmd, &f)
 	return cmd
 }

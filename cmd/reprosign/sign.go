@@ -59,7 +59,7 @@ func (a *app) signApproved(ctx context.Context, file string, s approve.Signing) 
 	if c.Trust, err = a.trust(); err != nil {
 		return nil, err
 	}
-	a.waitAtMost(&s.Timeout)
+	a.setDeadline(&s.Timeout)
 	if err := a.connectClient(ctx, c, true); err != nil {
 		return nil, err
 	}

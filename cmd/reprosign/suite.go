@@ -69,7 +69,7 @@ Without --key, it signs with the admin key that reprosign init or reprosign join
 					a.Notef("this suite refuses a release that has other files than rpm packages; docs/guides/rpm.md#older-rebuilders shows how to allow them")
 				}
 				if fromGit && added.State == policyedit.Submitted {
-					a.Hintf("release a tag with %s submit git+URL@TAG --suite %s --wait --out dist", a.self(), args[0])
+					a.Hintf("release a tag with %s submit git+URL@TAG --suite %s --wait --out dist", a.commandPrefix(), args[0])
 				}
 			})
 		}),
@@ -94,7 +94,7 @@ type gitFlags struct {
 func (g *gitFlags) define(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&g.tagKeys, "tag-key", nil,
 		"[SOURCE=]FILE with public OpenPGP or SSH keys, one of which must have signed the tags of SOURCE: a name, or a prefix and * (default all); may be given several times")
-	cmd.Flags().Func("signed-tags-only", "`on|off`: release no source that lacks a tag key (default on for a new suite with --tag-key)", onOrOff(&g.SignedTagsOnly))
+	cmd.Flags().Func("signed-tags-only", "`on|off`: release no source that lacks a tag key (default on for a new suite with --tag-key)", onOffParser(&g.SignedTagsOnly))
 	cmd.Flags().StringVar(&g.debian, "debian", "", "Debian release, such as trixie, whose packages the suite builds Git tags with")
 	cmd.Flags().StringArrayVar(&g.Images, "image", nil, "container image that builds may run in, as REGISTRY/NAME@sha256:DIGEST; may be given several times")
 }

@@ -117,7 +117,7 @@ func (a *app) prepareWait(w *waitFlags) (evidence.Trust, error) {
 		return evidence.Trust{}, err
 	}
 	a.ShortIDs = true
-	a.waitAtMost(&w.timeout)
+	a.setDeadline(&w.timeout)
 	if w.Until != "signed" && a.settings.Trust == "" {
 		return evidence.Trust{}, nil
 	}

@@ -155,7 +155,7 @@ func (a *app) hintReplacingTrust() {
 		return
 	}
 	file := shellPath(a.settings.Trust)
-	a.Hintf("to replace your trust file, run `%s trust export --trust %s --dir trust`, compare the checksum with the admins, and run `cp trust/trust.json %[2]s`", a.self(), file)
+	a.Hintf("to replace your trust file, run `%s trust export --trust %s --dir trust`, compare the checksum with the admins, and run `cp trust/trust.json %[2]s`", a.commandPrefix(), file)
 }
 
 // writeGitHubOutput writes the outputs of a workflow step and its summary. Nothing
