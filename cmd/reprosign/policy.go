@@ -174,17 +174,17 @@ that are valid but unwise are shown as warnings. They do not change the exit sta
 	return cmd
 }
 
-// policyCheckDocument says what a policy lacks, for programs. What it means is in the policy
-// itself: reprosign policy show -o json.
+// policyCheckDocument is the JSON output of reprosign policy check. It does not repeat the
+// policy's content, which reprosign policy show -o json prints.
 type policyCheckDocument struct {
 	Schema   string              `json:"schema"`
 	Serial   uint64              `json:"serial"`
-	Digest   attest.Digest       `json:"digest,omitzero"` // of a signed policy
+	Digest   attest.Digest       `json:"digest,omitzero"` // only for a signed policy
 	Format   uint64              `json:"format"`
 	Issued   attest.Time         `json:"issued"`
 	Expires  attest.Time         `json:"expires"`
 	Signed   []string            `json:"signed"`  // admins that have signed
-	Missing  int                 `json:"missing"` // signatures of its own admins
+	Missing  int                 `json:"missing"` // signatures still needed from its own admins
 	Warnings []string            `json:"warnings"`
 	Changes  []policydiff.Change `json:"changes,omitzero"` // with --previous
 	Error    string              `json:"error,omitzero"`
@@ -266,13 +266,14 @@ explains the whole policy there.`,
 	return cmd
 }
 
-// policySigning says how a policy is signed without a coordinator or a trust file.
+// policySigning holds the options for signing a policy without a coordinator or a trust
+// file.
 type policySigning struct {
 	keys          []string
 	previous, out string
-	previousFlag  string // with which the command takes the previous policy
+	previousFlag  string // flag that names the previous policy, for hints
 	force, dryRun bool
-	confirm       func(ctx context.Context, serial uint64) (bool, error) // nil if nobody is asked
+	confirm       func(ctx context.Context, serial uint64) (bool, error) // nil to sign without a prompt
 }
 
 func (a *app) signPolicy(ctx context.Context, file string, s policySigning) error {
@@ -327,7 +328,8 @@ func (a *app) signPolicy(ctx context.Context, file string, s policySigning) erro
 	return nil
 }
 
-// hintSignatures says which signatures a policy still needs. The policy before may be nil.
+// hintSignatures prints which signatures the policy d still needs. before is the previous
+// policy, and may be nil.
 func (a *app) hintSignatures(d policyedit.Draft, before *policyedit.Draft, previousFlag string) {
 	missing := missingSignatures(d, before)
 	for _, line := range missing {

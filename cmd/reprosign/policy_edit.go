@@ -18,12 +18,13 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// editFlags are the changes that policy edit makes without an editor.
+// editFlags holds the flags of policy edit that describe changes. If none is set, the
+// command opens an editor.
 type editFlags struct {
 	renew     bool
 	operators policyedit.Operators
 	theft     policyedit.Theft
-	since     string // as it was typed
+	since     string // unparsed value of --since
 	rotation  setup.Rotation
 	git       gitFlags
 	approvals policyedit.Approvals
@@ -37,7 +38,8 @@ func (e editFlags) isZero() bool {
 		e.derived.IsZero() && e.confirmed.Required == nil
 }
 
-// applySuiteFlag gives --suite to all changes that take it.
+// applySuiteFlag copies the value of --suite to all changes that use it. It returns a usage
+// error if --suite or --index is given without such a change.
 func (e *editFlags) applySuiteFlag() error {
 	e.approvals.Suite, e.derived.Suite = e.git.Suite, e.git.Suite
 	e.confirmed.Suite = e.git.Suite
@@ -50,7 +52,8 @@ func (e *editFlags) applySuiteFlag() error {
 	return nil
 }
 
-// onOffParser returns the parser of a flag that switches something.
+// onOffParser returns a flag parser that accepts "on" or "off", and stores the value in
+// *to.
 func onOffParser(to **bool) func(string) error {
 	return func(value string) error {
 		if value != "on" && value != "off" {
@@ -61,7 +64,8 @@ func onOffParser(to **bool) func(string) error {
 	}
 }
 
-// secondsParser returns the parser of a flag that sets a duration of the policy.
+// secondsParser returns a flag parser that accepts a duration in whole seconds, and stores
+// it in *to.
 func secondsParser(to **policy.Seconds) func(string) error {
 	return func(value string) error {
 		d, err := policy.ParseDuration(value)
@@ -73,7 +77,8 @@ func secondsParser(to **policy.Seconds) func(string) error {
 	}
 }
 
-// parseSince completes the theft.
+// parseSince parses --since into e.theft.Since. It returns a usage error unless --stolen
+// and --since are given together or not at all.
 func (e *editFlags) parseSince() (err error) {
 	if (e.since == "") != (e.theft.Keys == nil) {
 		return failure.Usagef("--stolen NAME and --since ENTRY must be used together")
@@ -248,7 +253,8 @@ func (e *editFlags) define(cmd *cobra.Command) {
 	cmd.MarkFlagsRequiredTogether("add-certificate", "beside")
 }
 
-// changeOf returns the change that the flags describe, or that the person makes in an editor.
+// changeOf returns the change that the flags e describe. If they describe none, the
+// returned change opens the policy in the user's editor.
 func (a *app) changeOf(ctx context.Context, e editFlags, next policyedit.Proposal) (policyedit.Change, error) {
 	if e.isZero() {
 		return func(p *policy.Policy) error { return a.editor(ctx).Edit(ctx, p) }, nil
@@ -264,7 +270,8 @@ func (a *app) changeOf(ctx context.Context, e editFlags, next policyedit.Proposa
 	return policyedit.All(e.theft.Change(e.operators, known), e.approvals.Apply, e.rotation.Apply, e.git.Apply, e.services.Apply, e.derived.Apply, e.confirmed.Apply, reviewRPM), err
 }
 
-// showRequest names the role, because the sender of a request chooses it.
+// showRequest prints a join request for the admin to confirm. It includes the role, because
+// the sender of the request chooses it.
 func (a *app) showRequest(r policydiff.JoinRequest, checksum string) {
 	role := r.RequestedRole()
 	if r.Admin != nil {
@@ -282,7 +289,7 @@ func (a *app) showRequest(r policydiff.JoinRequest, checksum string) {
 	}
 }
 
-// editor returns the person's text editor.
+// editor returns the user's text editor, from $VISUAL or $EDITOR.
 func (a *app) editor(ctx context.Context) policyedit.Editor {
 	e := policyedit.Editor{
 		Command: cmp.Or(a.getenv("VISUAL"), a.getenv("EDITOR")),
@@ -291,7 +298,7 @@ func (a *app) editor(ctx context.Context) policyedit.Editor {
 	if a.interactive() {
 		e.Retry = func(invalid error) bool {
 			a.Report(invalid)
-			yes, _ := confirm(ctx, "Edit it again?", "yes") // no answer is no
+			yes, _ := confirm(ctx, "Edit it again?", "yes") // a failed prompt counts as no
 			return yes
 		}
 	}

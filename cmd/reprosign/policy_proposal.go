@@ -25,14 +25,14 @@ import (
 
 // proposalFlags are the flags of all commands that create the next policy.
 type proposalFlags struct {
-	current string // file with the policy in force; empty means that the coordinator is asked
+	current string // file with the policy in force; if empty, it is fetched from the coordinator
 	keys    []string
 	out     string
 	yes     bool
 	dryRun  bool
 	output  string
 
-	ownKey    bool             // without keys, the admin's key beside the settings signs
+	ownKey    bool             // if keys is empty, sign with the admin key next to the settings
 	continued bool             // the next policy is in a file already
 	theft     policyedit.Theft // the keys that the change declares stolen
 }
@@ -48,14 +48,14 @@ func (a *app) defineProposalFlags(cmd *cobra.Command, p *proposalFlags) {
 	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 }
 
-// dryRunFlag is for each command that signs or submits a policy.
+// dryRunFlag defines --dry-run for a command that signs or submits a policy.
 func dryRunFlag(cmd *cobra.Command, to *bool) {
 	cmd.Flags().BoolVar(to, "dry-run", false, "show every field that would change and whose key would be used, and change nothing")
 }
 
 func (a *app) noteDryRun() { a.Notef("dry run: nothing was created, signed or submitted") }
 
-// editDocument tells programs how far the next policy has come.
+// editDocument is the JSON output that reports the state of the next policy.
 type editDocument struct {
 	Schema string           `json:"schema"`
 	Serial uint64           `json:"serial"`
@@ -65,7 +65,8 @@ type editDocument struct {
 
 const schemaPolicyEdit = "reprosign/policy-edit/v1"
 
-// reportDryRun shows what a signed policy would change, and returns the result for programs.
+// reportDryRun prints how next would change the current policy, and returns the JSON
+// output.
 func (a *app) reportDryRun(current, next *policy.Version) editDocument {
 	a.explainChanges(a.Stdout, current.Policy, next.Policy, true)
 	a.noteDryRun()
@@ -87,7 +88,8 @@ func (a *app) withProposal(ctx context.Context, f proposalFlags, propose func(po
 	})
 }
 
-// loadProposal connects a proposal with the person, and with the policy in force.
+// loadProposal returns a complete proposal for the flags f. It reads the policy in force
+// from --policy, or fetches it from the coordinator.
 func (a *app) loadProposal(ctx context.Context, f proposalFlags) (p policyedit.Proposal, err error) {
 	p = a.newProposal(f)
 	if f.current != "" {
@@ -108,7 +110,8 @@ func (a *app) loadProposal(ctx context.Context, f proposalFlags) (p policyedit.P
 	return p, err
 }
 
-// newProposal returns a proposal that talks to the person. It lacks the policy in force, and submits nothing.
+// newProposal returns a proposal whose callbacks print to the console and prompt the user.
+// It has neither the policy in force nor a Submit function.
 func (a *app) newProposal(f proposalFlags) policyedit.Proposal {
 	return policyedit.Proposal{
 		Keys: f.keys, Out: f.out, DryRun: f.dryRun, Note: a.Notef, Warn: a.Warnf, SignedAlready: a.warnSignedAlready, Confirm: a.confirmPolicy(f.yes),
@@ -119,7 +122,8 @@ func (a *app) newProposal(f proposalFlags) policyedit.Proposal {
 	}
 }
 
-// warnOwnRemoval warns an admin who removes the publisher through which they reach the bus.
+// warnOwnRemoval warns if the policy after removes the publisher as which this admin
+// connects to the bus.
 func (a *app) warnOwnRemoval(before, after policy.Policy) {
 	if a.settings.Role != string(bus.RolePublisher) {
 		return
@@ -131,7 +135,8 @@ func (a *app) warnOwnRemoval(before, after policy.Policy) {
 	}
 }
 
-// confirmPolicy returns the function that asks whether to sign a policy, or nil if nobody is asked.
+// confirmPolicy returns a function that asks the user whether to sign a policy. It returns
+// nil if yes is set or there is no terminal.
 func (a *app) confirmPolicy(yes bool) func(context.Context, uint64) (bool, error) {
 	if yes || !a.interactive() {
 		return nil
@@ -141,8 +146,9 @@ func (a *app) confirmPolicy(yes bool) func(context.Context, uint64) (bool, error
 	}
 }
 
-// policySubmitter returns the function that submits the policy in a file. It returns nil unless the
-// person is a publisher, because the bus lets only publishers submit.
+// policySubmitter returns a function that submits the policy in a file. It returns nil
+// unless a bus is configured and the user's role is publisher, because the bus lets only
+// publishers submit.
 func (a *app) policySubmitter() func(context.Context, string) error {
 	if a.settings.NATS.URL == "" || a.settings.Role != string(bus.RolePublisher) {
 		return nil
@@ -164,10 +170,10 @@ func (a *app) policySubmitter() func(context.Context, string) error {
 	}
 }
 
-// ownAdminKeys returns the key beside the settings, if it is one of the policy's admins and the
-// person may read it.
+// ownAdminKeys returns the path of the admin key next to the settings file, if the user can
+// read it and it belongs to an admin of current. Otherwise it returns nil.
 func (a *app) ownAdminKeys(current *policy.Version) []string {
-	settings, _ := a.configFile() // an error was reported when they were loaded
+	settings, _ := a.configFile() // loadSettings has already reported any error
 	file := setup.KeyOfSettings(settings)
 	if _, err := policyedit.LoadKeyOf(file, current.Admins.Keys); settings == "" || err != nil {
 		return nil
@@ -175,8 +181,9 @@ func (a *app) ownAdminKeys(current *policy.Version) []string {
 	return []string{file}
 }
 
-// adoptSettings gives an admin who has no settings those beside the key. So the command that one
-// admin sends to the others needs to know nothing about their machines.
+// adoptSettings loads the settings file next to the first of keys, unless the user has
+// configured a bus or passed --config. A command line that one admin sends to the others
+// then works on their machines without changes.
 func (a *app) adoptSettings(keys []string) error {
 	if a.settings.NATS.URL != "" || a.config != "" || len(keys) == 0 {
 		return nil
@@ -188,7 +195,8 @@ func (a *app) adoptSettings(keys []string) error {
 	return a.loadSettings()
 }
 
-// policyLookup returns how the person's settings lead to the policy in force.
+// policyLookup returns the options for fetching the policy in force with the user's
+// settings.
 func (a *app) policyLookup(f proposalFlags) policyedit.Lookup {
 	return policyedit.Lookup{
 		Connect: a.connect, Newest: a.newestPolicy,
@@ -197,8 +205,8 @@ func (a *app) policyLookup(f proposalFlags) policyedit.Lookup {
 	}
 }
 
-// reportProposed says what to do next with the policy after the current one, and returns the
-// result for programs.
+// reportProposed prints the state of the proposed policy r and the next steps, and returns
+// the JSON output.
 func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedit.Result) editDocument {
 	file := shellPath(r.File)
 	if r.Present == "" {
@@ -241,7 +249,8 @@ func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedi
 	return editDocument{schemaPolicyEdit, r.Serial, r.File, r.State}
 }
 
-// warnDismissedSigners says that a policy cannot take the HSM from a signer's machine.
+// warnDismissedSigners warns that each signer that the policy after dismisses still has its
+// credentials for the HSM.
 func (a *app) warnDismissedSigners(before, after policy.Policy) {
 	for _, name := range policyedit.DismissedSigners(before, after) {
 		a.Warnf("the machine of signer %s keeps its passphrase or PIN for the HSM, and can still sign with it, whatever the policy says", name)
@@ -249,7 +258,8 @@ func (a *app) warnDismissedSigners(before, after policy.Policy) {
 	}
 }
 
-// hintConsequences says what else is to be done under a policy that has come into force.
+// hintConsequences prints the follow-up steps that are necessary now that the policy r has
+// replaced before.
 func (a *app) hintConsequences(f proposalFlags, before policy.Policy, r policyedit.Result) {
 	if policyedit.PartiesDiffer(before, r.Policy) {
 		a.noteSeparateBus()
@@ -277,15 +287,17 @@ func (a *app) hintConsequences(f proposalFlags, before policy.Policy, r policyed
 	a.Hintf("every other publisher must replace its trust file (the setting trust) with trust/trust.json; until then reprosign verify accepts affected releases")
 }
 
-// invocation returns how this program is called with the settings file that it has now.
+// invocation returns an Invocation that builds command lines with the current --config.
 func (a *app) invocation() invocation.Invocation {
 	return invocation.Invocation{Config: pathArgument(a.config)}
 }
 
-// commandPrefix returns the beginning of a command that the person is to run on this machine.
+// commandPrefix returns the start of a reprosign command line that the user should run on
+// this machine.
 func (a *app) commandPrefix() string { return a.invocation().Here() }
 
-// continueCommand returns the command that continues with the policy in a file, on this machine.
+// continueCommand returns the policy edit command line that continues with the policy in
+// file on this machine.
 func (a *app) continueCommand(f proposalFlags, file string) string {
 	command := a.commandPrefix() + " policy edit " + shellPath(file)
 	if f.current != "" {
@@ -299,7 +311,8 @@ func (a *app) continueCommand(f proposalFlags, file string) string {
 	return command
 }
 
-// adminKeyArg returns the file with the person's admin key for a command line, or KEY if it is not known.
+// adminKeyArg returns the path of the user's admin key, quoted for a command line, or the
+// placeholder KEY if it is unknown.
 func (a *app) adminKeyArg(f proposalFlags) string {
 	if len(f.keys) > 0 {
 		return shellPath(f.keys[0])

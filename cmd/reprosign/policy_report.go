@@ -56,7 +56,8 @@ func explainPolicy(w io.Writer, p policy.Policy) {
 	}
 }
 
-// hintPrevious tells an admin who sees no changes how to see them.
+// hintPrevious suggests passing the previous policy with flag to see what p changes, unless
+// p is the first policy.
 func (a *app) hintPrevious(p policy.Policy, flag string) {
 	if p.Serial > 1 {
 		a.Hintf("to see what policy %d changes, name the policy before it with %s", p.Serial, flag)
@@ -65,8 +66,9 @@ func (a *app) hintPrevious(p policy.Policy, flag string) {
 
 func (a *app) warnSignedAlready(admin string) { a.Warnf("%s has signed already", admin) }
 
-// missingSignatures returns a line for each group of admins of which too few have signed a policy.
-// The policy before may be nil.
+// missingSignatures returns a line for each group of admins whose signatures on d are still
+// insufficient. The groups are d's own admins and those of before, the previous policy,
+// which may be nil.
 func missingSignatures(d policyedit.Draft, before *policyedit.Draft) (lines []string) {
 	var replaced []string
 	var last policyedit.Tally

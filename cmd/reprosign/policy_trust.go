@@ -14,20 +14,24 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// trustTimeout limits the requests that serve only the trust file, because no command depends on them.
+// trustTimeout limits requests that are made only to update the trust file. It is short,
+// because no command depends on them.
 const trustTimeout = 5 * time.Second
 
-// ownTrust returns the trust file if it may advance by itself, and otherwise nil.
+// ownTrust returns the configured trust file if it may be advanced automatically to newer
+// policies that the admin has reviewed, and otherwise nil. A file named with --trust or
+// $REPROSIGN_TRUST is never advanced.
 func (a *app) ownTrust() *owntrust.File {
 	isFlag := a.settingFlags != nil && a.settingFlags.Changed("trust")
 	if isFlag || a.getenv("REPROSIGN_TRUST") != "" {
 		return nil
 	}
-	settings, _ := a.configFile() // an error was reported when they were loaded
+	settings, _ := a.configFile() // loadSettings has already reported any error
 	return owntrust.Open(settings, a.settings.Trust)
 }
 
-// reviewForOwnTrust makes the admin's review of a proposal count for the admin's own trust file.
+// reviewForOwnTrust sets the callbacks of p so that the admin's review of the next policy
+// is recorded. The admin's trust file can then advance to that policy once it is accepted.
 func (a *app) reviewForOwnTrust(p *policyedit.Proposal) {
 	own := a.ownTrust()
 	if own == nil {
@@ -60,8 +64,8 @@ func (a *app) explainMissedChanges(own *owntrust.File, current policy.Policy) {
 	}
 }
 
-// policiesForTrust returns the coordinator's policies if the trust file waits for a reviewed policy.
-// It returns nil after a failure, because the next command tries again.
+// policiesForTrust fetches the coordinator's policies if a review is recorded for the trust
+// file, and otherwise returns nil. It ignores errors, because the next command retries.
 func (a *app) policiesForTrust(ctx context.Context, conn *bus.Conn) []*attest.Envelope {
 	if !owntrust.HasReview(a.settings.Trust) {
 		return nil
@@ -72,7 +76,8 @@ func (a *app) policiesForTrust(ctx context.Context, conn *bus.Conn) []*attest.En
 	return reply.Policies
 }
 
-// advanceTrust moves the admin's own trust file to the policy that the admin has reviewed, if accepted contains it.
+// advanceTrust updates the admin's trust file to the policy that the admin has reviewed, if
+// that policy is among accepted.
 func (a *app) advanceTrust(accepted []*attest.Envelope) {
 	if len(accepted) == 0 {
 		return
@@ -90,7 +95,8 @@ func (a *app) advanceTrust(accepted []*attest.Envelope) {
 	}
 }
 
-// hintOutdatedTrust names the trust files that must be replaced, now that current has followed before.
+// hintOutdatedTrust prints which trust files must be replaced now that the policy current
+// has superseded before.
 func (a *app) hintOutdatedTrust(before, current policy.Policy) {
 	if fault := policyedit.OutdatedTrust(&before, &current); fault != "" {
 		a.Hintf("an older trust file %s; create CI's secret again with %s ci-secret, publish each repository, and then give the new trust.json to your users",
@@ -101,15 +107,16 @@ func (a *app) hintOutdatedTrust(before, current policy.Policy) {
 	}
 }
 
-// refreshTrust lets the trust file advance before it is copied, and warns if it is still outdated.
-// It does nothing if the server does not answer, because the file can be copied offline.
+// refreshTrust connects to the bus, which advances the trust file if possible, and warns if
+// the file is still outdated. Call it before copying the trust file. It does nothing if the
+// server is unreachable, because the file can be copied offline.
 func (a *app) refreshTrust(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, trustTimeout)
 	defer cancel()
 	patience := a.settings.NATS.Patience
 	a.settings.NATS.Patience = 0
 	conn, err := a.connect(ctx)
-	a.settings.NATS.Patience = patience // The caller copies the settings too.
+	a.settings.NATS.Patience = patience // Restore the value, because the caller copies the settings too.
 	if err != nil {
 		return
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
-// longWait is what a negative time-out means.
+// longWait replaces a negative --timeout.
 const longWait = 7 * 24 * time.Hour
 
 // newPublisher returns a client with the publisher's key. It is not connected yet.
@@ -50,8 +50,8 @@ func (a *app) newClient() *publisher.Client {
 	}
 }
 
-// connectClient connects a client, and downloads the newest policy if it is required. Close the
-// client's connection at the end.
+// connectClient connects c to the bus and, if withPolicy is true, fetches the newest
+// policy. After a success, the caller must close c.Conn.
 func (a *app) connectClient(ctx context.Context, c *publisher.Client, withPolicy bool) (err error) {
 	if c.Conn, err = a.connect(ctx); err != nil {
 		return err
@@ -65,8 +65,9 @@ func (a *app) connectClient(ctx context.Context, c *publisher.Client, withPolicy
 	return err
 }
 
-// setDeadline sets the deadline of the command. It replaces a negative time-out by what that means.
-// A time-out also limits the patience in the settings, except 0, which asks for one answer.
+// setDeadline sets the command's deadline to *timeout from now. It first replaces a
+// negative *timeout by longWait. A positive timeout also caps the setting nats-patience. A
+// timeout of 0, which means to check once, leaves that setting unchanged.
 func (a *app) setDeadline(timeout *time.Duration) {
 	if *timeout < 0 {
 		*timeout = longWait

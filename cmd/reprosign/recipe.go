@@ -72,7 +72,8 @@ proxies serve it. Name that file with --zip, or name a file with the output of g
 	return cmd
 }
 
-// debianFlags defines the flags for a .dsc. otherwise says what holds without --url-base.
+// debianFlags defines the flags for a .dsc. defaultHelp is added to the help text of
+// --url-base, and describes its default.
 func debianFlags(cmd *cobra.Command, o *recipe.DebianOptions, defaultHelp string) {
 	cmd.Flags().StringVar(&o.URLBase, "url-base", "", "URL from which rebuilders download the files of a .dsc: their directory, or one of them ("+defaultHelp+")")
 	cmd.Flags().StringVar(&o.Build, "build", "", "which packages of a .dsc to build: any (architecture-dependent), all (independent) or binary (both)")

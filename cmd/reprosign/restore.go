@@ -66,7 +66,8 @@ signer's own machine, it tells the signer to follow the next log that the policy
   reprosign restore --resume --dry-run
   reprosign restore --prepare --dir ./reprosign`,
 		Args: cobra.MaximumNArgs(1),
-		// It reads no settings: the variable that names them may point into the lost installation.
+		// Settings are not loaded, because the variable that names their file may point
+		// into the lost installation.
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if (len(args) == 1) == (inPlace || prepare || resume) {
 				return failure.Usagef("pass either the file of a backup, or --in-place, or --prepare, or --resume")
@@ -141,7 +142,8 @@ func (a *app) resume(ctx context.Context, o backup.RestoreOptions) (any, error) 
 	return map[string]any{"schema": "reprosign/resume/v1", "releases": append([]backup.Resumed{}, releases...)}, nil
 }
 
-// restore restores the file in args, or in place if there is none.
+// restore restores the backup file args[0], or restores in place if args is empty. It
+// returns the JSON output.
 func (a *app) restore(ctx context.Context, args []string, o backup.RestoreOptions) (_ any, err error) {
 	var r backup.Restored
 	if len(args) == 0 {
@@ -159,7 +161,7 @@ func (a *app) restore(ctx context.Context, args []string, o backup.RestoreOption
 	return restoreDocumentOf(r), a.startRestored(ctx, r)
 }
 
-// restoreDocument is the result of a restore, for programs.
+// restoreDocument is the JSON output of reprosign restore.
 type restoreDocument struct {
 	Schema     string      `json:"schema"`
 	Backup     time.Time   `json:"backup,omitzero"` // when it was made
@@ -184,7 +186,9 @@ func restoreDocumentOf(r backup.Restored) restoreDocument {
 	return d
 }
 
-// explainRestore returns an error with the remaining steps if signatures of admins are missing.
+// explainRestore prints the result of a restore and the next steps. If the policy for the
+// next log still needs admins' signatures, it returns an error whose advice lists the
+// remaining steps.
 func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 	what := "settings and keys"
 	if r.Before != nil {
@@ -304,7 +308,7 @@ func (a *app) startRestored(ctx context.Context, in backup.Restored) error {
 	return nil
 }
 
-// dirFlag returns the flag that names a place, with a space before it.
+// dirFlag returns " --dir DIR" for p, or "" if p is the system-wide installation.
 func dirFlag(p setup.Place) string {
 	if p.System() {
 		return ""
