@@ -46,7 +46,7 @@ type app struct {
 // run runs reprosign with the given arguments, streams and environment, and returns its
 // exit status.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer, environ []string) int {
-	a := &app{Console: console.Console{Stdout: stdout, Stderr: stderr}, stdin: stdin, environ: environ, settings: defaults()}
+	a := &app{Console: console.Console{Stdout: stdout, Stderr: stderr}, stdin: stdin, environ: environ, settings: defaultSettings()}
 	a.NoColor = a.getenv("NO_COLOR") != ""
 	if a.getenv("TERM") != "dumb" {
 		a.display = live.On(stderr)

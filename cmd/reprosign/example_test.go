@@ -7,5 +7,5 @@ import (
 )
 
 func TestTheAnnotatedExampleHasEverySetting(t *testing.T) {
-	configtest.Example(t, "../../deploy/config/cli.toml", defaults())
+	configtest.Example(t, "../../deploy/config/cli.toml", defaultSettings())
 }

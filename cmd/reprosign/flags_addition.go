@@ -24,7 +24,7 @@ type additionFlags struct {
 }
 
 func (a *app) defineAdditionFlags(cmd *cobra.Command, f *additionFlags) {
-	f.key.flags(cmd)
+	f.key.define(cmd)
 	cmd.Flags().StringVar(&f.addition.Certificate, "certificate", "", "file with the certificate of a key that the signer has already")
 	cmd.Flags().BoolVar(&f.addition.Shared, "shared", false, "allow a key that the policy already uses for something else; verdicts then say what this weakens")
 	a.defineProposalFlags(cmd, &f.proposal)

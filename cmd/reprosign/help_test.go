@@ -17,7 +17,7 @@ import (
 // allCommands returns every command of reprosign, by its path.
 func allCommands(t *testing.T) map[string]*cobra.Command {
 	t.Helper()
-	root, err := (&app{settings: defaults()}).root()
+	root, err := (&app{settings: defaultSettings()}).root()
 	testkit.Check(t, err)
 	all := map[string]*cobra.Command{}
 	for left := []*cobra.Command{root}; len(left) > 0; left = slices.Concat(left[1:], left[0].Commands()) {

@@ -105,7 +105,7 @@ If it is interrupted, run it again, and it continues. If nothing differs, it cha
 			})
 		}),
 	}
-	f.flags(cmd)
+	f.define(cmd)
 	f.hsm.defineDeviceFlags(cmd)
 	f.hsm.holders.define(cmd)
 	f.hsm.defineChangeFlags(cmd)
@@ -155,7 +155,7 @@ that you do not pass as a flag.`,
 			})
 		}),
 	}
-	f.settingsFlag(cmd)
+	f.defineSettingsFlag(cmd)
 	f.hsm.shares.define(cmd)
 	f.hsm.defineUnlockFlag(cmd)
 	return cmd
@@ -180,7 +180,7 @@ After an interruption, run it again with the same shares. It remembers the new h
 			return a.withHSM(f, func(d *hsm.Device) error { return d.Rotate(ctx) })
 		}),
 	}
-	f.flags(cmd)
+	f.define(cmd)
 	f.hsm.defineDeviceFlags(cmd)
 	f.hsm.holders.define(cmd)
 	return cmd
@@ -220,7 +220,7 @@ and 5 if the HSM is unavailable.`,
 			})
 		}),
 	}
-	f.flags(cmd)
+	f.define(cmd)
 	f.hsm.defineAdminFlag(cmd)
 	cmd.Flags().BoolVar(&asAdmin, "as-admin", false, "ask at the terminal for shares or the administrators' passphrases, and check everything")
 	console.OutputFlag(cmd, &output, "text", "json")

@@ -37,7 +37,7 @@ changes the device ends with a backup too; --keep does not delete those.`,
 			})
 		}),
 	}
-	f.settingsFlag(cmd)
+	f.defineSettingsFlag(cmd)
 	cmd.Flags().IntVar(&o.Keep, "keep", hsmbackup.DefaultKeep, "delete all but this many backups of this command; 0 keeps all")
 	secretFileFlag(cmd, &o.Passphrase, "passphrase", "`file` or credential:NAME with the passphrase of the user who makes backups (default private/hsm-backup/passphrase beside the configuration file)")
 	return cmd
@@ -80,7 +80,7 @@ current device.`,
 			})
 		}),
 	}
-	f.flags(cmd)
+	f.define(cmd)
 	f.hsm.defineDeviceFlags(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&o.URL, "url", "", "address of the new NetHSM (default nethsm.url in the configuration)")

@@ -11,7 +11,7 @@ import (
 )
 
 func (a *app) retryCommand() *cobra.Command {
-	var w afterSubmit
+	var w submitFlags
 	cmd := &cobra.Command{
 		Use:   "retry RELEASE",
 		Short: "Retry a release that was not signed",
@@ -44,10 +44,10 @@ Only the publisher who made the old request can do this, with the same key. A wi
 			if err != nil {
 				return err
 			}
-			return a.afterSubmit(ctx, c, publisher.Batch{Releases: []publisher.Submitted{s}}, w)
+			return a.followSubmitted(ctx, c, publisher.Batch{Releases: []publisher.Submitted{s}}, w)
 		}),
 	}
-	w.flags(cmd)
+	w.define(cmd)
 	a.sourceCheckFlag(cmd)
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	return cmd

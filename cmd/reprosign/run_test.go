@@ -8,7 +8,7 @@ import (
 
 func TestEveryCommandHasHelpWithAnExample(t *testing.T) {
 	t.Parallel()
-	a := &app{settings: defaults()}
+	a := &app{settings: defaultSettings()}
 	root, err := a.root()
 	testkit.Check(t, err)
 	for _, group := range append(root.Commands(), root) {

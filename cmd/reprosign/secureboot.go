@@ -19,7 +19,7 @@ func secureBootKeyFlags(cmd *cobra.Command, k *setup.SecureBootKey, signer *sign
 	cmd.Flags().StringVar(&k.Certificate, "certificate", "", "file with an X.509 certificate, PEM or DER, of a key that the device has already, or gets from --import-key")
 	cmd.Flags().StringVar(&k.Import, "import-key", "", "private key of --certificate, PEM or DER: a file of mode 0600, or /dev/stdin")
 	cmd.MarkFlagsMutuallyExclusive("subject", "certificate")
-	signer.flags(cmd)
+	signer.define(cmd)
 }
 
 func (a *app) secureBootEnableCommand() *cobra.Command {

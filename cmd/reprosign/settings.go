@@ -28,7 +28,7 @@ import (
 // systemConfig is read when the person has no configuration file.
 const systemConfig = "/etc/reprosign/config.toml"
 
-func defaults() settings.CLI {
+func defaultSettings() settings.CLI {
 	return settings.CLI{Role: string(bus.RolePublisher), Color: "auto"}
 }
 
@@ -38,7 +38,7 @@ var busSettings = []string{"role", "name", "nats-url", "nats-seed", "nats-ca", "
 // defineSettings makes the flags of all settings; each command takes those it heeds.
 func (a *app) defineSettings() error {
 	a.settingFlags = pflag.NewFlagSet("settings", pflag.ContinueOnError)
-	if err := config.Flags(a.settingFlags, defaults()); err != nil {
+	if err := config.Flags(a.settingFlags, defaultSettings()); err != nil {
 		return err
 	}
 	for _, name := range busSettings {
@@ -71,7 +71,7 @@ func (a *app) loadSettings() error {
 	if a.newConfig {
 		file = ""
 	}
-	a.settings, err = config.Load(config.Source{File: file, Environ: a.environ, Flags: a.settingFlags}, defaults())
+	a.settings, err = config.Load(config.Source{File: file, Environ: a.environ, Flags: a.settingFlags}, defaultSettings())
 	a.Color = a.settings.Color
 	setup.FollowMovedPublisher(file, &a.settings)
 	if a.config == "" && a.getenv(config.FileVariable) != "" && errors.Is(err, fs.ErrNotExist) {
@@ -190,11 +190,11 @@ func (a *app) keyOwner() setup.KeyOwner {
 // awaitAdmission connects again for a few seconds, because the bus loads a policy a moment after
 // policy edit has returned. If the bus does not admit the publisher by then, the refusal stands.
 func (a *app) awaitAdmission(ctx context.Context, c bus.Config, refusal error) (*bus.Conn, error) {
-	patience := 7 * time.Second
+	timeout := 7 * time.Second
 	if !a.deadline.IsZero() {
-		patience = min(patience, time.Until(a.deadline))
+		timeout = min(timeout, time.Until(a.deadline))
 	}
-	within, cancel := context.WithTimeout(ctx, patience)
+	within, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	c.Once = false
 	c.Connecting = func(error) {

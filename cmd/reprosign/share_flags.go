@@ -62,7 +62,7 @@ func (a *app) holderGroup(f holderFlags, old sealed.Group) (sealed.Group, error)
 		g.Holders = nil
 	}
 	for _, flag := range f.holders {
-		h, err := a.holder(flag, old)
+		h, err := a.parseHolder(flag, old)
 		if err != nil {
 			return sealed.Group{}, err
 		}
@@ -71,7 +71,7 @@ func (a *app) holderGroup(f holderFlags, old sealed.Group) (sealed.Group, error)
 	return g, g.Check()
 }
 
-func (a *app) holder(flag string, old sealed.Group) (sealed.Holder, error) {
+func (a *app) parseHolder(flag string, old sealed.Group) (sealed.Holder, error) {
 	if name, file, _ := strings.Cut(flag, "="); file != "" {
 		return sealed.ReadHolder(name, file, a.Warnf)
 	}

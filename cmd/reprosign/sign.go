@@ -88,25 +88,25 @@ type signDocument struct {
 }
 
 // reportSigned says what was signed and written, and returns the result for programs.
-func (a *app) reportSigned(asked *approve.Approval, signed *approve.Signed) *signDocument {
+func (a *app) reportSigned(approval *approve.Approval, signed *approve.Signed) *signDocument {
 	r := signed.Report
-	a.Printf("%s: signed, verified; %s (%s)", asked.Subject(), r.Decision.Sentence(), strings.Join(r.Decision.Approvers, ", "))
+	a.Printf("%s: signed, verified; %s (%s)", approval.Subject(), r.Decision.Sentence(), strings.Join(r.Decision.Approvers, ", "))
 	for _, file := range signed.Written {
 		a.Printf("wrote %s", file)
 	}
-	if r.ID != asked.Envelope.Digest() {
+	if r.ID != approval.Envelope.Digest() {
 		a.Notef("these bytes were signed before, so the signature and the evidence belong to the earlier approval: %s for the suite %s, of %v, with the reason %q",
 			r.Approval.Subject(), r.Approval.Suite, r.Approval.At, r.Approval.Reason)
 	}
 	a.PrintNotes(r.Caveats())
-	if asked.Kind == attest.ApprovedTag {
-		a.Hintf("the tag is in this repository; publish it with: git push origin tag %s", words.Shell(asked.Name))
+	if approval.Kind == attest.ApprovedTag {
+		a.Hintf("the tag is in this repository; publish it with: git push origin tag %s", words.Shell(approval.Name))
 	}
 	if a.settings.Dashboard != "" {
 		a.Notef("its page is %s/approvals/%v", strings.TrimRight(a.settings.Dashboard, "/"), r.ID)
 	}
 	return &signDocument{
-		"reprosign/sign/v1", r.ID, asked.Kind, asked.Name, asked.SHA256,
+		"reprosign/sign/v1", r.ID, approval.Kind, approval.Name, approval.SHA256,
 		r.Decision.Approvers, r.Decision.Certificate, r.LogIndex, signed.Written, append([]string{}, r.Caveats()...),
 	}
 }

@@ -23,12 +23,12 @@ type signerFlags struct {
 	hsm      hsmFlags
 }
 
-func (s *signerFlags) settingsFlag(cmd *cobra.Command) {
+func (s *signerFlags) defineSettingsFlag(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&s.settings, "signer-config", "", "configuration file of the signer (default signer.toml beside the file of --config, or in /etc/reprosign)")
 }
 
-func (s *signerFlags) flags(cmd *cobra.Command) {
-	s.settingsFlag(cmd)
+func (s *signerFlags) define(cmd *cobra.Command) {
+	s.defineSettingsFlag(cmd)
 	s.hsm.shares.define(cmd)
 	cmd.Flags().StringVar(&s.hsm.namespace, "namespace-passphrase", "", "file with the passphrase of the HSM's user NAMESPACE~admin (default the one of init, or ask)")
 }
@@ -72,7 +72,7 @@ Run it again after an interruption, with the same passphrases: it continues.`,
 			})
 		}),
 	}
-	f.flags(cmd)
+	f.define(cmd)
 	f.hsm.defineDeviceFlags(cmd)
 	f.hsm.holders.define(cmd)
 	return cmd
@@ -86,11 +86,11 @@ type newKeyFlags struct {
 	keyType setup.KeyType
 }
 
-func (k *newKeyFlags) flags(cmd *cobra.Command) {
+func (k *newKeyFlags) define(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&k.userID, "user-id", "", "owner of a new key, as users see it: Name <address>")
 	importFlags(cmd, &k.old)
 	keyTypeFlag(cmd, &k.keyType)
-	k.signer.flags(cmd)
+	k.signer.define(cmd)
 	k.signer.hsm.defineChangeFlags(cmd)
 	cmd.MarkFlagsMutuallyExclusive("key-type", "import-key")
 	cmd.MarkFlagsMutuallyExclusive("user-id", "import-key")
@@ -143,7 +143,7 @@ again after an interruption: it continues.`,
 			return nil
 		}),
 	}
-	f.flags(cmd)
+	f.define(cmd)
 	existingKeyFlag(cmd, &f.old)
 	cmd.Flags().BoolVar(&approved, "approved", false, "the key is for approvals; the user id of a new key gets the comment (approved, not rebuilt)")
 	cmd.MarkFlagsMutuallyExclusive("certificate", "user-id")

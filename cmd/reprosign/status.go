@@ -47,26 +47,26 @@ This command prints what the coordinator answers. To verify the evidence, use re
   reprosign status hello_2.10-3_amd64.deb -o json`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.runE(func(ctx context.Context, args []string) error {
-			t, noFile := query.ParseRelease(args[0])
-			if noFile != nil && (!errors.Is(noFile, fs.ErrNotExist) || strings.Contains(args[0], "/")) {
-				return noFile
+			t, parseErr := query.ParseRelease(args[0])
+			if parseErr != nil && (!errors.Is(parseErr, fs.ErrNotExist) || strings.Contains(args[0], "/")) {
+				return parseErr
 			}
 			conn, err := a.connect(ctx)
 			if err != nil {
 				return err
 			}
 			defer conn.Close()
-			if noFile != nil {
+			if parseErr != nil {
 				newest, err := query.NewestOf(ctx, conn, args[0])
 				if newest == nil && err != nil {
 					return err
 				}
 				if newest == nil {
-					return failure.Advise(noFile, "no source of this name has a release either")
+					return failure.Advise(parseErr, "no source of this name has a release either")
 				}
 				t = query.Submitted(newest.Release, newest.Request)
 			}
-			err = a.statusOfAll(ctx, conn, t, output)
+			err = a.printStatusOfAll(ctx, conn, t, output)
 			if other, ok := errors.AsType[*query.NoReleaseError](err); ok {
 				return a.printItems([]bus.Item{other.Item}, output)
 			}
@@ -78,7 +78,7 @@ This command prints what the coordinator answers. To verify the evidence, use re
 	return cmd
 }
 
-func (a *app) statusOfAll(ctx context.Context, conn *bus.Conn, t query.Target, output string) (err error) {
+func (a *app) printStatusOfAll(ctx context.Context, conn *bus.Conn, t query.Target, output string) (err error) {
 	targets := []query.Target{t}
 	if output == "text" { // JSON is one document, about one release
 		if targets, err = query.ResolveAll(ctx, targets, conn, query.ToShow, a.Notef); err != nil {
@@ -86,14 +86,14 @@ func (a *app) statusOfAll(ctx context.Context, conn *bus.Conn, t query.Target, o
 		}
 	}
 	for _, t := range targets {
-		if err := a.status(ctx, conn, t, output); err != nil {
+		if err := a.printStatus(ctx, conn, t, output); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (a *app) status(ctx context.Context, conn *bus.Conn, t query.Target, output string) error {
+func (a *app) printStatus(ctx context.Context, conn *bus.Conn, t query.Target, output string) error {
 	r, err := t.Show(ctx, conn, a.Notef)
 	if err != nil {
 		return err

@@ -25,7 +25,7 @@ func (a *app) submitCommand() *cobra.Command {
 	var s publisher.Source
 	var policyFile string
 	var dryRun, yes, listed bool
-	var after afterSubmit
+	var after submitFlags
 	var cmd *cobra.Command
 	cmd = &cobra.Command{
 		Use:   "submit ((git+URL@TAG | PACKAGE-URL | DSC | BUILDINFO | DIRECTORY | RECIPE) --suite SUITE | --policy FILE)",
@@ -136,7 +136,7 @@ queue and the quota, and rebuilders build the release next. This also works for 
 	f.BoolVar(&s.Statement.ClaimPublic, "claim-public", false, "the files that you claim are public already")
 	f.StringVar(&policyFile, "policy", "", "signed policy to submit")
 	dryRunFlag(cmd, &dryRun)
-	after.flags(cmd)
+	after.define(cmd)
 	a.sourceCheckFlag(cmd)
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
 	cmd.MarkFlagsMutuallyExclusive("recipe", "policy")
@@ -151,7 +151,7 @@ queue and the quota, and rebuilders build the release next. This also works for 
 	return cmd
 }
 
-func (a *app) submit(ctx context.Context, s publisher.Source, after afterSubmit) error {
+func (a *app) submit(ctx context.Context, s publisher.Source, after submitFlags) error {
 	c, err := a.publisherFor(&after)
 	if err != nil {
 		return err
@@ -189,7 +189,7 @@ func (a *app) submit(ctx context.Context, s publisher.Source, after afterSubmit)
 		return err
 	}
 	defer batch.Catalogs.Close()
-	return a.afterSubmit(ctx, c, batch, after)
+	return a.followSubmitted(ctx, c, batch, after)
 }
 
 // submitPolicy submits a policy without knowing what it changes.

@@ -10,7 +10,7 @@ import (
 
 // printClaimDifferences says how the claimed files differ from the files of a release. If the
 // rebuilders' files are not available, it names the command that builds and compares them here.
-func (a *app) printClaimDifferences(ctx context.Context, c *publisher.Client, d *query.Release, w afterSubmit) {
+func (a *app) printClaimDifferences(ctx context.Context, c *publisher.Client, d *query.Release, w submitFlags) {
 	if len(w.Local) == 0 {
 		return
 	}

@@ -20,9 +20,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/backlog"
 )
 
-// afterSubmit is what a command does once its request is submitted: it waits for
+// submitFlags is what a command does once its request is submitted: it waits for
 // the release, or says how it stands.
-type afterSubmit struct {
+type submitFlags struct {
 	waitFlags
 
 	wait   bool
@@ -46,7 +46,7 @@ type submitDocument struct {
 
 const schemaSubmit = "reprosign/submit/v1"
 
-func (s *afterSubmit) flags(cmd *cobra.Command) {
+func (s *submitFlags) define(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&s.wait, "wait", false, "wait for the release, as reprosign wait does")
 	urgentFlag(cmd, &s.urgent)
 	s.waitFlags.flags(cmd)
@@ -57,7 +57,7 @@ func urgentFlag(cmd *cobra.Command, urgent *bool) {
 }
 
 // publisherFor checks the flags before anything is sent, and returns the client for them.
-func (a *app) publisherFor(w *afterSubmit) (*publisher.Client, error) {
+func (a *app) publisherFor(w *submitFlags) (*publisher.Client, error) {
 	var trust evidence.Trust
 	var err error
 	switch {
@@ -84,9 +84,9 @@ func (a *app) publisherFor(w *afterSubmit) (*publisher.Client, error) {
 	return c, nil
 }
 
-// afterSubmit waits for the releases, or prints their state: the same request may have been
+// submitFlags waits for the releases, or prints their state: the same request may have been
 // submitted long ago.
-func (a *app) afterSubmit(ctx context.Context, c *publisher.Client, b publisher.Batch, w afterSubmit) error {
+func (a *app) followSubmitted(ctx context.Context, c *publisher.Client, b publisher.Batch, w submitFlags) error {
 	if w.wait {
 		c.SetTimeout(w.timeout) // downloads and uploads do not count
 		results, err := importer.Wait(ctx, c, b, w.WaitOptions)
@@ -118,7 +118,7 @@ func (a *app) afterSubmit(ctx context.Context, c *publisher.Client, b publisher.
 
 // adviseCleanBuild adds the commands that release a .dsc without the files that the rebuilders contradict.
 // They are safe on any machine, because the rebuilders check the new files too.
-func (s *afterSubmit) adviseCleanBuild(called invocation.Invocation, r publisher.WaitResult) error {
+func (s *submitFlags) adviseCleanBuild(inv invocation.Invocation, r publisher.WaitResult) error {
 	d := r.Release
 	if s.dsc == "" || d == nil || d.State != "conflict" || d.Code.Kind != policy.ReasonClaimDiffers {
 		return r.Err
@@ -135,11 +135,11 @@ func (s *afterSubmit) adviseCleanBuild(called invocation.Invocation, r publisher
 	} else {
 		build = append(build, "--suite", d.Suite)
 	}
-	return d.NotSigned(fmt.Sprintf("to build it as the rebuilders do, run `%s`, and then `%s`", called.Here(build...), called.Here(submit...)))
+	return d.NotSigned(fmt.Sprintf("to build it as the rebuilders do, run `%s`, and then `%s`", inv.Here(build...), inv.Here(submit...)))
 }
 
 // printSubmitted prints a release with its status, or with the reason why that is unknown.
-func (a *app) printSubmitted(s publisher.Submitted, status *bus.ReleaseStatus, unknown error, output string) error {
+func (a *app) printSubmitted(s publisher.Submitted, status *bus.ReleaseStatus, statusErr error, output string) error {
 	doc := submitDocument{Schema: schemaSubmit, Release: s.Release, Request: s.Request, Attempt: s.Attempt}
 	var release *query.Release
 	if status != nil {
@@ -162,11 +162,11 @@ func (a *app) printSubmitted(s publisher.Submitted, status *bus.ReleaseStatus, u
 		a.Hintf("%s", release.Advice())
 	case release != nil && release.State != "building":
 		a.Notef("%s is %s; %s", release.Title(), release.State, release.Advice())
-	case release != nil || errors.Is(unknown, query.ErrUnknown): // opened a moment ago, and not shown yet
+	case release != nil || errors.Is(statusErr, query.ErrUnknown): // opened a moment ago, and not shown yet
 		a.Donef("attempt %d at %s %s %s is open; reprosign wait %v returns when it is signed",
 			s.Attempt, s.Statement.Source, s.Statement.Version, s.Statement.Architecture, s.Release)
 	default:
-		a.Warnf("submitted, but the state of the release is not known: %v", unknown)
+		a.Warnf("submitted, but the state of the release is not known: %v", statusErr)
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // submitListed has the listed versions of a project built again.
-func (a *app) submitListed(ctx context.Context, s publisher.Source, after afterSubmit) error {
+func (a *app) submitListed(ctx context.Context, s publisher.Source, after submitFlags) error {
 	c, err := a.publisherFor(&after)
 	if err != nil {
 		return err
@@ -23,7 +23,7 @@ func (a *app) submitListed(ctx context.Context, s publisher.Source, after afterS
 	defer a.watchHealth(ctx, c.Conn)()
 	batch, failures := c.SubmitListed(ctx, s)
 	if len(batch.Releases) > 0 || len(failures) == 0 {
-		if err := a.afterSubmit(ctx, c, batch, after); err != nil {
+		if err := a.followSubmitted(ctx, c, batch, after); err != nil {
 			failures = append(failures, err)
 		}
 	}
