@@ -71,7 +71,8 @@ An existing file is never replaced, and FILE is not deleted.`,
 	return cmd
 }
 
-// readContent reads what is to be sealed.
+// readContent reads the content to seal from path, where "-" is standard input. It rejects
+// a terminal and an empty pipe.
 func (a *app) readContent(path string) ([]byte, error) {
 	if path == "-" && a.interactive() {
 		return nil, failure.Usagef("standard input is a terminal, which would show the secret; use a pipe or a file")
@@ -84,7 +85,7 @@ func (a *app) readContent(path string) ([]byte, error) {
 	return content, err
 }
 
-// isStream reports whether a path names standard input, or something that exists and is no regular file.
+// isStream reports whether path is "-", or exists and is not a regular file.
 func isStream(path string) bool {
 	info, err := os.Stat(path)
 	return path == "-" || err == nil && !info.Mode().IsRegular()
@@ -128,7 +129,7 @@ Compare that fingerprint with the fingerprint that you were given.`,
 	return cmd
 }
 
-// secretOutput says where a command writes a secret.
+// secretOutput holds the --out flag of a command that writes a secret.
 type secretOutput struct {
 	file string
 	cmd  *cobra.Command
@@ -139,7 +140,8 @@ func (o *secretOutput) define(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.file, "out", "", "new `file` of mode 0600, or - for standard output even if it is a terminal (default: standard output, unless it is a terminal)")
 }
 
-// checkSecretOutput fails before anyone has given a share or a passphrase in vain.
+// checkSecretOutput returns a usage error if o is not a safe destination for a secret. Call
+// it before prompting for shares or passphrases, so that nobody enters them in vain.
 func (a *app) checkSecretOutput(o secretOutput) error {
 	switch {
 	case o.file == "" && o.cmd.Flags().Changed("out"): // an unset variable must not send the secret to a job's log
@@ -157,7 +159,8 @@ func (a *app) writeSecret(o secretOutput, secret []byte) error {
 	if o.file != "" && o.file != "-" {
 		return config.WriteSecretFile(o.file, secret)
 	}
-	// A shell makes the file of > with the usual mode, which lets others read it.
+	// A shell redirection creates the file with the default mode, which may let other users
+	// read it.
 	if f, ok := a.Stdout.(*os.File); ok {
 		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && info.Mode()&0o077 != 0 {
 			if err := f.Chmod(0o600); err != nil {
@@ -169,7 +172,7 @@ func (a *app) writeSecret(o secretOutput, secret []byte) error {
 	return err
 }
 
-// checkNewFile returns an error if a file exists, or its directory does not.
+// checkNewFile returns a usage error if path already exists, or if its directory does not.
 func checkNewFile(path string) error {
 	if _, err := os.Lstat(path); err == nil {
 		return failure.Advise(failure.Usagef("%s exists already and is not replaced", path), "choose another name")

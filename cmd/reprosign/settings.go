@@ -25,7 +25,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// systemConfig is read when the person has no configuration file.
+// systemConfig is the configuration file that is read if the user has none.
 const systemConfig = "/etc/reprosign/config.toml"
 
 func defaultSettings() settings.CLI {
@@ -35,7 +35,8 @@ func defaultSettings() settings.CLI {
 // busSettings names the settings of commands that talk to the coordinator.
 var busSettings = []string{"role", "name", "nats-url", "nats-seed", "nats-ca", "nats-patience"}
 
-// defineSettings makes the flags of all settings; each command takes those it heeds.
+// defineSettings creates the flags of all settings in a.settingFlags. Each command adds
+// those that it uses with addSettingFlags.
 func (a *app) defineSettings() error {
 	a.settingFlags = pflag.NewFlagSet("settings", pflag.ContinueOnError)
 	if err := config.Flags(a.settingFlags, defaultSettings()); err != nil {
@@ -49,12 +50,13 @@ func (a *app) defineSettings() error {
 	return nil
 }
 
-// environOf returns the environment of a command with settings of its own. What
-// a person has set for all the other commands is no mistake there.
+// environOf returns the environment for a command that has its own settings, of type S. It
+// omits the REPROSIGN_ variables that belong only to the other commands, so that they are
+// not rejected as unknown settings.
 func environOf[S any](a *app, own S) []string {
 	flags := pflag.NewFlagSet("own", pflag.ContinueOnError)
 	if err := config.Flags(flags, own); err != nil {
-		panic(err) // settings are no struct, seen at the first start
+		panic(err) // a programming error in S, which shows at the first start
 	}
 	return slices.DeleteFunc(slices.Clone(a.environ), func(v string) bool {
 		name, _, _ := strings.Cut(strings.TrimPrefix(v, "REPROSIGN_"), "=")
@@ -83,8 +85,8 @@ func (a *app) loadSettings() error {
 	return console.OneOf("color", a.settings.Color, "auto", "always", "never")
 }
 
-// configFile returns the file that was named, or the first of the usual ones
-// that is there.
+// configFile returns the configuration file named by --config or $REPROSIGN_CONFIG, or else
+// the first default file that exists. It returns "" if there is none.
 func (a *app) configFile() (string, error) {
 	if named := cmp.Or(a.config, a.getenv(config.FileVariable)); named != "" {
 		return named, nil
@@ -118,8 +120,9 @@ func (a *app) getenv(name string) string {
 	return value
 }
 
-// connect connects to the bus as the party that the settings name. An unavailable server is
-// retried until the command's deadline, or for the patience in the settings.
+// connect connects to the bus as the party that the settings name. It retries an
+// unavailable server until the command's deadline, or for the setting nats-patience if that
+// is longer. As a side effect, it may advance the user's trust file.
 func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	s := a.settings
 	if a.isUnconfigured() {
@@ -181,14 +184,15 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 // keyOwner returns the party that the settings name.
 func (a *app) keyOwner() setup.KeyOwner {
 	owner := setup.KeyOwner{Role: a.settings.Role, Name: a.settings.Name}
-	if file, _ := a.configFile(); file != "" { // Its error has ended the command before.
-		owner.Dir, _ = filepath.Abs(filepath.Dir(file)) // Without it, the advice has placeholders.
+	if file, _ := a.configFile(); file != "" { // An error here would already have ended the command.
+		owner.Dir, _ = filepath.Abs(filepath.Dir(file)) // If this fails, the advice uses placeholders.
 	}
 	return owner
 }
 
-// awaitAdmission connects again for a few seconds, because the bus loads a policy a moment after
-// policy edit has returned. If the bus does not admit the publisher by then, the refusal stands.
+// awaitAdmission retries the connection for a few seconds, because the bus loads a new
+// policy a moment after policy edit has returned. If the retries fail, it returns refusal,
+// the original error.
 func (a *app) awaitAdmission(ctx context.Context, c bus.Config, refusal error) (*bus.Conn, error) {
 	timeout := 7 * time.Second
 	if !a.deadline.IsZero() {

@@ -139,12 +139,12 @@ So give the result to nobody until reprosign share check --share has accepted it
 	}
 }
 
-// describeShare says what a verified share opens.
+// describeShare returns the message that confirms holder's share of the sealed file f.
 func describeShare(holder string, f *sealed.File) string {
 	return "the share of " + holder + " is right for " + describeSealed(f)
 }
 
-// identityFlags name a holder's private key.
+// identityFlags holds the flags that name a holder's private key and its passphrase.
 type identityFlags struct{ file, passphraseFile string }
 
 func (k *identityFlags) define(cmd *cobra.Command) {
@@ -204,7 +204,7 @@ func (a *app) printSealed(f *sealed.File) {
 	}
 }
 
-// sealedDocument describes a sealed file for programs.
+// sealedDocument is the JSON output of reprosign share list.
 type sealedDocument struct {
 	Schema      string           `json:"schema"`
 	Label       string           `json:"label"`

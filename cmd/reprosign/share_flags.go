@@ -21,7 +21,8 @@ func (f *shareFlags) define(cmd *cobra.Command) {
 	markSecretFile(cmd, "share")
 }
 
-// shares returns the shares that the flags name. A person is asked for missing ones; a script fails.
+// shares returns the source of shares that the flags f describe. At a terminal it prompts
+// for missing shares. Otherwise missing shares are an error.
 func (a *app) shares(f shareFlags) sealed.Shares {
 	shares := sealed.Shares{Files: f.files, Warn: a.Warnf}
 	shares.Opened = func(file *sealed.File) { a.Say("ok", "opened "+describeSealed(file)) }
@@ -48,8 +49,9 @@ func (f *holderFlags) given() bool { return len(f.holders) > 0 || f.hasThreshold
 
 func (f *holderFlags) hasThreshold() bool { return f.cmd != nil && f.cmd.Flags().Changed("threshold") }
 
-// holderGroup returns the old group, which is empty for a new file, as the flags change it. If holders are
-// named, they are all holders; a name without a file keeps its keys.
+// holderGroup applies the flags f to old, which is empty for a new file, and returns the
+// resulting group. If --holder is given, it replaces the whole list of holders. A name
+// without a key file keeps that holder's keys from old.
 func (a *app) holderGroup(f holderFlags, old sealed.Group) (sealed.Group, error) {
 	if len(old.Holders) == 0 && (len(f.holders) == 0 || !f.hasThreshold()) {
 		return sealed.Group{}, failure.Usagef("--holder NAME=KEYFILE is required for each holder, and --threshold for the number who must act together")
@@ -78,17 +80,18 @@ func (a *app) parseHolder(flag string, old sealed.Group) (sealed.Holder, error) 
 	if h, err := old.Holder(flag); err == nil {
 		return h, nil
 	}
-	// The value is not repeated: it may be a private key.
+	// Do not print the value, because it may be a private key.
 	return sealed.Holder{}, failure.Usagef("--holder requires NAME=KEYFILE, or the name of a present holder (%s)",
 		cmp.Or(strings.Join(old.Names(), ", "), "there is none"))
 }
 
-// describeSealed returns what a person needs to tell a sealed file from one that was put in its place.
+// describeSealed describes f in enough detail for the user to detect a substituted file.
 func describeSealed(f *sealed.File) string {
 	return fmt.Sprintf("%q, generation %d, held by %s; fingerprint %s", f.Label, f.Generation, f.Group, f.Fingerprint())
 }
 
-// explainSealed tells of a file that has new shares.
+// explainSealed reports that the file at path was sealed with new shares, and warns if its
+// threshold is risky.
 func (a *app) explainSealed(path string, f *sealed.File) {
 	a.PrintStep("ok", "sealed "+path+" for "+f.Group.String()+"; fingerprint "+f.Fingerprint())
 	switch n := len(f.Holders); {

@@ -72,10 +72,11 @@ func (a *app) signApproved(ctx context.Context, file string, s approve.Signing) 
 	return a.reportSigned(approval, signed), nil
 }
 
-// signDocument is a signature by approval, for programs.
+// signDocument is the JSON output of reprosign sign.
 type signDocument struct {
 	Schema string `json:"schema"`
-	// Approval is the one in the evidence. It is an earlier one if these bytes were signed already.
+	// Approval is the digest of the approval in the evidence. If these bytes were signed
+	// before, that is the earlier approval.
 	Approval    attest.Digest       `json:"approval"`
 	Kind        attest.ApprovedKind `json:"kind"`
 	Name        string              `json:"name"`
@@ -87,7 +88,8 @@ type signDocument struct {
 	Caveats     []string            `json:"caveats"`
 }
 
-// reportSigned says what was signed and written, and returns the result for programs.
+// reportSigned prints what was signed and which files were written, and returns the JSON
+// output.
 func (a *app) reportSigned(approval *approve.Approval, signed *approve.Signed) *signDocument {
 	r := signed.Report
 	a.Printf("%s: signed, verified; %s (%s)", approval.Subject(), r.Decision.Sentence(), strings.Join(r.Decision.Approvers, ", "))

@@ -17,7 +17,8 @@ func (a *app) signerCommand() *cobra.Command {
 	return group("signer", "Prepare the HSM and add signing keys, on the signer's machine", a.signerPrepareCommand(), a.signerAddKeyCommand(), a.signerRemoveCommand())
 }
 
-// signerFlags say where the signer's settings are, and who may add keys to its HSM.
+// signerFlags holds the flags that locate the signer's settings and give administrative
+// access to its HSM.
 type signerFlags struct {
 	settings string
 	hsm      hsmFlags
@@ -33,14 +34,15 @@ func (s *signerFlags) define(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&s.hsm.namespace, "namespace-passphrase", "", "file with the passphrase of the HSM's user NAMESPACE~admin (default the one of init, or ask)")
 }
 
-// signerFile returns the file with the signer's settings. It may not exist.
+// signerFile returns the path of the signer's settings file, which may not exist.
 func (a *app) signerFile(f signerFlags) string {
 	if f.settings != "" {
 		return f.settings
 	}
 	if own, err := a.configFile(); err == nil && own != "" {
 		beside := filepath.Join(filepath.Dir(own), setup.SignerFile)
-		// Settings that were named belong to another installation than the system's.
+		// An explicitly named configuration belongs to its own installation, so do not fall
+		// back to the system's signer.
 		if _, err := os.Stat(beside); err == nil || a.config+a.getenv(config.FileVariable) != "" {
 			return beside
 		}
@@ -78,7 +80,7 @@ Run it again after an interruption, with the same passphrases: it continues.`,
 	return cmd
 }
 
-// newKeyFlags say how the signer gets one more key.
+// newKeyFlags holds the flags for creating or importing an additional signing key.
 type newKeyFlags struct {
 	signer  signerFlags
 	old     setup.KeyImport

@@ -71,7 +71,8 @@ func (a *app) planSignerRemoval(ctx context.Context) (setup.SignerRemoval, error
 	if err != nil {
 		return setup.SignerRemoval{}, err
 	}
-	// Not [app.signerFile], which may be of another installation than this policy.
+	// Do not use [app.signerFile], which may belong to a different installation than this
+	// policy.
 	own, err := a.configFile()
 	if err != nil {
 		return setup.SignerRemoval{}, err

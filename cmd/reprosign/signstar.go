@@ -56,7 +56,8 @@ A dashboard could withhold a revocation. So replace the file of --certificate wh
 	return cmd
 }
 
-// withoutStatus keeps text and advice of an error, and makes its exit status 1.
+// withoutStatus returns an error with the text and advice of err, but with the default exit
+// status 1.
 func withoutStatus(err error) error {
 	plain := errors.New(err.Error())
 	for _, advice := range slices.Backward(failure.Advice(err)) {

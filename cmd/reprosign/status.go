@@ -18,7 +18,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
-// The end of the help of commands that take a release, and of those that change it.
+// releaseHelp ends the help of commands that take a release, and exactReleaseHelp the help
+// of commands that change a release.
 const (
 	releaseHelp = `
 
@@ -153,7 +154,8 @@ func (a *app) printRelease(d *query.Release) {
 	a.Hintf("%s", d.Advice())
 }
 
-// printLimits prints what a build uses besides its tag, and which files were compared with nothing.
+// printLimits prints the limits of what a release proves: the inputs that the build uses
+// besides its tag, and the files that were built only once.
 func (a *app) printLimits(d *query.Release) {
 	if o := d.Outside; o != nil {
 		a.Printf("  uses      %s", o.Dependencies)
@@ -166,8 +168,9 @@ func (a *app) printLimits(d *query.Release) {
 	}
 }
 
-// printGit prints where a release from Git comes from, and nothing for nil. It may not be
-// decided, so the lines say what rebuilders require and not what they found.
+// printGit prints the origin of a release from Git. It prints nothing if g is nil. The
+// release may be undecided, so the output states what rebuilders require, not what they
+// found.
 func (a *app) printGit(g *evidence.Git) {
 	if g == nil {
 		return

@@ -89,7 +89,7 @@ queue and the quota, and rebuilders build the release next. This also works for 
 		Args: cobra.MaximumNArgs(1),
 		RunE: a.runE(func(ctx context.Context, args []string) error {
 			switch {
-			case cmd.Flags().Changed("commit") && s.Commit == "": // a variable that is not set must not turn the check off
+			case cmd.Flags().Changed("commit") && s.Commit == "": // an unset shell variable must not disable the check
 				return failure.Usagef("--commit is empty")
 			case dryRun && policyFile == "":
 				return failure.Usagef("--dry-run requires --policy; reprosign build tries a release")
@@ -105,7 +105,7 @@ queue and the quota, and rebuilders build the release next. This also works for 
 			case s.Name == "":
 				return failure.Usagef("nothing to submit: name a Git tag, a package URL, a .dsc, a .buildinfo or a recipe, or pass --policy")
 			}
-			if !yes && a.interactive() && console.IsTerminal(a.Stderr) { // the question needs the warnings before it
+			if !yes && a.interactive() && console.IsTerminal(a.Stderr) { // the user must see the warnings that precede the question
 				s.Confirm = func(ctx context.Context, question string) (bool, error) { return confirm(ctx, question, "no") }
 			}
 			s.Archives.Cache = cmp.Or(s.Archives.Cache, a.defaultCache())
@@ -170,7 +170,7 @@ func (a *app) submit(ctx context.Context, s publisher.Source, after submitFlags)
 	}
 	defer c.Conn.Close()
 	if c.Policy == nil && a.settings.Trust != "" {
-		if c.Policy, err = a.newestPolicy(ctx, c.Conn); err != nil { // a recipe is complete without it
+		if c.Policy, err = a.newestPolicy(ctx, c.Conn); err != nil { // a recipe can be submitted without the policy
 			c.Progress.Warnf("the request asks for no derived values, because the newest policy is unavailable: %v", err)
 		}
 	}
@@ -192,7 +192,8 @@ func (a *app) submit(ctx context.Context, s publisher.Source, after submitFlags)
 	return a.followSubmitted(ctx, c, batch, after)
 }
 
-// submitPolicy submits a policy without knowing what it changes.
+// submitPolicy submits the signed policy in file and prints the result. It does not show
+// what the policy changes.
 func (a *app) submitPolicy(ctx context.Context, file, output string) error {
 	if err := console.OneOf("output", output, "text", "json"); err != nil {
 		return err
@@ -227,15 +228,18 @@ func (a *app) tryPolicy(ctx context.Context, file, output string) error {
 	})
 }
 
-// noteSeparateBus says nothing where the coordinator is known to run the bus itself.
+// noteSeparateBus prints how a separate bus updates its accounts. It prints nothing if the
+// configuration file is in an installation's own directory, where the coordinator is
+// assumed to run the bus.
 func (a *app) noteSeparateBus() {
 	if settings, _ := a.configFile(); setup.DirOfSettings(settings) == "" {
 		a.Notef("a separate bus updates its accounts automatically if its hosts have run reprosign join --role bus")
 	}
 }
 
-// sendPolicy submits the policy in a file, and warns of what is wrong once that policy is in force.
-// It returns that policy, and the accepted policies for [app.advanceTrust].
+// sendPolicy submits the policy in file, and prints the health warnings that still apply
+// once it is in force. It returns that policy, and the accepted policies for
+// [app.advanceTrust].
 func (a *app) sendPolicy(ctx context.Context, client admin.Client, file string) (*policy.Version, []*attest.Envelope, error) {
 	var certificates []health.Finding
 	var earlier []*attest.Envelope

@@ -8,8 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
-// printClaimDifferences says how the claimed files differ from the files of a release. If the
-// rebuilders' files are not available, it names the command that builds and compares them here.
+// printClaimDifferences prints how the claimed files differ from the rebuilders' files of
+// the release d. If a release from Git cannot be compared completely, it suggests the
+// command that builds and compares the files locally.
 func (a *app) printClaimDifferences(ctx context.Context, c *publisher.Client, d *query.Release, w submitFlags) {
 	if len(w.Local) == 0 {
 		return

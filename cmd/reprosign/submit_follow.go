@@ -20,14 +20,15 @@ import (
 	"github.com/reprosign/reprosign/internal/status/backlog"
 )
 
-// submitFlags is what a command does once its request is submitted: it waits for
-// the release, or says how it stands.
+// submitFlags holds the options of commands that submit a request, and then wait for the
+// release or print its state.
 type submitFlags struct {
 	waitFlags
 
 	wait   bool
 	urgent bool
-	// noEnvironment is the flag of the request, which a build on this machine needs too.
+	// noEnvironment is set if the request has no build environment. A suggested local build
+	// then needs --no-environment too.
 	noEnvironment bool
 	// dsc is the source, if it is a .dsc file.
 	dsc string
@@ -56,7 +57,8 @@ func urgentFlag(cmd *cobra.Command, urgent *bool) {
 	cmd.Flags().BoolVar(urgent, "urgent", false, fmt.Sprintf("skip the queue, and have it built first; allowed for %d releases in 24 hours", backlog.MaxUrgent))
 }
 
-// publisherFor checks the flags before anything is sent, and returns the client for them.
+// publisherFor validates the flags w, and returns an unconnected client that is configured
+// for them.
 func (a *app) publisherFor(w *submitFlags) (*publisher.Client, error) {
 	var trust evidence.Trust
 	var err error
@@ -84,8 +86,9 @@ func (a *app) publisherFor(w *submitFlags) (*publisher.Client, error) {
 	return c, nil
 }
 
-// submitFlags waits for the releases, or prints their state: the same request may have been
-// submitted long ago.
+// followSubmitted waits for the releases in b if --wait is set. Otherwise it prints their
+// current state, which may be final, because the same request may have been submitted long
+// ago.
 func (a *app) followSubmitted(ctx context.Context, c *publisher.Client, b publisher.Batch, w submitFlags) error {
 	if w.wait {
 		c.SetTimeout(w.timeout) // downloads and uploads do not count
@@ -116,8 +119,10 @@ func (a *app) followSubmitted(ctx context.Context, c *publisher.Client, b publis
 	return a.ReportButWorst(failures, exitCode)
 }
 
-// adviseCleanBuild adds the commands that release a .dsc without the files that the rebuilders contradict.
-// They are safe on any machine, because the rebuilders check the new files too.
+// adviseCleanBuild returns the error for r. If a .dsc ended in conflict because the claimed
+// files differ from the rebuilders' files, the error advises the commands that rebuild and
+// resubmit it. Those commands are safe on any machine, because the rebuilders check the new
+// files too.
 func (s *submitFlags) adviseCleanBuild(inv invocation.Invocation, r publisher.WaitResult) error {
 	d := r.Release
 	if s.dsc == "" || d == nil || d.State != "conflict" || d.Code.Kind != policy.ReasonClaimDiffers {
@@ -138,7 +143,8 @@ func (s *submitFlags) adviseCleanBuild(inv invocation.Invocation, r publisher.Wa
 	return d.NotSigned(fmt.Sprintf("to build it as the rebuilders do, run `%s`, and then `%s`", inv.Here(build...), inv.Here(submit...)))
 }
 
-// printSubmitted prints a release with its status, or with the reason why that is unknown.
+// printSubmitted prints the id and state of the submitted release s. If status is nil,
+// statusErr is the reason. It returns an error if the release has ended unsigned.
 func (a *app) printSubmitted(s publisher.Submitted, status *bus.ReleaseStatus, statusErr error, output string) error {
 	doc := submitDocument{Schema: schemaSubmit, Release: s.Release, Request: s.Request, Attempt: s.Attempt}
 	var release *query.Release

@@ -6,7 +6,8 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
-// submitListed has the listed versions of a project built again.
+// submitListed implements submit --listed. It requests rebuilds of the project's versions
+// that the signed indexes list.
 func (a *app) submitListed(ctx context.Context, s publisher.Source, after submitFlags) error {
 	c, err := a.publisherFor(&after)
 	if err != nil {

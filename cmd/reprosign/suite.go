@@ -87,7 +87,7 @@ Without --key, it signs with the admin key that reprosign init or reprosign join
 type gitFlags struct {
 	policyedit.Git
 
-	tagKeys []string // as they were typed
+	tagKeys []string // unparsed values of --tag-key
 	debian  string
 }
 
