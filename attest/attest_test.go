@@ -110,9 +110,9 @@ func decision(tb testing.TB, n int) attest.Decision {
 	}
 }
 
-// kind is one kind of statement: an example of it and the way from value to
+// statementKind is one kind of statement: an example of it and the way from value to
 // envelope and back.
-type kind struct {
+type statementKind struct {
 	name  string
 	key   attest.SigningKey
 	value any
@@ -131,8 +131,8 @@ type sealable interface {
 
 func kindOf[S sealable](name string, key attest.SigningKey, example S,
 	open func(*attest.Envelope, attest.Keys) (S, error), parse func([]byte) (S, error),
-) kind {
-	return kind{
+) statementKind {
+	return statementKind{
 		name: name, key: key, value: example, seal: example.Seal,
 		open:  func(e *attest.Envelope, keys attest.Keys) (any, error) { return open(e, keys) },
 		parse: func(payload []byte) (any, error) { return parse(payload) },
@@ -142,11 +142,11 @@ func kindOf[S sealable](name string, key attest.SigningKey, example S,
 	}
 }
 
-func kinds(tb testing.TB) []kind {
+func kinds(tb testing.TB) []statementKind {
 	tb.Helper()
 	opener, signer := p256Key(tb, "opener", 1), p256Key(tb, "signer", 2)
 	alpha, publisher, admin := edKey(tb, "alpha", 3), edKey(tb, "publisher", 4), edKey(tb, "admin", 5)
-	return []kind{
+	return []statementKind{
 		kindOf("request", publisher, request(), attest.OpenRequest, attest.ParseRequest),
 		kindOf("opening", opener, attest.Opening{
 			Coordinator: "opener", Request: attest.Digest{11}, Policy: attest.Digest{12}, PolicySerial: 4, Attempt: 1,

@@ -208,7 +208,7 @@ func TestWithdrawalAsksForTheKeyInTheRoleItNames(t *testing.T) {
 
 // The same word must not mean two things to two readers of one statement.
 func TestContradictingMembersAreRefused(t *testing.T) {
-	all := make(map[string]kind)
+	all := make(map[string]statementKind)
 	for _, k := range kinds(t) {
 		all[k.name] = k
 	}

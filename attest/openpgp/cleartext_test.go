@@ -87,7 +87,7 @@ func TestTextsThatReadersTrimOrCutDifferentlyAreNotSigned(t *testing.T) {
 		"line cut by gpg":    strings.Repeat("a", openpgp.MaxTextLine+1) + "\n",
 		"more than a limit":  strings.Repeat("a\n", openpgp.MaxText/2+1),
 	} {
-		watched, asked := watch(key)
+		watched, asked := recordSigning(key)
 		if _, err := openpgp.SignText(c, watched, []byte(text), fixedOptions); !errors.Is(err, openpgp.ErrMalformed) || *asked {
 			t.Errorf("%s: got %v, key asked: %t, want ErrMalformed", name, err, *asked)
 		}

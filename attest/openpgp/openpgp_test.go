@@ -125,8 +125,8 @@ func (s signerFunc) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts) ([]
 	return s.sign(digest, opts)
 }
 
-// watch returns a key that notes whether it was asked.
-func watch(key crypto.Signer) (crypto.Signer, *bool) {
+// recordSigning returns a key that notes whether it was asked.
+func recordSigning(key crypto.Signer) (crypto.Signer, *bool) {
 	asked := new(bool)
 	return signerFunc{key, func(digest []byte, opts crypto.SignerOpts) ([]byte, error) {
 		*asked = true

@@ -28,7 +28,7 @@ func TestLongSignaturesStayValidThroughAllExtensionsThatFit(t *testing.T) {
 			if err := publish(t, first.Binary()).CheckReplaces(p); !errors.Is(err, openpgp.ErrInvalidates) {
 				t.Errorf("going back: got %v", err)
 			}
-			watched, called := watch(key)
+			watched, called := recordSigning(key)
 			end, _ := p.Certificate().Expires()
 			if _, err := p.Extend(watched, end, end.AddDate(0, 0, 1)); err == nil || !strings.Contains(err.Error(), "rotate") || *called {
 				t.Errorf("one extension too many: got %v, key called: %t", err, *called)

@@ -13,7 +13,7 @@ func TestLongRPMImportsTheCertificateAndAcceptsItsSignatures(t *testing.T) {
 		t.Run(kind.name, func(t *testing.T) {
 			key := kind.key(t)
 			c := certify(t, key)
-			h := newRPMHouse(t)
+			h := newRPMFixture(t)
 			// rpmsign asks for a signature over the header, and gets none yet.
 			if out, err := h.run(t, "rpmsign", "--addsign", h.pkg); err == nil {
 				t.Fatalf("rpmsign signs with nothing:\n%s", out)
@@ -33,12 +33,12 @@ func TestLongRPMImportsTheCertificateAndAcceptsItsSignatures(t *testing.T) {
 				}
 			}
 			importKey(certify(t, keyKinds[1-i].key(t)).Armor())
-			if out, err := h.check(t, h.pkg); err == nil || !strings.Contains(out, "NOKEY") {
+			if out, err := h.checkSignature(t, h.pkg); err == nil || !strings.Contains(out, "NOKEY") {
 				t.Errorf("with another's certificate: %v\n%s", err, out)
 			}
 			importKey(c.Armor())
 			keyID := strings.ToLower(c.Fingerprint()[len(c.Fingerprint())-8:])
-			out, err := h.check(t, h.pkg)
+			out, err := h.checkSignature(t, h.pkg)
 			if err != nil || !strings.Contains(out, "Signature, key ID "+keyID+": OK") {
 				t.Errorf("rpmkeys --checksig: %v\n%s", err, out)
 			}
@@ -46,7 +46,7 @@ func TestLongRPMImportsTheCertificateAndAcceptsItsSignatures(t *testing.T) {
 				t.Fatalf("rpm --erase: %v\n%s", err, out)
 			}
 			importKey(extendedAndCertified(t, key, 12).Armor())
-			if out, err := h.check(t, h.pkg); err != nil {
+			if out, err := h.checkSignature(t, h.pkg); err != nil {
 				t.Errorf("after extensions: %v\n%s", err, out)
 			}
 			data, err := os.ReadFile(h.pkg)
@@ -54,7 +54,7 @@ func TestLongRPMImportsTheCertificateAndAcceptsItsSignatures(t *testing.T) {
 				t.Fatal(err)
 			}
 			data[len(data)-1] ^= 1
-			if out, err := h.check(t, write(t, h.path("changed.rpm"), data)); err == nil {
+			if out, err := h.checkSignature(t, write(t, h.path("changed.rpm"), data)); err == nil {
 				t.Errorf("rpm accepts a changed payload:\n%s", out)
 			}
 		})

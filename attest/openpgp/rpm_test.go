@@ -5,13 +5,13 @@ import (
 	"testing"
 )
 
-// rpmHouse is a directory with a package, an empty key ring, and in the place of
+// rpmFixture is a directory with a package, an empty key ring, and in the place of
 // gpg a script that hands rpmsign a signature which was made elsewhere.
-type rpmHouse struct {
+type rpmFixture struct {
 	dir, pkg string
 }
 
-func (h *rpmHouse) run(t *testing.T, name string, args ...string) (string, error) {
+func (h *rpmFixture) run(t *testing.T, name string, args ...string) (string, error) {
 	t.Helper()
 	return tool(t, "rpm", h.dir, name, append([]string{
 		"--dbpath", filepath.Join(h.dir, "keys"), "--define", "_topdir " + h.dir, "--define", "_gpg_name somebody",
@@ -19,9 +19,9 @@ func (h *rpmHouse) run(t *testing.T, name string, args ...string) (string, error
 	}, args...)...)
 }
 
-func newRPMHouse(t *testing.T) *rpmHouse {
+func newRPMFixture(t *testing.T) *rpmFixture {
 	t.Helper()
-	h := &rpmHouse{dir: t.TempDir()}
+	h := &rpmFixture{dir: t.TempDir()}
 	t.Setenv("HOME", h.dir) // with no settings of the person who runs the test
 	spec := write(t, filepath.Join(h.dir, "hello.spec"), []byte(`Name: hello
 Version: 1
@@ -42,10 +42,10 @@ Nothing.
 	return h
 }
 
-func (h *rpmHouse) path(name string) string { return filepath.Join(h.dir, name) }
+func (h *rpmFixture) path(name string) string { return filepath.Join(h.dir, name) }
 
-// check has rpm judge a package that must be signed.
-func (h *rpmHouse) check(t *testing.T, pkg string) (string, error) {
+// checkSignature has rpm judge a package that must be signed.
+func (h *rpmFixture) checkSignature(t *testing.T, pkg string) (string, error) {
 	t.Helper()
 	return h.run(t, "rpmkeys", "--define", "_pkgverify_level signature", "--checksig", "--verbose", pkg)
 }

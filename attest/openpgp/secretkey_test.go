@@ -222,7 +222,7 @@ func TestRPMsRefusalIsForeseen(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		h := newRPMHouse(t)
+		h := newRPMFixture(t)
 		out, err := h.run(t, "rpmkeys", "--import", write(t, h.path("cert.asc"), c.Armor()))
 		// rpm 4.18 refuses the critical subpacket, and rpm 4.20 accepts it.
 		if (err != nil && !critical) || (c.CheckRPM() != nil) != critical {

@@ -275,7 +275,7 @@ func TestCreationTimeLiesWithinTheCertificate(t *testing.T) {
 		{time.Unix(1<<32, 0), openpgp.ErrMalformed},
 	}
 	for _, test := range tests {
-		watched, asked := watch(key)
+		watched, asked := recordSigning(key)
 		_, err := openpgp.SignBytes(c, watched, nil, openpgp.Options{Created: test.at})
 		if !errors.Is(err, test.want) || *asked != (test.want == nil) {
 			t.Errorf("%s: got %v, key asked: %t, want %v", test.at, err, *asked, test.want)
@@ -314,7 +314,7 @@ func TestNotationsAreLimited(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			watched, asked := watch(key)
+			watched, asked := recordSigning(key)
 			signature, err := openpgp.SignBytes(c, watched, nil, openpgp.Options{Created: signed, Notations: test.notations})
 			if *asked != test.ok {
 				t.Errorf("key asked: %t, want %t", *asked, test.ok)

@@ -239,33 +239,33 @@ func TestEvaluate(t *testing.T) {
 			explain: "in this attempt at most 1 of 3 operators can agree, 2 needed; beta timed out; gamma failed to build",
 		},
 		"who tries again is waited for until the deadline": {
-			votes: votes(built("alpha", "x"), report("gamma", attest.BuildFailed), reportOf("beta", attest.InfraError, attest.CauseDependencies, "install libfoo-dev", opened+60)),
+			votes: votes(built("alpha", "x"), report("gamma", attest.BuildFailed), faultReport("beta", attest.InfraError, attest.CauseDependencies, "install libfoo-dev", opened+60)),
 			want:  policy.Waiting, next: deadline + 1,
 			explain: "1 of 3 operators agrees, 2 needed; beta could not build: a build dependency is not installed" +
 				" (fix: install libfoo-dev; it tries again from 23:14 UTC on); gamma failed to build; waiting for beta" + untilDeadline,
 		},
 		"who tries again delays no agreement": {
-			votes: votes(built("alpha", "x"), built("beta", "x"), reportOf("gamma", attest.InfraError, attest.CauseDisk, "", opened+60)),
+			votes: votes(built("alpha", "x"), built("beta", "x"), faultReport("gamma", attest.InfraError, attest.CauseDisk, "", opened+60)),
 			want:  policy.Agreed, set: "x", next: deadline + grace + 1,
 			explain: "2 of 3 operators agree; gamma could not build: the disk is full (it tries again from 23:14 UTC on)",
 		},
 		"a next try after the deadline is for another attempt": {
-			votes: votes(built("alpha", "x"), report("gamma", attest.BuildFailed), reportOf("beta", attest.InfraError, attest.CauseDisk, "", opened+deadline)),
+			votes: votes(built("alpha", "x"), report("gamma", attest.BuildFailed), faultReport("beta", attest.InfraError, attest.CauseDisk, "", opened+deadline)),
 			want:  policy.Expired, retry: true,
 			explain: "in this attempt at most 1 of 3 operators can agree, 2 needed; beta could not build: the disk is full (it tries again from 2023-11-15 01:13 UTC on); gamma failed to build",
 		},
 		"a report without a next try is the last word": {
-			votes: votes(built("alpha", "x"), report("gamma", attest.BuildFailed), reportOf("beta", attest.InfraError, attest.CauseDisk, "", opened+60), report("beta", attest.TimedOut)),
+			votes: votes(built("alpha", "x"), report("gamma", attest.BuildFailed), faultReport("beta", attest.InfraError, attest.CauseDisk, "", opened+60), report("beta", attest.TimedOut)),
 			want:  policy.Expired, retry: true,
 			explain: "in this attempt at most 1 of 3 operators can agree, 2 needed; beta timed out; gamma failed to build",
 		},
 		"a source that does not build after a fault of the machine ends the release": {
-			votes:   votes(reportOf("alpha", attest.FetchFailed, attest.CauseDownload, "", opened+60), report("alpha", attest.BuildFailed), report("beta", attest.BuildFailed)),
+			votes:   votes(faultReport("alpha", attest.FetchFailed, attest.CauseDownload, "", opened+60), report("alpha", attest.BuildFailed), report("beta", attest.BuildFailed)),
 			want:    policy.Conflict,
 			explain: "at most 1 of 3 operators can agree, 2 needed; alpha, beta failed to build; no answer from gamma",
 		},
 		"full disks never end a release": {
-			votes: votes(reportOf("alpha", attest.InfraError, attest.CauseDisk, "", 0), reportOf("beta", attest.InfraError, attest.CauseDisk, "", 0)),
+			votes: votes(faultReport("alpha", attest.InfraError, attest.CauseDisk, "", 0), faultReport("beta", attest.InfraError, attest.CauseDisk, "", 0)),
 			want:  policy.Expired, retry: true,
 			explain: "in this attempt at most 1 of 3 operators can agree, 2 needed; alpha, beta could not build: the disk is full; no answer from gamma",
 		},

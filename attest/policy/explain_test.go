@@ -186,7 +186,7 @@ func TestACodeGivesTheSameAnswersAsItsSentence(t *testing.T) {
 func TestOnlyAnEndedReleaseSaysWhatARebuilderFoundWrongWithTheOutputs(t *testing.T) {
 	t.Parallel()
 	const found = `output "a.deb" is damaged`
-	damaged := reportOf("alpha", attest.BuildFailed, attest.CauseSource, "", 0)
+	damaged := faultReport("alpha", attest.BuildFailed, attest.CauseSource, "", 0)
 	damaged.Environment[attest.EnvironmentFound] = found
 	verdict := policy.Evaluate(evaluation{votes: votes(damaged)}.build(), opened)
 	if !strings.Contains(verdict.Explanation, "alpha failed to build: "+found) {

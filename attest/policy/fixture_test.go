@@ -26,14 +26,14 @@ const (
 // edKey and ecKey are the same keys in every run. Property tests ask for them
 // thousands of times.
 func edKey(name, seed string) attest.SigningKey {
-	return once("ed25519 "+name+" "+seed, func() attest.SigningKey {
+	return cached("ed25519 "+name+" "+seed, func() attest.SigningKey {
 		sum := sha256.Sum256([]byte("ed25519 " + seed))
 		return testkit.Must(attest.NewSigningKey(name, ed25519.NewKeyFromSeed(sum[:])))
 	})
 }
 
 func ecKey(name, seed string) attest.SigningKey {
-	return once("p256 "+name+" "+seed, func() attest.SigningKey {
+	return cached("p256 "+name+" "+seed, func() attest.SigningKey {
 		sum := sha256.Sum256([]byte("p256 " + seed))
 		return testkit.Must(attest.NewSigningKey(name, testkit.Must(ecdsa.ParseRawPrivateKey(elliptic.P256(), sum[:]))))
 	})
@@ -46,7 +46,7 @@ func witness(name, operator string) policy.Witness {
 }
 
 func nkey(seed string) string {
-	return once("nkey "+seed, func() string {
+	return cached("nkey "+seed, func() string {
 		sum := sha256.Sum256([]byte("nkey " + seed))
 		return testkit.Must(testkit.Must(nkeys.FromRawSeed(nkeys.PrefixByteUser, sum[:])).PublicKey())
 	})
@@ -57,13 +57,13 @@ func natsForm(k attest.VerifierKey) string {
 	return string(testkit.Must(nkeys.Encode(nkeys.PrefixByteUser, k.Public().(ed25519.PublicKey))))
 }
 
-var made sync.Map
+var keyCache sync.Map
 
-func once[T any](what string, make func() T) T {
-	if v, ok := made.Load(what); ok {
+func cached[T any](what string, make func() T) T {
+	if v, ok := keyCache.Load(what); ok {
 		return v.(T)
 	}
-	v, _ := made.LoadOrStore(what, make())
+	v, _ := keyCache.LoadOrStore(what, make())
 	return v.(T)
 }
 
@@ -149,8 +149,8 @@ func report(rebuilder string, outcome attest.Outcome) policy.Vote {
 	})
 }
 
-// reportOf is a report of a machine's fault; without a time it is the last word.
-func reportOf(rebuilder string, outcome attest.Outcome, cause attest.Cause, remedy string, again attest.Time) policy.Vote {
+// faultReport is a report of a machine's fault; without a time it is the last word.
+func faultReport(rebuilder string, outcome attest.Outcome, cause attest.Cause, remedy string, again attest.Time) policy.Vote {
 	environment := map[string]string{attest.EnvironmentCause: string(cause)}
 	if remedy != "" {
 		environment[attest.EnvironmentRemedy] = remedy

@@ -232,8 +232,8 @@ func TestAReleaseFromGitSaysWhyAnAgentDidNotBuild(t *testing.T) {
 	c.Request.Recipe = evidencetest.GitRecipe(attest.GitSource{Commit: "c0"})
 	refusal := report("beta", attest.BuildFailed)
 	refusal.Environment = map[string]string{attest.EnvironmentFound: "tag v1 is not signed"}
-	c.Votes = []policy.Vote{reportOf("alpha", attest.InfraError, attest.CauseConfiguration, "configure the back-end git", 0), refusal}
-	c.Votes = append(c.Votes, reportOf("gamma", attest.InfraError, attest.CauseConfiguration, "upgrade reprosign-rebuilder to the publisher's version", 0))
+	c.Votes = []policy.Vote{faultReport("alpha", attest.InfraError, attest.CauseConfiguration, "configure the back-end git", 0), refusal}
+	c.Votes = append(c.Votes, faultReport("gamma", attest.InfraError, attest.CauseConfiguration, "upgrade reprosign-rebuilder to the publisher's version", 0))
 	got := policy.Evaluate(c, c.Opening.Opened+1).Progress
 	for _, want := range []string{"alpha could not build: the rebuilder is not set up for it (fix: upgrade the rebuilder", "beta failed to build: tag v1 is not signed", "--rules 1"} {
 		if !strings.Contains(got, want) {

@@ -47,7 +47,7 @@ func compareList(t *testing.T, r random) (theirs string, ours error) {
 	list, dir := generateList(r), aptRoot(t, "")
 	write(t, filepath.Join(dir, "Packages"), []byte(list))
 	entries, ours := readList(list)
-	dump, theirs := client(t, dir, "apt-cache", "--with-source", "./Packages", "dump")
+	dump, theirs := runClient(t, dir, "apt-cache", "--with-source", "./Packages", "dump")
 	if ours != nil || theirs != "" {
 		return theirs, ours
 	}
@@ -73,11 +73,11 @@ func compareList(t *testing.T, r random) (theirs string, ours error) {
 			downloads = append(downloads, fmt.Sprintf("%s/%s %s_%s_%s %d SHA256:%s", dir, e.File, e.Name, e.Version, e.Architecture, e.Size, e.SHA256))
 		}
 	}
-	same(t, list, got, want)
+	wantSameLines(t, list, got, want)
 	if len(patterns) == 0 {
 		return "", nil
 	}
-	uris, theirs := client(t, dir, "apt-get", append([]string{"--with-source", "./Packages", "--print-uris", "download"}, patterns...)...)
+	uris, theirs := runClient(t, dir, "apt-get", append([]string{"--with-source", "./Packages", "--print-uris", "download"}, patterns...)...)
 	if theirs != "" { // apt fails at some lengths of a last paragraph that no empty line follows
 		return theirs, nil
 	}
@@ -89,7 +89,7 @@ func compareList(t *testing.T, r random) (theirs string, ours error) {
 		}
 		got = append(got, line)
 	}
-	same(t, list, got, downloads)
+	wantSameLines(t, list, got, downloads)
 	return "", nil
 }
 
@@ -126,7 +126,7 @@ func aptUpdate(t *testing.T, text string, files repository, sign bool) (dir, com
 	for name, data := range files {
 		write(t, filepath.Join(dir, "repo/dists/stable", name), data)
 	}
-	_, complaints = client(t, dir, "apt-get", "-qq", "update")
+	_, complaints = runClient(t, dir, "apt-get", "-qq", "update")
 	return dir, complaints
 }
 
@@ -146,8 +146,8 @@ func compareRelease(t *testing.T, r random) (theirs string, ours error) {
 		t.Fatal(err)
 	}
 	var got, want []string
-	if names, _ := client(t, dir, "apt-cache", "pkgnames"); names != "" {
-		about, _ := client(t, dir, "apt-get", "indextargets", "--format", "$(ORIGIN)|$(LABEL)|$(SUITE)|$(CODENAME)|$(METAKEY)")
+	if names, _ := runClient(t, dir, "apt-cache", "pkgnames"); names != "" {
+		about, _ := runClient(t, dir, "apt-get", "indextargets", "--format", "$(ORIGIN)|$(LABEL)|$(SUITE)|$(CODENAME)|$(METAKEY)")
 		got = []string{strings.TrimSpace(regexp.MustCompile(`\$\([A-Z]+\)`).ReplaceAllString(about, "")) + "|" + strings.TrimSpace(names)}
 	}
 	for _, e := range entries {
@@ -156,7 +156,7 @@ func compareRelease(t *testing.T, r random) (theirs string, ours error) {
 		}
 	}
 	if len(got) > 0 { // else apt has skipped a list that is not for it
-		same(t, text, got, want)
+		wantSameLines(t, text, got, want)
 	}
 	return "", nil
 }

@@ -54,8 +54,8 @@ func compareWithClients(t *testing.T, first, last int) {
 	}
 }
 
-// client runs a program. complaints are its warnings and errors.
-func client(t *testing.T, dir, name string, args ...string) (out, complaints string) {
+// runClient runs a program. complaints are its warnings and errors.
+func runClient(t *testing.T, dir, name string, args ...string) (out, complaints string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), name, args...)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "LC_ALL=C", "APT_CONFIG="+dir+"/apt.conf")
@@ -71,8 +71,8 @@ func client(t *testing.T, dir, name string, args ...string) (out, complaints str
 	return string(data), stderr.String()
 }
 
-// same fails the test unless the client printed the wanted lines, in any order.
-func same(t *testing.T, index any, got, want []string) {
+// wantSameLines fails the test unless the client printed the wanted lines, in any order.
+func wantSameLines(t *testing.T, index any, got, want []string) {
 	t.Helper()
 	slices.Sort(got)
 	slices.Sort(want)

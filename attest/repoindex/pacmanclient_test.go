@@ -19,7 +19,7 @@ func compareDatabase(t *testing.T, r random) (theirs string, ours error) {
 	write(t, filepath.Join(dir, "pacman.conf"), fmt.Appendf(nil,
 		"[options]\nRootDir = %[1]s\nDBPath = %[1]s\nCacheDir = %[1]s\nGPGDir = %[1]s\nLogFile = %[1]s/log\nSigLevel = Never\n[core]\nServer = file:///repo\n", dir))
 	pacman := func(args ...string) (string, string) {
-		return client(t, dir, "pacman", append([]string{"--config", "pacman.conf"}, args...)...)
+		return runClient(t, dir, "pacman", append([]string{"--config", "pacman.conf"}, args...)...)
 	}
 	entries, ours := readPacman(database)
 	info, theirs := pacman("-Sii")
@@ -43,10 +43,10 @@ func compareDatabase(t *testing.T, r random) (theirs string, ours error) {
 			listed = append(listed, e.Name)
 		}
 	}
-	same(t, database, got, want)
+	wantSameLines(t, database, got, want)
 	if len(names) > 0 {
 		out, _ := pacman(append([]string{"-Sddp", "--print-format", "%n %s %l"}, names...)...)
-		same(t, database, lines(out), downloads)
+		wantSameLines(t, database, lines(out), downloads)
 	}
 	files, _ := pacman("-Fl")
 	for _, line := range lines(files) {

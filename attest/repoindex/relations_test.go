@@ -201,7 +201,7 @@ func TestAptReadsAnEntryLikeTheTextOfItsRelations(t *testing.T) {
 	view := func(list string) []string {
 		write(t, filepath.Join(dir, "Packages"), []byte(list))
 		// apt writes for an external solver what it has understood. This one only stores that.
-		_, complaints := client(t, dir, "env", "APT_EDSP_DUMP_FILENAME="+dir+"/view", "apt-get", "--with-source", "./Packages", "--simulate", "--solver", "dump",
+		_, complaints := runClient(t, dir, "env", "APT_EDSP_DUMP_FILENAME="+dir+"/view", "apt-get", "--with-source", "./Packages", "--simulate", "--solver", "dump",
 			"-o", "Dir::Bin::Solvers::=/usr/lib/apt/solvers", "-o", "APT::Solver::RunAsUser=root", "dist-upgrade")
 		data, _ := os.ReadFile(filepath.Join(dir, "view"))
 		view := strings.Split(strings.ReplaceAll(string(data), "\nSize: 5", ""), "\n\n")

@@ -36,7 +36,7 @@ func (t *tree) extends(tb testing.TB, newer, older int64) []tlog.Hash {
 }
 
 func TestEveryTreeContinuesEverySmallerOne(t *testing.T) {
-	log := grow(t, 20)
+	log := newTree(t, 20)
 	for newer := range int64(21) {
 		for older := range newer + 1 {
 			if err := translog.CheckConsistency(log.extends(t, newer, older), log.at(t, newer), log.at(t, older)); err != nil {
@@ -47,7 +47,7 @@ func TestEveryTreeContinuesEverySmallerOne(t *testing.T) {
 }
 
 func TestInconsistencyIsRefused(t *testing.T) {
-	log, other := grow(t, 11), &tree{}
+	log, other := newTree(t, 11), &tree{}
 	for i := range 11 {
 		other.add(t, []byte{byte(i)})
 	}
@@ -87,7 +87,7 @@ func TestInconsistencyIsRefused(t *testing.T) {
 }
 
 func TestAddCheckpointIsPinnedToTheByte(t *testing.T) {
-	log := grow(t, 3)
+	log := newTree(t, 3)
 	signed := log.checkpoint(t, logKey(t, origin, 1))
 	want := "old 2\n" + log.extends(t, 3, 2)[0].String() + "\n\n" + string(signed)
 	r := translog.AddCheckpoint{Old: 2, Proof: log.extends(t, 3, 2), Checkpoint: signed}
@@ -107,7 +107,7 @@ func TestAddCheckpointIsPinnedToTheByte(t *testing.T) {
 }
 
 func TestAddCheckpointRefusesOtherBytes(t *testing.T) {
-	log := grow(t, 3)
+	log := newTree(t, 3)
 	good := string(translog.AddCheckpoint{Old: 2, Proof: log.extends(t, 3, 2), Checkpoint: log.checkpoint(t, logKey(t, origin, 1))}.Marshal())
 	hash := tlog.Hash{}.String() + "\n"
 	for what, s := range map[string]string{
@@ -136,7 +136,7 @@ func TestAddCheckpointRefusesOtherBytes(t *testing.T) {
 }
 
 func FuzzAddCheckpointParseEncodeIsIdentityOrRefused(f *testing.F) {
-	log := grow(f, 3)
+	log := newTree(f, 3)
 	signed := log.checkpoint(f, logKey(f, origin, 1))
 	f.Add(translog.AddCheckpoint{Old: 2, Proof: log.extends(f, 3, 2), Checkpoint: signed}.Marshal())
 	f.Add(translog.AddCheckpoint{Checkpoint: signed}.Marshal())
@@ -153,7 +153,7 @@ func FuzzAddCheckpointParseEncodeIsIdentityOrRefused(f *testing.F) {
 
 // The proof that passes between two trees is the one that the log makes.
 func FuzzOnlyTheLogsOwnProofShowsConsistency(f *testing.F) {
-	log := grow(f, 20)
+	log := newTree(f, 20)
 	f.Add(uint8(11), uint8(7), []byte{})
 	f.Add(uint8(4), uint8(2), []byte{1})
 	f.Fuzz(func(t *testing.T, n, o uint8, patch []byte) {

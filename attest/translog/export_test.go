@@ -7,8 +7,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Differ returns what two followers know differently.
-func Differ(a, b *Follower) string {
+// DiffFollowers returns what two followers know differently.
+func DiffFollowers(a, b *Follower) string {
 	same := cmp.Comparer(func(v, w *policy.Version) bool { return v.Digest == w.Digest })
 	if d := cmp.Diff(a.edge.Edges(), b.edge.Edges()); d != "" {
 		return d

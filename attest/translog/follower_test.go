@@ -256,7 +256,7 @@ func TestEntriesUnderPoliciesBeforeThePinnedOneAreReadOrHalt(t *testing.T) {
 	if got, _ := f.Release(old.ID); got.Decision == nil {
 		t.Errorf("release under the older policy: %+v", got)
 	}
-	if diff := translog.Differ(straight, f); diff != "" {
+	if diff := translog.DiffFollowers(straight, f); diff != "" {
 		t.Errorf("what followers of either pin know (-first +second):\n%s", diff)
 	}
 }
@@ -583,7 +583,7 @@ func followInBatches(t *testing.T, logs uint64) {
 					t.Fatalf("facts (-whole +batch):\n%s", diff)
 				}
 			}
-			if diff := translog.Differ(whole, f); diff != "" {
+			if diff := translog.DiffFollowers(whole, f); diff != "" {
 				t.Fatalf("seed %d (-whole +batches):\n%s", seed, diff)
 			}
 		}
@@ -603,7 +603,7 @@ func followInBatches(t *testing.T, logs uint64) {
 			}
 		}
 		confirm(t, again, w.Log)
-		if diff := translog.Differ(whole, again); diff != "" {
+		if diff := translog.DiffFollowers(whole, again); diff != "" {
 			t.Errorf("seed %d (-read +learnt):\n%s", seed, diff)
 		}
 	}

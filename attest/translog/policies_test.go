@@ -165,7 +165,7 @@ func followWithEveryPin(t *testing.T, logs uint64) {
 				if err = errors.Join(err, f.Pending()); err != nil {
 					t.Fatalf("seed %d, pin %d, %d stored: %v", seed, i+1, stored, err)
 				}
-				if diff := cmp.Diff(want[stored:], got) + translog.Differ(first, f); diff != "" {
+				if diff := cmp.Diff(want[stored:], got) + translog.DiffFollowers(first, f); diff != "" {
 					t.Fatalf("seed %d, pin %d, %d stored (-first pin +this):\n%s", seed, i+1, stored, diff)
 				}
 			}

@@ -17,7 +17,7 @@ import (
 func TestEveryLeafOfEveryTreeIsProven(t *testing.T) {
 	key := logKey(t, origin, 1)
 	for size := 1; size <= 20; size++ {
-		log := grow(t, size)
+		log := newTree(t, size)
 		signed := log.checkpoint(t, key)
 		for i, leaf := range log.leaves {
 			p := log.prove(t, int64(i), signed)
@@ -30,10 +30,10 @@ func TestEveryLeafOfEveryTreeIsProven(t *testing.T) {
 
 func TestInclusionIsRefused(t *testing.T) {
 	key := logKey(t, origin, 1)
-	log := grow(t, 11)
+	log := newTree(t, 11)
 	good := log.prove(t, 6, log.checkpoint(t, key))
 	leaf := log.leaves[6]
-	bigger := grow(t, 12)
+	bigger := newTree(t, 12)
 	for _, c := range []struct {
 		name  string
 		leaf  []byte
@@ -66,7 +66,7 @@ func TestInclusionIsRefused(t *testing.T) {
 }
 
 func TestTLogProofIsPinnedToTheByte(t *testing.T) {
-	log := grow(t, 4)
+	log := newTree(t, 4)
 	p := log.prove(t, 2, log.checkpoint(t, logKey(t, origin, 1)))
 	want, err := os.ReadFile("testdata/leaf2of4.tlog-proof")
 	if err != nil {
@@ -85,7 +85,7 @@ func TestTLogProofIsPinnedToTheByte(t *testing.T) {
 }
 
 func TestTLogProofRefusesOtherBytes(t *testing.T) {
-	log := grow(t, 4)
+	log := newTree(t, 4)
 	good := string(log.prove(t, 2, log.checkpoint(t, logKey(t, origin, 1))).MarshalTLogProof())
 	for name, s := range map[string]string{
 		"empty":         "",
@@ -108,7 +108,7 @@ func TestTLogProofRefusesOtherBytes(t *testing.T) {
 }
 
 func FuzzTLogProofParseEncodeIsIdentityOrRefused(f *testing.F) {
-	log := grow(f, 4)
+	log := newTree(f, 4)
 	f.Add(log.prove(f, 2, log.checkpoint(f, logKey(f, origin, 1))).MarshalTLogProof())
 	f.Add([]byte("c2sp.org/tlog-proof@v1\nindex 0\n\nx"))
 	f.Fuzz(func(t *testing.T, data []byte) {

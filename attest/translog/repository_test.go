@@ -122,7 +122,7 @@ func TestFactsAboutIndexesAreEnough(t *testing.T) {
 		}
 	}
 	confirm(t, again, w.Log)
-	if diff := translog.Differ(f, again); diff != "" {
+	if diff := translog.DiffFollowers(f, again); diff != "" {
 		t.Error(diff)
 	}
 	if removed, barred := again.Left(evidencetest.Suite, "main"); len(removed) != 1 || len(barred) != 1 {

@@ -96,7 +96,7 @@ func (t *tree) prove(tb testing.TB, index int64, checkpoint []byte) translog.Pro
 	return translog.Proof{Index: index, Hashes: hashes, Checkpoint: checkpoint}
 }
 
-func grow(tb testing.TB, n int) *tree {
+func newTree(tb testing.TB, n int) *tree {
 	tb.Helper()
 	t := &tree{}
 	for i := range n {

@@ -18,19 +18,19 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// coordinator plays a coordinator on a real bus: scripts say in which scene it
+// fakeCoordinator plays a coordinator on a real bus: scripts say in which scene it
 // is. It verifies nothing; the real one is tested elsewhere.
-type coordinator struct {
+type fakeCoordinator struct {
 	bus.Coordinator // nil: these tests ask for nothing else
 
-	world *world
-	url   string
+	fixture *fixture
+	url     string
 
-	mu      sync.Mutex
-	scene   scene
-	changed chan struct{} // closed at each change of scene
-	waits   chan struct{} // one for each question that waits
-	said    map[string]attest.Digest
+	mu        sync.Mutex
+	scenario  scenario
+	changed   chan struct{} // closed at each change of scene
+	waits     chan struct{} // one for each question that waits
+	submitted map[string]attest.Digest
 
 	requests  []bus.SubmitRequest              // that were accepted
 	withdrawn []*attest.Envelope               // withdrawals that stand
@@ -43,10 +43,10 @@ type coordinator struct {
 	signing indexSigner // of repository indexes
 }
 
-var _ bus.Coordinator = (*coordinator)(nil)
+var _ bus.Coordinator = (*fakeCoordinator)(nil)
 
-// scene is what the coordinator answers.
-type scene struct {
+// scenario is what the coordinator answers.
+type scenario struct {
 	release  *evidencetest.Release // the newest attempt; nil: none is known
 	state    string
 	final    bool
@@ -61,10 +61,10 @@ type scene struct {
 	swapped  bool // hands back the request of another release
 }
 
-const patience = 30 * time.Second
+const waitTimeout = 30 * time.Second
 
 // startCoordinator starts a bus for the world's policy, and the coordinator on it.
-func startCoordinator(t testing.TB, w *world) *coordinator {
+func startCoordinator(t testing.TB, w *fixture) *fakeCoordinator {
 	t.Helper()
 	var b bustest.Bus
 	self := bus.Identity{Role: bus.RoleCoordinator, Name: "coordinator"}
@@ -72,9 +72,9 @@ func startCoordinator(t testing.TB, w *world) *coordinator {
 	b.SetSeed(t, self, w.seeds[self.Name])
 	b.SetSeed(t, client, w.seeds[client.Name])
 	b.StartBus(t, &w.Policy)
-	c := &coordinator{
-		world: w, url: b.URL,
-		changed: make(chan struct{}), waits: make(chan struct{}, 1024), said: map[string]attest.Digest{},
+	c := &fakeCoordinator{
+		fixture: w, url: b.URL,
+		changed: make(chan struct{}), waits: make(chan struct{}, 1024), submitted: map[string]attest.Digest{},
 	}
 	conn := b.Connect(t, self)
 	testkit.Background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, c) })
@@ -83,14 +83,14 @@ func startCoordinator(t testing.TB, w *world) *coordinator {
 }
 
 // set changes the scene. Scenes are named for what is so.
-func (c *coordinator) set(t testing.TB, name string) error {
-	first, second := c.world.first, c.world.second
+func (c *fakeCoordinator) set(t testing.TB, name string) error {
+	first, second := c.fixture.first, c.fixture.second
 	bundle := func(r *evidencetest.Release) []byte {
 		data, err := r.Bundle(t).Encode()
 		testkit.Check(t, err)
 		return data
 	}
-	scenes := map[string]scene{
+	scenes := map[string]scenario{
 		"nothing":          {},
 		"building":         {release: first, state: "building", reason: "1 of 3 operators agrees, 2 needed; waiting for operator-2, operator-3"},
 		"agents-missing":   {release: first, state: "building", missing: true, reason: "waiting for operator-2, operator-3 until 12:00 UTC"},
@@ -125,22 +125,22 @@ func (c *coordinator) set(t testing.TB, name string) error {
 	for len(c.waits) > 0 { // questions of scenes before
 		<-c.waits
 	}
-	c.scene = s
+	c.scenario = s
 	c.inquiries.Store(0)
 	close(c.changed)
 	c.changed = make(chan struct{})
 	return nil
 }
 
-func (c *coordinator) now() (scene, <-chan struct{}) {
+func (c *fakeCoordinator) currentScenario() (scenario, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.scene, c.changed
+	return c.scenario, c.changed
 }
 
 // Health implements bus.HealthAPI.
-func (c *coordinator) Health(context.Context, bus.HealthRequest) (h bus.Health) {
-	if s, _ := c.now(); s.missing {
+func (c *fakeCoordinator) Health(context.Context, bus.HealthRequest) (h bus.Health) {
+	if s, _ := c.currentScenario(); s.missing {
 		for _, name := range []string{"rebuilder-1", "rebuilder-2"} {
 			h.Findings = append(h.Findings, health.Finding{Level: health.Warning, Topic: health.Agent, Name: name + "/a", Text: "process a of " + name + " is missing", Advice: "ask"})
 		}
@@ -151,7 +151,7 @@ func (c *coordinator) Health(context.Context, bus.HealthRequest) (h bus.Health) 
 var errNotFound = bus.Errorf(bus.KindNotFound, "no such release, or none that may be shown yet")
 
 // Status implements bus.Coordinator.
-func (c *coordinator) Status(ctx context.Context, q bus.StatusRequest) bus.StatusReply {
+func (c *fakeCoordinator) Status(ctx context.Context, q bus.StatusRequest) bus.StatusReply {
 	if q.Items != nil { // as an older coordinator
 		return bus.StatusReply{Error: bus.Errorf(bus.KindInvalid, `message is malformed: unknown object member name "items"`)}
 	}
@@ -170,7 +170,7 @@ func (c *coordinator) Status(ctx context.Context, q bus.StatusRequest) bus.Statu
 	over := time.NewTimer(time.Duration(q.WaitSeconds) * time.Second)
 	defer over.Stop()
 	for {
-		s, changed := c.now()
+		s, changed := c.currentScenario()
 		if s.release == nil || !c.knows(s, q) {
 			return bus.StatusReply{Error: errNotFound}
 		}
@@ -193,21 +193,21 @@ func (c *coordinator) Status(ctx context.Context, q bus.StatusRequest) bus.Statu
 
 // knows reports whether a question is about the release of the scene, or an
 // earlier attempt at it.
-func (c *coordinator) knows(s scene, q bus.StatusRequest) bool {
+func (c *fakeCoordinator) knows(s scenario, q bus.StatusRequest) bool {
 	if q.Source != "" {
 		return s.release != nil && q.Source == evidencetest.Source
 	}
 	if !q.Artifact.IsZero() {
 		return s.final && s.state == "signed" && (q.Artifact == s.release.Artifacts[0].SHA256 || q.Artifact == s.release.Artifacts[1].SHA256)
 	}
-	return q.Release == c.world.first.ID || q.Release == s.release.ID || q.Request == s.release.Request.Digest()
+	return q.Release == c.fixture.first.ID || q.Release == s.release.ID || q.Request == s.release.Request.Digest()
 }
 
-func (c *coordinator) reply(s scene, q bus.StatusRequest) bus.StatusReply {
+func (c *fakeCoordinator) reply(s scenario, q bus.StatusRequest) bus.StatusReply {
 	r := &bus.ReleaseStatus{
 		Release: s.release.ID, Request: s.release.Request.Digest(), Attempt: 1, Newest: s.release.ID,
 		Suite: evidencetest.Suite, Source: evidencetest.Source, Version: evidencetest.Version, Architecture: evidencetest.Architecture,
-		State: s.state, Final: s.final, Reason: s.reason, PolicySerial: 1, Policy: c.world.Version.Digest, Threshold: 2, Operators: 3,
+		State: s.state, Final: s.final, Reason: s.reason, PolicySerial: 1, Policy: c.fixture.Version.Digest, Threshold: 2, Operators: 3,
 		Opened: evidencetest.Opened, Deadline: evidencetest.Opened + 3600,
 		Votes: []bus.VoteStatus{
 			{Rebuilder: "rebuilder-1", Operator: "operator-1", View: "reported"},
@@ -218,13 +218,13 @@ func (c *coordinator) reply(s scene, q bus.StatusRequest) bus.StatusReply {
 	if s.source != "" {
 		r.Source = s.source
 	}
-	if s.release == c.world.second {
+	if s.release == c.fixture.second {
 		r.Attempt = 2
-		if q.Release == c.world.first.ID {
-			r.Release, r.Attempt, r.State, r.Final, r.Reason = c.world.first.ID, 1, "expired", false, "the deadline passed"
+		if q.Release == c.fixture.first.ID {
+			r.Release, r.Attempt, r.State, r.Final, r.Reason = c.fixture.first.ID, 1, "expired", false, "the deadline passed"
 			reply := bus.StatusReply{Release: r}
 			if q.Task {
-				reply.Task = &bus.Task{Opening: c.world.first.Opening, Request: c.world.first.Request}
+				reply.Task = &bus.Task{Opening: c.fixture.first.Opening, Request: c.fixture.first.Request}
 			}
 			return reply
 		}
@@ -250,7 +250,7 @@ func (c *coordinator) reply(s scene, q bus.StatusRequest) bus.StatusReply {
 	case q.Task && s.older:
 		return bus.StatusReply{Error: bus.Errorf(bus.KindInvalid, `message is malformed: unknown object member name "task"`)}
 	case q.Task && s.swapped:
-		reply.Task = &bus.Task{Opening: c.world.second.Opening, Request: c.world.second.Request}
+		reply.Task = &bus.Task{Opening: c.fixture.second.Opening, Request: c.fixture.second.Request}
 	case q.Task:
 		reply.Task = &bus.Task{Opening: s.release.Opening, Request: s.release.Request}
 	}
@@ -264,12 +264,12 @@ func (c *coordinator) reply(s scene, q bus.StatusRequest) bus.StatusReply {
 }
 
 // ListReleases implements bus.Coordinator.
-func (c *coordinator) ListReleases(_ context.Context, q bus.ListRequest) ([]*bus.ReleaseStatus, *bus.Error) {
+func (c *fakeCoordinator) ListReleases(_ context.Context, q bus.ListRequest) ([]*bus.ReleaseStatus, *bus.Error) {
 	return c.list(q).List, nil
 }
 
 // SubmitPolicy implements bus.Coordinator.
-func (c *coordinator) SubmitPolicy(_ context.Context, _ string, e *attest.Envelope) (attest.Digest, *bus.Error) {
+func (c *fakeCoordinator) SubmitPolicy(_ context.Context, _ string, e *attest.Envelope) (attest.Digest, *bus.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.policies = append(c.policies, e)
@@ -280,15 +280,15 @@ func (c *coordinator) SubmitPolicy(_ context.Context, _ string, e *attest.Envelo
 }
 
 // Submit implements bus.Coordinator.
-func (c *coordinator) Submit(_ context.Context, _ string, q bus.SubmitRequest) bus.SubmitReply {
-	r, err := attest.OpenRequest(q.Request, c.world.Version.PublisherKey)
+func (c *fakeCoordinator) Submit(_ context.Context, _ string, q bus.SubmitRequest) bus.SubmitReply {
+	r, err := attest.OpenRequest(q.Request, c.fixture.Version.PublisherKey)
 	if err == nil {
-		err = c.world.Version.Admit(r)
+		err = c.fixture.Version.Admit(r)
 	}
 	if err != nil {
 		return bus.SubmitReply{Error: bus.Errorf(bus.KindDenied, "%v", err)}
 	}
-	if s, _ := c.now(); s.noFiles && q.Files != nil || s.older && q.Claim != nil && q.Claim.Files != nil {
+	if s, _ := c.currentScenario(); s.noFiles && q.Files != nil || s.older && q.Claim != nil && q.Claim.Files != nil {
 		return bus.SubmitReply{Error: bus.Errorf(bus.KindInvalid, `message is malformed: unknown object member name "files"`)}
 	}
 	if q.Claim != nil && !q.Claim.Matches(r.Claim) {
@@ -302,18 +302,18 @@ func (c *coordinator) Submit(_ context.Context, _ string, q bus.SubmitRequest) b
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if q.Claim != nil {
-		c.said["claim"] = q.Claim.Set
+		c.submitted["claim"] = q.Claim.Set
 	}
-	c.said["request"] = q.Request.Digest()
+	c.submitted["request"] = q.Request.Digest()
 	c.requests = append(c.requests, q)
 	if !r.Inputs.IsZero() { // retried: a release of its own, which nobody can see yet
-		return bus.SubmitReply{Release: c.world.second.ID, Attempt: 1}
+		return bus.SubmitReply{Release: c.fixture.second.ID, Attempt: 1}
 	}
-	return bus.SubmitReply{Release: c.world.first.ID, Attempt: 1}
+	return bus.SubmitReply{Release: c.fixture.first.ID, Attempt: 1}
 }
 
 // Policies implements bus.Coordinator.
-func (c *coordinator) Policies(_ context.Context, q bus.PolicyRequest) bus.PolicyReply {
+func (c *fakeCoordinator) Policies(_ context.Context, q bus.PolicyRequest) bus.PolicyReply {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	after := []*attest.Envelope{}
@@ -326,24 +326,24 @@ func (c *coordinator) Policies(_ context.Context, q bus.PolicyRequest) bus.Polic
 }
 
 // Receipts implements bus.Coordinator.
-func (c *coordinator) Receipts(context.Context, string, bus.ReceiptsRequest) bus.ReceiptsReply {
+func (c *fakeCoordinator) Receipts(context.Context, string, bus.ReceiptsRequest) bus.ReceiptsReply {
 	return bus.ReceiptsReply{Error: bus.Errorf(bus.KindInvalid, "not in these tests")}
 }
 
 // Complain implements bus.Coordinator.
-func (c *coordinator) Complain(context.Context, string, bus.ComplainRequest) bus.ComplainReply {
+func (c *fakeCoordinator) Complain(context.Context, string, bus.ComplainRequest) bus.ComplainReply {
 	return bus.ComplainReply{Error: bus.Errorf(bus.KindInvalid, "not in these tests")}
 }
 
 // Withdraw implements bus.Coordinator.
-func (c *coordinator) Withdraw(_ context.Context, q bus.WithdrawRequest) bus.WithdrawReply {
+func (c *fakeCoordinator) Withdraw(_ context.Context, q bus.WithdrawRequest) bus.WithdrawReply {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	w, err := attest.OpenWithdrawal(q.Withdrawal, c.world.Version.AuthorKey)
+	w, err := attest.OpenWithdrawal(q.Withdrawal, c.fixture.Version.AuthorKey)
 	if err != nil {
 		return bus.WithdrawReply{Error: bus.Errorf(bus.KindDenied, "%v", err)}
 	}
-	if w.File.IsZero() && w.Release != c.world.first.ID {
+	if w.File.IsZero() && w.Release != c.fixture.first.ID {
 		return bus.WithdrawReply{Error: errNotFound}
 	}
 	if w.File.IsZero() || !slices.ContainsFunc(c.withdrawn, namesFile(w.File)) {
@@ -353,17 +353,17 @@ func (c *coordinator) Withdraw(_ context.Context, q bus.WithdrawRequest) bus.Wit
 }
 
 // Exemption implements bus.Coordinator.
-func (c *coordinator) Exemption(_ context.Context, file attest.Digest) (*attest.Period, *bus.Error) {
+func (c *fakeCoordinator) Exemption(_ context.Context, file attest.Digest) (*attest.Period, *bus.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.exempt[file], nil
 }
 
 // SubmitApproval implements bus.Coordinator.
-func (c *coordinator) SubmitApproval(_ context.Context, e *attest.Envelope) *bus.Error {
+func (c *fakeCoordinator) SubmitApproval(_ context.Context, e *attest.Envelope) *bus.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	admins := c.world.Version.Admins
+	admins := c.fixture.Version.Admins
 	approval, err := attest.OpenApproval(e, admins.Keys, admins.Threshold)
 	if err != nil {
 		return bus.Errorf(bus.KindDenied, "%v", err)
@@ -380,10 +380,10 @@ func (c *coordinator) SubmitApproval(_ context.Context, e *attest.Envelope) *bus
 }
 
 // Withdrawable knows two releases with the same file, the second of another publisher.
-func (c *coordinator) Withdrawable(_ context.Context, about attest.Digest) (*bus.Withdrawable, *bus.Error) {
+func (c *fakeCoordinator) Withdrawable(_ context.Context, about attest.Digest) (*bus.Withdrawable, *bus.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	first := c.world.first
+	first := c.fixture.first
 	out := &bus.Withdrawable{Holders: []bus.Holder{}, Withdrawals: []*attest.Envelope{}}
 	holder := bus.Holder{
 		Release: first.ID, Publisher: "publisher", Suite: evidencetest.Suite, Source: evidencetest.Source,
@@ -391,7 +391,7 @@ func (c *coordinator) Withdrawable(_ context.Context, about attest.Digest) (*bus
 	}
 	if about == first.Artifacts[0].SHA256 {
 		other := holder
-		other.Release, other.Publisher = c.world.second.ID, "somebody"
+		other.Release, other.Publisher = c.fixture.second.ID, "somebody"
 		out.Holders = append(out.Holders, holder, other)
 	}
 	for _, e := range c.withdrawn {
@@ -412,21 +412,21 @@ func namesFile(file attest.Digest) func(*attest.Envelope) bool {
 }
 
 // LostAbout answers for an installation that was never restored.
-func (*coordinator) LostAbout(context.Context, attest.Digest, attest.Digest) (attest.Lost, *bus.Error) {
+func (*fakeCoordinator) LostAbout(context.Context, attest.Digest, attest.Digest) (attest.Lost, *bus.Error) {
 	return attest.Lost{}, nil
 }
 
 // LastIndex implements bus.Coordinator. It answers as an older coordinator does.
-func (*coordinator) LastIndex(context.Context, bus.IndexName) (*bus.IndexStatus, *bus.Error) {
+func (*fakeCoordinator) LastIndex(context.Context, bus.IndexName) (*bus.IndexStatus, *bus.Error) {
 	return nil, bus.Errorf(bus.KindInvalid, "unknown member")
 }
 
 // DownloadIndexPiece implements bus.Coordinator. It answers as an older coordinator does.
-func (*coordinator) DownloadIndexPiece(context.Context, string, bus.IndexPiece) ([]byte, *bus.Error) {
+func (*fakeCoordinator) DownloadIndexPiece(context.Context, string, bus.IndexPiece) ([]byte, *bus.Error) {
 	return nil, bus.Errorf(bus.KindInvalid, "unknown member")
 }
 
 // RebuiltFiles implements bus.Coordinator. It answers as an older coordinator does.
-func (*coordinator) RebuiltFiles(context.Context, string, attest.Digest) ([]bus.RebuiltFile, *bus.Error) {
+func (*fakeCoordinator) RebuiltFiles(context.Context, string, attest.Digest) ([]bus.RebuiltFile, *bus.Error) {
 	return nil, bus.Errorf(bus.KindInvalid, "unknown member")
 }

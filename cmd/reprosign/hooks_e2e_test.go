@@ -19,7 +19,7 @@ import (
 func TestE2ERepreproHook(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t, policy.IndexApt)
-	write(t, filepath.Join(p.dir, "our base/conf/distributions"), []byte("Codename: stable\nArchitectures: amd64 arm64\nComponents: main\nSignWith: ! "+hook(t, "reprepro-sign")+"\n"), nil)
+	write(t, filepath.Join(p.dir, "our base/conf/distributions"), []byte("Codename: stable\nArchitectures: amd64 arm64\nComponents: main\nSignWith: ! "+hookPath(t, "reprepro-sign")+"\n"), nil)
 	suite := filepath.Join(p.dir, "www/dists/stable")
 	include := func(name string) (string, error) {
 		return p.tool(t, "reprepro", "-b", "./our base", "--outdir", "./www", "includedeb", "stable", p.deb(t, name))
@@ -27,20 +27,20 @@ func TestE2ERepreproHook(t *testing.T) {
 	if out, err := include("hello"); err != nil {
 		t.Fatalf("%v:\n%s", err, out)
 	}
-	p.signedSuite(t, suite, "hello")
+	p.wantSignedSuite(t, suite, "hello")
 
 	p.signing.refuse(-1, "pool/main/w/world/world_1_amd64.deb: not decided")
 	out, err := include("world")
 	if err == nil || !strings.Contains(out, "refused: pool/main/w/world/world_1_amd64.deb: not decided") {
 		t.Errorf("a refused index: %v\n%s", err, out)
 	}
-	p.signedSuite(t, suite, "hello")
+	p.wantSignedSuite(t, suite, "hello")
 
 	p.signing.refuse(0)
 	_, advice, _ := strings.Cut(out, "published the change with: ")
 	advice, _, _ = strings.Cut(advice, "\n")
 	p.mustTool(t, "sh", "-c", "cd / && "+advice)
-	p.signedSuite(t, suite, "hello", "world")
+	p.wantSignedSuite(t, suite, "hello", "world")
 }
 
 func TestE2EAptlyHook(t *testing.T) {
@@ -50,14 +50,14 @@ func TestE2EAptlyHook(t *testing.T) {
 	write(t, filepath.Join(p.dir, ".aptly.conf"), fmt.Appendf(nil,
 		`{"rootDir": %q, "FileSystemPublishEndpoints": {"staging": {"rootDir": %q, "linkMethod": "hardlink"}}}`, filepath.Join(p.dir, "aptly"), staging), nil)
 	p.mustTool(t, "aptly", "repo", "create", "-distribution=stable", "-component=main", "ours")
-	sign := func() (string, error) { return p.tool(t, hook(t, "aptly-sign"), staging, published, "stable") }
+	sign := func() (string, error) { return p.tool(t, hookPath(t, "aptly-sign"), staging, published, "stable") }
 	suite := filepath.Join(published, "dists/stable")
 	p.mustTool(t, "aptly", "repo", "add", "ours", p.deb(t, "hello"))
 	p.mustTool(t, "aptly", "publish", "repo", "-skip-signing", "-acquire-by-hash", "ours", "filesystem:staging:")
 	if out, err := sign(); err != nil || !strings.Contains(out, "ok: "+suite+"\n") {
 		t.Fatalf("%v:\n%s", err, out)
 	}
-	p.signedSuite(t, suite, "hello")
+	p.wantSignedSuite(t, suite, "hello")
 	for _, name := range []string{"world", "again"} {
 		p.mustTool(t, "aptly", "repo", "add", "ours", p.deb(t, name))
 		p.mustTool(t, "aptly", "publish", "update", "-skip-signing", "stable", "filesystem:staging:")
@@ -65,7 +65,7 @@ func TestE2EAptlyHook(t *testing.T) {
 			t.Fatalf("%v:\n%s", err, out)
 		}
 	}
-	p.signedSuite(t, suite, "hello", "world", "again")
+	p.wantSignedSuite(t, suite, "hello", "world", "again")
 	if kept, err := filepath.Glob(filepath.Join(published, "dists/.stable/????????")); err != nil || len(kept) != 2 {
 		t.Errorf("%d indexes are kept, want the newest two: %v", len(kept), err)
 	}
@@ -79,7 +79,7 @@ func TestE2EAptlyHook(t *testing.T) {
 	if out, err := sign(); err == nil || !strings.Contains(out, "refused: evil\n") {
 		t.Errorf("a refused index: %v\n%s", err, out)
 	}
-	p.signedSuite(t, suite, "hello", "world", "again")
+	p.wantSignedSuite(t, suite, "hello", "world", "again")
 }
 
 func TestE2EPacmanHooks(t *testing.T) {
@@ -103,17 +103,17 @@ func TestE2EPacmanHooks(t *testing.T) {
 			t.Errorf("%v, the database lists %s, want %s", err, out, want)
 		}
 	}
-	p.mustTool(t, hook(t, "repo-sign"), "repo-add", database, other)
+	p.mustTool(t, hookPath(t, "repo-sign"), "repo-add", database, other)
 	lists("sesame-1:2.3-1/desc sesame-doc-1:2.3-1/desc")
-	p.mustTool(t, hook(t, "repo-sign"), "repo-remove", database, "sesame-doc")
+	p.mustTool(t, hookPath(t, "repo-sign"), "repo-remove", database, "sesame-doc")
 	lists("sesame-1:2.3-1/desc")
 
 	// As db-update calls them.
-	functions := fmt.Sprintf("FTP_BASE=%s DBEXT=.db.tar.gz; . %s; ", p.dir, hook(t, "db-functions"))
+	functions := fmt.Sprintf("FTP_BASE=%s DBEXT=.db.tar.gz; . %s; ", p.dir, hookPath(t, "db-functions"))
 	p.mustTool(t, "bash", "-ec", functions+`arch_repo_add main x86_64 "$@"`, "db-update", other)
 	lists("sesame-1:2.3-1/desc sesame-doc-1:2.3-1/desc")
-	built := filepath.Join(p.dir, p.world.first.Artifacts[0].Name)
-	write(t, built, p.world.first.Files[0], nil)
+	built := filepath.Join(p.dir, p.fixture.first.Artifacts[0].Name)
+	write(t, built, p.fixture.first.Files[0], nil)
 	for scene, want := range map[string]bool{"signed": true, "building": false} {
 		testkit.Check(t, p.set(t, scene))
 		if out, err := p.tool(t, "bash", "-ec", functions+`check_quorum "$@"`, "db-update", built); (err == nil) != want {
@@ -121,7 +121,7 @@ func TestE2EPacmanHooks(t *testing.T) {
 		}
 	}
 	p.signing.refuse(-1, "sesame: not decided")
-	if out, err := p.tool(t, hook(t, "repo-sign"), "repo-remove", database, "sesame"); err == nil || !strings.Contains(out, "refused: sesame: not decided\n") {
+	if out, err := p.tool(t, hookPath(t, "repo-sign"), "repo-remove", database, "sesame"); err == nil || !strings.Contains(out, "refused: sesame: not decided\n") {
 		t.Errorf("a refused database: %v\n%s", err, out)
 	}
 	lists("sesame-1:2.3-1/desc sesame-doc-1:2.3-1/desc")
@@ -148,7 +148,7 @@ func TestE2EDbscriptsSignsOrStops(t *testing.T) {
 	p := newPublisher(t, policy.IndexPacman)
 	dir := filepath.Join(p.dir, "core/os/x86_64")
 	file := filepath.Base(pacmanPackage(t, dir, "plain", "sesame-1:2.3-1-x86_64"))
-	source := ". " + hook(t, "db-functions") + "; REPO_SIGN_OPTIONS=(--index main)"
+	source := ". " + hookPath(t, "db-functions") + "; REPO_SIGN_OPTIONS=(--index main)"
 	update := func(before, tool, after string, goesOn bool, want string) {
 		t.Helper()
 		out, err := p.tool(t, "bash", "-c", fmt.Sprintf(dbUpdate, before, tool, after), "db-update", file)
@@ -170,9 +170,9 @@ func TestE2EDbscriptsSignsOrStops(t *testing.T) {
 	update(source, tool, "", true, "main of suite stable")
 	update("", tool, source, true, "main of suite stable")
 	database := filepath.Join(dir, "core.db.tar.gz")
-	p.mustTool(t, hook(t, "repo-sign"), "repo-add", "--verify", database)
+	p.mustTool(t, hookPath(t, "repo-sign"), "repo-add", "--verify", database)
 	write(t, database, make([]byte, 1024), nil)
-	if out, err := p.tool(t, hook(t, "repo-sign"), "repo-add", "--verify", database); err == nil || !strings.Contains(out, "not verified") {
+	if out, err := p.tool(t, hookPath(t, "repo-sign"), "repo-add", "--verify", database); err == nil || !strings.Contains(out, "not verified") {
 		t.Errorf("--verify of a database that was changed: %v\n%s", err, out)
 	}
 }

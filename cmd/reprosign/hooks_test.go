@@ -15,7 +15,7 @@ import (
 )
 
 // tool runs a program with the publisher's settings; hooks find reprosign in the PATH.
-func (p *press) tool(t *testing.T, name string, args ...string) (string, error) {
+func (p *publisherFixture) tool(t *testing.T, name string, args ...string) (string, error) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), name, args...)
 	cmd.Dir, cmd.Env = p.dir, append(append(os.Environ(), "LC_ALL=C", "HOME="+p.dir), p.environ...)
@@ -26,14 +26,14 @@ func (p *press) tool(t *testing.T, name string, args ...string) (string, error) 
 	return string(out), err
 }
 
-func (p *press) mustTool(t *testing.T, name string, args ...string) {
+func (p *publisherFixture) mustTool(t *testing.T, name string, args ...string) {
 	t.Helper()
 	if out, err := p.tool(t, name, args...); err != nil {
 		t.Fatalf("%s %s: %v:\n%s", filepath.Base(name), strings.Join(args, " "), err, out)
 	}
 }
 
-func hook(t *testing.T, name string) string {
+func hookPath(t *testing.T, name string) string {
 	t.Helper()
 	path, err := filepath.Abs("../../deploy/hooks/" + name)
 	testkit.Check(t, err)
@@ -41,7 +41,7 @@ func hook(t *testing.T, name string) string {
 }
 
 // deb builds a package in the publisher's directory.
-func (p *press) deb(t *testing.T, name string) string {
+func (p *publisherFixture) deb(t *testing.T, name string) string {
 	t.Helper()
 	write(t, filepath.Join(p.dir, name, "DEBIAN/control"), fmt.Appendf(nil,
 		"Package: %s\nVersion: 1\nArchitecture: amd64\nSection: misc\nPriority: optional\nMaintainer: A Person <person@example.org>\nDescription: %[1]s\n", name), nil)
@@ -49,8 +49,8 @@ func (p *press) deb(t *testing.T, name string) string {
 	return filepath.Join(p.dir, name+"_1_amd64.deb")
 }
 
-// signedSuite checks an apt suite with its evidence, and what it lists.
-func (p *press) signedSuite(t *testing.T, suite string, names ...string) {
+// wantSignedSuite checks an apt suite with its evidence, and what it lists.
+func (p *publisherFixture) wantSignedSuite(t *testing.T, suite string, names ...string) {
 	t.Helper()
 	in := func(name string) string { return filepath.Join(suite, name) }
 	p.run(t, failure.OK, "verify", in("InRelease"), in("InRelease.evidence.json"), "--signature", in("Release.gpg"))

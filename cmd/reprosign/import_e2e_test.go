@@ -99,7 +99,7 @@ func TestE2EPackageURLsAreImportedFromStandardInput(t *testing.T) {
 	if diff := cmp.Diff([]string{"foo 1.0-1 any", "foo 1.0-1 all"}, got); diff != "" {
 		t.Errorf("-want +got:\n%s\n%s", diff, printed)
 	}
-	if want := fmt.Sprintf("%v  foo 1.0-1, build all\nRequested 1 source, 0 could", p.coordinator.world.first.ID); !strings.Contains(printed, want) {
+	if want := fmt.Sprintf("%v  foo 1.0-1, build all\nRequested 1 source, 0 could", p.coordinator.fixture.first.ID); !strings.Contains(printed, want) {
 		t.Errorf("want %q in:\n%s", want, printed)
 	}
 }
@@ -182,7 +182,7 @@ func TestE2EWhatAnEarlierVersionImportedIsNotRequestedAgain(t *testing.T) {
 	p := newArchiveUser(t)
 	state := filepath.Join(p.dir, "state")
 	if err := errors.Join(
-		os.WriteFile(state, []byte("foo 1.0-1\nlibfoo \n"), 0o600), os.WriteFile(state+".open", fmt.Appendln(nil, p.coordinator.world.first.ID), 0o600),
+		os.WriteFile(state, []byte("foo 1.0-1\nlibfoo \n"), 0o600), os.WriteFile(state+".open", fmt.Appendln(nil, p.coordinator.fixture.first.ID), 0o600),
 	); err != nil {
 		t.Fatal(err)
 	}

@@ -47,7 +47,7 @@ type indexSigner struct {
 }
 
 // UploadPiece implements bus.Coordinator.
-func (c *coordinator) UploadPiece(_ context.Context, _ string, p bus.Piece) *bus.Error {
+func (c *fakeCoordinator) UploadPiece(_ context.Context, _ string, p bus.Piece) *bus.Error {
 	c.signing.with(func(s *indexSigner) {
 		if s.pieces == nil {
 			s.pieces, s.signed = map[attest.Digest][][]byte{}, map[attest.Digest]*evidencetest.Index{}
@@ -61,13 +61,13 @@ func (c *coordinator) UploadPiece(_ context.Context, _ string, p bus.Piece) *bus
 }
 
 // CheckIndex implements bus.Coordinator.
-func (c *coordinator) CheckIndex(ctx context.Context, publisher string, q bus.IndexSubmission) (*bus.IndexSubmitted, *bus.Error) {
+func (c *fakeCoordinator) CheckIndex(ctx context.Context, publisher string, q bus.IndexSubmission) (*bus.IndexSubmitted, *bus.Error) {
 	return c.SubmitIndex(ctx, publisher, q)
 }
 
 // SubmitIndex implements bus.Coordinator.
-func (c *coordinator) SubmitIndex(_ context.Context, _ string, q bus.IndexSubmission) (*bus.IndexSubmitted, *bus.Error) {
-	s, w := &c.signing, c.world
+func (c *fakeCoordinator) SubmitIndex(_ context.Context, _ string, q bus.IndexSubmission) (*bus.IndexSubmitted, *bus.Error) {
+	s, w := &c.signing, c.fixture
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r, err := attest.OpenIndexRequest(q.Request, w.Version.PublisherKey)
@@ -135,7 +135,7 @@ func (s *indexSigner) made() (n int) {
 }
 
 // read reads the index as the signer does.
-func (s *indexSigner) read(w *world, r attest.IndexRequest) error {
+func (s *indexSigner) read(w *fixture, r attest.IndexRequest) error {
 	index := bytes.Join(s.pieces[r.File.SHA256], nil)
 	if w.Options.Index == policy.IndexPacman {
 		l, err := coverage.ReadPacman(bytes.NewReader(index))
@@ -165,7 +165,7 @@ func (s *indexSigner) verdict() *bus.IndexVerdict {
 }
 
 // IndexStatus implements bus.Coordinator.
-func (c *coordinator) IndexStatus(_ context.Context, request attest.Digest, _ int) (*bus.IndexStatus, *bus.Error) {
+func (c *fakeCoordinator) IndexStatus(_ context.Context, request attest.Digest, _ int) (*bus.IndexStatus, *bus.Error) {
 	s := &c.signing
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -190,7 +190,7 @@ func (c *coordinator) IndexStatus(_ context.Context, request attest.Digest, _ in
 }
 
 // IndexEvidence implements bus.Coordinator.
-func (c *coordinator) IndexEvidence(_ context.Context, request attest.Digest) ([]byte, *bus.Error) {
+func (c *fakeCoordinator) IndexEvidence(_ context.Context, request attest.Digest) ([]byte, *bus.Error) {
 	s := &c.signing
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -205,18 +205,18 @@ func (c *coordinator) IndexEvidence(_ context.Context, request attest.Digest) ([
 	return data, nil
 }
 
-// press runs the command as the publisher of a repository, whose files are in dir.
-type press struct {
-	*coordinator
+// publisherFixture runs the command as the publisher of a repository, whose files are in dir.
+type publisherFixture struct {
+	*fakeCoordinator
 
 	dir     string
 	environ []string
 }
 
-func newPublisher(t *testing.T, format policy.IndexFormat) *press {
+func newPublisher(t *testing.T, format policy.IndexFormat) *publisherFixture {
 	t.Helper()
 	w := newWorldWith(t, evidencetest.Options{Epoch: evidencetest.Recently(time.Now()), Index: format})
-	p := &press{coordinator: startCoordinator(t, w), dir: t.TempDir()}
+	p := &publisherFixture{fakeCoordinator: startCoordinator(t, w), dir: t.TempDir()}
 	p.signing.t = t
 	home := t.TempDir()
 	testkit.Check(t, config.WriteSecretFile(filepath.Join(home, "seed"), w.seeds["publisher"]))
@@ -249,7 +249,7 @@ func read(t testing.TB, path string) []byte {
 }
 
 // run runs the command and returns what it prints.
-func (p *press) run(t *testing.T, status int, args ...string) string {
+func (p *publisherFixture) run(t *testing.T, status int, args ...string) string {
 	t.Helper()
 	var out bytes.Buffer
 	if got := run(t.Context(), args, nil, &out, &out, p.environ); got != status {
@@ -260,7 +260,7 @@ func (p *press) run(t *testing.T, status int, args ...string) string {
 
 // release writes a small repository, whose lists end so, and returns the path of its
 // Release file. One list is longer than a piece.
-func (p *press) release(t *testing.T, ending string) string {
+func (p *publisherFixture) release(t *testing.T, ending string) string {
 	t.Helper()
 	var packages bytes.Buffer
 	for i := range 4000 {
@@ -347,7 +347,7 @@ func TestIndexSignWritesBesideARelease(t *testing.T) {
 			if err != nil || !bytes.Equal(text, read(t, release)) {
 				t.Fatalf("InRelease: %v", err)
 			}
-			certificate := p.world.Certify(t, evidencetest.IndexName)
+			certificate := p.fixture.Certify(t, evidencetest.IndexName)
 			if _, err := openpgp.VerifyText(certificate, signature, text); err != nil {
 				t.Error(err)
 			}
@@ -438,16 +438,16 @@ func TestIndexSignRefusesASignedIndexThatCheckRefusesNow(t *testing.T) {
 }
 
 // FileDecisions implements bus.ListedAPI.
-func (c *coordinator) FileDecisions(context.Context, []string, []attest.Digest) ([]bus.FileDecision, *bus.Error) {
+func (c *fakeCoordinator) FileDecisions(context.Context, []string, []attest.Digest) ([]bus.FileDecision, *bus.Error) {
 	return nil, nil
 }
 
 // ChangedFiles implements bus.ListedAPI.
-func (c *coordinator) ChangedFiles(context.Context, []string, int64) (bus.Changes, *bus.Error) {
+func (c *fakeCoordinator) ChangedFiles(context.Context, []string, int64) (bus.Changes, *bus.Error) {
 	return bus.Changes{All: true}, nil
 }
 
 // Notices implements bus.ListedAPI.
-func (c *coordinator) Notices(context.Context, []string, int64) ([]bus.Notice, *bus.Error) {
+func (c *fakeCoordinator) Notices(context.Context, []string, int64) ([]bus.Notice, *bus.Error) {
 	return nil, nil
 }

@@ -22,7 +22,7 @@ import (
 )
 
 // list answers as if one release more than fits into an answer were open.
-func (c *coordinator) list(q bus.ListRequest) bus.StatusReply {
+func (c *fakeCoordinator) list(q bus.ListRequest) bus.StatusReply {
 	reply := bus.StatusReply{List: []*bus.ReleaseStatus{}}
 	for i := bus.MaxList; i >= 0 && len(reply.List) < bus.MaxList; i-- {
 		opened := evidencetest.Opened + attest.Time(i)

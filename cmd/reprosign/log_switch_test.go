@@ -21,7 +21,7 @@ type turning struct {
 	*monitortest.Log // what is served
 
 	content     *monitortest.Log // of the database that is left
-	coordinator *coordinator
+	coordinator *fakeCoordinator
 	slow        bool             // scripts say when the log follows a policy
 	next        *attest.Envelope // the policy that was submitted
 	state       string           // of the one release that the dashboard lists
@@ -38,7 +38,7 @@ func TestLogChanges(t *testing.T) {
 			Files:               []string{script},
 			RequireExplicitExec: true,
 			Setup: func(env *testscript.Env) error {
-				l.coordinator.world.write(t, env.WorkDir)
+				l.coordinator.fixture.write(t, env.WorkDir)
 				env.Setenv("REPROSIGN_NAME", "publisher")
 				env.Setenv("REPROSIGN_NATS_URL", l.coordinator.url)
 				env.Setenv("REPROSIGN_NATS_SEED", "nats.seed")
@@ -71,7 +71,7 @@ func nextKey(t testing.TB, origin string) attest.SigningKey {
 
 func newTurning(t testing.TB) *turning {
 	t.Helper()
-	w := &world{seeds: map[string][]byte{}}
+	w := &fixture{seeds: map[string][]byte{}}
 	enrol := func(who string) string {
 		seed, public, err := bus.GenerateNKey()
 		testkit.Check(t, err)
@@ -124,7 +124,7 @@ func (l *turning) list(state string) {
 	l.state = state
 	l.Set("api/v1/releases", fmt.Appendf(nil,
 		`{"schema":"reprosign.releases.v1","releases":[{"release":%q,"suite":"stable","source":"hello","version":"2.10-3","architecture":"amd64","state":%q,"policy":{"serial":1}}]}`,
-		l.coordinator.world.first.ID, state))
+		l.coordinator.fixture.first.ID, state))
 }
 
 func (l *turning) happen(t *testing.T, ts *testscript.TestScript, what string) error {

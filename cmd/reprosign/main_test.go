@@ -30,20 +30,20 @@ func TestMain(m *testing.M) {
 	})
 }
 
-// world is what scripts work with: parties, a policy, and two attempts at one
+// fixture is what scripts work with: parties, a policy, and two attempts at one
 // request, both of which came to be signed.
-type world struct {
+type fixture struct {
 	*evidencetest.World
 
 	first, second *evidencetest.Release
 	seeds         map[string][]byte // of the bus, by party
 }
 
-func newWorld(t testing.TB) *world { return newWorldWith(t, evidencetest.Options{}) }
+func newWorld(t testing.TB) *fixture { return newWorldWith(t, evidencetest.Options{}) }
 
-func newWorldWith(t testing.TB, o evidencetest.Options) *world {
+func newWorldWith(t testing.TB, o evidencetest.Options) *fixture {
 	t.Helper()
-	w := &world{seeds: map[string][]byte{}}
+	w := &fixture{seeds: map[string][]byte{}}
 	enrol := func(who string) string {
 		seed, public, err := bus.GenerateNKey()
 		testkit.Check(t, err)
@@ -87,7 +87,7 @@ func (f scriptFiles) putEnvelope(name string, e *attest.Envelope) {
 }
 
 // write writes the files that scripts find in their directory.
-func (w *world) write(t testing.TB, dir string) {
+func (w *fixture) write(t testing.TB, dir string) {
 	t.Helper()
 	files := scriptFiles{t, dir}
 	files.putEnvelope("trust.json", w.Envelope)
@@ -171,7 +171,7 @@ func (w *world) write(t testing.TB, dir string) {
 
 // writeOthers writes evidence of other worlds, and complaints. That takes long, and only
 // verifiers need them.
-func (w *world) writeOthers(t testing.TB, dir string) {
+func (w *fixture) writeOthers(t testing.TB, dir string) {
 	t.Helper()
 	files := scriptFiles{t, dir}
 	// For commands that compare with the real clock.
@@ -271,7 +271,7 @@ func TestOffline(t *testing.T) {
 			env.Setenv("LOGKEY", w.World.Log.Key.VerifierKey.String())
 			return nil
 		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"status": wantStatus, "mode": wantMode, "saved": save, "small": small, "repeat": repeat},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"status": wantStatus, "mode": wantMode, "saved": resaveLikeWindows, "small": wantSmallMemory, "repeat": repeat},
 	})
 }
 
@@ -304,7 +304,7 @@ func TestOnline(t *testing.T) {
 				env.Setenv("REPROSIGN_KEY", "publisher.pem")
 				env.Setenv("REPROSIGN_NATS_URL", c.url)
 				env.Setenv("REPROSIGN_NATS_SEED", "nats.seed")
-				env.Setenv("REFUSING", refusing(t))
+				env.Setenv("REFUSING", refusingAddress(t))
 				env.Setenv("DASHBOARD", startDashboard(t, w.first.ID))
 				env.Setenv("FIRST", w.first.ID.String())
 				env.Setenv("SOON", time.Now().AddDate(0, 0, 30).UTC().Format(time.DateOnly))
@@ -317,7 +317,7 @@ func TestOnline(t *testing.T) {
 			Cmds: map[string]func(*testscript.TestScript, bool, []string){
 				"status": wantStatus, "mode": wantMode,
 				"scene": func(ts *testscript.TestScript, _ bool, args []string) { ts.Check(c.set(t, args[0])) },
-				"asked": c.asked, "same": c.same, "interrupted": c.interrupted,
+				"asked": c.awaitWaitingRequest, "same": c.wantSameSubmission, "interrupted": c.interrupted,
 			},
 		})
 	})

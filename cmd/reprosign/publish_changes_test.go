@@ -41,7 +41,7 @@ type publishOutput struct {
 	text string
 }
 
-func (p *press) publishWith(t *testing.T, status int, args ...string) publishOutput {
+func (p *publisherFixture) publishWith(t *testing.T, status int, args ...string) publishOutput {
 	t.Helper()
 	return publishOutput{t, p.run(t, status, append([]string{"publish", p.dir}, args...)...)}
 }

@@ -117,7 +117,7 @@ func TestPublishTriesTheNextSecondsIfItsDateIsTaken(t *testing.T) {
 			t.Errorf("it asks for a refused index again:\n%s", out)
 		}
 		if status == failure.OK {
-			p.signedSuite(t, filepath.Join(p.dir, "dists/stable"), "hello")
+			p.wantSignedSuite(t, filepath.Join(p.dir, "dists/stable"), "hello")
 		}
 	}
 }

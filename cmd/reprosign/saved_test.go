@@ -23,7 +23,7 @@ import (
 )
 
 // writeSaved writes files that people made and no program of ours would write.
-func (w *world) writeSaved(t testing.TB, dir string) {
+func (w *fixture) writeSaved(t testing.TB, dir string) {
 	t.Helper()
 	write(t, filepath.Join(dir, "hello-0000_2.10-3_amd64.deb.asc"), openpgp.Armor(w.first.Signatures[0]), nil)
 	write(t, filepath.Join(dir, "keyring.asc"), slices.Concat(evidencetest.Certify(t, "other").Armor(), w.Certificate.Armor()), nil)
@@ -37,9 +37,9 @@ func (w *world) writeSaved(t testing.TB, dir string) {
 	write(t, filepath.Join(dir, "unusable.json"), signed, err)
 }
 
-// save is the script command "saved FROM TO": it writes a file again as an editor on Windows
+// resaveLikeWindows is the script command "saved FROM TO": it writes a file again as an editor on Windows
 // does, JSON with indentation and armor with a header.
-func save(ts *testscript.TestScript, _ bool, args []string) {
+func resaveLikeWindows(ts *testscript.TestScript, _ bool, args []string) {
 	text := []byte(ts.ReadFile(args[0]))
 	if filepath.Ext(args[0]) == ".json" {
 		var pretty bytes.Buffer
@@ -62,9 +62,9 @@ func repeat(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), []byte(args[1]+strings.Repeat(args[2], n)), 0o600))
 }
 
-// small is the script command "small status N ARGS…": it is like status, and fails if the
+// wantSmallMemory is the script command "small status N ARGS…": it is like status, and fails if the
 // program needs 512 MiB of memory or more.
-func small(ts *testscript.TestScript, _ bool, args []string) {
+func wantSmallMemory(ts *testscript.TestScript, _ bool, args []string) {
 	const most = 512 << 10 // in KiB, as the kernel counts
 	wantStatus(ts, false, args[1:])
 	cmd := exec.Command("reprosign-memory", args[2:]...)

@@ -49,8 +49,8 @@ func runProcess(ts *testscript.TestScript, args []string) int {
 	return 0
 }
 
-// refusing returns a local address that belongs to this test and refuses connections.
-func refusing(t testing.TB) string {
+// refusingAddress returns a local address that belongs to this test and refuses connections.
+func refusingAddress(t testing.TB) string {
 	t.Helper()
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	testkit.Check(t, err)
@@ -71,41 +71,41 @@ func wantMode(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// asked is the script command "asked": it returns when somebody waits.
-func (c *coordinator) asked(ts *testscript.TestScript, _ bool, _ []string) {
+// awaitWaitingRequest is the script command "asked": it returns when somebody waits.
+func (c *fakeCoordinator) awaitWaitingRequest(ts *testscript.TestScript, _ bool, _ []string) {
 	select {
 	case <-c.waits:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		ts.Fatalf("nobody waits")
 	}
 }
 
 // interrupted is the script command "interrupted ARGS…": it runs reprosign, sends SIGINT when
 // it waits, and fails unless it then ends as shells expect.
-func (c *coordinator) interrupted(ts *testscript.TestScript, _ bool, args []string) {
+func (c *fakeCoordinator) interrupted(ts *testscript.TestScript, _ bool, args []string) {
 	cmd := exec.Command("reprosign", args...)
 	cmd.Dir = ts.MkAbs(".")
 	for _, name := range []string{"PATH", "HOME", "REPROSIGN_NAME", "REPROSIGN_NATS_URL", "REPROSIGN_NATS_SEED"} {
 		cmd.Env = append(cmd.Env, name+"="+ts.Getenv(name))
 	}
-	var told strings.Builder
-	cmd.Stderr = &told
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
 	ts.Check(cmd.Start())
-	c.asked(ts, false, nil)
+	c.awaitWaitingRequest(ts, false, nil)
 	ts.Check(cmd.Process.Signal(os.Interrupt))
-	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != failure.Interrupted || strings.Count(told.String(), "error: interrupted\n") != 1 {
-		ts.Fatalf("%v, want exit status %d:\n%s", err, failure.Interrupted, &told)
+	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != failure.Interrupted || strings.Count(stderr.String(), "error: interrupted\n") != 1 {
+		ts.Fatalf("%v, want exit status %d:\n%s", err, failure.Interrupted, &stderr)
 	}
 }
 
-// same is the script command "same WHAT": it fails unless what was submitted
+// wantSameSubmission is the script command "same WHAT": it fails unless what was submitted
 // last is what it was the time before; "! same" unless it is not.
-func (c *coordinator) same(ts *testscript.TestScript, neg bool, args []string) {
+func (c *fakeCoordinator) wantSameSubmission(ts *testscript.TestScript, neg bool, args []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	last, before := c.said[args[0]], c.said["before "+args[0]]
+	last, before := c.submitted[args[0]], c.submitted["before "+args[0]]
 	if last.IsZero() || (last == before) == neg {
 		ts.Fatalf("%s: %v, before %v", args[0], last, before)
 	}
-	c.said["before "+args[0]] = last
+	c.submitted["before "+args[0]] = last
 }

@@ -10,8 +10,8 @@ import (
 
 // Search implements bus.Coordinator. It finds the release of the scene by its id, and for
 // any name, as a coordinator that lies would.
-func (c *coordinator) Search(_ context.Context, text string) (bus.Found, *bus.Error) {
-	s, _ := c.now()
+func (c *fakeCoordinator) Search(_ context.Context, text string) (bus.Found, *bus.Error) {
+	s, _ := c.currentScenario()
 	switch {
 	case s.older:
 		return bus.Found{}, bus.Errorf(bus.KindInvalid, `message is malformed: unknown object member name "search"`)

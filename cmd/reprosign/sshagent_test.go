@@ -22,7 +22,7 @@ func TestAnOpenSSHPublicKeySelectsTheKeyInTheAgent(t *testing.T) {
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){"status": wantStatus},
 		Setup: func(env *testscript.Env) error {
 			env.Setenv(sshagent.SocketVariable, agent.Socket)
-			invitation, err := setup.Invitation{Policy: w.Envelope, Bus: "nats://" + refusing(t)}.EncodeFor("rebuilder")
+			invitation, err := setup.Invitation{Policy: w.Envelope, Bus: "nats://" + refusingAddress(t)}.EncodeFor("rebuilder")
 			if err != nil {
 				return err
 			}

@@ -23,7 +23,7 @@ import (
 // archiveUser submits to a coordinator whose suite may build with an archive.
 type archiveUser struct {
 	archive     *apttest.Archive
-	coordinator *coordinator
+	coordinator *fakeCoordinator
 	dir         string
 }
 

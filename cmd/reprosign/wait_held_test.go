@@ -15,7 +15,7 @@ import (
 
 // waitForHeld waits for request, for which the coordinator reports the world's first release as held. It
 // returns the withdrawals that the coordinator has received.
-func waitForHeld(t *testing.T, w *world, request attest.Digest) []*attest.Envelope {
+func waitForHeld(t *testing.T, w *fixture, request attest.Digest) []*attest.Envelope {
 	t.Helper()
 	server := startCoordinator(t, w)
 	testkit.Check(t, server.set(t, "held"))
@@ -26,7 +26,7 @@ func waitForHeld(t *testing.T, w *world, request attest.Digest) []*attest.Envelo
 	defer conn.Close()
 
 	ended := make(chan struct{})
-	c := publisher.Client{Conn: conn, Name: "publisher", Key: w.Publisher, Deadline: time.Now().Add(patience)}
+	c := publisher.Client{Conn: conn, Name: "publisher", Key: w.Publisher, Deadline: time.Now().Add(waitTimeout)}
 	go func() {
 		defer close(ended)
 		c.Wait(t.Context(), []query.Target{query.Submitted(w.first.ID, request)}, publisher.WaitOptions{Until: "signed", WithdrawHeld: true})

@@ -16,7 +16,7 @@ import (
 
 // crashAtEachRequest runs work on a new site for each of its requests. The command ends at that
 // request: once before the device gets it, and for a change also before the answer arrives.
-func crashAtEachRequest(t *testing.T, start func(*testing.T) *site, work func(context.Context, *site) error, after func(*site)) {
+func crashAtEachRequest(t *testing.T, start func(*testing.T) *fixture, work func(context.Context, *fixture) error, after func(*fixture)) {
 	t.Helper()
 	var requests []string
 	whole := start(t)
@@ -55,10 +55,10 @@ func crashAtEachRequest(t *testing.T, start func(*testing.T) *site, work func(co
 
 func TestE2ESetupContinuesAfterACrashAtAnyRequest(t *testing.T) {
 	t.Parallel()
-	work := func(ctx context.Context, s *site) error {
+	work := func(ctx context.Context, s *fixture) error {
 		return s.command(func(d *hsm.Device) error { return d.Setup(ctx, hsm.SetupOptions{}) }, s.withHolders)
 	}
-	crashAtEachRequest(t, func(t *testing.T) *site { t.Helper(); return newSite(t) }, work, func(s *site) {
+	crashAtEachRequest(t, func(t *testing.T) *fixture { t.Helper(); return newFixture(t) }, work, func(s *fixture) {
 		s.must(work(s.Context(), s))
 		c, err := signingkey.Read(s.path("certificates/stable.asc"))
 		s.must(err)
@@ -74,10 +74,10 @@ func TestE2ESetupContinuesAfterACrashAtAnyRequest(t *testing.T) {
 
 func TestE2ESealingContinuesAfterACrashAtAnyRequest(t *testing.T) {
 	t.Parallel()
-	work := func(ctx context.Context, s *site) error {
+	work := func(ctx context.Context, s *fixture) error {
 		return s.command(func(d *hsm.Device) error { return d.Setup(ctx, hsm.SetupOptions{}) }, s.withHolders, s.withKnown)
 	}
-	crashAtEachRequest(t, newEarlierSite, work, func(s *site) {
+	crashAtEachRequest(t, newLegacyFixture, work, func(s *fixture) {
 		s.expectSigning(knownPassphrase)
 		s.must(work(s.Context(), s))
 		s.expectOnlyNewest()
@@ -87,10 +87,10 @@ func TestE2ESealingContinuesAfterACrashAtAnyRequest(t *testing.T) {
 
 func TestE2EARotationContinuesAfterACrashAtAnyRequestAndNeverStopsTheSigner(t *testing.T) {
 	t.Parallel()
-	work := func(ctx context.Context, s *site) error {
+	work := func(ctx context.Context, s *fixture) error {
 		return s.command(func(d *hsm.Device) error { return d.Rotate(ctx) })
 	}
-	crashAtEachRequest(t, func(t *testing.T) *site { t.Helper(); return newSealedSite(t) }, work, func(s *site) {
+	crashAtEachRequest(t, func(t *testing.T) *fixture { t.Helper(); return newSealedFixture(t) }, work, func(s *fixture) {
 		s.expectSigning(s.read(passphraseFile))
 		s.must(work(s.Context(), s))
 		s.expectOnlyNewest()

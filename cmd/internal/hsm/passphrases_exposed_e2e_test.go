@@ -21,9 +21,9 @@ import (
 var generated = regexp.MustCompile(`[A-Z2-7]{26}`)
 
 // newJoiningSite has the files that init and join write before they prepare the device.
-func newJoiningSite(t *testing.T, sealed bool) *site {
+func newJoiningSite(t *testing.T, sealed bool) *fixture {
 	t.Helper()
-	s := newSite(t)
+	s := newFixture(t)
 	s.write(passphraseFile, strings.Repeat("S", 26)+"\n")
 	if !sealed {
 		s.write("private/hsm/namespace-admin", strings.Repeat("N", 26)+"\n")
@@ -32,7 +32,7 @@ func newJoiningSite(t *testing.T, sealed bool) *site {
 	return s
 }
 
-func (s *site) prepare(ctx context.Context, sealed bool) error {
+func (s *fixture) prepare(ctx context.Context, sealed bool) error {
 	flag := s.withKnown
 	if sealed {
 		flag = s.withHolders
@@ -41,7 +41,7 @@ func (s *site) prepare(ctx context.Context, sealed bool) error {
 }
 
 // moveTo gives the device another address. The map gets each generated passphrase that is sent there.
-func (s *site) moveTo() map[string]bool {
+func (s *fixture) moveTo() map[string]bool {
 	seen := map[string]bool{}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -61,7 +61,7 @@ func (s *site) moveTo() map[string]bool {
 }
 
 // expectUseless fails if the device takes one of the passphrases, for a user or as its unlock or backup passphrase.
-func (s *site) expectUseless(passphrases map[string]bool, flags ...func(*hsm.Access)) {
+func (s *fixture) expectUseless(passphrases map[string]bool, flags ...func(*hsm.Access)) {
 	s.Helper()
 	s.must(s.command(func(d *hsm.Device) error {
 		admin, err := d.Admin(s.Context())
@@ -102,7 +102,7 @@ func TestE2EACorrectedAddressGetsNoPassphraseThatTheWrongOneHasSeen(t *testing.T
 			s.replaceDevice()
 			s.moveTo()
 			if !sealed {
-				s.refused(s.prepare(t.Context(), sealed), "write new passphrases into their files")
+				s.expectError(s.prepare(t.Context(), sealed), "write new passphrases into their files")
 				s.write("known", "chosen after the correction\n")
 			}
 			s.must(s.prepare(t.Context(), sealed))
@@ -160,7 +160,7 @@ func TestE2EAnAddressThatNeverAnsweredCostsNoPassphrase(t *testing.T) {
 	s := newJoiningSite(t, false)
 	before := s.read(passphraseFile)
 	s.device.SetFault(func(*http.Request) *nethsmtest.Fault { return &nethsmtest.Fault{Drop: true} })
-	s.refused(s.prepare(t.Context(), false), "unavailable")
+	s.expectError(s.prepare(t.Context(), false), "unavailable")
 	s.device.SetFault(nil)
 	s.moveTo()
 	s.must(s.prepare(t.Context(), false), s.prepare(t.Context(), false))

@@ -18,28 +18,28 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
 )
 
-func (s *site) rotate(flags ...func(*hsm.Access)) error {
+func (s *fixture) rotate(flags ...func(*hsm.Access)) error {
 	return s.command(func(d *hsm.Device) error { return d.Rotate(s.Context()) }, flags...)
 }
 
-func (s *site) client(user, passphrase string) *nethsm.Admin {
+func (s *fixture) client(user, passphrase string) *nethsm.Admin {
 	c, err := nethsm.OpenAdmin(s.config(user, passphrase))
 	s.must(err)
 	s.Cleanup(func() { s.must(c.Close()) })
 	return c
 }
 
-func (s *site) logIn(user, passphrase string) error {
+func (s *fixture) logIn(user, passphrase string) error {
 	_, err := s.client(user, strings.TrimSpace(passphrase)).ListKeys(s.Context())
 	return err
 }
 
 // expectOnlyNewest fails unless the device has the newest sealed passphrases, and no file and no
 // message has any sealed one.
-func (s *site) expectOnlyNewest() {
+func (s *fixture) expectOnlyNewest() {
 	s.Helper()
 	texts, ctx, newest := s.files(), s.Context(), map[hsm.Kind]string{}
-	texts["the output"] = strings.Join(s.said, "\n")
+	texts["the output"] = strings.Join(s.output, "\n")
 	delete(texts, "known")
 	delete(texts, passphraseFile) // an earlier site has one passphrase for everything
 	s.must(s.command(func(d *hsm.Device) error {
@@ -65,31 +65,31 @@ func (s *site) expectOnlyNewest() {
 
 func TestAnEarlierInstallationGetsBackupsAndLaterSealedPassphrases(t *testing.T) {
 	t.Parallel()
-	s := newEarlierSite(t)
+	s := newLegacyFixture(t)
 	s.must(s.command(func(d *hsm.Device) error {
 		_, err := d.Certify(t.Context(), setup.SigningKey{ID: "testing", UserID: "Example"}, time.Hour)
 		return errors.Join(err, d.Finish(t.Context()))
 	}))
-	s.expectSaid("has no backup")
-	s.write(setup.SignerFile, s.read(setup.SignerFile)+s.table("testing"))
-	s.refused(s.rotate(), "not sealed", "--holder")
+	s.expectOutput("has no backup")
+	s.write(setup.SignerFile, s.read(setup.SignerFile)+s.certificateTable("testing"))
+	s.expectError(s.rotate(), "not sealed", "--holder")
 	s.must(s.setup(hsm.SetupOptions{}, s.withKnown))
-	s.expectSaid("store copies elsewhere")
+	s.expectOutput("store copies elsewhere")
 
 	s.write("typo", "not the unlock passphrase")
-	s.refused(s.setup(hsm.SetupOptions{}, s.withHolders, s.withKnown, func(a *hsm.Access) { a.Files[hsm.Unlock] = s.path("typo") }), "another unlock passphrase")
+	s.expectError(s.setup(hsm.SetupOptions{}, s.withHolders, s.withKnown, func(a *hsm.Access) { a.Files[hsm.Unlock] = s.path("typo") }), "another unlock passphrase")
 	if _, err := os.Stat(s.path(sealedFile)); err == nil {
 		t.Error("a wrong passphrase was sealed")
 	}
 	s.must(s.setup(hsm.SetupOptions{}, s.withHolders, s.withKnown))
 	s.expectOnlyNewest()
-	s.refused(s.logIn("admin", knownPassphrase), "401")
+	s.expectError(s.logIn("admin", knownPassphrase), "401")
 	s.expectComplete()
 }
 
 func TestABackupFromBeforeTheSealedFileIsRestoredWithAndWithoutIt(t *testing.T) {
 	t.Parallel()
-	s := newEarlierSite(t)
+	s := newLegacyFixture(t)
 	var o hsm.RestoreOptions
 	restore := func(d *hsm.Device) error {
 		s.replaceDevice()
@@ -109,11 +109,11 @@ func TestABackupFromBeforeTheSealedFileIsRestoredWithAndWithoutIt(t *testing.T) 
 
 func TestABackupPassphraseThatWasSetByHandStaysUntilItIsNamed(t *testing.T) {
 	t.Parallel()
-	s := newEarlierSite(t)
+	s := newLegacyFixture(t)
 	s.write("by hand", "set with another tool")
 	s.must(s.client("admin", knownPassphrase).SetBackupPassphrase(t.Context(), "", s.read("by hand")), s.setup(hsm.SetupOptions{}, s.withKnown))
-	s.expectSaid("has a backup passphrase already")
-	s.refused(s.setup(hsm.SetupOptions{}, s.withHolders, s.withKnown), "does not match any sealed passphrase", "--hsm-backup-passphrase")
+	s.expectOutput("has a backup passphrase already")
+	s.expectError(s.setup(hsm.SetupOptions{}, s.withHolders, s.withKnown), "does not match any sealed passphrase", "--hsm-backup-passphrase")
 	s.must(s.setup(hsm.SetupOptions{}, func(a *hsm.Access) { a.Files = map[hsm.Kind]string{hsm.Backup: s.path("by hand")} }))
 	s.must(os.Remove(s.path("by hand")))
 	s.expectOnlyNewest()
@@ -121,34 +121,34 @@ func TestABackupPassphraseThatWasSetByHandStaysUntilItIsNamed(t *testing.T) {
 
 func TestARotationLeavesAnAdministratorWithNothing(t *testing.T) {
 	t.Parallel()
-	s := newSealedSite(t)
+	s := newSealedFixture(t)
 	before, oldShares := s.files(), s.holders.Shares(t, s.path(sealedFile), "first", "second")
-	s.as((*hsm.Device).Admin, func(c *nethsm.Admin) error {
+	s.asAdmin((*hsm.Device).Admin, func(c *nethsm.Admin) error {
 		return c.AddUser(t.Context(), "own", "own", nethsm.Administrator, knownPassphrase)
 	})
 	next := sealedtest.NewHolders(t, 2, "first", "third", "fourth")
 	replace := func(a *hsm.Access) { a.Holders = func(sealed.Group) (sealed.Group, error) { return next.Group, nil } }
-	s.refused(s.setup(hsm.SetupOptions{}, replace), "sealed already", "hsm rotate")
+	s.expectError(s.setup(hsm.SetupOptions{}, replace), "sealed already", "hsm rotate")
 	s.must(s.rotate(replace))
-	s.expectSaid("other users, whose passphrases stay: own;")
-	s.expectSaid("still open the earlier backups")
+	s.expectOutput("other users, whose passphrases stay: own;")
+	s.expectOutput("still open the earlier backups")
 	old := s.holders
 	s.holders = next
 	s.expectOnlyNewest()
-	s.refused(s.setup(hsm.SetupOptions{}, func(a *hsm.Access) { a.Shares = oldShares }), "first.share", "second.share")
-	s.refused(s.logIn("releases~signer", before[passphraseFile]), "401")
-	s.refused(s.logIn("releasesBackup", before["private/hsm-backup/passphrase"]), "401")
+	s.expectError(s.setup(hsm.SetupOptions{}, func(a *hsm.Access) { a.Shares = oldShares }), "first.share", "second.share")
+	s.expectError(s.logIn("releases~signer", before[passphraseFile]), "401")
+	s.expectError(s.logIn("releasesBackup", before["private/hsm-backup/passphrase"]), "401")
 	s.expectComplete()
 
 	s.write(sealedFile, before[sealedFile])
 	s.holders = old
-	s.refused(s.rotate(), "logging in to the HSM as admin", "from before a rotation")
+	s.expectError(s.rotate(), "logging in to the HSM as admin", "from before a rotation")
 }
 
 func TestARotationTakesItsHoldersOnlyFromTheFileThatTheSharesOpen(t *testing.T) {
 	t.Parallel()
-	s := newSealedSite(t)
-	own, other := s.read(sealedFile), newSealedSite(t).read(sealedFile)
+	s := newSealedFixture(t)
+	own, other := s.read(sealedFile), newSealedFixture(t).read(sealedFile)
 	err := s.rotate(func(a *hsm.Access) {
 		s.write(sealedFile, other)
 		a.Holders = func(old sealed.Group) (sealed.Group, error) {
@@ -156,18 +156,18 @@ func TestARotationTakesItsHoldersOnlyFromTheFileThatTheSharesOpen(t *testing.T) 
 			return old, nil
 		}
 	})
-	s.refused(err, "first.share")
+	s.expectError(err, "first.share")
 	s.write(sealedFile, own)
 	s.expectComplete()
 }
 
 func TestAnInterruptedRotationIsReportedAndRemembersItsHolders(t *testing.T) {
 	t.Parallel()
-	s, next := newSealedSite(t), sealedtest.NewHolders(t, 2, "first", "third", "fourth")
+	s, next := newSealedFixture(t), sealedtest.NewHolders(t, 2, "first", "third", "fourth")
 	s.device.SetFault(nethsmtest.Full)
-	s.refused(s.rotate(func(a *hsm.Access) { a.Holders = func(sealed.Group) (sealed.Group, error) { return next.Group, nil } }), "with the same shares")
+	s.expectError(s.rotate(func(a *hsm.Access) { a.Holders = func(sealed.Group) (sealed.Group, error) { return next.Group, nil } }), "with the same shares")
 	s.device.SetFault(nil)
-	s.refused(s.setup(hsm.SetupOptions{}), "rotation was interrupted")
+	s.expectError(s.setup(hsm.SetupOptions{}), "rotation was interrupted")
 	s.expectOnlyNewest()
 	s.must(s.command(func(d *hsm.Device) error {
 		r, err := d.Check(t.Context(), false)
@@ -177,7 +177,7 @@ func TestAnInterruptedRotationIsReportedAndRemembersItsHolders(t *testing.T) {
 		return err
 	}))
 	s.must(s.rotate())
-	s.expectSaid("begun for 2 of first, third, fourth")
+	s.expectOutput("begun for 2 of first, third, fourth")
 	s.holders = next
 	s.expectComplete()
 }
@@ -188,7 +188,7 @@ func TestASignerGoesOnWithItsCredentialWhateverBecomesOfANewPassphrase(t *testin
 	for name, fault := range map[string]nethsmtest.Fault{"request lost": {Drop: true}, "answer lost": {DropAnswer: true}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newSealedSite(t)
+			s := newSealedFixture(t)
 			s.edit("passphrase = ", "passphrase = 'credential:passphrase' # ")
 			old := s.read(passphraseFile)
 			s.device.SetFault(func(r *http.Request) *nethsmtest.Fault {
@@ -197,15 +197,15 @@ func TestASignerGoesOnWithItsCredentialWhateverBecomesOfANewPassphrase(t *testin
 				}
 				return nil
 			})
-			s.refused(s.setup(hsm.SetupOptions{}, withNewPassphrase), "no answer")
-			s.expectSaid("restart the signer")
-			s.expectSaid("credential is encrypted")
+			s.expectError(s.setup(hsm.SetupOptions{}, withNewPassphrase), "no answer")
+			s.expectOutput("restart the signer")
+			s.expectOutput("credential is encrypted")
 			credential := s.read(passphraseFile)
 			s.expectSigning(credential)
 			s.device.SetFault(nil)
 			s.must(s.setup(hsm.SetupOptions{}))
 			s.expectSigning(credential)
-			s.refused(s.logIn("releases~signer", old), "401")
+			s.expectError(s.logIn("releases~signer", old), "401")
 			s.expectComplete()
 		})
 	}
@@ -213,7 +213,7 @@ func TestASignerGoesOnWithItsCredentialWhateverBecomesOfANewPassphrase(t *testin
 
 func TestARotationAsksForThePassphraseOfAnEncryptedCredentialBeforeAnyChange(t *testing.T) {
 	t.Parallel()
-	s := newSealedSite(t)
+	s := newSealedFixture(t)
 	s.edit("passphrase = ", "passphrase = 'credential:passphrase' # ")
 	old := strings.TrimSpace(s.read(passphraseFile))
 	s.must(os.Remove(s.path(passphraseFile)))
@@ -222,13 +222,13 @@ func TestARotationAsksForThePassphraseOfAnEncryptedCredentialBeforeAnyChange(t *
 			a.Read = func(context.Context, string, string, string, bool) ([]byte, error) { return []byte(text), nil }
 		}
 	}
-	s.unchanged(func() {
-		s.refused(s.rotate(), "nethsm.passphrase is required")
-		s.refused(s.rotate(typing(old)), "has this passphrase already")
-		s.refused(s.rotate(typing("short")), "passphrase")
+	s.expectUnchanged(func() {
+		s.expectError(s.rotate(), "nethsm.passphrase is required")
+		s.expectError(s.rotate(typing(old)), "has this passphrase already")
+		s.expectError(s.rotate(typing("short")), "passphrase")
 	})
 	s.must(s.rotate(typing(knownPassphrase)))
-	s.expectSaid("put the new passphrase into its credential")
+	s.expectOutput("put the new passphrase into its credential")
 	s.expectSigning(knownPassphrase)
 	if _, err := os.Stat(s.path(passphraseFile)); err == nil {
 		t.Error("the passphrase is in a file")
@@ -237,35 +237,35 @@ func TestARotationAsksForThePassphraseOfAnEncryptedCredentialBeforeAnyChange(t *
 
 func TestAPassphraseFileThatTheDeviceRefusesIsReplacedOnlyOnRequest(t *testing.T) {
 	t.Parallel()
-	s := newSealedSite(t)
+	s := newSealedFixture(t)
 	s.write(passphraseFile, knownPassphrase)
-	s.unchanged(func() { s.refused(s.rotate(), "first run reprosign hsm setup --new-signer-passphrase") })
+	s.expectUnchanged(func() { s.expectError(s.rotate(), "first run reprosign hsm setup --new-signer-passphrase") })
 	s.must(s.setup(hsm.SetupOptions{}, withNewPassphrase))
-	s.expectSaid("if further signers use this NetHSM, they cannot sign until they join again")
-	s.refused(s.logIn("releases~signer", knownPassphrase), "401")
+	s.expectOutput("if further signers use this NetHSM, they cannot sign until they join again")
+	s.expectError(s.logIn("releases~signer", knownPassphrase), "401")
 	s.expectComplete()
 }
 
 func TestUnlockNeedsEnoughSharesAndOnlyIfTheDeviceIsLocked(t *testing.T) {
 	t.Parallel()
-	s := newSealedSite(t)
+	s := newSealedFixture(t)
 	unlock := func(d *hsm.Device) error { return d.Unlock(t.Context()) }
 	one := func(a *hsm.Access) { a.Shares.Files = a.Shares.Files[:1] }
 	s.must(s.command(unlock, one))
-	s.as((*hsm.Device).Admin, func(c *nethsm.Admin) error { return c.Lock(t.Context()) })
-	s.refused(s.command(unlock, one), "second", "third")
+	s.asAdmin((*hsm.Device).Admin, func(c *nethsm.Admin) error { return c.Lock(t.Context()) })
+	s.expectError(s.command(unlock, one), "second", "third")
 	s.must(s.command(unlock))
 	s.expectComplete()
 }
 
 func TestInTheImageEachChangeAndNothingElseRenewsTheSignersPassphrase(t *testing.T) {
 	t.Parallel()
-	s := newSealedSite(t)
+	s := newSealedFixture(t)
 	old := s.read(passphraseFile)
 	s.write("private/hsm/renew-signer-passphrase", "")
-	s.unchanged(func() { s.must(s.setup(hsm.SetupOptions{})) })
-	s.edit("[[certificate]]", s.table("further")+"[[certificate]]")
+	s.expectUnchanged(func() { s.must(s.setup(hsm.SetupOptions{})) })
+	s.edit("[[certificate]]", s.certificateTable("further")+"[[certificate]]")
 	s.must(s.setup(hsm.SetupOptions{}))
-	s.refused(s.logIn("releases~signer", old), "401")
+	s.expectError(s.logIn("releases~signer", old), "401")
 	s.expectComplete()
 }

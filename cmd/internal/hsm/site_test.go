@@ -35,52 +35,52 @@ const (
 	knownPassphrase = "known to the administrators"
 )
 
-// site is the machine of a signer, with its device and the holders of shares.
-type site struct {
+// fixture is the machine of a signer, with its device and the holders of shares.
+type fixture struct {
 	*testing.T
 
 	dir, url string
 	holders  *sealedtest.Holders
-	said     []string // by the last command
+	output   []string // by the last command
 
-	serving sync.Mutex // so that a command does not overtake the last request of one that has crashed
-	device  *nethsmtest.Server
-	ahead   atomic.Int64 // how far the device's clock is
+	serving     sync.Mutex // so that a command does not overtake the last request of one that has crashed
+	device      *nethsmtest.Server
+	clockOffset atomic.Int64 // how far the device's clock is
 }
 
-// newSite has a new device, and settings with the key stable that is still to be created.
-func newSite(t *testing.T, options ...nethsmtest.Option) *site {
+// newFixture has a new device, and settings with the key stable that is still to be created.
+func newFixture(t *testing.T, options ...nethsmtest.Option) *fixture {
 	t.Helper()
-	s := &site{T: t, dir: t.TempDir(), holders: sealedtest.NewHolders(t, 2, "first", "second", "third")}
+	s := &fixture{T: t, dir: t.TempDir(), holders: sealedtest.NewHolders(t, 2, "first", "second", "third")}
 	s.replaceDevice(options...)
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
 	s.url = server.URL
 	s.must(os.Mkdir(s.path("state"), 0o700))
 	s.write(setup.SignerFile, fmt.Sprintf("state = %q\n[nethsm]\nurl = %q\ntrust = 'insecure-plain-http'\nuser = 'releases~signer'\npassphrase = %q\n%s",
-		s.path("state"), s.url, s.path(passphraseFile), s.table("stable")))
+		s.path("state"), s.url, s.path(passphraseFile), s.certificateTable("stable")))
 	return s
 }
 
-// newSealedSite is set up.
-func newSealedSite(t *testing.T, options ...nethsmtest.Option) *site {
+// newSealedFixture is set up.
+func newSealedFixture(t *testing.T, options ...nethsmtest.Option) *fixture {
 	t.Helper()
-	s := newSite(t, options...)
+	s := newFixture(t, options...)
 	s.must(s.setup(hsm.SetupOptions{}, s.withHolders))
 	return s
 }
 
-// newEarlierSite is what init of a version without reprosign hsm has left. The file known has the
+// newLegacyFixture is what init of a version without reprosign hsm has left. The file known has the
 // passphrases that a person had to remember.
-func newEarlierSite(t *testing.T) *site {
+func newLegacyFixture(t *testing.T) *fixture {
 	t.Helper()
-	return newEarlierSiteWith(t, knownPassphrase, knownPassphrase+"\n")
+	return newLegacyFixtureWith(t, knownPassphrase, knownPassphrase+"\n")
 }
 
-// newEarlierSiteWith gives the device one passphrase for everything, and the files this text.
-func newEarlierSiteWith(t *testing.T, passphrase, saved string) *site {
+// newLegacyFixtureWith gives the device one passphrase for everything, and the files this text.
+func newLegacyFixtureWith(t *testing.T, passphrase, saved string) *fixture {
 	t.Helper()
-	s := newSite(t)
+	s := newFixture(t)
 	known := func() (string, error) { return passphrase, nil }
 	c := s.config("", "")
 	held, err := ceremony.Hold(t.Context(), ceremony.Device{
@@ -97,44 +97,44 @@ func newEarlierSiteWith(t *testing.T, passphrase, saved string) *site {
 	return s
 }
 
-func (s *site) replaceDevice(options ...nethsmtest.Option) {
+func (s *fixture) replaceDevice(options ...nethsmtest.Option) {
 	s.serving.Lock()
 	defer s.serving.Unlock()
-	clock := nethsmtest.WithClock(func() time.Time { return time.Now().Add(time.Duration(s.ahead.Load())) })
+	clock := nethsmtest.WithClock(func() time.Time { return time.Now().Add(time.Duration(s.clockOffset.Load())) })
 	s.device = nethsmtest.New(append(options, clock)...)
 }
 
 // ServeHTTP implements [http.Handler].
-func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *fixture) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.serving.Lock()
 	defer s.serving.Unlock()
-	s.device.ServeHTTP(noPause{w, &s.ahead}, r)
+	s.device.ServeHTTP(skipLoginDelay{w, &s.clockOffset}, r)
 }
 
-// noPause lets the second pass at once for which the device refuses a user after a failed login.
-type noPause struct {
+// skipLoginDelay lets the second pass at once for which the device refuses a user after a failed login.
+type skipLoginDelay struct {
 	http.ResponseWriter
 
-	ahead *atomic.Int64
+	clockOffset *atomic.Int64
 }
 
 // WriteHeader implements [http.ResponseWriter].
-func (w noPause) WriteHeader(status int) {
+func (w skipLoginDelay) WriteHeader(status int) {
 	if status == http.StatusUnauthorized {
-		w.ahead.Add(int64(time.Second))
+		w.clockOffset.Add(int64(time.Second))
 	}
 	w.ResponseWriter.WriteHeader(status)
 }
 
-func (s *site) must(errs ...error) {
+func (s *fixture) must(errs ...error) {
 	s.Helper()
 	if err := errors.Join(errs...); err != nil {
-		s.Fatalf("%v\n%s", err, strings.Join(s.said, "\n"))
+		s.Fatalf("%v\n%s", err, strings.Join(s.output, "\n"))
 	}
 }
 
-// refused fails unless the text and the advice of an error contain all parts.
-func (s *site) refused(err error, parts ...string) {
+// expectError fails unless the text and the advice of an error contain all parts.
+func (s *fixture) expectError(err error, parts ...string) {
 	s.Helper()
 	text := fmt.Sprint(err, failure.Advice(err))
 	for _, part := range parts {
@@ -144,38 +144,38 @@ func (s *site) refused(err error, parts ...string) {
 	}
 }
 
-func (s *site) expectSaid(part string) {
+func (s *fixture) expectOutput(part string) {
 	s.Helper()
-	if said := strings.Join(s.said, "\n"); !strings.Contains(said, part) {
+	if said := strings.Join(s.output, "\n"); !strings.Contains(said, part) {
 		s.Errorf("the command said\n%s\nexpected %q", said, part)
 	}
 }
 
-func (s *site) path(name string) string { return filepath.Join(s.dir, name) }
+func (s *fixture) path(name string) string { return filepath.Join(s.dir, name) }
 
-func (s *site) read(name string) string {
+func (s *fixture) read(name string) string {
 	s.Helper()
 	data, err := os.ReadFile(s.path(name))
 	s.must(err)
 	return string(data)
 }
 
-func (s *site) write(name, text string) {
+func (s *fixture) write(name, text string) {
 	s.Helper()
 	s.must(os.MkdirAll(filepath.Dir(s.path(name)), 0o700), os.WriteFile(s.path(name), []byte(text), 0o600))
 }
 
 // edit replaces the first old text in the settings.
-func (s *site) edit(old, text string) {
+func (s *fixture) edit(old, text string) {
 	s.write(setup.SignerFile, strings.Replace(s.read(setup.SignerFile), old, text, 1))
 }
 
-func (s *site) table(id string) string {
+func (s *fixture) certificateTable(id string) string {
 	return fmt.Sprintf("[[certificate]]\nfile = %q\nkey = %q\nuser_id = 'Example'\n", s.path("certificates/"+id+".asc"), id)
 }
 
 // files returns the content of all files, by path.
-func (s *site) files() map[string]string {
+func (s *fixture) files() map[string]string {
 	all := map[string]string{}
 	s.must(fs.WalkDir(os.DirFS(s.dir), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type().IsRegular() && entry.Name() != "lock" {
@@ -186,8 +186,8 @@ func (s *site) files() map[string]string {
 	return all
 }
 
-// unchanged fails if work changes a file, or asks the device for more than reading.
-func (s *site) unchanged(work func()) {
+// expectUnchanged fails if work changes a file, or asks the device for more than reading.
+func (s *fixture) expectUnchanged(work func()) {
 	s.Helper()
 	before := s.files()
 	s.device.SetFault(func(r *http.Request) *nethsmtest.Fault {
@@ -203,20 +203,20 @@ func (s *site) unchanged(work func()) {
 	}
 }
 
-func (s *site) withHolders(a *hsm.Access) {
+func (s *fixture) withHolders(a *hsm.Access) {
 	a.Holders = func(sealed.Group) (sealed.Group, error) { return s.holders.Group, nil }
 }
 
-func (s *site) withKnown(a *hsm.Access) {
+func (s *fixture) withKnown(a *hsm.Access) {
 	a.Files = map[hsm.Kind]string{hsm.Admin: s.path("known"), hsm.Unlock: s.path("known")}
 }
 
 func withNewPassphrase(a *hsm.Access) { a.NewSignerPassphrase = true }
 
 // command runs work as a command without a terminal does. It has two shares if there is a sealed file.
-func (s *site) command(work func(*hsm.Device) error, flags ...func(*hsm.Access)) error {
-	s.said = nil
-	say := func(format string, args ...any) { s.said = append(s.said, fmt.Sprintf(format, args...)) }
+func (s *fixture) command(work func(*hsm.Device) error, flags ...func(*hsm.Access)) error {
+	s.output = nil
+	say := func(format string, args ...any) { s.output = append(s.output, fmt.Sprintf(format, args...)) }
 	access := hsm.Access{
 		Step: say, Note: say, Hint: say, Warn: say, Sealed: func(string, *sealed.File) {},
 		Read: func(_ context.Context, file, flag, _ string, _ bool) ([]byte, error) {
@@ -240,12 +240,12 @@ func (s *site) command(work func(*hsm.Device) error, flags ...func(*hsm.Access))
 	return work(d)
 }
 
-func (s *site) setup(o hsm.SetupOptions, flags ...func(*hsm.Access)) error {
+func (s *fixture) setup(o hsm.SetupOptions, flags ...func(*hsm.Access)) error {
 	return s.command(func(d *hsm.Device) error { return d.Setup(s.Context(), o) }, flags...)
 }
 
-// as lets an administrator do something by hand.
-func (s *site) as(logIn func(*hsm.Device, context.Context) (*nethsm.Admin, error), work func(*nethsm.Admin) error) {
+// asAdmin lets an administrator do something by hand.
+func (s *fixture) asAdmin(logIn func(*hsm.Device, context.Context) (*nethsm.Admin, error), work func(*nethsm.Admin) error) {
 	s.Helper()
 	s.must(s.command(func(d *hsm.Device) error {
 		c, err := logIn(d, s.Context())
@@ -256,14 +256,14 @@ func (s *site) as(logIn func(*hsm.Device, context.Context) (*nethsm.Admin, error
 	}))
 }
 
-func (s *site) config(user, passphrase string) nethsm.Config {
+func (s *fixture) config(user, passphrase string) nethsm.Config {
 	trust, err := nethsm.ParseTrust("insecure-plain-http")
 	s.must(err)
 	return nethsm.Config{URL: s.url, Trust: trust, User: user, Passphrase: func() (string, error) { return passphrase, nil }}
 }
 
 // expectSigning fails unless a signer that starts now can sign. Its first login may be refused.
-func (s *site) expectSigning(passphrase string) {
+func (s *fixture) expectSigning(passphrase string) {
 	s.Helper()
 	device, err := nethsm.Open(s.config("releases~signer", strings.TrimSpace(passphrase)))
 	s.must(err)
@@ -278,8 +278,8 @@ func (s *site) expectSigning(passphrase string) {
 }
 
 // expectComplete fails unless the signer can sign, and another setup has nothing to do.
-func (s *site) expectComplete() {
+func (s *fixture) expectComplete() {
 	s.Helper()
-	s.unchanged(func() { s.must(s.setup(hsm.SetupOptions{})) })
+	s.expectUnchanged(func() { s.must(s.setup(hsm.SetupOptions{})) })
 	s.expectSigning(s.read(passphraseFile))
 }
