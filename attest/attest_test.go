@@ -19,7 +19,7 @@ const (
 	deadline             = opened + 3600
 )
 
-// edKey and p256Key return the same key for the same name and seed, always.
+// edKey returns an Ed25519 key that is derived from seed, so it is the same in every run.
 func edKey(tb testing.TB, name string, seed byte) attest.SigningKey {
 	tb.Helper()
 	k, err := attest.NewSigningKey(name, ed25519.NewKeyFromSeed(bytes.Repeat([]byte{seed}, ed25519.SeedSize)))
@@ -29,6 +29,7 @@ func edKey(tb testing.TB, name string, seed byte) attest.SigningKey {
 	return k
 }
 
+// p256Key returns a P-256 key that is derived from seed, so it is the same in every run.
 func p256Key(tb testing.TB, name string, seed byte) attest.SigningKey {
 	tb.Helper()
 	private, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), bytes.Repeat([]byte{seed}, 32))
@@ -42,7 +43,7 @@ func p256Key(tb testing.TB, name string, seed byte) attest.SigningKey {
 	return k
 }
 
-// keyring finds keys by name as a policy does.
+// keyring returns a function that looks up keys by name, as a policy does.
 func keyring(keys ...attest.SigningKey) attest.Keys {
 	return func(name string) (attest.VerifierKey, error) {
 		for _, k := range keys {
@@ -90,6 +91,7 @@ func rebuild() attest.Rebuild {
 	}
 }
 
+// report returns an example of a failure statement.
 func report() attest.Rebuild {
 	r := rebuild()
 	r.Outcome, r.Set, r.Source, r.Inputs, r.Log = attest.BuildFailed, attest.Digest{}, attest.Digest{10}, attest.Digest{}, attest.Digest{}
@@ -110,8 +112,8 @@ func decision(tb testing.TB, n int) attest.Decision {
 	}
 }
 
-// statementKind is one kind of statement: an example of it and the way from value to
-// envelope and back.
+// statementKind describes one kind of statement: an example value, the key that signs it,
+// and the functions that convert between value, payload and envelope.
 type statementKind struct {
 	name  string
 	key   attest.SigningKey
@@ -119,11 +121,11 @@ type statementKind struct {
 	seal  func(key attest.SigningKey) (*attest.Envelope, error)
 	open  func(e *attest.Envelope, keys attest.Keys) (any, error)
 	parse func(payload []byte) (any, error)
-	// encode writes what parse read.
+	// encode serializes a value that parse returned.
 	encode func(v any) ([]byte, error)
 }
 
-// sealable is what every statement is.
+// sealable is implemented by the statement types.
 type sealable interface {
 	Encode() ([]byte, error)
 	Seal(key attest.SigningKey) (*attest.Envelope, error)
@@ -142,6 +144,7 @@ func kindOf[S sealable](name string, key attest.SigningKey, example S,
 	}
 }
 
+// kinds returns the kinds of statement that the tests cover, each with a fixed example.
 func kinds(tb testing.TB) []statementKind {
 	tb.Helper()
 	opener, signer := p256Key(tb, "opener", 1), p256Key(tb, "signer", 2)

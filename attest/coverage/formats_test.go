@@ -18,14 +18,16 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// label is what a file really is, or what an index calls it.
+// label identifies a package. It describes either a file's real content or the way an index
+// lists the file.
 type label struct {
 	name         string
 	version      int
-	architecture string // "all" for every machine
+	architecture string // "all" if independent of the architecture
 }
 
-// entry is a file in one list of an index.
+// entry is an entry in one package list of an index. The embedded label is how the index
+// describes the package, and file is the package that the listed digest really belongs to.
 type entry struct {
 	label
 
@@ -37,7 +39,7 @@ func (l label) content() string { return fmt.Sprint(l) }
 
 func (l label) sha256() attest.Digest { return attest.SHA256([]byte(l.content())) }
 
-// format writes the indexes of apt or pacman.
+// format describes how to generate the indexes of apt or pacman.
 type format struct {
 	name                 policy.IndexFormat
 	lists, architectures []string
@@ -50,7 +52,8 @@ var (
 	pacmanFormat = format{policy.IndexPacman, []string{""}, []string{"x86_64"}, pacmanName, writePacman}
 )
 
-// read writes an index, and reads it as the signer does.
+// read generates an index with the given entries and parses it as the signer does. It
+// returns the index and the parsed listing.
 func (f format) read(t *testing.T, entries []entry) (string, *coverage.Listing) {
 	t.Helper()
 	index, lists := f.write(t, entries)

@@ -62,7 +62,7 @@ func rsaKey(tb testing.TB) crypto.Signer {
 	return key.(crypto.Signer)
 }
 
-// keyKinds is what every behaviour is tested with.
+// keyKinds lists the key algorithms that the tests run with.
 var keyKinds = []struct {
 	name string
 	key  func(testing.TB) crypto.Signer
@@ -95,7 +95,8 @@ func sign(tb testing.TB, c *openpgp.Certificate, key crypto.Signer, data []byte)
 	return signature
 }
 
-// stateOf is what a rebuilder computes while it hashes r.
+// stateOf hashes r with SHA-512, as a rebuilder does, and returns the serialized hash
+// state, the number of bytes and the digest.
 func stateOf(tb testing.TB, r io.Reader) (state []byte, size uint64, digest [sha512.Size]byte) {
 	tb.Helper()
 	h := sha512.New()
@@ -110,12 +111,12 @@ func stateOf(tb testing.TB, r io.Reader) (state []byte, size uint64, digest [sha
 	return state, uint64(n), [sha512.Size]byte(h.Sum(nil))
 }
 
-// stream returns n bytes that are always the same.
+// stream returns a reader of n pseudorandom bytes that are the same in every run.
 func stream(n int64) io.Reader {
 	return io.LimitReader(rand.NewChaCha8([32]byte{1}), n)
 }
 
-// signerFunc answers Sign in place of a key.
+// signerFunc wraps a key and replaces its Sign method with sign.
 type signerFunc struct {
 	crypto.Signer
 	sign func(digest []byte, opts crypto.SignerOpts) ([]byte, error)
@@ -125,7 +126,8 @@ func (s signerFunc) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts) ([]
 	return s.sign(digest, opts)
 }
 
-// recordSigning returns a key that notes whether it was asked.
+// recordSigning wraps key. The returned flag becomes true when the wrapper's Sign method is
+// called.
 func recordSigning(key crypto.Signer) (crypto.Signer, *bool) {
 	asked := new(bool)
 	return signerFunc{key, func(digest []byte, opts crypto.SignerOpts) ([]byte, error) {

@@ -5,12 +5,14 @@ import (
 	"testing"
 )
 
-// rpmFixture is a directory with a package, an empty key ring, and in the place of
-// gpg a script that hands rpmsign a signature which was made elsewhere.
+// rpmFixture is a directory with a built package and an empty rpm keyring. A script stands
+// in for gpg: it saves the data to be signed in the file "header", and gives rpmsign the
+// signature that the test has put in the file "signature".
 type rpmFixture struct {
 	dir, pkg string
 }
 
+// run runs one of rpm's programs with the fixture's keyring and signing script.
 func (h *rpmFixture) run(t *testing.T, name string, args ...string) (string, error) {
 	t.Helper()
 	return tool(t, "rpm", h.dir, name, append([]string{
@@ -44,7 +46,7 @@ Nothing.
 
 func (h *rpmFixture) path(name string) string { return filepath.Join(h.dir, name) }
 
-// checkSignature has rpm judge a package that must be signed.
+// checkSignature verifies pkg with rpmkeys, which is configured to require a signature.
 func (h *rpmFixture) checkSignature(t *testing.T, pkg string) (string, error) {
 	t.Helper()
 	return h.run(t, "rpmkeys", "--define", "_pkgverify_level signature", "--checksig", "--verbose", pkg)

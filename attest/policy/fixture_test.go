@@ -23,8 +23,8 @@ const (
 	day    = 24 * time.Hour
 )
 
-// edKey and ecKey are the same keys in every run. Property tests ask for them
-// thousands of times.
+// edKey returns an Ed25519 key that is derived from seed. Keys are cached, because property
+// tests request them thousands of times.
 func edKey(name, seed string) attest.SigningKey {
 	return cached("ed25519 "+name+" "+seed, func() attest.SigningKey {
 		sum := sha256.Sum256([]byte("ed25519 " + seed))
@@ -32,6 +32,7 @@ func edKey(name, seed string) attest.SigningKey {
 	})
 }
 
+// ecKey is like edKey for a P-256 key.
 func ecKey(name, seed string) attest.SigningKey {
 	return cached("p256 "+name+" "+seed, func() attest.SigningKey {
 		sum := sha256.Sum256([]byte("p256 " + seed))
@@ -39,12 +40,13 @@ func ecKey(name, seed string) attest.SigningKey {
 	})
 }
 
-// witness is a witness whose key follows from its name.
+// witness returns a witness whose key is derived from name.
 func witness(name, operator string) policy.Witness {
 	public := edKey(name, "witness "+name).Public().(ed25519.PublicKey)
 	return policy.Witness{Key: testkit.Must(attest.NewCosignatureKey(name, public)), Operator: operator}
 }
 
+// nkey returns the public key of a NATS user, derived from seed.
 func nkey(seed string) string {
 	return cached("nkey "+seed, func() string {
 		sum := sha256.Sum256([]byte("nkey " + seed))
@@ -52,13 +54,15 @@ func nkey(seed string) string {
 	})
 }
 
-// natsForm spells a party's Ed25519 key as the public key of a NATS connection.
+// natsForm encodes the Ed25519 key k as the public key of a NATS user.
 func natsForm(k attest.VerifierKey) string {
 	return string(testkit.Must(nkeys.Encode(nkeys.PrefixByteUser, k.Public().(ed25519.PublicKey))))
 }
 
 var keyCache sync.Map
 
+// cached returns the value that keyCache holds under what, and calls make to create it if
+// it is missing.
 func cached[T any](what string, make func() T) T {
 	if v, ok := keyCache.Load(what); ok {
 		return v.(T)
@@ -76,8 +80,8 @@ func rebuilder(name, operator string) policy.Rebuilder {
 	}
 }
 
-// newPolicy has one suite, stable, with the operators alpha, beta, … whose
-// rebuilders bear their names, a threshold and a limit of dissent.
+// newPolicy returns a policy with one suite, stable, that has the given threshold and
+// dissent limit. Each of operators runs one rebuilder, which has the operator's name.
 func newPolicy(threshold, maxDissent int, operators ...string) policy.Policy {
 	p := policy.Policy{
 		Serial: 1, Issued: issued, Expires: issued.Add(365 * day),
@@ -117,7 +121,7 @@ func sign(t testing.TB, p policy.Policy, admins ...string) *attest.Envelope {
 
 func digest(s string) attest.Digest { return attest.SHA256([]byte(s)) }
 
-// newCase opens a release of hello under p.
+// newCase returns a release of hello that was opened under p and has no votes.
 func newCase(p policy.Policy) policy.Case {
 	version := &policy.Version{Policy: p, Digest: digest("policy")}
 	return policy.Case{
@@ -135,21 +139,22 @@ func newCase(p policy.Policy) policy.Case {
 	}
 }
 
-// built is a vote of a rebuilder for the set called set.
+// built returns a vote of rebuilder for the artifact set whose digest is the hash of set.
 func built(rebuilder, set string) policy.Vote {
 	return statement(attest.Rebuild{
 		Rebuilder: rebuilder, Outcome: attest.Built, Set: digest(set), Isolation: attest.IsolationBwrap,
 	})
 }
 
-// report is a rebuilder's statement that nothing was built.
+// report returns a failure statement of rebuilder with the given outcome.
 func report(rebuilder string, outcome attest.Outcome) policy.Vote {
 	return statement(attest.Rebuild{
 		Rebuilder: rebuilder, Outcome: outcome, Source: digest("source"), Isolation: attest.IsolationBwrap,
 	})
 }
 
-// faultReport is a report of a machine's fault; without a time it is the last word.
+// faultReport returns a statement that reports a fault of the rebuilder's machine. again is
+// the time of the next retry; zero means that the rebuilder has given up.
 func faultReport(rebuilder string, outcome attest.Outcome, cause attest.Cause, remedy string, again attest.Time) policy.Vote {
 	environment := map[string]string{attest.EnvironmentCause: string(cause)}
 	if remedy != "" {
@@ -161,7 +166,8 @@ func faultReport(rebuilder string, outcome attest.Outcome, cause attest.Cause, r
 	return statement(attest.Rebuild{Rebuilder: rebuilder, Outcome: outcome, Isolation: attest.IsolationBwrap, Environment: environment})
 }
 
-// contradiction is a report that the source has another version than requested.
+// contradiction returns a failure statement that reports that the source has a different
+// version than the request names.
 func contradiction(rebuilder string) policy.Vote {
 	return statement(attest.Rebuild{Rebuilder: rebuilder, Outcome: attest.BuildFailed, Isolation: attest.IsolationBwrap, Environment: map[string]string{
 		attest.EnvironmentCause:     string(attest.CauseContradiction),

@@ -8,11 +8,13 @@ import (
 	"testing"
 )
 
-// comparison gives the index of a seed to this package and to a client. It fails the test if
-// both accept it and read it differently, and returns the errors of both.
+// comparison generates an index from r and passes it to both this package and a real client
+// (apt or pacman). It fails the test if both accept the index but read it differently. It
+// returns the client's error output and this package's error.
 type comparison func(t *testing.T, r random) (theirs string, ours error)
 
-// comparisons have the number of seeds that take about two seconds.
+// comparisons lists the comparisons by name. seeds is the number of seeds in one round,
+// chosen so that a round takes about two seconds.
 var comparisons = map[string]struct {
 	compare comparison
 	seeds   int
@@ -22,7 +24,10 @@ var comparisons = map[string]struct {
 	"databases":     {compareDatabase, 50},
 }
 
-// compareWithClients uses the seeds of the rounds from first to before last.
+// compareWithClients runs every comparison with the seeds of the rounds in the range
+// [first, last). If this package rejects an index that the client accepts, the
+// specification must list the error. The test also fails if the generated indexes are too
+// one-sided for a useful comparison.
 func compareWithClients(t *testing.T, first, last int) {
 	t.Helper()
 	messages := documented(t)
@@ -54,7 +59,8 @@ func compareWithClients(t *testing.T, first, last int) {
 	}
 }
 
-// runClient runs a program. complaints are its warnings and errors.
+// runClient runs a program in dir and returns its standard output. complaints holds its
+// standard error, followed by its exit error if it failed.
 func runClient(t *testing.T, dir, name string, args ...string) (out, complaints string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), name, args...)
@@ -71,7 +77,8 @@ func runClient(t *testing.T, dir, name string, args ...string) (out, complaints 
 	return string(data), stderr.String()
 }
 
-// wantSameLines fails the test unless the client printed the wanted lines, in any order.
+// wantSameLines fails the test unless got and want contain the same lines, in any order. It
+// sorts both slices. index appears in the failure message.
 func wantSameLines(t *testing.T, index any, got, want []string) {
 	t.Helper()
 	slices.Sort(got)

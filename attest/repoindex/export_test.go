@@ -2,7 +2,7 @@ package repoindex
 
 import "io"
 
-// ReadPackages is a seam for tests: a list without the Release file around it.
+// ReadPackages lets tests parse a Packages file without a Release file.
 func ReadPackages(list string, r io.Reader, each func(Entry) error) error {
 	return readPackages(list, r, nil, each)
 }

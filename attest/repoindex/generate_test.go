@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// random makes indexes from a seed. Most are spelled in unusual ways, and some are damaged.
+// random generates indexes from a seed. Most have unusual formatting, and some are damaged.
 type random struct{ *rand.Rand }
 
 func newRandom(seed int) random { return random{rand.New(rand.NewPCG(uint64(seed), 0))} }
@@ -19,7 +19,7 @@ func newRandom(seed int) random { return random{rand.New(rand.NewPCG(uint64(seed
 // of returns one of the choices.
 func (r random) of(choices ...string) string { return choices[r.IntN(len(choices))] }
 
-// rarely returns the usual text, or one time in n another one.
+// rarely returns one of others with probability 1/n, and usual otherwise.
 func (r random) rarely(n int, usual string, others ...string) string {
 	if r.IntN(n) > 0 {
 		return usual
@@ -27,13 +27,15 @@ func (r random) rarely(n int, usual string, others ...string) string {
 	return r.of(others...)
 }
 
-// damage inserts, in one of n texts, a piece of the kind that readers disagree about.
+// damage returns text, with probability 1/n after inserting one of pieces at a random
+// position, where it may replace a byte. Callers pass pieces that parsers tend to treat
+// differently.
 func (r random) damage(n int, text string, pieces ...string) string {
 	if r.IntN(n) > 0 || text == "" {
 		return text
 	}
 	at := r.IntN(len(text))
-	if r.IntN(3) > 0 { // next to what separates
+	if r.IntN(3) > 0 { // prefer a position next to a separator
 		at += max(strings.IndexAny(text[at:], "\n:"), 0) + r.IntN(2)
 	}
 	return text[:at] + r.of(pieces...) + text[min(at+r.IntN(2), len(text)):]
@@ -44,7 +46,8 @@ var controlPieces = []string{
 	"\nPackage: evil", "\npackage: evil", "\nVersion: 9", "\nSuite: evil", "\nSHA256: " + strings.Repeat("e", 64), "\nsize: 9",
 }
 
-// paragraph spells fields, which are pairs of name and value, in any order.
+// paragraph formats fields, which are pairs of name and value, as a control paragraph. It
+// shuffles them, and varies case and white space.
 func (r random) paragraph(fields ...[2]string) string {
 	r.Shuffle(len(fields), func(i, j int) { fields[i], fields[j] = fields[j], fields[i] })
 	var text strings.Builder

@@ -25,10 +25,10 @@ const (
 	main = "main/binary-amd64/Packages"
 )
 
-// repository holds files by their names.
+// repository maps file names to their content.
 type repository map[string][]byte
 
-// release is a Release file that names all files.
+// release returns a Release file that lists all files of r with their SHA-256 digests.
 func (r repository) release() string {
 	var text strings.Builder
 	text.WriteString(head + "SHA256:\n")
@@ -38,7 +38,7 @@ func (r repository) release() string {
 	return text.String()
 }
 
-// release512 names them with SHA512 too.
+// release512 is like release, but also lists the SHA-512 digests.
 func (r repository) release512() string {
 	var text strings.Builder
 	text.WriteString(r.release() + "SHA512:\n")
@@ -70,25 +70,27 @@ func (r repository) read(release string, mayMiss func(string) bool) ([]repoindex
 	return entries, err
 }
 
-// entry is an entry of a Packages file.
+// entry returns a paragraph of a Packages file for the package name.
 func entry(name string, digest byte) string {
 	return fmt.Sprintf("Package: %[1]s\nVersion: 1\nArchitecture: amd64\nFilename: pool/%[1]s_1.deb\nSize: 5\nSHA256: %064[2]x\n\n", name, digest)
 }
 
-// failer is what a test and a check of rapid have in common.
+// failer is the part of [testing.TB] that a property test's rapid.T also implements.
 type failer interface {
 	Helper()
 	Fatal(args ...any)
 	Fatalf(format string, args ...any)
 }
 
-// packers are the programs that compress, by the ending of the file, after their Debian package.
+// packers maps a file extension to its compressor: the Debian package that provides the
+// program, followed by the command line.
 var packers = map[string][]string{
 	".bz2": {"bzip2", "bzip2"}, ".lz4": {"lz4", "lz4", "-q"}, ".lzma": {"xz-utils", "xz", "--format=lzma", "-0"}, ".xz": {"xz-utils", "xz", "-0"},
 	".zst": {"zstd", "zstd", "-q"}, ".lz": {"lzip", "lzip", "-0"}, ".lzo": {"lzop", "lzop", "-q"}, ".Z": {"ncompress", "compress", "-f"},
 }
 
-// pack returns data in the form with the ending.
+// pack compresses data in the format of the file extension ending. An empty ending returns
+// data unchanged.
 func pack(tb failer, ending string, data []byte) []byte {
 	tb.Helper()
 	var out bytes.Buffer
@@ -112,7 +114,8 @@ func pack(tb failer, ending string, data []byte) []byte {
 	return out.Bytes()
 }
 
-// edited returns text with its first old replaced.
+// edited returns text with the first occurrence of old replaced with by. It fails the test
+// if old does not occur.
 func edited(tb failer, text, old, by string) string {
 	tb.Helper()
 	if !strings.Contains(text, old) {

@@ -11,6 +11,7 @@ import (
 
 var pacmanInfo = regexp.MustCompile(`(?ms)^Name +: ([^\n]*)\nVersion +: ([^\n]*)\n.*?^Architecture +: ([^\n]*)\n.*?^SHA-256 Sum +: ([^\n]*)$`)
 
+// compareDatabase is the [comparison] with pacman, for a generated package database.
 func compareDatabase(t *testing.T, r random) (theirs string, ours error) {
 	t.Helper()
 	database, dir := generateDatabase(t, r), t.TempDir()

@@ -7,7 +7,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// DiffFollowers returns what two followers know differently.
+// DiffFollowers describes the first difference in the state of two followers: tree edge,
+// policies or index. It returns "" if there is none.
 func DiffFollowers(a, b *Follower) string {
 	same := cmp.Comparer(func(v, w *policy.Version) bool { return v.Digest == w.Digest })
 	if d := cmp.Diff(a.edge.Edges(), b.edge.Edges()); d != "" {

@@ -50,7 +50,7 @@ func statement(tb testing.TB, n byte) *attest.Envelope {
 	return e
 }
 
-// tree is a log in memory: stored hashes in the order of package tlog.
+// tree is an in-memory Merkle tree. hashes is in the storage order of package tlog.
 type tree struct {
 	hashes []tlog.Hash
 	leaves [][]byte
@@ -96,6 +96,7 @@ func (t *tree) prove(tb testing.TB, index int64, checkpoint []byte) translog.Pro
 	return translog.Proof{Index: index, Hashes: hashes, Checkpoint: checkpoint}
 }
 
+// newTree returns a tree with n leaves.
 func newTree(tb testing.TB, n int) *tree {
 	tb.Helper()
 	t := &tree{}

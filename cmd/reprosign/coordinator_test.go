@@ -18,52 +18,56 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// fakeCoordinator plays a coordinator on a real bus: scripts say in which scene it
-// is. It verifies nothing; the real one is tested elsewhere.
+// fakeCoordinator serves the coordinator's API on a real bus. Scripts select its responses
+// by setting a scenario. It does little validation; the real coordinator is tested
+// elsewhere.
 type fakeCoordinator struct {
-	bus.Coordinator // nil: these tests ask for nothing else
+	bus.Coordinator // nil: the tests call only the methods defined here
 
 	fixture *fixture
 	url     string
 
-	mu        sync.Mutex
-	scenario  scenario
-	changed   chan struct{} // closed at each change of scene
-	waits     chan struct{} // one for each question that waits
+	mu       sync.Mutex
+	scenario scenario
+	changed  chan struct{} // closed and replaced whenever the scenario changes
+	waits    chan struct{} // receives a value for each status request that waits for a state
+	// submitted holds the digests of the last "request" and "claim", for
+	// wantSameSubmission.
 	submitted map[string]attest.Digest
 
-	requests  []bus.SubmitRequest              // that were accepted
-	withdrawn []*attest.Envelope               // withdrawals that stand
+	requests  []bus.SubmitRequest              // accepted requests
+	withdrawn []*attest.Envelope               // withdrawals in force
 	exempt    map[attest.Digest]*attest.Period // the file that was exempted last
-	policies  []*attest.Envelope               // that were submitted
+	policies  []*attest.Envelope               // submitted policies
 	onPolicy  func(*attest.Envelope)
 	onStatus  func()
-	inquiries atomic.Int32 // about differences, in this scene
+	inquiries atomic.Int32 // counts the requests for differences in this scenario
 
 	signing indexSigner // of repository indexes
 }
 
 var _ bus.Coordinator = (*fakeCoordinator)(nil)
 
-// scenario is what the coordinator answers.
+// scenario determines the responses of a fakeCoordinator.
 type scenario struct {
-	release  *evidencetest.Release // the newest attempt; nil: none is known
+	release  *evidencetest.Release // the newest attempt; nil if no release is known
 	state    string
 	final    bool
 	evidence []byte
-	source   string // lies about the source name if set
+	source   string // if set, a false source name to report
 	reason   string
-	older    bool // knows neither requests with the member task nor claims about some files
-	noFiles  bool // knows no requests with files
-	compares bool // the files differ from the published ones, and their comparison comes with the second question
-	missing  bool // the agents of the first two rebuilders are missing
-	expires  bool // as soon as somebody waits for it
-	swapped  bool // hands back the request of another release
+	older    bool // reject newer request members, as an older coordinator does
+	noFiles  bool // reject requests that upload files
+	compares bool // the files differ from the published ones; the comparison is ready on the second request
+	missing  bool // report the processes of the first two rebuilders as missing
+	expires  bool // the release expires as soon as a client waits for it
+	swapped  bool // return the task of another release
 }
 
 const waitTimeout = 30 * time.Second
 
-// startCoordinator starts a bus for the world's policy, and the coordinator on it.
+// startCoordinator starts a bus for w's policy, and serves a fakeCoordinator on it until
+// the test ends.
 func startCoordinator(t testing.TB, w *fixture) *fakeCoordinator {
 	t.Helper()
 	var b bustest.Bus
@@ -82,7 +86,8 @@ func startCoordinator(t testing.TB, w *fixture) *fakeCoordinator {
 	return c
 }
 
-// set changes the scene. Scenes are named for what is so.
+// set switches to the scenario with the given name, and wakes the status requests that are
+// waiting.
 func (c *fakeCoordinator) set(t testing.TB, name string) error {
 	first, second := c.fixture.first, c.fixture.second
 	bundle := func(r *evidencetest.Release) []byte {
@@ -122,7 +127,7 @@ func (c *fakeCoordinator) set(t testing.TB, name string) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for len(c.waits) > 0 { // questions of scenes before
+	for len(c.waits) > 0 { // discard the signals of earlier scenarios
 		<-c.waits
 	}
 	c.scenario = s
@@ -132,6 +137,7 @@ func (c *fakeCoordinator) set(t testing.TB, name string) error {
 	return nil
 }
 
+// currentScenario returns the scenario and a channel that is closed when it changes.
 func (c *fakeCoordinator) currentScenario() (scenario, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -191,8 +197,7 @@ func (c *fakeCoordinator) Status(ctx context.Context, q bus.StatusRequest) bus.S
 	}
 }
 
-// knows reports whether a question is about the release of the scene, or an
-// earlier attempt at it.
+// knows reports whether q refers to the scenario's release or to an earlier attempt at it.
 func (c *fakeCoordinator) knows(s scenario, q bus.StatusRequest) bool {
 	if q.Source != "" {
 		return s.release != nil && q.Source == evidencetest.Source
@@ -379,7 +384,8 @@ func (c *fakeCoordinator) SubmitApproval(_ context.Context, e *attest.Envelope) 
 	return nil
 }
 
-// Withdrawable knows two releases with the same file, the second of another publisher.
+// Withdrawable implements bus.Coordinator. It reports that two releases contain the first
+// artifact; the second belongs to another publisher.
 func (c *fakeCoordinator) Withdrawable(_ context.Context, about attest.Digest) (*bus.Withdrawable, *bus.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -403,7 +409,7 @@ func (c *fakeCoordinator) Withdrawable(_ context.Context, about attest.Digest) (
 	return out, nil
 }
 
-// namesFile returns a test for a withdrawal of this file.
+// namesFile returns a predicate that reports whether an envelope is a withdrawal of file.
 func namesFile(file attest.Digest) func(*attest.Envelope) bool {
 	return func(e *attest.Envelope) bool {
 		w, err := attest.ParseWithdrawal(e.Payload)
@@ -411,7 +417,8 @@ func namesFile(file attest.Digest) func(*attest.Envelope) bool {
 	}
 }
 
-// LostAbout answers for an installation that was never restored.
+// LostAbout implements bus.Coordinator. It reports no losses, as for an installation that
+// was never restored.
 func (*fakeCoordinator) LostAbout(context.Context, attest.Digest, attest.Digest) (attest.Lost, *bus.Error) {
 	return attest.Lost{}, nil
 }

@@ -40,7 +40,7 @@ func hookPath(t *testing.T, name string) string {
 	return path
 }
 
-// deb builds a package in the publisher's directory.
+// deb builds a minimal Debian package in the publisher's directory and returns its path.
 func (p *publisherFixture) deb(t *testing.T, name string) string {
 	t.Helper()
 	write(t, filepath.Join(p.dir, name, "DEBIAN/control"), fmt.Appendf(nil,
@@ -49,7 +49,8 @@ func (p *publisherFixture) deb(t *testing.T, name string) string {
 	return filepath.Join(p.dir, name+"_1_amd64.deb")
 }
 
-// wantSignedSuite checks an apt suite with its evidence, and what it lists.
+// wantSignedSuite verifies the signed apt index in the directory suite against its
+// evidence, and checks that it lists exactly the packages in names.
 func (p *publisherFixture) wantSignedSuite(t *testing.T, suite string, names ...string) {
 	t.Helper()
 	in := func(name string) string { return filepath.Join(suite, name) }
@@ -69,7 +70,8 @@ func (p *publisherFixture) wantSignedSuite(t *testing.T, suite string, names ...
 	}
 }
 
-// pacmanPackage puts a package that makepkg built into the directory of packages.
+// pacmanPackage copies the test package source, which makepkg built, into dir under the
+// given name. It returns the path of the copy.
 func pacmanPackage(t *testing.T, dir, source, name string) string {
 	t.Helper()
 	path := filepath.Join(dir, name+".pkg.tar.zst")
@@ -77,8 +79,9 @@ func pacmanPackage(t *testing.T, dir, source, name string) string {
 	return path
 }
 
-// dbscripts calls its hook like this: it reads the settings, defines its own function, and
-// ignores the status of that function and of the tool.
+// dbUpdate is a script template that imitates how Arch's dbscripts call the hook: it reads
+// the settings, defines its own function, and ignores the exit status of that function and
+// of the tool.
 const dbUpdate = `FTP_BASE=$PWD DBEXT=.db.tar.gz
 %s
 arch_repo_modify() {

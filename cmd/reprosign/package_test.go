@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// debOf returns a Debian package that holds nothing but what it says of itself.
+// debOf returns a Debian package that has the given control file and no content.
 func debOf(t testing.TB, control string) []byte {
 	t.Helper()
 	var member bytes.Buffer
@@ -43,9 +43,9 @@ func debOf(t testing.TB, control string) []byte {
 	return deb
 }
 
-// writePackages writes a release of hello into a directory: the first of its
-// packages says that it is one, the second that it is of another source, and the
-// third does not say what it is.
+// writePackages writes the three packages of a release of hello into dir, and returns the
+// release. The control file of the first names hello as its source, that of the second
+// names another source, and that of the third lacks source and architecture.
 func writePackages(t testing.TB, dir string) *evidencetest.Release {
 	t.Helper()
 	r := evidencetest.New(t, evidencetest.Options{Artifacts: 3, Artifact: func(i int) []byte {

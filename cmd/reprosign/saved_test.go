@@ -22,7 +22,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// writeSaved writes files that people made and no program of ours would write.
+// writeSaved writes files into dir that users might make but reprosign would not: an
+// armored signature, a keyring with two certificates, and a policy with mistakes, both as
+// YAML and signed.
 func (w *fixture) writeSaved(t testing.TB, dir string) {
 	t.Helper()
 	write(t, filepath.Join(dir, "hello-0000_2.10-3_amd64.deb.asc"), openpgp.Armor(w.first.Signatures[0]), nil)
@@ -37,8 +39,9 @@ func (w *fixture) writeSaved(t testing.TB, dir string) {
 	write(t, filepath.Join(dir, "unusable.json"), signed, err)
 }
 
-// resaveLikeWindows is the script command "saved FROM TO": it writes a file again as an editor on Windows
-// does, JSON with indentation and armor with a header.
+// resaveLikeWindows is the script command "saved FROM TO". It copies a file as a Windows
+// editor might save it: with CRLF line endings, indented JSON, a header in an armored
+// signature and, except in .asc files, a byte order mark.
 func resaveLikeWindows(ts *testscript.TestScript, _ bool, args []string) {
 	text := []byte(ts.ReadFile(args[0]))
 	if filepath.Ext(args[0]) == ".json" {
@@ -54,8 +57,8 @@ func resaveLikeWindows(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(os.WriteFile(ts.MkAbs(args[1]), text, 0o600))
 }
 
-// repeat is the script command "repeat FILE BEGIN PART N": it writes a file that begins so
-// and goes on with N times the part.
+// repeat is the script command "repeat FILE BEGIN PART N". It writes BEGIN followed by N
+// copies of PART to FILE.
 func repeat(ts *testscript.TestScript, _ bool, args []string) {
 	n, err := strconv.Atoi(args[3])
 	ts.Check(err)
@@ -78,8 +81,9 @@ func wantSmallMemory(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// printMemory runs the command and prints how much memory this took at most, in KiB. The kernel's
-// account of an ended process would not do: it includes the memory of the process that started it.
+// printMemory runs the command and prints its peak memory use in KiB. The kernel's resource
+// usage of an exited process would not do, because it includes the memory of the parent
+// process.
 func printMemory() {
 	run(context.Background(), os.Args[1:], os.Stdin, io.Discard, io.Discard, os.Environ())
 	status, err := os.ReadFile("/proc/self/status")

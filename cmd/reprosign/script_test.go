@@ -18,9 +18,10 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// wantStatus is the script command "status [-exec] N ARGS…": it runs reprosign and fails unless
-// it ends with that exit status. What it printed is for stdout and stderr to check. After stdin
-// and ttyin it needs -exec, which starts a new process instead of using the script's [worker].
+// wantStatus is the script command "status [-exec] N ARGS…". It runs reprosign and fails
+// unless the exit status is N. The script commands stdout and stderr can then check the
+// output. With -exec it starts a new process instead of using the script's [worker], which
+// is necessary after the script commands stdin and ttyin.
 func wantStatus(ts *testscript.TestScript, neg bool, args []string) {
 	run := workerOf(ts).run
 	if len(args) > 0 && args[0] == "-exec" {
@@ -49,20 +50,22 @@ func runProcess(ts *testscript.TestScript, args []string) int {
 	return 0
 }
 
-// refusingAddress returns a local address that belongs to this test and refuses connections.
+// refusingAddress returns a loopback address that refuses connections. The port stays
+// reserved until the test ends.
 func refusingAddress(t testing.TB) string {
 	t.Helper()
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	testkit.Check(t, err)
 	t.Cleanup(func() { unix.Close(fd) })
-	// It has a port and does not listen.
+	// The socket is bound, but does not listen.
 	testkit.Check(t, unix.Bind(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
 	address, err := unix.Getsockname(fd)
 	testkit.Check(t, err)
 	return fmt.Sprintf("127.0.0.1:%d", address.(*unix.SockaddrInet4).Port)
 }
 
-// wantMode is the script command "mode FILE OCTAL".
+// wantMode is the script command "mode FILE OCTAL". It fails unless FILE has these
+// permission bits.
 func wantMode(ts *testscript.TestScript, _ bool, args []string) {
 	info, err := os.Stat(ts.MkAbs(args[0]))
 	ts.Check(err)
@@ -71,7 +74,8 @@ func wantMode(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// awaitWaitingRequest is the script command "asked": it returns when somebody waits.
+// awaitWaitingRequest is the script command "asked". It blocks until a client has sent a
+// status request that waits for a state.
 func (c *fakeCoordinator) awaitWaitingRequest(ts *testscript.TestScript, _ bool, _ []string) {
 	select {
 	case <-c.waits:
@@ -80,8 +84,9 @@ func (c *fakeCoordinator) awaitWaitingRequest(ts *testscript.TestScript, _ bool,
 	}
 }
 
-// interrupted is the script command "interrupted ARGS…": it runs reprosign, sends SIGINT when
-// it waits, and fails unless it then ends as shells expect.
+// interrupted is the script command "interrupted ARGS…". It runs reprosign and sends it
+// SIGINT once it waits for the coordinator. It fails unless the program reports the
+// interruption once and exits with the status failure.Interrupted.
 func (c *fakeCoordinator) interrupted(ts *testscript.TestScript, _ bool, args []string) {
 	cmd := exec.Command("reprosign", args...)
 	cmd.Dir = ts.MkAbs(".")
@@ -98,8 +103,9 @@ func (c *fakeCoordinator) interrupted(ts *testscript.TestScript, _ bool, args []
 	}
 }
 
-// wantSameSubmission is the script command "same WHAT": it fails unless what was submitted
-// last is what it was the time before; "! same" unless it is not.
+// wantSameSubmission is the script command "same request" or "same claim". It fails unless
+// the last submitted digest of that kind equals the digest at the previous call. With "!",
+// the digests must differ.
 func (c *fakeCoordinator) wantSameSubmission(ts *testscript.TestScript, neg bool, args []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -8,8 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Search implements bus.Coordinator. It finds the release of the scene by its id, and for
-// any name, as a coordinator that lies would.
+// Search implements bus.Coordinator. It returns the scenario's release for a prefix of its
+// id. Like a dishonest coordinator, it also returns that release for any text that contains
+// "=" or ":".
 func (c *fakeCoordinator) Search(_ context.Context, text string) (bus.Found, *bus.Error) {
 	s, _ := c.currentScenario()
 	switch {

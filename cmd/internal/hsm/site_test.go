@@ -31,24 +31,27 @@ import (
 const (
 	sealedFile     = "private/hsm/secrets.sealed"
 	passphraseFile = "private/signer/passphrase"
-	// knownPassphrase is the passphrase of every user of a site that an earlier version prepared.
+	// knownPassphrase is the passphrase of every user of the device that newLegacyFixture
+	// prepares.
 	knownPassphrase = "known to the administrators"
 )
 
-// fixture is the machine of a signer, with its device and the holders of shares.
+// fixture simulates a signer's machine: a directory with its settings, a fake NetHSM, and
+// the holders of the shares of its sealed file.
 type fixture struct {
 	*testing.T
 
 	dir, url string
 	holders  *sealedtest.Holders
-	output   []string // by the last command
+	output   []string // of the last command
 
 	serving     sync.Mutex // so that a command does not overtake the last request of one that has crashed
 	device      *nethsmtest.Server
-	clockOffset atomic.Int64 // how far the device's clock is
+	clockOffset atomic.Int64 // how far the device's clock is ahead, in nanoseconds
 }
 
-// newFixture has a new device, and settings with the key stable that is still to be created.
+// newFixture returns a fixture with an unprovisioned device. Its settings name the key
+// "stable", which does not exist yet.
 func newFixture(t *testing.T, options ...nethsmtest.Option) *fixture {
 	t.Helper()
 	s := &fixture{T: t, dir: t.TempDir(), holders: sealedtest.NewHolders(t, 2, "first", "second", "third")}
@@ -62,7 +65,8 @@ func newFixture(t *testing.T, options ...nethsmtest.Option) *fixture {
 	return s
 }
 
-// newSealedFixture is set up.
+// newSealedFixture returns a fixture on which setup has run and has sealed the secrets for
+// the holders.
 func newSealedFixture(t *testing.T, options ...nethsmtest.Option) *fixture {
 	t.Helper()
 	s := newFixture(t, options...)
@@ -70,14 +74,16 @@ func newSealedFixture(t *testing.T, options ...nethsmtest.Option) *fixture {
 	return s
 }
 
-// newLegacyFixture is what init of a version without reprosign hsm has left. The file known has the
-// passphrases that a person had to remember.
+// newLegacyFixture returns a fixture in the state that init left in versions without
+// "reprosign hsm": the device is provisioned, but there is no sealed file. The file "known"
+// holds the passphrase that a person had to remember.
 func newLegacyFixture(t *testing.T) *fixture {
 	t.Helper()
 	return newLegacyFixtureWith(t, knownPassphrase, knownPassphrase+"\n")
 }
 
-// newLegacyFixtureWith gives the device one passphrase for everything, and the files this text.
+// newLegacyFixtureWith is like newLegacyFixture, but uses passphrase for everything on the
+// device, and writes saved to the passphrase files.
 func newLegacyFixtureWith(t *testing.T, passphrase, saved string) *fixture {
 	t.Helper()
 	s := newFixture(t)
@@ -111,7 +117,8 @@ func (s *fixture) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.device.ServeHTTP(skipLoginDelay{w, &s.clockOffset}, r)
 }
 
-// skipLoginDelay lets the second pass at once for which the device refuses a user after a failed login.
+// skipLoginDelay advances the device's clock by a second after each failed login, so that
+// tests need not wait while the device locks the user out.
 type skipLoginDelay struct {
 	http.ResponseWriter
 
@@ -133,7 +140,8 @@ func (s *fixture) must(errs ...error) {
 	}
 }
 
-// expectError fails unless the text and the advice of an error contain all parts.
+// expectError fails the test unless err is not nil and each of parts occurs in its message
+// or advice.
 func (s *fixture) expectError(err error, parts ...string) {
 	s.Helper()
 	text := fmt.Sprint(err, failure.Advice(err))
@@ -165,7 +173,7 @@ func (s *fixture) write(name, text string) {
 	s.must(os.MkdirAll(filepath.Dir(s.path(name)), 0o700), os.WriteFile(s.path(name), []byte(text), 0o600))
 }
 
-// edit replaces the first old text in the settings.
+// edit replaces the first occurrence of old with text in the signer's settings.
 func (s *fixture) edit(old, text string) {
 	s.write(setup.SignerFile, strings.Replace(s.read(setup.SignerFile), old, text, 1))
 }
@@ -186,7 +194,8 @@ func (s *fixture) files() map[string]string {
 	return all
 }
 
-// expectUnchanged fails if work changes a file, or asks the device for more than reading.
+// expectUnchanged runs work, and fails the test if work changes a file or sends the device
+// a request other than GET.
 func (s *fixture) expectUnchanged(work func()) {
 	s.Helper()
 	before := s.files()
@@ -203,17 +212,23 @@ func (s *fixture) expectUnchanged(work func()) {
 	}
 }
 
+// withHolders is an option of command that selects the fixture's holders for the sealed
+// file.
 func (s *fixture) withHolders(a *hsm.Access) {
 	a.Holders = func(sealed.Group) (sealed.Group, error) { return s.holders.Group, nil }
 }
 
+// withKnown is an option of command that reads the administrator's and the unlock
+// passphrase from the file "known".
 func (s *fixture) withKnown(a *hsm.Access) {
 	a.Files = map[hsm.Kind]string{hsm.Admin: s.path("known"), hsm.Unlock: s.path("known")}
 }
 
 func withNewPassphrase(a *hsm.Access) { a.NewSignerPassphrase = true }
 
-// command runs work as a command without a terminal does. It has two shares if there is a sealed file.
+// command opens the device as a command without a terminal does, and calls work. If there
+// is a sealed file, it supplies the shares of two holders. flags modify the access options,
+// and the messages are recorded in s.output.
 func (s *fixture) command(work func(*hsm.Device) error, flags ...func(*hsm.Access)) error {
 	s.output = nil
 	say := func(format string, args ...any) { s.output = append(s.output, fmt.Sprintf(format, args...)) }
@@ -244,7 +259,8 @@ func (s *fixture) setup(o hsm.SetupOptions, flags ...func(*hsm.Access)) error {
 	return s.command(func(d *hsm.Device) error { return d.Setup(s.Context(), o) }, flags...)
 }
 
-// asAdmin lets an administrator do something by hand.
+// asAdmin logs in with logIn and calls work, to simulate a manual change by an
+// administrator.
 func (s *fixture) asAdmin(logIn func(*hsm.Device, context.Context) (*nethsm.Admin, error), work func(*nethsm.Admin) error) {
 	s.Helper()
 	s.must(s.command(func(d *hsm.Device) error {
