@@ -25,8 +25,8 @@ type Catalog struct {
 	config archive.Config
 	keys   keyrings
 	cache  *cache
-	// bare says that no Debian source is built. Only the lists of packages are then read.
-	bare bool
+	// binariesOnly says that no Debian source is built. Only the lists of packages are then read.
+	binariesOnly bool
 
 	current []*index // the archives in the order of the configuration, as they are now
 	pools   map[string]*pool
@@ -39,13 +39,13 @@ type Catalog struct {
 // is older than one that was read before.
 func Open(ctx context.Context, c archive.Config) (*Catalog, error) { return open(ctx, c, false) }
 
-func open(ctx context.Context, c archive.Config, bare bool) (*Catalog, error) {
+func open(ctx context.Context, c archive.Config, binariesOnly bool) (*Catalog, error) {
 	c, err := c.Only(policy.IndexApt)
 	if err != nil {
 		return nil, err
 	}
 	c.Architecture = packaging.Architecture(c.Architecture)
-	a := &Catalog{config: c, bare: bare, pools: map[string]*pool{}, sources: map[string][]*source{}, built: map[string][]*binary{}, outages: map[string]outage{}}
+	a := &Catalog{config: c, binariesOnly: binariesOnly, pools: map[string]*pool{}, sources: map[string][]*source{}, built: map[string][]*binary{}, outages: map[string]outage{}}
 	if a.cache, err = openCache(c); err != nil {
 		return nil, err
 	}
@@ -56,7 +56,7 @@ func open(ctx context.Context, c archive.Config, bare bool) (*Catalog, error) {
 	reading, ctx := errgroup.WithContext(ctx)
 	for i, repo := range c.Archives {
 		reading.Go(func() (err error) {
-			a.current[i], err = a.readWhole(ctx, repo)
+			a.current[i], err = a.readIndexAndLists(ctx, repo)
 			return err
 		})
 	}
@@ -79,19 +79,19 @@ func open(ctx context.Context, c archive.Config, bare bool) (*Catalog, error) {
 // Close implements [archive.Catalog].
 func (a *Catalog) Close() { a.cache.client.Close() }
 
-// indexReads is how often an archive is read that changes meanwhile.
-const indexReads = 3
+// maxIndexReads is how often an archive is read that changes meanwhile.
+const maxIndexReads = 3
 
-// readWhole reads the present index of an archive with all its lists. If the archive changes
+// readIndexAndLists reads the present index of an archive with all its lists. If the archive changes
 // meanwhile, the lists that the index names may be gone; then it begins again.
-func (a *Catalog) readWhole(ctx context.Context, repo policy.Archive) (*index, error) {
+func (a *Catalog) readIndexAndLists(ctx context.Context, repo policy.Archive) (*index, error) {
 	pauses := retry.Pauses{First: time.Second, Longest: 10 * time.Second}
 	for round := 1; ; round++ {
 		x, err := a.readIndex(ctx, repo)
 		if err != nil {
 			return nil, err
 		}
-		if a.bare {
+		if a.binariesOnly {
 			x.lists = slices.DeleteFunc(x.lists, func(l *list) bool { return l.contents != ofPackages })
 		}
 		lists, within := errgroup.WithContext(ctx)
@@ -102,7 +102,7 @@ func (a *Catalog) readWhole(ctx context.Context, repo policy.Archive) (*index, e
 		if err == nil {
 			return x, nil
 		}
-		if !errors.Is(err, fetch.ErrMismatch) && !errors.Is(err, fetch.ErrNotFound) || round == indexReads {
+		if !errors.Is(err, fetch.ErrMismatch) && !errors.Is(err, fetch.ErrNotFound) || round == maxIndexReads {
 			return nil, err
 		}
 		if err := pauses.Wait(ctx); err != nil {

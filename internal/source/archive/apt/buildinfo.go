@@ -210,8 +210,8 @@ func unfold(field string) string {
 	return strings.TrimSpace(text.String())
 }
 
-// ownPath returns the path of the unpacked source if rebuilders must be told.
-func (b *BuildInfo) ownPath() string {
+// customBuildPath returns the path of the unpacked source if rebuilders must be told.
+func (b *BuildInfo) customBuildPath() string {
 	_, upstream, _ := packaging.SplitVersion(b.Version)
 	if b.path == "/build/reproducible-path/"+b.Source+"-"+upstream {
 		return ""

@@ -45,7 +45,7 @@ func DSCEnvironment(ctx context.Context, c archive.Config, dsc []byte, packages 
 // the source, this is as Debian's builders would do it. Any other source is built with the
 // newest packages of all archives.
 func (a *Catalog) Environment(dsc []byte, packages archive.Packages) (*Environment, error) {
-	says, err := packaging.ReadDSC(dsc)
+	described, err := packaging.ReadDSC(dsc)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func (a *Catalog) Environment(dsc []byte, packages archive.Packages) (*Environme
 		return nil, err
 	}
 	var from *index
-	if s, err := a.find(says.Name, says.Version); err == nil {
+	if s, err := a.find(described.Name, described.Version); err == nil {
 		files, err := a.filesOf(s)
 		if err != nil {
 			return nil, err
@@ -63,7 +63,7 @@ func (a *Catalog) Environment(dsc []byte, packages archive.Packages) (*Environme
 			from = s.list.index
 		}
 	}
-	return a.environment(from, needsOf(fields.Get), says.Name+" "+says.Version, archive.Build{Packages: packages})
+	return a.environment(from, needsOf(fields.Get), described.Name+" "+described.Version, archive.Build{Packages: packages})
 }
 
 var errDependencies = errors.New("its build dependencies cannot be installed")

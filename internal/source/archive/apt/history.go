@@ -24,14 +24,14 @@ type history struct {
 	source    *source
 	published []*binary
 	outdated  map[string]bool // names of built packages of which an archive has a later version
-	// whole says that an index had the build before any of its packages was replaced. Only there
+	// foundComplete says that an index had the build before any of its packages was replaced. Only there
 	// does it show whether the .buildinfo leaves out a published file.
-	whole bool
+	foundComplete bool
 
-	read    []*findings
-	looks   int   // at snapshots
-	bytes   int64 // of their lists
-	skipped error // why a snapshot could not be used
+	read       []*findings
+	probeCount int   // at snapshots
+	bytes      int64 // of their lists
+	skipped    error // why a snapshot could not be used
 }
 
 // What is looked for besides installed packages. No relation has such a text.
@@ -63,7 +63,7 @@ func newHistory(a *Catalog, info *BuildInfo, s *source) *history {
 // search reads the archives as they are, and then their snapshots.
 func (h *history) search(ctx context.Context) error {
 	for _, x := range h.catalog.current {
-		if _, err := h.takeFrom(x); err != nil {
+		if _, err := h.collectFrom(x); err != nil {
 			return err
 		}
 	}
@@ -94,14 +94,14 @@ func (h *history) unpublished() string {
 	switch {
 	case h.published == nil:
 		return h.info.Files[0].Name
-	case !h.whole:
+	case !h.foundComplete:
 		return "complete set of the packages of " + h.info.Source + " " + h.info.built
 	}
 	return ""
 }
 
-// needs reports whether a list may have something that is missing.
-func (h *history) needs(l *list) bool {
+// needsList reports whether a list may have something that is missing.
+func (h *history) needsList(l *list) bool {
 	switch l.contents {
 	case ofSources:
 		return h.source == nil
@@ -112,8 +112,8 @@ func (h *history) needs(l *list) bool {
 	}
 }
 
-// takeFrom takes from the lists of an index, as far as they are read, what is missing.
-func (h *history) takeFrom(x *index) (*findings, error) {
+// collectFrom takes from the lists of an index, as far as they are read, what is missing.
+func (h *history) collectFrom(x *index) (*findings, error) {
 	f := &findings{release: x.release.SHA256, versions: map[string]int{}}
 	h.read = append(h.read, f)
 	var listed []*binary
@@ -122,17 +122,17 @@ func (h *history) takeFrom(x *index) (*findings, error) {
 			if h.source != nil || s.name != h.info.Source {
 				continue
 			}
-			f.note(sourceKey, packaging.CompareVersions(s.version, h.info.Version))
+			f.recordOrder(sourceKey, packaging.CompareVersions(s.version, h.info.Version))
 			if s.version == h.info.Version {
 				h.source = s
 			}
 		}
 		for _, b := range l.binaries {
 			if l.contents == ofPackages {
-				h.takeInstalled(b, f)
+				h.collectInstalled(b, f)
 			}
 			if b.source == h.info.Source {
-				if err := h.takePublished(b, f); err != nil {
+				if err := h.collectPublished(b, f); err != nil {
 					return nil, err
 				}
 				listed = append(listed, b)
@@ -141,16 +141,16 @@ func (h *history) takeFrom(x *index) (*findings, error) {
 	}
 	if slices.ContainsFunc(listed, h.info.covers) {
 		if cmp.Or(h.source, &source{version: h.info.Version}).replacedBy(listed, h.info.built, h.info.Packages) == nil {
-			h.whole = true
+			h.foundComplete = true
 		} else {
-			f.note(publishedKey, 1)
+			f.recordOrder(publishedKey, 1)
 		}
 	}
 	return f, nil
 }
 
-// note keeps how a version compares with the missing one. Of several versions the newest counts.
-func (f *findings) note(missing string, order int) {
+// recordOrder keeps how a version compares with the missing one. Of several versions the newest counts.
+func (f *findings) recordOrder(missing string, order int) {
 	if order > 0 {
 		f.versions[missing] = 1
 	} else if f.versions[missing] == 0 {
@@ -158,7 +158,7 @@ func (f *findings) note(missing string, order int) {
 	}
 }
 
-func (h *history) takeInstalled(b *binary, f *findings) {
+func (h *history) collectInstalled(b *binary, f *findings) {
 	if slices.Contains(fakerootPackages, b.name) {
 		f.fakeroot = append(f.fakeroot, b)
 	}
@@ -167,7 +167,7 @@ func (h *history) takeInstalled(b *binary, f *findings) {
 			continue
 		}
 		if b.version != r.version {
-			f.note(r.String(), packaging.CompareVersions(b.version, r.version))
+			f.recordOrder(r.String(), packaging.CompareVersions(b.version, r.version))
 			continue
 		}
 		f.recorded++
@@ -179,8 +179,8 @@ func (h *history) takeInstalled(b *binary, f *findings) {
 	}
 }
 
-// takePublished takes a package of the build's source, if the build has made it.
-func (h *history) takePublished(b *binary, f *findings) error {
+// collectPublished takes a package of the build's source, if the build has made it.
+func (h *history) collectPublished(b *binary, f *findings) error {
 	file, ok := h.info.file(b)
 	switch {
 	case !ok && h.info.covers(b): // it would be built, and signed without a comparison
@@ -188,7 +188,7 @@ func (h *history) takePublished(b *binary, f *findings) error {
 	case !ok:
 		order := h.comparePublished(b)
 		if order != 0 {
-			f.note(publishedKey, order)
+			f.recordOrder(publishedKey, order)
 		}
 		if order > 0 {
 			h.outdated[b.name] = true
@@ -233,7 +233,7 @@ func (h *history) notFound(what string) error {
 	case h.skipped != nil:
 		return fmt.Errorf("%s %w", notFound, h.skipped)
 	case h.exhausted():
-		return fmt.Errorf("%s it is not in any of the %d snapshots that were read", notFound, h.looks)
+		return fmt.Errorf("%s it is not in any of the %d snapshots that were read", notFound, h.probeCount)
 	default:
 		return fmt.Errorf("%s it is not in any snapshot", notFound)
 	}

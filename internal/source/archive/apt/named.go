@@ -211,7 +211,7 @@ func PackageVersion(ctx context.Context, c archive.Config, name string) (string,
 	for _, x := range a.current {
 		for _, l := range x.lists {
 			for _, b := range l.binaries {
-				if b.name == name && (best == nil || b.isBefore(best)) {
+				if b.name == name && (best == nil || b.isPreferredTo(best)) {
 					best = b
 				}
 			}

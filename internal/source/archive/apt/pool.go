@@ -18,7 +18,7 @@ type pool struct {
 	packages     map[string]*binary
 	providers    map[string][]provider // by the name that they provide
 	relations    map[*binary]*relations
-	answers      map[relation][]*binary // of satisfying
+	satisfiers   map[relation][]*binary // of satisfying
 	held         []*binary              // newer versions in demoted releases
 	always       []string               // what every build asks for, in this order
 	base         *selection             // what is installed for every build
@@ -43,7 +43,7 @@ func newPool(architecture string, lists []*list) (*pool, error) {
 	var demoted []*binary
 	for _, l := range lists {
 		for _, b := range l.binaries {
-			if old := packages[b.name]; old == nil || b.isBefore(old) {
+			if old := packages[b.name]; old == nil || b.isPreferredTo(old) {
 				packages[b.name] = b
 			}
 		}
@@ -58,7 +58,7 @@ func newPool(architecture string, lists []*list) (*pool, error) {
 func poolOf(architecture string, packages map[string]*binary, others []*binary) (*pool, error) {
 	p := &pool{
 		architecture: architecture, packages: packages, providers: map[string][]provider{},
-		relations: map[*binary]*relations{}, answers: map[relation][]*binary{},
+		relations: map[*binary]*relations{}, satisfiers: map[relation][]*binary{},
 	}
 	for _, b := range others {
 		if packaging.CompareVersions(b.version, packages[b.name].version) > 0 {
@@ -143,7 +143,7 @@ func (p *pool) satisfyingAny(some alternatives) []*binary {
 // satisfying returns the packages that satisfy a relation, in the order in which apt tries
 // them.
 func (p *pool) satisfying(r relation) []*binary {
-	found, known := p.answers[r]
+	found, known := p.satisfiers[r]
 	if known {
 		return found
 	}
@@ -165,7 +165,7 @@ func (p *pool) satisfying(r relation) []*binary {
 			cmp.Compare(a.name, b.name),
 		)
 	})
-	p.answers[r] = found
+	p.satisfiers[r] = found
 	return found
 }
 

@@ -31,8 +31,8 @@ func demotionOf(r *repoindex.Release) demotion {
 	}
 }
 
-// isBefore reports whether apt prefers one version of a package to another.
-func (b *binary) isBefore(other *binary) bool {
+// isPreferredTo reports whether apt prefers one version of a package to another.
+func (b *binary) isPreferredTo(other *binary) bool {
 	if x, y := b.list.index.demotion, other.list.index.demotion; x != y {
 		return x < y
 	}
@@ -55,7 +55,7 @@ func (p *pool) holdsBack(some alternatives) error {
 			return r.name == b.name && r.admits(b.version) ||
 				slices.ContainsFunc(provides, func(as alternatives) bool { return r.name == as[0].name && r.admits(as[0].version) })
 		})
-		if satisfies && (best == nil || b.isBefore(best)) {
+		if satisfies && (best == nil || b.isPreferredTo(best)) {
 			best = b
 		}
 	}

@@ -34,13 +34,13 @@ func (a *Catalog) planRebuild(ctx context.Context, info *BuildInfo, s *source, o
 		return nil, err
 	}
 	for name, value := range map[string]string{
-		"build_locale": info.locale, "build_path": info.ownPath(), "build_profiles": info.profiles, "changelog_entry": info.entry,
+		"build_locale": info.locale, "build_path": info.customBuildPath(), "build_profiles": info.profiles, "changelog_entry": info.entry,
 	} {
 		if value != "" {
 			p.Recipe.Parameters[name] = value
 		}
 	}
-	h.claimIn(p)
+	h.addPublishedTo(p)
 	p.Why = "the environment that its .buildinfo records"
 	if n := len(slices.DeleteFunc(slices.Clone(e.List.Indexes), func(x buildenv.Index) bool { return x.Snapshot == "" })); n > 0 {
 		p.Why += ", from " + words.Count(n, "snapshot")
@@ -48,9 +48,9 @@ func (a *Catalog) planRebuild(ctx context.Context, info *BuildInfo, s *source, o
 	return p, p.Recipe.Check()
 }
 
-// claimIn adds the published files to a plan. If a snapshot has them, the sources get its URL
+// addPublishedTo adds the published files to a plan. If a snapshot has them, the sources get its URL
 // too: that tells rebuilders where to download them for a comparison.
-func (h *history) claimIn(p *archive.Plan) {
+func (h *history) addPublishedTo(p *archive.Plan) {
 	for _, b := range h.published {
 		p.Published = append(p.Published, b.published())
 	}
@@ -104,7 +104,7 @@ func (h *history) fakeroot() []*binary {
 	for _, f := range slices.SortedStableFunc(slices.Values(h.read), likeness) {
 		more := slices.DeleteFunc(slices.Clone(f.fakeroot), func(b *binary) bool { return has(h.installed, b.name) })
 		p, err := newPool(h.info.Architecture, []*list{{index: &index{}, binaries: slices.Concat(h.installed, more)}})
-		if err == nil && has(more, fakerootPackages[0]) && !slices.ContainsFunc(more, p.lacksNeedsOf) {
+		if err == nil && has(more, fakerootPackages[0]) && !slices.ContainsFunc(more, p.lacksDependencyOf) {
 			return slices.DeleteFunc(more, func(b *binary) bool { return p.packages[b.name] != b })
 		}
 	}
@@ -112,8 +112,8 @@ func (h *history) fakeroot() []*binary {
 	return nil
 }
 
-// lacksNeedsOf reports whether a package depends on one that the pool does not have.
-func (p *pool) lacksNeedsOf(b *binary) bool {
+// lacksDependencyOf reports whether a package depends on one that the pool does not have.
+func (p *pool) lacksDependencyOf(b *binary) bool {
 	relations, err := p.relationsOf(b)
 	return err != nil || slices.ContainsFunc(relations.needs, func(some alternatives) bool { return p.satisfyingAny(some) == nil })
 }

@@ -84,7 +84,7 @@ func (a *Catalog) hasSnapshots() bool {
 	return slices.ContainsFunc(a.config.Archives, func(x policy.Archive) bool { return x.Snapshots != "" })
 }
 
-func (h *history) exhausted() bool { return h.looks >= maxLooks || h.bytes >= maxSnapshotBytes }
+func (h *history) exhausted() bool { return h.probeCount >= maxLooks || h.bytes >= maxSnapshotBytes }
 
 // timelines returns the releases to search, the most likely first: the archives' own, unless
 // they were still being prepared then. Nothing is built in testing.
@@ -138,7 +138,7 @@ func (t *timeline) next(missing []string, built time.Time, horizon time.Duration
 
 // look reads a snapshot, and takes what it has. One that cannot be used does not end the search.
 func (h *history) look(ctx context.Context, line *timeline, at time.Time) error {
-	h.looks++
+	h.probeCount++
 	found := &findings{}
 	x, err := h.catalog.readSnapshot(ctx, line, at)
 	known := -1
@@ -159,7 +159,7 @@ func (h *history) look(ctx context.Context, line *timeline, at time.Time) error 
 	case known >= 0: // nothing had changed in between
 		found = h.read[known]
 	default:
-		if found, err = h.takeFrom(x); err != nil {
+		if found, err = h.collectFrom(x); err != nil {
 			return err
 		}
 		for _, l := range x.lists { // each takes many megabytes
@@ -174,7 +174,7 @@ func (h *history) look(ctx context.Context, line *timeline, at time.Time) error 
 
 func (h *history) readLists(ctx context.Context, x *index) error {
 	for _, l := range x.lists {
-		if !h.needs(l) {
+		if !h.needsList(l) {
 			continue
 		}
 		h.bytes += l.Size
