@@ -25,18 +25,20 @@ type Catalog struct {
 	config archive.Config
 	keys   keyrings
 	cache  *cache
-	// binariesOnly says that no Debian source is built. Only the lists of packages are then read.
+	// binariesOnly is true if no Debian source package will be built. Only the Packages
+	// lists are then read.
 	binariesOnly bool
 
-	current []*index // the archives in the order of the configuration, as they are now
+	current []*index // the current index of each archive, in configuration order
+	// pools caches the results of poolFor.
 	pools   map[string]*pool
 	sources map[string][]*source // by name
-	built   map[string][]*binary // by the name of their source
+	built   map[string][]*binary // binary packages by the name of their source package
 	outages map[string]outage    // by the URL of a service
 }
 
-// Open reads the archives' present indexes. It refuses an index that has expired, or that
-// is older than one that was read before.
+// Open downloads and verifies the current index and lists of each apt archive in c. It
+// rejects an index that has expired or is older than an index that was read before.
 func Open(ctx context.Context, c archive.Config) (*Catalog, error) { return open(ctx, c, false) }
 
 func open(ctx context.Context, c archive.Config, binariesOnly bool) (*Catalog, error) {
@@ -111,8 +113,9 @@ func (a *Catalog) readIndexAndLists(ctx context.Context, repo policy.Archive) (*
 	}
 }
 
-// poolFor returns what a package of an archive is built with: that archive and those that the
-// policy lists as with. Without an archive it is all of them.
+// poolFor returns the packages that are available for building a source of index x: those
+// of x and of the archives in its With list. If withoutUpdates is true and that list is not
+// empty, x itself is left out. If x is nil, all archives are used.
 func (a *Catalog) poolFor(x *index, withoutUpdates bool) (*pool, error) {
 	indexes := a.current
 	if x != nil {
@@ -187,6 +190,7 @@ func (*Catalog) Builds(s archive.Available, only archive.Packages) []archive.Pac
 	return builds
 }
 
+// available summarizes s and the binary packages that were published from it.
 func (a *Catalog) available(s *source) archive.Available {
 	component, _, _ := strings.Cut(s.list.Name, "/source/")
 	of := archive.Available{Archive: s.list.index.archive.Name, Component: component, Name: s.name, Version: s.version, Installer: s.installer}

@@ -21,17 +21,17 @@ import (
 // MaxBuildInfo is the size limit of a .buildinfo file in bytes.
 const MaxBuildInfo = 8 << 20
 
-// BuildInfo is what a .buildinfo file says of a build (deb-buildinfo(5)).
+// BuildInfo is the description of a build in a .buildinfo file (deb-buildinfo(5)).
 type BuildInfo struct {
 	Source, Version string // of the source package
 	Architecture    string // of the machine that built it
 	Packages        archive.Packages
-	Files           []attest.Source // that were built, without URLs
+	Files           []attest.Source // the built files, without URLs
 
 	built     string // the version, with the suffix of a binary-only rebuild
 	date      time.Time
 	path      string // of the unpacked source; empty if it is not recorded
-	entry     string // what a binary-only rebuild has put before the changelog
+	entry     string // changelog entry of a binary-only rebuild, encoded by encodeEntry
 	options   string // of DEB_BUILD_OPTIONS
 	profiles  string // of DEB_BUILD_PROFILES
 	locale    string // empty for C.UTF-8, which rebuilders use anyway
@@ -110,7 +110,8 @@ var (
 	buildOptions = []string{"noautodbgsym", "nocheck", "noddebs", "nodoc", "noopt", "nostrip"}
 )
 
-// readVariables takes from the field Environment what changes a build.
+// readVariables sets the locale, build options and build profiles from the field
+// Environment. It ignores other variables.
 func (b *BuildInfo) readVariables(environment string) error {
 	locales := map[string]string{}
 	for line := range strings.Lines(environment) {
@@ -136,13 +137,15 @@ func (b *BuildInfo) readVariables(environment string) error {
 
 var (
 	rebuildNumber = regexp.MustCompile(`^\+b[0-9]+$`)
-	// rebuildEntryRest is an entry of sbuild after its name and version, as [encodeEntry] writes it.
+	// rebuildEntryRest matches the part after the name and version of a changelog entry
+	// that sbuild wrote, as encoded by [encodeEntry].
 	rebuildEntryRest = regexp.MustCompile(`^[\w./-]+; urgency=[a-z]+, binary-only=yes(\\n(  ([^\\]|\\\\)*)?)*\\n -- [\pL\d ()/.,_-]+ <[\w.+@-]+>  [\w ,:+-]+$`)
 )
 
-// checkRebuild refuses a file that chooses another version of the source than the built one, or
-// that has more in its changelog entry than Debian's builders write. The entry is the only free
-// text that reaches a build, and debian/rules may pass its fields to the shell.
+// checkRebuild returns an error unless b describes an ordinary build, or a binary-only
+// rebuild of its own source version with a changelog entry in the form that Debian's
+// builders write. The entry is the only free text that reaches a build, and debian/rules
+// may pass its fields to the shell.
 func (b *BuildInfo) checkRebuild() error {
 	if b.built == b.Version && b.entry == "" {
 		return nil
@@ -156,7 +159,8 @@ func (b *BuildInfo) checkRebuild() error {
 	return nil
 }
 
-// file returns the built file that has the name of a package's.
+// file returns the built file that has the same file name as the given package, and whether
+// there is such a file.
 func (b *BuildInfo) file(of *binary) (attest.Source, bool) {
 	at := slices.IndexFunc(b.Files, func(f attest.Source) bool { return f.Name == path.Base(of.path) })
 	if at < 0 {
@@ -165,12 +169,13 @@ func (b *BuildInfo) file(of *binary) (attest.Source, bool) {
 	return b.Files[at], true
 }
 
-// covers reports whether a package of the source is of the version and the kind that were built.
+// covers reports whether p, a package of the same source, has the version and the kind that
+// were built.
 func (b *BuildInfo) covers(p *binary) bool {
 	return p.build() == b.built && includes(b.Packages, p)
 }
 
-// restrictTo leaves out the other kind of packages, if both were built together.
+// restrictTo limits b to the packages of the given kind, if both kinds were built together.
 func (b *BuildInfo) restrictTo(kind archive.Packages) {
 	if b.Packages == kind {
 		return
@@ -181,7 +186,8 @@ func (b *BuildInfo) restrictTo(kind archive.Packages) {
 	})
 }
 
-// builtFor tells by the architectures of the built packages which ones were built.
+// builtFor returns the kind of packages that were built, given the words of the field
+// Architecture.
 func builtFor(architectures []string) (archive.Packages, error) {
 	dependent := slices.ContainsFunc(architectures, func(a string) bool { return a != "source" && a != packaging.Independent })
 	independent := slices.Contains(architectures, packaging.Independent)
@@ -197,7 +203,8 @@ func builtFor(architectures []string) (archive.Packages, error) {
 	}
 }
 
-// unfold returns the text of a field with several lines, in which a dot stands for an empty one.
+// unfold returns the text of a multiline field, in which a single dot stands for an empty
+// line.
 func unfold(field string) string {
 	var text strings.Builder
 	for line := range strings.Lines(field) {

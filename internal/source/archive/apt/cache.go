@@ -29,15 +29,17 @@ func openCache(c archive.Config) (*cache, error) {
 	return &cache{dir: c.Cache, client: c.Client()}, archive.Prune(c.Cache, isDownload)
 }
 
-// isDownload tells downloads, complete or not, from the files that others keep in the same
-// directory, as reprosign import does its state.
+// isDownload reports whether f is a complete or partial download. Other files can share the
+// directory, such as the state of reprosign import.
 func isDownload(f fs.DirEntry) bool {
 	_, err := attest.ParseDigest(f.Name())
 	unfinished := durable.IsPartial(f.Name()) || strings.HasPrefix(f.Name(), ".new-") // the name in earlier versions
 	return f.Type().IsRegular() && (err == nil || unfinished)
 }
 
-// get returns the path of a file, after downloading it unless the cache has it.
+// get returns the path of the file want in the cache, and downloads it from urls if
+// necessary. On a cache hit it updates the modification time, so that the file is not
+// pruned.
 func (c *cache) get(ctx context.Context, want buildenv.File, urls []string) (string, error) {
 	path := filepath.Join(c.dir, want.SHA256.String())
 	if found, err := archive.Describe(path); err == nil && found == want {

@@ -21,12 +21,13 @@ const (
 	maxEntry           = 4096 // as a parameter of the recipe
 )
 
-// rebuildEntry returns what a binary-only rebuild has put before the source's changelog. The
-// packages contain it, and the source does not.
+// rebuildEntry returns the encoded entry that a binary-only rebuild prepended to the
+// source's changelog. The source does not contain the entry, so it downloads the published
+// packages, smallest first, until it finds it.
 func (a *Catalog) rebuildEntry(ctx context.Context, published []*binary) (string, error) {
 	rebuilt := slices.DeleteFunc(slices.Clone(published), func(b *binary) bool { return b.rebuild() == "" || b.list.contents != ofPackages })
 	slices.SortFunc(rebuilt, func(a, b *binary) int { return cmp.Compare(a.size, b.size) })
-	for _, b := range rebuilt { // some have only a link to the documentation of another
+	for _, b := range rebuilt { // some packages only symlink to another package's documentation
 		file, err := a.cache.get(ctx, b.published().File, b.list.index.urls(b.path))
 		if err != nil {
 			return "", fmt.Errorf("package %s: %w", b, err)
@@ -42,7 +43,8 @@ func (a *Catalog) rebuildEntry(ctx context.Context, published []*binary) (string
 	return "", errors.New("its packages are a binary-only rebuild (binNMU), and none contains the changelog entry of the rebuild: pass the .buildinfo instead")
 }
 
-// changelogIn returns the changelog of a package, or nil.
+// changelogIn returns the beginning of the changelog in file, the .deb of b, or nil if it
+// has no changelog.
 func changelogIn(file string, b *binary) ([]byte, error) {
 	f, err := os.Open(file)
 	if err != nil {
@@ -72,7 +74,8 @@ func changelogIn(file string, b *binary) ([]byte, error) {
 	return nil, nil
 }
 
-// firstEntry returns a changelog up to the line that says who made its first entry, and when.
+// firstEntry returns the first entry of changelog, including its trailer line with author
+// and date. It returns "" if there is no trailer line.
 func firstEntry(changelog []byte) string {
 	var entry strings.Builder
 	for line := range strings.Lines(string(changelog)) {
@@ -84,7 +87,8 @@ func firstEntry(changelog []byte) string {
 	return ""
 }
 
-// encodeEntry writes an entry as the recipe has it: parameters have no line feeds.
+// encodeEntry escapes backslashes and line feeds in entry, because a recipe parameter
+// cannot contain line feeds. It fails if the result is longer than maxEntry.
 func encodeEntry(entry string) (string, error) {
 	encoded := strings.NewReplacer(`\`, `\\`, "\n", `\n`).Replace(entry)
 	if len(encoded) > maxEntry {

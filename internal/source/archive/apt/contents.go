@@ -23,33 +23,36 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// Limits of an archive's list of files, unpacked, in bytes.
+// Limits on a decompressed Contents file, which maps an archive's files to its packages, in
+// bytes.
 const (
 	maxContents     = 4 << 30
 	maxContentsLine = 1 << 20
 )
 
-// Need is a file that a build looks for.
+// Need is a file that a build requires.
 type Need struct {
-	// Name is what people call it.
+	// Name identifies the need in messages.
 	Name string
-	// Paths are the files of which one will do, the best first. They are below /usr and lack the
-	// directory of the architecture: lib/pkgconfig/zlib.pc. Directories may be patterns.
+	// Paths are the alternative files that meet the need, the best first. They are relative
+	// to /usr and omit the multiarch directory, as in lib/pkgconfig/zlib.pc. Directories
+	// may be patterns.
 	Paths []string
 }
 
-// Provision says how needs are met.
+// Provision is the result of [Provide].
 type Provision struct {
+	// Packages are the names of the packages to add.
 	Packages []string
 	// Unmet are the names of the needs that no package meets without a conflict.
 	Unmet []string
-	// Unread are the lists of files that the mirror lacks, or has in another version than its index names.
-	// With any, packages are also chosen by their names.
+	// Unread are the Contents files that the mirror lacks or that do not match its index.
+	// If there are any, Provide also guesses packages by their names.
 	Unread []string
 }
 
-// Provide finds the packages to add to the named ones so that the environment has some files. It
-// reads the archives' Contents.
+// Provide finds the packages that must be added to packages so that the build environment
+// meets needs. It looks the files up in the archives' Contents files.
 func Provide(ctx context.Context, c archive.Config, packages []string, needs []Need) (*Provision, error) {
 	a, err := open(ctx, c, true)
 	if err != nil {
@@ -100,6 +103,9 @@ nextNeed:
 	return result, nil
 }
 
+// readContents reads the Contents files of x and records the packages that own needed files
+// in into. It returns the names of the Contents files that the mirror lacks or that do not
+// match the index.
 func (a *Catalog) readContents(ctx context.Context, x *index, into owners) (unread []string, err error) {
 	release, err := repoindex.ParseRelease(x.text)
 	if err != nil {
@@ -112,7 +118,7 @@ func (a *Catalog) readContents(ctx context.Context, x *index, into owners) (unre
 			continue
 		}
 		file, err := a.cache.get(ctx, buildenv.File{SHA256: f.SHA256, Size: f.Size}, x.listURLs(f.Name, f.SHA256, release.ByHash))
-		if errors.Is(err, fetch.ErrNotFound) || errors.Is(err, fetch.ErrMismatch) { // apt needs none, so mirrors neglect them
+		if errors.Is(err, fetch.ErrNotFound) || errors.Is(err, fetch.ErrMismatch) { // apt does not need them, so mirrors neglect them
 			unread = append(unread, x.directory+"/"+f.Name)
 			continue
 		}
@@ -126,7 +132,8 @@ func (a *Catalog) readContents(ctx context.Context, x *index, into owners) (unre
 	return unread, nil
 }
 
-// owners has the names of packages, by the name of a file and then by the pattern for its directory.
+// owners maps the base name of a needed file, and then the pattern for its directory, to
+// the names of the packages that contain such a file.
 type owners map[string]map[string][]string
 
 func newOwners(needs []Need) owners {
@@ -153,7 +160,8 @@ func (o owners) of(n Need) []string {
 	return all
 }
 
-// plainFirst sorts the variants of a package. The plain one tends to have the shortest name.
+// plainFirst orders package names by length, because the plain variant of a package tends
+// to have the shortest name.
 func plainFirst(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) }
 
 func (o owners) readFile(name string) error {
@@ -171,7 +179,8 @@ func (o owners) readFile(name string) error {
 
 var multiarch = regexp.MustCompile(`\A(lib|include)/\w+-linux-gnu\w*/`)
 
-// read takes lines such as "usr/bin/make   devel/make,devel/make-guile".
+// read records the owners of the needed files from lines such as "usr/bin/make
+// devel/make,devel/make-guile".
 func (o owners) read(contents io.Reader) error {
 	lines := bufio.NewScanner(contents)
 	lines.Buffer(nil, maxContentsLine)

@@ -8,23 +8,26 @@ import (
 	"strings"
 )
 
-// otherNames has common libraries whose packages are named otherwise, by their letters.
+// otherNames maps common libraries to their packages where the names differ. Keys and
+// values are normalized with nonLetters.
 var otherNames = map[string]string{
 	"alsa": "asound", "crypto": "ssl", "openssl": "ssl", "curl": "curlopenssl", "curses": "ncurses", "ncursesw": "ncurses",
 	"tinfo": "ncurses", "gio": "glib", "gmodule": "glib", "gobject": "glib", "gthread": "glib", "pangocairo": "pango",
 	"z": "zlibg", "zlib": "zlibg", "bzlib": "bz", "pam": "pamg",
 }
 
-// These patterns keep the plus signs of libxml++, but remove the plus sign of gtk+-3.0.
+// These patterns match the parts that are removed to normalize a name. They keep the plus
+// signs of libxml++, but remove the plus sign of gtk+-3.0.
 var (
 	punctuation = regexp.MustCompile(`\Alib|\b\+-|[^a-z0-9+]`)
 	nonLetters  = regexp.MustCompile(`\Alib|\b\+-|[^a-z+]`)
 )
 
-// guesser finds packages by their names, for a mirror without a usable list of files.
+// guesser guesses packages from their names, for a mirror without usable Contents files.
 type guesser struct {
 	pool *pool
-	// These have the -dev packages by the letters and digits of their names, and by the letters alone.
+	// These maps index the -dev packages by normalized name: versioned keeps the digits of
+	// a name, and unversioned drops them.
 	versioned, unversioned map[string][]string
 }
 
@@ -56,7 +59,8 @@ func (g guesser) of(n Need) []string {
 	return names
 }
 
-// library drops parts from the end of a name until it matches a package: wayland-client is in libwayland-dev.
+// library returns the packages that may contain the library name. It drops parts from the
+// end of name until a package matches, so wayland-client leads to libwayland-dev.
 func (g guesser) library(name string) []string {
 	for stem := name; stem != ""; stem = stem[:max(0, strings.LastIndexAny(stem, "-_."))] {
 		exact := punctuation.ReplaceAllString(stem, "")

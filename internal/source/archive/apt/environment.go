@@ -17,15 +17,16 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// Environment is what a source is built in.
+// Environment is a build environment: a list of packages, and the files that vouch for
+// them.
 type Environment struct {
 	List buildenv.List
-	// Files are what rebuilders need beside the packages: the encoded list, and the signed indexes
-	// that it names.
+	// Files are the files that rebuilders need besides the packages: first the encoded
+	// List, then the signed indexes and package lists that it names.
 	Files []archive.File
 }
 
-// Source is the list as a recipe names it.
+// Source returns the entry for the encoded list in a recipe's sources.
 func (e *Environment) Source() attest.Source {
 	return attest.Source{Name: buildenv.SourceName, SHA256: e.Files[0].SHA256, Size: e.Files[0].Size, URLs: []string{}}
 }
@@ -41,9 +42,9 @@ func DSCEnvironment(ctx context.Context, c archive.Config, dsc []byte, packages 
 	return e, failure.Advise(err, "--no-environment builds with what the rebuilders have installed")
 }
 
-// Environment returns what the source package with this .dsc is built in. If an archive has
-// the source, this is as Debian's builders would do it. Any other source is built with the
-// newest packages of all archives.
+// Environment returns the build environment for the source package that dsc describes. If
+// an archive has exactly this .dsc, the packages are chosen as Debian's builders would
+// choose them for that archive. Otherwise they are chosen from all archives.
 func (a *Catalog) Environment(dsc []byte, packages archive.Packages) (*Environment, error) {
 	described, err := packaging.ReadDSC(dsc)
 	if err != nil {
@@ -68,7 +69,8 @@ func (a *Catalog) Environment(dsc []byte, packages archive.Packages) (*Environme
 
 var errDependencies = errors.New("its build dependencies cannot be installed")
 
-// environment chooses the packages that a source of an archive is built with.
+// environment returns the build environment for a source of index x with the build
+// dependencies n. If x is nil, all archives are used. source names the source in errors.
 func (a *Catalog) environment(x *index, n needs, source string, b archive.Build) (*Environment, error) {
 	p, err := a.poolFor(x, b.Way == archive.WithoutUpdates)
 	if err != nil {
@@ -85,7 +87,8 @@ func (a *Catalog) environment(x *index, n needs, source string, b archive.Build)
 	return a.environmentOf(chosen)
 }
 
-// environmentOf lists packages with the indexes that vouch for them.
+// environmentOf returns the environment that consists of packages, with the indexes that
+// vouch for them. It stores the encoded list in the cache.
 func (a *Catalog) environmentOf(packages []*binary) (*Environment, error) {
 	packages = slices.SortedFunc(slices.Values(packages), func(a, b *binary) int {
 		return cmp.Compare(a.name+" "+a.architecture, b.name+" "+b.architecture)

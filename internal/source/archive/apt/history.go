@@ -13,41 +13,49 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 )
 
-// history looks for what a build has used and made, in archives as they were at several times.
+// history holds the state of the search for everything that a .buildinfo refers to: the
+// source, the exact versions of the installed packages, and the published results of the
+// build. Archives drop old versions, so the search continues in their snapshots.
 type history struct {
 	catalog *Catalog
 	info    *BuildInfo
 
-	recorded  map[string][]relation // installed packages by name
-	wanted    map[string]relation   // those that are still to be found, by their text
+	recorded map[string][]relation // installed packages by name
+	wanted   map[string]relation   // installed packages not found yet, by relation text
+	// installed, source and published are the results so far. source is nil until it is
+	// found.
 	installed []*binary
 	source    *source
 	published []*binary
 	outdated  map[string]bool // names of built packages of which an archive has a later version
-	// foundComplete says that an index had the build before any of its packages was replaced. Only there
-	// does it show whether the .buildinfo leaves out a published file.
+	// foundComplete is true once an index was found that lists the build before any of its
+	// packages was replaced. Only such an index shows whether the .buildinfo omits a
+	// published file.
 	foundComplete bool
 
+	// read has the findings of each index that was searched.
 	read       []*findings
-	probeCount int   // at snapshots
-	bytes      int64 // of their lists
+	probeCount int   // snapshots probed so far
+	bytes      int64 // total size of the snapshots' lists that were requested
 	skipped    error // why a snapshot could not be used
 }
 
-// What is looked for besides installed packages. No relation has such a text.
+// Keys for the things that are searched for besides installed packages. They cannot collide
+// with the text of a relation.
 const (
 	sourceKey    = "(source)"
 	publishedKey = "(published)"
 )
 
-// findings are what an index has of a build.
+// findings records which parts of a build one index contains.
 type findings struct {
 	release  attest.Digest
 	recorded int  // how many of the installed packages it has
-	used     bool // some of those come from it
+	used     bool // some installed packages are taken from this index
 	fakeroot []*binary
-	// versions says of each missing thing whether the index has an older version (-1) or a newer
-	// one (1). It has no entry if the index has none at all.
+	// versions records, by the key of a thing that is searched for, whether the index has
+	// an older version (-1) or a newer version (1). There is no entry if the index has no
+	// version of it.
 	versions map[string]int
 }
 
@@ -60,7 +68,7 @@ func newHistory(a *Catalog, info *BuildInfo, s *source) *history {
 	return h
 }
 
-// search reads the archives as they are, and then their snapshots.
+// search searches the current indexes, and then the snapshots.
 func (h *history) search(ctx context.Context) error {
 	for _, x := range h.catalog.current {
 		if _, err := h.collectFrom(x); err != nil {
@@ -70,7 +78,7 @@ func (h *history) search(ctx context.Context) error {
 	return h.searchSnapshots(ctx)
 }
 
-// missing returns what is still to be found, sorted.
+// missing returns the keys of the things that are not found yet, in a fixed order.
 func (h *history) missing() []string {
 	all := slices.Sorted(maps.Keys(h.wanted))
 	if h.unpublished() != "" {
@@ -82,8 +90,10 @@ func (h *history) missing() []string {
 	return all
 }
 
-// unpublished names the built files that are still to be found, if there are any. Not
-// every file is published, but an archive may also keep one package of a build and replace the others.
+// unpublished describes the built files that have not been found in an archive yet, or
+// returns "" if the search for them is complete. Not every built file is published. But an
+// archive may also keep one package of a build and replace the others, so finding one file
+// is not enough.
 func (h *history) unpublished() string {
 	for _, f := range h.info.Files {
 		name, _, _ := strings.Cut(f.Name, "_")
@@ -158,6 +168,8 @@ func (f *findings) recordOrder(missing string, order int) {
 	}
 }
 
+// collectInstalled adds b to h.installed if the .buildinfo records this version and it is
+// still wanted. It updates f in any case.
 func (h *history) collectInstalled(b *binary, f *findings) {
 	if slices.Contains(fakerootPackages, b.name) {
 		f.fakeroot = append(f.fakeroot, b)
@@ -201,8 +213,8 @@ func (h *history) collectPublished(b *binary, f *findings) error {
 	return nil
 }
 
-// comparePublished compares the build of a package with the recorded one. It returns 0 for a
-// package that the recorded build did not make in any version.
+// comparePublished compares the version of the build that made b with that of the recorded
+// build. It returns 0 if the recorded build made no package of that name.
 func (h *history) comparePublished(b *binary) int {
 	if !slices.ContainsFunc(h.info.Files, func(f attest.Source) bool { return strings.HasPrefix(f.Name, b.name+"_") }) {
 		return 0
@@ -210,7 +222,7 @@ func (h *history) comparePublished(b *binary) int {
 	return packaging.CompareVersions(b.build(), h.info.built)
 }
 
-// wantedNames names the missing packages for people.
+// wantedNames lists the missing packages for an error message.
 func (h *history) wantedNames() string {
 	const shown = 5
 	names := slices.Sorted(maps.Keys(h.wanted))
@@ -220,7 +232,8 @@ func (h *history) wantedNames() string {
 	return fmt.Sprintf("%s and %d other packages", strings.Join(names[:shown], ", "), len(names)-shown)
 }
 
-// notFound says that something was not found, and why the snapshots did not help.
+// notFound returns an error that reports what as missing and explains why the snapshots did
+// not help.
 func (h *history) notFound(what string) error {
 	have := "has"
 	if len(h.catalog.current) > 1 {

@@ -22,11 +22,12 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// index is an archive at one time, as one of its keys has signed it.
+// index is the signed state of an archive at one time: an InRelease file and the lists that
+// it names.
 type index struct {
 	archive   policy.Archive
-	directory string       // below dists: the archive's release, or one that it was built in
-	snapshot  string       // its directory below the archive's snapshots; empty for the present
+	directory string       // below dists: the archive's Release or one of its BuiltIn
+	snapshot  string       // directory of the snapshot; empty for the current index
 	release   archive.File // InRelease
 	text      []byte       // of InRelease, verified
 	suite     string
@@ -43,7 +44,7 @@ func (x *index) keys() []string {
 // isDebians reports whether Debian's builders have built the packages.
 func (x *index) isDebians() bool { return x.described().Origin == "Debian" }
 
-// urls returns where a file of the archive can be had.
+// urls returns the download URLs of the file at path in the archive or its snapshot.
 func (x *index) urls(path string) []string {
 	if x.snapshot != "" {
 		return fetch.URLs([]string{x.archive.Snapshots + "/" + x.snapshot}, path)
@@ -51,7 +52,7 @@ func (x *index) urls(path string) []string {
 	return fetch.URLs(x.archive.URLs, path)
 }
 
-// String names the index for people.
+// String names the index for messages.
 func (x *index) String() string {
 	switch {
 	case x.snapshot == "":
@@ -63,7 +64,8 @@ func (x *index) String() string {
 	}
 }
 
-// readIndex fetches and verifies the present signed index of an archive.
+// readIndex downloads and verifies the current InRelease file of repo. It does not read the
+// lists.
 func (a *Catalog) readIndex(ctx context.Context, repo policy.Archive) (*index, error) {
 	x := &index{archive: repo, directory: repo.Release}
 	keys, err := openpgp.ReadKeyring(a.keys.of(x), repo.Keys)
@@ -88,7 +90,9 @@ func (a *Catalog) readIndex(ctx context.Context, repo policy.Archive) (*index, e
 	return x, nil
 }
 
-// accept takes a verified index, unless it is not the archive's newest.
+// accept fills in x from the InRelease file message and its verified content text, and
+// caches message. It rejects the index of another release. Unless x is a snapshot, it also
+// rejects an expired or rolled back index.
 func (a *Catalog) accept(x *index, message, text []byte) error {
 	release, err := repoindex.ParseRelease(text)
 	if err != nil {
@@ -115,8 +119,9 @@ func (a *Catalog) accept(x *index, message, text []byte) error {
 	return err
 }
 
-// checkRollback refuses an index that is older than one that was read before: whoever can change
-// what the mirror sends could else offer packages with known faults.
+// checkRollback returns an error if date is before the date of an index of repo that was
+// read earlier, and otherwise stores date in the cache. Without this check, an attacker who
+// controls the mirror's responses could offer old packages with known vulnerabilities.
 func (a *Catalog) checkRollback(repo policy.Archive, date time.Time) error {
 	file := filepath.Join(a.cache.dir, "seen", attest.SHA256([]byte(repo.URLs[0]+" "+repo.Release)).String())
 	text, err := os.ReadFile(file)
@@ -136,7 +141,7 @@ func (a *Catalog) checkRollback(repo policy.Archive, date time.Time) error {
 	return archive.Store(file, strings.NewReader(date.Format(time.RFC3339)))
 }
 
-// contents is what a list is about.
+// contents is the kind of entries in a list.
 type contents int
 
 const (
@@ -145,14 +150,16 @@ const (
 	ofSources
 )
 
-// endings are the forms of a list, the quickest to read first. The unpacked one is named by
-// most indexes, but is on few mirrors.
+// endings are the file extensions of a list, the fastest to read first. The uncompressed
+// form comes last: most indexes name it, but few mirrors have it.
 var endings = append(repoindex.Endings(), "")
 
-// listsOf finds the lists that matter for an architecture.
+// listsOf returns the lists of binary, installer and source packages that release names for
+// architecture and the archive's components. It does not read them. It fails if there is no
+// list of binary packages.
 func listsOf(x *index, release *repoindex.Release, architecture string) ([]*list, error) {
 	architectures := []string{architecture}
-	// Some archives list packages for all architectures apart.
+	// Some archives have a separate list for architecture-independent packages.
 	if slices.Contains(release.Architectures, packaging.Independent) && !release.AllInEveryList {
 		architectures = append(architectures, packaging.Independent)
 	}

@@ -31,7 +31,8 @@ func readKeyrings(c archive.Config) (keyrings, error) {
 	return found, nil
 }
 
-// of returns the certificates that may have signed indexes, one for each fingerprint.
+// of returns the concatenated certificates of the keys that may have signed indexes,
+// without duplicates.
 func (k keyrings) of(indexes ...*index) []byte {
 	var all []byte
 	var seen []string

@@ -21,15 +21,15 @@ type list struct {
 
 	index    *index
 	contents contents
-	byHash   bool // it can be had by its digest, even after a newer one has replaced it
+	byHash   bool // downloadable by digest, even after a newer list has replaced it
 
 	path     string // in the cache; empty unless it was read
 	binaries []*binary
 	sources  []*source
 }
 
-// read fetches and parses the list, once. Nothing is built with the packages of the installer,
-// so their list may be missing.
+// read downloads and parses the list, unless it was read before. A missing or mismatching
+// list of installer packages is not an error, because no build depends on them.
 func (l *list) read(ctx context.Context, from *cache) error {
 	if l.path != "" {
 		return nil
@@ -48,7 +48,8 @@ func (l *list) read(ctx context.Context, from *cache) error {
 	return nil
 }
 
-// listURLs returns where a list that the index names can be had.
+// listURLs returns the download URLs of the list called name. If byHash is true, the URLs
+// that address it by digest come first.
 func (x *index) listURLs(name string, digest attest.Digest, byHash bool) []string {
 	place := "dists/" + x.directory + "/"
 	urls := x.urls(place + name)
@@ -77,10 +78,10 @@ func (l *list) parse(open func(buildenv.File) (io.ReadCloser, error)) error {
 	return err
 }
 
-// binary is a package in a list of an archive.
+// binary is a binary package in a Packages list.
 type binary struct {
-	list  *list // that names it
-	place int   // in the list
+	list  *list // the list that contains it
+	place int   // position in the list
 
 	name, version, architecture string
 	source, sourceVersion       string
@@ -94,8 +95,8 @@ type binary struct {
 	multiArch string
 	priority  string
 
-	// Relations as they stand in the list. Few packages are ever looked at, so these are
-	// parsed when they are needed.
+	// These are the unparsed relation fields. Most packages are never considered for
+	// installation, so the fields are parsed on demand.
 	preDepends, depends, conflicts, breaks, provides string
 }
 
@@ -118,8 +119,8 @@ func (b *binary) rebuild() string {
 // build returns the version of the source, followed by the suffix of a binary-only rebuild, such as +b1.
 func (b *binary) build() string { return b.sourceVersion + b.rebuild() }
 
-// readBinaries reads a list of packages. It leaves out irregular ones, whose names must not
-// become paths or arguments, and for which no rebuilder would vouch.
+// readBinaries parses a Packages list. It skips irregular entries: their names must not
+// become paths or arguments, and rebuilders would reject them.
 func readBinaries(r io.Reader, of *list) ([]*binary, error) {
 	var all []*binary
 	err := repoindex.ReadParagraphs(r, func(p *repoindex.Paragraph) error {

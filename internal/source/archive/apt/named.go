@@ -36,7 +36,9 @@ func PackageEnvironment(ctx context.Context, c archive.Config, packages []string
 	for _, x := range a.current {
 		lists = append(lists, x.lists...)
 	}
-	// An environment locks only the lists that it has packages from, and rebuilders repeat the choice with these.
+	// An environment pins only the lists that supply a package, and rebuilders repeat the
+	// choice with just those lists. So drop the unused lists and choose again, until every
+	// list is used.
 	for {
 		chosen, err := choose(a.config.Architecture, lists, packages)
 		if err != nil {
@@ -91,7 +93,7 @@ func CheckPackages(packages []string) error {
 	return nil
 }
 
-// asRelation rewrites NAME=VERSION.
+// asRelation rewrites NAME=VERSION as a relation, and returns other entries unchanged.
 func asRelation(entry string) string {
 	if name, version, ok := strings.Cut(entry, "="); ok && !strings.ContainsAny(entry, "(|") {
 		return name + " (= " + version + ")"
@@ -99,7 +101,8 @@ func asRelation(entry string) string {
 	return entry
 }
 
-// metapackage returns a package that depends on a checked list of packages.
+// metapackage returns a dummy package that depends on packages, which must have passed
+// [CheckPackages].
 func metapackage(packages []string) *binary {
 	relations := make([]string, len(packages))
 	for i, entry := range packages {
@@ -108,7 +111,8 @@ func metapackage(packages []string) *binary {
 	return &binary{name: "the build", version: "environment", depends: strings.Join(relations, ", ")}
 }
 
-// checkKnown names all unknown packages that b depends on, so that one try shows every misspelt name.
+// checkKnown returns an error if b depends on unknown packages. The error lists all of
+// them, so that one run shows every misspelled name.
 func (p *pool) checkKnown(b *binary) error {
 	relations, err := p.relationsOf(b)
 	if err != nil {
@@ -126,12 +130,12 @@ func (p *pool) checkKnown(b *binary) error {
 	return nil
 }
 
-// CheckEnvironment returns nil if an environment has exactly the packages that [PackageEnvironment]
-// chooses from the lists that it pins. Whoever made it has then chosen only these lists: which of
-// the permitted archives, and of which date.
+// CheckEnvironment returns nil if l has exactly the packages that [PackageEnvironment]
+// chooses for packages from the lists that l pins. The author of l has then chosen only the
+// lists: which of the permitted archives, and of which date.
 //
-// It trusts the lists, which open opens: [buildenv.List.Vouch] must accept l too. Errors of open
-// are returned wrapped.
+// It reads the pinned files with open, and wraps the errors of open. It does not
+// authenticate the lists, so [buildenv.List.Vouch] must accept l too.
 func CheckEnvironment(l buildenv.List, packages []string, open func(buildenv.File) (io.ReadCloser, error)) error {
 	if l.Format != policy.IndexApt {
 		return fmt.Errorf("the build environment has packages for %s, expected %s", l.Format, policy.IndexApt)
@@ -141,7 +145,7 @@ func CheckEnvironment(l buildenv.List, packages []string, open func(buildenv.Fil
 	}
 	var lists []*list
 	for _, x := range l.Indexes {
-		if x.Snapshot != "" { // further keys and releases vouch for those
+		if x.Snapshot != "" { // additional keys and releases can vouch for snapshots
 			return fmt.Errorf("the build environment has packages of a snapshot of archive %s, which is only for published packages", x.Archive)
 		}
 		release, err := pinnedRelease(l.Keyring, x.Release, open)
@@ -174,7 +178,8 @@ func CheckEnvironment(l buildenv.List, packages []string, open func(buildenv.Fil
 	return nil
 }
 
-// pinnedRelease reads an index that an environment locks. Any key of its keyring will do here.
+// pinnedRelease parses the InRelease file that an environment pins. It accepts a signature
+// by any key in keyring, so it does not authenticate the file.
 func pinnedRelease(keyring []byte, file buildenv.File, open func(buildenv.File) (io.ReadCloser, error)) (*repoindex.Release, error) {
 	fingerprints, err := openpgp.Fingerprints(keyring)
 	if err != nil {
@@ -200,7 +205,8 @@ func pinnedRelease(keyring []byte, file buildenv.File, open func(buildenv.File) 
 	return repoindex.ParseRelease(text)
 }
 
-// PackageVersion returns the version in which the archives have the binary package name, or "" if they lack it.
+// PackageVersion returns the version of the binary package name that apt would prefer, or
+// "" if no archive has the package.
 func PackageVersion(ctx context.Context, c archive.Config, name string) (string, error) {
 	a, err := open(ctx, c, true)
 	if err != nil {

@@ -16,6 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
+// optionsOf returns DEB_BUILD_OPTIONS for b. The default is nocheck, unless b is a try with
+// tests.
 func optionsOf(b archive.Build) string {
 	if b.Options == "" && b.Way != archive.WithTests {
 		return "nocheck"
@@ -23,7 +25,8 @@ func optionsOf(b archive.Build) string {
 	return b.Options
 }
 
-// kindsOf returns the builds that may have made the packages.
+// kindsOf returns the kinds of builds to plan for b: the requested kind, or by default an
+// architecture-dependent and an architecture-independent build.
 func kindsOf(b archive.Build) []archive.Packages {
 	if b.Packages == "" {
 		return []archive.Packages{archive.Dependent, archive.Independent}
@@ -81,7 +84,9 @@ func (a *Catalog) planPublished(ctx context.Context, name, version string, b arc
 	return plans, nil
 }
 
-// planOld plans a version without packages in the archives, if it can. gone says what they lack.
+// planOld plans to rebuild a version whose packages are no longer in the archives. This
+// requires an explicit version and a service for .buildinfo files. gone describes what the
+// archives lack, and is returned, perhaps wrapped, if no .buildinfo is found.
 func (a *Catalog) planOld(ctx context.Context, name, version string, b archive.Build, gone error) ([]archive.Plan, error) {
 	if version == "" || !a.hasRecords() {
 		return nil, gone
@@ -96,7 +101,9 @@ func (a *Catalog) planOld(ctx context.Context, name, version string, b archive.B
 	return plans, nil
 }
 
-// plan prefers the recorded environment, unless the try names a way.
+// plan plans to rebuild the packages published from s. try.Way selects the recorded
+// environment or the newest packages. For [archive.Usual], it tries the recorded
+// environment first and falls back to the newest packages.
 func (a *Catalog) plan(ctx context.Context, s *source, published []*binary, try archive.Try) (*archive.Plan, error) {
 	if try.Way == archive.WithoutUpdates || try.Way == archive.WithTests {
 		return a.planNewest(ctx, s, published, try)
@@ -144,7 +151,7 @@ func (a *Catalog) planNewest(ctx context.Context, s *source, published []*binary
 	return p, p.Recipe.Check()
 }
 
-// planIn makes the plan to build a source in an environment, without published files.
+// planIn returns the plan to build s in e. The caller adds the published files.
 func (a *Catalog) planIn(e *Environment, s *source, kind archive.Packages, options string) (*archive.Plan, error) {
 	files, err := a.filesOf(s)
 	if err != nil {
@@ -162,7 +169,9 @@ func (a *Catalog) planIn(e *Environment, s *source, kind archive.Packages, optio
 	}, nil
 }
 
-// find returns the newest source that is meant by a name and a version.
+// find returns the preferred source package called name, or else the source of the binary
+// package called name. A version that is not empty must be that of the source or of one of
+// its binary packages.
 func (a *Catalog) find(name, version string) (*source, error) {
 	var known []*source
 	for _, find := range []func(string) []*source{a.sourcesNamed, a.sourcesOf} {
@@ -183,7 +192,8 @@ func (a *Catalog) find(name, version string) (*source, error) {
 		name, version, a, newestOf(known).version)
 }
 
-// preferredOf is [newestOf] the sources in the least demoted releases.
+// preferredOf returns the newest of the sources in the least demoted releases. See
+// [newestOf].
 func preferredOf(some []*source) *source {
 	least := slices.MinFunc(some, func(x, y *source) int {
 		return cmp.Or(archive.TrueFirst(!x.extraSourceOnly, !y.extraSourceOnly), cmp.Compare(x.list.index.demotion, y.list.index.demotion))
@@ -191,9 +201,12 @@ func preferredOf(some []*source) *source {
 	return newestOf(slices.DeleteFunc(slices.Clone(some), func(s *source) bool { return s.list.index.demotion != least.list.index.demotion }))
 }
 
+// newestOf returns the source with the highest version. Sources that are marked
+// Extra-Source-Only rank last. some must not be empty.
 func newestOf(some []*source) *source {
 	return slices.MinFunc(some, func(x, y *source) int {
-		// What two archives have came to the one through the other, which is built with the one.
+		// If two archives have the same version, prefer the archive whose With list names
+		// the other. The source was built there, and was copied to the other archive later.
 		through := slices.Contains(x.list.index.archive.With, y.list.index.archive.Name)
 		return cmp.Or(archive.TrueFirst(!x.extraSourceOnly, !y.extraSourceOnly), packaging.CompareVersions(y.version, x.version), archive.TrueFirst(through, !through))
 	})
@@ -201,7 +214,7 @@ func newestOf(some []*source) *source {
 
 func (a *Catalog) sourcesNamed(name string) []*source { return a.sources[name] }
 
-// sourcesOf returns the sources of a package.
+// sourcesOf returns all versions of the source packages that build the binary package name.
 func (a *Catalog) sourcesOf(name string) []*source {
 	var found []*source
 	for _, x := range a.current {
@@ -216,7 +229,7 @@ func (a *Catalog) sourcesOf(name string) []*source {
 	return found
 }
 
-// String names the archives for people.
+// String names the archives for messages.
 func (a *Catalog) String() string {
 	names := make([]string, len(a.current))
 	for i, x := range a.current {
@@ -228,8 +241,8 @@ func (a *Catalog) String() string {
 	return "archives " + strings.Join(names, ", ")
 }
 
-// publishedFrom returns the packages that were built from a source, in the archive that has
-// the source, sorted by file name.
+// publishedFrom returns the binary packages that were built from s and are in the same
+// index, sorted by file name. Of several versions of a package, it returns the newest.
 func (a *Catalog) publishedFrom(s *source) []*binary {
 	newest := map[string]*binary{}
 	for _, b := range a.built[s.name] {
@@ -249,12 +262,13 @@ func (a *Catalog) publishedAs(s *source, kind archive.Packages) []*binary {
 	return slices.DeleteFunc(a.publishedFrom(s), func(p *binary) bool { return !includes(kind, p) })
 }
 
-// newestBuild returns the version of the last build that made some of the packages of a source.
+// newestBuild returns the highest build version (see [binary.build]) among published, which
+// must not be empty.
 func newestBuild(published []*binary) string {
 	return slices.MaxFunc(published, func(x, y *binary) int { return packaging.CompareVersions(x.build(), y.build()) }).build()
 }
 
-// includes reports whether this kind of build makes a package.
+// includes reports whether a build of the given kind produces p.
 func includes(kind archive.Packages, p *binary) bool {
 	return kind == archive.Together || (kind == archive.Independent) == (p.architecture == packaging.Independent)
 }

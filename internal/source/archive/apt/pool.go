@@ -11,17 +11,17 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// pool is all that can be installed for a build: the version that apt prefers of each package in an
-// archive and in those that are used with it.
+// pool is the set of packages that can be installed for a build. It holds one version of
+// each package, the one that apt prefers.
 type pool struct {
 	architecture string
 	packages     map[string]*binary
 	providers    map[string][]provider // by the name that they provide
 	relations    map[*binary]*relations
-	satisfiers   map[relation][]*binary // of satisfying
+	satisfiers   map[relation][]*binary // cached results of satisfying
 	held         []*binary              // newer versions in demoted releases
-	always       []string               // what every build asks for, in this order
-	base         *selection             // what is installed for every build
+	always       []string               // names of the packages that every build requires, in order
+	base         *selection             // the packages in always, and their dependencies
 }
 
 // provider is a package that provides another name, perhaps with a version.
@@ -37,7 +37,8 @@ type relations struct {
 	provides         []string
 }
 
-// newPool takes the packages of several lists. Of equal versions the first one counts.
+// newPool returns a pool of the packages in lists. If several lists have the preferred
+// version of a package, the first list wins.
 func newPool(architecture string, lists []*list) (*pool, error) {
 	packages := map[string]*binary{}
 	var demoted []*binary
@@ -54,7 +55,8 @@ func newPool(architecture string, lists []*list) (*pool, error) {
 	return poolOf(architecture, packages, demoted)
 }
 
-// poolOf makes a pool of one version of each package. It holds back those others that are newer.
+// poolOf returns a pool of packages. Those of others that are newer than their counterpart
+// in packages are recorded as held back.
 func poolOf(architecture string, packages map[string]*binary, others []*binary) (*pool, error) {
 	p := &pool{
 		architecture: architecture, packages: packages, providers: map[string][]provider{},
@@ -77,9 +79,12 @@ func poolOf(architecture string, packages map[string]*binary, others []*binary) 
 	return p, nil
 }
 
-// installBuilder chooses what every build of a source package has. debians says that Debian's own
-// builders are meant. The builders of Debian 12 have usr-is-merged where apt would take usrmerge,
-// and so keep /usr unmerged. Version 38 no longer allows that.
+// installBuilder installs the base system for building source packages: the essential
+// packages, build-essential and fakeroot.
+//
+// If debians is true, it imitates Debian's own builders. Those of Debian 12 have
+// usr-is-merged where apt would choose usrmerge, and so keep /usr unmerged. Version 38 of
+// usr-is-merged no longer allows that.
 func (p *pool) installBuilder(debians bool) error {
 	names := p.withEssential("build-essential", "fakeroot")
 	if b := p.packages["usr-is-merged"]; debians && b != nil && packaging.CompareVersions(b.version, "38~") < 0 {
@@ -99,7 +104,8 @@ func (p *pool) withEssential(names ...string) []string {
 	return names
 }
 
-// install chooses what every build has: the named packages, in their order.
+// install resolves the named packages in order, and makes the result the base system of
+// every build.
 func (p *pool) install(names []string) error {
 	p.always = names
 	every := &binary{name: "every build", depends: strings.Join(names, ", ")}
@@ -112,8 +118,9 @@ func (p *pool) install(names []string) error {
 	return nil
 }
 
-// forSource returns what is installed to build a source, which is given as a package with the
-// same needs.
+// forSource returns the packages to install for a build, including the base system. source
+// is a dummy package that has the build's dependencies and conflicts. Versions from demoted
+// releases are used only where a dependency requires them.
 func (p *pool) forSource(source *binary) ([]*binary, error) {
 	s, err := p.base.with(source)
 	delete(p.relations, source)
@@ -161,7 +168,7 @@ func (p *pool) satisfying(r relation) []*binary {
 			archive.TrueFirst(a.essential, b.essential),
 			archive.TrueFirst(a.protected, b.protected),
 			cmp.Compare(slices.Index(priorities, a.priority), slices.Index(priorities, b.priority)),
-			cmp.Compare(b.place, a.place), // so does apt where nothing else decides
+			cmp.Compare(b.place, a.place), // apt's own tie-breaker
 			cmp.Compare(a.name, b.name),
 		)
 	})
@@ -172,7 +179,7 @@ func (p *pool) satisfying(r relation) []*binary {
 // priorities are Debian's, the most important first.
 var priorities = []string{"required", "important", "standard", "optional", "extra"}
 
-// fits reports whether a package may satisfy a relation with such a qualifier.
+// fits reports whether the architecture qualifier of r permits b.
 func (p *pool) fits(b *binary, r relation) bool {
 	switch r.qualifier {
 	case "", "native", p.architecture:
@@ -184,7 +191,7 @@ func (p *pool) fits(b *binary, r relation) bool {
 	}
 }
 
-// relationsOf parses the fields of a package, once.
+// relationsOf returns the parsed relations of b, and caches them.
 func (p *pool) relationsOf(b *binary) (*relations, error) {
 	known := p.relations[b]
 	if known != nil {

@@ -22,7 +22,7 @@ const (
 
 func demotionOf(r *repoindex.Release) demotion {
 	switch {
-	case r.ButAutomaticUpgrades: // apt does not ask for NotAutomatic beside it
+	case r.ButAutomaticUpgrades: // apt does not require NotAutomatic as well
 		return onlyUpgrades
 	case r.NotAutomatic:
 		return notAutomatic
@@ -39,18 +39,19 @@ func (b *binary) isPreferredTo(other *binary) bool {
 	return packaging.CompareVersions(b.version, other.version) > 0
 }
 
-// heldBackError says that only a version in a demoted release satisfies a dependency.
+// heldBackError reports that only a version in a demoted release satisfies a dependency.
 type heldBackError struct{ version *binary }
 
 func (h heldBackError) Error() string {
 	return fmt.Sprintf("only %s has it, whose packages are not installed automatically", h.version.list.index)
 }
 
-// holdsBack returns a [heldBackError] if the pool has a newer version that would satisfy a dependency.
+// holdsBack returns a [heldBackError] if a held-back package would satisfy one of the
+// alternatives, and nil otherwise.
 func (p *pool) holdsBack(some alternatives) error {
 	var best *binary
 	for _, b := range p.held {
-		provides, _ := parseRelations(b.provides, p.architecture) // an error is told when it is taken
+		provides, _ := parseRelations(b.provides, p.architecture) // poolOf reports the error if b is used
 		satisfies := slices.ContainsFunc(some, func(r relation) bool {
 			return r.name == b.name && r.admits(b.version) ||
 				slices.ContainsFunc(provides, func(as alternatives) bool { return r.name == as[0].name && r.admits(as[0].version) })
@@ -65,8 +66,10 @@ func (p *pool) holdsBack(some alternatives) error {
 	return heldBackError{best}
 }
 
-// upgraded returns a pool with the version whose absence caused an error, as the builders of
-// backports take from there only what they must. It returns other errors as they are.
+// upgraded returns a copy of the pool that uses the held-back version named by cause, and
+// any further ones that the base system then requires. This imitates the builders of
+// backports, which install from backports only what they must. If cause is not a
+// [heldBackError], it is returned unchanged.
 func (p *pool) upgraded(cause error) (*pool, error) {
 	for {
 		held, ok := errors.AsType[heldBackError](cause)

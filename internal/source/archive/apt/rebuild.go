@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// planRebuild plans to repeat a build with the same packages. Those that the archives do not have
-// any more are taken from their snapshots. s is the source if it is known, else nil.
+// planRebuild plans to repeat the build that info describes, with the same installed
+// packages. Packages that the archives no longer have come from their snapshots. s is the
+// source, or nil if it must be searched for too.
 func (a *Catalog) planRebuild(ctx context.Context, info *BuildInfo, s *source, options string) (*archive.Plan, error) {
 	if info.Architecture != a.config.Architecture {
 		return nil, fmt.Errorf("it was built on %s, not on %s", info.Architecture, a.config.Architecture)
@@ -67,8 +68,9 @@ func (h *history) addPublishedTo(p *archive.Plan) {
 	}
 }
 
-// checkComplete refuses a build that cannot be repeated, or whose files were published and
-// cannot be compared.
+// checkComplete returns an error if the search did not find the source or an installed
+// package, or if the build's files seem to have been published but cannot all be found for
+// comparison.
 func (h *history) checkComplete() error {
 	switch {
 	case h.source == nil:
@@ -91,8 +93,10 @@ func (h *history) replaced() bool {
 // .buildinfo does not list them.
 var fakerootPackages = []string{"fakeroot", "libfakeroot"}
 
-// fakeroot returns what lets the build act as root, in a version that works with the recorded
-// packages. Of the indexes that are uploaded anyway, it prefers the one most like the builder's.
+// fakeroot returns the fakeroot packages to add to the recorded packages, in a version
+// whose dependencies these satisfy. It prefers indexes that the environment uses anyway,
+// and then those with the most recorded packages. It returns nil if fakeroot is recorded
+// already, or, with a warning, if no version fits.
 func (h *history) fakeroot() []*binary {
 	has := func(some []*binary, name string) bool {
 		return slices.ContainsFunc(some, func(b *binary) bool { return b.name == name })
