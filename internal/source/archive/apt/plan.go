@@ -88,7 +88,7 @@ func (a *Catalog) planPublished(ctx context.Context, name, version string, b arc
 // requires an explicit version and a service for .buildinfo files. gone describes what the
 // archives lack, and is returned, perhaps wrapped, if no .buildinfo is found.
 func (a *Catalog) planOld(ctx context.Context, name, version string, b archive.Build, gone error) ([]archive.Plan, error) {
-	if version == "" || !a.hasRecords() {
+	if version == "" || !a.hasBuildInfoService() {
 		return nil, gone
 	}
 	plans, err := a.planReplaced(ctx, name, version, b)

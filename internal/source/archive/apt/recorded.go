@@ -19,8 +19,8 @@ var errNoService = errors.New("the policy names no service for .buildinfo files"
 
 const addServices = "the admins can add Debian's with reprosign policy edit --snapshots debian"
 
-// record names the .buildinfo of a build.
-type record struct {
+// buildInfoQuery names the .buildinfo of a build.
+type buildInfoQuery struct {
 	source, version string // the version includes the suffix of a binary-only rebuild
 	kind            archive.Packages
 	published       []*binary // that it must describe; none if the archives have replaced them
@@ -28,14 +28,14 @@ type record struct {
 
 // planRecorded plans to repeat the build of packages that the archives have.
 func (a *Catalog) planRecorded(ctx context.Context, s *source, published []*binary, try archive.Try) (*archive.Plan, error) {
-	info, err := a.findRecord(ctx, s.list.index.archive.Buildinfo, record{s.name, newestBuild(published), try.Packages, published})
+	info, err := a.findBuildInfo(ctx, s.list.index.archive.Buildinfo, buildInfoQuery{s.name, newestBuild(published), try.Packages, published})
 	if errors.Is(err, errNoService) && s.list.index.isDebians() {
 		return nil, fmt.Errorf("%w: %s", err, addServices)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return a.repeat(ctx, info, s, try)
+	return a.planFromBuildInfo(ctx, info, s, try)
 }
 
 // planReplaced plans to repeat the builds of a version that the archives no longer have, as far
@@ -46,7 +46,7 @@ func (a *Catalog) planReplaced(ctx context.Context, name, version string, b arch
 	}
 	var plans []archive.Plan
 	for _, kind := range kindsOf(b) {
-		info, err := a.findAnywhere(ctx, record{source: name, version: version, kind: kind})
+		info, err := a.findBuildInfoAnywhere(ctx, buildInfoQuery{source: name, version: version, kind: kind})
 		if errors.Is(err, fetch.ErrNotFound) { // few sources have both kinds
 			continue
 		}
@@ -55,7 +55,7 @@ func (a *Catalog) planReplaced(ctx context.Context, name, version string, b arch
 		}
 		try := archive.Try{Build: b, Name: name, Version: version}
 		try.Packages = kind
-		p, err := a.repeat(ctx, info, nil, try)
+		p, err := a.planFromBuildInfo(ctx, info, nil, try)
 		if err != nil {
 			return nil, err
 		}
@@ -64,8 +64,8 @@ func (a *Catalog) planReplaced(ctx context.Context, name, version string, b arch
 	return plans, nil
 }
 
-// repeat plans a try with a .buildinfo of a service. s is the source, if the archives have it.
-func (a *Catalog) repeat(ctx context.Context, info *BuildInfo, s *source, try archive.Try) (*archive.Plan, error) {
+// planFromBuildInfo plans a try with a .buildinfo of a service. s is the source, if the archives have it.
+func (a *Catalog) planFromBuildInfo(ctx context.Context, info *BuildInfo, s *source, try archive.Try) (*archive.Plan, error) {
 	options := cmp.Or(try.Options, info.options)
 	if try.Way != archive.Recorded && try.Options == "" && !slices.Contains(strings.Fields(options), "nocheck") {
 		try.Way = archive.RecordedWithoutTests
@@ -84,8 +84,8 @@ func (a *Catalog) repeat(ctx context.Context, info *BuildInfo, s *source, try ar
 	return p, nil
 }
 
-// findAnywhere asks the services of all archives.
-func (a *Catalog) findAnywhere(ctx context.Context, r record) (*BuildInfo, error) {
+// findBuildInfoAnywhere asks the services of all archives.
+func (a *Catalog) findBuildInfoAnywhere(ctx context.Context, r buildInfoQuery) (*BuildInfo, error) {
 	var asked []string
 	reason := errNoService
 	for _, x := range a.current {
@@ -94,7 +94,7 @@ func (a *Catalog) findAnywhere(ctx context.Context, r record) (*BuildInfo, error
 			continue
 		}
 		asked = append(asked, service)
-		info, err := a.findRecord(ctx, service, r)
+		info, err := a.findBuildInfo(ctx, service, r)
 		if err == nil {
 			return info, nil
 		}
@@ -105,12 +105,12 @@ func (a *Catalog) findAnywhere(ctx context.Context, r record) (*BuildInfo, error
 	return nil, reason
 }
 
-func (a *Catalog) hasRecords() bool {
+func (a *Catalog) hasBuildInfoService() bool {
 	return slices.ContainsFunc(a.config.Archives, func(x policy.Archive) bool { return x.Buildinfo != "" })
 }
 
-// findRecord downloads a .buildinfo. The error wraps [fetch.ErrNotFound] if the service has none.
-func (a *Catalog) findRecord(ctx context.Context, service string, r record) (*BuildInfo, error) {
+// findBuildInfo downloads a .buildinfo. The error wraps [fetch.ErrNotFound] if the service has none.
+func (a *Catalog) findBuildInfo(ctx context.Context, service string, r buildInfoQuery) (*BuildInfo, error) {
 	if service == "" {
 		return nil, errNoService
 	}
@@ -146,7 +146,7 @@ func (a *Catalog) findRecord(ctx context.Context, service string, r record) (*Bu
 
 // paths returns where the file may be in a pool, the most likely first. Its name has the version
 // without the epoch, and the field Architecture with hyphens.
-func (r record) paths(architecture string) []string {
+func (r buildInfoQuery) paths(architecture string) []string {
 	both := []string{packaging.Independent, architecture}
 	builds := map[archive.Packages][][]string{
 		archive.Dependent:   {{architecture}, both},
@@ -169,7 +169,7 @@ func (r record) paths(architecture string) []string {
 }
 
 // read returns what a file says of the record's kind of packages, if it describes their build.
-func (r record) read(data []byte) (*BuildInfo, error) {
+func (r buildInfoQuery) read(data []byte) (*BuildInfo, error) {
 	info, err := ReadBuildInfo(data)
 	if err != nil {
 		return nil, err

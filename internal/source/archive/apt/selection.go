@@ -51,14 +51,14 @@ func (s *selection) with(b *binary) (*selection, error) {
 }
 
 // install adds a package and what it needs. only says that nothing else would do.
-func (s *selection) install(b *binary, only bool) error {
-	if s.chosen[b.name] == b && (!only || s.fixed[b]) {
+func (s *selection) install(b *binary, required bool) error {
+	if s.chosen[b.name] == b && (!required || s.fixed[b]) {
 		return nil
 	}
 	if err := s.failed[b]; err != nil {
 		return err
 	}
-	err := s.tryInstall(b, only)
+	err := s.tryInstall(b, required)
 	if err != nil {
 		s.remove(b)
 		s.failed[b] = err // apt does not try it again either
@@ -72,7 +72,7 @@ func (s *selection) remove(b *binary) {
 	s.unsettled = true
 }
 
-func (s *selection) tryInstall(b *binary, only bool) error {
+func (s *selection) tryInstall(b *binary, required bool) error {
 	relations, err := s.pool.relationsOf(b)
 	if err != nil {
 		return err
@@ -92,13 +92,13 @@ func (s *selection) tryInstall(b *binary, only bool) error {
 		name := some[0].name
 		s.conflicts[name] = append(slices.Clip(s.conflicts[name]), conflict{b, some[0]})
 	}
-	if only {
+	if required {
 		s.fixed[b] = true
 	}
 	s.active[b] = true
 	defer delete(s.active, b)
 	for _, some := range relations.needs {
-		if err := s.satisfy(some, only); err != nil {
+		if err := s.satisfy(some, required); err != nil {
 			return fmt.Errorf("%s requires %s: %w", b, some, err)
 		}
 	}
@@ -120,12 +120,12 @@ func (s *selection) satisfy(some alternatives, fixed bool) error {
 		possible = append(possible, b)
 		satisfied = satisfied || s.chosen[b.name] == b
 	}
-	only := fixed && len(possible) == 1
-	if satisfied && !only {
+	required := fixed && len(possible) == 1
+	if satisfied && !required {
 		return nil
 	}
 	for _, b := range possible {
-		err := s.install(b, only)
+		err := s.install(b, required)
 		if err == nil {
 			return nil
 		}

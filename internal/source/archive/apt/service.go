@@ -66,7 +66,7 @@ func (a *Catalog) download(ctx context.Context, service, path string, limit int6
 
 // cached returns an answer from the cache, or nil.
 func (a *Catalog) cached(service, path string) []byte {
-	data, err := os.ReadFile(a.answerFile(service, path))
+	data, err := os.ReadFile(a.responseFile(service, path))
 	if err != nil {
 		return nil
 	}
@@ -75,10 +75,10 @@ func (a *Catalog) cached(service, path string) []byte {
 
 // store caches an answer.
 func (a *Catalog) store(service, path string, data []byte) error {
-	return archive.Store(a.answerFile(service, path), bytes.NewReader(data))
+	return archive.Store(a.responseFile(service, path), bytes.NewReader(data))
 }
 
-// answerFile is named as a download is, and so is removed as late.
-func (a *Catalog) answerFile(service, path string) string {
+// responseFile is named as a download is, and so is removed as late.
+func (a *Catalog) responseFile(service, path string) string {
 	return filepath.Join(a.cache.dir, attest.SHA256([]byte(service+"/"+path)).String())
 }

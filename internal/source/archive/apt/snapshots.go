@@ -16,7 +16,7 @@ import (
 
 // Limits of the search for one build. A list of Debian unstable has about 13 MB.
 const (
-	maxLooks         = 128
+	maxProbes        = 128
 	maxSnapshotBytes = 384 << 20
 )
 
@@ -33,11 +33,11 @@ var horizons = []time.Duration{day, 16 * day, 1024 * day}
 type timeline struct {
 	archive policy.Archive
 	release string
-	looks   []look // sorted by time
+	probes  []probe // sorted by time
 }
 
-// look is a snapshot that was asked for. Its findings are empty if it could not be used.
-type look struct {
+// probe is a snapshot that was asked for. Its findings are empty if it could not be used.
+type probe struct {
 	*findings
 
 	at time.Time
@@ -57,12 +57,12 @@ func (h *history) searchSnapshots(ctx context.Context) error {
 		if h.missing() == nil {
 			return nil
 		}
-		if err := h.look(ctx, line, h.info.date); err != nil {
+		if err := h.probeSnapshot(ctx, line, h.info.date); err != nil {
 			return err
 		}
 	}
 	// The builder ran the release that has most of the packages.
-	slices.SortStableFunc(lines, func(a, b *timeline) int { return b.looks[0].recorded - a.looks[0].recorded })
+	slices.SortStableFunc(lines, func(a, b *timeline) int { return b.probes[0].recorded - a.probes[0].recorded })
 	now := time.Now().Truncate(time.Minute)
 	for _, horizon := range horizons {
 		for _, line := range lines {
@@ -71,7 +71,7 @@ func (h *history) searchSnapshots(ctx context.Context) error {
 				if !ok {
 					break
 				}
-				if err := h.look(ctx, line, at); err != nil {
+				if err := h.probeSnapshot(ctx, line, at); err != nil {
 					return err
 				}
 			}
@@ -84,7 +84,7 @@ func (a *Catalog) hasSnapshots() bool {
 	return slices.ContainsFunc(a.config.Archives, func(x policy.Archive) bool { return x.Snapshots != "" })
 }
 
-func (h *history) exhausted() bool { return h.probeCount >= maxLooks || h.bytes >= maxSnapshotBytes }
+func (h *history) exhausted() bool { return h.probeCount >= maxProbes || h.bytes >= maxSnapshotBytes }
 
 // timelines returns the releases to search, the most likely first: the archives' own, unless
 // they were still being prepared then. Nothing is built in testing.
@@ -114,16 +114,16 @@ func (a *Catalog) wasTesting(ctx context.Context, line *timeline, at time.Time) 
 
 // next returns the next time to look at, within horizon of the build.
 func (t *timeline) next(missing []string, built time.Time, horizon time.Duration, now time.Time) (time.Time, bool) {
-	further := func(l look) time.Duration { return max(archiveCycle, 4*l.at.Sub(built).Abs()) }
-	oldest := t.looks[0]
-	newest := t.looks[len(t.looks)-1]
+	further := func(l probe) time.Duration { return max(archiveCycle, 4*l.at.Sub(built).Abs()) }
+	oldest := t.probes[0]
+	newest := t.probes[len(t.probes)-1]
 	for _, what := range missing {
-		newer := slices.IndexFunc(t.looks, func(l look) bool { return l.versions[what] > 0 })
-		older := slices.ContainsFunc(t.looks, func(l look) bool { return l.versions[what] < 0 })
+		newer := slices.IndexFunc(t.probes, func(l probe) bool { return l.versions[what] > 0 })
+		older := slices.ContainsFunc(t.probes, func(l probe) bool { return l.versions[what] < 0 })
 		switch {
 		case newer > 0:
-			before := t.looks[newer-1].at
-			if gap := t.looks[newer].at.Sub(before); gap > archiveCycle/2 {
+			before := t.probes[newer-1].at
+			if gap := t.probes[newer].at.Sub(before); gap > archiveCycle/2 {
 				return before.Add(gap / 2), true
 			}
 		case newer < 0 && further(newest) <= horizon && newest.at.Before(now):
@@ -136,8 +136,8 @@ func (t *timeline) next(missing []string, built time.Time, horizon time.Duration
 	return time.Time{}, false
 }
 
-// look reads a snapshot, and takes what it has. One that cannot be used does not end the search.
-func (h *history) look(ctx context.Context, line *timeline, at time.Time) error {
+// probeSnapshot reads a snapshot, and takes what it has. One that cannot be used does not end the search.
+func (h *history) probeSnapshot(ctx context.Context, line *timeline, at time.Time) error {
 	h.probeCount++
 	found := &findings{}
 	x, err := h.catalog.readSnapshot(ctx, line, at)
@@ -167,8 +167,8 @@ func (h *history) look(ctx context.Context, line *timeline, at time.Time) error 
 			l.sources = nil
 		}
 	}
-	line.looks = append(line.looks, look{found, at})
-	slices.SortFunc(line.looks, func(a, b look) int { return a.at.Compare(b.at) })
+	line.probes = append(line.probes, probe{found, at})
+	slices.SortFunc(line.probes, func(a, b probe) int { return a.at.Compare(b.at) })
 	return nil
 }
 

@@ -21,9 +21,9 @@ const (
 	maxConfig = 1 << 20 // bytes, with all its parts
 
 	devtoolsDir = "usr/share/devtools/"
-	// silentDevtools is the last version that did not name itself in packages. Arch's own tools
+	// lastUnrecordedDevtools is the last version that did not name itself in packages. Arch's own tools
 	// take its settings for all packages of that time.
-	silentDevtools = "20210202-3"
+	lastUnrecordedDevtools = "20210202-3"
 )
 
 // addConfig adds the makepkg.conf that a package was built with. The makepkg.conf of devtools is
@@ -33,7 +33,7 @@ func (p *planner) addConfig(ctx context.Context, plan *archive.Plan, build packa
 	if err != nil || devtools.Name == "" {
 		return err
 	}
-	file, err := p.download(ctx, devtools, p.shared())
+	file, err := p.download(ctx, devtools, p.sharedDir())
 	if err != nil {
 		return err
 	}
@@ -54,10 +54,10 @@ func (p *planner) findDevtools(ctx context.Context, build packaging.BuildInfo) (
 	find := func(version string) (buildenv.Package, error) {
 		return p.find(ctx, packaging.InstalledPackage{Name: "devtools", Version: version, Architecture: "any"})
 	}
-	silent := build.Tool == "" || build.Tool == "makepkg" && packaging.CompareVersions(build.ToolVersion, "6.0.1") <= 0
+	unrecorded := build.Tool == "" || build.Tool == "makepkg" && packaging.CompareVersions(build.ToolVersion, "6.0.1") <= 0
 	switch {
-	case silent && build.BuildDir == "/build":
-		found, err := find(silentDevtools)
+	case unrecorded && build.BuildDir == "/build":
+		found, err := find(lastUnrecordedDevtools)
 		if errors.Is(err, errNoPackage) { // another distribution
 			return buildenv.Package{}, nil
 		}

@@ -79,7 +79,7 @@ func (a *Catalog) find(ctx context.Context, wanted packaging.InstalledPackage) (
 		p, err := a.locate(ctx, c)
 		switch {
 		case err == nil && p.File == buildenv.File{}:
-			file, err := a.download(ctx, p, a.shared())
+			file, err := a.download(ctx, p, a.sharedDir())
 			if err == nil {
 				p.File, err = archive.Describe(file)
 			}
@@ -145,8 +145,8 @@ func (a *Catalog) locate(ctx context.Context, c candidate) (buildenv.Package, er
 	return p, err
 }
 
-// shared is the directory for packages that many plans need.
-func (a *Catalog) shared() string { return filepath.Join(a.config.Cache, "packages") }
+// sharedDir is the directory for packages that many plans need.
+func (a *Catalog) sharedDir() string { return filepath.Join(a.config.Cache, "packages") }
 
 // download saves a package in a directory unless it is there, and returns its path. It verifies
 // the file either way.

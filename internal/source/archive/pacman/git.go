@@ -46,8 +46,10 @@ func revisionOf(url string) (string, error) {
 	return "", fmt.Errorf("#%.100s is not a tag, a commit or a branch", fragment)
 }
 
-// clones is the directory with the repositories of a plan. They are removed as soon as it is made.
-func (p *planner) clones() string { return filepath.Join(p.scratch, "git-"+strconv.Itoa(os.Getpid())) }
+// clonesDir is the directory with the repositories of a plan. They are removed as soon as it is made.
+func (p *planner) clonesDir() string {
+	return filepath.Join(p.scratch, "git-"+strconv.Itoa(os.Getpid()))
+}
 
 // pinRepositories adds a pin for each Git source that has no bundle in dir. It returns the
 // repositories by their names.
@@ -96,7 +98,7 @@ func (p *planner) cloneSource(ctx context.Context, s source, dir string) (*gitso
 	if p.config.Waiting != nil {
 		p.config.Waiting("downloading the Git repository " + s.url)
 	}
-	m, err := gitsource.Clone(ctx, s.url, filepath.Join(p.clones(), s.name))
+	m, err := gitsource.Clone(ctx, s.url, filepath.Join(p.clonesDir(), s.name))
 	if err != nil {
 		return nil, err
 	}

@@ -61,10 +61,10 @@ func (p *planner) fileOf(plan *archive.Plan, s source, dir string) string {
 	if _, err := os.Stat(beside); err == nil {
 		return beside
 	}
-	return filepath.Join(p.downloads(plan), EscapeName(s.name))
+	return filepath.Join(p.downloadsDir(plan), EscapeName(s.name))
 }
 
-// downloads is the directory of the sources that are not beside the PKGBUILD.
-func (p *planner) downloads(plan *archive.Plan) string {
+// downloadsDir is the directory of the sources that are not beside the PKGBUILD.
+func (p *planner) downloadsDir(plan *archive.Plan) string {
 	return filepath.Join(p.scratch, "sources", plan.Source+"-"+plan.Version)
 }

@@ -362,7 +362,7 @@ func (p *planner) recipe(ctx context.Context, plan *archive.Plan, build packagin
 			return err
 		}
 	}
-	defer os.RemoveAll(p.clones()) //nolint:errcheck // what stays is pruned with the cache
+	defer os.RemoveAll(p.clonesDir()) //nolint:errcheck // what stays is pruned with the cache
 	repositories, err := p.pinRepositories(ctx, plan, info.sources, dir)
 	if err != nil {
 		return err
@@ -414,7 +414,7 @@ func (p *planner) source(ctx context.Context, plan *archive.Plan, s source, dir 
 	case missing && !downloadable:
 		return fmt.Errorf("source %s has no plain https or http URL: put the file into %s", s.name, dir)
 	case missing:
-		err = p.save(ctx, []string{s.url}, p.downloads(plan), EscapeName(s.name), func(f *os.File) (err error) {
+		err = p.save(ctx, []string{s.url}, p.downloadsDir(plan), EscapeName(s.name), func(f *os.File) (err error) {
 			found, err = s.verify(f)
 			return err
 		})
