@@ -23,10 +23,11 @@ const addServices = "the admins can add Debian's with reprosign policy edit --sn
 type buildInfoQuery struct {
 	source, version string // the version includes the suffix of a binary-only rebuild
 	kind            archive.Packages
-	published       []*binary // that it must describe; none if the archives have replaced them
+	published       []*binary // packages that the file must describe; nil if they were replaced
 }
 
-// planRecorded plans to repeat the build of packages that the archives have.
+// planRecorded plans to repeat the build of published in the environment that its
+// .buildinfo records.
 func (a *Catalog) planRecorded(ctx context.Context, s *source, published []*binary, try archive.Try) (*archive.Plan, error) {
 	info, err := a.findBuildInfo(ctx, s.list.index.archive.Buildinfo, buildInfoQuery{s.name, newestBuild(published), try.Packages, published})
 	if errors.Is(err, errNoService) && s.list.index.isDebians() {
@@ -38,8 +39,9 @@ func (a *Catalog) planRecorded(ctx context.Context, s *source, published []*bina
 	return a.planFromBuildInfo(ctx, info, s, try)
 }
 
-// planReplaced plans to repeat the builds of a version that the archives no longer have, as far
-// as a service has their .buildinfo files.
+// planReplaced plans to repeat the builds of a version that the archives no longer have. It
+// skips each kind of build for which no service has a .buildinfo, so the result may be
+// empty.
 func (a *Catalog) planReplaced(ctx context.Context, name, version string, b archive.Build) ([]archive.Plan, error) {
 	if sources := a.sourcesOf(name); a.sourcesNamed(name) == nil && sources != nil {
 		name = newestOf(sources).name
@@ -77,7 +79,7 @@ func (a *Catalog) planFromBuildInfo(ctx context.Context, info *BuildInfo, s *sou
 	if err != nil {
 		return nil, err
 	}
-	if len(p.Published) == 0 { // then nothing vouches for what the service says
+	if len(p.Published) == 0 { // then no signed index vouches for the .buildinfo
 		return nil, fmt.Errorf("the files of its .buildinfo were never published in %s", a)
 	}
 	p.Try = try
@@ -120,10 +122,12 @@ func (a *Catalog) findBuildInfo(ctx context.Context, service string, r buildInfo
 	files := r.paths(a.config.Architecture)
 	reason := fmt.Errorf("%s was %w at %s", path.Base(files[0]), fetch.ErrNotFound, fetch.Redacted(service))
 	for _, file := range files {
-		// Further uploads of one name get a number, such as the build that replaced a maintainer's.
+		// Later uploads with the same name get a numeric suffix, for example a build that
+		// replaced the maintainer's.
 		for _, number := range []string{"", ".0", ".1", ".2"} {
 			data, err := a.download(ctx, service, file+number, MaxBuildInfo)
-			// Nothing proves an earlier answer right, so it must not hide a corrected one.
+			// Use the cache only if the service is unavailable. The cached response is not
+			// authenticated, so it must not hide a corrected file.
 			if earlier := a.cached(service, file+number); earlier != nil && errors.Is(err, ErrUnavailable) {
 				data = earlier
 				err = nil
@@ -144,8 +148,9 @@ func (a *Catalog) findBuildInfo(ctx context.Context, service string, r buildInfo
 	return nil, reason
 }
 
-// paths returns where the file may be in a pool, the most likely first. Its name has the version
-// without the epoch, and the field Architecture with hyphens.
+// paths returns the possible paths of the .buildinfo below the service's URL, the most
+// likely first. A file name contains the version without its epoch, and the words of the
+// field Architecture joined by hyphens.
 func (r buildInfoQuery) paths(architecture string) []string {
 	both := []string{packaging.Independent, architecture}
 	builds := map[archive.Packages][][]string{
@@ -168,7 +173,8 @@ func (r buildInfoQuery) paths(architecture string) []string {
 	return paths
 }
 
-// read returns what a file says of the record's kind of packages, if it describes their build.
+// read parses the .buildinfo in data and restricts it to r.kind. It fails if the file
+// describes another build or contradicts r.published.
 func (r buildInfoQuery) read(data []byte) (*BuildInfo, error) {
 	info, err := ReadBuildInfo(data)
 	if err != nil {

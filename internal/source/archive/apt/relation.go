@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 )
 
-// relation names a package, and which versions of it: libc6 (>= 2.41).
+// relation names a package and optionally restricts its version, as in libc6 (>= 2.41).
 type relation struct {
 	name      string
 	qualifier string // behind a colon: an architecture, any or native
@@ -32,7 +32,7 @@ func (r relation) String() string {
 // alternatives are relations of which one is enough.
 type alternatives []relation
 
-// String writes them as control files do.
+// String formats the alternatives as control files do.
 func (a alternatives) String() string {
 	words := make([]string, len(a))
 	for i, r := range a {
@@ -41,7 +41,7 @@ func (a alternatives) String() string {
 	return strings.Join(words, " | ")
 }
 
-// admits reports whether the relation is about this version.
+// admits reports whether version satisfies the relation's version constraint.
 func (r relation) admits(version string) bool {
 	if r.operator == "" {
 		return true
@@ -90,7 +90,9 @@ func parseRelations(field, architecture string) ([]alternatives, error) {
 	return all, nil
 }
 
-// parseRelation reads name:qualifier (operator version) [architectures] <profiles>.
+// parseRelation parses name:qualifier (operator version) [architectures] <profiles>.
+// applies reports whether the relation holds for a build on architecture without build
+// profiles.
 func parseRelation(text, architecture string) (r relation, applies bool, err error) {
 	const space = " \t\n"
 	text = strings.Trim(text, space)
@@ -129,7 +131,7 @@ func parseBound(text string) (operator, version string, err error) {
 	version = strings.TrimSpace(strings.TrimLeft(strings.TrimSpace(text), "<=>"))
 	operator = strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(text), version))
 	switch operator {
-	case "<", ">": // as they were written long ago
+	case "<", ">": // obsolete spellings of <= and >=
 		operator += "="
 	case "<<", "<=", "=", ">=", ">>":
 	default:

@@ -7,20 +7,20 @@ import (
 	"slices"
 )
 
-// selection is a set of packages that can be installed together. It grows as apt's does: each
-// package in its newest version, and of several possible packages the first one that can be
-// installed.
+// selection is a set of packages that can be installed together, and the state of the
+// dependency resolver. Like apt, the resolver is greedy: it considers only the pool's
+// version of each package, and chooses the first alternative that can be installed.
 type selection struct {
 	pool   *pool
 	chosen map[string]*binary
-	// fixed are chosen packages that nothing can replace. Others give way to what is at odds
-	// with them.
+	// fixed holds the chosen packages that have no alternative. Any other chosen package
+	// may be removed in favor of a package that conflicts with it.
 	fixed  map[*binary]bool
-	active map[*binary]bool // those whose needs are being installed
+	active map[*binary]bool // packages whose dependencies are being installed
 	// conflicts are relations of chosen packages, by the names that they exclude.
 	conflicts map[string][]conflict
 	failed    map[*binary]error
-	unsettled bool // something was taken out, or could not be installed
+	unsettled bool // a package was removed or failed to install, so settle must run
 }
 
 // conflict is a relation by which a package excludes others.
@@ -31,10 +31,11 @@ type conflict struct {
 
 var errNoPackage = errors.New("no archive has it")
 
-// maxRounds bounds how often packages are replaced by others.
+// maxRounds limits the rounds in which settle repairs dependencies.
 const maxRounds = 20
 
-// with returns a copy of the selection with a package and all that it needs.
+// with returns a copy of the selection that also contains b and its dependencies. It does
+// not modify s.
 func (s *selection) with(b *binary) (*selection, error) {
 	more := &selection{
 		pool: s.pool, chosen: maps.Clone(s.chosen), fixed: maps.Clone(s.fixed), conflicts: maps.Clone(s.conflicts),
@@ -50,7 +51,8 @@ func (s *selection) with(b *binary) (*selection, error) {
 	return more, nil
 }
 
-// install adds a package and what it needs. only says that nothing else would do.
+// install adds b and its dependencies. If required is true, b has no alternative and
+// becomes fixed. After a failure, later calls for b return the same error.
 func (s *selection) install(b *binary, required bool) error {
 	if s.chosen[b.name] == b && (!required || s.fixed[b]) {
 		return nil
@@ -72,6 +74,9 @@ func (s *selection) remove(b *binary) {
 	s.unsettled = true
 }
 
+// tryInstall removes the packages that conflict with b, and adds b and its dependencies. It
+// fails if a conflicting package is fixed or is being installed. After a failure, the
+// caller must remove b.
 func (s *selection) tryInstall(b *binary, required bool) error {
 	relations, err := s.pool.relationsOf(b)
 	if err != nil {
@@ -86,7 +91,7 @@ func (s *selection) tryInstall(b *binary, required bool) error {
 	for _, other := range conflicting {
 		s.remove(other)
 	}
-	// Before what it needs, which may need it in turn.
+	// Choose b before its dependencies, because they may depend on b in turn.
 	s.chosen[b.name] = b
 	for _, some := range relations.conflicts {
 		name := some[0].name
@@ -105,8 +110,9 @@ func (s *selection) tryInstall(b *binary, required bool) error {
 	return nil
 }
 
-// satisfy installs the first of several packages that can be installed, if none of them is
-// chosen already. fixed says that the package that needs them is fixed.
+// satisfy installs the first installable package that satisfies one of the alternatives,
+// unless such a package is chosen already. fixed tells whether the dependent package is
+// fixed. If so, and only one package is possible, that package becomes fixed too.
 func (s *selection) satisfy(some alternatives, fixed bool) error {
 	var possible []*binary
 	var reason error
@@ -145,11 +151,11 @@ func (s *selection) satisfy(some alternatives, fixed bool) error {
 	return reason
 }
 
-// conflicting returns chosen packages that must not be installed with this one.
+// conflicting returns the chosen packages that conflict with b, in either direction.
 func (s *selection) conflicting(b *binary) []*binary {
 	relations, err := s.pool.relationsOf(b)
 	if err != nil {
-		return nil // it is told when the package is installed
+		return nil // tryInstall reports the error
 	}
 	var found []*binary
 	add := func(other *binary) {
@@ -172,7 +178,9 @@ func (s *selection) conflicting(b *binary) []*binary {
 	return found
 }
 
-// settle replaces what was taken out and is needed, and takes out what is not needed any more.
+// settle repairs the selection after removals. It satisfies the broken dependencies of the
+// packages reachable from roots until none is left, and then drops the unreachable
+// packages. It gives up after maxRounds rounds.
 func (s *selection) settle(roots []*binary) error {
 	for range maxRounds {
 		needed := map[string]*binary{}

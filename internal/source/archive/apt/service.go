@@ -16,16 +16,16 @@ import (
 )
 
 const (
-	// serviceTimeout bounds the download of a small file with all its attempts. It leaves room
-	// for the longest pause that a server may ask for.
+	// serviceTimeout limits the download of a small file, including retries. It leaves room
+	// for the longest delay that a server may request.
 	serviceTimeout = 90 * time.Second
-	// servicePause is how long a service that failed is not asked again, so that an import does
-	// not wait for it with each source.
+	// servicePause is how long a failed service gets no further requests, so that an import
+	// does not wait for a timeout with each source.
 	servicePause = 5 * time.Minute
 )
 
-// ErrUnavailable says that a service for snapshots or .buildinfo files has failed. A later run
-// may get another result.
+// ErrUnavailable reports that a service for snapshots or .buildinfo files has failed. A
+// later run may succeed.
 var ErrUnavailable = errors.New("is unavailable")
 
 // outage is the last failure of a service.
@@ -34,7 +34,8 @@ type outage struct {
 	since time.Time
 }
 
-// recordOutage notes that a service has failed, unless the caller has given up.
+// recordOutage records that service has failed, and returns an error that wraps
+// [ErrUnavailable]. If ctx is done, it records nothing and returns the context's cause.
 func (a *Catalog) recordOutage(ctx context.Context, service string, cause error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -43,8 +44,9 @@ func (a *Catalog) recordOutage(ctx context.Context, service string, cause error)
 	return a.outages[service].err
 }
 
-// download returns a small file of a service. It fails with [fetch.ErrNotFound], [ErrUnavailable]
-// or the error of ctx.
+// download returns the file at path below service, of at most limit bytes. Its error wraps
+// [fetch.ErrNotFound] or [ErrUnavailable], or is the cause of ctx. After an outage, it
+// fails without a request for servicePause.
 func (a *Catalog) download(ctx context.Context, service, path string, limit int64) (data []byte, err error) {
 	if o := a.outages[service]; o.err != nil && time.Since(o.since) < servicePause {
 		return nil, o.err
@@ -54,7 +56,7 @@ func (a *Catalog) download(ctx context.Context, service, path string, limit int6
 	err = a.cache.client.Get(limited, fetch.URLs([]string{service}, path), limit, func(_ string, body io.Reader) (err error) {
 		data, err = io.ReadAll(body)
 		if err == nil && bytes.HasPrefix(bytes.TrimSpace(data), []byte("<")) {
-			return errors.New("it sent a web page") // as services do that keep robots away
+			return errors.New("it sent a web page") // such as the challenge page of a bot filter
 		}
 		return err
 	})
@@ -64,7 +66,7 @@ func (a *Catalog) download(ctx context.Context, service, path string, limit int6
 	return data, err
 }
 
-// cached returns an answer from the cache, or nil.
+// cached returns the cached response of service for path, or nil.
 func (a *Catalog) cached(service, path string) []byte {
 	data, err := os.ReadFile(a.responseFile(service, path))
 	if err != nil {
@@ -73,7 +75,7 @@ func (a *Catalog) cached(service, path string) []byte {
 	return data
 }
 
-// store caches an answer.
+// store caches data as the response of service for path.
 func (a *Catalog) store(service, path string, data []byte) error {
 	return archive.Store(a.responseFile(service, path), bytes.NewReader(data))
 }

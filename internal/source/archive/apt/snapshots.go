@@ -22,11 +22,13 @@ const (
 
 const (
 	day = 24 * time.Hour
-	// archiveCycle is how often Debian's archive changes. Its builders get packages that much earlier.
+	// archiveCycle is the interval at which Debian's archive is updated. Its builders can
+	// get packages up to that much earlier.
 	archiveCycle = 6 * time.Hour
 )
 
-// horizons widen the search, so that no release is searched far before all were searched nearby.
+// horizons are growing distances from the time of the build. All releases are searched
+// within one horizon before any release is searched within the next.
 var horizons = []time.Duration{day, 16 * day, 1024 * day}
 
 // timeline is one release in the snapshots of an archive.
@@ -43,8 +45,10 @@ type probe struct {
 	at time.Time
 }
 
-// searchSnapshots reads the archives as they were when the package was built. What is still
-// missing then is looked for before or after that time, as the versions that were found suggest.
+// searchSnapshots searches the snapshots for the things that are still missing. It first
+// probes each release at the time of the build, and then earlier or later, depending on
+// whether it found newer or older versions. An incomplete search is not an error; see
+// [history.checkComplete].
 func (h *history) searchSnapshots(ctx context.Context) error {
 	if h.missing() == nil || !h.catalog.hasSnapshots() {
 		return nil
@@ -86,8 +90,9 @@ func (a *Catalog) hasSnapshots() bool {
 
 func (h *history) exhausted() bool { return h.probeCount >= maxProbes || h.bytes >= maxSnapshotBytes }
 
-// timelines returns the releases to search, the most likely first: the archives' own, unless
-// they were still being prepared then. Nothing is built in testing.
+// timelines returns the releases to search, the most likely first: the archives' own
+// releases, then those in BuiltIn. A release that was still testing at the time of the
+// build comes last, because nothing is built in testing.
 func (h *history) timelines(ctx context.Context) []*timeline {
 	var own, others, testing []*timeline
 	for _, repo := range h.catalog.config.Archives {
@@ -112,7 +117,9 @@ func (a *Catalog) wasTesting(ctx context.Context, line *timeline, at time.Time) 
 	return err == nil && x.suite == "testing"
 }
 
-// next returns the next time to look at, within horizon of the build.
+// next returns the next time to probe for one of the keys in missing, or false if none is
+// left. If a probe found a newer version, it bisects the gap before that probe. Otherwise
+// it moves away from built in growing steps, up to horizon and not beyond now.
 func (t *timeline) next(missing []string, built time.Time, horizon time.Duration, now time.Time) (time.Time, bool) {
 	further := func(l probe) time.Duration { return max(archiveCycle, 4*l.at.Sub(built).Abs()) }
 	oldest := t.probes[0]
@@ -128,7 +135,7 @@ func (t *timeline) next(missing []string, built time.Time, horizon time.Duration
 			}
 		case newer < 0 && further(newest) <= horizon && newest.at.Before(now):
 			return built.Add(min(further(newest), now.Sub(built))), true
-		case what == publishedKey: // not before it was built
+		case what == publishedKey: // the files cannot have been published before the build
 		case (newer == 0 || !older) && further(oldest) <= horizon: // without any version, it may have been removed
 			return built.Add(-further(oldest)), true
 		}
@@ -156,13 +163,13 @@ func (h *history) probeSnapshot(ctx context.Context, line *timeline, at time.Tim
 		if !errors.Is(h.skipped, ErrUnavailable) {
 			h.skipped = err
 		}
-	case known >= 0: // nothing had changed in between
+	case known >= 0: // this index was searched before
 		found = h.read[known]
 	default:
 		if found, err = h.collectFrom(x); err != nil {
 			return err
 		}
-		for _, l := range x.lists { // each takes many megabytes
+		for _, l := range x.lists { // free the parsed lists, which take many megabytes
 			l.binaries = nil
 			l.sources = nil
 		}
@@ -172,6 +179,8 @@ func (h *history) probeSnapshot(ctx context.Context, line *timeline, at time.Tim
 	return nil
 }
 
+// readLists reads the lists of the snapshot x that may contain something missing. A failure
+// other than a missing or malformed list counts as an outage of the service.
 func (h *history) readLists(ctx context.Context, x *index) error {
 	for _, l := range x.lists {
 		if !h.needsList(l) {
@@ -191,7 +200,9 @@ func (h *history) readLists(ctx context.Context, x *index) error {
 
 var errNoSnapshot = errors.New("the release did not exist then")
 
-// readSnapshot downloads and verifies the signed index that a release had at a time.
+// readSnapshot returns the verified index that the release of line had at the time at, or
+// errNoSnapshot if there was none. It caches indexes for times that are at least two days
+// ago.
 func (a *Catalog) readSnapshot(ctx context.Context, line *timeline, at time.Time) (*index, error) {
 	x := &index{archive: line.archive, directory: line.release, snapshot: at.UTC().Format(buildenv.SnapshotForm)}
 	file := x.snapshot + "/dists/" + x.directory + "/InRelease"

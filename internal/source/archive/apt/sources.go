@@ -22,18 +22,21 @@ type source struct {
 	directory     string // below the archive's URL
 	checksums     string // lines of digest, size and name
 	binaries      string // names of its packages for any architecture, with commas; empty if unknown
-	// extraSourceOnly says that it is in the archive only because packages contain parts of it.
+	// extraSourceOnly is true if the archive keeps the source only because other packages
+	// contain parts of it.
 	extraSourceOnly bool
-	// installer says that some of its packages are for Debian's installer.
+	// installer is true if some of its packages are for Debian's installer.
 	installer bool
 }
 
 // String returns name and version.
 func (s *source) String() string { return s.name + " " + s.version }
 
-// replacedBy returns a package that has taken the place of one that a build of the source made, or
-// nil. An archive keeps a library or a kernel for those who still use it, and replaces the rest.
-// listed are the packages of all versions of the source in one index.
+// replacedBy returns a newer package that has replaced a package of the given build and
+// kind of s, or nil. listed holds the packages of all versions of the source in one index.
+//
+// A build can be replaced in part: an archive keeps an old library or kernel that is still
+// in use, and replaces the other packages.
 func (s *source) replacedBy(listed []*binary, build string, kind archive.Packages) *binary {
 	names := strings.Fields(strings.ReplaceAll(s.binaries, ",", " "))
 	later := func(b *binary) bool { return packaging.CompareVersions(b.build(), build) > 0 }
@@ -69,7 +72,7 @@ func (a *Catalog) filesOf(s *source) ([]attest.Source, error) {
 	return files, nil
 }
 
-// maxURLs is how many a recipe may give for one source file.
+// maxURLs is the maximum number of URLs for one source file in a recipe.
 const maxURLs = 8
 
 // readSources reads a list of sources. It leaves out irregular ones, as [readBinaries] does.
@@ -89,13 +92,13 @@ func readSources(r io.Reader, of *list) ([]*source, error) {
 	return all, err
 }
 
-// needs are the fields of a source package that say what it is built with.
+// needs holds the unparsed build dependencies and build conflicts of a source package.
 type needs struct {
 	depends, dependsArch, dependsIndep       string
 	conflicts, conflictsArch, conflictsIndep string
 }
 
-// needsOf takes them from a paragraph.
+// needsOf reads the needs of a source package. get returns the value of a control field.
 func needsOf(get func(field string) string) needs {
 	return needs{
 		depends: get("Build-Depends"), dependsArch: get("Build-Depends-Arch"), dependsIndep: get("Build-Depends-Indep"),
@@ -103,8 +106,9 @@ func needsOf(get func(field string) string) needs {
 	}
 }
 
-// asPackage returns a package that can be installed exactly when the source can be built. So
-// Debian's builders install build dependencies.
+// asPackage returns a dummy package that can be installed exactly when the given kind of
+// packages can be built from the source. Debian's builders install build dependencies the
+// same way.
 func (n *needs) asPackage(source string, packages archive.Packages, architecture string) (*binary, error) {
 	depends := []string{n.depends}
 	conflicts := []string{n.conflicts}
@@ -137,8 +141,9 @@ func (n *needs) asPackage(source string, packages archive.Packages, architecture
 	return b, nil
 }
 
-// preferred leaves out all but the first package. Debian's builders do so, since the others
-// would make a build depend on what else is installed.
+// preferred returns the leading alternatives that name the first package. Debian's builders
+// ignore the other alternatives too, since these would make a build depend on what else is
+// installed.
 func (a alternatives) preferred() alternatives {
 	n := 1
 	for n < len(a) && a[n].name == a[0].name {

@@ -19,8 +19,8 @@ import (
 // IsBuildInfo reports whether a path names a .buildinfo.
 func IsBuildInfo(path string) bool { return strings.EqualFold(filepath.Ext(path), ".buildinfo") }
 
-// CompleteTarget chooses the machine and the packages to build by the architecture of a package
-// URL, or by a .buildinfo.
+// CompleteTarget sets the machine architecture of t and the packages to build. arg is a
+// package URL, whose architecture decides, or the path of a .buildinfo.
 func CompleteTarget(t *archive.Target, arg string) error {
 	if !purl.Is(arg) {
 		return completeFromBuildInfo(t, arg)
@@ -57,8 +57,9 @@ func completeFromBuildInfo(t *archive.Target, path string) error {
 	return nil
 }
 
-// Resolve implements [archive.Catalog]. The URL chooses among the archives, and between a source and a
-// package of the same name. A version that no index lists is left to Plan.
+// Resolve implements [archive.Catalog]. The package URL of t selects among the archives,
+// and between a source package and a binary package of the same name. A version that no
+// index lists is left to Plan.
 func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 	u := t.URL
 	if u.Type == "" {
@@ -98,7 +99,9 @@ func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 	return t, err
 }
 
-// sourcesMeant returns the sources that have the name, the version and the source of a URL.
+// sourcesMeant returns the sources that match the name, version and source of u. If u has a
+// binary architecture, its name is first looked up as a binary package; otherwise as a
+// source package.
 func (a *Catalog) sourcesMeant(u purl.URL) []*source {
 	finds := []func(string) []*source{a.sourcesOf, a.sourcesNamed}
 	switch u.Arch {
@@ -120,7 +123,8 @@ func (a *Catalog) sourcesMeant(u purl.URL) []*source {
 	return nil
 }
 
-// described returns what the policy and the signed index say of the archive.
+// described returns the description of the archive from the policy and the signed index,
+// for matching package URLs.
 func (x *index) described() purl.Archive {
 	fields, _ := deb822.NewReader(bytes.NewReader(x.text)).Next() // accept has parsed it
 	return purl.Archive{

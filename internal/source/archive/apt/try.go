@@ -10,8 +10,10 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// Next implements [archive.Catalog]. The recorded environment comes before every guess, even if it was
-// unknown at the last try. While a service is unavailable, no try is the last one.
+// Next implements [archive.Catalog]. It prefers the recorded environment to any guessed
+// environment, even if the .buildinfo was not available for the last try. If the guesses
+// are used up while a service is unavailable, it returns that error instead of
+// [archive.ErrLastTry].
 func (a *Catalog) Next(ctx context.Context, last archive.Try) (*archive.Plan, error) {
 	if last.Packages == archive.OfPKGBUILD { // a suite may have both formats, and a name in both
 		return nil, archive.ErrLastTry
@@ -39,7 +41,9 @@ func (a *Catalog) Next(ctx context.Context, last archive.Try) (*archive.Plan, er
 	return p, err
 }
 
-// nextGuess skips ways that would change nothing. A source that has left the archives has none.
+// nextGuess plans the next try with the newest packages: first without the archive's
+// updates, then with tests. It skips a way that would change nothing. The error wraps
+// [archive.ErrLastTry] if no way is left or the archives no longer have the source.
 func (a *Catalog) nextGuess(ctx context.Context, last archive.Try) (*archive.Plan, error) {
 	if last.Way == archive.RecordedWithoutTests {
 		return nil, archive.ErrLastTry
@@ -70,8 +74,8 @@ func (a *Catalog) nextGuess(ctx context.Context, last archive.Try) (*archive.Pla
 	return &plans[0], nil
 }
 
-// updatesMatter reports whether a source can be built without the updates of its archive, and
-// then with other packages.
+// updatesMatter reports whether the build dependencies of s can be installed without the
+// updates in its archive, and the resulting environment differs from the usual one.
 func (a *Catalog) updatesMatter(s *source, packages archive.Packages) (bool, error) {
 	with, err := a.environment(s.list.index, s.needs, s.String(), archive.Build{Packages: packages})
 	if err != nil {

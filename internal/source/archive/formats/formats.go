@@ -1,6 +1,7 @@
-// Package formats chooses the package that reads an archive. Its table is the only list of them.
+// Package formats dispatches to the implementation for an archive format, apt or pacman. It
+// holds the only list of these implementations.
 //
-// Call [ParseTarget] for what a user names, [Open] for the archives of its format, and then
+// Call [ParseTarget] with the user's argument, [Open] with the target's format, and then
 // [archive.Catalog.Plan].
 package formats
 
@@ -19,7 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive/pacman"
 )
 
-// format is all that differs between the archives of package managers.
+// format holds the functions that are specific to one package manager's archives.
 type format struct {
 	name policy.IndexFormat
 
@@ -28,7 +29,8 @@ type format struct {
 	isLocal func(path string) bool
 	// complete checks and completes a target. arg is its package URL, or its path.
 	complete func(t *archive.Target, arg string) error
-	// checkForAll, if not nil, checks that a configuration serves for any source of the archives.
+	// checkForAll, if not nil, checks that a configuration has the settings needed to plan
+	// any source in the archives.
 	checkForAll func(archive.Config) error
 }
 
@@ -46,7 +48,8 @@ func formatNamed(name policy.IndexFormat) (format, error) {
 	return format{}, fmt.Errorf("unknown archive format %q; a newer version of reprosign may support it", name)
 }
 
-// opener adapts the constructor of a catalog.
+// opener converts the constructor of a concrete catalog to one that returns the interface,
+// which is nil on error.
 func opener[C archive.Catalog](open func(context.Context, archive.Config) (C, error)) func(context.Context, archive.Config) (archive.Catalog, error) {
 	return func(ctx context.Context, c archive.Config) (archive.Catalog, error) {
 		catalog, err := open(ctx, c)
@@ -57,8 +60,8 @@ func opener[C archive.Catalog](open func(context.Context, archive.Config) (C, er
 	}
 }
 
-// Open reads the indexes of those archives that have a format. It fails if there are none, or
-// if the format is unknown.
+// Open reads the indexes of the archives in c that have the format name. It fails if there
+// are none, or if the format is unknown.
 func Open(ctx context.Context, name policy.IndexFormat, c archive.Config) (archive.Catalog, error) {
 	f, err := formatNamed(name)
 	if err != nil {
@@ -67,8 +70,9 @@ func Open(ctx context.Context, name policy.IndexFormat, c archive.Config) (archi
 	return f.open(ctx, c)
 }
 
-// OpenAll reads the indexes of all archives, to plan any of their sources. It skips a format for
-// which the user has not given a required setting, with a warning, unless that is the only one.
+// OpenAll reads the indexes of all archives in c, and returns one catalog per format. If a
+// format lacks a required setting, it is skipped with a warning, unless it is the only
+// format in use.
 func OpenAll(ctx context.Context, c archive.Config) (archive.Catalogs, error) {
 	used := map[policy.IndexFormat]bool{}
 	for _, a := range c.Archives {
@@ -97,8 +101,8 @@ func OpenAll(ctx context.Context, c archive.Config) (archive.Catalogs, error) {
 	return all, nil
 }
 
-// IsTarget reports whether an argument is one for [ParseTarget]: a package URL, a .buildinfo, or
-// a directory with a PKGBUILD.
+// IsTarget reports whether [ParseTarget] handles arg: a package URL, a .buildinfo, or a
+// directory with a PKGBUILD.
 func IsTarget(arg string) bool {
 	_, local := localFormat(arg)
 	return local || purl.Is(arg)
@@ -112,8 +116,8 @@ func localFormat(path string) (policy.IndexFormat, bool) {
 	return formats[at].name, true
 }
 
-// ParseTarget reads an argument for which [IsTarget] is true. machine and b are what the user has
-// asked for besides, and may be zero. It is a usage error if they contradict the argument.
+// ParseTarget parses arg, for which [IsTarget] must be true. machine and b are the user's
+// other options, and may be zero. It returns a usage error if they contradict arg.
 func ParseTarget(arg, machine string, b archive.Build) (archive.Target, error) {
 	var t archive.Target
 	var err error

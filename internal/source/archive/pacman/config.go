@@ -48,8 +48,10 @@ func (p *planner) addConfig(ctx context.Context, plan *archive.Plan, build packa
 	return p.addData(plan, ConfigName, text)
 }
 
-// findDevtools chooses as makerepropkg does. It returns the zero package for a build with the
-// settings of its environment.
+// findDevtools returns the devtools package whose makepkg.conf build used, chosen as in
+// Arch's makerepropkg. It returns the zero package if the build used the makepkg.conf of
+// its own environment. If no archive has the recorded version, it warns and uses the
+// current version.
 func (p *planner) findDevtools(ctx context.Context, build packaging.BuildInfo) (buildenv.Package, error) {
 	find := func(version string) (buildenv.Package, error) {
 		return p.find(ctx, packaging.InstalledPackage{Name: "devtools", Version: version, Architecture: "any"})
@@ -101,9 +103,10 @@ func unpackDevtools(file, dir string) error {
 	return unpackInside(members, dir, func(name string) (string, bool) { return name, strings.HasPrefix(name, devtoolsDir) })
 }
 
-// readDevtoolsConfig returns the settings for an architecture in one file, from the unpacked package.
-// devtools copies them over /etc/makepkg.conf and into /etc/makepkg.conf.d. With dropIns, the result
-// also reads the files that were in that directory before.
+// readDevtoolsConfig returns the makepkg settings for architecture as one file, from the
+// devtools package that is unpacked in dir. devtools copies these settings over
+// /etc/makepkg.conf and into /etc/makepkg.conf.d. If dropIns is true, the result also
+// sources the files in that directory that devtools would not overwrite.
 func readDevtoolsConfig(dir, architecture string, dropIns bool) ([]byte, error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -125,7 +128,7 @@ func readDevtoolsConfig(dir, architecture string, dropIns bool) ([]byte, error) 
 	}
 	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return path.Ext(e.Name()) != ".conf" })
 	if dropIns {
-		replaced := []string{"'*.conf'"} // what the pattern gives if there is no file
+		replaced := []string{"'*.conf'"} // the unexpanded pattern, if no file matches
 		for _, e := range entries {
 			replaced = append(replaced, words.ShellQuote(e.Name()))
 		}

@@ -29,18 +29,20 @@ const (
 	maxRequests  = 8        // at the same time
 )
 
-// endings of packages, the newest first.
+// endings are the file extensions of packages, the most recent format first.
 var endings = []string{".pkg.tar.zst", ".pkg.tar.xz", ".pkg.tar.gz"}
 
-// candidate is where a package may be. Its File is zero unless a database lists it.
+// candidate is a possible location of a package. Its File is zero unless a database lists
+// the package.
 type candidate struct {
 	buildenv.Package
 
 	paths []string // below the URLs of its place
 }
 
-// candidates returns where to look for a package: first where a database lists it. A package
-// without architecture may be for any, or for the architecture of the machines that build.
+// candidates returns the locations to try for wanted, starting with those where a database
+// lists it. If wanted has no architecture, both "any" and the build machine's architecture
+// are tried.
 func (a *Catalog) candidates(wanted packaging.InstalledPackage) []candidate {
 	if wanted.Architecture == "" {
 		forAny := wanted
@@ -69,10 +71,12 @@ func (a *Catalog) candidates(wanted packaging.InstalledPackage) []candidate {
 	return append(listed, unlisted...)
 }
 
-// find returns a package and its signature. Its Index is the number of the place.
+// find locates wanted and returns it with its signature. The result's Index refers to
+// a.places. A package that no database lists is downloaded to learn its digest.
 //
-// The place is part of the request. So a place whose mirrors fail is not skipped: the same
-// command would then open another release.
+// If the mirrors of a place fail, find fails instead of trying the next place. The place
+// becomes part of the release request, so the same command would otherwise open a different
+// release.
 func (a *Catalog) find(ctx context.Context, wanted packaging.InstalledPackage) (buildenv.Package, error) {
 	var refused error // another archive may permit the key
 	for _, c := range a.candidates(wanted) {
@@ -100,7 +104,7 @@ func (a *Catalog) find(ctx context.Context, wanted packaging.InstalledPackage) (
 	return buildenv.Package{}, fmt.Errorf("package %s: %w", wanted, refused)
 }
 
-// noPackage wraps errNoPackage with what the policy lacks.
+// noPackage wraps errNoPackage, with the advice to add snapshots if the policy has none.
 func (a *Catalog) noPackage() error {
 	if slices.ContainsFunc(a.config.Archives, func(x policy.Archive) bool { return x.Snapshots != "" }) {
 		return fmt.Errorf("%w, on its mirrors or in its snapshots", errNoPackage)
@@ -113,7 +117,9 @@ var (
 	errSigner    = errors.New("compare the archive's keys in the policy with the keyring")
 )
 
-// locate completes a candidate with the first of its paths that has a signature of a permitted key.
+// locate downloads the signature of c, and returns the package with Path and Signature set.
+// It uses the first path whose signature names a permitted key, but does not verify the
+// package itself.
 func (a *Catalog) locate(ctx context.Context, c candidate) (buildenv.Package, error) {
 	place := a.places[c.Index]
 	var urls []string
@@ -132,7 +138,8 @@ func (a *Catalog) locate(ctx context.Context, c candidate) (buildenv.Package, er
 		if p.Signature, err = io.ReadAll(body); err != nil {
 			return err
 		}
-		// Otherwise only the rebuilders would find out, and the release would fail.
+		// Check the signing key now. Otherwise the rebuilders would reject the package, and
+		// the release would fail.
 		if err = a.keys[place.archive.Name].CheckSigner(p.Signature); err != nil {
 			refused = fmt.Errorf("archive %s: %w; %w", place.archive.Name, err, errSigner)
 			return fetch.ErrNotFound
@@ -148,8 +155,8 @@ func (a *Catalog) locate(ctx context.Context, c candidate) (buildenv.Package, er
 // sharedDir is the directory for packages that many plans need.
 func (a *Catalog) sharedDir() string { return filepath.Join(a.config.Cache, "packages") }
 
-// download saves a package in a directory unless it is there, and returns its path. It verifies
-// the file either way.
+// download saves p in dir unless it is there already, and returns its path. In both cases
+// it verifies the signature, name, version and architecture of the file.
 func (a *Catalog) download(ctx context.Context, p buildenv.Package, dir string) (string, error) {
 	name := path.Base(p.Path)
 	place := a.places[p.Index]
@@ -158,7 +165,8 @@ func (a *Catalog) download(ctx context.Context, p buildenv.Package, dir string) 
 		if err := a.keys[place.archive.Name].VerifyFile(p.Signature, open); err != nil {
 			return err
 		}
-		// A signature says nothing of the name: the key has signed other packages and versions too.
+		// The signature does not cover the file name, and the key has signed other packages
+		// and versions too.
 		head, err := packaging.ReadPacmanHead(io.NewSectionReader(f, 0, attest.MaxArtifactSize))
 		if err == nil && (head.Name != p.Name || head.Version != p.Version || head.Architecture != p.Architecture) {
 			err = fmt.Errorf("its file is %s %s %s", head.Name, head.Version, head.Architecture)
@@ -171,8 +179,8 @@ func (a *Catalog) download(ctx context.Context, p buildenv.Package, dir string) 
 	return filepath.Join(dir, name), nil
 }
 
-// save makes sure that a directory has a file of this name that check accepts. If it has none,
-// the file is downloaded.
+// save ensures that dir has a file called name that check accepts, and downloads it from
+// urls if not.
 func (a *Catalog) save(ctx context.Context, urls []string, dir, name string, check func(*os.File) error) error {
 	if err := attest.CheckArtifactName(name); err != nil {
 		return err
@@ -187,8 +195,9 @@ func (a *Catalog) save(ctx context.Context, urls []string, dir, name string, che
 	return a.client.Get(ctx, urls, attest.MaxArtifactSize, func(_ string, body io.Reader) error { return fetch.StoreChecked(file, body, check) })
 }
 
-// Environment finds the packages that were installed at a time. It downloads only those that
-// no database lists any more.
+// Environment returns the build environment that consists of the packages in installed. at
+// is the time of the build, and selects the snapshots to search. It downloads only the
+// packages that no database lists any more.
 func (a *Catalog) Environment(ctx context.Context, architecture string, installed []packaging.InstalledPackage, at time.Time) (buildenv.List, error) {
 	then := a.clone()
 	if err := then.addSnapshots(ctx, architecture, installed, at); err != nil {
@@ -204,6 +213,8 @@ func (a *Catalog) clone() *Catalog {
 	return &c
 }
 
+// environment locates the packages in installed among a.places, and returns them as a build
+// environment.
 func (a *Catalog) environment(ctx context.Context, architecture string, installed []packaging.InstalledPackage) (buildenv.List, error) {
 	list := buildenv.List{Architecture: architecture, Format: policy.IndexPacman, Keyring: a.keyring, Packages: make([]buildenv.Package, len(installed))}
 	group, groupCtx := errgroup.WithContext(ctx)
@@ -217,6 +228,7 @@ func (a *Catalog) environment(ctx context.Context, architecture string, installe
 	if err := group.Wait(); err != nil {
 		return buildenv.List{}, err
 	}
+	// Convert each Index from a position in a.places to a position in list.Indexes.
 	for i, p := range list.Packages {
 		x := a.places[p.Index].index
 		number := slices.IndexFunc(list.Indexes, func(y buildenv.Index) bool { return x.Archive == y.Archive && x.Snapshot == y.Snapshot })

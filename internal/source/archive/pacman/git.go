@@ -17,13 +17,14 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// GitPin is added to the name of a repository for the source that holds its [gitsource.Pin].
+// GitPin is the suffix that turns a repository's name into the name of the recipe source
+// with its [gitsource.Pin].
 const GitPin = ".git.refs"
 
 // repository returns the directory in which makepkg looks for a Git source.
 func (s source) repository() string { return strings.TrimSuffix(s.name, gitBundle) }
 
-// needsPin reports whether a source is a repository of which dir has no bundle.
+// needsPin reports whether s is a Git source for which dir has no bundle.
 func (s source) needsPin(dir string) bool {
 	_, err := os.Lstat(filepath.Join(dir, s.name))
 	return s.git && errors.Is(err, fs.ErrNotExist)
@@ -108,8 +109,10 @@ func (p *planner) cloneSource(ctx context.Context, s source, dir string) (*gitso
 	return m, s.checkCommit(ctx, m)
 }
 
-// checkCommit compares a commit with the PKGBUILD's checksums. Since version 6.1, makepkg takes
-// them of what git archive writes. Its first releases let the repository's attributes count.
+// checkCommit verifies the chosen commit of m against the PKGBUILD's checksums, if there
+// are any. Since version 6.1, makepkg computes them over the output of git archive. Its
+// first such releases applied the repository's Git attributes, so the archive is accepted
+// with or without them.
 func (s source) checkCommit(ctx context.Context, m *gitsource.Mirror) error {
 	if len(s.treeSums) == 0 {
 		return nil
@@ -127,10 +130,12 @@ func (s source) checkCommit(ctx context.Context, m *gitsource.Mirror) error {
 	return fmt.Errorf("%s is now commit %s, and has probably moved since the package was built; ask its packager: %w", s.revision, m.Commit(), err)
 }
 
-// includeCommits pins the further commits that a build may ask for: those that the words of its
-// PKGBUILD name, such as for git cherry-pick, and the commits of submodules, at any depth. A PKGBUILD
-// lists submodules as further sources, and only its prepare() says which is which. So each
-// repository is asked for each commit.
+// includeCommits pins the additional commits that a build may use: commits that words name,
+// for example for git cherry-pick, and the commits of submodules at any depth. words are
+// the words of the PKGBUILD.
+//
+// A PKGBUILD lists submodules as separate sources, and only its prepare() function maps
+// them to their paths. So each commit is looked up in each repository.
 func includeCommits(ctx context.Context, mirrors map[string]*gitsource.Mirror, words []string) error {
 	commits, err := submodulesOf(ctx, mirrors)
 	if err != nil {
@@ -170,7 +175,8 @@ func submodulesOf(ctx context.Context, mirrors map[string]*gitsource.Mirror) ([]
 	return all, nil
 }
 
-// revisionWord matches what may be a tag or an id. It ends before the dots of a range.
+// revisionWord matches a word that may be a tag or a commit ID. It ends before the dots of
+// a range.
 var revisionWord = regexp.MustCompile(`\w[\w+/-]*(?:\.[\w+/-]+)*`)
 
 // wordsOf returns the words of a PKGBUILD outside its comments, each once.
@@ -189,7 +195,8 @@ func (p *planner) addPin(ctx context.Context, plan *archive.Plan, repository str
 	if err != nil {
 		return err
 	}
-	// Rebuilders that know no pins refuse this parameter, and do not start a build that must fail.
+	// Rebuilders that do not support pins reject this parameter, instead of starting a
+	// build that must fail.
 	plan.Recipe.Parameters["git"] = "fixed"
 	name := EscapeName(repository + GitPin)
 	if name != repository+GitPin {

@@ -13,7 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/pkglocks"
 )
 
-// addLocks names the lock files in the recipe whose packages the build would download.
+// addLocks finds the lock files in sources whose packages the build would download, and
+// lists them in a parameter of the recipe.
 func (p *planner) addLocks(ctx context.Context, plan *archive.Plan, installed []packaging.InstalledPackage, sources []source, repositories map[string]*gitsource.Mirror, dir string) error {
 	script, err := readSmall(dir, pkgbuildName, maxPackaging)
 	if err != nil {

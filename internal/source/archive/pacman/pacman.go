@@ -20,8 +20,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// Catalog is the [archive.Catalog] of archives for pacman. As for pacman, an archive hides packages of the
-// same name in later ones.
+// Catalog is the [archive.Catalog] of archives for pacman. As in pacman, a package hides
+// packages of the same name in later archives.
 type Catalog struct {
 	config archive.Config
 	client fetch.Client
@@ -55,6 +55,7 @@ func Open(ctx context.Context, c archive.Config) (*Catalog, error) {
 	return a, errors.Join(archive.Prune(a.sharedDir(), func(f fs.DirEntry) bool { return f.Type().IsRegular() }), archive.Prune(a.plans(), fs.DirEntry.IsDir))
 }
 
+// readKeys reads the packagers' certificates, and sets a.keyring and a.keys.
 func (a *Catalog) readKeys() error {
 	file := cmp.Or(a.config.Keyring, "the keyrings of this machine")
 	data, err := a.config.ReadKeyring()
@@ -133,7 +134,8 @@ func (a *Catalog) Find(name, version string) (archive.Available, bool) {
 	return archive.Available{}, false
 }
 
-// listed returns the packages of that PKGBUILD by their names. They can be in several archives.
+// listed returns, by name, the listed packages of the PKGBUILD that [Catalog.Find] finds
+// for name and version. They can be in several archives.
 func (a *Catalog) listed(name, version string) map[string]repoindex.Entry {
 	source, found := a.Find(name, version)
 	all := map[string]repoindex.Entry{}

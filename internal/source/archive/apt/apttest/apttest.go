@@ -1,12 +1,4 @@
-// Package apttest makes small signed package archives for tests, and serves them.
-//
-//	a := apttest.New(t, "trixie")
-//	a.Stock(t)
-//	a.Add(t, apttest.Package{Name: "hello", Version: "2.10-5", Fields: "Depends: libc6\n"})
-//	a.AddSource(t, apttest.Source{Name: "hello", Version: "2.10-5"})
-//	a.Publish(t, time.Now())
-//
-// apt accepts such an archive: [Archive.SourcesList] is its line for it.
+// apt accepts such an archive; configure it with [Archive.SourcesList].
 package apttest
 
 import (
@@ -37,7 +29,7 @@ const Architecture = "amd64"
 
 // Archive is an archive for apt with the component main.
 type Archive struct {
-	// Policy is how a policy describes the archive. Change it before it is used.
+	// Policy is the archive's entry in a policy. Make any changes before it is used.
 	Policy policy.Archive
 	// Keyring is a file with the archive's certificate.
 	Keyring string
@@ -84,8 +76,8 @@ const (
 	sources   = "main/source/Sources"
 )
 
-// ServeHTTP implements [http.Handler]. Below /snapshots it leads to the newest snapshot that
-// is not later than the time that is asked for, as snapshot services do.
+// ServeHTTP implements [http.Handler]. Like a snapshot service, it redirects a request
+// below /snapshots to the newest snapshot that is not later than the requested time.
 func (a *Archive) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	asked, file, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/snapshots/"), "/")
 	if !strings.HasPrefix(r.URL.Path, "/snapshots/") {
@@ -148,7 +140,8 @@ func (a *Archive) Publish(tb testing.TB, date time.Time) {
 	a.write(tb, filepath.Join(dir, "InRelease"), message)
 }
 
-// compressor is used again, because a new one allocates a megabyte for each tiny file.
+// compressor is shared, because a new gzip.Writer would allocate a megabyte for each tiny
+// file.
 var compressor = struct {
 	sync.Mutex
 	*gzip.Writer
@@ -167,7 +160,8 @@ func gzipped(tb testing.TB, data []byte) []byte {
 	return packed.Bytes()
 }
 
-// Snapshot keeps the archive as it is now among its snapshots, and adds them to the policy.
+// Snapshot saves the published indexes as the snapshot for the time at, and sets
+// Policy.Snapshots.
 func (a *Archive) Snapshot(tb testing.TB, at time.Time) {
 	tb.Helper()
 	dir := filepath.Join(a.Dir, "snapshots", at.UTC().Format("20060102T150405Z"))
@@ -177,8 +171,8 @@ func (a *Archive) Snapshot(tb testing.TB, at time.Time) {
 	a.Policy.Snapshots = a.Policy.URLs[0] + "/snapshots"
 }
 
-// Record puts a .buildinfo into the archive's pool of them, under a path such as
-// h/hello/hello_2.10-3_amd64.buildinfo, and adds the pool to the policy.
+// Record serves buildinfo under the path file, such as
+// h/hello/hello_2.10-3_amd64.buildinfo, and sets Policy.Buildinfo.
 func (a *Archive) Record(tb testing.TB, file string, buildinfo []byte) {
 	tb.Helper()
 	a.write(tb, filepath.Join(a.Dir, "buildinfo-pool", file), buildinfo)
@@ -198,7 +192,7 @@ func (a *Archive) write(tb testing.TB, file string, data []byte) {
 	testkit.Check(tb, os.WriteFile(file, data, 0o644))
 }
 
-// Stocked returns an archive with what every build has.
+// Stocked returns a new archive with the packages of [Archive.Stock].
 func Stocked(t *testing.T, release string) *Archive {
 	t.Helper()
 	a := New(t, release)

@@ -20,12 +20,12 @@ import (
 type Package struct {
 	Name, Version string
 	Architecture  string // by default the archive's architecture
-	Source        string // with the version in parentheses if it is another; by default the name
+	Source        string // by default Name; a differing version follows in parentheses
 	Fields        string // further lines of its description, such as "Depends: libc6\n"
 	// Files are its contents by path, such as usr/share/doc/hello/copyright.
 	Files     map[string][]byte
 	Installer bool   // it is a .udeb for Debian's installer
-	Built     []byte // the whole file, if dpkg-deb has made it
+	Built     []byte // if not nil, a ready-made .deb to publish instead
 }
 
 // Add makes a .deb and adds it to the next index. It returns the file's name and content.
@@ -72,7 +72,7 @@ func (a *Archive) Add(tb testing.TB, p Package) (name string, deb []byte) {
 	return name, deb
 }
 
-// Stock adds what every build has.
+// Stock adds a minimal base system with build-essential and fakeroot.
 func (a *Archive) Stock(tb testing.TB) {
 	tb.Helper()
 	for _, p := range []Package{
@@ -89,7 +89,7 @@ func (a *Archive) Stock(tb testing.TB) {
 	}
 }
 
-// packed returns a tar archive of files.
+// packed returns a gzip-compressed tar archive of files.
 func packed(tb testing.TB, files map[string][]byte) []byte {
 	tb.Helper()
 	var archive bytes.Buffer
@@ -137,5 +137,6 @@ func checksums(files map[string][]byte) string {
 	return "Checksums-Sha256:\n" + long.String() + "Files:\n" + short.String()
 }
 
-// AddContents adds a line to the next list of the packages' files, such as "usr/bin/make  devel/make".
+// AddContents adds a line such as "usr/bin/make devel/make" to the Contents file of the
+// next index.
 func (a *Archive) AddContents(line string) { a.lists["main/Contents-"+Architecture] += line + "\n" }
