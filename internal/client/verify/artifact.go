@@ -26,7 +26,7 @@ func openRelease(path string, data []byte, trust evidence.Trust) (*Evidence, err
 	if err != nil {
 		return nil, invalid(path, err)
 	}
-	bundle = completed(bundle, path)
+	bundle = completeBundle(bundle, path)
 	report, err := evidence.Verify(bundle, trust)
 	if err != nil {
 		return nil, err

@@ -84,7 +84,7 @@ func (d *directory) check(trust evidence.Trust, want Expected, approvals Approva
 	for _, r := range d.gate.Releases {
 		d.findMissing(r)
 	}
-	d.gate.end(d.path)
+	d.gate.finalize(d.path)
 	return d.gate
 }
 

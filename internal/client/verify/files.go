@@ -38,7 +38,7 @@ func Files(files []string, bundle string, trust evidence.Trust, o Options) []Res
 		r.Caveats = slices.Clone(r.Caveats)
 		r.sharedSteps = len(r.Steps)
 		r.sharedCaveats = len(r.Caveats)
-		r.end(adviseOnFile(e.check(&r, file, o)))
+		r.finalize(adviseOnFile(e.check(&r, file, o)))
 		results[i] = r
 	}
 	return results
@@ -47,7 +47,7 @@ func Files(files []string, bundle string, trust evidence.Trust, o Options) []Res
 // unverified is the result if there is no valid evidence.
 func unverified(err error) Result {
 	r := Result{Caveats: []string{Unwitnessed}}
-	r.end(err)
+	r.finalize(err)
 	return r
 }
 

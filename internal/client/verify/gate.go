@@ -25,8 +25,8 @@ type Gate struct {
 // [GateFile.Err] says why.
 func (g *Gate) Err() error { return g.err }
 
-// end sets the verdicts.
-func (g *Gate) end(dir string) {
+// finalize sets the verdicts.
+func (g *Gate) finalize(dir string) {
 	failed := 0
 	status := failure.Failed
 	for _, f := range g.Files {

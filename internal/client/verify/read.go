@@ -76,7 +76,7 @@ func parseBundle(path string, data []byte) (*evidence.Bundle, error) {
 	if err != nil {
 		return nil, failure.Mark(invalid(path, err), ErrNotBundle)
 	}
-	return completed(b, path), nil
+	return completeBundle(b, path), nil
 }
 
 // errNoRelease refuses the evidence of an approval where only a release will do.

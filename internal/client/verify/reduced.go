@@ -33,12 +33,12 @@ func isEvidenceName(name string) bool {
 	return strings.HasSuffix(name, indexformat.EvidenceEnding) || strings.HasSuffix(name, RPMEvidenceEnding)
 }
 
-// completed returns b, which was read from path, with what the other evidence file of its release adds. A
+// completeBundle returns b, which was read from path, with what the other evidence file of its release adds. A
 // reduced bundle gets its short signatures back. A whole bundle without a proof gets the proof, because
 // scripts pass only *.evidence.json to reprosign evidence update.
 //
 // The result contains all of b, so verifying it also verifies the file at path.
-func completed(b *evidence.Bundle, path string) *evidence.Bundle {
+func completeBundle(b *evidence.Bundle, path string) *evidence.Bundle {
 	stem := filepath.Join(filepath.Dir(path), b.Opening.Digest().String())
 	if evidencefile.IsReduced(b) {
 		if whole := readBeside(stem + RPMEvidenceEnding); whole != nil && reducesTo(whole, b) {

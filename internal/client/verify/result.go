@@ -75,8 +75,8 @@ func (r *Result) addSignature(over, certificate, userID string, created time.Tim
 	r.stepf("OpenPGP signature", "over the %s, by %s (%s), created %v", over, certificate, userID, attest.At(created))
 }
 
-// end sets the verdict.
-func (r *Result) end(err error) {
+// finalize sets the verdict.
+func (r *Result) finalize(err error) {
 	r.err = err
 	r.Verified = err == nil
 	if err != nil {

@@ -19,7 +19,7 @@ func Tag(name string, read func() ([]byte, error), bundle string, trust evidence
 		return unverified(err)
 	}
 	r := approvedResult(report)
-	r.end(r.checkTag(report, name, object, want, approvals))
+	r.finalize(r.checkTag(report, name, object, want, approvals))
 	return r
 }
 

@@ -52,9 +52,9 @@ type Member struct {
 	// unusual, such as "executable", and is mostly empty.
 	Remark string
 
-	// within is the outermost directory around the member that the other archive lacks, or "".
-	within string
-	origin origin // of an added member
+	// unmatchedDir is the outermost directory around the member that the other archive lacks, or "".
+	unmatchedDir string
+	origin       origin // of an added member
 }
 
 // Compare reads two files whose bytes differ. If each has all members in one directory, as
@@ -89,7 +89,7 @@ func CompareFiles(ctx context.Context, path, reference string) (*Difference, err
 			return nil, err
 		}
 		defer f.Close()
-		content, err := whole(f)
+		content, err := sectionOfFile(f)
 		if err != nil {
 			return nil, err
 		}
@@ -98,7 +98,7 @@ func CompareFiles(ctx context.Context, path, reference string) (*Difference, err
 	return Compare(ctx, contents[0], contents[1])
 }
 
-func whole(f *os.File) (*io.SectionReader, error) {
+func sectionOfFile(f *os.File) (*io.SectionReader, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func compareListings(got, want *listing) (d *Difference, rewritten []pair) {
 		m := got.members[name]
 		other, found := want.members[name]
 		if !found {
-			d.Added = append(d.Added, Member{Name: name, Remark: m.peculiarity(name), within: directoryOutside(name, referenceNames)})
+			d.Added = append(d.Added, Member{Name: name, Remark: m.peculiarity(name), unmatchedDir: directoryOutside(name, referenceNames)})
 			d.addedMembers[name] = m
 			continue
 		}
@@ -146,13 +146,13 @@ func compareListings(got, want *listing) (d *Difference, rewritten []pair) {
 		if _, found := got.members[name]; found {
 			continue
 		}
-		m := Member{Name: name, Remark: want.members[name].peculiarity(name), within: directoryOutside(name, names)}
+		m := Member{Name: name, Remark: want.members[name].peculiarity(name), unmatchedDir: directoryOutside(name, names)}
 		if m.Remark == "" && name == top+buildFile {
 			m.Remark = buildFileRemark
 		}
 		d.Missing = append(d.Missing, m)
 	}
-	metadata["order"] = !slices.Equal(got.orderAmong(want), want.orderAmong(got))
+	metadata["order"] = !slices.Equal(got.sharedOrder(want), want.sharedOrder(got))
 	for _, kind := range []string{"times", "owners", "permissions", "order"} {
 		if metadata[kind] {
 			d.Metadata = append(d.Metadata, kind)

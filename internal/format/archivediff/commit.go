@@ -98,14 +98,14 @@ func unfoldMixedDirectories(members []Member) {
 	origins := map[string]origin{}
 	mixed := map[string]bool{}
 	for _, m := range members {
-		if other, seen := origins[m.within]; seen && other != m.origin {
-			mixed[m.within] = true
+		if other, seen := origins[m.unmatchedDir]; seen && other != m.origin {
+			mixed[m.unmatchedDir] = true
 		}
-		origins[m.within] = m.origin
+		origins[m.unmatchedDir] = m.origin
 	}
 	for i, m := range members {
-		if mixed[m.within] {
-			members[i].within = ""
+		if mixed[m.unmatchedDir] {
+			members[i].unmatchedDir = ""
 		}
 	}
 }

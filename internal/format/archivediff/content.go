@@ -39,8 +39,8 @@ func sampleOf(content []byte) sample {
 
 // sampler takes samples of some members while an archive is read.
 type sampler struct {
-	samples map[string]sample // has an entry for each wanted member from the start
-	texts   int               // bytes
+	samples   map[string]sample // has an entry for each wanted member from the start
+	textBytes int               // bytes
 }
 
 func (s *sampler) wants(name string) bool {
@@ -58,10 +58,10 @@ func (s *sampler) read(name string, content io.Reader) ([]byte, error) {
 		return nil, err
 	}
 	found := sampleOf(start)
-	if s.texts+len(found.text) > maxTexts {
+	if s.textBytes+len(found.text) > maxTexts {
 		found.kind, found.text = "", ""
 	}
-	s.texts += len(found.text)
+	s.textBytes += len(found.text)
 	s.samples[strings.Clone(name)] = found
 	return start, nil
 }

@@ -16,13 +16,13 @@ var (
 // WithoutVersion returns the name of a file with 0 in place of its version.
 func WithoutVersion(name string) string { return versionInName.ReplaceAllString(name, "0") }
 
-// spelling ignores what Python's tools change in the name of a project.
-func spelling(name string) string {
+// normalizedName ignores what Python's tools change in the name of a project.
+func normalizedName(name string) string {
 	return separators.Replace(strings.ToLower(WithoutVersion(name)))
 }
 
-// format is the extension of a name, but the same for all tarballs.
-func format(name string) string {
+// formatOf is the extension of a name, but the same for all tarballs.
+func formatOf(name string) string {
 	return tarExtension.ReplaceAllString(extension.FindString(name), ".tar")
 }
 
@@ -31,19 +31,19 @@ func format(name string) string {
 // of the same format that is not among the given files. All arguments are names without directories.
 func Counterpart(name string, given, built []string) int {
 	for _, rule := range []struct {
-		likeness func(string) string
-		except   []string
+		key    func(string) string
+		except []string
 	}{
 		{func(name string) string { return name }, nil},
 		{WithoutVersion, nil}, // A maintainer's last release is older than the checkout.
-		{spelling, given},
+		{normalizedName, given},
 		{extension.FindString, given},
-		{format, given},
+		{formatOf, given},
 	} {
 		var candidates []int
-		wanted := rule.likeness(name)
+		wanted := rule.key(name)
 		for i, other := range built {
-			if rule.likeness(other) == wanted && !slices.Contains(rule.except, other) {
+			if rule.key(other) == wanted && !slices.Contains(rule.except, other) {
 				candidates = append(candidates, i)
 			}
 		}

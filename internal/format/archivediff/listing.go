@@ -27,9 +27,9 @@ var (
 	errTooLarge       = fmt.Errorf("it unpacks to more than %d GiB", maxUnpacked>>30)
 )
 
-// privileges are the bits of a mode that count as a change. They include the bits that make a file executable,
+// significantModeBits are the bits of a mode that count as a change. They include the bits that make a file executable,
 // or writable for everybody. The other bits follow the packer's umask.
-const privileges = fs.ModeSetuid | fs.ModeSetgid | fs.ModeSticky | 0o102
+const significantModeBits = fs.ModeSetuid | fs.ModeSetgid | fs.ModeSticky | 0o102
 
 // member has digests in place of texts, because an archive chooses their length.
 type member struct {
@@ -53,7 +53,7 @@ func (m member) changesFrom(other member) (what []string) {
 	if m.content != other.content {
 		what = append(what, "content")
 	}
-	if m.mode&privileges != other.mode&privileges {
+	if m.mode&significantModeBits != other.mode&significantModeBits {
 		what = append(what, "mode")
 	}
 	if m.attributes != other.attributes {
@@ -87,16 +87,16 @@ func (m member) peculiarity(name string) string {
 
 // listing has the members of an archive. The name of a directory ends in a slash.
 type listing struct {
-	members  map[string]member
-	order    []string
-	names    int // bytes
-	unpacked int64
-	sampler  *sampler // may be nil
+	members   map[string]member
+	order     []string
+	nameBytes int // bytes
+	unpacked  int64
+	sampler   *sampler // may be nil
 }
 
 func (l *listing) add(name string, m member) error {
-	l.names += len(name)
-	if l.names > maxNames {
+	l.nameBytes += len(name)
+	if l.nameBytes > maxNames {
 		return errLongNames
 	}
 	if len(l.order) == maxMembers {
@@ -104,7 +104,7 @@ func (l *listing) add(name string, m member) error {
 	}
 	name = strings.Clone(name) // or it keeps the whole extended header in memory
 	if before, repeated := l.members[name]; repeated {
-		m.earlier = digestOf(before.mode&(fs.ModeType|privileges), before.content, before.attributes, before.earlier)
+		m.earlier = digestOf(before.mode&(fs.ModeType|significantModeBits), before.content, before.attributes, before.earlier)
 	}
 	l.members[name] = m
 	l.order = append(l.order, name)
@@ -113,7 +113,7 @@ func (l *listing) add(name string, m member) error {
 
 // hash reads a member's content, and counts it against the limit of the archive.
 func (l *listing) hash(ctx context.Context, name string, content io.Reader) (attest.Digest, error) {
-	content = io.LimitReader(interruptible{ctx, content}, maxUnpacked-l.unpacked+1)
+	content = io.LimitReader(contextReader{ctx, content}, maxUnpacked-l.unpacked+1)
 	if l.sampler.wants(name) {
 		start, err := l.sampler.read(name, content)
 		if err != nil {
@@ -129,14 +129,14 @@ func (l *listing) hash(ctx context.Context, name string, content io.Reader) (att
 	return digest, err
 }
 
-// interruptible is a reader that ends with its context.
-type interruptible struct {
+// contextReader is a reader that ends with its context.
+type contextReader struct {
 	ctx  context.Context
 	from io.Reader
 }
 
 // Read implements [io.Reader].
-func (r interruptible) Read(p []byte) (int, error) {
+func (r contextReader) Read(p []byte) (int, error) {
 	if err := r.ctx.Err(); err != nil {
 		return 0, err
 	}
@@ -165,8 +165,8 @@ func (l *listing) renameTop(from, to string) {
 	l.members = renamed
 }
 
-// orderAmong returns the order of the members that the other listing has too.
-func (l *listing) orderAmong(other *listing) []string {
+// sharedOrder returns the order of the members that the other listing has too.
+func (l *listing) sharedOrder(other *listing) []string {
 	return slices.DeleteFunc(slices.Clone(l.order), func(name string) bool {
 		_, found := other.members[name]
 		return !found

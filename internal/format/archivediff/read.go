@@ -77,7 +77,7 @@ func (l *listing) readTar(ctx context.Context, prefix string, file *io.SectionRe
 	if err != nil {
 		return err
 	}
-	plain = decompress.Limit(interruptible{ctx, plain}, maxUnpacked)
+	plain = decompress.Limit(contextReader{ctx, plain}, maxUnpacked)
 	archive := tar.NewReader(plain)
 	for {
 		h, err := archive.Next()

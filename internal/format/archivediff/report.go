@@ -35,7 +35,7 @@ func Describe(d *Difference, err error) []string {
 // anything out, it writes the full list to a new file below dir, and the last line names that file.
 // An empty dir is the directory for temporary files.
 func (d *Difference) Report(dir string) []string {
-	summary := d.text(summarize, fitting(d.patches))
+	summary := d.text(summarize, patchesThatFit(d.patches))
 	full := d.text(nameAll, d.patches)
 	if summary == full {
 		return strings.Split(summary, "\n")
@@ -43,7 +43,7 @@ func (d *Difference) Report(dir string) []string {
 	path, err := writeList(dir, full)
 	if err != nil {
 		why := "every member is named above, because the full list cannot be written: " + words.Plain(err.Error())
-		return append(strings.Split(d.text(nameAll, fitting(d.patches)), "\n"), why)
+		return append(strings.Split(d.text(nameAll, patchesThatFit(d.patches)), "\n"), why)
 	}
 	return append(strings.Split(summary, "\n"), "this is only a summary; read the full list in "+words.Plain(words.Shell(path)))
 }
@@ -135,9 +135,9 @@ func nameAll(members []Member) (lines []string) {
 	return lines
 }
 
-// fitting returns the first patches that fit on the screen. It never cuts a patch off, since the
+// patchesThatFit returns the first patches that fit on the screen. It never cuts a patch off, since the
 // harmless half of a change would mislead.
-func fitting(patches []patch) (shown []patch) {
+func patchesThatFit(patches []patch) (shown []patch) {
 	room := maxShownHunks
 	for _, p := range patches {
 		if p.lines <= room && !hasLongLine(p.hunks) {

@@ -69,50 +69,50 @@ func withRemark(text, remark string) string {
 // foldDirectories makes one row of each large directory that only one archive has. A member that
 // stands out in such a directory keeps its own row.
 func foldDirectories(members []Member) []row {
-	type sort struct{ directory, extension string }
+	type fileClass struct{ directory, extension string }
 	files := map[string]int{}
-	alike := map[sort]int{}
+	alike := map[fileClass]int{}
 	for _, m := range members {
-		if m.within != "" && !strings.HasSuffix(m.Name, "/") {
-			files[m.within]++
-			alike[sort{m.within, path.Ext(m.Name)}]++
+		if m.unmatchedDir != "" && !strings.HasSuffix(m.Name, "/") {
+			files[m.unmatchedDir]++
+			alike[fileClass{m.unmatchedDir, path.Ext(m.Name)}]++
 		}
 	}
 	var rows []row
 	rowOf := map[string]int{}
 	for _, m := range members {
-		if files[m.within] <= maxDirectory {
+		if files[m.unmatchedDir] <= maxDirectory {
 			rows = append(rows, row{Member: m, members: 1})
 			continue
 		}
-		if _, found := rowOf[m.within]; !found {
-			rowOf[m.within] = len(rows)
-			rows = append(rows, row{Member: Member{Name: m.within}, files: files[m.within]})
+		if _, found := rowOf[m.unmatchedDir]; !found {
+			rowOf[m.unmatchedDir] = len(rows)
+			rows = append(rows, row{Member: Member{Name: m.unmatchedDir}, files: files[m.unmatchedDir]})
 		}
-		rare := !strings.HasSuffix(m.Name, "/") && alike[sort{m.within, path.Ext(m.Name)}] <= maxRare
+		rare := !strings.HasSuffix(m.Name, "/") && alike[fileClass{m.unmatchedDir, path.Ext(m.Name)}] <= maxRare
 		if rare || m.Remark != "" {
 			rows = append(rows, row{Member: m, members: 1})
 		} else {
-			rows[rowOf[m.within]].members++
+			rows[rowOf[m.unmatchedDir]].members++
 		}
 	}
 	return rows
 }
 
-// likeness is what the rows of a group have in common.
-type likeness struct{ directory, extension, remark string }
+// groupKey is what the rows of a group have in common.
+type groupKey struct{ directory, extension, remark string }
 
 // groupings are ordered from fine to coarse. There are few different remarks, so the last always fits.
-var groupings = []func(row) likeness{
-	func(r row) likeness { return likeness{directoryOf(r.Name), path.Ext(r.Name), r.Remark} },
-	func(r row) likeness { return likeness{directory: directoryOf(r.Name), remark: r.Remark} },
-	func(r row) likeness { return likeness{extension: path.Ext(r.Name), remark: r.Remark} },
-	func(r row) likeness { return likeness{remark: r.Remark} },
+var groupings = []func(row) groupKey{
+	func(r row) groupKey { return groupKey{directoryOf(r.Name), path.Ext(r.Name), r.Remark} },
+	func(r row) groupKey { return groupKey{directory: directoryOf(r.Name), remark: r.Remark} },
+	func(r row) groupKey { return groupKey{extension: path.Ext(r.Name), remark: r.Remark} },
+	func(r row) groupKey { return groupKey{remark: r.Remark} },
 }
 
 // group is some rows that one line can count.
 type group struct {
-	likeness
+	groupKey
 
 	rows []row
 }
@@ -136,13 +136,13 @@ func (g *group) String() string {
 
 // groupRows returns the groups of the finest grouping that fits on the screen, the smallest group first.
 func groupRows(rows []row) (groups []*group) {
-	for _, likenessOf := range groupings {
+	for _, keyOf := range groupings {
 		groups = nil
-		known := map[likeness]*group{}
+		known := map[groupKey]*group{}
 		for _, r := range rows {
-			l := likenessOf(r)
+			l := keyOf(r)
 			if known[l] == nil {
-				known[l] = &group{likeness: l}
+				known[l] = &group{groupKey: l}
 				groups = append(groups, known[l])
 			}
 			known[l].rows = append(known[l].rows, r)
