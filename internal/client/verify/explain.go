@@ -9,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// Explain adds what to do to an error of evidence that does not fit the trust file. It returns
-// other errors, and nil, as they are. For [evidence.ErrNeedsProof] the remedy depends on the caller.
+// Explain adds advice to an error that arises when evidence does not match the trust file.
+// It returns other errors, and nil, unchanged. It adds no advice for
+// [evidence.ErrNeedsProof], because that remedy depends on the caller.
 func Explain(err error) error {
 	if advice := adviceOn(err); advice != "" {
 		return failure.Advise(err, "%s", advice)
@@ -39,11 +40,12 @@ func adviceOn(err error) string {
 	return ""
 }
 
-// AdviceOnLateDecision is for a decision that was logged after its policy had ended.
+// AdviceOnLateDecision is the advice for a decision that was logged after its policy had
+// ended.
 const AdviceOnLateDecision = "do not use the file; tell the admins, because keys of that policy may have been stolen"
 
-// adviseOnEvidence adds what to do when the evidence does not verify. Nothing is known of the file or
-// the tag then.
+// adviseOnEvidence adds advice to an error from verifying evidence. The advice points out
+// that the subject itself, which what names ("file" or "tag"), was not checked.
 func adviseOnEvidence(err error, what string) error {
 	unchecked := "the " + what + " itself was not checked"
 	switch advice := adviceOn(err); {
@@ -55,7 +57,8 @@ func adviseOnEvidence(err error, what string) error {
 	return err
 }
 
-// adviseOnFile adds what to do when a file does not match valid evidence.
+// adviseOnFile adds advice to an error from checking a file against valid evidence, unless
+// the error already has advice.
 func adviseOnFile(err error) error {
 	switch {
 	case len(failure.Advice(err)) > 0:
@@ -68,7 +71,8 @@ func adviseOnFile(err error) error {
 	return err
 }
 
-// adviceOnUnexpected is for a file with valid evidence that is not the [Expected] one.
+// adviceOnUnexpected is the advice for valid evidence that does not meet the user's
+// [Expected].
 const adviceOnUnexpected = "the evidence is valid, but it does not meet the requirements that you passed; check where you got the file"
 
 // adviseOnce adds advice to an error that has none.

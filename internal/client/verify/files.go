@@ -14,18 +14,21 @@ import (
 // maxSignatureFile bounds a detached signature, in bytes. An armored one has a few thousand.
 const maxSignatureFile = 1 << 20
 
-// Options are further inputs. Name and Signature are for a single file.
+// Options are the optional inputs of [Files]. Name and Signature make sense only for a
+// single file.
 type Options struct {
-	// Name is the name under which an artifact was decided. Empty means the file's own.
+	// Name is the name under which the artifact was decided. If it is empty, the file's own
+	// name is used.
 	Name string
-	// Signature is a file with a detached signature, which must be the one in the evidence.
+	// Signature is the path of a detached signature, which must equal the signature in the
+	// evidence.
 	Signature string
 	Approvals Approvals
 	Expected  Expected
 }
 
-// Files verifies the evidence in the file bundle, and then each file against it. It returns a
-// result for each file, or a single one if the evidence does not verify.
+// Files verifies the evidence at the path bundle, and then checks each file against it. It
+// returns one result per file, or a single result if the evidence does not verify.
 func Files(files []string, bundle string, trust evidence.Trust, o Options) []Result {
 	e, err := Open(bundle, trust)
 	if err != nil {
@@ -44,7 +47,7 @@ func Files(files []string, bundle string, trust evidence.Trust, o Options) []Res
 	return results
 }
 
-// unverified is the result if there is no valid evidence.
+// unverified returns the failed Result for err, for use when there is no valid evidence.
 func unverified(err error) Result {
 	r := Result{Caveats: []string{Unwitnessed}}
 	r.finalize(err)
@@ -53,11 +56,11 @@ func unverified(err error) Result {
 
 // Evidence is verified evidence of a release, a repository index or an approval.
 type Evidence struct {
-	Policies     []*attest.Envelope   // oldest first; those before the trusted one are not verified
+	Policies     []*attest.Envelope   // oldest first; policies older than the trusted policy are not verified
 	Certificates [][]byte             // OpenPGP certificates, binary
 	Signatures   []evidence.Signature // of a release
 
-	result Result // what holds for all files
+	result Result // the part of the result that all files share
 	check  func(r *Result, file string, o Options) error
 }
 
@@ -76,8 +79,8 @@ func Open(path string, trust evidence.Trust) (*Evidence, error) {
 	return openRelease(path, data, trust)
 }
 
-// checkDetached passes the binary form of a detached signature to compare. It does nothing
-// if the path is empty.
+// checkDetached reads the detached signature at path, passes its binary form to compare,
+// and records a step if compare succeeds. It does nothing if path is empty.
 func (r *Result) checkDetached(path string, compare func(signature []byte) error) error {
 	if path == "" {
 		return nil

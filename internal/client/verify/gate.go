@@ -10,22 +10,23 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Gate is the verdict of [Directory].
+// Gate is the result of [Directory]. It decides whether the directory may be uploaded.
 type Gate struct {
-	Verified  bool            `json:"verified"` // every file, and there is one
+	Verified  bool            `json:"verified"` // there is at least one file, and all files passed
 	Error     string          `json:"error,omitzero"`
-	Releases  []*GateRelease  `json:"releases"`           // one for each file of valid evidence
-	Approvals []*GateApproval `json:"approvals,omitzero"` // the same for files that were not rebuilt
+	Releases  []*GateRelease  `json:"releases"`           // one per valid evidence file of a release
+	Approvals []*GateApproval `json:"approvals,omitzero"` // one per valid evidence file of an approved file
 	Files     []*GateFile     `json:"files"`              // sorted by path
 
 	err error
 }
 
-// Err returns nil if the directory is verified. Otherwise it says how many files are not, and
-// [GateFile.Err] says why.
+// Err returns nil if the directory is verified. Otherwise the error reports that the
+// directory is empty or how many files failed; [GateFile.Err] gives the reason for each
+// file.
 func (g *Gate) Err() error { return g.err }
 
-// finalize sets the verdicts.
+// finalize sets Verified and Error of g and of each file from the recorded errors.
 func (g *Gate) finalize(dir string) {
 	failed := 0
 	status := failure.Failed
@@ -53,13 +54,13 @@ func (g *Gate) finalize(dir string) {
 	}
 }
 
-// FileKind is what a file in a directory was taken for.
+// FileKind is the role in which a file of a directory was checked.
 type FileKind string
 
-// The kinds of files. One of [KindOther] is never verified.
+// The kinds of files. A file of [KindOther] always fails verification.
 const (
 	KindArtifact  FileKind = "artifact"
-	KindApproved  FileKind = "approved" // and not rebuilt
+	KindApproved  FileKind = "approved" // approved instead of rebuilt
 	KindSignature FileKind = "signature"
 	KindEvidence  FileKind = "evidence"
 	KindOther     FileKind = "other"
@@ -67,7 +68,7 @@ const (
 
 // GateFile is the verdict on one file of a directory.
 type GateFile struct {
-	Path       string            `json:"path"` // below the directory
+	Path       string            `json:"path"` // relative to the directory
 	Kind       FileKind          `json:"kind"`
 	Verified   bool              `json:"verified"`
 	Error      string            `json:"error,omitzero"`
@@ -79,11 +80,12 @@ type GateFile struct {
 	Signatures []Signature       `json:"signatures,omitzero"`
 	Caveats    []string          `json:"caveats,omitzero"` // in addition to the caveats of its release
 
-	name string // Path as it is, with any control characters
+	name string // the raw form of Path, with any control characters
 	err  error
 }
 
-// Err returns why the file does not verify, with its path, exit status and advice, or nil.
+// Err returns nil if the file is verified. Otherwise the error includes the file's path,
+// and any exit status and advice.
 func (f *GateFile) Err() error { return f.err }
 
 // GateRelease is a release whose evidence is in a directory, and is valid.
@@ -100,7 +102,7 @@ type GateRelease struct {
 
 	report     *evidence.Report
 	signatures []evidence.Signature
-	file       *GateFile // with the evidence
+	file       *GateFile // the evidence file
 	unexpected error
 }
 
