@@ -103,6 +103,7 @@ type GateRelease struct {
 	report     *evidence.Report
 	signatures []evidence.Signature
 	file       *GateFile // the evidence file
+	// unexpected is non-nil if the release does not meet the user's [Expected].
 	unexpected error
 }
 
@@ -121,7 +122,7 @@ func (r *GateRelease) Title() string {
 	return fmt.Sprintf("%s %s %s (%s)", r.Source, r.Version, r.Architecture, r.Suite)
 }
 
-// Present returns how many of its artifacts are in the directory.
+// Present returns the number of the release's artifacts that are in the directory.
 func (r *GateRelease) Present() int { return len(r.report.Decision.Files()) - len(r.Missing) }
 
 // Unwitnessed is as [Result.Unwitnessed].

@@ -11,14 +11,15 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// DecidedName returns the name in a release of the file that is published under a name, or "" if
-// it has no such file.
+// DecidedName returns the name that the release's decision uses for the file distributed as
+// published, or "" if the release has no such file.
 func DecidedName(report *evidence.Report, published string) string {
 	return findName(report.Decision.Artifacts, func(a attest.Agreed) string { return a.Name }, published)
 }
 
-// findName returns the decided name of the member of a set that is published under a name. It compares the
-// short names first. Then it compares the names that GitHub gives to assets, where only one file may match.
+// findName returns the decided name of the element of set that is distributed as published,
+// or "". It compares the short names first, and then the names that GitHub gives to release
+// assets. An asset name counts only if exactly one file has it.
 func findName[T any](set []T, nameOf func(T) string, published string) string {
 	for _, a := range set {
 		if name := nameOf(a); !attest.IsDerived(name) && outputname.Short(name) == published {
@@ -37,15 +38,16 @@ func findName[T any](set []T, nameOf func(T) string, published string) string {
 	return found[0]
 }
 
-// notInAssets matches what GitHub turns into one dot in the name of a release's asset, such as the
-// tilde of hello-1.2~rc1-1.noarch.rpm.
+// notInAssets matches a run of characters that GitHub replaces with one dot in the name of
+// a release asset, such as the tilde in hello-1.2~rc1-1.noarch.rpm.
 var notInAssets = regexp.MustCompile(`[^\w+@-]+`)
 
 // AssetName returns the short name of a file, with a dot for the characters that a release on GitHub replaces.
 func AssetName(name string) string { return notInAssets.ReplaceAllString(outputname.Short(name), ".") }
 
-// ArchiveName returns the name that a package has in an archive. apt saves it with the epoch of
-// the version, and escapes some characters as in a URL: hello_1%3a2.0-1_all.deb.
+// ArchiveName converts the name under which apt saves a package to the package's name in
+// the archive. apt adds the epoch of the version, and escapes some characters as in a URL:
+// hello_1%3a2.0-1_all.deb.
 func ArchiveName(base string) string {
 	name, err := url.PathUnescape(base)
 	if err != nil {
@@ -56,8 +58,8 @@ func ArchiveName(base string) string {
 
 var epochInName = regexp.MustCompile(`_[0-9]+:`)
 
-// nameOfFile returns the name to verify a file under: its own, or its [ArchiveName] if only
-// that was decided. A pipe has no name.
+// nameOfFile returns the name under which to verify the file at path: its base name, or its
+// [ArchiveName] if the release has only that name. For a pipe it returns "".
 func nameOfFile(report *evidence.Report, path string) string {
 	if userfile.IsPiped(path) {
 		return ""

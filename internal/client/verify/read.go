@@ -16,7 +16,8 @@ import (
 // certificateEndings are the endings of the files that users get along with a trust file.
 var certificateEndings = []string{".asc", ".gpg", ".pgp"}
 
-// ReadTrust reads a trust file: a signed policy, or what reprosign trust export or trust new writes.
+// ReadTrust reads a trust file: a signed policy, or the output of reprosign trust export or
+// reprosign trust new.
 func ReadTrust(path string) (evidence.Trust, error) {
 	data, err := userfile.ReadJSON(path, evidence.MaxTrust)
 	if errors.Is(err, attest.ErrMalformed) && slices.Contains(certificateEndings, filepath.Ext(path)) {
@@ -37,12 +38,12 @@ func ReadTrust(path string) (evidence.Trust, error) {
 	return trust, nil
 }
 
-// ErrNotBundle says that a file which was given as evidence has other content.
+// ErrNotBundle means that a file that was given as evidence has other content.
 var ErrNotBundle = errors.New("not an evidence bundle")
 
-// ReadBundle reads the evidence of a release, and does not verify it. A file with other
-// content is [failure.Unverified]. Reduced evidence is completed from RELEASE.rpm-evidence.json in the
-// same directory, if that exists.
+// ReadBundle reads the evidence of a release without verifying it. Other content yields a
+// [failure.Unverified] error. Reduced evidence is completed from RELEASE.rpm-evidence.json
+// in the same directory, if that exists.
 func ReadBundle(path string) (*evidence.Bundle, error) {
 	data, err := ReadEvidence(path)
 	if err != nil {
@@ -51,7 +52,8 @@ func ReadBundle(path string) (*evidence.Bundle, error) {
 	return parseBundle(path, data)
 }
 
-// ReadEither is [ReadBundle] for the evidence of a release or of an approval. The other one is nil.
+// ReadEither is like [ReadBundle], but also accepts the evidence of an approval. On
+// success, exactly one of the two bundles is non-nil.
 func ReadEither(path string) (*evidence.Bundle, *evidence.ApprovedBundle, error) {
 	data, err := ReadEvidence(path)
 	if err != nil {
@@ -79,13 +81,14 @@ func parseBundle(path string, data []byte) (*evidence.Bundle, error) {
 	return completeBundle(b, path), nil
 }
 
-// errNoRelease refuses the evidence of an approval where only a release will do.
+// errNoRelease returns the error for the evidence of an approval where a release's evidence
+// is required.
 func errNoRelease(path string) error {
 	return failure.Advise(refusedf("%s is the evidence of a file or a tag that was approved, not rebuilt: it has no release and no votes", path),
 		"reprosign evidence show prints it, and reprosign verify --accept-approved checks it")
 }
 
-// ReadEvidence returns a file of evidence in canonical form.
+// ReadEvidence reads the evidence file at path and returns its JSON in canonical form.
 func ReadEvidence(path string) ([]byte, error) {
 	data, err := userfile.ReadJSON(path, evidence.MaxBundle)
 	if errors.Is(err, attest.ErrMalformed) {
@@ -99,9 +102,10 @@ func invalid(what string, err error) error {
 	return failure.Newf(failure.Unverified, "%s: %w", what, err)
 }
 
-// Follow returns the trust in the newest of some policies, oldest first, that are not trusted
-// themselves. A later policy counts if the admins of the one before signed it, an earlier one if
-// its successor names its digest. A later one that does not follow is [failure.Unverified].
+// Follow extends trust with policies, which are untrusted and ordered oldest first, and
+// returns a trust that pins the newest policy. A later policy is accepted if the admins of
+// its predecessor signed it, and an earlier policy if its successor names its digest. A
+// later policy that does not continue the chain yields a [failure.Unverified] error.
 func Follow(trust evidence.Trust, policies []*attest.Envelope) (evidence.Trust, error) {
 	chain, err := trust.Chain()
 	if err != nil {

@@ -33,9 +33,10 @@ func isEvidenceName(name string) bool {
 	return strings.HasSuffix(name, indexformat.EvidenceEnding) || strings.HasSuffix(name, RPMEvidenceEnding)
 }
 
-// completeBundle returns b, which was read from path, with what the other evidence file of its release adds. A
-// reduced bundle gets its short signatures back. A whole bundle without a proof gets the proof, because
-// scripts pass only *.evidence.json to reprosign evidence update.
+// completeBundle returns b, which was read from path, merged with the other evidence file
+// of its release in the same directory. A reduced bundle gets its short signatures back. A
+// whole bundle without a proof gets the reduced bundle's proof, because scripts pass only
+// *.evidence.json to reprosign evidence update.
 //
 // The result contains all of b, so verifying it also verifies the file at path.
 func completeBundle(b *evidence.Bundle, path string) *evidence.Bundle {
@@ -82,8 +83,9 @@ func reducesTo(whole, reduced *evidence.Bundle) bool {
 	return err == nil && bytes.Equal(got, want)
 }
 
-// AdviseWholeEvidence adds the next step to err, an error of [evidence.Report.CheckDerived] for d, if
-// the evidence lacks the signature of an rpm header. It returns other errors unchanged.
+// AdviseWholeEvidence adds advice on getting the whole bundle if err, an error of
+// [evidence.Report.CheckDerived] for d, shows that the evidence lacks the signature of an
+// rpm header. It returns other errors unchanged.
 func AdviseWholeEvidence(err error, d attest.Derivation, report *evidence.Report) error {
 	if d != attest.DeriveRPMHeader || !errors.Is(err, evidence.ErrUnsigned) || report.Unsigned() {
 		return err

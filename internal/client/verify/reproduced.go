@@ -6,7 +6,8 @@ import (
 	"github.com/reprosign/reprosign/internal/format/outsidetag"
 )
 
-// Comparison says whether two builds agree on a file. Programs read these words.
+// Comparison states whether two builds agree on a file. Its values are part of the JSON
+// output.
 type Comparison string
 
 // The comparisons; see [evidence.Report.Reproduced].
@@ -15,8 +16,8 @@ const (
 	BuiltOnce  Comparison = "built-once"
 )
 
-// addComparison records whether two builds agree on the verified file. If they do not, the report
-// has a caveat.
+// addComparison records whether two builds agree on the verified file. It adds no caveat if
+// they do not, because the report already has that caveat.
 func (r *Result) addComparison(report *evidence.Report) {
 	if !report.Reproduced(r.Artifact.Name) {
 		r.Comparison = BuiltOnce
@@ -30,7 +31,8 @@ func (r *Result) addComparison(report *evidence.Report) {
 	r.stepf("reproduced", "operators %s built the same file", words.And(report.Operators))
 }
 
-// stepsAndCaveats returns the steps and caveats of a report, and adds what a build from Git used besides its tag.
+// stepsAndCaveats returns the steps and caveats of report. For a build from Git, it adds
+// the dependencies and files that the build used besides its tag.
 func stepsAndCaveats(report *evidence.Report) (steps []Step, caveats []string) {
 	steps = StepsOf(report.Steps)
 	caveats = report.Caveats()

@@ -13,7 +13,8 @@ import (
 // Unwitnessed is the caveat for a log that no independent witness is known to have cosigned.
 const Unwitnessed = "unwitnessed: only the log's own key confirms the log"
 
-// Result is the verdict about one file. After an error it holds what was checked until then.
+// Result is the verdict on one file. After an error, it holds the checks that passed before
+// the error.
 type Result struct {
 	Verified      bool              `json:"verified"`
 	Error         string            `json:"error,omitzero"`
@@ -32,7 +33,7 @@ type Result struct {
 	Witnesses     []Witness         `json:"witnesses,omitzero"`
 	Artifact      *attest.Artifact  `json:"artifact,omitzero"`   // nil for an index or an approval
 	Comparison    Comparison        `json:"comparison,omitzero"` // of Artifact
-	Attached      attest.Derivation `json:"attached,omitzero"`   // the file is Artifact with signatures over this value in it
+	Attached      attest.Derivation `json:"attached,omitzero"`   // set if the file contains attached signatures over this derived value
 	Signatures    []Signature       `json:"signatures,omitzero"`
 	Index         *Index            `json:"index,omitzero"`    // nil for an artifact
 	Approval      *Approval         `json:"approval,omitzero"` // nil unless it was approved, not rebuilt
@@ -40,13 +41,14 @@ type Result struct {
 
 	err                        error
 	unwitnessed                bool
-	sharedSteps, sharedCaveats int // how many are about the evidence, and so the same for all files
+	sharedSteps, sharedCaveats int // leading Steps and Caveats that concern the evidence, not the file
 }
 
-// Err returns why the file does not verify, with exit status and advice, or nil.
+// Err returns nil if the file is verified, and otherwise the error, with any exit status
+// and advice.
 func (r *Result) Err() error { return r.err }
 
-// Unwitnessed reports whether the witnesses could all belong to the log's operator and one other.
+// Unwitnessed reports whether fewer than two independent witnesses cosigned the log.
 func (r *Result) Unwitnessed() bool { return r.unwitnessed }
 
 // DecidedUnder returns the serial of the policy under which the file was decided.
@@ -60,7 +62,8 @@ func (r *Result) DecidedUnder() uint64 {
 	return r.Policy.Serial
 }
 
-// OfFile returns the steps and caveats without those about the evidence itself.
+// OfFile returns the steps and caveats that concern this file, omitting those that concern
+// the evidence.
 func (r *Result) OfFile() (steps []Step, caveats []string) {
 	return r.Steps[r.sharedSteps:], r.Caveats[r.sharedCaveats:]
 }
@@ -75,7 +78,7 @@ func (r *Result) addSignature(over, certificate, userID string, created time.Tim
 	r.stepf("OpenPGP signature", "over the %s, by %s (%s), created %v", over, certificate, userID, attest.At(created))
 }
 
-// finalize sets the verdict.
+// finalize sets the verdict of r from err.
 func (r *Result) finalize(err error) {
 	r.err = err
 	r.Verified = err == nil
@@ -122,7 +125,7 @@ type Policy struct {
 	M      int           `json:"m"`
 }
 
-// Entry is the place of a decision in a log of Size entries.
+// Entry is the position of a decision in a log of Size entries.
 type Entry struct {
 	Index int64 `json:"index"`
 	Size  int64 `json:"size"`
@@ -148,8 +151,8 @@ type Index struct {
 	Packages     int              `json:"packages"`
 	Reproduced   int              `json:"reproduced"`          // covered by a decision, even if built once
 	Compared     bool             `json:"builds_compared"`     // two builds agree on each covered package
-	Relations    bool             `json:"relations,omitzero"`  // the policy has them compared
-	Uncompared   int              `json:"uncompared,omitzero"` // covered before that
+	Relations    bool             `json:"relations,omitzero"`  // the policy requires comparing relations
+	Uncompared   int              `json:"uncompared,omitzero"` // covered, but their relations were not compared
 	Exempt       int              `json:"exempt"`
 	Kept         int              `json:"kept"`
 	Shared       bool             `json:"shared_certificate"`

@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// Tag verifies the evidence in the file bundle, and then a Git tag against it. read returns the tag's object.
+// Tag verifies the evidence at the path bundle, and then checks the Git tag called name
+// against it. read must return the raw tag object.
 func Tag(name string, read func() ([]byte, error), bundle string, trust evidence.Trust, want Expected, approvals Approvals) Result {
 	object, err := read()
 	if err != nil {

@@ -18,8 +18,9 @@ type Vote struct {
 	Artifacts attest.Artifacts `json:"artifacts,omitzero"`
 }
 
-// Votes verifies a file with the votes of a release, as the dashboard serves it. That does
-// not prove that the file contains all of them.
+// Votes verifies the file at path, which holds the votes of a release in the form that the
+// dashboard serves. It returns the release id and the votes. It cannot prove that the file
+// contains all votes.
 func Votes(path string, trust evidence.Trust) (release attest.Digest, votes []Vote, err error) {
 	data, err := userfile.ReadSaved(path, evidence.MaxBundle)
 	if err != nil {

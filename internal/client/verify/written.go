@@ -11,13 +11,14 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// Written returns why [Directory] would refuse one of some files of a release, its armored signature,
-// or the release's evidence. A command calls it on what it has written or kept, before it reports
-// success. The paths begin with dir. Other files in dir do not count.
+// Written checks files, their armored signatures and the evidence of release as [Directory]
+// would, and returns an error if any of them fails. Commands call it on the files that they
+// have written or kept, before they report success. The paths in files must begin with dir.
+// Failures of other files in dir are ignored.
 func Written(dir string, release attest.Digest, files []string, trust evidence.Trust) error {
 	paths := append([]string{filepath.Join(dir, release.String()+indexformat.EvidenceEnding)}, files...)
 	for _, file := range files {
-		if _, err := os.Lstat(file + ArmoredEnding); err == nil { // else the file's verdict says whether it needs one
+		if _, err := os.Lstat(file + ArmoredEnding); err == nil { // if it is missing, the check of file decides whether it is required
 			paths = append(paths, file+ArmoredEnding)
 		}
 	}
@@ -41,7 +42,7 @@ func Written(dir string, release attest.Digest, files []string, trust evidence.T
 			own.err = f.err
 		}
 	}
-	// The evidence last: it also fails if none of its files is there.
+	// Report the evidence file last, because it also fails if none of its files is present.
 	for _, f := range slices.Backward(d.gate.Files) {
 		if f.err != nil {
 			return f.err

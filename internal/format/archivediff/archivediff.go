@@ -1,10 +1,11 @@
-// Package archivediff says how two archives differ: which members were added, are missing or were
-// changed, or that only metadata such as times and owners differs. It reads tarballs, zip files
-// and wheels, Debian packages and pacman packages, and unpacks nothing to disk. It also shows how
-// small texts differ, and names the tools whose versions differ.
+// Package archivediff reports how two archives differ: which members were added, are
+// missing or were changed, or that only metadata such as times and owners differs. It reads
+// tarballs, zip files and wheels, Debian packages and pacman packages, and unpacks nothing
+// to disk. It also shows diffs of small text files, and names the build tools whose
+// versions differ.
 //
-// The result helps a person to tell a planted file from another time stamp. No signature depends
-// on it: files are equal only if all their bytes are.
+// The result helps a person to distinguish a planted file from a changed timestamp. No
+// signature depends on it: files are equal only if all their bytes are.
 package archivediff
 
 import (
@@ -19,46 +20,52 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// A maintainer who tries reprosign compares a release that is older than the build file.
+// A maintainer who tries out reprosign compares against a release that predates the build
+// file, so the report explains why that file is missing.
 const (
 	buildFile       = ".reprosign.yaml"
 	buildFileRemark = "reprosign's build file, which a release from before you added it lacks"
 )
 
-// Difference says how a file differs from a reference. Its names are untrusted bytes.
+// Difference describes how a file differs from a reference file. The member names in it are
+// untrusted bytes.
 type Difference struct {
 	// Added are the members that the reference lacks, and Missing the members that only the reference has.
 	Added, Missing, Changed []Member
-	// Metadata names what else differs in the members that both archives have, such as "times".
+	// Metadata lists the kinds of metadata, such as "times", that differ among the members
+	// of both archives.
 	Metadata []string
-	// NoArchives says that neither file is an archive, so that there are no members.
+	// NoArchives is true if neither file is an archive, so that there are no members.
 	NoArchives bool
 	// Top and ReferenceTop are the names of the top directories, if they differ.
 	Top, ReferenceTop string
-	// Tools are the tools of which the two files name different versions.
+	// Tools are the build tools for which the two files record different versions.
 	Tools []Tool
 
 	patches []patch
 	// addedMembers has the modes and digests of Added, by name.
 	addedMembers map[string]member
-	// sourceTop is the file's directory that stands for the reference's top directory, or "".
+	// sourceTop is the reference's top directory as it is named in the compared file, or
+	// "".
 	sourceTop string
 }
 
 // Member is a member that differs in more than metadata.
 type Member struct {
 	Name string
-	// Remark says what has changed, such as "content". For an added or missing member it says what is
-	// unusual, such as "executable", and is mostly empty.
+	// Remark names the change, such as "content". For an added or missing member it names
+	// an unusual property, such as "executable", and is usually empty.
 	Remark string
 
-	// unmatchedDir is the outermost directory around the member that the other archive lacks, or "".
+	// unmatchedDir is the member's outermost parent directory that the other archive lacks,
+	// or "".
 	unmatchedDir string
 	origin       origin // of an added member
 }
 
-// Compare reads two files whose bytes differ. If each has all members in one directory, as
-// hello-1.1 and hello-1.2, it matches the members within these directories.
+// Compare returns the difference between file and reference, whose bytes must differ. If
+// each archive has a single top directory, such as hello-1.1 and hello-1.2, members are
+// matched relative to those directories.
 func Compare(ctx context.Context, file, reference *io.SectionReader) (*Difference, error) {
 	got, fileErr := readListing(ctx, file, nil)
 	if fileErr != nil && !errors.Is(fileErr, errNoArchive) {
@@ -109,6 +116,8 @@ func sectionOfFile(f *os.File) (*io.SectionReader, error) {
 // pair is a member whose content differs, with its name in each archive.
 type pair struct{ name, referenceName string }
 
+// compareListings compares the metadata and digests of two listings. rewritten lists the
+// members whose content differs. It may rename the top directory of want to match got.
 func compareListings(got, want *listing) (d *Difference, rewritten []pair) {
 	d = &Difference{addedMembers: map[string]member{}}
 	top := got.topDirectory()

@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// origin says how an added member relates to the commit, in the words of the report.
+// origin describes how an added member relates to the commit. Its values are printed in the
+// report.
 type origin string
 
 const (
@@ -23,7 +24,8 @@ const (
 // Commit has the modes and digests of the files from which a reference was built.
 type Commit struct{ files listing }
 
-// ReadCommit reads a tree, within the limits of an archive. It follows no symbolic link.
+// ReadCommit hashes the files in tree, subject to the same limits as an archive. It does
+// not follow symlinks.
 func ReadCommit(ctx context.Context, tree fs.FS) (*Commit, error) {
 	c := &Commit{listing{members: map[string]member{}}}
 	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
@@ -38,7 +40,7 @@ func ReadCommit(ctx context.Context, tree fs.FS) (*Commit, error) {
 	return c, nil
 }
 
-// add lists a file as an archive would have it.
+// add records a file in the form that it would have as an archive member.
 func (c *Commit) add(ctx context.Context, tree fs.FS, name string, entry fs.DirEntry) error {
 	info, err := entry.Info()
 	if err != nil {
@@ -92,8 +94,8 @@ func (d *Difference) LookUpAdded(c *Commit) {
 	unfoldMixedDirectories(d.Added)
 }
 
-// unfoldMixedDirectories keeps a summary from making one statement about a whole directory whose
-// members have several origins.
+// unfoldMixedDirectories clears unmatchedDir in directories whose members have different
+// origins, so that the summary does not describe such a directory in one line.
 func unfoldMixedDirectories(members []Member) {
 	origins := map[string]origin{}
 	mixed := map[string]bool{}

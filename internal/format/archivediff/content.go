@@ -12,18 +12,19 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 )
 
-// Limits of what is kept of changed members, in bytes.
+// Limits on the content that is read from changed members, in bytes.
 const (
-	maxSampled = 256 << 20 // of a member are searched for the versions of tools
+	maxSampled = 256 << 20 // prefix of a member that is searched for tool versions
 	maxText    = 256 << 10
-	maxTexts   = 8 << 20 // of one archive together
+	maxTexts   = 8 << 20 // all texts of one archive together
 )
 
-// sample is what the content of a member can tell a person.
+// sample holds the human-readable information that is extracted from a member's content.
 type sample struct {
-	// kind says what text is, such as "text". It is empty if there is no text.
+	// kind describes text: "text" or "Go build information". It is empty if there is no
+	// text.
 	kind, text string
-	versions   map[string]string // by the names of the tools
+	versions   map[string]string // keyed by tool name
 }
 
 func sampleOf(content []byte) sample {
@@ -37,10 +38,10 @@ func sampleOf(content []byte) sample {
 	return s
 }
 
-// sampler takes samples of some members while an archive is read.
+// sampler collects samples of selected members while an archive is read.
 type sampler struct {
-	samples   map[string]sample // has an entry for each wanted member from the start
-	textBytes int               // bytes
+	samples   map[string]sample // its initial keys select the members to sample
+	textBytes int               // total size of the texts in samples
 }
 
 func (s *sampler) wants(name string) bool {
@@ -66,7 +67,9 @@ func (s *sampler) read(name string, content io.Reader) ([]byte, error) {
 	return start, nil
 }
 
-// compareContents reads both archives again. Only now is it known which members are worth keeping.
+// compareContents reads both archives a second time to compare the contents of the members
+// in rewritten. The first pass keeps no content, because it does not know yet which members
+// differ.
 func (d *Difference) compareContents(ctx context.Context, file, reference *io.SectionReader, rewritten []pair) error {
 	if len(rewritten) == 0 {
 		return nil
@@ -86,7 +89,8 @@ func (d *Difference) compareContents(ctx context.Context, file, reference *io.Se
 	for _, p := range rewritten {
 		d.compareSamples(quote(p.name), got.samples[p.name], want.samples[p.referenceName])
 	}
-	// A generated file changes in many lines, and would push a change that a person made off the screen.
+	// Sort short patches first. Otherwise a generated file with many changed lines would
+	// push a manual change off the screen.
 	slices.SortStableFunc(d.patches, func(a, b patch) int { return cmp.Compare(a.lines, b.lines) })
 	return nil
 }
@@ -113,7 +117,8 @@ type patch struct {
 	lines int    // of hunks
 }
 
-// compareSamples adds what two samples show. The subject names their member for people.
+// compareSamples records the tool versions and the text that differ between got and want.
+// subject is the printable name of their member.
 func (d *Difference) compareSamples(subject string, got, want sample) {
 	d.addTools(subject, got.versions, want.versions)
 	if got.kind != want.kind || got.text == want.text {

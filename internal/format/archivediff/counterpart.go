@@ -16,19 +16,21 @@ var (
 // WithoutVersion returns the name of a file with 0 in place of its version.
 func WithoutVersion(name string) string { return versionInName.ReplaceAllString(name, "0") }
 
-// normalizedName ignores what Python's tools change in the name of a project.
+// normalizedName removes the differences in version, case and separators from name.
+// Python's tools change the case and separators of a project's name.
 func normalizedName(name string) string {
 	return separators.Replace(strings.ToLower(WithoutVersion(name)))
 }
 
-// formatOf is the extension of a name, but the same for all tarballs.
+// formatOf returns the extension of name, or ".tar" for any kind of tarball.
 func formatOf(name string) string {
 	return tarExtension.ReplaceAllString(extension.FindString(name), ".tar")
 }
 
-// Counterpart chooses the built file with which a file is compared, and returns its index or -1. It
-// takes the file of the same name, or else the only file with a similar name, or else the only file
-// of the same format that is not among the given files. All arguments are names without directories.
+// Counterpart returns the index of the file in built with which the file called name should
+// be compared, or -1. It prefers the same name, then the only similar name, and then the
+// only file of the same format. The looser rules skip built files whose names are in given.
+// All names are base names.
 func Counterpart(name string, given, built []string) int {
 	for _, rule := range []struct {
 		key    func(string) string
@@ -54,7 +56,8 @@ func Counterpart(name string, given, built []string) int {
 	return -1
 }
 
-// NameDiffers is the line which says that a file is compared with a built file of another name.
+// NameDiffers returns the report line for a file that is compared with a built file of
+// another name.
 func NameDiffers(built string) string {
 	return "the name differs: the built file is named " + quote(built)
 }

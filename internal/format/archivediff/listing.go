@@ -27,17 +27,19 @@ var (
 	errTooLarge       = fmt.Errorf("it unpacks to more than %d GiB", maxUnpacked>>30)
 )
 
-// significantModeBits are the bits of a mode that count as a change. They include the bits that make a file executable,
-// or writable for everybody. The other bits follow the packer's umask.
+// significantModeBits are the mode bits whose change counts as more than metadata. They
+// include the bits that make a file executable or world-writable. The other bits depend on
+// the packer's umask.
 const significantModeBits = fs.ModeSetuid | fs.ModeSetgid | fs.ModeSticky | 0o102
 
-// member has digests in place of texts, because an archive chooses their length.
+// member describes an archive entry. It stores digests instead of strings, because an
+// archive could make the strings arbitrarily long.
 type member struct {
 	mode       fs.FileMode
 	content    attest.Digest // also a link's target, or a device's numbers
 	attributes attest.Digest // extended attributes and access lists
-	// earlier stands for the entries of the same name before this entry. Unpackers disagree on
-	// which entry counts, so none may go unnoticed.
+	// earlier is a digest of the preceding entries with the same name. Unpackers disagree
+	// on which duplicate wins, so a change in any of them must be detected.
 	earlier attest.Digest
 	owner   attest.Digest
 	time    int64 // nanoseconds
@@ -65,7 +67,7 @@ func (m member) changesFrom(other member) (what []string) {
 	return what
 }
 
-// peculiarity says what sets a member apart from an ordinary file or directory, or is "".
+// peculiarity describes how m differs from an ordinary file or directory, or returns "".
 func (m member) peculiarity(name string) string {
 	path, hasSlash := strings.CutSuffix(name, "/")
 	switch {
@@ -89,7 +91,7 @@ func (m member) peculiarity(name string) string {
 type listing struct {
 	members   map[string]member
 	order     []string
-	nameBytes int // bytes
+	nameBytes int // total length of all names
 	unpacked  int64
 	sampler   *sampler // may be nil
 }
@@ -102,7 +104,7 @@ func (l *listing) add(name string, m member) error {
 	if len(l.order) == maxMembers {
 		return errTooManyMembers
 	}
-	name = strings.Clone(name) // or it keeps the whole extended header in memory
+	name = strings.Clone(name) // a substring would keep the whole extended header in memory
 	if before, repeated := l.members[name]; repeated {
 		m.earlier = digestOf(before.mode&(fs.ModeType|significantModeBits), before.content, before.attributes, before.earlier)
 	}
@@ -129,7 +131,7 @@ func (l *listing) hash(ctx context.Context, name string, content io.Reader) (att
 	return digest, err
 }
 
-// contextReader is a reader that ends with its context.
+// contextReader is a reader that fails once its context is done.
 type contextReader struct {
 	ctx  context.Context
 	from io.Reader
@@ -143,7 +145,8 @@ func (r contextReader) Read(p []byte) (int, error) {
 	return r.from.Read(p)
 }
 
-// topDirectory returns the directory that has all members, with its slash, or "".
+// topDirectory returns the top-level directory that contains all members, with a trailing
+// slash, or "".
 func (l *listing) topDirectory() string {
 	if len(l.order) == 0 {
 		return ""
@@ -165,7 +168,7 @@ func (l *listing) renameTop(from, to string) {
 	l.members = renamed
 }
 
-// sharedOrder returns the order of the members that the other listing has too.
+// sharedOrder returns, in l's order, the names of the members that other also has.
 func (l *listing) sharedOrder(other *listing) []string {
 	return slices.DeleteFunc(slices.Clone(l.order), func(name string) bool {
 		_, found := other.members[name]

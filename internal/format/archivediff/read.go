@@ -40,11 +40,12 @@ var decompressors = map[string]func(io.Reader) (io.Reader, error){
 
 func beginsWith(file io.ReaderAt, magic string) bool {
 	start := make([]byte, len(magic))
-	n, _ := file.ReadAt(start, 0) // the reader of the format meets the same error
+	n, _ := file.ReadAt(start, 0) // the format's reader reports any read error later
 	return string(start[:n]) == magic
 }
 
-// readListing also passes members to a sampler, unless that is nil.
+// readListing detects the format of file and lists its members. If s is not nil, it also
+// collects the samples that s selects. It returns errNoArchive for an unknown format.
 func readListing(ctx context.Context, file *io.SectionReader, s *sampler) (*listing, error) {
 	l := &listing{members: map[string]member{}, sampler: s}
 	switch {
@@ -100,7 +101,8 @@ func (l *listing) addTarMember(ctx context.Context, prefix string, h *tar.Header
 	}
 	switch h.Typeflag {
 	case tar.TypeXGlobalHeader:
-		// git archive only notes the commit here. Other records change how GNU tar unpacks later members.
+		// git archive writes only a comment with the commit id here. Other records change
+		// how GNU tar unpacks later members.
 		if len(h.PAXRecords) == 1 && h.PAXRecords["comment"] != "" {
 			return nil
 		}
@@ -133,7 +135,8 @@ func withoutDot(name string) string {
 	return strings.TrimPrefix(name, "./")
 }
 
-// attributesOf stands for the extended records that no other field of a member accounts for.
+// attributesOf returns a digest of the PAX records of h other than paths, size, owner and
+// times, or zero if there are none.
 func attributesOf(h *tar.Header) attest.Digest {
 	records := map[string]string{}
 	maps.Copy(records, h.PAXRecords)
@@ -146,7 +149,7 @@ func attributesOf(h *tar.Header) attest.Digest {
 	return digestOf(records)
 }
 
-// readTrailer lists what follows the end of a tar archive and its padding.
+// readTrailer adds a pseudo-member for any non-zero data after the end of a tar archive.
 func (l *listing) readTrailer(ctx context.Context, prefix string, rest io.Reader) error {
 	block := make([]byte, 32<<10)
 	for {

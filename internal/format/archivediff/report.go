@@ -12,15 +12,16 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Limits of what the screen shows.
+// Limits on the output for the screen.
 const (
 	maxShownName  = 512  // bytes
 	maxShownLine  = 2048 // bytes of a changed line of a text
 	maxShownHunks = 60   // lines of all texts together
 )
 
-// Describe returns the lines of [Difference.Report], or one line that says why there is no result.
-// A full list goes to the directory for temporary files. Equal files have neither a difference nor an error.
+// Describe returns the lines of [Difference.Report] for d, or one line that reports err. A
+// full list is written to the temporary directory if needed. If d and err are both nil, it
+// reports that the files are equal.
 func Describe(d *Difference, err error) []string {
 	if err != nil {
 		return []string{"the members are not compared: " + words.Plain(err.Error())}
@@ -60,7 +61,8 @@ func writeList(parent, text string) (string, error) {
 	return path, nil
 }
 
-// text describes the difference in printable ASCII, with some of its patches.
+// text renders the difference in printable ASCII. list formats each group of members, and
+// patches are the patches to show.
 func (d *Difference) text(list func([]Member) []string, patches []patch) string {
 	var out strings.Builder
 	out.WriteString(d.headline())
@@ -79,7 +81,8 @@ func (d *Difference) text(list func([]Member) []string, patches []patch) string 
 	for _, p := range patches {
 		add(p.title)
 		for line := range strings.Lines(p.hunks) {
-			add("  | " + escape(strings.TrimSuffix(line, "\n"))) // The bar keeps a text from posing as a line of ours.
+			// The bar keeps file content from being mistaken for a line of the report.
+			add("  | " + escape(strings.TrimSuffix(line, "\n")))
 		}
 	}
 	if left := len(d.patches) - len(patches); left > 0 {
@@ -94,7 +97,7 @@ func (d *Difference) text(list func([]Member) []string, patches []patch) string 
 	return out.String()
 }
 
-// section is a list of members, with the words around each of its lines.
+// section is a list of members, with the prefix and suffix for each of its lines.
 type section struct {
 	prefix, suffix string
 	members        []Member
@@ -135,8 +138,8 @@ func nameAll(members []Member) (lines []string) {
 	return lines
 }
 
-// patchesThatFit returns the first patches that fit on the screen. It never cuts a patch off, since the
-// harmless half of a change would mislead.
+// patchesThatFit selects, in order, the patches that fit on the screen. It never truncates
+// a patch, since showing only the harmless half of a change would mislead.
 func patchesThatFit(patches []patch) (shown []patch) {
 	room := maxShownHunks
 	for _, p := range patches {
@@ -157,7 +160,7 @@ func hasLongLine(text string) bool {
 	return false
 }
 
-// quote is quoteWhole for the screen.
+// quote is like quoteWhole, but truncates name to maxShownName bytes.
 func quote(name string) string {
 	if len(name) > maxShownName {
 		return strconv.QuoteToASCII(name[:maxShownName]) + "..."
@@ -165,7 +168,8 @@ func quote(name string) string {
 	return quoteWhole(name)
 }
 
-// quoteWhole keeps a name from moving the cursor, and from looking like another name or like a remark.
+// quoteWhole quotes name if it is empty or has unusual characters, so that it cannot move
+// the cursor or look like another name or a remark.
 func quoteWhole(name string) string {
 	unusual := func(r rune) bool { return r <= ' ' || r > '~' || r == '"' || r == '\\' }
 	if name == "" || strings.ContainsFunc(name, unusual) {

@@ -10,16 +10,17 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// An attacker chooses the names of members, and so their order. A summary therefore never cuts a list
-// off. Each member is named or counted in some line, and the members that are most alike are counted first.
+// An attacker chooses the names of members, and so their order. A summary therefore never
+// truncates a list: every member is either named or included in a count. The largest groups
+// of similar members are the first to be replaced by a count.
 const (
 	maxShown     = 200 // lines for the members of each kind
 	maxDirectory = 20  // files of a wholly added or missing directory that are named one by one
 	maxRare      = 3   // files with one extension that are still named in a larger directory
 )
 
-// directoryOutside returns the outermost directory around a member that has none of the other
-// archive's names, or "". The names must be sorted.
+// directoryOutside returns the outermost parent directory of name that contains none of the
+// names in others, or "". others must be sorted.
 func directoryOutside(name string, others []string) string {
 	at, _ := slices.BinarySearch(others, name)
 	shared := 0
@@ -49,7 +50,7 @@ type row struct {
 	Member
 
 	files   int // in the whole directory; zero for one member
-	members int // for which no other row stands
+	members int // members that this row represents, excluding those with their own row
 }
 
 func (r row) String() string {
@@ -99,7 +100,7 @@ func foldDirectories(members []Member) []row {
 	return rows
 }
 
-// groupKey is what the rows of a group have in common.
+// groupKey holds the properties that the rows of a group share.
 type groupKey struct{ directory, extension, remark string }
 
 // groupings are ordered from fine to coarse. There are few different remarks, so the last always fits.
@@ -110,7 +111,7 @@ var groupings = []func(row) groupKey{
 	func(r row) groupKey { return groupKey{remark: r.Remark} },
 }
 
-// group is some rows that one line can count.
+// group is a set of similar rows that can be summarized as a count in one line.
 type group struct {
 	groupKey
 
