@@ -55,14 +55,14 @@ func IsListName(name string) bool { return listName.MatchString(name) }
 // skips all other lines. A file that is not a list has no entries. All errors come from reading r.
 func Entries(name string, r io.Reader) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		p := parser{named: IsListName(name), bare: digestName.MatchString(name)}
+		p := parser{hasListName: IsListName(name), allowBareDigest: digestName.MatchString(name)}
 		from := bufio.NewReaderSize(r, textProbe)
 		head, err := from.Peek(textProbe)
 		if err != nil && !errors.Is(err, io.EOF) {
 			yield(Entry{}, err)
 			return
 		}
-		if !p.named && bytes.Contains(head, []byte{0}) {
+		if !p.hasListName && bytes.Contains(head, []byte{0}) {
 			return // programs and archives contain lists of other things
 		}
 		var line []byte
@@ -100,8 +100,8 @@ func readLine(from *bufio.Reader, line []byte) ([]byte, error) {
 
 // parser reads the lines of one file.
 type parser struct {
-	named bool // the file's name says that it is a list
-	bare  bool // the name is like FILE.sha256, which may hold only a digest
+	hasListName     bool // the file's name says that it is a list
+	allowBareDigest bool // the name is like FILE.sha256, which may hold only a digest
 }
 
 func (p parser) parse(line string) (Entry, bool) {
@@ -121,8 +121,8 @@ func (p parser) parse(line string) (Entry, bool) {
 	e, ok := entryOf(file, m[1])
 	switch isHex := len(m[1]) == hex.EncodedLen(len(e.Digest)); {
 	case file == "":
-		return e, ok && p.bare
-	case p.named:
+		return e, ok && p.allowBareDigest
+	case p.hasListName:
 		return e, ok
 	case m[2] == " " && (len(e.Digest) <= commitSize || strings.Contains(e.Name, " ")):
 		return e, false // a line of git log, or of a .changes file

@@ -69,11 +69,11 @@ func CauseOf(text []byte, o Options) Cause {
 	found = slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return !slices.Contains(found, k) })
 	// Beside other differences, a build id is no cause.
 	if len(found) == 0 || found[0] == BuildID && len(others) > 0 {
-		return Cause{Sentence: attest.CleanReason(r.neutral(others) + r.caveat())}
+		return Cause{Sentence: attest.CleanReason(r.neutralSentence(others) + r.caveat())}
 	}
-	sentence := subject(found, only && len(others) == 0) + r.where(found, o)
+	sentence := subject(found, only && len(others) == 0) + r.describeLocation(found, o)
 	if len(others) > 0 {
-		sentence += " There are other differences in " + some(others) + "."
+		sentence += " There are other differences in " + listNames(others) + "."
 	}
 	return Cause{Sentence: attest.CleanReason(sentence + r.caveat()), Kind: found[0]}
 }
@@ -93,8 +93,8 @@ func subject(found []Kind, only bool) string {
 	return strings.ToUpper(text[:1]) + text[1:]
 }
 
-// where names the files with the kinds that were found, and gives an example of the first kind.
-func (r *report) where(found []Kind, o Options) string {
+// describeLocation names the files with the kinds that were found, and gives an example of the first kind.
+func (r *report) describeLocation(found []Kind, o Options) string {
 	var names []string
 	var e example
 	for _, f := range r.files {
@@ -105,7 +105,7 @@ func (r *report) where(found []Kind, o Options) string {
 			e = f.examples[found[0]]
 		}
 	}
-	text := ", in " + some(names)
+	text := ", in " + listNames(names)
 	switch {
 	case e == example{}:
 		return text + "."
@@ -115,8 +115,8 @@ func (r *report) where(found []Kind, o Options) string {
 	return fmt.Sprintf(`%s: "%s" and "%s".`, text, clip(e.first), clip(e.second))
 }
 
-// neutral names the files that differ. Those that usually follow from others count if there is nothing else.
-func (r *report) neutral(names []string) string {
+// neutralSentence names the files that differ. Those that usually follow from others count if there is nothing else.
+func (r *report) neutralSentence(names []string) string {
 	if len(names) == 0 {
 		for _, f := range r.files {
 			names = append(names, f.name)
@@ -125,21 +125,21 @@ func (r *report) neutral(names []string) string {
 	if len(names) == 0 {
 		return "The comparison does not show what differs."
 	}
-	return "There are differences in " + some(names) + "."
+	return "There are differences in " + listNames(names) + "."
 }
 
 func (r *report) caveat() string {
 	switch {
-	case r.lacks != "":
-		return " The comparison lacks details, because " + clip(r.lacks) + " is not installed where it was made."
+	case r.missingProgram != "":
+		return " The comparison lacks details, because " + clip(r.missingProgram) + " is not installed where it was made."
 	case r.incomplete && len(r.files) > 0:
 		return " There may be more."
 	}
 	return ""
 }
 
-// some names the first of some files.
-func some(names []string) string {
+// listNames names the first of some files.
+func listNames(names []string) string {
 	const most = 2
 	var shown []string
 	for _, name := range names[:min(len(names), most)] {

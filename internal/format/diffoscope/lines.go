@@ -99,7 +99,7 @@ func (r *report) examine(s section, f *file) bool {
 		}
 	}
 	order := LineOrder
-	if title := s.titles[len(s.titles)-1]; title == listing || strings.HasPrefix(title, "zip") {
+	if title := s.titles[len(s.titles)-1]; title == fileListTitle || strings.HasPrefix(title, "zip") {
 		order = FileOrder
 	}
 	if len(added) > 0 && sameLines(s.lines) {

@@ -15,11 +15,11 @@ const maxTitle = 1 << 10
 
 // report is what a text shows about each file.
 type report struct {
-	files      []*file // in the order of the text
-	byName     map[string]*file
-	incomplete bool   // differences may be missing from the text
-	lacks      string // a program that diffoscope did not find
-	budget     int    // what is left of maxExamined
+	files          []*file // in the order of the text
+	byName         map[string]*file
+	incomplete     bool   // differences may be missing from the text
+	missingProgram string // a program that diffoscope did not find
+	budget         int    // what is left of maxExamined
 	// first is the first section whose difference does not just follow from others, if there is one.
 	first *section
 }
@@ -77,16 +77,16 @@ func (r *report) read(text string) {
 		}
 		if s.titles == nil {
 			if name, ok := strings.CutPrefix(rest, "+++ "); ok {
-				s.titles = []string{bounded(name[strings.LastIndexByte(name, '/')+1:])}
+				s.titles = []string{truncateTitle(name[strings.LastIndexByte(name, '/')+1:])}
 				s.headings = []string{text[:end]}
 				s.start = end
 			}
 		} else if title, ok := strings.CutPrefix(rest, "├── "); ok {
 			s.leaf = depth+1 < len(s.titles)
-			r.take(s)
+			r.addSection(s)
 			above := min(depth+1, len(s.titles))
 			s = section{
-				titles:   append(s.titles[:above], bounded(strings.TrimPrefix(title, "+++ "))),
+				titles:   append(s.titles[:above], truncateTitle(strings.TrimPrefix(title, "+++ "))),
 				headings: append(s.headings[:above], line), start: end,
 			}
 		} else if comment, ok := strings.CutPrefix(rest, "│┄ "); ok {
@@ -97,17 +97,17 @@ func (r *report) read(text string) {
 	}
 	s.leaf = true
 	if s.titles != nil {
-		r.take(s)
+		r.addSection(s)
 	}
 }
 
-func bounded(title string) string { return title[:min(len(title), maxTitle)] }
+func truncateTitle(title string) string { return title[:min(len(title), maxTitle)] }
 
-// take notes what one section shows.
-func (r *report) take(s section) {
+// addSection notes what one section shows.
+func (r *report) addSection(s section) {
 	for _, c := range s.comments {
 		if m := missingTool.FindStringSubmatch(c); m != nil {
-			r.lacks = m[1]
+			r.missingProgram = m[1]
 			r.incomplete = true
 		}
 		r.incomplete = r.incomplete || strings.HasPrefix(c, "Timeout exceeded") || strings.HasPrefix(c, "Reached max container depth")
@@ -158,7 +158,7 @@ func (f *file) differsByItself() bool {
 func (r *report) fileOf(s section) *file {
 	name := s.titles[0]
 	for i, title := range s.titles[1:] {
-		if title == listing {
+		if title == fileListTitle {
 			name = "the list of files"
 			break
 		}
@@ -182,8 +182,8 @@ func (r *report) fileOf(s section) *file {
 
 // Titles of views.
 const (
-	listing  = "file list" // the members of an archive
-	xzBlocks = "xz --list" // compressed sizes
+	fileListTitle = "file list" // the members of an archive
+	xzBlocks      = "xz --list" // compressed sizes
 )
 
 // sameLines reports whether a diff adds just the lines that it removes.

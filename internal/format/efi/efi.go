@@ -83,7 +83,7 @@ func (p *Program) Signatures() [][]byte { return p.signatures }
 // Digest returns the Authenticode digest. Signing does not change it.
 func (p *Program) Digest() (attest.Digest, error) {
 	h := sha256.New()
-	n, err := io.Copy(h, p.with(nil, nil, nil))
+	n, err := io.Copy(h, p.withFields(nil, nil, nil))
 	if err == nil && n != aligned(p.end)-checksumSize-entrySize {
 		err = io.ErrUnexpectedEOF
 	}
@@ -93,8 +93,8 @@ func (p *Program) Digest() (attest.Digest, error) {
 	return attest.Digest(h.Sum(nil)), nil
 }
 
-// with returns the padded program with other content in the three places that the digest leaves out.
-func (p *Program) with(checksum, entry, table []byte) io.Reader {
+// withFields returns the padded program with other content in the three places that the digest leaves out.
+func (p *Program) withFields(checksum, entry, table []byte) io.Reader {
 	part := func(from, to int64) io.Reader { return io.NewSectionReader(p.file, from, to-from) }
 	return io.MultiReader(
 		part(0, p.checksumAt), bytes.NewReader(checksum),

@@ -20,10 +20,10 @@ func (p *Program) Signed(signatures ...[]byte) (io.Reader, error) {
 	le := binary.LittleEndian
 	entry := le.AppendUint32(le.AppendUint32(nil, uint32(aligned(p.end))), uint32(len(table)))
 	var sum checksum
-	if _, err := io.Copy(&sum, p.with(make([]byte, checksumSize), entry, table)); err != nil {
+	if _, err := io.Copy(&sum, p.withFields(make([]byte, checksumSize), entry, table)); err != nil {
 		return nil, fmt.Errorf("reading the EFI program: %w", err)
 	}
-	return p.with(le.AppendUint32(nil, sum.value()), entry, table), nil
+	return p.withFields(le.AppendUint32(nil, sum.value()), entry, table), nil
 }
 
 // checksum is the PE checksum: the ones' complement sum of all 16-bit words, plus the length of the file.
