@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// algorithms are those that a digest of a size in bytes may be of, the most common first. Most lines
-// do not name theirs.
+// algorithms maps a digest size in bytes to the algorithms of that size, the most common
+// first. Most checksum lines do not name their algorithm.
 var algorithms = map[int][]crypto.Hash{
 	16: {crypto.MD5},
 	20: {crypto.SHA1},
@@ -26,7 +26,7 @@ var algorithms = map[int][]crypto.Hash{
 	64: {crypto.SHA512, crypto.BLAKE2b_512, crypto.SHA3_512},
 }
 
-// Error is a line of a list that vouches for something that was not built.
+// Error describes a line of a checksum list that matches no built file.
 type Error struct {
 	List   string
 	Line   int
@@ -41,20 +41,22 @@ func (e *Error) Error() string {
 // Opener opens a built file by its name.
 type Opener func(name string) (io.ReadCloser, error)
 
-// Scope says which files are taken for lists.
+// Scope selects which files [Check] treats as checksum lists.
 type Scope int
 
 // The scopes.
 const (
-	// AllText is each file that has an entry.
+	// AllText selects every file that has an [Entry].
 	AllText Scope = iota
-	// PlainLists is each file that is named as a list, or whose first line is an entry. Release
-	// notes and scripts are not, so recipes from before this check keep working.
+	// PlainLists selects files that are named like a list, or whose first line is an entry.
+	// This excludes release notes and scripts, so that recipes from before this check keep
+	// working.
 	PlainLists
 )
 
-// Check returns an *[Error] if one of the files of a build has an entry that is not true of these
-// files. They are sorted by name. Each is hashed at most once with each algorithm.
+// Check verifies the checksum lists among files, the outputs of a build, which must be
+// sorted by name. It returns an *[Error] for the first entry that does not match these
+// files. Each file is hashed at most once with each algorithm.
 func Check(files attest.Artifacts, scope Scope, open Opener) error {
 	c := checker{files: files, scope: scope, open: open, hashed: map[crypto.Hash]bool{crypto.SHA256: true, crypto.SHA512: true}, names: map[string][]string{}}
 	for _, f := range files {
@@ -74,7 +76,7 @@ type checker struct {
 	scope  Scope
 	open   Opener
 	hashed map[crypto.Hash]bool
-	names  map[string][]string // of the files, by their digests
+	names  map[string][]string // file names, keyed by raw digest
 }
 
 func (c *checker) add(name string, digest []byte) {
@@ -143,7 +145,8 @@ func (c *checker) hashAll(algorithm crypto.Hash) error {
 	return nil
 }
 
-// Format returns the list of some files as sha256sum prints it. No artifact's name requires escapes.
+// Format returns the checksum list for files in the format of sha256sum. Artifact names
+// never require escaping.
 func Format(files attest.Artifacts) []byte {
 	var list []byte
 	for _, f := range files {

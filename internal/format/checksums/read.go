@@ -1,7 +1,9 @@
-// Package checksums writes the list of a release's checksums, and checks the lists that builds write
-// (docs/spec/git-backend.md, "Lists of checksums"). A signature over a list vouches for every file in it.
+// Package checksums writes the list of a release's checksums, and checks the lists that
+// builds write (docs/spec/git-backend.md, "Lists of checksums"). A signature over a list
+// vouches for every file in it.
 //
-// Rebuilders of all versions must agree on what is a list, so a change requires new built-in rules.
+// Rebuilders of all versions must agree on which files are lists, so changing that requires
+// a new version of the built-in rules.
 package checksums
 
 import (
@@ -18,9 +20,10 @@ import (
 )
 
 const (
-	// MaxLine is how many bytes of a line are read. No path is that long.
+	// MaxLine is the number of bytes of each line that are parsed. No path is that long.
 	MaxLine = 8 << 10
-	// textProbe is how many bytes at the start of a text are not zero.
+	// textProbe is the number of leading bytes that are searched for a NUL byte to detect a
+	// binary file.
 	textProbe = 8 << 10
 	// commitSize is the size of a commit's id, in bytes.
 	commitSize = 20
@@ -51,8 +54,9 @@ var (
 // IsListName reports whether name is usual for a file of checksums, such as SHA256SUMS or hello.tar.gz.sha256.
 func IsListName(name string) bool { return listName.MatchString(name) }
 
-// Entries yields the entries of the file with this name, in constant memory. Like sha256sum -c, it
-// skips all other lines. A file that is not a list has no entries. All errors come from reading r.
+// Entries yields the entries in r, the content of the file called name, in constant memory.
+// Like sha256sum -c, it skips all other lines. A file that is not a list has no entries.
+// All errors come from reading r.
 func Entries(name string, r io.Reader) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		p := parser{hasListName: IsListName(name), allowBareDigest: digestName.MatchString(name)}
@@ -63,7 +67,7 @@ func Entries(name string, r io.Reader) iter.Seq2[Entry, error] {
 			return
 		}
 		if !p.hasListName && bytes.Contains(head, []byte{0}) {
-			return // programs and archives contain lists of other things
+			return // binary files may embed checksums of unrelated files
 		}
 		var line []byte
 		for number := 1; ; number++ {
@@ -81,8 +85,8 @@ func Entries(name string, r io.Reader) iter.Seq2[Entry, error] {
 	}
 }
 
-// readLine appends up to MaxLine bytes of the next line. A run of blanks gives at most two spaces,
-// so that padding cannot push an entry beyond the limit.
+// readLine appends up to MaxLine bytes of the next line to line. It collapses a run of
+// blanks to at most two spaces, so that padding cannot push an entry beyond the limit.
 func readLine(from *bufio.Reader, line []byte) ([]byte, error) {
 	for {
 		c, err := from.ReadByte()
@@ -100,7 +104,7 @@ func readLine(from *bufio.Reader, line []byte) ([]byte, error) {
 
 // parser reads the lines of one file.
 type parser struct {
-	hasListName     bool // the file's name says that it is a list
+	hasListName     bool // the file is named like a checksum list
 	allowBareDigest bool // the name is like FILE.sha256, which may hold only a digest
 }
 
@@ -131,7 +135,8 @@ func (p parser) parse(line string) (Entry, bool) {
 	}
 }
 
-// entryOf reports false unless digest is one, in hexadecimal or base64.
+// entryOf builds an Entry from a file name and a digest. It reports false unless digest is
+// valid hexadecimal or base64 of a plausible length.
 func entryOf(file, digest string) (Entry, bool) {
 	var e Entry
 	file, _, _ = strings.Cut(file, "\x00")

@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Package is the source of one binary package with the same name, for all architectures. Its
-// texts must be valid in Debian's control files.
+// Package is a source package that builds one binary package of the same name, for all
+// architectures. Its strings must be valid in Debian's control files.
 type Package struct {
 	Name, Version, Maintainer string
 	Changed                   time.Time // the date of all files
@@ -55,7 +55,8 @@ func (p Package) Archive() ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// DSC returns the .dsc that describes the archive. It is not signed: the request for its release is.
+// DSC returns the .dsc that describes the archive. The .dsc is unsigned, because the
+// release request is signed instead.
 func (p Package) DSC() ([]byte, error) {
 	archive, err := p.Archive()
 	if err != nil {

@@ -1,6 +1,7 @@
-// Package derive computes the values that rebuilders vote on beside a built file
-// (docs/spec/derived-values.md), and says which of them a request should ask for. A
-// [SignedFile] puts the signatures over these values into a file, and checks them there.
+// Package derive computes the values that rebuilders vote on in addition to a built file
+// (docs/spec/derived-values.md), and determines which of them a request should include.
+// [SignedFile] embeds the signatures over these values in a file, and checks embedded
+// signatures.
 package derive
 
 import (
@@ -14,11 +15,13 @@ import (
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
 )
 
-// errSigned keeps a signature from being made that could never be attached.
+// errSigned rejects a file that is already signed, because a new signature could not be
+// attached to it.
 var errSigned = errors.New("it is signed already; the build must leave it unsigned")
 
-// Value returns what d derives from a built file, or nil if it has no such value. d is from [Rules.For].
-// The value may still read from r. The error says what is wrong with the file, unless r has failed.
+// Value returns the value that d derives from the built file in r, or nil if the file has
+// no such value. d must come from [Rules.For]. The returned reader may read from r. Unless
+// reading r failed, an error describes a defect of the file.
 func Value(d attest.Derivation, r io.ReaderAt, file attest.Artifact) (io.Reader, error) {
 	switch d {
 	case attest.DeriveAuthenticode:

@@ -9,21 +9,23 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// EFIParameter is the parameter of a recipe that sets [Rules].AllEFI. Its only value is "all". Agents
-// that would vote for another set do not know it, and so refuse the recipe.
+// EFIParameter is the recipe parameter that sets [Rules].AllEFI. Its only value is "all".
+// Rebuilders that do not know the parameter would vote for a different artifact set, and
+// refuse the recipe instead.
 const EFIParameter = "derive_efi"
 
 const allEFI = "all"
 
-// Rules say which files get a derived value. The zero value derives nothing.
+// Rules select the files that get a derived value. The zero value derives nothing.
 type Rules struct {
 	Derivations []attest.Derivation
-	// AllEFI derives authenticode also from the kind file. An EFI program has that kind if its PE
-	// header is not in its first 512 bytes.
+	// AllEFI also derives the Authenticode digest for artifacts of the kind
+	// [packaging.File]. An EFI program has that kind if its PE header is not in its first
+	// 512 bytes.
 	AllEFI bool
 }
 
-// Asked returns the rules of a recipe.
+// Asked returns the rules that recipe requests.
 func Asked(recipe attest.Recipe) (Rules, error) {
 	list, err := recipe.Derivations()
 	if err != nil {
@@ -46,14 +48,15 @@ func (r Rules) Apply(recipe attest.Recipe) attest.Recipe {
 	return recipe
 }
 
-// Strip returns a copy of a recipe as a back-end gets it: neither it nor the build has a part in
-// derived values.
+// Strip returns a copy of recipe without the parameters for derived values. Back-ends
+// receive this copy, because neither they nor the build compute derived values.
 func Strip(recipe attest.Recipe) attest.Recipe { return Rules{}.Apply(recipe) }
 
 // Empty reports whether the rules derive nothing.
 func (r Rules) Empty() bool { return len(r.Derivations) == 0 && !r.AllEFI }
 
-// For returns the derivation that gives some files of a kind a value, or false if there is none.
+// For returns the derivation that applies to artifacts of kind. ok is false if the rules
+// have none.
 func (r Rules) For(kind string) (d attest.Derivation, ok bool) {
 	switch kind {
 	case packaging.File:
@@ -68,11 +71,12 @@ func (r Rules) For(kind string) (d attest.Derivation, ok bool) {
 	return d, slices.Contains(r.Derivations, d)
 }
 
-// Wanted returns the derivations that the policy has a use for in a request, without those for files
-// that its back-end never builds. So a request stays the same one unless it can gain a value.
+// Wanted returns the derivations that p can use for the request r, except those for files
+// that r's back-end never builds. The exception keeps a request unchanged unless it can
+// gain a derived value.
 func Wanted(p *policy.Policy, r attest.Request) Rules {
 	suite, err := p.Suite(r.Suite)
-	if err != nil { // the coordinator will say so
+	if err != nil { // the coordinator reports the unknown suite
 		return Rules{}
 	}
 	list := slices.DeleteFunc(p.Derivations(suite), func(d attest.Derivation) bool {

@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// ErrOtherFormat says that a file has no place for a signature.
+// ErrOtherFormat means that a file's format does not support attached signatures.
 var ErrOtherFormat = errors.New("it is neither an EFI program nor an rpm package")
 
 // SignedFile is an EFI program or an rpm package, signed or not.
@@ -30,8 +30,9 @@ type SignedFile struct {
 	rpm     *rpmfile.Package
 }
 
-// ReadSigned reads a whole file, which must stay open, and does not move its offset. The error is
-// [ErrOtherFormat], or says how the file is damaged.
+// ReadSigned parses f without moving its offset. f must stay open while the result is in
+// use. It returns [ErrOtherFormat] if f is neither an EFI program nor an rpm package, and
+// another error if f is damaged or unreadable.
 func ReadSigned(f *os.File) (*SignedFile, error) {
 	info, err := f.Stat()
 	if err != nil {
@@ -78,7 +79,7 @@ func readProgram(r io.ReaderAt, size int64) (*SignedFile, error) {
 // Value returns the derived value.
 func (f *SignedFile) Value() io.Reader { return io.NewSectionReader(f.value, 0, f.value.Size()) }
 
-// Room returns how many signatures the format takes.
+// Room returns the maximum number of signatures that the file's format can hold.
 func (f *SignedFile) Room() int {
 	if f.rpm != nil {
 		return 1
@@ -86,7 +87,8 @@ func (f *SignedFile) Room() int {
 	return efi.MaxSignatures
 }
 
-// Signed returns an unsigned file with 1 to [SignedFile.Room] signatures in it.
+// Signed returns the content of f with signatures attached. f must be unsigned, and there
+// must be 1 to [SignedFile.Room] signatures.
 func (f *SignedFile) Signed(signatures []evidence.EmbeddedSignature) (io.Reader, error) {
 	if f.rpm != nil {
 		return f.rpm.Signed(signatures[0].Data)
@@ -98,8 +100,8 @@ func (f *SignedFile) Signed(signatures []evidence.EmbeddedSignature) (io.Reader,
 	return f.program.Signed(all...)
 }
 
-// LooksAttached reports whether a signature has the form that a signer of reprosign gives it. That
-// proves nothing.
+// LooksAttached reports whether a signature in f has the form that a reprosign signer
+// produces. It is only a hint, and does not authenticate the file.
 func (f *SignedFile) LooksAttached() bool {
 	return slices.ContainsFunc(f.Signatures, func(s []byte) bool {
 		if f.rpm != nil {
@@ -111,9 +113,9 @@ func (f *SignedFile) LooksAttached() bool {
 	})
 }
 
-// Check requires that a file is a decided one with signatures of the evidence in it, and nothing else.
-// An empty name allows any. The result has the signatures that the file has. A mismatch wraps
-// [evidence.ErrNotVerified].
+// Check verifies that f is the decided artifact called name, plus at least one signature
+// from the evidence and nothing else. An empty name matches any artifact. The result lists
+// the signatures that f contains. A mismatch wraps [evidence.ErrNotVerified].
 func (f *SignedFile) Check(report *evidence.Report, name string) (*evidence.Embedded, error) {
 	decided, err := report.CheckDerived(name, f.Derivation, f.Value())
 	if err != nil {
@@ -133,7 +135,7 @@ func (f *SignedFile) Check(report *evidence.Report, name string) (*evidence.Embe
 		unused = slices.Delete(unused, i, i+1)
 	}
 	if f.rpm == nil {
-		return found, nil // the digest covers the rest, but for the checksum
+		return found, nil // the Authenticode digest covers everything else except the PE checksum
 	}
 	unsigned, err := f.rpm.Unsigned()
 	if err != nil {
@@ -149,14 +151,16 @@ func notVerified(err error) error {
 	return fmt.Errorf("%w: attached signature: %w", evidence.ErrNotVerified, err)
 }
 
-// HasSignatureFor reports whether a release has a signature that goes into one of its files.
+// HasSignatureFor reports whether the release's decision has an Authenticode digest or an
+// rpm header for file, and so provides for a signature that can be attached to it.
 func HasSignatureFor(report *evidence.Report, file string) bool {
 	return slices.ContainsFunc(report.Decision.Artifacts, func(a attest.Agreed) bool {
 		return a.Name == attest.DeriveAuthenticode.NameFor(file) || a.Name == attest.DeriveRPMHeader.NameFor(file)
 	})
 }
 
-// Allowed reports whether the policy of a release let its request ask for a derivation.
+// Allowed reports whether the release's policy permitted its request to include the
+// derivation d.
 func Allowed(report *evidence.Report, d attest.Derivation) bool {
 	suite, err := report.Policy.Suite(report.Request.Suite)
 	return err == nil && slices.Contains(report.Policy.Derivations(suite), d)

@@ -1,6 +1,7 @@
-// Package diffoscope names the likely cause of a difference, from the text that diffoscope prints.
+// Package diffoscope infers the likely cause of a difference from diffoscope's text output.
 //
-// The result is help for people and no evidence. The text may come from anybody, so the work on it is bounded.
+// The result is a hint for people, not evidence. The text is untrusted, so the work spent
+// on it is bounded.
 package diffoscope
 
 import (
@@ -12,10 +13,11 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Kind is what differs. Kinds are stored and sent, so their values must not change.
+// Kind is a category of difference. Kinds are stored and sent, so their values must not
+// change.
 type Kind string
 
-// The kinds that are recognised. The empty one stands for anything else.
+// The recognized kinds. The empty Kind stands for any other difference.
 const (
 	Tool        Kind = "a tool version"
 	Path        Kind = "a path"
@@ -26,10 +28,10 @@ const (
 	BuildID     Kind = "the build id"
 )
 
-// kinds has first what most often causes the others.
+// kinds lists the kinds by priority: those that most often cause the others come first.
 var kinds = []Kind{Tool, Path, Date, FileOrder, LineOrder, Compression, BuildID}
 
-// Cause is what a comparison shows.
+// Cause summarizes a comparison.
 type Cause struct {
 	// Sentence is one line without control characters. It begins with "Only" if the text is
 	// complete and shows nothing else.
@@ -38,16 +40,17 @@ type Cause struct {
 	Kind Kind
 }
 
-// Options say what is known about a text.
+// Options describe the text that is passed to [CauseOf].
 type Options struct {
-	Published bool // the first file is a rebuilt one, and the second is the published one
-	Cut       bool // it is only the beginning
+	Published bool // the first file is the rebuilt file, and the second is the published file
+	Cut       bool // the text is truncated
 }
 
 // CutNote is the last line of a text that was cut before it was stored.
 const CutNote = "[The rest of the output was cut.]\n"
 
-// CauseOf returns what diffoscope's text shows. Any input gives a sentence.
+// CauseOf analyzes text, the output of diffoscope, and returns the likely cause. It returns
+// a sentence for any input.
 func CauseOf(text []byte, o Options) Cause {
 	r := &report{incomplete: o.Cut, budget: maxExamined}
 	r.read(string(text))
@@ -56,7 +59,7 @@ func CauseOf(text []byte, o Options) Cause {
 	only := !r.incomplete
 	for _, f := range r.files {
 		if len(f.examples) > 1 || f.unclear || f.other || f.moved {
-			delete(f.examples, BuildID) // it is a digest of the rest
+			delete(f.examples, BuildID) // the build id is a digest of the rest of the file
 		}
 		for kind := range f.examples {
 			found = append(found, kind)
@@ -67,7 +70,7 @@ func CauseOf(text []byte, o Options) Cause {
 		only = only && !f.unclear
 	}
 	found = slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return !slices.Contains(found, k) })
-	// Beside other differences, a build id is no cause.
+	// If there are other differences, the build id is their effect and not the cause.
 	if len(found) == 0 || found[0] == BuildID && len(others) > 0 {
 		return Cause{Sentence: attest.CleanReason(r.neutralSentence(others) + r.caveat())}
 	}
@@ -93,7 +96,8 @@ func subject(found []Kind, only bool) string {
 	return strings.ToUpper(text[:1]) + text[1:]
 }
 
-// describeLocation names the files with the kinds that were found, and gives an example of the first kind.
+// describeLocation returns the end of the sentence: the files that have a recognized
+// difference, and an example of the kind found[0].
 func (r *report) describeLocation(found []Kind, o Options) string {
 	var names []string
 	var e example
@@ -115,7 +119,9 @@ func (r *report) describeLocation(found []Kind, o Options) string {
 	return fmt.Sprintf(`%s: "%s" and "%s".`, text, clip(e.first), clip(e.second))
 }
 
-// neutralSentence names the files that differ. Those that usually follow from others count if there is nothing else.
+// neutralSentence returns a sentence that lists names without giving a cause. If names is
+// empty, it lists all differing files, including those whose differences usually result
+// from others.
 func (r *report) neutralSentence(names []string) string {
 	if len(names) == 0 {
 		for _, f := range r.files {
@@ -138,7 +144,7 @@ func (r *report) caveat() string {
 	return ""
 }
 
-// listNames names the first of some files.
+// listNames formats the first two of names, followed by a count of the rest.
 func listNames(names []string) string {
 	const most = 2
 	var shown []string
@@ -151,7 +157,8 @@ func listNames(names []string) string {
 	return words.And(shown)
 }
 
-// clip shortens a name or an example in the middle: both ends tell more.
+// clip shortens a long name or example by removing its middle, which is the least
+// informative part.
 func clip(s string) string {
 	const half = 28
 	runes := []rune(s)
@@ -161,8 +168,9 @@ func clip(s string) string {
 	return string(runes[:half]) + "…" + string(runes[len(runes)-half:])
 }
 
-// Advice says what helps against a kind of difference, or is empty. published is whether one of the
-// files is a distribution's. It is worded as a hint: in lower case, and without a final period.
+// Advice returns a remedy for differences of kind k, or "". published states whether one of
+// the files comes from a distribution. The text is worded as a hint: in lower case, and
+// without a final period.
 func (k Kind) Advice(published bool) string {
 	const recorded = "; if the release was not made from its .buildinfo, submit that file"
 	switch {

@@ -8,10 +8,11 @@ import (
 	"strings"
 )
 
-// mask is a part of a line that may differ for a known reason: the group of its pattern.
+// mask matches a part of a line that may differ for a known reason. That part is the first
+// capture group of the pattern in part.
 type mask struct {
-	kind Kind           // empty for what follows from other differences
-	line *regexp.Regexp // limits it to some lines, unless it is nil
+	kind Kind           // empty for a part that only changes as a result of other differences
+	line *regexp.Regexp // if not nil, the mask applies only to lines that match
 	part *regexp.Regexp
 }
 
@@ -47,11 +48,11 @@ var masks = []mask{
 	},
 }
 
-// masked is a changed line.
+// masked is a changed line, split into the parts that masks match and the rest.
 type masked struct {
 	text  string
-	rest  string     // what no mask matches
-	parts [][]string // for each mask
+	rest  string     // text with each matched part replaced by a placeholder byte
+	parts [][]string // the matched parts, indexed like masks
 }
 
 func maskLine(text string) masked {
@@ -73,8 +74,8 @@ func maskLine(text string) masked {
 	return m
 }
 
-// examine pairs the removed and the added lines of a section, and notes in what they differ. It
-// reports whether that explains all of them.
+// examine pairs the removed and the added lines of s, and records in f the kinds of their
+// differences. It reports whether known kinds explain all changed lines.
 func (r *report) examine(s section, f *file) bool {
 	var first, second []string // all lines of each side, masked
 	var added []masked
@@ -122,7 +123,8 @@ func (r *report) examine(s section, f *file) bool {
 	return explained
 }
 
-// compare notes in which parts two lines differ that are otherwise equal.
+// compare records in f an example for each kind of masked part in which a and b differ. The
+// lines must be equal apart from those parts.
 func (r *report) compare(a, b masked, f *file) {
 	for i, mask := range masks {
 		if _, known := f.examples[mask.kind]; known || mask.kind == "" || slices.Equal(a.parts[i], b.parts[i]) {
@@ -130,7 +132,8 @@ func (r *report) compare(a, b masked, f *file) {
 		}
 		switch mask.kind {
 		case BuildID:
-			// Debug files are named after it, and diffoscope does not compare files with different names.
+			// Debug files are named after the build id, and diffoscope does not compare
+			// files with different names.
 			r.incomplete = r.incomplete || strings.Contains(a.text, "/.build-id/")
 			f.examples[BuildID] = example{}
 		case Tool: // the tool's name stands before its version
@@ -141,7 +144,8 @@ func (r *report) compare(a, b masked, f *file) {
 	}
 }
 
-// firstDifferent returns the first items that differ, each with some items before it.
+// firstDifferent returns the first pair of items in which a and b differ, each with up to
+// before preceding items as context.
 func firstDifferent(a, b []string, before int) example {
 	for i := range min(len(a), len(b)) {
 		if a[i] != b[i] {

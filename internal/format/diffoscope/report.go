@@ -6,21 +6,23 @@ import (
 	"strings"
 )
 
-// maxExamined bounds the changed lines that are matched against patterns, in bytes. That takes
-// some tenths of a second. Past it, the files are still named.
+// maxExamined limits the total size of the changed lines that are matched against patterns,
+// in bytes. Matching that much takes a few tenths of a second. Beyond the limit, differing
+// files are still listed.
 const maxExamined = 256 << 10
 
 // maxTitle bounds the title of a section, in bytes. It is read again for each section below it.
 const maxTitle = 1 << 10
 
-// report is what a text shows about each file.
+// report holds the differences that were parsed from diffoscope's output, per file.
 type report struct {
 	files          []*file // in the order of the text
 	byName         map[string]*file
 	incomplete     bool   // differences may be missing from the text
 	missingProgram string // a program that diffoscope did not find
-	budget         int    // what is left of maxExamined
-	// first is the first section whose difference does not just follow from others, if there is one.
+	budget         int    // remaining bytes of changed lines that may be examined
+	// first is the first section whose difference is not merely a result of other
+	// differences, or nil.
 	first *section
 }
 
@@ -29,21 +31,21 @@ type file struct {
 	name     string
 	examples map[Kind]example
 	other    bool // something differs that is of no known kind
-	unclear  bool // code or data differ, which may follow from a known kind or not
+	unclear  bool // code or data differ, possibly as a result of a known kind
 	moved    bool // the addresses of its sections differ
 }
 
-// example is a differing text of each file. It may be empty.
+// example is a pair of differing excerpts, one from each compared file. It may be empty.
 type example struct{ first, second string }
 
 // section is a node of diffoscope's tree: a file, or a view of it such as the output of readelf.
 type section struct {
-	titles   []string // its own is the last; the first is the compared file's name
+	titles   []string // path in the tree, from the compared file's name to this section's title
 	comments []string
 	lines    []string // of the unified diff, each with its sign
 	leaf     bool
-	headings []string // the lines of its titles as they are in the text; the first includes all before it
-	start    int      // where the text continues after the last of them
+	headings []string // the raw lines of titles; the first also includes all text before it
+	start    int      // offset in the text after the last heading
 }
 
 var (
@@ -59,7 +61,8 @@ var (
 	readable = regexp.MustCompile(`\A(strings |readelf .*--(notes|dynamic|string-dump=)|zipinfo \{\}|zipnote |msgunfmt )`)
 )
 
-// read takes the text apart. Each level of the tree indents by "│ ".
+// read parses text into sections and passes each to addSection. Each level of diffoscope's
+// tree is indented by "│ ".
 func (r *report) read(text string) {
 	const maxDepth = 64
 	if !strings.HasPrefix(text, "--- ") || strings.HasSuffix(text, CutNote) { // a note says why diffoscope stopped
@@ -91,7 +94,7 @@ func (r *report) read(text string) {
 			}
 		} else if comment, ok := strings.CutPrefix(rest, "│┄ "); ok {
 			s.comments = append(s.comments, comment)
-		} else if rest != "" && strings.ContainsAny(rest[:1], "-+ ") && !strings.HasPrefix(rest, "  --- ") { // the last: a file's other name
+		} else if rest != "" && strings.ContainsAny(rest[:1], "-+ ") && !strings.HasPrefix(rest, "  --- ") { // " --- " introduces a file's name in the first input
 			s.lines = append(s.lines, rest)
 		}
 	}
@@ -103,7 +106,8 @@ func (r *report) read(text string) {
 
 func truncateTitle(title string) string { return title[:min(len(title), maxTitle)] }
 
-// addSection notes what one section shows.
+// addSection classifies the differences in s, and records them for the file that s belongs
+// to.
 func (r *report) addSection(s section) {
 	for _, c := range s.comments {
 		if m := missingTool.FindStringSubmatch(c); m != nil {
@@ -154,7 +158,8 @@ func (f *file) differsByItself() bool {
 	return f.other || f.unclear
 }
 
-// fileOf returns the file that a section is about: the outermost one in a package.
+// fileOf returns the entry for the file that s belongs to, and creates it if necessary. For
+// nested archives, that is the outermost file inside the package.
 func (r *report) fileOf(s section) *file {
 	name := s.titles[0]
 	for i, title := range s.titles[1:] {
@@ -205,15 +210,17 @@ func sameLines(lines []string) bool {
 	return true
 }
 
-// maxSkipped bounds the changed lines that [Excerpt] examines, in bytes. It runs for every page.
+// maxSkipped limits the changed lines that [Excerpt] examines, in bytes. It is small
+// because Excerpt runs for every page that is rendered.
 const maxSkipped = 2 << 10
 
-// skippedNote stands for what [Excerpt] leaves out.
+// skippedNote replaces the lines that [Excerpt] omits.
 const skippedNote = "[Lines before the first difference in content are left out.]\n"
 
-// Excerpt returns diffoscope's text from the first difference in content on, with the titles above
-// it. The sizes, digests and build ids that diffoscope lists before it only follow from it. A text
-// that shows nothing else is returned as it is.
+// Excerpt returns the part of diffoscope's output that starts at the first difference in
+// content, preceded by the titles of the enclosing sections. It omits the earlier sizes,
+// digests and build ids, which only result from that difference. If text has no difference
+// in content, it is returned unchanged.
 func Excerpt(text []byte) []byte {
 	r := &report{budget: maxSkipped}
 	r.read(string(text))

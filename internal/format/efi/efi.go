@@ -1,9 +1,11 @@
 // Package efi computes the Authenticode digest of an EFI program, and reads and writes its
-// signatures (docs/spec/efi.md). Start with [Read]. The memory that it takes does not depend on the file.
+// signatures (docs/spec/efi.md). Start with [Read]. Memory use is bounded regardless of the
+// file's size.
 //
-// Rebuilders vote on the digest, so which files have one, and which one, must never change. That is
-// why only the structures of [debug/pe] are used. Its parser is not meant for hostile input, loads
-// all symbols, and accepts other machine types from one version of Go to the next.
+// Rebuilders vote on the digest, so the set of accepted files and their digests must never
+// change. The package therefore uses only the struct types of [debug/pe]. That package's
+// parser is not meant for hostile input, loads all symbols, and accepts different machine
+// types from one version of Go to the next.
 package efi
 
 import (
@@ -45,7 +47,8 @@ type Program struct {
 	signatures [][]byte
 }
 
-// Is reports whether a file is a PE image with a subsystem of EFI. It may be damaged after that field.
+// Is reports whether r is a PE image with an EFI subsystem. It does not check the file
+// beyond the Subsystem field.
 func Is(r io.ReaderAt, size int64) bool {
 	_, err := findHeader(io.NewSectionReader(r, 0, size))
 	return err == nil
@@ -93,7 +96,9 @@ func (p *Program) Digest() (attest.Digest, error) {
 	return attest.Digest(h.Sum(nil)), nil
 }
 
-// withFields returns the padded program with other content in the three places that the digest leaves out.
+// withFields returns the padded program with checksum, entry and table in place of the
+// three parts that the digest omits: the PE checksum, the certificate table's directory
+// entry, and the table itself. A nil argument removes the part.
 func (p *Program) withFields(checksum, entry, table []byte) io.Reader {
 	part := func(from, to int64) io.Reader { return io.NewSectionReader(p.file, from, to-from) }
 	return io.MultiReader(

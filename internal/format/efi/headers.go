@@ -20,8 +20,9 @@ const (
 // maxEntries is the length of a full data directory. EDK2 refuses a longer one.
 const maxEntries = 16
 
-// directoryOffsets says where the data directory begins in the optional header of PE32 and PE32+,
-// by their magic numbers. The number of its entries is in the four bytes before it.
+// directoryOffsets maps the magic numbers of PE32 and PE32+ to the offset of the data
+// directory in the optional header. The preceding four bytes hold the number of its
+// entries.
 var directoryOffsets = map[uint16]int64{0x10b: 96, 0x20b: 112}
 
 type dosHeader struct {
@@ -45,7 +46,7 @@ type peHeader struct {
 // checksumOffset is the place of CheckSum in the optional header.
 const checksumOffset = 64
 
-// headers is what a file says about its layout.
+// headers holds the parsed headers of a file, and the file offsets of some of their fields.
 type headers struct {
 	peHeader
 	optionalAt, checksumAt, entryAt int64
@@ -53,7 +54,7 @@ type headers struct {
 	sections                        []pe.SectionHeader32
 }
 
-// readAt decodes a value of fixed size. What names it in an error.
+// readAt decodes the fixed-size value at offset at. what describes the value in errors.
 func readAt(file *io.SectionReader, at int64, what string, value any) error {
 	size := int64(binary.Size(value))
 	if at+size > file.Size() {
@@ -69,7 +70,7 @@ func truncated(what string, end, size int64) error {
 	return malformed("it is truncated: %s ends at byte %d, the file at %d", what, end, size)
 }
 
-// findHeader reads as much as it takes to know that a file is an EFI program.
+// findHeader reads the DOS and PE headers, and checks that they identify an EFI program.
 func findHeader(file *io.SectionReader) (*headers, error) {
 	var dos dosHeader
 	if err := readAt(file, 0, "the DOS header", &dos); err != nil {
@@ -117,7 +118,8 @@ func readHeaders(file *io.SectionReader) (*headers, error) {
 	return h, readAt(file, sectionsAt, "the section table", h.sections)
 }
 
-// readDirectory finds the fields that the digest leaves out, and reads the place of the certificate table.
+// readDirectory locates the fields that the digest omits, and reads the position of the
+// certificate table.
 func (h *headers) readDirectory(file *io.SectionReader) error {
 	offset := directoryOffsets[h.Magic]
 	var entries uint32

@@ -20,8 +20,9 @@ func aligned(n int64) int64 { return (n + alignment - 1) / alignment * alignment
 // padding returns the zeros that follow n bytes.
 func padding(n int64) []byte { return make([]byte, aligned(n)-n) }
 
-// readTable returns the signatures in the certificate table. Firmware leaves as many bytes unhashed
-// at the end of the file as the table has, wherever it is. So it must be exactly there.
+// readTable returns the signatures in the certificate table. The table must be at the end
+// of the file, because firmware excludes the table's size in bytes from the end of the file
+// when it hashes, wherever the table is.
 func readTable(file *io.SectionReader, entry pe.DataDirectory, sectionsEnd int64) ([][]byte, error) {
 	at := int64(entry.VirtualAddress)
 	size := int64(entry.Size)
@@ -42,7 +43,8 @@ func readTable(file *io.SectionReader, entry pe.DataDirectory, sectionsEnd int64
 	return parseTable(table)
 }
 
-// parseTable splits a table whose length is aligned.
+// parseTable splits a certificate table into its signatures. The length of table must be a
+// multiple of alignment.
 func parseTable(table []byte) (signatures [][]byte, err error) {
 	for len(table) > 0 {
 		n := len(signatures) + 1
@@ -63,8 +65,9 @@ func parseTable(table []byte) (signatures [][]byte, err error) {
 	return signatures, nil
 }
 
-// withoutPadding removes the padding that some tools count as part of an entry. Anything else after
-// the DER value stays, so that the result equals no signature.
+// withoutPadding removes the zero padding that some tools count as part of an entry. It
+// keeps any other data after the DER value, so that such an entry cannot match a valid
+// signature.
 func withoutPadding(entry []byte) []byte {
 	var value asn1.RawValue
 	if rest, err := asn1.Unmarshal(entry, &value); err == nil && bytes.Equal(rest, padding(int64(len(value.FullBytes)))) {

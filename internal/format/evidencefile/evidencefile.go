@@ -1,4 +1,5 @@
-// Package evidencefile treats the evidence of a release, a repository index and an approval alike.
+// Package evidencefile provides one API for the evidence of releases, repository indexes
+// and approvals.
 package evidencefile
 
 import (
@@ -48,6 +49,7 @@ func Parse(data []byte) (*File, error) {
 	return f, f.locate(b.Decision, b.Policies)
 }
 
+// locate sets the fields of f that identify the decision and its log entry.
 func (f *File) locate(decision *evidence.Sigstore, policies []*attest.Envelope) error {
 	if decision.Envelope == nil {
 		return fmt.Errorf("parsing evidence: %w: decision missing", attest.ErrMalformed)
@@ -67,8 +69,9 @@ func (f *File) locate(decision *evidence.Sigstore, policies []*attest.Envelope) 
 	return err
 }
 
-// Verify verifies the evidence, but no file against it. The witnesses may have seen the decision too
-// late if the evidence has no signatures. The error wraps [evidence.ErrNeedsProof] if [File.SetProof] can help.
+// Verify verifies the evidence, without checking any file against it. For a release without
+// signatures, it accepts a decision that the witnesses saw too late. The error wraps
+// [evidence.ErrNeedsProof] if [File.SetProof] can help.
 func (f *File) Verify(t evidence.Trust) error {
 	if f.Release == nil {
 		return f.VerifyInTime(t)
@@ -90,8 +93,8 @@ func (f *File) VerifyInTime(t evidence.Trust) (err error) {
 	return err
 }
 
-// SetProof adds or replaces the proof that the decision was logged before its policy ended, and
-// returns the evidence with it. It verifies nothing.
+// SetProof sets the proof that the decision was logged before its policy ended, and returns
+// the encoded evidence. A nil p removes the proof. It verifies nothing.
 func (f *File) SetProof(p *evidence.Proof) ([]byte, error) {
 	switch {
 	case f.Approved != nil:

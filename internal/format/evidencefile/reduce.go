@@ -55,7 +55,8 @@ func ShortSigned(b *evidence.Bundle) []attest.Artifact {
 	return slices.DeleteFunc(slices.Clone(b.Artifacts), func(a attest.Artifact) bool { return !isShortSigned[a.Name] })
 }
 
-// IsReduced reports whether an rpm package has more signatures in b than its header, as after [Reduce].
+// IsReduced reports whether b has fewer signatures over an rpm header than over its
+// package, as it does after [Reduce].
 func IsReduced(b *evidence.Bundle) bool {
 	signatures := map[string]int{}
 	for _, s := range b.Signatures {

@@ -9,10 +9,10 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 )
 
-// Signature is a signature of any kind.
+// Signature identifies an OpenPGP or Secure Boot signature in the evidence.
 type Signature struct {
 	Certificate string        // fingerprint
-	SHA256      attest.Digest // by which the log names the signature
+	SHA256      attest.Digest // the digest that identifies the signature in the log
 
 	// Both are zero for Secure Boot, where firmware ignores all dates.
 	created time.Time

@@ -44,7 +44,8 @@ type elfFile struct {
 	err      error
 }
 
-// readLinkage reads the ELF file in r. Of a file without a dynamic segment, it reads only the headers.
+// readLinkage parses the ELF file in r. If the file has no dynamic segment, it reads only
+// the headers.
 func readLinkage(r io.Reader) (linkage, error) {
 	f := &elfFile{source: r, order: binary.LittleEndian}
 	f.readSegments()
@@ -105,7 +106,7 @@ func (f *elfFile) word(offset uint64) uint64 {
 	return f.order.Uint64(f.bytesAt(offset, 8))
 }
 
-// name returns the string at offset, which a zero byte ends.
+// name returns the NUL-terminated string at offset.
 func (f *elfFile) name(offset uint64) string {
 	for length := range uint64(maxName + 1) {
 		if text := f.bytesAt(offset, length+1); text[length] == 0 {

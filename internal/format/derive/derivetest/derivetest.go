@@ -33,7 +33,7 @@ type Release struct {
 	Trust        evidence.Trust
 	Files        map[string][]byte           // as they were built
 	Certificates []*authenticode.Certificate // in the policy's order
-	Signatures   [][]byte                    // for the program, by each of these
+	Signatures   [][]byte                    // over the program, one per certificate
 }
 
 // New returns a release with signatures for both files.
@@ -81,7 +81,8 @@ func (r *Release) allow(tb testing.TB, s *policy.Suite) {
 	}
 }
 
-// add adds a file and its derived value to what the rebuilders built.
+// add adds the file called name, and its derived value if derivations has one, to the
+// artifacts of the release to.
 func (r *Release) add(tb testing.TB, to *evidencetest.Release, name, kind string, derivations []attest.Derivation) {
 	content := bytes.NewReader(r.Files[name])
 	file, state, err := attest.HashArtifact(content, name, kind)

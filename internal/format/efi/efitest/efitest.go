@@ -23,7 +23,7 @@ const (
 	Size = 3 * block
 )
 
-// Program returns a valid program that ends with a text, after its last section.
+// Program returns a valid program with text appended after its last section.
 func Program(text string) []byte { return Changed(text, func(*Image) {}) }
 
 // LateHeader returns a valid program whose PE header is not in the first 512 bytes, as in EDK2's shell.
@@ -38,7 +38,7 @@ func LateHeader() []byte {
 	return slices.Insert(file, dosHeader, make([]byte, block)...)
 }
 
-// Changed is [Program] with other headers.
+// Changed is like [Program], but calls change to modify the headers first.
 func Changed(text string, change func(*Image)) []byte {
 	section := func(name string, n, flags uint32) pe.SectionHeader32 {
 		s := pe.SectionHeader32{VirtualSize: block, VirtualAddress: n * page, SizeOfRawData: block, PointerToRawData: n * block, Characteristics: flags | pe.IMAGE_SCN_MEM_READ}
