@@ -11,9 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// ability returns the check whether this coordinator can work. Everybody may read its errors.
+// readinessCheck returns the check whether this coordinator can work. Everybody may read its errors.
 // Witnesses do not count: any coordinator that reaches them publishes what all have stored.
-func ability(w *store.Writer, seq *sequencer.Sequencer, trust *policy.Chain, key attest.VerifierKey) func(context.Context) error {
+func readinessCheck(w *store.Writer, seq *sequencer.Sequencer, trust *policy.Chain, key attest.VerifierKey) func(context.Context) error {
 	return func(context.Context) error {
 		switch unnamed := health.OfOwnKey("coordinator", key, trust.Newest().CoordinatorKey); {
 		case w.Reachable() != nil:

@@ -26,13 +26,13 @@ const databaseName = "reprosign"
 // localServices is what runs beside the coordinator when its settings name no
 // database or no bus: a private PostgreSQL and a NATS server of its own.
 type localServices struct {
-	dsn      string
-	natsURL  string
-	postgres *box.Postgres
-	nats     *natsbox.Server
-	options  bus.ServerOptions // of nats
-	log      *slog.Logger      // of nats
-	admitted policy.Policy     // whose parties nats knows
+	dsn        string
+	natsURL    string
+	postgres   *box.Postgres
+	nats       *natsbox.Server
+	options    bus.ServerOptions // of nats
+	log        *slog.Logger      // of nats
+	configured policy.Policy     // whose parties nats knows
 }
 
 // openDatabase returns where the database is, and starts a private one if the
@@ -48,7 +48,7 @@ func openDatabase(ctx context.Context, s settings.Coordinator, log *slog.Logger)
 	}
 	err := migrate(ctx, l.dsn, log)
 	if err == nil {
-		err = l.admitDashboard(ctx, s.State)
+		err = l.createDashboardLogin(ctx, s.State)
 	}
 	if err != nil {
 		l.close(log)
@@ -61,7 +61,7 @@ func openDatabase(ctx context.Context, s settings.Coordinator, log *slog.Logger)
 // the public views and nothing else, whatever role it asks for.
 const dashboardLogin = "reprosign_dashboard_login"
 
-func (l *localServices) admitDashboard(ctx context.Context, state string) error {
+func (l *localServices) createDashboardLogin(ctx context.Context, state string) error {
 	if err := store.AdmitReader(ctx, l.dsn, dashboardLogin); err != nil {
 		return err
 	}
@@ -86,8 +86,8 @@ func (l *localServices) supervisePostgres(ctx context.Context, log *slog.Logger)
 		log.ErrorContext(ctx, "private database exited, restarting it")
 		if err := l.postgres.Restart(ctx); err != nil {
 			// Its own children may need a moment to see that it is gone.
-			log.WarnContext(ctx, "starting the private database failed, retrying", slog.Any("reason", err), slog.Any("pause", databasePause))
-			_ = retry.Sleep(ctx, databasePause) // the loop ends with ctx
+			log.WarnContext(ctx, "starting the private database failed, retrying", slog.Any("reason", err), slog.Any("pause", databaseRetryInterval))
+			_ = retry.Sleep(ctx, databaseRetryInterval) // the loop ends with ctx
 		}
 	}
 }
@@ -135,7 +135,7 @@ func (l *localServices) openBus(ctx context.Context, s settings.Coordinator, p *
 	if err != nil {
 		return err
 	}
-	l.admitted = p.Policy
+	l.configured = p.Policy
 	l.natsURL = l.nats.ClientURL()
 	if strings.HasPrefix(s.NATS.Listen, ":") { // no certificate is for 0.0.0.0
 		l.natsURL = strings.Replace(l.natsURL, "0.0.0.0", "127.0.0.1", 1)
@@ -143,12 +143,12 @@ func (l *localServices) openBus(ctx context.Context, s settings.Coordinator, p *
 	return writeSetting(s.State, "nats.url", l.natsURL)
 }
 
-// admit lets the parties of a newer policy onto the bus that was started here,
+// reconfigureBus lets the parties of a newer policy onto the bus that was started here,
 // and nobody else. If they have changed, the server is started anew: a reload
 // compares accounts while their clients change them (nats-server 2.15.2).
-func (l *localServices) admit(ctx context.Context, p *policy.Version) error {
+func (l *localServices) reconfigureBus(ctx context.Context, p *policy.Version) error {
 	// A separate bus follows by itself, and a needless restart would interrupt every client.
-	if l.nats == nil || bus.SameParties(&l.admitted, &p.Policy) {
+	if l.nats == nil || bus.SameParties(&l.configured, &p.Policy) {
 		return nil
 	}
 	text, err := bus.ServerConfig(&p.Policy, l.options)
@@ -160,12 +160,12 @@ func (l *localServices) admit(ctx context.Context, p *policy.Version) error {
 		return fmt.Errorf("address of the bus: %w", err)
 	}
 	l.nats.Shutdown()
-	l.admitted = policy.Policy{} // until it runs again
+	l.configured = policy.Policy{} // until it runs again
 	nats, err := natsbox.Start(ctx, text, natsbox.Options{Dir: l.options.StoreDir, Listen: address.Host, Logger: l.log})
 	if err != nil {
 		return err
 	}
-	l.nats, l.admitted = nats, p.Policy
+	l.nats, l.configured = nats, p.Policy
 	return nil
 }
 

@@ -39,7 +39,7 @@ func TestTheBusIsRestartedOnlyForOtherParties(t *testing.T) {
 		restarted bool
 	}{{same, false}, {other, true}, {other, false}} {
 		before := b.nats
-		err := b.admit(t.Context(), &policy.Version{Policy: c.next})
+		err := b.reconfigureBus(t.Context(), &policy.Version{Policy: c.next})
 		if err != nil || (b.nats != before) != c.restarted {
 			t.Errorf("policy %d: %v, restarted: %v", c.next.Serial, err, b.nats != before)
 		}

@@ -18,8 +18,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// certificatesPause is the time between two rounds of questions to the signers.
-const certificatesPause = 5 * time.Second
+// certificatesPollInterval is the time between two rounds of questions to the signers.
+const certificatesPollInterval = 5 * time.Second
 
 // certificatePublisher stores the signers' certificates and revocations for the dashboard. Certificates
 // also come with signatures; but users need a key before it signs, and a revoked one signs nothing.
@@ -35,8 +35,8 @@ type certificatePublisher struct {
 // run returns when ctx ends.
 func (p certificatePublisher) run(ctx context.Context, log *slog.Logger) error {
 	for {
-		p.report(ctx, log, errors.Join(p.revocations(ctx), p.certificates(ctx), p.logRevocations(ctx)))
-		if err := retry.Sleep(ctx, certificatesPause); err != nil {
+		p.report(ctx, log, errors.Join(p.storeRevocations(ctx), p.storeCertificates(ctx), p.logRevocations(ctx)))
+		if err := retry.Sleep(ctx, certificatesPollInterval); err != nil {
 			return err
 		}
 	}
@@ -48,7 +48,7 @@ func (certificatePublisher) report(ctx context.Context, log *slog.Logger, err er
 	}
 }
 
-func (p certificatePublisher) revocations(ctx context.Context) error {
+func (p certificatePublisher) storeRevocations(ctx context.Context) error {
 	revocations, _ := p.conn.SignerRevocations(ctx) // the examiner reports a signer that does not answer
 	if len(revocations) == 0 {
 		return nil
@@ -96,7 +96,7 @@ func (p certificatePublisher) logRevocationsOf(ctx context.Context, fingerprint 
 	return nil
 }
 
-func (p certificatePublisher) certificates(ctx context.Context) error {
+func (p certificatePublisher) storeCertificates(ctx context.Context) error {
 	for _, fingerprint := range fingerprints(&p.trust.Newest().Policy) {
 		offered, err := p.conn.SignerCertificate(ctx, fingerprint)
 		if err != nil {

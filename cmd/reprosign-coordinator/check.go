@@ -33,7 +33,7 @@ func check(ctx context.Context, c *program.Checkup, s settings.Coordinator) {
 	if !c.Report("settings", "complete", checkRequired(s)) {
 		return
 	}
-	trust := c.Policy(s.Policy, func(trust *policy.Chain) error { return knownPolicies(ctx, s, trust) })
+	trust := c.Policy(s.Policy, func(trust *policy.Chain) error { return recallPoliciesForCheck(ctx, s, trust) })
 	if trust != nil {
 		newest := trust.Newest()
 		c.Key("opening key", s.OpeningKey, s.Name, newest.CoordinatorKey)

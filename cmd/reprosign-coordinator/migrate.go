@@ -18,8 +18,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// databasePause is the time between two attempts to reach the database.
-const databasePause = time.Second
+// databaseRetryInterval is the time between two attempts to reach the database.
+const databaseRetryInterval = time.Second
 
 func migrateCommand() *cobra.Command {
 	var file string
@@ -62,17 +62,17 @@ FILE holds the owner's connection string and is a secret: mode 0600, or credenti
 
 // migrate waits for a database that is not there yet: at boot it may be later than we are.
 func migrate(ctx context.Context, owner string, log *slog.Logger) error {
-	return await(ctx, log, func() error { return store.Migrate(ctx, owner) }, coordinator.ErrUnavailable)
+	return retryWhileTemporary(ctx, log, func() error { return store.Migrate(ctx, owner) }, coordinator.ErrUnavailable)
 }
 
 // awaitSchema waits for a database that is not there yet, and for its owner to
 // bring the schema up to date.
 func awaitSchema(ctx context.Context, w *store.Writer, log *slog.Logger) error {
-	return await(ctx, log, func() error { return w.CheckSchema(ctx) }, coordinator.ErrUnavailable, store.ErrSchemaOld)
+	return retryWhileTemporary(ctx, log, func() error { return w.CheckSchema(ctx) }, coordinator.ErrUnavailable, store.ErrSchemaOld)
 }
 
-// await tries again while the error is one of the temporary ones. It logs each once.
-func await(ctx context.Context, log *slog.Logger, try func() error, temporary ...error) error {
+// retryWhileTemporary tries again while the error is one of the temporary ones. It logs each once.
+func retryWhileTemporary(ctx context.Context, log *slog.Logger, try func() error, temporary ...error) error {
 	for lastLogged := ""; ; {
 		err := try()
 		if !slices.ContainsFunc(temporary, func(p error) bool { return errors.Is(err, p) }) {
@@ -82,7 +82,7 @@ func await(ctx context.Context, log *slog.Logger, try func() error, temporary ..
 			lastLogged = err.Error()
 			log.WarnContext(ctx, "waiting for the database", slog.Any("reason", err))
 		}
-		if err := retry.Sleep(ctx, databasePause); err != nil {
+		if err := retry.Sleep(ctx, databaseRetryInterval); err != nil {
 			return err
 		}
 	}

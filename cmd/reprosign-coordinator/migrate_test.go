@@ -64,7 +64,7 @@ func TestStopEndsTheWaitForTheOwner(t *testing.T) {
 	said, ended := make(signal, 1), make(chan error, 1)
 	reason := errors.New("too old")
 	go func() {
-		ended <- await(ctx, slog.New(slog.NewTextHandler(said, nil)), func() error { return reason }, reason)
+		ended <- retryWhileTemporary(ctx, slog.New(slog.NewTextHandler(said, nil)), func() error { return reason }, reason)
 	}()
 	<-said
 	cancel()

@@ -48,18 +48,18 @@ func savePolicies(ctx context.Context, state string, trust *policy.Chain, log *s
 	}
 }
 
-// knownPolicies is [recallPolicies] for a coordinator that need not run. A database that cannot
+// recallPoliciesForCheck is [recallPolicies] for a coordinator that need not run. A database that cannot
 // be read adds nothing: its own check says why.
-func knownPolicies(ctx context.Context, s settings.Coordinator, trust *policy.Chain) error {
+func recallPoliciesForCheck(ctx context.Context, s settings.Coordinator, trust *policy.Chain) error {
 	if s.Database.DSN == "" {
-		noted, err := config.LoadPolicy(filepath.Join(s.State, health.PolicyFile))
+		saved, err := config.LoadPolicy(filepath.Join(s.State, health.PolicyFile))
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		return coordinator.RecallPolicies(trust, envelopes(noted))
+		return coordinator.RecallPolicies(trust, envelopes(saved))
 	}
 	ctx, cancel := context.WithTimeout(ctx, program.CheckTime)
 	defer cancel()

@@ -86,12 +86,12 @@ func serve(ctx context.Context, s settings.Coordinator) error {
 		if err := recallPolicies(ctx, trust, w); err != nil {
 			return err
 		}
-		return work(ctx, p, s, trust, box, w, conn, ready)
+		return runCoordinator(ctx, p, s, trust, box, w, conn, ready)
 	})
 }
 
-// work wires the domain to its adapters and runs it.
-func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust *policy.Chain, box *localServices, w *store.Writer, conn *bus.Conn, ready func()) error {
+// runCoordinator wires the domain to its adapters and runs it.
+func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordinator, trust *policy.Chain, box *localServices, w *store.Writer, conn *bus.Conn, ready func()) error {
 	openingKey, err := config.LoadKey(s.OpeningKey, s.Name)
 	if err != nil {
 		return err
@@ -113,7 +113,7 @@ func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust
 	defer savePolicies(ctx, s.State, trust, p.Log) // onPolicy is called a moment after a change
 	onPolicy := func(ctx context.Context, v *policy.Version) error {
 		savePolicies(ctx, s.State, trust, p.Log)
-		return box.admit(ctx, v)
+		return box.reconfigureBus(ctx, v)
 	}
 	domain, err := coordinator.New(coordinator.Config{
 		Store: w, Reader: r, Bus: conn, Prover: seq, Trust: trust, Key: openingKey, Log: p.Log, OnPolicy: onPolicy, Dashboard: s.PublicURL,
@@ -148,7 +148,7 @@ func work(ctx context.Context, p *program.Program, s settings.Coordinator, trust
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return box.supervisePostgres(ctx, p.Log) })
-	group.Go(func() error { return conn.WatchAbility(ctx, ability(w, seq, trust, openingKey.VerifierKey)) })
+	group.Go(func() error { return conn.WatchAbility(ctx, readinessCheck(w, seq, trust, openingKey.VerifierKey)) })
 	group.Go(func() error { return seq.Run(ctx) })
 	group.Go(func() error { return domain.Run(ctx) })
 	group.Go(func() error { return keepStreams(ctx, s, trust, w, conn) })

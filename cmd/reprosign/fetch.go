@@ -61,7 +61,7 @@ The files come from a rebuilder that built them, through the coordinators. The f
 		}),
 	}
 	cmd.Flags().StringVar(&w.OutDir, "out", ".", "directory for the files; created if it does not exist")
-	w.timeoutAndOutputFlags(cmd)
+	w.defineTimeoutAndOutputFlags(cmd)
 	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	return cmd
 }

@@ -133,7 +133,7 @@ func TestExplainAnnouncesNoReleaseIfThereIsNone(t *testing.T) {
 func TestTheWordWaitingIsSaidOnce(t *testing.T) {
 	t.Parallel()
 	var said strings.Builder
-	(&app{Console: console.Console{Stderr: &said}}).waitingFor("waiting for the signer's decision")
+	(&app{Console: console.Console{Stderr: &said}}).reportWaiting("waiting for the signer's decision")
 	if got := said.String(); got != "waiting: for the signer's decision\n" {
 		t.Errorf("it says %q", got)
 	}

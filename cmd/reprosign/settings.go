@@ -142,7 +142,7 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	}
 	c := bus.Config{
 		URL: s.NATS.URL, CAFile: s.NATS.CA, SeedFile: s.NATS.Seed, Once: true, Patience: time.Duration(s.NATS.Patience),
-		Identity: bus.Identity{Role: bus.Role(s.Role), Name: s.Name}, Waiting: a.waitingFor,
+		Identity: bus.Identity{Role: bus.Role(s.Role), Name: s.Name}, Waiting: a.reportWaiting,
 	}
 	conn, err := bus.Connect(ctx, c)
 	if refusal, ok := errors.AsType[*proxy.Error](err); ok && refusal.Status == http.StatusForbidden && bus.OverHTTPS(c.URL) != "" {
@@ -202,7 +202,7 @@ func (a *app) awaitAdmission(ctx context.Context, c bus.Config, refusal error) (
 	defer cancel()
 	c.Once = false
 	c.Connecting = func(error) {
-		a.waitingFor(fmt.Sprintf("the bus does not know the key of %s; if the admins have just added it, that takes a few seconds", c.Identity))
+		a.reportWaiting(fmt.Sprintf("the bus does not know the key of %s; if the admins have just added it, that takes a few seconds", c.Identity))
 	}
 	conn, err := bus.Connect(within, c)
 	if err != nil && ctx.Err() == nil {

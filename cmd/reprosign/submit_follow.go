@@ -50,7 +50,7 @@ const schemaSubmit = "reprosign/submit/v1"
 func (s *submitFlags) define(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&s.wait, "wait", false, "wait for the release, as reprosign wait does")
 	urgentFlag(cmd, &s.urgent)
-	s.waitFlags.flags(cmd)
+	s.waitFlags.define(cmd)
 }
 
 func urgentFlag(cmd *cobra.Command, urgent *bool) {

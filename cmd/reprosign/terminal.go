@@ -46,9 +46,9 @@ func (a *app) interactive() bool {
 }
 
 // confirm asks a question at the terminal. Usual is "yes" or "no": the answer of Enter alone.
-func confirm(ctx context.Context, question, usual string) (bool, error) {
-	answer, err := prompt.Line(ctx, fmt.Sprintf("%s [%s]", question, usual))
-	answer = cmp.Or(answer, usual)
+func confirm(ctx context.Context, question, defaultAnswer string) (bool, error) {
+	answer, err := prompt.Line(ctx, fmt.Sprintf("%s [%s]", question, defaultAnswer))
+	answer = cmp.Or(answer, defaultAnswer)
 	return err == nil && (answer == "yes" || answer == "y"), err
 }
 
@@ -143,7 +143,7 @@ func (a *app) showProgress() publisher.Progress {
 			if a.display != nil && e.Release != nil {
 				a.display.Follow(e.Release)
 			} else if !e.Routine {
-				a.waitingOn(e.Subject, e.Text)
+				a.reportWaitingOn(e.Subject, e.Text)
 			}
 		case publisher.Followed:
 			if e.Release != nil {
@@ -185,11 +185,11 @@ func (p *progress) endTransfers() {
 	clear(p.due)
 }
 
-// waitingFor tells why the command as a whole waits.
-func (a *app) waitingFor(reason string) { a.waitingOn("", reason) }
+// reportWaiting tells why the command as a whole waits.
+func (a *app) reportWaiting(reason string) { a.reportWaitingOn("", reason) }
 
-// waitingOn tells why the command waits for one thing, unless it has just said so.
-func (a *app) waitingOn(what, reason string) {
+// reportWaitingOn tells why the command waits for one thing, unless it has just said so.
+func (a *app) reportWaitingOn(what, reason string) {
 	reason = strings.TrimPrefix(reason, "waiting ") // the line begins with that word already
 	p := &a.progress
 	p.mu.Lock()

@@ -326,13 +326,13 @@ func (a *app) exportTrust(ctx context.Context, o export.Options) (*export.Export
 		o.Dashboard = &dashboard
 	}
 	if a.settings.NATS.URL != "" {
-		o.Coordinator = a.askForPolicies
-		o.Revocations = a.askForRevocations
+		o.Coordinator = a.fetchPolicies
+		o.Revocations = a.fetchRevocations
 	}
 	return export.Trust(ctx, trust, o)
 }
 
-func (a *app) askForPolicies(ctx context.Context) ([]*attest.Envelope, error) {
+func (a *app) fetchPolicies(ctx context.Context) ([]*attest.Envelope, error) {
 	conn, err := a.connect(ctx)
 	if err != nil {
 		return nil, err
@@ -342,7 +342,7 @@ func (a *app) askForPolicies(ctx context.Context) ([]*attest.Envelope, error) {
 	return reply.Policies, err
 }
 
-func (a *app) askForRevocations(ctx context.Context) ([][]byte, error) {
+func (a *app) fetchRevocations(ctx context.Context) ([][]byte, error) {
 	conn, err := a.connect(ctx)
 	if err != nil {
 		return nil, err

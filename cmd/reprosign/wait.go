@@ -84,21 +84,21 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.` + rele
 			return a.printResults(w, results)
 		}),
 	}
-	w.flags(cmd)
+	w.define(cmd)
 	cmd.Flags().BoolVar(&all, "all", false, "wait for every file in a directory, not only for packages and programs")
 	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	return cmd
 }
 
-func (w *waitFlags) flags(cmd *cobra.Command) {
+func (w *waitFlags) define(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&w.Until, "for", "signed", "state to wait for: agreed, logged or signed")
 	cmd.Flags().StringVar(&w.EvidenceDir, "evidence", "", "directory to store verified evidence bundles in, as RELEASE.evidence.json; created if it does not exist")
 	cmd.Flags().StringVar(&w.OutDir, "out", "", "directory to store the files in, with their signatures and evidence, as reprosign fetch does")
 	console.Complete(cmd, "for", "agreed", "logged", "signed")
-	w.timeoutAndOutputFlags(cmd)
+	w.defineTimeoutAndOutputFlags(cmd)
 }
 
-func (w *waitFlags) timeoutAndOutputFlags(cmd *cobra.Command) {
+func (w *waitFlags) defineTimeoutAndOutputFlags(cmd *cobra.Command) {
 	durationFlag(cmd, &w.timeout, "timeout", 30*time.Minute, "how long to wait, such as 90s, 2h or 1d; 0 checks once, negative is a week")
 	cmd.Flags().BoolVar(&w.BinarySignatures, "binary-signatures", false, "also store each signature as NAME.sig in the directory of --out")
 	console.OutputFlag(cmd, &w.output, "text", "json", "github")

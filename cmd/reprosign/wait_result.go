@@ -175,7 +175,7 @@ func (a *app) writeGitHubOutput(doc waitDocument) error {
 			ids = append(ids, r.Release.Release.String())
 		}
 		notes = slices.DeleteFunc(notes, func(note string) bool { return note == "" })
-		fmt.Fprintf(summary, "| %s | %s | %v | %s |\n", cell(title), cell(state), r.Verified, cell(strings.Join(notes, "; ")))
+		fmt.Fprintf(summary, "| %s | %s | %v | %s |\n", escapeTableCell(title), escapeTableCell(state), r.Verified, escapeTableCell(strings.Join(notes, "; ")))
 	}
 	outputs := fmt.Sprintf("met=%v\nverified=%v\nreleases=%s\nexit=%d\n", met, verified, strings.Join(ids, " "), doc.Exit)
 	if err := appendTo(a.getenv("GITHUB_OUTPUT"), outputs); err != nil {
@@ -187,8 +187,8 @@ func (a *app) writeGitHubOutput(doc waitDocument) error {
 	return nil
 }
 
-// cell makes text fit for a cell of a Markdown table, without markup of its own.
-func cell(s string) string {
+// escapeTableCell makes text fit for a cell of a Markdown table, without markup of its own.
+func escapeTableCell(s string) string {
 	return strings.NewReplacer("&", "&amp;", "<", "&lt;", "|", "&#124;", "`", "&#96;", "[", "&#91;", "*", "&#42;", "_", "&#95;").Replace(s)
 }
 
@@ -220,7 +220,7 @@ func (a *app) explainResults(ctx context.Context, c *publisher.Client, results [
 	q := a.inquiry(c.Conn)
 	q.Until = time.Now().Add(timeout)
 	q.Waiting = func(d *query.Release, expected string) {
-		a.waitingOn(d.Title(), "it will not be signed; waiting at most "+timeout.Round(time.Second).String()+" for "+expected)
+		a.reportWaitingOn(d.Title(), "it will not be signed; waiting at most "+timeout.Round(time.Second).String()+" for "+expected)
 	}
 	for i := range results {
 		r := &results[i]
