@@ -11,8 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// readinessCheck returns the check whether this coordinator can work. Everybody may read its errors.
-// Witnesses do not count: any coordinator that reaches them publishes what all have stored.
+// readinessCheck returns a function that returns an error if this coordinator cannot work.
+// The errors are safe to publish. It does not check witnesses, because any coordinator that
+// reaches them publishes the entries that all coordinators have stored.
 func readinessCheck(w *store.Writer, seq *sequencer.Sequencer, trust *policy.Chain, key attest.VerifierKey) func(context.Context) error {
 	return func(context.Context) error {
 		switch unnamed := health.OfOwnKey("coordinator", key, trust.Newest().CoordinatorKey); {

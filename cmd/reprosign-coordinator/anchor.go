@@ -15,7 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// openAnchor returns the loop that anchors, which ends at once if no log is named.
+// openAnchor returns the loop that anchors decisions in an external transparency log. If no
+// such log is configured, the loop returns immediately.
 func openAnchor(s settings.Anchor, w *store.Writer, p *program.Program) (func(context.Context) error, error) {
 	if s.Root != "" {
 		return openTrustedRoot(s, w, p)
@@ -42,7 +43,8 @@ func openAnchor(s settings.Anchor, w *store.Writer, p *program.Program) (func(co
 	return a.Run, nil
 }
 
-// openTrustedRoot anchors in the log that a trusted root names, whichever that is by then.
+// openTrustedRoot is like openAnchor, but takes the external log from the Sigstore trusted
+// root in s.Root. The file is reread, so the log may change while the coordinator runs.
 func openTrustedRoot(s settings.Anchor, w *store.Writer, p *program.Program) (func(context.Context) error, error) {
 	if s.URL != "" || s.Key != "" || s.Origin != "" || s.Tiles != "" {
 		return nil, errors.New("configuration of [anchor]: trusted_root names logs with their keys; leave out url, key, origin and tiles")

@@ -20,24 +20,24 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// databaseName is the database of a single box.
+// databaseName is the name of the database in the private PostgreSQL server.
 const databaseName = "reprosign"
 
-// localServices is what runs beside the coordinator when its settings name no
-// database or no bus: a private PostgreSQL and a NATS server of its own.
+// localServices holds the addresses of the database and the bus, and the private PostgreSQL
+// and NATS servers that the coordinator runs if its settings name no external ones.
 type localServices struct {
 	dsn        string
 	natsURL    string
 	postgres   *box.Postgres
 	nats       *natsbox.Server
-	options    bus.ServerOptions // of nats
-	log        *slog.Logger      // of nats
-	configured policy.Policy     // whose parties nats knows
+	options    bus.ServerOptions // options of the private NATS server
+	log        *slog.Logger      // logger of the private NATS server
+	configured policy.Policy     // policy whose parties the private NATS server admits
 }
 
-// openDatabase returns where the database is, and starts a private one if the
-// settings name none: that one's schema it brings up to date, and leaves the
-// dashboard's connection setting in the state directory, as dashboard.dsn.
+// openDatabase returns localServices with the database's DSN. If the settings name no
+// database, it starts a private server, migrates its schema, and writes the dashboard's DSN
+// to dashboard.dsn in the state directory. The caller must close the result.
 func openDatabase(ctx context.Context, s settings.Coordinator, log *slog.Logger) (*localServices, error) {
 	l := &localServices{dsn: s.Database.DSN, natsURL: s.NATS.URL}
 	if l.dsn != "" {
@@ -57,8 +57,8 @@ func openDatabase(ctx context.Context, s settings.Coordinator, log *slog.Logger)
 	return l, nil
 }
 
-// dashboardLogin is the dashboard's login in a private database. It may read
-// the public views and nothing else, whatever role it asks for.
+// dashboardLogin is the dashboard's login in a private database. It can read only the
+// public views, whichever role it requests.
 const dashboardLogin = "reprosign_dashboard_login"
 
 func (l *localServices) createDashboardLogin(ctx context.Context, state string) error {
@@ -68,8 +68,8 @@ func (l *localServices) createDashboardLogin(ctx context.Context, state string) 
 	return writeSetting(state, "dashboard.dsn", l.postgres.DSN(databaseName, dashboardLogin))
 }
 
-// supervisePostgres starts the private database again when it ends by itself: the
-// kernel may kill any process, and nobody should have to come for that.
+// supervisePostgres restarts the private database whenever it exits, until ctx is done. The
+// kernel may kill any process, and that should not require an operator's intervention.
 func (l *localServices) supervisePostgres(ctx context.Context, log *slog.Logger) error {
 	if l.postgres == nil {
 		return nil
@@ -85,7 +85,8 @@ func (l *localServices) supervisePostgres(ctx context.Context, log *slog.Logger)
 		}
 		log.ErrorContext(ctx, "private database exited, restarting it")
 		if err := l.postgres.Restart(ctx); err != nil {
-			// Its own children may need a moment to see that it is gone.
+			// The old server's child processes may need a moment to notice that it has
+			// exited.
 			log.WarnContext(ctx, "starting the private database failed, retrying", slog.Any("reason", err), slog.Any("pause", databaseRetryInterval))
 			_ = retry.Sleep(ctx, databaseRetryInterval) // the loop ends with ctx
 		}
@@ -112,8 +113,8 @@ func (l *localServices) startPostgres(ctx context.Context, s settings.Coordinato
 	return nil
 }
 
-// openBus starts a NATS server for the parties of a policy if the settings
-// name none. Its address is then in the state directory, as nats.url.
+// openBus starts a private NATS server for the parties of p, unless the settings name a
+// bus. It writes the server's URL to nats.url in the state directory.
 func (l *localServices) openBus(ctx context.Context, s settings.Coordinator, p *policy.Version, log *slog.Logger) error {
 	if l.natsURL != "" {
 		return nil
@@ -137,17 +138,17 @@ func (l *localServices) openBus(ctx context.Context, s settings.Coordinator, p *
 	}
 	l.configured = p.Policy
 	l.natsURL = l.nats.ClientURL()
-	if strings.HasPrefix(s.NATS.Listen, ":") { // no certificate is for 0.0.0.0
+	if strings.HasPrefix(s.NATS.Listen, ":") { // no TLS certificate is valid for 0.0.0.0
 		l.natsURL = strings.Replace(l.natsURL, "0.0.0.0", "127.0.0.1", 1)
 	}
 	return writeSetting(s.State, "nats.url", l.natsURL)
 }
 
-// reconfigureBus lets the parties of a newer policy onto the bus that was started here,
-// and nobody else. If they have changed, the server is started anew: a reload
-// compares accounts while their clients change them (nats-server 2.15.2).
+// reconfigureBus makes the private NATS server admit exactly the parties of p. If the
+// parties have changed, it restarts the server instead of reloading it, because a reload
+// compares accounts while their clients modify them (nats-server 2.15.2).
 func (l *localServices) reconfigureBus(ctx context.Context, p *policy.Version) error {
-	// A separate bus follows by itself, and a needless restart would interrupt every client.
+	// A separate bus updates itself, and a needless restart would interrupt every client.
 	if l.nats == nil || bus.SameParties(&l.configured, &p.Policy) {
 		return nil
 	}
@@ -160,7 +161,7 @@ func (l *localServices) reconfigureBus(ctx context.Context, p *policy.Version) e
 		return fmt.Errorf("address of the bus: %w", err)
 	}
 	l.nats.Shutdown()
-	l.configured = policy.Policy{} // until it runs again
+	l.configured = policy.Policy{} // until the server runs again
 	nats, err := natsbox.Start(ctx, text, natsbox.Options{Dir: l.options.StoreDir, Listen: address.Host, Logger: l.log})
 	if err != nil {
 		return err
@@ -169,8 +170,8 @@ func (l *localServices) reconfigureBus(ctx context.Context, p *policy.Version) e
 	return nil
 }
 
-// writeSetting writes a connection setting for the other processes of the box,
-// complete or not at all.
+// writeSetting atomically writes value to the file name in the directory state, where the
+// other processes on this machine read it.
 func writeSetting(state, name, value string) error {
 	if err := durable.Replace(filepath.Join(state, name), []byte(value+"\n"), 0o600); err != nil {
 		return fmt.Errorf("writing connection settings: %w", err)
@@ -178,7 +179,7 @@ func writeSetting(state, name, value string) error {
 	return nil
 }
 
-// close stops what was started, the bus before the database.
+// close stops the private servers, the bus before the database.
 func (l *localServices) close(log *slog.Logger) {
 	if l.nats != nil {
 		l.nats.Shutdown()

@@ -18,12 +18,16 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// certificatesPollInterval is the time between two rounds of questions to the signers.
+// certificatesPollInterval is how often the signers are polled for certificates and
+// revocations.
 const certificatesPollInterval = 5 * time.Second
 
-// certificatePublisher stores the signers' certificates and revocations for the dashboard. Certificates
-// also come with signatures; but users need a key before it signs, and a revoked one signs nothing.
-// It also logs the stored revocations, because signers of earlier versions only report theirs.
+// certificatePublisher polls the signers for their certificates and revocations, and stores
+// them for the dashboard. Certificates also arrive with signatures, but that is not enough:
+// users need a key before it signs, and a revoked key signs nothing.
+//
+// It also adds the stored revocations to the log, because signers of earlier versions
+// report their revocations without logging them.
 type certificatePublisher struct {
 	trust  *policy.Chain
 	conn   *bus.Conn
@@ -32,7 +36,7 @@ type certificatePublisher struct {
 	api    bus.RevocationAPI
 }
 
-// run returns when ctx ends.
+// run polls the signers until ctx is done. It logs errors and continues.
 func (p certificatePublisher) run(ctx context.Context, log *slog.Logger) error {
 	for {
 		p.report(ctx, log, errors.Join(p.storeRevocations(ctx), p.storeCertificates(ctx), p.logRevocations(ctx)))
@@ -49,14 +53,15 @@ func (certificatePublisher) report(ctx context.Context, log *slog.Logger, err er
 }
 
 func (p certificatePublisher) storeRevocations(ctx context.Context) error {
-	revocations, _ := p.conn.SignerRevocations(ctx) // the examiner reports a signer that does not answer
+	revocations, _ := p.conn.SignerRevocations(ctx) // the examiner reports an unresponsive signer
 	if len(revocations) == 0 {
 		return nil
 	}
 	return p.writer.AddRevocations(ctx, revocations)
 }
 
-// logRevocations logs each stored revocation that is about a certificate of the newest policy.
+// logRevocations adds to the transparency log each stored revocation of a certificate in
+// the newest policy.
 func (p certificatePublisher) logRevocations(ctx context.Context) error {
 	signatures, err := p.reader.Revocations(ctx)
 	if err != nil || len(signatures) == 0 {
@@ -127,8 +132,9 @@ func fingerprints(p *policy.Policy) (all []string) {
 	return slices.Compact(all)
 }
 
-// supersedes reports whether a certificate has the fingerprint, and is a later version than the stored
-// one, which may be nil. One signer may not have got an extension yet.
+// supersedes reports whether the certificate offered has the given fingerprint and should
+// replace stored, which may be nil. A signer may offer an outdated version, if it has not
+// received an extension yet.
 func supersedes(offered, stored []byte, fingerprint string) bool {
 	if bytes.Equal(offered, stored) {
 		return false

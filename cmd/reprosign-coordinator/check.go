@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// checkRequired reports the settings without which the coordinator cannot start.
+// checkRequired returns an error if settings that the coordinator needs are missing.
 func checkRequired(s settings.Coordinator) error {
 	required := []program.Required{
 		{Setting: "name", Value: s.Name, What: "the coordinator's opening key in the policy"},
@@ -54,7 +54,8 @@ func check(ctx context.Context, c *program.Checkup, s settings.Coordinator) {
 	}
 }
 
-// checkWitnesses finds witnesses that the policy names and the coordinator could not ask.
+// checkWitnesses reports each witness of the policy to c, with an error if neither the
+// settings nor the policy has its URL.
 func checkWitnesses(c *program.Checkup, s settings.Coordinator, version *policy.Version) {
 	for _, k := range version.Witnesses.Keys {
 		url := k.URL
@@ -69,7 +70,8 @@ func checkWitnesses(c *program.Checkup, s settings.Coordinator, version *policy.
 	}
 }
 
-// checkDatabase also checks the settings that are used as soon as there is a database.
+// checkDatabase checks the database, and also the settings for anchoring and webhooks,
+// which depend on it.
 func checkDatabase(ctx context.Context, c *program.Checkup, s settings.Coordinator) {
 	p, err := program.New(settings.Log{Format: "text", Level: "error"}, "")
 	if err != nil {

@@ -15,7 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// openLog returns what keeps the log, under the newest policy's key and witnesses.
+// openLog returns the sequencer that maintains the transparency log, with the newest
+// policy's log key and witnesses.
 func openLog(ctx context.Context, s settings.Coordinator, trust *policy.Chain, w *store.Writer, log *slog.Logger) (*sequencer.Sequencer, error) {
 	keyOf := func(want attest.VerifierKey) (attest.SigningKey, error) { return logKey(s, want) }
 	key, err := keyOf(trust.Newest().Log.Key)
@@ -36,9 +37,8 @@ func openLog(ctx context.Context, s settings.Coordinator, trust *policy.Chain, w
 	return sequencer.Open(c)
 }
 
-// logKey finds the private half of a policy's log key among those that the
-// settings name. A log changes its key with a policy: for the time around it
-// there are two.
+// logKey returns the private key for want, a policy's log key. It tries both log_key and
+// next_log_key, because two keys are configured while a policy changes the log's key.
 func logKey(s settings.Coordinator, want attest.VerifierKey) (attest.SigningKey, error) {
 	for _, path := range []string{s.LogKey, s.NextLogKey} {
 		if path == "" {

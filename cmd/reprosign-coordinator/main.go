@@ -1,10 +1,10 @@
-// Command reprosign-coordinator opens releases, takes votes, keeps the evidence
-// log and moves every release through the signing cycle.
+// Command reprosign-coordinator opens releases, collects votes, maintains the evidence log,
+// and moves every release through the signing cycle.
 //
 //	$ reprosign-coordinator --config /etc/reprosign/coordinator.toml
 //
-// Without a database and a message bus in its settings it starts both itself,
-// in its state directory. Its settings are explained in deploy/config/coordinator.toml.
+// If its settings name no database or no message bus, it runs a private one in its state
+// directory. The settings are explained in deploy/config/coordinator.toml.
 package main
 
 import (

@@ -60,18 +60,20 @@ FILE holds the owner's connection string and is a secret: mode 0600, or credenti
 	return cmd
 }
 
-// migrate waits for a database that is not there yet: at boot it may be later than we are.
+// migrate upgrades the schema, using the owner's connection string. It retries while the
+// database is unavailable, because at boot the database may start later than this program.
 func migrate(ctx context.Context, owner string, log *slog.Logger) error {
 	return retryWhileTemporary(ctx, log, func() error { return store.Migrate(ctx, owner) }, coordinator.ErrUnavailable)
 }
 
-// awaitSchema waits for a database that is not there yet, and for its owner to
-// bring the schema up to date.
+// awaitSchema blocks until the database is available and its owner has brought the schema
+// up to date.
 func awaitSchema(ctx context.Context, w *store.Writer, log *slog.Logger) error {
 	return retryWhileTemporary(ctx, log, func() error { return w.CheckSchema(ctx) }, coordinator.ErrUnavailable, store.ErrSchemaOld)
 }
 
-// retryWhileTemporary tries again while the error is one of the temporary ones. It logs each once.
+// retryWhileTemporary calls try until its result is not one of the temporary errors, or ctx
+// is done. It logs an error when it differs from the previous one.
 func retryWhileTemporary(ctx context.Context, log *slog.Logger, try func() error, temporary ...error) error {
 	for lastLogged := ""; ; {
 		err := try()

@@ -19,8 +19,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// recallPolicies adds the stored policies to the pinned one. The bus has to know the parties of
-// the newest from the start, this coordinator among them.
+// recallPolicies extends trust with the policies stored in the database. This must happen
+// before the bus starts, because the bus must admit the newest policy's parties, including
+// this coordinator.
 func recallPolicies(ctx context.Context, trust *policy.Chain, w *store.Writer) error {
 	stored, err := w.Policies(ctx, 0)
 	if err != nil {
@@ -29,8 +30,9 @@ func recallPolicies(ctx context.Context, trust *policy.Chain, w *store.Writer) e
 	return coordinator.RecallPolicies(trust, stored)
 }
 
-// savePolicies leaves the policies in the state directory, if there is one, as a trust file: for
-// reprosign doctor and the command check, when a private database does not run. A failure stops nothing.
+// savePolicies writes the policies in trust as a trust file to the directory state, unless
+// state is empty. reprosign doctor and the check command read that file while a private
+// database is not running. A failure is only logged.
 func savePolicies(ctx context.Context, state string, trust *policy.Chain, log *slog.Logger) {
 	if state == "" {
 		return
@@ -48,8 +50,9 @@ func savePolicies(ctx context.Context, state string, trust *policy.Chain, log *s
 	}
 }
 
-// recallPoliciesForCheck is [recallPolicies] for a coordinator that need not run. A database that cannot
-// be read adds nothing: its own check says why.
+// recallPoliciesForCheck is like [recallPolicies], but works while the coordinator is not
+// running. For a private database it reads the file that savePolicies wrote. It ignores a
+// database that cannot be read, because checkDatabase reports that.
 func recallPoliciesForCheck(ctx context.Context, s settings.Coordinator, trust *policy.Chain) error {
 	if s.Database.DSN == "" {
 		saved, err := config.LoadPolicy(filepath.Join(s.State, health.PolicyFile))

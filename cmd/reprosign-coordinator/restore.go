@@ -11,7 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/revoked"
 )
 
-// logLost logs what reprosign restore has left beside the pinned policy.
+// logLost adds to the log the names, withdrawals and revocations that reprosign restore
+// carried over. They are stored in the directory of the policy file pinned.
 func logLost(ctx context.Context, domain *coordinator.Coordinator, pinned string) error {
 	lost, err := lostnames.ReadLost(filepath.Dir(pinned))
 	if err != nil {
@@ -23,7 +24,9 @@ func logLost(ctx context.Context, domain *coordinator.Coordinator, pinned string
 	return domain.LogLost(ctx, lost)
 }
 
-// logCarriedRevocations fails if it cannot log a revocation, so that the coordinator asks for no signature.
+// logCarriedRevocations adds to the log the revocations that a restore left in directory.
+// It returns an error if it cannot log one, so that the coordinator does not start and
+// requests no signature.
 func logCarriedRevocations(ctx context.Context, api bus.RevocationAPI, directory string) error {
 	carried, err := revoked.ReadCarried(directory)
 	if err != nil {

@@ -82,7 +82,7 @@ func serve(ctx context.Context, s settings.Coordinator) error {
 			return err
 		}
 		defer conn.Close()
-		// It may have waited for the policy that adds it.
+		// While connecting, this coordinator may have waited for the policy that adds it.
 		if err := recallPolicies(ctx, trust, w); err != nil {
 			return err
 		}
@@ -90,7 +90,8 @@ func serve(ctx context.Context, s settings.Coordinator) error {
 	})
 }
 
-// runCoordinator wires the domain to its adapters and runs it.
+// runCoordinator connects the coordinator to the store, the bus and the log, calls ready,
+// and runs all its loops until one fails or ctx is done.
 func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordinator, trust *policy.Chain, box *localServices, w *store.Writer, conn *bus.Conn, ready func()) error {
 	openingKey, err := config.LoadKey(s.OpeningKey, s.Name)
 	if err != nil {
@@ -110,7 +111,7 @@ func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordina
 		return err
 	}
 	savePolicies(ctx, s.State, trust, p.Log)
-	defer savePolicies(ctx, s.State, trust, p.Log) // onPolicy is called a moment after a change
+	defer savePolicies(ctx, s.State, trust, p.Log) // onPolicy runs asynchronously, and may miss a last change
 	onPolicy := func(ctx context.Context, v *policy.Version) error {
 		savePolicies(ctx, s.State, trust, p.Log)
 		return box.reconfigureBus(ctx, v)
@@ -129,7 +130,8 @@ func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordina
 		return err
 	}
 	certificates := certificatePublisher{trust, conn, r, w, domain.API()}
-	// The backup of an earlier version has revocations that are stored and not logged.
+	// A backup from an earlier version may contain revocations that are stored but not yet
+	// in the log.
 	certificates.report(ctx, p.Log, certificates.logRevocations(ctx))
 	examiner := coordinator.NewExaminer(coordinator.ExaminerConfig{
 		Trust: trust, Key: openingKey.VerifierKey, Instance: health.ThisInstance(s.Listen),
@@ -163,7 +165,8 @@ func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordina
 	return group.Wait()
 }
 
-// dataDirectories returns where the private database and bus keep their data, by what they are.
+// dataDirectories returns the data directories of the database and the bus, keyed by their
+// names in health findings. It omits a service whose address is set in s.
 func dataDirectories(s settings.Coordinator) map[string]string {
 	all := map[string]string{}
 	if s.Database.DSN == "" {

@@ -14,7 +14,8 @@ func streamOptions(s settings.Coordinator) bus.StreamOptions {
 	return bus.StreamOptions{Replicas: s.NATS.Replicas, MaxAge: time.Duration(s.NATS.MaxAge), MaxUnread: s.NATS.MaxUnread}
 }
 
-// keepStreams restores what the bus loses from policy and database, until ctx ends.
+// keepStreams recreates the streams that the bus loses, from the policy and the database,
+// until ctx is done.
 func keepStreams(ctx context.Context, s settings.Coordinator, trust *policy.Chain, w *store.Writer, conn *bus.Conn) error {
 	return conn.KeepStreams(ctx, streamOptions(s), func(ctx context.Context, age time.Duration) error {
 		if err := w.TasksLost(ctx, age); err != nil {

@@ -11,7 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// openWebhooks returns the loop that tells receivers, which ends at once if there is none.
+// openWebhooks returns the loop that delivers events to the configured webhooks. If there
+// are none, the loop returns immediately.
 func openWebhooks(s settings.Coordinator, w *store.Writer, p *program.Program) (func(context.Context) error, error) {
 	c := webhook.Config{Store: w, Public: s.PublicURL, Log: p.Log}
 	for _, hook := range s.Webhooks {

@@ -24,8 +24,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// withResult runs work that explains itself to a person as it goes. With the output json, this text
-// goes to standard error, and the result of the work to standard output.
+// withResult runs work, which prints human-readable messages and returns a JSON document.
+// If output is "json", the messages are redirected to standard error, and the document is
+// printed to standard output. Otherwise the document is discarded.
 func (a *app) withResult(output string, work func() (any, error)) error {
 	stdout := a.Stdout
 	if output == "json" {
@@ -39,21 +40,23 @@ func (a *app) withResult(output string, work func() (any, error)) error {
 	return a.PrintJSON(result)
 }
 
-// interactive reports whether a person types the input.
+// interactive reports whether standard input is a terminal.
 func (a *app) interactive() bool {
 	f, ok := a.stdin.(*os.File)
 	return ok && console.IsTerminal(f)
 }
 
-// confirm asks a question at the terminal. Usual is "yes" or "no": the answer of Enter alone.
+// confirm asks a yes/no question at the terminal, and reports whether the answer is yes.
+// defaultAnswer, "yes" or "no", applies if the user only presses Enter.
 func confirm(ctx context.Context, question, defaultAnswer string) (bool, error) {
 	answer, err := prompt.Line(ctx, fmt.Sprintf("%s [%s]", question, defaultAnswer))
 	answer = cmp.Or(answer, defaultAnswer)
 	return err == nil && (answer == "yes" || answer == "y"), err
 }
 
-// readPassphrase reads a passphrase from a file, or asks for it if no file is named. Flag is the
-// one that names the file. A new passphrase is typed twice. The result is for package secrettext.
+// readPassphrase reads a passphrase from file, the value of the named flag. If file is
+// empty, it prompts with question at the terminal, and asks for a repetition if isNew is
+// true. The result is raw text for package secrettext to interpret.
 func readPassphrase(ctx context.Context, file, flag, question string, isNew bool) ([]byte, error) {
 	if file != "" {
 		if err := config.CheckSecretFlag(strings.TrimPrefix(flag, "--"), file); err != nil {
@@ -75,7 +78,8 @@ func readPassphrase(ctx context.Context, file, flag, question string, isNew bool
 	return text, err
 }
 
-// watchHealth warns of what stops signing or ends soon, now and until stop is called.
+// watchHealth prints warnings about conditions that prevent signing and about upcoming
+// expiries, now and until stop is called.
 func (a *app) watchHealth(ctx context.Context, conn *bus.Conn) (stop func()) {
 	return query.WatchHealth(ctx, conn, a.printWarning)
 }
@@ -94,7 +98,8 @@ func (a *app) printFinding(word string, f health.Finding) {
 	}
 }
 
-// supervise runs programs until ctx ends. It says when all are ready, and what is wrong if they are not.
+// supervise runs programs until ctx is done. It prints when all of them are ready, or the
+// problems if they are not.
 func (a *app) supervise(ctx context.Context, dir string, programs []process.Kept) error {
 	ready := func() { a.PrintStep("ok", "all processes are ready") }
 	report := func(f health.Finding) {
@@ -108,17 +113,17 @@ func (a *app) supervise(ctx context.Context, dir string, programs []process.Kept
 	defer func() { stopWatching() }()
 	return process.Keep(ctx, a.Stdout, programs, func(i int) {
 		a.Say("progress", fmt.Sprintf("starting %s (%d of %d)", programs[i].Name, i+1, len(programs)))
-		if i == len(programs)-1 { // a process that waits for its turn is not late
+		if i == len(programs)-1 { // start watching last, so that unstarted processes are not reported as late
 			stopWatching = doctor.Watch(ctx, dir, programs, ready, report)
 		}
 	})
 }
 
-// progress remembers what a person was told of the work, so that it is not repeated.
+// progress records which progress messages were printed, so that they are not repeated.
 type progress struct {
 	mu      sync.Mutex
-	reasons map[string]string    // the last one, by what is waited for
-	due     map[string]time.Time // when each transfer gets its next line in a log
+	reasons map[string]string    // last reason printed, by the subject of the wait
+	due     map[string]time.Time // time of the next progress line, by transfer
 }
 
 // Without a terminal, a transfer gets its first line after firstProgress, and then one every nextProgress.
@@ -159,7 +164,9 @@ func (a *app) showProgress() publisher.Progress {
 	}
 }
 
-// dueInLog reports whether a transfer has taken so long that it needs a line in a log.
+// dueInLog reports whether a progress line for transfer is due at now, and if so schedules
+// the next line. It is used when there is no terminal. The first call for a transfer starts
+// its timer.
 func (p *progress) dueInLog(transfer string, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -178,17 +185,19 @@ func (p *progress) dueInLog(transfer string, now time.Time) bool {
 	return true
 }
 
-// endTransfers makes a later transfer of the same name begin anew.
+// endTransfers forgets all transfers, so that a later transfer with the same name starts a
+// new timer.
 func (p *progress) endTransfers() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	clear(p.due)
 }
 
-// reportWaiting tells why the command as a whole waits.
+// reportWaiting prints why the command as a whole is waiting.
 func (a *app) reportWaiting(reason string) { a.reportWaitingOn("", reason) }
 
-// reportWaitingOn tells why the command waits for one thing, unless it has just said so.
+// reportWaitingOn prints why the command is waiting for what, unless reason is the same as
+// last time.
 func (a *app) reportWaitingOn(what, reason string) {
 	reason = strings.TrimPrefix(reason, "waiting ") // the line begins with that word already
 	p := &a.progress
@@ -207,7 +216,8 @@ func (a *app) reportWaitingOn(what, reason string) {
 	a.Say("waiting", reason)
 }
 
-// shellPath quotes a path for a shell where that is needed. A path below the working directory is shortened.
+// shellPath returns path quoted for a shell where necessary. A path below the working
+// directory is made relative.
 func shellPath(path string) string { return words.Shell(pathArgument(path)) }
 
 // pathArgument is [shellPath] without the quotes.

@@ -164,7 +164,8 @@ another server than the repository (--web-url).`,
 	return cmd
 }
 
-// flagsOfANewExport are the flags of trust export that an earlier export cannot satisfy.
+// flagsOfANewExport are the flags of trust export that require a new export, rather than
+// uploading an earlier one.
 var flagsOfANewExport = []string{"bundle", "certificate", "dashboard", "keyring", "log-url", "nats-url", "output", "url", "web-url"}
 
 // exportAndPrint exports, and prints the files or the next steps. If adviseUpload is false, the caller uploads the page.
@@ -239,7 +240,8 @@ func (a *app) printWebSteps(dir string, r *export.Exported, adviseUpload bool) {
 	}
 }
 
-// hintCommit prints which projects need the directory dir of k, and whose tag then builds the package.
+// hintCommit prints into which projects the keyring directory dir must be committed, and
+// which project's tag then builds the package of k.
 func (a *app) hintCommit(dir string, k export.TagKeyring) {
 	if len(k.Others) == 0 {
 		a.Hintf("copy %s into %s and commit it, so that the next tag builds %s", dir, cmp.Or(k.Owner, "your project"), k.Package)
@@ -289,8 +291,9 @@ func (a *app) hintKeyringRPM(k export.TagKeyring) {
 	fmt.Fprintf(a.Stderr, "  packages: [rpm]\n  command: |\n    %s\n  outputs: [%s/*.rpm]\n", scaffold.KeyringRPMCommand(dir), dir)
 }
 
-// hintUsers prints the lines for users without a prefix, so that they can be pasted. They go to standard
-// error, because scripts read the list of files.
+// hintUsers prints the commands that users run, without a message prefix, so that they can
+// be pasted. They go to standard error, because scripts read the list of files from
+// standard output.
 func (a *app) hintUsers(users enrol.Instructions) {
 	a.Notef("%s", users.Checksum)
 	if len(users.Checkable()) == 0 {
@@ -308,7 +311,7 @@ func (a *app) hintUsers(users enrol.Instructions) {
 	}
 }
 
-// exportTrust exports with the trust file and the servers of the settings.
+// exportTrust completes o with the configured trust file and servers, and runs the export.
 func (a *app) exportTrust(ctx context.Context, o export.Options) (*export.Exported, error) {
 	trust, err := a.trust()
 	if err != nil {

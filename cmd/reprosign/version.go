@@ -25,7 +25,7 @@ func (a *app) versionCommand() *cobra.Command {
 		Short:   "Print the version",
 		Example: "  reprosign version -o json",
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { // without the settings: it must work when they are broken
+		RunE: func(cmd *cobra.Command, _ []string) error { // loads no settings, so that it works when they are broken
 			if err := console.CheckOutput(cmd); err != nil {
 				return err
 			}

@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
-// waitFlags is what the flags of wait say.
+// waitFlags holds the flags of commands that wait for releases.
 type waitFlags struct {
 	publisher.WaitOptions
 
@@ -104,8 +104,9 @@ func (w *waitFlags) defineTimeoutAndOutputFlags(cmd *cobra.Command) {
 	console.OutputFlag(cmd, &w.output, "text", "json", "github")
 }
 
-// prepareWait checks the flags and starts the time-out. It returns the trust to verify evidence
-// against, which is required only to wait for signatures.
+// prepareWait validates the flags w and starts the timeout. It returns the trust against
+// which evidence is verified. A trust file is required only with --for=signed. Otherwise
+// the result may be empty.
 func (a *app) prepareWait(w *waitFlags) (evidence.Trust, error) {
 	if err := console.OneOf("for", w.Until, "agreed", "logged", "signed"); err != nil {
 		return evidence.Trust{}, err

@@ -23,7 +23,7 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// retryAfter is what a pipeline is told after a time-out, in seconds.
+// retryAfter is the retry delay, in seconds, that the JSON output suggests after a timeout.
 const retryAfter = 60
 
 type waitDocument struct {
@@ -59,7 +59,8 @@ func waitResultOf(r publisher.WaitResult) waitResultDocument {
 	return d
 }
 
-// printResults prints what became of all targets and returns the worst error.
+// printResults prints the result for each target in the format w.output, and returns the
+// most severe error.
 func (a *app) printResults(w waitFlags, results []publisher.WaitResult) error {
 	var failures []error
 	doc := waitDocument{Schema: "reprosign/wait/v1", For: w.Until, Results: []waitResultDocument{}}
@@ -146,10 +147,10 @@ func (a *app) printCaveats(caveats []string) {
 	}
 }
 
-// hintReplacingTrust says how a publisher gets the newest trust file. The old file cannot rule out that
-// the export is forged, so the person has to compare its checksum.
+// hintReplacingTrust prints how a publisher gets the newest trust file. The old file cannot
+// rule out a forged export, so the user must compare the checksum with the admins.
 func (a *app) hintReplacingTrust() {
-	settings, _ := a.configFile() // an error was reported when they were loaded
+	settings, _ := a.configFile() // loadSettings has already reported any error
 	if setup.IsTrustFileOfSecret(settings, a.settings.Trust) {
 		a.Hintf("this job's secret has an old trust file; create the secret again with `reprosign ci-secret`, as docs/guides/ci.md#when-to-create-the-secret-again says")
 		return
@@ -158,8 +159,9 @@ func (a *app) hintReplacingTrust() {
 	a.Hintf("to replace your trust file, run `%s trust export --trust %s --dir trust`, compare the checksum with the admins, and run `cp trust/trust.json %[2]s`", a.commandPrefix(), file)
 }
 
-// writeGitHubOutput writes the outputs of a workflow step and its summary. Nothing
-// from others can begin a line of its own there: documents are plain.
+// writeGitHubOutput appends the outputs and the summary of a GitHub Actions step to their
+// files. Untrusted text cannot inject lines there, because the strings in doc are already
+// sanitized.
 func (a *app) writeGitHubOutput(doc waitDocument) error {
 	met, verified := true, true
 	var ids []string
@@ -187,7 +189,7 @@ func (a *app) writeGitHubOutput(doc waitDocument) error {
 	return nil
 }
 
-// escapeTableCell makes text fit for a cell of a Markdown table, without markup of its own.
+// escapeTableCell escapes s for a cell of a Markdown table, so that it cannot add markup.
 func escapeTableCell(s string) string {
 	return strings.NewReplacer("&", "&amp;", "<", "&lt;", "|", "&#124;", "`", "&#96;", "[", "&#91;", "*", "&#42;", "_", "&#95;").Replace(s)
 }
@@ -204,15 +206,17 @@ func appendTo(path, text string) error {
 	return nil
 }
 
-// inquiryTimeout bounds the questions beside the wait for a comparison: the result of the command is known already.
+// inquiryTimeout limits the requests that only add explanations to a known result. The wait
+// for a comparison is limited separately.
 const inquiryTimeout = 20 * time.Second
 
 func (a *app) inquiry(conn *bus.Conn) query.Inquiry {
 	return query.Inquiry{Conn: conn, Dashboard: a.settings.Dashboard}
 }
 
-// explainResults adds cause and page to the results of releases that will not be signed. It waits
-// for their comparisons for at most [query.ComparisonWait], and not beyond the client's deadline.
+// explainResults adds the likely cause and the dashboard page to the results of releases
+// that will not be signed. It waits for their comparisons for at most
+// [query.ComparisonWait], and not beyond the client's deadline.
 func (a *app) explainResults(ctx context.Context, c *publisher.Client, results []publisher.WaitResult) []publisher.WaitResult {
 	timeout := max(0, min(query.ComparisonWait, time.Until(c.Deadline)))
 	ctx, cancel := context.WithTimeout(ctx, timeout+inquiryTimeout)
@@ -232,8 +236,8 @@ func (a *app) explainResults(ctx context.Context, c *publisher.Client, results [
 	return results
 }
 
-// linkResults adds their pages to the verified releases, for output that people read. A failure only
-// takes the pages away.
+// linkResults adds the dashboard page to each verified release, unless the output is JSON.
+// Errors are ignored, because they only leave the links out.
 func (a *app) linkResults(ctx context.Context, c *publisher.Client, w waitFlags, results []publisher.WaitResult) {
 	if w.output == "json" {
 		return
@@ -249,14 +253,15 @@ func (a *app) linkResults(ctx context.Context, c *publisher.Client, w waitFlags,
 	_ = a.inquiry(c.Conn).Link(ctx, verified)
 }
 
-// explainError adds cause and page to the error about a release that will not be signed, and
-// returns other errors as they are.
+// explainError adds the likely cause and the dashboard page to an error about a release
+// that will not be signed. It returns other errors unchanged.
 func explainError(ctx context.Context, q query.Inquiry, err error) error {
 	ended, ok := errors.AsType[*query.NotSignedError](err)
 	if !ok {
 		return err
 	}
-	// A failure takes only the explanation away, and the hint then names reprosign explain.
+	// If the request fails, only the explanation is missing, and the hint then suggests
+	// reprosign explain.
 	if d, _ := q.Release(ctx, ended.Release); d != nil && d.EndedUnsigned() {
 		return d.NotSigned()
 	}

@@ -85,7 +85,7 @@ Without --by, the command looks up the key's name in the policy of --trust and i
 	return cmd
 }
 
-// withdrawDocument is a withdrawal that was accepted, for programs.
+// withdrawDocument is the JSON output of reprosign withdraw.
 type withdrawDocument struct {
 	Schema      string        `json:"schema"`
 	Release     attest.Digest `json:"release,omitzero"`
@@ -94,10 +94,10 @@ type withdrawDocument struct {
 	By          string        `json:"by"`
 	Reason      string        `json:"reason"`
 	OnlyRelease bool          `json:"only_release"`
-	Stopped     []string      `json:"stopped"` // for people; empty if the bytes are unknown
+	Stopped     []string      `json:"stopped"` // human-readable; empty if the files are unknown
 }
 
-// printWithdrawn says what a withdrawal does.
+// printWithdrawn prints the effects of the accepted withdrawal w.
 func (a *app) printWithdrawn(w *admin.Withdrawn) {
 	a.Printf("%v", cmp.Or(w.File, w.Release))
 	for _, what := range w.Stopped {
@@ -137,7 +137,8 @@ func (a *app) printWithdrawn(w *admin.Withdrawn) {
 	a.hintUnpublishing(w, "if it is signed already, those signatures stay valid", "remove its files from every repository, and publish again")
 }
 
-// hintUnpublishing says what stays valid. It advises a rollback for a package, and the removal for anything else.
+// hintUnpublishing prints staysValid, which describes what the withdrawal does not revoke.
+// It then advises a rollback if w offers one, and otherwise prints the advice removal.
 func (a *app) hintUnpublishing(w *admin.Withdrawn, staysValid, removal string) {
 	if w.Rollback == nil {
 		a.Hintf("%s: %s", staysValid, removal)
