@@ -33,8 +33,8 @@ const (
 	readTimeout  = 10 * time.Second
 	writeTimeout = time.Minute // an evidence bundle of some megabytes over a slow line
 	idleTimeout  = 2 * time.Minute
-	// retryPause is the time between two attempts to reach the database.
-	retryPause = time.Second
+	// retryInterval is the time between two attempts to reach the database.
+	retryInterval = time.Second
 )
 
 func defaults() settings.Dashboard {
@@ -130,7 +130,7 @@ func openReader(ctx context.Context, s settings.Dashboard, log *slog.Logger) (*s
 			lastLogged = err.Error()
 			log.WarnContext(ctx, "waiting for the database", slog.Any("reason", err))
 		}
-		if err := retry.Sleep(ctx, retryPause); err != nil {
+		if err := retry.Sleep(ctx, retryInterval); err != nil {
 			return nil, err
 		}
 	}

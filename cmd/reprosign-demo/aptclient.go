@@ -76,6 +76,6 @@ func (c *aptClient) install(ctx context.Context, name string) (string, error) {
 
 // installed returns name and version of each package that dpkg has unpacked, one a line.
 func (c *aptClient) installed(ctx context.Context) (string, error) {
-	list, err := output(ctx, c.root, "dpkg-query", "--admindir="+c.path("var/lib/dpkg"), "--show", "--showformat=${Package} ${Version}\n")
+	list, err := commandOutput(ctx, c.root, "dpkg-query", "--admindir="+c.path("var/lib/dpkg"), "--show", "--showformat=${Package} ${Version}\n")
 	return strings.TrimSpace(list), err
 }

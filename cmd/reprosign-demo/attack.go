@@ -30,12 +30,12 @@ func (d *demo) attack(ctx context.Context) error {
 		tried, by string
 		do        func(context.Context) (reason string, err error)
 	}{
-		{"get a decision about release " + stampedName + " with votes that were altered to agree", signerName, d.alteredVotes},
-		{"get release " + stampedName + " signed with a decision from an unknown key", signerName, d.foreignDecision},
-		{"get a decision about release " + stampedName + " by replaying three valid votes from release " + d.signed.name, signerName, d.replayedToSigner},
-		{"replay alpha's vote on release " + d.signed.name + " as " + misconfigured + "'s own", coordinatorName, d.replayedVote},
-		{"pass gpg's check with a signed file in which one byte is changed", "gpg --verify", d.changedForGPG},
-		{"pass reprosign's check with a signed file in which one byte is changed", "reprosign verify", d.changedForReprosign},
+		{"get a decision about release " + stampedName + " with votes that were altered to agree", signerName, d.sendAlteredVotes},
+		{"get release " + stampedName + " signed with a decision from an unknown key", signerName, d.sendForgedDecision},
+		{"get a decision about release " + stampedName + " by replaying three valid votes from release " + d.signed.name, signerName, d.replayVotesToSigner},
+		{"replay alpha's vote on release " + d.signed.name + " as " + misconfigured + "'s own", coordinatorName, d.replayVote},
+		{"pass gpg's check with a signed file in which one byte is changed", "gpg --verify", d.verifyTamperedWithGPG},
+		{"pass reprosign's check with a signed file in which one byte is changed", "reprosign verify", d.verifyTamperedWithReprosign},
 	} {
 		d.screen.event("attacker", "tries to %s", a.tried)
 		reason, err := a.do(ctx)
@@ -64,26 +64,26 @@ type stolenVotes struct {
 }
 
 func (d *demo) steal(r *release) (stolenVotes, error) {
-	l := stolenVotes{votes: map[string]bus.Vote{}}
+	stolen := stolenVotes{votes: map[string]bus.Vote{}}
 	for _, name := range rebuilderNames {
 		vote, err := d.voteOf(name, r)
 		if err != nil {
-			return l, err
+			return stolen, err
 		}
-		l.votes[name] = vote
+		stolen.votes[name] = vote
 		task, err := os.ReadFile(filepath.Join(d.rebuilderSettings(name).Spool, r.id.String(), "task.json"))
 		if err != nil {
-			return l, fmt.Errorf("reading a task: %w", err)
+			return stolen, fmt.Errorf("reading a task: %w", err)
 		}
-		if l.task, err = bus.DecodeTask(task); err != nil {
-			return l, err
+		if stolen.task, err = bus.DecodeTask(task); err != nil {
+			return stolen, err
 		}
 	}
-	return l, nil
+	return stolen, nil
 }
 
-// changed writes a copy of a signed file with one byte changed, under its own name.
-func (d *demo) changed() (file, signature string, err error) {
+// writeTamperedCopy writes a copy of a signed file with one byte changed, under its own name.
+func (d *demo) writeTamperedCopy() (file, signature string, err error) {
 	r := d.signed
 	data, err := os.ReadFile(d.workspace.result(artifactsDir, r.artifact))
 	if err != nil {
@@ -94,23 +94,23 @@ func (d *demo) changed() (file, signature string, err error) {
 	return file, d.workspace.result(signaturesDir, r.artifact+".sig"), writePublic(file, data)
 }
 
-func (d *demo) changedForGPG(ctx context.Context) (string, error) {
-	file, signature, err := d.changed()
+func (d *demo) verifyTamperedWithGPG(ctx context.Context) (string, error) {
+	file, signature, err := d.writeTamperedCopy()
 	if err != nil {
 		return "", err
 	}
-	if err := d.gpg(ctx, signature, file); !errors.Is(err, errBadSignature) {
+	if err := d.verifyWithGPG(ctx, signature, file); !errors.Is(err, errBadSignature) {
 		return "", errors.Join(err, errNotRefused)
 	}
 	return errBadSignature.Error(), nil
 }
 
-func (d *demo) changedForReprosign(ctx context.Context) (string, error) {
-	file, _, err := d.changed()
+func (d *demo) verifyTamperedWithReprosign(ctx context.Context) (string, error) {
+	file, _, err := d.writeTamperedCopy()
 	if err != nil {
 		return "", err
 	}
-	_, stderr, err := d.try(ctx, "verify", file, d.signed.evidence, "--trust", d.policyPath())
+	_, stderr, err := d.tryReprosign(ctx, "verify", file, d.signed.evidence, "--trust", d.policyPath())
 	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != failure.Unverified {
 		return "", fmt.Errorf("%w: %w: %s", errNotRefused, err, stderr)
 	}

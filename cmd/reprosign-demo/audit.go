@@ -31,12 +31,12 @@ func (d *demo) auditSignatures(ctx context.Context) error {
 	if a.balanced() {
 		d.screen.good("audit", "the HSM counts %d signatures: %d in the log, and %d on its own certificates", a.HSM, a.Log, a.Ceremony)
 	}
-	silent, err := d.hsm.operator.Signatures(ctx, d.named(stampedName).suite)
+	count, err := d.hsm.operator.Signatures(ctx, d.findRelease(stampedName).suite)
 	if err != nil {
 		return err
 	}
-	d.expect(silent == 1, "the key of suite %s signed %d times, expected once, for its own certificate", d.named(stampedName).suite, silent)
-	if silent == 1 {
+	d.expect(count == 1, "the key of suite %s signed %d times, expected once, for its own certificate", d.findRelease(stampedName).suite, count)
+	if count == 1 {
 		d.screen.good("audit", "the key for %s signed its own certificate and nothing else", stampedName)
 	}
 	return nil

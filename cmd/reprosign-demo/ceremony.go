@@ -96,10 +96,10 @@ func (d *demo) holdCeremony(ctx context.Context) error {
 // hsmKeys are the keys in the device: one for each suite, and one for the index.
 func (d *demo) hsmKeys() []string {
 	var ids []string
-	for _, r := range d.suites() {
+	for _, r := range d.firstReleasePerSuite() {
 		ids = append(ids, r.suite)
 	}
-	if d.named(debianName) != nil {
+	if d.findRelease(debianName) != nil {
 		ids = append(ids, indexKey)
 	}
 	return ids

@@ -19,15 +19,15 @@ const (
 // reprosign runs the command and returns its standard output without the last
 // line break. What it said on standard error is in the error.
 func (d *demo) reprosign(ctx context.Context, args ...string) (string, error) {
-	stdout, stderr, err := d.try(ctx, args...)
+	stdout, stderr, err := d.tryReprosign(ctx, args...)
 	if err != nil {
 		return "", fmt.Errorf("%s %s: %w\n%s", cliName, strings.Join(args, " "), err, stderr)
 	}
 	return stdout, nil
 }
 
-// try is reprosign for commands that may be meant to fail.
-func (d *demo) try(ctx context.Context, args ...string) (stdout, stderr string, err error) {
+// tryReprosign is reprosign for commands that may be meant to fail.
+func (d *demo) tryReprosign(ctx context.Context, args ...string) (stdout, stderr string, err error) {
 	env := []string{"PATH=/usr/bin:/bin", "LC_ALL=C.UTF-8", "NO_COLOR=1"}
 	// Of the user's settings, only those that it takes to reach a mirror.
 	for _, variable := range os.Environ() {
@@ -55,8 +55,8 @@ func (d *demo) adminsSign(ctx context.Context, draft string) error {
 	return nil
 }
 
-// output runs one of the system's programs in a plain locale.
-func output(ctx context.Context, dir, program string, args ...string) (string, error) {
+// commandOutput runs one of the system's programs in a plain locale.
+func commandOutput(ctx context.Context, dir, program string, args ...string) (string, error) {
 	out, stderr, err := process.Tool{Program: program, Args: args, Dir: dir, Env: append(os.Environ(), "LC_ALL=C.UTF-8")}.Output(ctx)
 	if err != nil {
 		return "", fmt.Errorf("running %s %s: %w\n%s", filepath.Base(program), strings.Join(args, " "), err, stderr)

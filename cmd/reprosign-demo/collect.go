@@ -46,7 +46,7 @@ func (d *demo) collect(ctx context.Context, r *release, status *bus.ReleaseStatu
 		entry.Artifacts = append(entry.Artifacts, kept)
 		d.verify(ctx, r, kept)
 	}
-	_, stderr, err := d.try(ctx, "verify", "--dir", dist, "--trust", d.policyPath())
+	_, stderr, err := d.tryReprosign(ctx, "verify", "--dir", dist, "--trust", d.policyPath())
 	d.expect(err == nil, "reprosign verify --dir after %s: %s", r.label(), lastLine(stderr))
 	return nil
 }
@@ -54,9 +54,9 @@ func (d *demo) collect(ctx context.Context, r *release, status *bus.ReleaseStatu
 // verify checks a signed file with stock gpg and with reprosign verify.
 func (d *demo) verify(ctx context.Context, r *release, a artifactSummary) {
 	file, signature := d.workspace.result(a.File), d.workspace.result(a.Signature)
-	err := d.gpg(ctx, signature, file)
+	err := d.verifyWithGPG(ctx, signature, file)
 	d.expect(err == nil, "gpg --verify of %s: %v", a.File, err)
-	_, stderr, verr := d.try(ctx, "verify", file, r.evidence, "--trust", d.policyPath())
+	_, stderr, verr := d.tryReprosign(ctx, "verify", file, r.evidence, "--trust", d.policyPath())
 	d.expect(verr == nil, "reprosign verify of %s: %s", a.File, lastLine(stderr))
 	if err == nil && verr == nil {
 		whose := ""
@@ -70,9 +70,9 @@ func (d *demo) verify(ctx context.Context, r *release, a artifactSummary) {
 // errBadSignature is gpg's own verdict.
 var errBadSignature = errors.New("BAD signature")
 
-// gpg verifies a detached signature with nothing but the published certificates.
+// verifyWithGPG verifies a detached signature with nothing but the published certificates.
 // It reads the status lines: the exit status alone would let revoked keys pass.
-func (d *demo) gpg(ctx context.Context, signature, file string) error {
+func (d *demo) verifyWithGPG(ctx context.Context, signature, file string) error {
 	home := d.workspace.result(gnupgDir)
 	if !osfile.Exists(home) {
 		if err := os.Mkdir(home, privateDir); err != nil {
@@ -82,22 +82,22 @@ func (d *demo) gpg(ctx context.Context, signature, file string) error {
 		if err := writePublic(filepath.Join(home, "gpg.conf"), []byte("disable-dirmngr\nno-autostart\n")); err != nil {
 			return err
 		}
-		if _, err := output(ctx, "/", "gpg", "--homedir", home, "--batch", "--quiet", "--import", d.workspace.result(certificateFile)); err != nil {
+		if _, err := commandOutput(ctx, "/", "gpg", "--homedir", home, "--batch", "--quiet", "--import", d.workspace.result(certificateFile)); err != nil {
 			return err
 		}
 	}
 	status := d.workspace.party("gpg-status")
-	_, err := output(ctx, "/", "gpg", "--homedir", home, "--batch", "--yes", "--status-file", status, "--verify", signature, file)
-	said, readErr := os.ReadFile(status)
+	_, err := commandOutput(ctx, "/", "gpg", "--homedir", home, "--batch", "--yes", "--status-file", status, "--verify", signature, file)
+	statusLines, readErr := os.ReadFile(status)
 	switch {
 	case readErr != nil:
 		return errors.Join(err, readErr)
-	case strings.Contains(string(said), "[GNUPG:] BADSIG "):
+	case strings.Contains(string(statusLines), "[GNUPG:] BADSIG "):
 		return errBadSignature
 	case err != nil:
 		return err
-	case !strings.Contains(string(said), "[GNUPG:] GOODSIG ") || !strings.Contains(string(said), "[GNUPG:] VALIDSIG "):
-		return fmt.Errorf("gpg reports no good signature: %s", lastLine(string(said)))
+	case !strings.Contains(string(statusLines), "[GNUPG:] GOODSIG ") || !strings.Contains(string(statusLines), "[GNUPG:] VALIDSIG "):
+		return fmt.Errorf("gpg reports no good signature: %s", lastLine(string(statusLines)))
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ func debianArchives(ctx context.Context) ([]policy.Archive, error) {
 	if !osfile.Exists(aptProgram) {
 		return nil, errors.New("this machine has no apt")
 	}
-	known, err := output(ctx, "/", aptProgram, "indextargets", "--format", "$(CODENAME) $(SITE)", "Origin: Debian")
+	known, err := commandOutput(ctx, "/", aptProgram, "indextargets", "--format", "$(CODENAME) $(SITE)", "Origin: Debian")
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +66,7 @@ func debianArchives(ctx context.Context) ([]policy.Archive, error) {
 func (d *demo) debianRelease(environment bool) *release {
 	own, _ := setup.DebianRelease() // empty on another distribution
 	r := &release{
-		name: debianName, suite: repositorySuite, end: "signed", backend: "debian", kinds: []string{packaging.Deb},
+		name: debianName, suite: repositorySuite, wantState: "signed", backend: "debian", kinds: []string{packaging.Deb},
 		environment: environment, compared: environment || own == d.archives[0].Release, source: d.debianSource,
 	}
 	r.story = "A real Debian package, built from Debian's source. Here the policy allows no dissent.\n"

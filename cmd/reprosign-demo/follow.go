@@ -41,7 +41,7 @@ func (d *demo) releaseAll(ctx context.Context) error {
 			if r.name == debianName {
 				what += " and apt install"
 			}
-			d.leaveOut(what, err)
+			d.skip(what, err)
 		} else if err != nil {
 			return fmt.Errorf("release %s: %w", r.title(), err)
 		}
@@ -75,9 +75,9 @@ func (d *demo) release(ctx context.Context, r *release) error {
 	}
 	if r.compared && status.State == "conflict" && d.builtTheSame(r) {
 		// Debian does not build a package again when its tools are updated.
-		d.leaveOut("apt install", errors.New("these build tools give another file than Debian published, so nothing is signed"))
+		d.skip("apt install", errors.New("these build tools give another file than Debian published, so nothing is signed"))
 	} else {
-		d.expect(status.State == r.end, "%s ended as %s: %s", r.title(), status.State, status.Reason)
+		d.expect(status.State == r.wantState, "%s ended as %s: %s", r.title(), status.State, status.Reason)
 	}
 	d.summary.Releases = append(d.summary.Releases, entry)
 	return nil
@@ -131,7 +131,7 @@ func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error
 		}
 		if status := reply.Release; status != nil {
 			waiting := d.printVotes(r, status, seen)
-			if name := stuckAt(status); name != "" {
+			if name := blockingRebuilder(status); name != "" {
 				return nil, unavailableError(name + " could not build it (" + d.whyNotBuilt(name, r) + ")")
 			}
 			if status.State != state {
@@ -152,9 +152,9 @@ func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error
 	}
 }
 
-// stuckAt returns a rebuilder with a fault of its machine, if too few others are left for a quorum.
+// blockingRebuilder returns a rebuilder with a fault of its machine, if too few others are left for a quorum.
 // The rebuilders would retry until the release's deadline.
-func stuckAt(status *bus.ReleaseStatus) string {
+func blockingRebuilder(status *bus.ReleaseStatus) string {
 	var faulty []string
 	for _, v := range status.Votes {
 		if v.View == string(policy.ViewInfraError) {

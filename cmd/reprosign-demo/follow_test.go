@@ -18,7 +18,7 @@ func TestAReleaseIsGivenUpOnlyIfFaultsLeaveNoQuorum(t *testing.T) {
 		for i, view := range views {
 			status.Votes = append(status.Votes, bus.VoteStatus{Rebuilder: rebuilderNames[i], View: view})
 		}
-		if got := stuckAt(&status); got != want {
+		if got := blockingRebuilder(&status); got != want {
 			t.Errorf("%v: stuck at %q, want %q", views, got, want)
 		}
 	}

@@ -18,20 +18,20 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// alteredVotes writes alpha's set into the votes of beta and gamma; the
+// sendAlteredVotes writes alpha's set into the votes of beta and gamma; the
 // signatures under them stay as they were.
-func (d *demo) alteredVotes(ctx context.Context) (string, error) {
-	l, err := d.steal(d.named(stampedName))
+func (d *demo) sendAlteredVotes(ctx context.Context) (string, error) {
+	stolen, err := d.steal(d.findRelease(stampedName))
 	if err != nil {
 		return "", err
 	}
-	model, err := attest.ParseRebuild(l.votes["alpha"].Envelope.Payload)
+	model, err := attest.ParseRebuild(stolen.votes["alpha"].Envelope.Payload)
 	if err != nil {
 		return "", err
 	}
-	votes := []*attest.Envelope{l.votes["alpha"].Envelope}
+	votes := []*attest.Envelope{stolen.votes["alpha"].Envelope}
 	for _, name := range []string{"beta", "gamma"} {
-		genuine := l.votes[name].Envelope
+		genuine := stolen.votes[name].Envelope
 		altered, err := attest.ParseRebuild(genuine.Payload)
 		if err != nil {
 			return "", err
@@ -43,12 +43,12 @@ func (d *demo) alteredVotes(ctx context.Context) (string, error) {
 		}
 		votes = append(votes, &forged)
 	}
-	return d.askToDecide(ctx, l.task, votes, l.votes["alpha"].Artifacts)
+	return d.requestDecision(ctx, stolen.task, votes, stolen.votes["alpha"].Artifacts)
 }
 
-// replayedToSigner shows the signer votes that three rebuilders really cast, on another release.
-func (d *demo) replayedToSigner(ctx context.Context) (string, error) {
-	l, err := d.steal(d.named(stampedName))
+// replayVotesToSigner shows the signer votes that three rebuilders really cast, on another release.
+func (d *demo) replayVotesToSigner(ctx context.Context) (string, error) {
+	stolen, err := d.steal(d.findRelease(stampedName))
 	if err != nil {
 		return "", err
 	}
@@ -60,11 +60,11 @@ func (d *demo) replayedToSigner(ctx context.Context) (string, error) {
 	for _, name := range []string{"alpha", "beta", "gamma"} {
 		votes = append(votes, other.votes[name].Envelope)
 	}
-	return d.askToDecide(ctx, l.task, votes, other.votes["alpha"].Artifacts)
+	return d.requestDecision(ctx, stolen.task, votes, other.votes["alpha"].Artifacts)
 }
 
-// askToDecide asks the signer as the coordinator, and returns why it refuses.
-func (d *demo) askToDecide(ctx context.Context, t bus.Task, votes []*attest.Envelope, set attest.Artifacts) (string, error) {
+// requestDecision asks the signer as the coordinator, and returns why it refuses.
+func (d *demo) requestDecision(ctx context.Context, t bus.Task, votes []*attest.Envelope, set attest.Artifacts) (string, error) {
 	conn, err := d.dial(ctx, bus.RoleCoordinator, coordinatorName)
 	if err != nil {
 		return "", err
@@ -82,15 +82,15 @@ func (d *demo) askToDecide(ctx context.Context, t bus.Task, votes []*attest.Enve
 	return reply.Results[0].Error.Message, nil
 }
 
-// foreignDecision has a key of its own decide for the release in conflict, and shows
+// sendForgedDecision has a key of its own decide for the release in conflict, and shows
 // the proof of an entry that the log really has.
-func (d *demo) foreignDecision(ctx context.Context) (string, error) {
-	r := d.named(stampedName)
-	l, err := d.steal(r)
+func (d *demo) sendForgedDecision(ctx context.Context) (string, error) {
+	r := d.findRelease(stampedName)
+	stolen, err := d.steal(r)
 	if err != nil {
 		return "", err
 	}
-	decision, err := d.forgeDecision(r, l)
+	decision, err := d.forgeDecision(r, stolen)
 	if err != nil {
 		return "", err
 	}
@@ -104,8 +104,8 @@ func (d *demo) foreignDecision(ctx context.Context) (string, error) {
 	}
 	defer conn.Close()
 	_, err = conn.Sign(ctx, bus.SignRequest{
-		Decision: decision, Opening: l.task.Opening, Request: l.task.Request,
-		Artifacts: l.votes["alpha"].Artifacts, States: l.votes["alpha"].States,
+		Decision: decision, Opening: stolen.task.Opening, Request: stolen.task.Request,
+		Artifacts: stolen.votes["alpha"].Artifacts, States: stolen.votes["alpha"].States,
 		Certificate: d.certificates[r.suite].Fingerprint(), Proof: proof,
 	})
 	var refused *bus.Error
@@ -118,7 +118,7 @@ func (d *demo) foreignDecision(ctx context.Context) (string, error) {
 	return "", err
 }
 
-func (d *demo) forgeDecision(r *release, l stolenVotes) (*attest.Envelope, error) {
+func (d *demo) forgeDecision(r *release, stolen stolenVotes) (*attest.Envelope, error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
@@ -128,14 +128,14 @@ func (d *demo) forgeDecision(r *release, l stolenVotes) (*attest.Envelope, error
 		return nil, err
 	}
 	forged := attest.Decision{
-		Signer: signerName, Release: r.id, Request: l.task.Request.Digest(), Policy: d.policy.Digest, PolicySerial: d.policy.Serial,
-		Decided: attest.At(time.Now()), Ground: attest.GroundQuorum, Artifacts: attest.AgreedOf(l.votes["alpha"].Artifacts),
+		Signer: signerName, Release: r.id, Request: stolen.task.Request.Digest(), Policy: d.policy.Digest, PolicySerial: d.policy.Serial,
+		Decided: attest.At(time.Now()), Ground: attest.GroundQuorum, Artifacts: attest.AgreedOf(stolen.votes["alpha"].Artifacts),
 		Threshold: threshold, Operators: len(rebuilderNames), Blind: true,
 	}
-	if forged.Set, err = l.votes["alpha"].Artifacts.SetDigest(); err != nil {
+	if forged.Set, err = stolen.votes["alpha"].Artifacts.SetDigest(); err != nil {
 		return nil, err
 	}
-	for _, v := range l.votes {
+	for _, v := range stolen.votes {
 		forged.Votes = append(forged.Votes, v.Envelope.Digest())
 	}
 	slices.SortFunc(forged.Votes, func(a, b attest.Digest) int { return bytes.Compare(a[:], b[:]) })
@@ -163,9 +163,9 @@ func (d *demo) genuineProof() (bus.LogProof, error) {
 	return out, nil
 }
 
-// replayedVote sends alpha's vote, byte for byte, with delta's credentials.
+// replayVote sends alpha's vote, byte for byte, with delta's credentials.
 // The answer is a rejection that the coordinator recorded and signed.
-func (d *demo) replayedVote(ctx context.Context) (string, error) {
+func (d *demo) replayVote(ctx context.Context) (string, error) {
 	l, err := d.steal(d.signed)
 	if err != nil {
 		return "", err

@@ -39,7 +39,7 @@ const (
 func (d *demo) goReleases() []*release {
 	rebuild := func(version, story string) *release {
 		return &release{
-			name: goProgram, suite: "go-programs", version: version, end: "signed", backend: "golang", kinds: []string{packaging.Executable},
+			name: goProgram, suite: "go-programs", version: version, wantState: "signed", backend: "golang", kinds: []string{packaging.Executable},
 			maxDissent: 1, story: story, source: d.goSource,
 		}
 	}
@@ -56,7 +56,7 @@ func (d *demo) goReleases() []*release {
 // findGo returns the go command itself. The one in PATH may be a version manager's script, which
 // would not work in a sandbox.
 func findGo(ctx context.Context) (string, error) {
-	root, err := output(ctx, "/", "go", "env", "GOROOT")
+	root, err := commandOutput(ctx, "/", "go", "env", "GOROOT")
 	if err != nil {
 		return "", fmt.Errorf("looking for Go, which builds the first release (install it from https://go.dev/dl/): %w", err)
 	}
@@ -68,7 +68,7 @@ func findGo(ctx context.Context) (string, error) {
 func (d *demo) compileGoLibrary(ctx context.Context) error {
 	cache := filepath.Join(d.workspace.cache, goLibraryDir)
 	// Without the user's settings, which the rebuilders do not have either.
-	_, err := output(ctx, "/", "env", "-i", "GOENV=off", "CGO_ENABLED=0", "GOGC=400", "GOCACHE="+cache, "GOTMPDIR="+d.workspace.work,
+	_, err := commandOutput(ctx, "/", "env", "-i", "GOENV=off", "CGO_ENABLED=0", "GOGC=400", "GOCACHE="+cache, "GOTMPDIR="+d.workspace.work,
 		d.goCommand, "build", "-trimpath", "encoding/binary", "fmt")
 	if err != nil {
 		return err
@@ -103,10 +103,10 @@ func (d *demo) goSource(ctx context.Context, r *release) ([]string, error) {
 	download := []string{"GONOSUMDB=" + goModule, d.goCommand, "mod", "download"}
 	target := goModule + "@" + r.version
 	// Only without -json does go print why it fails.
-	if _, err := output(ctx, d.shared, "env", append(download, target)...); err != nil {
+	if _, err := commandOutput(ctx, d.shared, "env", append(download, target)...); err != nil {
 		return nil, unavailableError("its source cannot be downloaded: " + lastLine(err.Error()))
 	}
-	out, err := output(ctx, d.shared, "env", append(download, "-json", target)...)
+	out, err := commandOutput(ctx, d.shared, "env", append(download, "-json", target)...)
 	if err != nil {
 		return nil, err
 	}

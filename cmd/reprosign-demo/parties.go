@@ -151,10 +151,10 @@ func (d *demo) generateKeys(at attest.Time) (policy.Policy, error) {
 func (d *demo) addSuites(p *policy.Policy) {
 	p.Archives = d.archives
 	publisher := &p.Publishers[0]
-	for _, r := range d.suites() {
+	for _, r := range d.firstReleasePerSuite() {
 		publisher.Sources = append(publisher.Sources, r.name)
 		publisher.Suites = append(publisher.Suites, r.suite)
-		suite := r.rules(d.certificates[r.suite].Fingerprint())
+		suite := r.policySuite(d.certificates[r.suite].Fingerprint())
 		if r.suite == repositorySuite {
 			d.addIndex(&suite)
 		}

@@ -36,7 +36,7 @@ func (d *demo) plan(ctx context.Context) error {
 		"The first column shows the seconds since the start.")
 	if box.Level() == attest.IsolationUID {
 		why := fmt.Errorf("builds run as separate users but can use the network, because the full sandbox does not work here (%s)", box.Report().Cause())
-		d.leaveOut("network isolation", failure.Advise(why, "%s", box.Report().Advice()))
+		d.skip("network isolation", failure.Advise(why, "%s", box.Report().Advice()))
 	} else {
 		d.screen.event("sandbox", "works on this machine: builds get no network and cannot read any key")
 	}
@@ -49,12 +49,12 @@ func (d *demo) plan(ctx context.Context) error {
 func (d *demo) planDebian(ctx context.Context, box *sandbox.Sandbox) error {
 	var err error
 	if d.archives, err = debianArchives(ctx); err != nil {
-		d.leaveOut("all that needs Debian's archive", err)
+		d.skip("all that needs Debian's archive", err)
 		return ctx.Err()
 	}
 	if d.all {
 		if err := box.CheckRoots(ctx); err != nil {
-			d.leaveOut("build environments and the Git tag", err)
+			d.skip("build environments and the Git tag", err)
 		} else {
 			tagged := d.taggedRelease()
 			d.releases = append(d.releases, d.debianRelease(true), tagged)
@@ -70,8 +70,8 @@ type unavailableError string
 
 func (e unavailableError) Error() string { return string(e) }
 
-// leaveOut says in one line what the demo does not show, and why.
-func (d *demo) leaveOut(what string, why error) {
+// skip says in one line what the demo does not show, and why.
+func (d *demo) skip(what string, why error) {
 	line := what + ": " + oneLine(failure.InlineAdvice(why).Error())
 	d.summary.Skipped = append(d.summary.Skipped, line)
 	d.screen.notable("demo", "leaves out %s", line)

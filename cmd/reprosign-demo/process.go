@@ -92,8 +92,8 @@ func tail(path string) string {
 	return "  " + strings.Join(lines, "\n  ")
 }
 
-// ready waits until the process says at address that it is of use.
-func (p *party) ready(ctx context.Context, address string) error {
+// awaitReady waits until the process says at address that it is of use.
+func (p *party) awaitReady(ctx context.Context, address string) error {
 	limited, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	err := observe.AwaitReady(limited, address, p.Exited())

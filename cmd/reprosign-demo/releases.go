@@ -14,11 +14,11 @@ import (
 
 // release is one of the demo's releases, from its recipe to its end.
 type release struct {
-	name    string
-	suite   string
-	version string
-	story   string // what is about to be seen
-	end     string // the state it should end in
+	name      string
+	suite     string
+	version   string
+	story     string // what is about to be seen
+	wantState string // the state it should end in
 
 	backend    string
 	kinds      []string // of its artifacts
@@ -46,8 +46,8 @@ func (r *release) label() string { return r.name + "_" + r.version }
 // title names the release for people. Debian's version is unknown until the mirror has answered.
 func (r *release) title() string { return strings.TrimSpace(r.name + " " + r.version) }
 
-// suites returns the first release of each suite.
-func (d *demo) suites() []*release {
+// firstReleasePerSuite returns the first release of each suite.
+func (d *demo) firstReleasePerSuite() []*release {
 	var first []*release
 	for _, r := range d.releases {
 		if !slices.ContainsFunc(first, func(other *release) bool { return other.suite == r.suite }) {
@@ -57,8 +57,8 @@ func (d *demo) suites() []*release {
 	return first
 }
 
-// rules is the suite of the release; a certificate serves one suite, so each has its own.
-func (r *release) rules(certificate string) policy.Suite {
+// policySuite is the suite of the release; a certificate serves one suite, so each has its own.
+func (r *release) policySuite(certificate string) policy.Suite {
 	suite := policy.Suite{
 		Name: r.suite, Mode: policy.ModeEnforce, Threshold: threshold, Rebuilders: rebuilderNames, MaxDissent: r.maxDissent,
 		Settle: settleTime, Deadline: deadline, Retries: 1, MinIsolation: attest.IsolationUID,
@@ -81,8 +81,8 @@ func (d *demo) recipeArgs(r *release, recipe attest.Recipe) ([]string, error) {
 	return []string{"--source", r.name, "--version", r.version, "--recipe", file}, writePublic(file, data)
 }
 
-// named returns the first release of a source, nil if there is none.
-func (d *demo) named(name string) *release {
+// findRelease returns the first release of a source, nil if there is none.
+func (d *demo) findRelease(name string) *release {
 	for _, r := range d.releases {
 		if r.name == name {
 			return r

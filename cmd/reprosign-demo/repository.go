@@ -31,7 +31,7 @@ func (d *demo) addIndex(s *policy.Suite) {
 // publish puts the signed package into a repository, installs it with apt, and tries
 // to add a package that nobody rebuilt.
 func (d *demo) publish(ctx context.Context) error {
-	r := d.named(debianName)
+	r := d.findRelease(debianName)
 	if r == nil || r.artifact == "" {
 		return nil
 	}
@@ -54,11 +54,11 @@ func (d *demo) publish(ctx context.Context) error {
 	}
 	uncovered := d.uncoveredPath()
 	d.screen.event("attacker", "adds %s, which nobody rebuilt, and requests a signature for the new index", filepath.Base(uncovered))
-	said, _, err := d.try(ctx, d.publishArgs(uncovered)...)
-	refused := err != nil && strings.Contains(said, filepath.Base(uncovered))
-	d.expect(refused, "an index with an uncovered package was not refused, or the refusal does not name the package: %v, %s", err, said)
+	out, _, err := d.tryReprosign(ctx, d.publishArgs(uncovered)...)
+	refused := err != nil && strings.Contains(out, filepath.Base(uncovered))
+	d.expect(refused, "an index with an uncovered package was not refused, or the refusal does not name the package: %v, %s", err, out)
 	if refused {
-		_, why, _ := strings.Cut(said, "refused: ")
+		_, why, _ := strings.Cut(out, "refused: ")
 		d.summary.Refusals = append(d.summary.Refusals, refusal{Tried: "get an index signed with a package that nobody rebuilt", By: signerName, Reason: firstLine(why)})
 		d.screen.good(signerName, "refuses %s", firstLine(why))
 	}
@@ -86,11 +86,11 @@ func (d *demo) install(ctx context.Context, r *release) error {
 	if err := d.enableCheck(ctx, client); err != nil {
 		return err
 	}
-	said, err := client.install(ctx, r.name)
+	out, err := client.install(ctx, r.name)
 	if err != nil {
 		return err
 	}
-	if _, verdict, checked := strings.Cut(said, verifierName+": "); checked {
+	if _, verdict, checked := strings.Cut(out, verifierName+": "); checked {
 		d.screen.good("apt hook", "%s", firstLine(verdict))
 	}
 	installed, err := client.installed(ctx)
@@ -109,7 +109,7 @@ func (d *demo) install(ctx context.Context, r *release) error {
 func (d *demo) enableCheck(ctx context.Context, c *aptClient) error {
 	verifier := filepath.Join(d.supervisor.bin, verifierName)
 	if _, err := os.Stat(verifier); err != nil {
-		d.leaveOut("the check at install time", fmt.Errorf("%w; install the package %s", err, verifierName))
+		d.skip("the check at install time", fmt.Errorf("%w; install the package %s", err, verifierName))
 		return nil
 	}
 	d.screen.event("user", "runs %s enable once, so that apt also checks the votes", verifierName)
@@ -144,6 +144,6 @@ func (d *demo) packUncovered(ctx context.Context) error {
 	if err := writePublic(filepath.Join(control, "control"), []byte(text)); err != nil {
 		return err
 	}
-	_, err = output(ctx, d.workspace.work, "dpkg-deb", "--root-owner-group", "--build", dir, d.uncoveredPath())
+	_, err = commandOutput(ctx, d.workspace.work, "dpkg-deb", "--root-owner-group", "--build", dir, d.uncoveredPath())
 	return err
 }

@@ -60,7 +60,7 @@ func (d *demo) serve(ctx context.Context, name, program, health string, s any) e
 	if err != nil {
 		return err
 	}
-	return p.ready(ctx, health)
+	return p.awaitReady(ctx, health)
 }
 
 func (d *demo) startCoordinator(ctx context.Context) error {

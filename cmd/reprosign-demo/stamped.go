@@ -28,7 +28,7 @@ exec cc -O2 -DBUILT="\"$(date +%s.%N)\"" -o "$REPROSIGN_OUT/timestamped" "$1"
 
 func (d *demo) stampedRelease() *release {
 	return &release{
-		name: stampedName, suite: "experiments", version: "1.0", end: "conflict", backend: "command", kinds: []string{packaging.Executable},
+		name: stampedName, suite: "experiments", version: "1.0", wantState: "conflict", backend: "command", kinds: []string{packaging.Executable},
 		programs: []attest.Digest{attest.SHA256([]byte(stampedBuild))}, source: d.stampedSource,
 		story: "A program that contains the time of its build, as many do. No two builds are equal, so the rebuilders cannot\n" +
 			"agree, and the HSM signs nothing.",
