@@ -19,7 +19,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// A board looks for these interfaces at run time, and would leave out pages without them.
+// The dashboard detects these optional interfaces at run time, and would silently omit
+// pages if the reader lacked them.
 var (
 	_ dashboard.EvidenceReader   = (*store.Reader)(nil)
 	_ dashboard.ExplainReader    = (*store.Reader)(nil)
@@ -28,7 +29,7 @@ var (
 	_ dashboard.WithdrawalReader = (*store.Reader)(nil)
 )
 
-// Bounds of the public HTTP server.
+// Timeouts of the public HTTP server.
 const (
 	readTimeout  = 10 * time.Second
 	writeTimeout = time.Minute // an evidence bundle of some megabytes over a slow line
@@ -54,7 +55,7 @@ func newCommand(environ []string) *cobra.Command {
 	return cmd
 }
 
-// checkRequired reports settings with which the dashboard cannot start.
+// checkRequired returns a usage error if the dashboard cannot start with the settings s.
 func checkRequired(s settings.Dashboard) error {
 	if (s.Database.DSN == "") == (s.Database.DSNFile == "") {
 		return &program.UsageError{Err: errors.New("the configuration names no database, or two; set either database.dsn or database.dsn_file")}
@@ -118,8 +119,8 @@ func run(ctx context.Context, s settings.Dashboard, configFile string) error {
 	})
 }
 
-// openReader waits for a database that answers: at boot it may be later than
-// we are, or its schema not brought up to date yet.
+// openReader opens the database, and retries until that succeeds or ctx is done. At boot
+// the database may start later than the dashboard, or its schema may not be migrated yet.
 func openReader(ctx context.Context, s settings.Dashboard, log *slog.Logger) (*store.Reader, error) {
 	for lastLogged := ""; ; {
 		reader, err := tryReader(ctx, s)

@@ -10,12 +10,12 @@ import (
 	"github.com/reprosign/reprosign/internal/base/process"
 )
 
-// aptClient is a user's machine: a root directory in which apt has only the source and the key of
-// the demo's repository.
+// aptClient simulates a user's machine. It is a root directory in which apt knows only the
+// demo's repository and its key.
 type aptClient struct{ root string }
 
-// aptClientConfig takes the place of the machine's own configuration. apt does not download as
-// its own user, who may not read everybody's results.
+// aptClientConfig replaces the host's apt configuration. It stops apt from switching to its
+// own user for downloads, because that user may be unable to read the demo's files.
 const aptClientConfig = `Dir "%[1]s/";
 Dir::State::status "%[1]s/var/lib/dpkg/status";
 Dir::Bin::dpkg "/usr/bin/dpkg";
@@ -54,7 +54,8 @@ func (d *demo) newAptClient(name string) (*aptClient, error) {
 
 func (c *aptClient) path(name string) string { return filepath.Join(c.root, name) }
 
-// run runs a program on the machine, and returns all that it printed, even if it failed.
+// run runs program in the simulated machine, and returns its standard output and standard
+// error, even if it failed.
 func (c *aptClient) run(ctx context.Context, program string, args ...string) (string, error) {
 	env := append(os.Environ(), "LC_ALL=C.UTF-8", "APT_CONFIG="+c.path("apt.conf"))
 	stdout, stderr, err := process.Tool{Program: program, Args: args, Dir: c.root, Env: env}.Output(ctx)
@@ -64,7 +65,8 @@ func (c *aptClient) run(ctx context.Context, program string, args ...string) (st
 	return stdout + stderr, err
 }
 
-// install gets the index and installs a package. It returns what both commands printed.
+// install runs apt-get update, and installs the named package. It returns the output of
+// both commands.
 func (c *aptClient) install(ctx context.Context, name string) (string, error) {
 	updating, err := c.run(ctx, aptProgram, "-qq", "--error-on=any", "update")
 	if err != nil {
@@ -74,7 +76,8 @@ func (c *aptClient) install(ctx context.Context, name string) (string, error) {
 	return updating + installing, err
 }
 
-// installed returns name and version of each package that dpkg has unpacked, one a line.
+// installed returns the name and version of each package that dpkg has unpacked, one per
+// line.
 func (c *aptClient) installed(ctx context.Context) (string, error) {
 	list, err := commandOutput(ctx, c.root, "dpkg-query", "--admindir="+c.path("var/lib/dpkg"), "--show", "--showformat=${Package} ${Version}\n")
 	return strings.TrimSpace(list), err

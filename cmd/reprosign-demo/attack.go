@@ -13,11 +13,12 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// errNotRefused says that an attack went through.
+// errNotRefused means that an attack succeeded.
 var errNotRefused = errors.New("it was not refused")
 
-// attack tries to cheat, for real: with the credentials of the parties, on the
-// running system.
+// attack runs a series of attacks against the demo's running system, using the parties'
+// real credentials, and checks that the HSM signs nothing meanwhile. Each attack function
+// returns the reason for which it was refused, or an error such as errNotRefused.
 func (d *demo) attack(ctx context.Context) error {
 	d.screen.section("Attempts to cheat")
 	d.screen.explain("First with credentials stolen from the coordinator, then with a rebuilder's credentials, then with a changed file.")
@@ -57,7 +58,8 @@ func (d *demo) attack(ctx context.Context) error {
 	return nil
 }
 
-// stolenVotes is what an attacker takes from the rebuilders of a release.
+// stolenVotes holds the task and the votes of a release, as an attacker would read them
+// from the rebuilders' spools.
 type stolenVotes struct {
 	task  bus.Task
 	votes map[string]bus.Vote // by rebuilder
@@ -82,7 +84,8 @@ func (d *demo) steal(r *release) (stolenVotes, error) {
 	return stolen, nil
 }
 
-// writeTamperedCopy writes a copy of a signed file with one byte changed, under its own name.
+// writeTamperedCopy writes a copy of a signed file with the same name and one byte changed.
+// It returns the paths of the copy and of the original's signature.
 func (d *demo) writeTamperedCopy() (file, signature string, err error) {
 	r := d.signed
 	data, err := os.ReadFile(d.workspace.result(artifactsDir, r.artifact))

@@ -13,7 +13,8 @@ import (
 // auditTimeout bounds the wait until the last statement is in the log.
 const auditTimeout = 30 * time.Second
 
-// auditSignatures compares how many signatures the HSM says it made with what the log explains.
+// auditSignatures compares the HSM's own count of signatures with the signatures that the
+// log and the key ceremony account for.
 func (d *demo) auditSignatures(ctx context.Context) error {
 	d.screen.section("Count of signatures")
 	d.screen.live("reading the log")
@@ -42,7 +43,7 @@ func (d *demo) auditSignatures(ctx context.Context) error {
 	return nil
 }
 
-// hsmCount is the sum of the device's own counters.
+// hsmCount returns the sum of the device's signature counters.
 func (d *demo) hsmCount(ctx context.Context) (uint64, error) {
 	var sum uint64
 	for _, id := range d.hsmKeys() {
@@ -55,8 +56,9 @@ func (d *demo) hsmCount(ctx context.Context) (uint64, error) {
 	return sum, nil
 }
 
-// loggedSignatures verifies the public log until it explains as many signatures as are wanted:
-// a statement about signatures is logged a moment after they were stored.
+// loggedSignatures verifies the public log, and returns the number of signatures in it. It
+// retries for up to auditTimeout until there are at least want, because signatures are
+// logged a moment after they are stored.
 func (d *demo) loggedSignatures(ctx context.Context, want uint64) (uint64, error) {
 	pauses := retry.Pauses{First: pollInterval, Longest: time.Second}
 	for end := time.Now().Add(auditTimeout); ; {

@@ -18,14 +18,15 @@ import (
 
 const certificateLife = 365 * 24 * time.Hour
 
-// hsm is the device of the demo, set up: as reachable by its operator.
+// hsm is the demo's software HSM after its setup, accessed with the operator's credentials.
 type hsm struct {
 	operator *nethsm.Device
-	// ceremony is how many signatures the ceremony itself had it make.
+	// ceremony is the number of signatures made during the key ceremony.
 	ceremony uint64
 }
 
-// startHSM starts the device and reads from its first line where it is and how to know it.
+// startHSM starts the software HSM, and reads its URL and TLS fingerprint from the first
+// line of its output.
 func (d *demo) startHSM(ctx context.Context) error {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -50,8 +51,8 @@ func (d *demo) startHSM(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// holdCeremony makes the device operational, has it generate its keys and
-// certify them, and leaves the signer an operator that can use just these keys.
+// holdCeremony provisions the HSM, and generates and certifies its keys. It creates an
+// operator account for the signer that can use only these keys.
 func (d *demo) holdCeremony(ctx context.Context) error {
 	trust, err := nethsm.ParseTrust(d.installation.HSMTrust)
 	if err != nil {
@@ -93,7 +94,8 @@ func (d *demo) holdCeremony(ctx context.Context) error {
 	return d.publishCertificates()
 }
 
-// hsmKeys are the keys in the device: one for each suite, and one for the index.
+// hsmKeys returns the ids of the keys in the device: one for each suite, and one for the
+// index if there is a Debian release.
 func (d *demo) hsmKeys() []string {
 	var ids []string
 	for _, r := range d.firstReleasePerSuite() {

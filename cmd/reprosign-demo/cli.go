@@ -10,14 +10,14 @@ import (
 	"github.com/reprosign/reprosign/internal/base/process"
 )
 
-// The commands that people type; the demo types them.
+// The programs that the demo runs as a user would.
 const (
 	cliName      = "reprosign"
 	verifierName = "reprosign-verify"
 )
 
-// reprosign runs the command and returns its standard output without the last
-// line break. What it said on standard error is in the error.
+// reprosign runs the reprosign program with args, and returns its standard output without
+// the final newline. If it fails, the error includes its standard error.
 func (d *demo) reprosign(ctx context.Context, args ...string) (string, error) {
 	stdout, stderr, err := d.tryReprosign(ctx, args...)
 	if err != nil {
@@ -26,10 +26,11 @@ func (d *demo) reprosign(ctx context.Context, args ...string) (string, error) {
 	return stdout, nil
 }
 
-// tryReprosign is reprosign for commands that may be meant to fail.
+// tryReprosign is like reprosign, but also returns the output of a failed command. Use it
+// for commands that may be expected to fail.
 func (d *demo) tryReprosign(ctx context.Context, args ...string) (stdout, stderr string, err error) {
 	env := []string{"PATH=/usr/bin:/bin", "LC_ALL=C.UTF-8", "NO_COLOR=1"}
-	// Of the user's settings, only those that it takes to reach a mirror.
+	// Pass on only the proxy and TLS variables, which may be needed to reach a mirror.
 	for _, variable := range os.Environ() {
 		name, _, _ := strings.Cut(strings.ToUpper(variable), "=")
 		if strings.HasSuffix(name, "_PROXY") || strings.HasPrefix(name, "SSL_CERT_") {
@@ -40,7 +41,8 @@ func (d *demo) tryReprosign(ctx context.Context, args ...string) (stdout, stderr
 	return strings.TrimSuffix(stdout, "\n"), stderr, err
 }
 
-// adminsSign has each admin sign the policy in turn, on his own machine as it were.
+// adminsSign signs the policy in the file draft with each admin's key in turn, as if on
+// separate machines.
 func (d *demo) adminsSign(ctx context.Context, draft string) error {
 	for i, name := range adminNames {
 		signed := d.workspace.party(name, "policy.json")
@@ -55,7 +57,8 @@ func (d *demo) adminsSign(ctx context.Context, draft string) error {
 	return nil
 }
 
-// commandOutput runs one of the system's programs in a plain locale.
+// commandOutput runs a system program in dir with the C.UTF-8 locale, and returns its
+// standard output.
 func commandOutput(ctx context.Context, dir, program string, args ...string) (string, error) {
 	out, stderr, err := process.Tool{Program: program, Args: args, Dir: dir, Env: append(os.Environ(), "LC_ALL=C.UTF-8")}.Output(ctx)
 	if err != nil {

@@ -13,7 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// collect gathers what a verifier needs, verifies it, and notes it.
+// collect downloads the signed files, signatures and evidence of r into the results,
+// verifies them, and records them in entry.
 func (d *demo) collect(ctx context.Context, r *release, status *bus.ReleaseStatus, entry *releaseSummary) error {
 	d.screen.live("fetching and verifying the signed files")
 	dist := d.workspace.result(distDir)
@@ -67,11 +68,12 @@ func (d *demo) verify(ctx context.Context, r *release, a artifactSummary) {
 	}
 }
 
-// errBadSignature is gpg's own verdict.
+// errBadSignature means that gpg reported a bad signature.
 var errBadSignature = errors.New("BAD signature")
 
-// verifyWithGPG verifies a detached signature with nothing but the published certificates.
-// It reads the status lines: the exit status alone would let revoked keys pass.
+// verifyWithGPG verifies the detached signature over file, using only the published
+// certificates. It reads gpg's status lines, because the exit status alone would accept
+// revoked keys.
 func (d *demo) verifyWithGPG(ctx context.Context, signature, file string) error {
 	home := d.workspace.result(gnupgDir)
 	if !osfile.Exists(home) {

@@ -53,7 +53,8 @@ Keys and database are in a directory below /tmp, which is deleted at the end.`,
 	return cmd
 }
 
-// openDir returns the directory of the results.
+// openDir creates the directory for the results if necessary, and returns its path. An
+// existing directory must be empty.
 func (o options) openDir() (string, error) {
 	if o.dir == "" {
 		dir, err := os.MkdirTemp("", "reprosign-demo-results-")

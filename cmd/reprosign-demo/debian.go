@@ -30,8 +30,9 @@ const (
 	archiveDir = "archive"
 )
 
-// debianArchives returns the archives of this machine's Debian release, on the mirrors that apt
-// uses. On Ubuntu and the like, it takes the newest release whose keys are installed.
+// debianArchives returns the archives of this machine's Debian release, with the mirrors
+// that apt uses. On other distributions, such as Ubuntu, it uses the newest Debian release
+// whose keys are installed.
 func debianArchives(ctx context.Context) ([]policy.Archive, error) {
 	if !osfile.Exists(aptProgram) {
 		return nil, errors.New("this machine has no apt")
@@ -83,7 +84,8 @@ func (d *demo) debianRelease(environment bool) *release {
 	return r
 }
 
-// debianSource downloads the newest version of the package, and what Debian built from it.
+// debianSource downloads the newest source of the package and the binary package that
+// Debian published, and returns the arguments for reprosign submit.
 func (d *demo) debianSource(ctx context.Context, r *release) ([]string, error) {
 	dsc, published, err := d.downloadDebian(ctx, r)
 	if err != nil {
@@ -144,13 +146,15 @@ func (d *demo) downloadDebian(ctx context.Context, r *release) (dsc, published s
 }
 
 const (
-	// mirrorTimeout is how long a mirror may be silent. A rebuilder waits for minutes, but here a person is watching.
+	// mirrorTimeout is how long a mirror may send nothing. It is much shorter than a
+	// rebuilder's timeout, because a person is watching.
 	mirrorTimeout = 10 * time.Second
 	// downloadTimeout bounds all downloads for the source of one release.
 	downloadTimeout = 3 * time.Minute
 )
 
-// deadlineClient returns a client whose requests fail if the server sends nothing for so long.
+// deadlineClient returns an HTTP client whose requests fail if the server sends nothing for
+// the duration timeout.
 func deadlineClient(timeout time.Duration) *http.Client {
 	dialer := net.Dialer{Timeout: timeout}
 	return &http.Client{Transport: &http.Transport{
@@ -180,8 +184,9 @@ func (c deadlineConn) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
-// mirrorsOf returns the web servers of a release among lines with a release and a URL. apt
-// knows other kinds of mirrors too, which rebuilders cannot use.
+// mirrorsOf returns the HTTP and HTTPS mirrors of release from lines, each of which has the
+// form "RELEASE URL". apt also supports other kinds of mirrors, which rebuilders cannot
+// use.
 func mirrorsOf(release, lines string) []string {
 	var urls []string
 	for line := range strings.Lines(lines) {

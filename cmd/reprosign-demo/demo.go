@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// demo is one run.
+// demo holds the state of one run of the demo.
 type demo struct {
 	screen     *screen
 	workspace  *workspace
@@ -28,28 +28,27 @@ type demo struct {
 	goCommand    string
 	shared       string // sources and programs that all rebuilders may read
 	releases     []*release
-	signed       *release         // the first that was signed, which the attacks use
-	archives     []policy.Archive // Debian's
+	signed       *release         // the first signed release, which the attacks use
+	archives     []policy.Archive // Debian's archives
 	mirrorErr    error            // why downloading from them failed
 
 	installation setup.Installation // of coordinator, signer and dashboard
 	hsm          hsm
-	certificates map[string]*openpgp.Certificate // by suite
+	certificates map[string]*openpgp.Certificate // by key id in the HSM
 	keys         keyMaker
 	policy       *policy.Version
 	witnesses    []settings.WitnessAddress
 	publisher    *bus.Conn
-	user         *aptClient // with the check enabled; nil if the demo leaves that out
+	user         *aptClient // client with reprosign-verify enabled; nil if that part is skipped
 
 	summary summary
 }
 
-// errNotVerified is the exit status of a demo that went through, but whose
-// results are not what they must be.
+// errNotVerified is returned if the demo ran, but some of its checks failed.
 var errNotVerified = errors.New("some checks failed; see above")
 
-// run is the whole demo. Its results are in dir; it returns when it is done,
-// or if it is to stay open, when ctx ends.
+// run runs the whole demo, and writes its results to dir. With o.once it returns when the
+// demo is finished. Otherwise it keeps the dashboard open until ctx is done.
 func run(ctx context.Context, s *screen, dir string, o options) error {
 	defer s.startRefresh(ctx)()
 	p, err := newWorkspace(dir, o.cache)
@@ -102,7 +101,8 @@ func (d *demo) runSteps(ctx context.Context) error {
 	return nil
 }
 
-// setUp brings the parties up while Go's standard library is compiled.
+// setUp creates the keys and the policy and starts all parties, and compiles Go's standard
+// library in parallel.
 func (d *demo) setUp(ctx context.Context) error {
 	d.screen.section("Keys, policy, processes")
 	d.screen.live("starting the parties")
@@ -122,7 +122,8 @@ func (d *demo) setUp(ctx context.Context) error {
 	return group.Wait()
 }
 
-// startRest starts what needs the coordinator's bus and database.
+// startRest starts the signer, the rebuilders and the dashboard, which need the
+// coordinator's bus and database.
 func (d *demo) startRest(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for _, start := range []func(context.Context) error{d.startSigner, d.startRebuilders, d.startDashboard} {
@@ -131,7 +132,8 @@ func (d *demo) startRest(ctx context.Context) error {
 	return group.Wait()
 }
 
-// connect connects as the publisher, to watch.
+// connect writes the publisher's settings, and connects to the bus as the publisher in
+// order to watch releases.
 func (d *demo) connect(ctx context.Context) error {
 	s := settings.CLI{Name: publisherName, Key: d.workspace.party(publisherName, keyFile), Trust: d.policyPath()}
 	s.NATS.URL = d.installation.BusURL()
@@ -152,7 +154,7 @@ func (d *demo) dial(ctx context.Context, role bus.Role, name string) (*bus.Conn,
 	})
 }
 
-// close ends the processes and takes keys and database away.
+// close stops the processes, and deletes the keys and the database.
 func (d *demo) close(ctx context.Context) {
 	d.screen.live("stopping %d processes", len(d.supervisor.running))
 	if d.publisher != nil {

@@ -18,13 +18,14 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// viewReported is the view of a rebuilder whose answer the embargo still hides.
+// viewReported is the view of a rebuilder whose result is still hidden by the embargo.
 const viewReported = "reported"
 
 const (
 	// releaseTimeout bounds one release on a slow machine.
 	releaseTimeout = 10 * time.Minute
-	// lateTimeout bounds the wait for those whose vote is not needed any more, but is to be seen.
+	// lateTimeout limits the wait for votes that the release no longer needs, but that the
+	// demo wants to show.
 	lateTimeout  = 2 * time.Minute
 	pollInterval = 200 * time.Millisecond
 )
@@ -35,7 +36,8 @@ func (d *demo) releaseAll(ctx context.Context) error {
 		d.screen.section(fmt.Sprintf("Release %d of %d: %s", i+1, len(d.releases), r.title()))
 		d.screen.explain("%s", r.story)
 		err := d.release(ctx, r)
-		// The attacks need the votes of the conflict.
+		// A release that is unavailable is skipped, except for the conflicting release,
+		// whose votes the attacks need.
 		if _, ok := errors.AsType[unavailableError](err); ok && ctx.Err() == nil && r.name != stampedName {
 			what := r.title()
 			if r.name == debianName {
@@ -83,7 +85,8 @@ func (d *demo) release(ctx context.Context, r *release) error {
 	return nil
 }
 
-// submit asks for the release with the publisher's key, as a person would.
+// submit requests the release r by running reprosign submit as the publisher, and sets
+// r.id.
 func (d *demo) submit(ctx context.Context, r *release) error {
 	d.screen.live("getting the source")
 	source, err := r.source(ctx, r)
@@ -111,8 +114,8 @@ func (d *demo) publisherArgs(command ...string) []string {
 	return append(command, "--config", d.workspace.settings(publisherName))
 }
 
-// watch tells what can be seen of a release until it is settled and every
-// rebuilder has answered, also those that are not needed any more.
+// watch polls the release r and prints its progress, and returns its final status. It also
+// waits, for up to lateTimeout, for rebuilders whose votes are no longer needed.
 func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error) {
 	defer d.screen.clearLive()
 	ctx, cancel := context.WithTimeoutCause(ctx, releaseTimeout,
@@ -152,8 +155,9 @@ func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error
 	}
 }
 
-// blockingRebuilder returns a rebuilder with a fault of its machine, if too few others are left for a quorum.
-// The rebuilders would retry until the release's deadline.
+// blockingRebuilder returns a rebuilder that reports a fault of its machine, if too few
+// others remain for a quorum, and otherwise "". Such rebuilders would retry until the
+// release's deadline.
 func blockingRebuilder(status *bus.ReleaseStatus) string {
 	var faulty []string
 	for _, v := range status.Votes {
@@ -167,7 +171,8 @@ func blockingRebuilder(status *bus.ReleaseStatus) string {
 	return faulty[0]
 }
 
-// progressLine is the live line: what the release waits for.
+// progressLine returns the text for the screen's live line: the release's state and what it
+// is waiting for.
 func progressLine(status *bus.ReleaseStatus, waiting []string) string {
 	switch {
 	case len(waiting) > 0:
@@ -178,10 +183,12 @@ func progressLine(status *bus.ReleaseStatus, waiting []string) string {
 	return status.State
 }
 
-// printVotes prints each rebuilder's view when it changes, and returns who has not answered.
+// printVotes prints each rebuilder's view if it differs from seen, and updates seen. It
+// returns the rebuilders whose results are still outstanding.
 func (d *demo) printVotes(r *release, status *bus.ReleaseStatus, seen map[string]string) (waiting []string) {
 	for _, v := range status.Votes {
-		// What comes after the end is compared with the others a moment later.
+		// A vote that arrives after the release is final is compared with the others a
+		// moment later.
 		compared := v.View != viewReported || !status.Final
 		if v.View == string(policy.ViewPending) || !compared {
 			waiting = append(waiting, v.Rebuilder)
@@ -205,7 +212,8 @@ func (d *demo) printVotes(r *release, status *bus.ReleaseStatus, seen map[string
 	return waiting
 }
 
-// signingStates are those that every signed release passes. Polling may miss one.
+// signingStates are the states that every signed release passes through, in order. Polling
+// may miss some.
 var signingStates = []string{"building", "agreed", "logged", "signed"}
 
 // printStates prints what happened since the release was seen in state before.

@@ -18,8 +18,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// sendAlteredVotes writes alpha's set into the votes of beta and gamma; the
-// signatures under them stay as they were.
+// sendAlteredVotes copies alpha's artifact set into the votes of beta and gamma without
+// signing them again, and sends all three votes to the signer.
 func (d *demo) sendAlteredVotes(ctx context.Context) (string, error) {
 	stolen, err := d.steal(d.findRelease(stampedName))
 	if err != nil {
@@ -46,7 +46,8 @@ func (d *demo) sendAlteredVotes(ctx context.Context) (string, error) {
 	return d.requestDecision(ctx, stolen.task, votes, stolen.votes["alpha"].Artifacts)
 }
 
-// replayVotesToSigner shows the signer votes that three rebuilders really cast, on another release.
+// replayVotesToSigner sends the signer three valid votes that belong to a different
+// release.
 func (d *demo) replayVotesToSigner(ctx context.Context) (string, error) {
 	stolen, err := d.steal(d.findRelease(stampedName))
 	if err != nil {
@@ -63,7 +64,9 @@ func (d *demo) replayVotesToSigner(ctx context.Context) (string, error) {
 	return d.requestDecision(ctx, stolen.task, votes, other.votes["alpha"].Artifacts)
 }
 
-// requestDecision asks the signer as the coordinator, and returns why it refuses.
+// requestDecision requests a decision from the signer with the coordinator's credentials,
+// and returns the reason for the refusal. It returns errNotRefused if the signer does not
+// refuse.
 func (d *demo) requestDecision(ctx context.Context, t bus.Task, votes []*attest.Envelope, set attest.Artifacts) (string, error) {
 	conn, err := d.dial(ctx, bus.RoleCoordinator, coordinatorName)
 	if err != nil {
@@ -82,8 +85,9 @@ func (d *demo) requestDecision(ctx context.Context, t bus.Task, votes []*attest.
 	return reply.Results[0].Error.Message, nil
 }
 
-// sendForgedDecision has a key of its own decide for the release in conflict, and shows
-// the proof of an entry that the log really has.
+// sendForgedDecision signs a decision for the conflicting release with an unknown key, and
+// asks the signer to sign the files. It attaches the valid inclusion proof of a different
+// log entry.
 func (d *demo) sendForgedDecision(ctx context.Context) (string, error) {
 	r := d.findRelease(stampedName)
 	stolen, err := d.steal(r)
@@ -142,7 +146,7 @@ func (d *demo) forgeDecision(r *release, stolen stolenVotes) (*attest.Envelope, 
 	return forged.Seal(key)
 }
 
-// genuineProof is the proof that the log holds the decision on a signed release.
+// genuineProof returns the log's inclusion proof for the decision on the signed release.
 func (d *demo) genuineProof() (bus.LogProof, error) {
 	data, err := os.ReadFile(d.signed.evidence)
 	if err != nil {
@@ -163,8 +167,8 @@ func (d *demo) genuineProof() (bus.LogProof, error) {
 	return out, nil
 }
 
-// replayVote sends alpha's vote, byte for byte, with delta's credentials.
-// The answer is a rejection that the coordinator recorded and signed.
+// replayVote sends alpha's vote, byte for byte, with delta's credentials. It returns the
+// reason in the coordinator's signed rejection.
 func (d *demo) replayVote(ctx context.Context) (string, error) {
 	l, err := d.steal(d.signed)
 	if err != nil {

@@ -14,8 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// The Go program. reprosign depends on its module, so whoever has compiled the demo has the source
-// of the first release already, and needs no network for it.
+// The Go program that the demo releases. reprosign depends on its module, so after
+// compiling the demo, the source of the first release is already in the module cache and
+// needs no network.
 const (
 	goModule  = "github.com/cespare/xxhash/v2"
 	goProgram = "xxhsum"
@@ -30,7 +31,7 @@ var goSums = map[string]string{
 	goOtherVersion: "h1:DC2CZ1Ep5Y4k3ZQ899DldepgrayRUGE6BBZ/cd9Cj44=",
 }
 
-// Directories below the one that all rebuilders may read.
+// Subdirectories of demo.shared, which all rebuilders may read.
 const (
 	goProxyDir   = "modules"
 	goLibraryDir = "go-library"
@@ -53,8 +54,8 @@ func (d *demo) goReleases() []*release {
 	return releases
 }
 
-// findGo returns the go command itself. The one in PATH may be a version manager's script, which
-// would not work in a sandbox.
+// findGo returns the path of the go binary in GOROOT. The go command in PATH may be a
+// version manager's script, which would not work in a sandbox.
 func findGo(ctx context.Context) (string, error) {
 	root, err := commandOutput(ctx, "/", "go", "env", "GOROOT")
 	if err != nil {
@@ -76,15 +77,17 @@ func (d *demo) compileGoLibrary(ctx context.Context) error {
 	return os.CopyFS(filepath.Join(d.shared, goLibraryDir), os.DirFS(cache))
 }
 
-// goWrapper is a rebuilder's go command. Its arguments are the compiled standard library, GOFLAGS,
-// and the real command. With -n, go only downloads.
+// goWrapper is the format string of a script that serves as a rebuilder's go command. Its
+// arguments are the directory of the compiled standard library, GOFLAGS, and the real
+// command. The script skips copying the library for go install -n, which only downloads.
 const goWrapper = `#!/bin/sh
 set -e
 if [ "$1" = install ] && [ "$2" != -n ]; then cp -R %s/. "$GOCACHE"; fi
 GOFLAGS=%s exec %s "$@"
 `
 
-// installGoWrapper returns the go command of a rebuilder. Builds can read the directory that it is in.
+// installGoWrapper writes the go wrapper script for the named rebuilder into a directory
+// that builds can read, and returns its path.
 func (d *demo) installGoWrapper(name string) (string, error) {
 	flags := ""
 	if name == misconfigured {

@@ -30,7 +30,7 @@ const (
 
 var (
 	adminNames = []string{"admin-1", "admin-2"}
-	// rebuilderNames and the operators they belong to.
+	// rebuilderNames lists the rebuilders, and operatorOf maps each to its operator.
 	rebuilderNames = []string{"alpha", "beta", "gamma", misconfigured}
 	operatorOf     = map[string]string{"alpha": "north", "beta": "south", "gamma": "east", misconfigured: "west"}
 )
@@ -81,7 +81,8 @@ func (m *keyMaker) party(role, name, key, seed string) policy.Party {
 	return policy.Party{Key: m.key(role, name, key), NATS: m.create(setup.PartyKey{}, seed)}
 }
 
-// signPolicy has the admins write the policy down and sign it, both of them.
+// signPolicy generates the parties' keys, writes the policy, and signs it with the keys of
+// both admins.
 func (d *demo) signPolicy(ctx context.Context) error {
 	p, err := d.generateKeys(attest.At(time.Now()))
 	if err != nil {
@@ -147,7 +148,8 @@ func (d *demo) generateKeys(at attest.Time) (policy.Policy, error) {
 	return p, d.keys.err
 }
 
-// addSuites adds the rules of the releases.
+// addSuites adds the suites of the demo's releases to p, and lets the publisher request
+// those releases.
 func (d *demo) addSuites(p *policy.Policy) {
 	p.Archives = d.archives
 	publisher := &p.Publishers[0]

@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// plan finds out what this machine allows, and chooses the releases.
+// plan detects which features this machine supports, and chooses the releases accordingly.
 func (d *demo) plan(ctx context.Context) error {
 	work, err := d.workspace.directory(passableDir, "probe")
 	if err != nil {
@@ -40,7 +40,8 @@ func (d *demo) plan(ctx context.Context) error {
 	} else {
 		d.screen.event("sandbox", "works on this machine: builds get no network and cannot read any key")
 	}
-	// What needs no mirror comes first, so that a slow one does not delay the first signature.
+	// Releases that need no mirror come first, so that a slow mirror does not delay the
+	// first signature.
 	d.releases = append(d.goReleases(), d.stampedRelease())
 	return d.planDebian(ctx, box)
 }
@@ -65,17 +66,20 @@ func (d *demo) planDebian(ctx context.Context, box *sandbox.Sandbox) error {
 	return nil
 }
 
-// unavailableError says why this machine or its network cannot show a release. The demo goes on without it.
+// unavailableError is the reason why this machine or its network cannot build a release.
+// The demo skips that release and continues.
 type unavailableError string
 
 func (e unavailableError) Error() string { return string(e) }
 
-// skip says in one line what the demo does not show, and why.
+// skip prints, and records in the summary, that the demo skips the part what for the reason
+// why.
 func (d *demo) skip(what string, why error) {
 	line := what + ": " + oneLine(failure.InlineAdvice(why).Error())
 	d.summary.Skipped = append(d.summary.Skipped, line)
 	d.screen.notable("demo", "leaves out %s", line)
 }
 
-// oneLine makes the text of another program or a server fit for the screen.
+// oneLine collapses text from another program or a server into a single line that is safe
+// to print.
 func oneLine(text string) string { return words.Plain(strings.Join(strings.Fields(text), " ")) }

@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	// stopTimeout is how long a process may take to end when it is asked to.
+	// stopTimeout is how long a process may take to shut down gracefully.
 	stopTimeout = 15 * time.Second
 	// readyTimeout bounds the start of a process; initdb on a slow disk is the longest part.
 	readyTimeout = 90 * time.Second
-	// tailLines is how much of a log a person sees when its process died.
+	// tailLines is the number of log lines that are shown when a process dies.
 	tailLines = 12
 )
 
-// supervisor starts the processes of the demo, and ends everything when one of
-// them dies: a demo with a party missing would show nothing.
+// supervisor starts the demo's processes, and cancels the whole demo if one of them dies,
+// because the demo cannot work with a party missing.
 type supervisor struct {
 	bin  string // directory of the programs
 	logs string // directory of their logs
@@ -43,7 +43,7 @@ type party struct {
 	name string
 	log  string // path
 
-	stopping atomic.Bool // somebody asked it to end
+	stopping atomic.Bool // set by stop, so that the exit is not reported as a failure
 }
 
 // start starts a program under a name. Its standard output goes to stdout, if
@@ -77,7 +77,7 @@ func (s *supervisor) start(name, program string, stdout *os.File, args ...string
 	return p, nil
 }
 
-// exitError says what is known about the end of a process.
+// exitError returns an error with the exit status of p and the end of its log.
 func (p *party) exitError() error {
 	return fmt.Errorf("%s exited unexpectedly (%s); the end of %s:\n%s", p.name, p.Ended(), p.log, tail(p.log))
 }
@@ -92,7 +92,8 @@ func tail(path string) string {
 	return "  " + strings.Join(lines, "\n  ")
 }
 
-// awaitReady waits until the process says at address that it is of use.
+// awaitReady waits until the process reports at address that it is ready. It fails if the
+// process exits, or after readyTimeout.
 func (p *party) awaitReady(ctx context.Context, address string) error {
 	limited, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
@@ -108,14 +109,16 @@ func (p *party) awaitReady(ctx context.Context, address string) error {
 	return err
 }
 
-// stop asks a process to end, and ends it with all it started if it does not.
+// stop shuts the process down, and kills it with its children if it has not exited after
+// stopTimeout.
 func (p *party) stop() {
 	p.stopping.Store(true)
 	p.Stop(stopTimeout)
 }
 
-// stopAll ends everything: first those that use the database and the bus, then
-// the coordinator, which runs both, and what was there before it.
+// stopAll stops all processes in two waves. It first stops those that were started after
+// the coordinator, which use its database and bus, and then the coordinator and the earlier
+// processes.
 func (s *supervisor) stopAll() {
 	s.mu.Lock()
 	running := s.running

@@ -12,24 +12,25 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// release is one of the demo's releases, from its recipe to its end.
+// release describes one of the demo's releases, and records its progress.
 type release struct {
 	name      string
 	suite     string
 	version   string
-	story     string // what is about to be seen
-	wantState string // the state it should end in
+	story     string // introduction that is printed before the release
+	wantState string // expected final state
 
 	backend    string
 	kinds      []string // of its artifacts
 	maxDissent int
-	programs   []attest.Digest // that a command recipe of the suite may name
-	tagKeys    []policy.TagKey // that may sign its tag
+	programs   []attest.Digest // digests of the commands that the suite's recipes may run
+	tagKeys    []policy.TagKey // keys that may sign its tag
 
-	environment bool // each rebuilder installs one from Debian's archive
-	compared    bool // with the file that Debian published
+	environment bool // each rebuilder installs a build environment from Debian's archive
+	compared    bool // the result is compared with the file that Debian published
 
-	// source gets the source ready, and returns the arguments that name it to reprosign submit.
+	// source prepares the source, and returns the arguments that identify it for reprosign
+	// submit.
 	source   func(context.Context, *release) ([]string, error)
 	checkout string // of its Git repository
 	claim    string // path of the published file that the result should equal
@@ -40,10 +41,11 @@ type release struct {
 	signedAfter time.Duration // since the start of the demo
 }
 
-// label names the files of the release: two versions of a program have different ones.
+// label returns the base name for the release's files, which includes the version.
 func (r *release) label() string { return r.name + "_" + r.version }
 
-// title names the release for people. Debian's version is unknown until the mirror has answered.
+// title returns the release's name and version for messages. The version of the Debian
+// package is empty until it has been read from the mirror.
 func (r *release) title() string { return strings.TrimSpace(r.name + " " + r.version) }
 
 // firstReleasePerSuite returns the first release of each suite.
@@ -57,7 +59,8 @@ func (d *demo) firstReleasePerSuite() []*release {
 	return first
 }
 
-// policySuite is the suite of the release; a certificate serves one suite, so each has its own.
+// policySuite returns the suite for r, which signs with the certificate that has the given
+// fingerprint. A certificate serves only one suite, so each suite has its own.
 func (r *release) policySuite(certificate string) policy.Suite {
 	suite := policy.Suite{
 		Name: r.suite, Mode: policy.ModeEnforce, Threshold: threshold, Rebuilders: rebuilderNames, MaxDissent: r.maxDissent,
@@ -81,7 +84,7 @@ func (d *demo) recipeArgs(r *release, recipe attest.Recipe) ([]string, error) {
 	return []string{"--source", r.name, "--version", r.version, "--recipe", file}, writePublic(file, data)
 }
 
-// findRelease returns the first release of a source, nil if there is none.
+// findRelease returns the first release of the named source, or nil.
 func (d *demo) findRelease(name string) *release {
 	for _, r := range d.releases {
 		if r.name == name {
@@ -91,7 +94,7 @@ func (d *demo) findRelease(name string) *release {
 	return nil
 }
 
-// architecture is this machine's in Debian's words, or Go's where they are the same.
+// architecture returns Debian's name for this machine's architecture.
 func architecture() (string, error) {
 	words := map[string]string{"amd64": "amd64", "arm64": "arm64", "386": "i386", "arm": "armhf", "ppc64le": "ppc64el", "riscv64": "riscv64", "s390x": "s390x", "loong64": "loong64"}
 	if word, ok := words[runtime.GOARCH]; ok {

@@ -21,7 +21,7 @@ const (
 	indexKey              = repositorySuite + "-index"
 )
 
-// addIndex lets the suite's publisher have an index signed if a decision covers every
+// addIndex adds an apt index to s. The index is signed only if a decision covers every
 // package in it.
 func (d *demo) addIndex(s *policy.Suite) {
 	s.Indexes = []policy.Index{{Name: indexName, Format: policy.IndexApt, Rule: attest.IndexAll, Relations: true, Publishers: []string{publisherName}}}
@@ -74,7 +74,8 @@ func (d *demo) mirrorDir() string { return d.workspace.party("mirror") }
 
 func (d *demo) mirrorURL() string { return "file:" + d.mirrorDir() }
 
-// install has a user enable the check of the repository, and install the package.
+// install simulates a user who enables reprosign-verify for the repository, and installs
+// the package of r.
 func (d *demo) install(ctx context.Context, r *release) error {
 	if err := os.CopyFS(d.mirrorDir(), os.DirFS(d.workspace.result(repositoryDir))); err != nil {
 		return fmt.Errorf("copying the repository: %w", err)
@@ -105,7 +106,8 @@ func (d *demo) install(ctx context.Context, r *release) error {
 	return nil
 }
 
-// enableCheck has a client verify what it installs, unless this machine lacks the program for that.
+// enableCheck runs reprosign-verify enable for c, so that apt verifies what it installs.
+// The step is skipped if that program is missing.
 func (d *demo) enableCheck(ctx context.Context, c *aptClient) error {
 	verifier := filepath.Join(d.supervisor.bin, verifierName)
 	if _, err := os.Stat(verifier); err != nil {
@@ -129,7 +131,8 @@ func (d *demo) uncoveredPath() string {
 	return d.workspace.party(uncoveredName + "_" + uncoveredVersion + "_all.deb")
 }
 
-// packUncovered builds a package without asking any rebuilder.
+// packUncovered builds a package directly, so that no rebuilder's vote or decision covers
+// it.
 func (d *demo) packUncovered(ctx context.Context) error {
 	dir, err := d.workspace.directory(publicDir, uncoveredName)
 	if err != nil {
