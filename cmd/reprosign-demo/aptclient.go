@@ -26,7 +26,7 @@ DPkg::Options { "--root=%[1]s"; "--force-not-root"; "--force-script-chrootless";
 `
 
 func (d *demo) newAptClient(name string) (*aptClient, error) {
-	root, err := d.workspace.directory(publicDir, name)
+	root, err := d.workspace.makeDirectory(publicDir, name)
 	if err != nil {
 		return nil, err
 	}

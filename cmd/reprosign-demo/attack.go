@@ -88,13 +88,13 @@ func (d *demo) steal(r *release) (stolenVotes, error) {
 // It returns the paths of the copy and of the original's signature.
 func (d *demo) writeTamperedCopy() (file, signature string, err error) {
 	r := d.signed
-	data, err := os.ReadFile(d.workspace.result(artifactsDir, r.artifact))
+	data, err := os.ReadFile(d.workspace.resultPath(artifactsDir, r.artifact))
 	if err != nil {
 		return "", "", fmt.Errorf("reading the signed file: %w", err)
 	}
 	data[len(data)/2] ^= 1
-	file = d.workspace.result(changedDir, r.artifact)
-	return file, d.workspace.result(signaturesDir, r.artifact+".sig"), writePublic(file, data)
+	file = d.workspace.resultPath(changedDir, r.artifact)
+	return file, d.workspace.resultPath(signaturesDir, r.artifact+".sig"), writePublic(file, data)
 }
 
 func (d *demo) verifyTamperedWithGPG(ctx context.Context) (string, error) {

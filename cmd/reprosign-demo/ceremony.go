@@ -115,7 +115,7 @@ func (d *demo) publishCertificates() error {
 	for _, id := range d.hsmKeys() {
 		ring = append(ring, d.certificates[id].Binary()...)
 	}
-	if err := writePublic(d.workspace.result(certificateFile), ring); err != nil {
+	if err := writePublic(d.workspace.resultPath(certificateFile), ring); err != nil {
 		return fmt.Errorf("publishing the certificates: %w", err)
 	}
 	d.screen.event("HSM", "generated %d OpenPGP keys, which never leave it, and signed a certificate for each", d.hsm.ceremony)

@@ -45,11 +45,11 @@ func (d *demo) tryReprosign(ctx context.Context, args ...string) (stdout, stderr
 // separate machines.
 func (d *demo) adminsSign(ctx context.Context, draft string) error {
 	for i, name := range adminNames {
-		signed := d.workspace.party(name, "policy.json")
+		signed := d.workspace.partyPath(name, "policy.json")
 		if i == len(adminNames)-1 {
 			signed = d.policyPath()
 		}
-		if _, err := d.reprosign(ctx, "policy", "sign", draft, "--key", d.workspace.party(name, keyFile), "--out", signed); err != nil {
+		if _, err := d.reprosign(ctx, "policy", "sign", draft, "--key", d.workspace.partyPath(name, keyFile), "--out", signed); err != nil {
 			return err
 		}
 		draft = signed

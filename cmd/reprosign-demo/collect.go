@@ -17,17 +17,17 @@ import (
 // verifies them, and records them in entry.
 func (d *demo) collect(ctx context.Context, r *release, status *bus.ReleaseStatus, entry *releaseSummary) error {
 	d.screen.live("fetching and verifying the signed files")
-	dist := d.workspace.result(distDir)
+	dist := d.workspace.resultPath(distDir)
 	_, err := d.reprosign(ctx, append(d.publisherArgs("fetch"), r.id.String(), "--trust", d.policyPath(), "--timeout", "5m", "--out", dist)...)
 	if err != nil {
 		return err
 	}
 	entry.Evidence = filepath.Join(evidenceDir, r.label()+".evidence.json")
-	r.evidence = d.workspace.result(entry.Evidence)
+	r.evidence = d.workspace.resultPath(entry.Evidence)
 	if err := copyFile(filepath.Join(dist, r.id.String()+".evidence.json"), r.evidence); err != nil {
 		return err
 	}
-	parts := d.workspace.party(publisherName, r.label())
+	parts := d.workspace.partyPath(publisherName, r.label())
 	if _, err := d.reprosign(ctx, "evidence", "extract", r.evidence, "--dir", parts, "--trust", d.policyPath()); err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (d *demo) collect(ctx context.Context, r *release, status *bus.ReleaseStatu
 			cmp.Or(r.claim, filepath.Join(dist, a.Name)): kept.File,
 			filepath.Join(parts, a.Name+".sig"):          kept.Signature,
 		} {
-			if err := copyFile(from, d.workspace.result(to)); err != nil {
+			if err := copyFile(from, d.workspace.resultPath(to)); err != nil {
 				return fmt.Errorf("saving %s: %w", to, err)
 			}
 		}
@@ -54,7 +54,7 @@ func (d *demo) collect(ctx context.Context, r *release, status *bus.ReleaseStatu
 
 // verify checks a signed file with stock gpg and with reprosign verify.
 func (d *demo) verify(ctx context.Context, r *release, a artifactSummary) {
-	file, signature := d.workspace.result(a.File), d.workspace.result(a.Signature)
+	file, signature := d.workspace.resultPath(a.File), d.workspace.resultPath(a.Signature)
 	err := d.verifyWithGPG(ctx, signature, file)
 	d.expect(err == nil, "gpg --verify of %s: %v", a.File, err)
 	_, stderr, verr := d.tryReprosign(ctx, "verify", file, r.evidence, "--trust", d.policyPath())
@@ -75,7 +75,7 @@ var errBadSignature = errors.New("BAD signature")
 // certificates. It reads gpg's status lines, because the exit status alone would accept
 // revoked keys.
 func (d *demo) verifyWithGPG(ctx context.Context, signature, file string) error {
-	home := d.workspace.result(gnupgDir)
+	home := d.workspace.resultPath(gnupgDir)
 	if !osfile.Exists(home) {
 		if err := os.Mkdir(home, privateDir); err != nil {
 			return err
@@ -84,11 +84,11 @@ func (d *demo) verifyWithGPG(ctx context.Context, signature, file string) error 
 		if err := writePublic(filepath.Join(home, "gpg.conf"), []byte("disable-dirmngr\nno-autostart\n")); err != nil {
 			return err
 		}
-		if _, err := commandOutput(ctx, "/", "gpg", "--homedir", home, "--batch", "--quiet", "--import", d.workspace.result(certificateFile)); err != nil {
+		if _, err := commandOutput(ctx, "/", "gpg", "--homedir", home, "--batch", "--quiet", "--import", d.workspace.resultPath(certificateFile)); err != nil {
 			return err
 		}
 	}
-	status := d.workspace.party("gpg-status")
+	status := d.workspace.partyPath("gpg-status")
 	_, err := commandOutput(ctx, "/", "gpg", "--homedir", home, "--batch", "--yes", "--status-file", status, "--verify", signature, file)
 	statusLines, readErr := os.ReadFile(status)
 	switch {

@@ -103,7 +103,7 @@ func (d *demo) debianSource(ctx context.Context, r *release) ([]string, error) {
 	}
 	r.claim = published
 	if r.environment {
-		return []string{"pkg:deb/debian/" + r.name + "@" + url.PathEscape(r.version), "--cache", d.workspace.party(archiveDir)}, nil
+		return []string{"pkg:deb/debian/" + r.name + "@" + url.PathEscape(r.version), "--cache", d.workspace.partyPath(archiveDir)}, nil
 	}
 	return append(args, "--claim", published, "--claim-public"), nil
 }
@@ -113,7 +113,7 @@ func (d *demo) downloadDebian(ctx context.Context, r *release) (dsc, published s
 	ctx, cancel := context.WithTimeoutCause(ctx, downloadTimeout, fmt.Errorf("not finished after %v", downloadTimeout))
 	defer cancel()
 	d.screen.live("reading Debian's archive at %s", fetch.Redacted(d.archives[0].URLs[0]))
-	dir := d.workspace.party(archiveDir)
+	dir := d.workspace.partyPath(archiveDir)
 	client := fetch.Client{HTTP: deadlineClient(mirrorTimeout)}
 	catalog, err := formats.Open(ctx, policy.IndexApt, archive.Config{Archives: d.archives, Architecture: d.architecture, Cache: dir, HTTP: client.HTTP})
 	if err != nil {

@@ -62,7 +62,7 @@ func run(ctx context.Context, s *screen, dir string, o options) error {
 	interrupted := ctx
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	d := &demo{screen: s, workspace: p, all: o.all, supervisor: &supervisor{bin: filepath.Dir(self), logs: p.result(logsDir), fail: fail}}
+	d := &demo{screen: s, workspace: p, all: o.all, supervisor: &supervisor{bin: filepath.Dir(self), logs: p.resultPath(logsDir), fail: fail}}
 
 	if err := d.plan(ctx); err != nil {
 		return errors.Join(err, p.remove(ctx))
@@ -81,7 +81,7 @@ func run(ctx context.Context, s *screen, dir string, o options) error {
 	case cause != nil: // a process died, which explains every other error
 		return cause
 	case err != nil:
-		return fmt.Errorf("%w\nThe logs of all processes are in %s", err, p.result(logsDir))
+		return fmt.Errorf("%w\nThe logs of all processes are in %s", err, p.resultPath(logsDir))
 	}
 	return d.result()
 }
@@ -135,7 +135,7 @@ func (d *demo) startRest(ctx context.Context) error {
 // connect writes the publisher's settings, and connects to the bus as the publisher in
 // order to watch releases.
 func (d *demo) connect(ctx context.Context) error {
-	s := settings.CLI{Name: publisherName, Key: d.workspace.party(publisherName, keyFile), Trust: d.policyPath()}
+	s := settings.CLI{Name: publisherName, Key: d.workspace.partyPath(publisherName, keyFile), Trust: d.policyPath()}
 	s.NATS.URL = d.installation.BusURL()
 	s.NATS.Seed = d.keys.seeds[publisherName]
 	if err := d.configure(publisherName, s); err != nil {

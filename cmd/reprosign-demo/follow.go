@@ -111,7 +111,7 @@ func (d *demo) submit(ctx context.Context, r *release) error {
 }
 
 func (d *demo) publisherArgs(command ...string) []string {
-	return append(command, "--config", d.workspace.settings(publisherName))
+	return append(command, "--config", d.workspace.settingsPath(publisherName))
 }
 
 // watch polls the release r and prints its progress, and returns its final status. It also
@@ -119,7 +119,7 @@ func (d *demo) publisherArgs(command ...string) []string {
 func (d *demo) watch(ctx context.Context, r *release) (*bus.ReleaseStatus, error) {
 	defer d.screen.clearLive()
 	ctx, cancel := context.WithTimeoutCause(ctx, releaseTimeout,
-		fmt.Errorf("timeout after %v; the logs in %s show what each process is waiting for", releaseTimeout, d.workspace.result(logsDir)))
+		fmt.Errorf("timeout after %v; the logs in %s show what each process is waiting for", releaseTimeout, d.workspace.resultPath(logsDir)))
 	defer cancel()
 	seen := map[string]string{}
 	var state string

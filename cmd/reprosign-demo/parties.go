@@ -94,7 +94,7 @@ func (d *demo) signPolicy(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	draft := d.workspace.party(adminNames[0], "policy.yaml")
+	draft := d.workspace.partyPath(adminNames[0], "policy.yaml")
 	if err := writePublic(draft, text); err != nil {
 		return fmt.Errorf("writing the policy: %w", err)
 	}
@@ -106,7 +106,7 @@ func (d *demo) signPolicy(ctx context.Context) error {
 		return fmt.Errorf("reading the signed policy: %w", err)
 	}
 	d.policy = chain.Newest()
-	if err := writePublic(d.workspace.result(trustDir, logKeyFile), []byte(d.policy.Log.Key.String()+"\n")); err != nil {
+	if err := writePublic(d.workspace.resultPath(trustDir, logKeyFile), []byte(d.policy.Log.Key.String()+"\n")); err != nil {
 		return fmt.Errorf("writing the log's verifier key: %w", err)
 	}
 	d.screen.event("admins", "%s signed the policy: it lists these keys, and %d of %d rebuilders must agree",
@@ -114,14 +114,14 @@ func (d *demo) signPolicy(ctx context.Context) error {
 	return nil
 }
 
-func (d *demo) policyPath() string { return d.workspace.result(trustDir, policyFile) }
+func (d *demo) policyPath() string { return d.workspace.resultPath(trustDir, policyFile) }
 
 // generateKeys creates each party's keys where its settings name them, and returns a policy that lists them.
 func (d *demo) generateKeys(at attest.Time) (policy.Policy, error) {
 	d.keys = keyMaker{seeds: map[string]string{}}
 	c := d.installation.CoordinatorSettings()
 	s := d.installation.SignerSettings()
-	publisher := d.keys.party("publisher", publisherName, d.workspace.party(publisherName, keyFile), d.workspace.party(publisherName, "nats.seed"))
+	publisher := d.keys.party("publisher", publisherName, d.workspace.partyPath(publisherName, keyFile), d.workspace.partyPath(publisherName, "nats.seed"))
 	p := policy.Policy{
 		Serial: 1, Issued: at, Expires: at.Add(policyLife),
 		Admins:       policy.Admins{Threshold: len(adminNames)},
@@ -132,10 +132,10 @@ func (d *demo) generateKeys(at attest.Time) (policy.Policy, error) {
 		Publishers:   []policy.Publisher{{Key: publisher.Key, NATS: publisher.NATS, Quota: quota}},
 	}
 	for _, name := range adminNames {
-		p.Admins.Keys = append(p.Admins.Keys, d.keys.key("admin", name, d.workspace.party(name, keyFile)))
+		p.Admins.Keys = append(p.Admins.Keys, d.keys.key("admin", name, d.workspace.partyPath(name, keyFile)))
 	}
 	for _, name := range witnessNames {
-		p.Witnesses.Keys = append(p.Witnesses.Keys, policy.Witness{Key: d.keys.key("witness", witnessKey(name), d.workspace.party(name, keyFile)), Operator: name})
+		p.Witnesses.Keys = append(p.Witnesses.Keys, policy.Witness{Key: d.keys.key("witness", witnessKey(name), d.workspace.partyPath(name, keyFile)), Operator: name})
 	}
 	for _, name := range rebuilderNames {
 		r := d.rebuilderSettings(name)

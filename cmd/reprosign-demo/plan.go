@@ -13,7 +13,7 @@ import (
 
 // plan detects which features this machine supports, and chooses the releases accordingly.
 func (d *demo) plan(ctx context.Context) error {
-	work, err := d.workspace.directory(passableDir, "probe")
+	work, err := d.workspace.makeDirectory(passableDir, "probe")
 	if err != nil {
 		return err
 	}
@@ -27,7 +27,7 @@ func (d *demo) plan(ctx context.Context) error {
 	if d.goCommand, err = findGo(ctx); err != nil {
 		return err
 	}
-	if d.shared, err = d.workspace.directory(publicDir, "shared"); err != nil {
+	if d.shared, err = d.workspace.makeDirectory(publicDir, "shared"); err != nil {
 		return err
 	}
 	d.screen.section("What will happen")

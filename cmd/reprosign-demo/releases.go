@@ -80,7 +80,7 @@ func (d *demo) recipeArgs(r *release, recipe attest.Recipe) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	file := d.workspace.party(publisherName, r.label()+".recipe.json")
+	file := d.workspace.partyPath(publisherName, r.label()+".recipe.json")
 	return []string{"--source", r.name, "--version", r.version, "--recipe", file}, writePublic(file, data)
 }
 

@@ -39,10 +39,10 @@ func (d *demo) publish(ctx context.Context) error {
 	d.screen.live("publishing and installing the package")
 	d.screen.explain("apt installs the packages that a signed index lists. The HSM signs this index because the log contains a\n" +
 		"decision about every package in it.")
-	if err := writePublic(d.workspace.result(repositoryCertificate), d.certificates[indexKey].Binary()); err != nil {
+	if err := writePublic(d.workspace.resultPath(repositoryCertificate), d.certificates[indexKey].Binary()); err != nil {
 		return fmt.Errorf("writing the index's certificate: %w", err)
 	}
-	if _, err := d.reprosign(ctx, d.publishArgs(d.workspace.result(artifactsDir, r.artifact))...); err != nil {
+	if _, err := d.reprosign(ctx, d.publishArgs(d.workspace.resultPath(artifactsDir, r.artifact))...); err != nil {
 		return err
 	}
 	d.screen.good(signerName, "found every package of the index in the log, and had the HSM sign the index")
@@ -66,18 +66,18 @@ func (d *demo) publish(ctx context.Context) error {
 }
 
 func (d *demo) publishArgs(file string) []string {
-	return append(d.publisherArgs("publish"), d.workspace.result(repositoryDir), file, "--suite", repositorySuite, "--trust", d.policyPath())
+	return append(d.publisherArgs("publish"), d.workspace.resultPath(repositoryDir), file, "--suite", repositorySuite, "--trust", d.policyPath())
 }
 
 // mirrorDir is the copy of the repository that users install from, and that the attacker changes.
-func (d *demo) mirrorDir() string { return d.workspace.party("mirror") }
+func (d *demo) mirrorDir() string { return d.workspace.partyPath("mirror") }
 
 func (d *demo) mirrorURL() string { return "file:" + d.mirrorDir() }
 
 // install simulates a user who enables reprosign-verify for the repository, and installs
 // the package of r.
 func (d *demo) install(ctx context.Context, r *release) error {
-	if err := os.CopyFS(d.mirrorDir(), os.DirFS(d.workspace.result(repositoryDir))); err != nil {
+	if err := os.CopyFS(d.mirrorDir(), os.DirFS(d.workspace.resultPath(repositoryDir))); err != nil {
 		return fmt.Errorf("copying the repository: %w", err)
 	}
 	client, err := d.newAptClient("apt")
@@ -128,13 +128,13 @@ const (
 )
 
 func (d *demo) uncoveredPath() string {
-	return d.workspace.party(uncoveredName + "_" + uncoveredVersion + "_all.deb")
+	return d.workspace.partyPath(uncoveredName + "_" + uncoveredVersion + "_all.deb")
 }
 
 // packUncovered builds a package directly, so that no rebuilder's vote or decision covers
 // it.
 func (d *demo) packUncovered(ctx context.Context) error {
-	dir, err := d.workspace.directory(publicDir, uncoveredName)
+	dir, err := d.workspace.makeDirectory(publicDir, uncoveredName)
 	if err != nil {
 		return err
 	}

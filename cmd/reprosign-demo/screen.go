@@ -40,7 +40,7 @@ type screen struct {
 
 	mu       sync.Mutex
 	activity string        // what is going on right now, if anything
-	last     string        // the live line as it stands
+	liveLine string        // the live line as it stands
 	printed  time.Duration // when the last line was written, since the start
 }
 
@@ -97,13 +97,13 @@ func (s *screen) eventPrefix(who string) string {
 func (s *screen) line(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.last != "" {
+	if s.liveLine != "" {
 		fmt.Fprint(s.out, eraseLine)
 	}
 	fmt.Fprintln(s.out, text)
 	s.printed = s.elapsed()
-	if s.last != "" {
-		fmt.Fprint(s.out, s.last)
+	if s.liveLine != "" {
+		fmt.Fprint(s.out, s.liveLine)
 	}
 }
 
@@ -152,9 +152,9 @@ func (s *screen) refresh() {
 	if len(text) >= s.width {
 		text = append(text[:max(0, s.width-2)], '…')
 	}
-	if string(text) != s.last {
-		s.last = string(text)
-		fmt.Fprint(s.out, eraseLine+s.last)
+	if string(text) != s.liveLine {
+		s.liveLine = string(text)
+		fmt.Fprint(s.out, eraseLine+s.liveLine)
 	}
 }
 
@@ -163,8 +163,8 @@ func (s *screen) clearLive() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.activity = ""
-	if s.last != "" {
+	if s.liveLine != "" {
 		fmt.Fprint(s.out, eraseLine)
-		s.last = ""
+		s.liveLine = ""
 	}
 }

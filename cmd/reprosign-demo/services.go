@@ -32,7 +32,7 @@ func (d *demo) layOut(ctx context.Context) error {
 	}
 	plan := d.installation.Plan()
 	for _, name := range rebuilderNames {
-		plan.Directories = append(plan.Directories, setup.Directory{Path: d.workspace.party(name), Mode: passableDir})
+		plan.Directories = append(plan.Directories, setup.Directory{Path: d.workspace.partyPath(name), Mode: passableDir})
 	}
 	return plan.MakeDirectories()
 }
@@ -41,7 +41,7 @@ func (d *demo) layOut(ctx context.Context) error {
 func (d *demo) configure(name string, s any) error {
 	data, err := settings.Encode(s)
 	if err == nil {
-		err = os.WriteFile(d.workspace.settings(name), data, 0o600)
+		err = os.WriteFile(d.workspace.settingsPath(name), data, 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("writing the configuration of %s: %w", name, err)
@@ -56,7 +56,7 @@ func (d *demo) serve(ctx context.Context, name, program, health string, s any) e
 		return err
 	}
 	words := strings.Fields(program)
-	p, err := d.supervisor.start(name, words[0], nil, append(words[1:], "--config", d.workspace.settings(name))...)
+	p, err := d.supervisor.start(name, words[0], nil, append(words[1:], "--config", d.workspace.settingsPath(name))...)
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (d *demo) startRebuilder(ctx context.Context, name string) (err error) {
 }
 
 func (d *demo) rebuilderSettings(name string) settings.Rebuilder {
-	return setup.Place{Dir: d.workspace.party(name)}.RebuilderSettings(name, d.installation.BusURL(), "", setup.Tools{})
+	return setup.Place{Dir: d.workspace.partyPath(name)}.RebuilderSettings(name, d.installation.BusURL(), "", setup.Tools{})
 }
 
 // witnessNames are the witnesses of the log: two others, who run one for it,
@@ -156,7 +156,7 @@ func (d *demo) startWitnesses(ctx context.Context) error {
 			return err
 		}
 		s := settings.Witness{
-			Name: witnessKey(name), Key: d.workspace.party(name, keyFile), State: d.workspace.party(name, "memory"),
+			Name: witnessKey(name), Key: d.workspace.partyPath(name, keyFile), State: d.workspace.partyPath(name, "memory"),
 			Logs: []string{d.policy.Log.Key.String()}, Listen: address,
 		}
 		if s.Metrics, err = box.ReserveAddress(ctx); err != nil {

@@ -38,14 +38,14 @@ func (d *demo) useStolenKey(ctx context.Context) error {
 	}
 	d.screen.notable("plain apt", "checks only the key, and installs it")
 
-	said, failed := d.user.install(ctx, uncoveredName)
+	out, failed := d.user.install(ctx, uncoveredName)
 	installed, err := d.user.installed(ctx)
 	if err != nil {
 		return err
 	}
-	_, why, named := strings.Cut(said, " does not verify: ")
+	_, why, named := strings.Cut(out, " does not verify: ")
 	refused := failed != nil && named && installed == d.summary.Repository.Installed
-	d.expect(refused, "%s did not stop a package that nobody rebuilt; apt has installed %q, and said: %s", verifierName, installed, said)
+	d.expect(refused, "%s did not stop a package that nobody rebuilt; apt has installed %q, and said: %s", verifierName, installed, out)
 	if refused {
 		d.summary.Refusals = append(d.summary.Refusals, refusal{Tried: "get a package installed with the stolen signing key", By: verifierName, Reason: firstLine(why)})
 		d.screen.good("apt hook", "refuses the index, and warns that the key may be stolen: %s", firstLine(why))
@@ -67,14 +67,14 @@ func (d *demo) forgeIndex(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := d.signPastSigner(ctx, index); err != nil {
+	if err := d.signBypassingSigner(ctx, index); err != nil {
 		return err
 	}
 	return r.Publish()
 }
 
-// signPastSigner asks the HSM itself for the InRelease file of a Release file.
-func (d *demo) signPastSigner(ctx context.Context, release string) error {
+// signBypassingSigner asks the HSM itself for the InRelease file of a Release file.
+func (d *demo) signBypassingSigner(ctx context.Context, release string) error {
 	text, err := os.ReadFile(release)
 	if err != nil {
 		return err

@@ -113,7 +113,7 @@ func (d *demo) conclude(context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := writePublic(d.workspace.result(summaryFile), data); err != nil {
+	if err := writePublic(d.workspace.resultPath(summaryFile), data); err != nil {
 		return fmt.Errorf("writing the summary: %w", err)
 	}
 	d.screen.section("Summary")
@@ -131,7 +131,7 @@ func (d *demo) conclude(context.Context) error {
 	for _, f := range d.summary.Failures {
 		d.screen.line("  " + d.screen.paint(yellow, "FAILED: "+f))
 	}
-	d.hints()
+	d.printHints()
 	return nil
 }
 
@@ -151,25 +151,25 @@ func votesLine(votes map[string]string) string {
 // hintsTitle is the heading of the commands to try.
 const hintsTitle = "Five commands to try"
 
-// hints prints commands that need only the results, so they also work after the demo has ended.
-func (d *demo) hints() {
+// printHints prints commands that need only the results, so they also work after the demo has ended.
+func (d *demo) printHints() {
 	r := d.signed
 	reprosign := filepath.Join(d.supervisor.bin, cliName)
 	file := filepath.Join(artifactsDir, r.artifact)
 	evidence := filepath.Join(evidenceDir, filepath.Base(r.evidence))
 	trust := filepath.Join(trustDir, policyFile)
 	d.screen.section(hintsTitle)
-	d.hint("go to the results", "cd", d.workspace.results)
-	d.hint("check the signature with plain gpg, which also warns that you have not certified the demo's key",
+	d.printHint("go to the results", "cd", d.workspace.results)
+	d.printHint("check the signature with plain gpg, which also warns that you have not certified the demo's key",
 		"gpg", "--homedir", gnupgDir, "--verify", filepath.Join(signaturesDir, r.artifact+".sig"), file)
-	d.hint("check the votes, the log and the witnesses too, offline", reprosign, "verify", file, evidence, "--trust", trust)
-	d.hint("see who built it, when, and with which isolation", reprosign, "evidence", "show", evidence, "--trust", trust)
-	d.hint("see the check fail for a copy in which one byte is changed",
+	d.printHint("check the votes, the log and the witnesses too, offline", reprosign, "verify", file, evidence, "--trust", trust)
+	d.printHint("see who built it, when, and with which isolation", reprosign, "evidence", "show", evidence, "--trust", trust)
+	d.printHint("see the check fail for a copy in which one byte is changed",
 		reprosign, "verify", filepath.Join(changedDir, r.artifact), evidence, "--trust", trust)
 }
 
-// hint prints a command under a comment.
-func (d *demo) hint(comment string, command ...string) {
+// printHint prints a command under a comment.
+func (d *demo) printHint(comment string, command ...string) {
 	d.screen.explain("# %s", comment)
 	d.screen.line("  " + words.Shell(command...))
 }

@@ -50,16 +50,16 @@ func (d *demo) taggedSource(_ context.Context, r *release) ([]string, error) {
 		return nil, d.mirrorErr
 	}
 	d.screen.event(maintainerName, "signed the tag %s with %v", projectTag, r.tagKeys[0])
-	return []string{r.checkout + "@" + projectTag, "--cache", d.workspace.party(archiveDir)}, nil
+	return []string{r.checkout + "@" + projectTag, "--cache", d.workspace.partyPath(archiveDir)}, nil
 }
 
 // tagProject has the maintainer commit the project and sign its tag with a new SSH key.
 func (d *demo) tagProject(ctx context.Context, r *release) error {
-	home, err := d.workspace.directory(privateDir, maintainerName)
+	home, err := d.workspace.makeDirectory(privateDir, maintainerName)
 	if err != nil {
 		return err
 	}
-	if r.checkout, err = d.workspace.directory(privateDir, filepath.Join(maintainerName, projectName)); err != nil {
+	if r.checkout, err = d.workspace.makeDirectory(privateDir, filepath.Join(maintainerName, projectName)); err != nil {
 		return err
 	}
 	for name, content := range projectFiles {

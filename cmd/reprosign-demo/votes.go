@@ -29,7 +29,7 @@ func (d *demo) statementOf(rebuilder string, r *release) (attest.Rebuild, error)
 
 // whyNotBuilt returns the cause and the remedy that a rebuilder has reported, and where its log is.
 func (d *demo) whyNotBuilt(rebuilder string, r *release) string {
-	see := "see " + d.workspace.result(logsDir, rebuilder+".log")
+	see := "see " + d.workspace.resultPath(logsDir, rebuilder+".log")
 	report, err := d.statementOf(rebuilder, r)
 	if err != nil {
 		return see

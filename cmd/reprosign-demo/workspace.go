@@ -55,7 +55,7 @@ func newWorkspace(results, cache string) (*workspace, error) {
 	syscall.Umask(commonUmask)
 	if cache != "" {
 		var err error
-		if cache, err = ownDirectory(cache); err != nil {
+		if cache, err = ensureOwnDirectory(cache); err != nil {
 			return nil, fmt.Errorf("--cache: %w", err)
 		}
 	}
@@ -74,16 +74,16 @@ func newWorkspace(results, cache string) (*workspace, error) {
 // makeResults is apart from newWorkspace, so that --dir can be used again if the demo cannot start.
 func (w *workspace) makeResults() error {
 	for _, dir := range []string{artifactsDir, signaturesDir, evidenceDir, trustDir, changedDir, logsDir} {
-		if err := os.MkdirAll(w.result(dir), publicDir); err != nil {
+		if err := os.MkdirAll(w.resultPath(dir), publicDir); err != nil {
 			return fmt.Errorf("creating a directory for the results: %w", err)
 		}
 	}
 	return nil
 }
 
-// ownDirectory makes a directory if there is none, and returns its absolute path. It may lie
+// ensureOwnDirectory makes a directory if there is none, and returns its absolute path. It may lie
 // below /var/tmp, where another user could have made it first.
-func ownDirectory(dir string) (string, error) {
+func ensureOwnDirectory(dir string) (string, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return "", err
@@ -101,21 +101,21 @@ func ownDirectory(dir string) (string, error) {
 	return dir, nil
 }
 
-// result returns a path below the results.
-func (w *workspace) result(name ...string) string {
+// resultPath returns a path below the results.
+func (w *workspace) resultPath(name ...string) string {
 	return filepath.Join(append([]string{w.results}, name...)...)
 }
 
-// party returns the path of a party's own file; directory makes its directory.
-func (w *workspace) party(name string, file ...string) string {
+// partyPath returns the path of a party's own file; directory makes its directory.
+func (w *workspace) partyPath(name string, file ...string) string {
 	return filepath.Join(append([]string{w.work, name}, file...)...)
 }
 
-// settings returns the path of a party's settings.
-func (w *workspace) settings(name string) string { return w.party(name + ".toml") }
+// settingsPath returns the path of a party's settings.
+func (w *workspace) settingsPath(name string) string { return w.partyPath(name + ".toml") }
 
-func (w *workspace) directory(mode os.FileMode, name string) (string, error) {
-	dir := w.party(name)
+func (w *workspace) makeDirectory(mode os.FileMode, name string) (string, error) {
+	dir := w.partyPath(name)
 	if err := os.Mkdir(dir, mode); err != nil {
 		return "", fmt.Errorf("creating a directory for %s: %w", name, err)
 	}
@@ -126,7 +126,7 @@ func (w *workspace) directory(mode os.FileMode, name string) (string, error) {
 func (w *workspace) remove(ctx context.Context) error {
 	var large errgroup.Group
 	for _, name := range rebuilderNames {
-		large.Go(func() error { return os.RemoveAll(w.party(name)) })
+		large.Go(func() error { return os.RemoveAll(w.partyPath(name)) })
 	}
 	if errors.Join(large.Wait(), os.RemoveAll(w.work)) == nil {
 		return nil

@@ -12,10 +12,10 @@ import (
 func TestACacheThatOthersCouldChangeIsRefused(t *testing.T) {
 	t.Parallel()
 	open, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
-	own, err := ownDirectory(filepath.Join(t.TempDir(), "new"))
+	own, err := ensureOwnDirectory(filepath.Join(t.TempDir(), "new"))
 	testkit.Check(t, errors.Join(err, os.Chmod(open, 0o777), os.Symlink(own, link)))
 	for dir, usable := range map[string]bool{own: true, open: false, link: false, link + "/": false} {
-		if _, err := ownDirectory(dir); (err == nil) != usable {
+		if _, err := ensureOwnDirectory(dir); (err == nil) != usable {
 			t.Errorf("%s: %v", dir, err)
 		}
 	}

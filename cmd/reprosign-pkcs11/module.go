@@ -23,7 +23,7 @@ type module struct {
 	opened  bool
 }
 
-func (m *module) answer(r cryptoki.Request) cryptoki.Answer {
+func (m *module) handle(r cryptoki.Request) cryptoki.Answer {
 	a, err := m.call(r)
 	if err == nil {
 		return a

@@ -15,14 +15,14 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/cryptoki"
 )
 
-// closeTime is how long the module has to end its session after the signer has gone.
-const closeTime = 3 * time.Second
+// closeTimeout is how long the module has to end its session after the signer has gone.
+const closeTimeout = 3 * time.Second
 
 // serve answers requests until standard input ends.
 func serve() error {
 	// systemd signals all processes of a unit at once, and the signer may still need an answer.
 	signal.Ignore(syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGPIPE)
-	conn, err := takeStreams()
+	conn, err := detachStreams()
 	if err != nil {
 		return fmt.Errorf("taking the standard streams: %w", err)
 	}
@@ -34,7 +34,7 @@ func serve() error {
 		var m module
 		defer m.close()
 		for request := range requests {
-			_ = conn.Send(m.answer(request)) // if the signer has gone, the requests end too
+			_ = conn.Send(m.handle(request)) // if the signer has gone, the requests end too
 		}
 	}()
 	// Reading goes on during a call, so that a module that hangs does not outlive the signer.
@@ -48,7 +48,7 @@ func serve() error {
 	close(requests)
 	select {
 	case <-closed:
-	case <-time.After(closeTime):
+	case <-time.After(closeTimeout):
 	}
 	if errors.Is(err, io.EOF) {
 		return nil
@@ -56,27 +56,27 @@ func serve() error {
 	return err
 }
 
-// takeStreams moves the messages away from standard input and output. A module that prints then
+// detachStreams moves the messages away from standard input and output. A module that prints then
 // writes to standard error, and one that asks a question reads nothing.
-func takeStreams() (*cryptoki.Conn, error) {
+func detachStreams() (*cryptoki.Conn, error) {
 	null, err := os.Open(os.DevNull)
 	if err != nil {
 		return nil, err
 	}
 	defer null.Close()
-	in, err := take(os.Stdin, null)
+	in, err := redirect(os.Stdin, null)
 	if err != nil {
 		return nil, err
 	}
-	out, err := take(os.Stdout, os.Stderr)
+	out, err := redirect(os.Stdout, os.Stderr)
 	if err != nil {
 		return nil, err
 	}
 	return cryptoki.NewConn(in, out), nil
 }
 
-// take returns stream under a new descriptor, and gives its old one to substitute.
-func take(stream, substitute *os.File) (*os.File, error) {
+// redirect returns stream under a new descriptor, and gives its old one to substitute.
+func redirect(stream, substitute *os.File) (*os.File, error) {
 	moved, err := syscall.Dup(int(stream.Fd()))
 	if err != nil {
 		return nil, err

@@ -26,8 +26,8 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// enoughDisk is what a large package with its environment takes.
-const enoughDisk = 20 << 30
+// minFreeDisk is what a large package with its environment takes.
+const minFreeDisk = 20 << 30
 
 // check looks at everything that a rebuilder with these settings needs before its first task. It may run beside the rebuilder.
 func check(ctx context.Context, c *program.Checkup, s settings.Rebuilder) {
@@ -41,7 +41,7 @@ func check(ctx context.Context, c *program.Checkup, s settings.Rebuilder) {
 	_, err := enabledBackends(s, nil)
 	c.Report("back-ends", "configured", err)
 	box, err := openSandbox(ctx, s, slog.New(slog.DiscardHandler))
-	if c.Report("isolation", levelOf(box), failure.InlineAdvice(err)) {
+	if c.Report("isolation", describeIsolation(box), failure.InlineAdvice(err)) {
 		checkEnvironments(ctx, c, s, box)
 	}
 	if box != nil {
@@ -59,7 +59,7 @@ func check(ctx context.Context, c *program.Checkup, s settings.Rebuilder) {
 	c.Bus(ctx, bus.RoleRebuilder, s.Name, s.NATS)
 }
 
-func levelOf(box *sandbox.Sandbox) string {
+func describeIsolation(box *sandbox.Sandbox) string {
 	if box == nil {
 		return ""
 	}
@@ -128,8 +128,8 @@ func checkFreeSpace(dir string) (string, error) {
 		return "", err
 	}
 	free := int64(fs.Bavail) * fs.Bsize
-	if free < enoughDisk {
-		return "", fmt.Errorf("%d GB free, large packages need %d", free>>30, int64(enoughDisk)>>30)
+	if free < minFreeDisk {
+		return "", fmt.Errorf("%d GB free, large packages need %d", free>>30, int64(minFreeDisk)>>30)
 	}
 	return fmt.Sprintf("%d GB free", free>>30), nil
 }

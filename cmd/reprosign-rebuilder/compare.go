@@ -19,8 +19,8 @@ import (
 const (
 	// autoDiffoscope is the value of diffoscope.program with which a rebuilder compares if it can.
 	autoDiffoscope = "auto"
-	// comparePause is short, because a publisher may be waiting for the comparison.
-	comparePause = 2 * time.Second
+	// comparePollInterval is short, because a publisher may be waiting for the comparison.
+	comparePollInterval = 2 * time.Second
 )
 
 // diffoscopeProgram returns the path of diffoscope. Only a program below /usr runs in the sandbox.
@@ -38,7 +38,7 @@ func diffoscopeProgram(s settings.Rebuilder) string {
 // comparerConfig returns the settings of the worker that runs diffoscope.
 func comparerConfig(s settings.Rebuilder, box *sandbox.Sandbox) compare.Config {
 	return compare.Config{
-		Rebuilder: s.Name, Sandbox: box, Program: diffoscopeProgram(s), Pause: comparePause,
+		Rebuilder: s.Name, Sandbox: box, Program: diffoscopeProgram(s), Pause: comparePollInterval,
 		Timeout: time.Duration(s.Diffoscope.Timeout), Memory: uint64(s.Diffoscope.Memory) << 30,
 	}
 }
@@ -68,7 +68,7 @@ func newComparer(s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *
 	}
 	return func(ctx context.Context) error {
 		p.Log.InfoContext(ctx, "this rebuilder does not compare files that differ", slog.Any("reason", err))
-		for retry.Sleep(ctx, comparePause) == nil { // diffoscope may be installed while the agent runs
+		for retry.Sleep(ctx, comparePollInterval) == nil { // diffoscope may be installed while the agent runs
 			if worker, err := start(); err == nil {
 				return worker.Run(ctx)
 			}

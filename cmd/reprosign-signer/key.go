@@ -40,8 +40,8 @@ belong to you or to root, and others must not be able to replace it.`,
 	return cmd
 }
 
-// run returns the function of a command whose first argument is a certificate.
-func (k *keyCommands) run(do func(ctx context.Context, y signingkey.Ceremony, args []string) error) func(*cobra.Command, []string) error {
+// runE returns the function of a command whose first argument is a certificate.
+func (k *keyCommands) runE(do func(ctx context.Context, y signingkey.Ceremony, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		open, file := signerd.OpenMachine, k.config
 		if file == "" {
@@ -58,7 +58,7 @@ func (k *keyCommands) run(do func(ctx context.Context, y signingkey.Ceremony, ar
 	}
 }
 
-func (k *keyCommands) idFlag(cmd *cobra.Command) {
+func (k *keyCommands) defineIDFlag(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&k.id, "key", "", "id of the key in the HSM, if the configuration does not list the certificate")
 }
 
@@ -76,7 +76,7 @@ old one expires.`,
 		Example: `  reprosign-signer key extend /etc/reprosign/certificates/stable.asc --until 2041-01-01
   reprosign-signer key extend stable.asc --until 2041-01-01 --out stable-2.asc`,
 		Args: cobra.ExactArgs(1),
-		RunE: k.run(func(ctx context.Context, y signingkey.Ceremony, args []string) error {
+		RunE: k.runE(func(ctx context.Context, y signingkey.Ceremony, args []string) error {
 			end, err := time.Parse(time.DateOnly, until)
 			if err != nil {
 				return &program.UsageError{Err: fmt.Errorf("--until %q is not a date, expected YYYY-MM-DD", until)}
@@ -86,7 +86,7 @@ old one expires.`,
 	}
 	cmd.Flags().StringVar(&until, "until", "", "day on which the certificate expires, at 00:00 UTC: YYYY-MM-DD")
 	cmd.Flags().StringVar(&out, "out", "", "new file for the result (default replace CERTIFICATE)")
-	k.idFlag(cmd)
+	k.defineIDFlag(cmd)
 	program.Require(cmd, "until")
 	return cmd
 }
@@ -106,7 +106,7 @@ status.`,
 		Example: `  reprosign-signer key merge /etc/reprosign/certificates/stable.asc extended.asc
   reprosign-signer key merge stable.asc by-alpha.asc by-beta.asc --admin admins.asc --out attested.asc`,
 		Args: cobra.MinimumNArgs(1),
-		RunE: k.run(func(_ context.Context, y signingkey.Ceremony, args []string) error {
+		RunE: k.runE(func(_ context.Context, y signingkey.Ceremony, args []string) error {
 			m.Certificate, m.Additions = args[0], args[1:]
 			return y.Merge(m)
 		}),
@@ -128,7 +128,7 @@ The command writes old.asc, new.asc and announcement.asc, and prints the next st
 policy. If a primary key is offline, it says how to make that certification with gpg.`,
 		Example: `  reprosign-signer key rotate certificates/stable.asc certificates/stable-2.asc`,
 		Args:    cobra.ExactArgs(2),
-		RunE: k.run(func(ctx context.Context, y signingkey.Ceremony, args []string) error {
+		RunE: k.runE(func(ctx context.Context, y signingkey.Ceremony, args []string) error {
 			return y.Rotate(ctx, args[0], args[1], dir)
 		}),
 	}
@@ -157,7 +157,7 @@ private/revocations when it creates a key.`,
 		Example: `  reprosign-signer key revoke certificates/stable.asc --reason superseded --out revoked.asc
   reprosign-signer key revoke certificates/stable.asc --revocation private/revocations/stable.asc`,
 		Args: cobra.ExactArgs(1),
-		RunE: k.run(func(ctx context.Context, y signingkey.Ceremony, args []string) (err error) {
+		RunE: k.runE(func(ctx context.Context, y signingkey.Ceremony, args []string) (err error) {
 			r.Certificate = args[0]
 			if list {
 				return y.ListSigned(r.Certificate)
@@ -176,7 +176,7 @@ private/revocations when it creates a key.`,
 	cmd.Flags().StringVar(&r.Stored, "revocation", "", "file with a revocation that was made before, or by gpg")
 	cmd.Flags().BoolVar(&list, "list", false, "only list what the key signed, and say whether the log has its revocation")
 	cmd.Flags().StringVar(&r.Out, "out", "revoked.asc", "new file for the revoked certificate")
-	k.idFlag(cmd)
+	k.defineIDFlag(cmd)
 	cmd.MarkFlagsMutuallyExclusive("reason", "revocation", "list")
 	return cmd
 }
