@@ -12,7 +12,7 @@ import (
 	"golang.org/x/term"
 )
 
-// Colours of a terminal, used where a word says the same.
+// ANSI escape sequences. Color only emphasizes what the text already says.
 const (
 	bold   = "\x1b[1m"
 	faint  = "\x1b[2m"
@@ -26,12 +26,14 @@ const (
 const (
 	whoWidth     = 12
 	defaultWidth = 80
-	// longestSilence is how long a screen without a live line prints nothing.
+	// longestSilence is the time without output after which the current activity is
+	// printed, if there is no terminal.
 	longestSilence = 10 * time.Second
 )
 
-// screen tells a person what happens: one line per event, and on a terminal a
-// last line with what is going on right now. It may be used concurrently.
+// screen prints the demo's progress, one line per event. On a terminal it also keeps a
+// "live line" at the bottom, which shows the current activity. It is safe for concurrent
+// use.
 type screen struct {
 	out   io.Writer
 	start time.Time
@@ -39,8 +41,8 @@ type screen struct {
 	width int // of the terminal; 0 if there is none
 
 	mu       sync.Mutex
-	activity string        // what is going on right now, if anything
-	liveLine string        // the live line as it stands
+	activity string        // current activity; empty if there is none
+	liveLine string        // text of the live line on the terminal
 	printed  time.Duration // when the last line was written, since the start
 }
 
@@ -65,26 +67,27 @@ func (s *screen) paint(color, text string) string {
 	return color + text + reset
 }
 
-// section begins a part of the story.
+// section prints the heading of a part of the demo.
 func (s *screen) section(title string) { s.line("\n" + s.paint(bold, title)) }
 
-// explain says what is about to be seen, and why.
+// explain prints indented text that introduces the next steps.
 func (s *screen) explain(format string, args ...any) {
 	for line := range strings.Lines(fmt.Sprintf(format, args...)) {
 		s.line(s.paint(faint, "  "+strings.TrimSuffix(line, "\n")))
 	}
 }
 
-// event tells who did what.
+// event prints an event with the elapsed time and who, the party that acted.
 func (s *screen) event(who, format string, args ...any) {
 	s.line(s.eventPrefix(who) + fmt.Sprintf(format, args...))
 }
 
-// good and notable are events that a reader should not miss.
+// good prints an event in green, for a success.
 func (s *screen) good(who, format string, args ...any) {
 	s.line(s.eventPrefix(who) + s.paint(green, fmt.Sprintf(format, args...)))
 }
 
+// notable prints an event in yellow, for something that needs attention.
 func (s *screen) notable(who, format string, args ...any) {
 	s.line(s.eventPrefix(who) + s.paint(yellow, fmt.Sprintf(format, args...)))
 }
@@ -93,7 +96,7 @@ func (s *screen) eventPrefix(who string) string {
 	return fmt.Sprintf("%s %-*s ", s.paint(faint, fmt.Sprintf("%6.1fs", s.elapsed().Seconds())), whoWidth, who)
 }
 
-// line writes a line above the live one.
+// line prints text above the live line.
 func (s *screen) line(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -107,7 +110,7 @@ func (s *screen) line(text string) {
 	}
 }
 
-// live says what is going on right now.
+// live sets the current activity, which the live line shows.
 func (s *screen) live(format string, args ...any) {
 	s.mu.Lock()
 	s.activity = fmt.Sprintf(format, args...)
@@ -134,7 +137,8 @@ func (s *screen) startRefresh(ctx context.Context) (stop func()) {
 	}
 }
 
-// refresh shows what is going on: in the live line, or without a terminal in a line after each silence.
+// refresh redraws the live line. Without a terminal, it prints the current activity if
+// nothing was printed for longestSilence.
 func (s *screen) refresh() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

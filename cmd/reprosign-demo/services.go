@@ -49,8 +49,9 @@ func (d *demo) configure(name string, s any) error {
 	return nil
 }
 
-// serve starts a party with its settings, and waits until it is ready at the address health.
-// The program may be followed by a command.
+// serve writes the settings s for the named party, starts program, and waits until it
+// reports readiness at the address health. program may include a subcommand, separated by a
+// space.
 func (d *demo) serve(ctx context.Context, name, program, health string, s any) error {
 	if err := d.configure(name, s); err != nil {
 		return err
@@ -98,7 +99,7 @@ func (d *demo) startDashboard(ctx context.Context) error {
 	return nil
 }
 
-// startRebuilders starts the four rebuilders side by side.
+// startRebuilders starts the four rebuilders concurrently.
 func (d *demo) startRebuilders(ctx context.Context) error {
 	if err := os.WriteFile(filepath.Join(d.shared, stampedCommand), []byte(stampedBuild), publicDir); err != nil {
 		return err
@@ -140,15 +141,13 @@ func (d *demo) rebuilderSettings(name string) settings.Rebuilder {
 	return setup.Place{Dir: d.workspace.partyPath(name)}.RebuilderSettings(name, d.installation.BusURL(), "", setup.Tools{})
 }
 
-// witnessNames are the witnesses of the log: two others, who run one for it,
-// each under a name of its own.
+// witnessNames are the two independent operators who each run a witness for the log.
 var witnessNames = []string{"lumen", "orchard"}
 
-// witnessKey is what a witness's key is called.
+// witnessKey returns the name of the key of the named witness.
 func witnessKey(name string) string { return name + ".witness.example" }
 
-// startWitnesses starts the two witnesses, which know of the log its key and
-// nothing else.
+// startWitnesses starts the two witnesses, which know only the log's key.
 func (d *demo) startWitnesses(ctx context.Context) error {
 	for _, name := range witnessNames {
 		address, err := box.ReserveAddress(ctx)

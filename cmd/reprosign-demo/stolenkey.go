@@ -15,8 +15,9 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// useStolenKey signs an index past the signer, and offers it to apt without and with the check.
-// It comes after the count of signatures, which would show the theft.
+// useStolenKey signs an index directly with the HSM, bypassing the signer, and offers it to
+// apt first without and then with reprosign-verify. It must run after the audit of the
+// signature count, which would detect the extra signature.
 func (d *demo) useStolenKey(ctx context.Context) error {
 	if d.user == nil {
 		return nil
@@ -73,7 +74,8 @@ func (d *demo) forgeIndex(ctx context.Context) (err error) {
 	return r.Publish()
 }
 
-// signBypassingSigner asks the HSM itself for the InRelease file of a Release file.
+// signBypassingSigner signs the Release file at the path release directly with the HSM, and
+// writes InRelease next to it.
 func (d *demo) signBypassingSigner(ctx context.Context, release string) error {
 	text, err := os.ReadFile(release)
 	if err != nil {

@@ -14,10 +14,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// summary is what summary.json says. Paths are relative to its directory.
+// summary is the content of summary.json. Paths are relative to that file's directory.
 type summary struct {
 	Schema     string           `json:"schema"`
-	Verified   bool             `json:"verified"` // everything was as it must be
+	Verified   bool             `json:"verified"` // no check failed
 	Releases   []releaseSummary `json:"releases"`
 	Refusals   []refusal        `json:"refusals"`
 	Signatures signatureCounts  `json:"signatures"`
@@ -26,12 +26,13 @@ type summary struct {
 	Skipped    []string           `json:"skipped,omitzero"`
 	Failures   []string           `json:"failures,omitzero"`
 
-	complete bool // the demo went to its end
+	complete bool // all steps have run
 }
 
 const schemaSummary = "reprosign/demo/v1"
 
-// releaseSummary is one release as it ended. Votes are views by rebuilder.
+// releaseSummary is the final state of a release. Votes maps each rebuilder to its view,
+// such as "agrees".
 type releaseSummary struct {
 	Name      string            `json:"name"`
 	Suite     string            `json:"suite"`
@@ -66,7 +67,8 @@ type refusal struct {
 	Reason string `json:"reason"`
 }
 
-// signatureCounts compares the HSM's count with what is on record.
+// signatureCounts holds the HSM's count of signatures, and the signatures that are
+// accounted for.
 type signatureCounts struct {
 	HSM      uint64 `json:"hsm"`      // signatures, by the device's own counters
 	Log      uint64 `json:"log"`      // signatures that entries of the log explain
@@ -76,7 +78,8 @@ type signatureCounts struct {
 // balanced reports whether every signature of the device is explained.
 func (c signatureCounts) balanced() bool { return c.HSM == c.Log+c.Ceremony }
 
-// expect notes a failure unless ok. The demo goes on, so that all of them are seen.
+// expect records and prints a failure unless ok is true. The demo continues, so that all
+// failures are reported.
 func (d *demo) expect(ok bool, format string, args ...any) {
 	if ok {
 		return
@@ -97,7 +100,7 @@ func (s summary) encode() ([]byte, error) {
 	return append(data, '\n'), nil
 }
 
-// result is the demo's exit status.
+// result returns errNotVerified unless the demo completed without failures.
 func (d *demo) result() error {
 	if !d.summary.complete || len(d.summary.Failures) > 0 {
 		return errNotVerified
@@ -105,7 +108,7 @@ func (d *demo) result() error {
 	return nil
 }
 
-// conclude writes the summary, and says what a person can do by hand.
+// conclude writes summary.json, and prints the summary and the commands to try.
 func (d *demo) conclude(context.Context) error {
 	d.screen.clearLive()
 	d.summary.complete = true
@@ -135,7 +138,7 @@ func (d *demo) conclude(context.Context) error {
 	return nil
 }
 
-// votesLine says who agrees with whom in one line.
+// votesLine returns one line that lists the rebuilders, grouped by their views.
 func votesLine(votes map[string]string) string {
 	by := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(votes)) {

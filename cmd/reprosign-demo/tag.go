@@ -44,7 +44,8 @@ func (d *demo) taggedRelease() *release {
 	}
 }
 
-// taggedSource names the tag, unless the mirror that has Python has failed already.
+// taggedSource returns the arguments that submit the tag. It fails if Debian's mirror,
+// which provides Python, has already failed.
 func (d *demo) taggedSource(_ context.Context, r *release) ([]string, error) {
 	if d.mirrorErr != nil {
 		return nil, d.mirrorErr
@@ -53,7 +54,8 @@ func (d *demo) taggedSource(_ context.Context, r *release) ([]string, error) {
 	return []string{r.checkout + "@" + projectTag, "--cache", d.workspace.partyPath(archiveDir)}, nil
 }
 
-// tagProject has the maintainer commit the project and sign its tag with a new SSH key.
+// tagProject creates the project's Git repository, and signs its tag with a new SSH key for
+// the maintainer.
 func (d *demo) tagProject(ctx context.Context, r *release) error {
 	home, err := d.workspace.makeDirectory(privateDir, maintainerName)
 	if err != nil {
@@ -78,7 +80,7 @@ func (d *demo) tagProject(ctx context.Context, r *release) error {
 		{"git", "commit", "--quiet", "--message", "Print a greeting"},
 		{"git", "-c", "gpg.format=ssh", "tag", "--local-user", key, "--message", projectName + " " + projectVersion, projectTag},
 	} {
-		// Not the user's environment: its hooks and keys have no part in the demo.
+		// Use a clean environment, so that the user's Git hooks and keys are not involved.
 		env := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "GIT_CONFIG_NOSYSTEM=1"}
 		tool := process.Tool{Program: words[0], Args: words[1:], Dir: r.checkout, Env: env}
 		if stdout, stderr, err := tool.Output(ctx); err != nil {

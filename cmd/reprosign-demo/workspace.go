@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// workspace is where the demo leaves things. Results are for everybody and stay;
-// the work directory holds each party's keys and state, and goes at the end.
+// workspace holds the demo's directories. The results are public and are kept. The work
+// directory holds each party's keys and state, and is deleted at the end.
 type workspace struct {
 	results string
 	work    string
@@ -27,12 +27,12 @@ const (
 	publicDir  = 0o755
 	publicFile = 0o644
 	privateDir = 0o700
-	// passableDir lets builds and PostgreSQL, which run as others when the demo
-	// is root's, through to their own directories and see nothing else.
+	// passableDir allows traversal but not listing. When root runs the demo, builds and
+	// PostgreSQL run as other users, and must reach their own directories.
 	passableDir = 0o711
 )
 
-// Names of what a verifier needs.
+// Names of the files and directories in the results.
 const (
 	artifactsDir    = "artifacts"
 	distDir         = "dist" // as reprosign fetch writes it
@@ -48,7 +48,8 @@ const (
 	logKeyFile      = "log.vkey"
 )
 
-// commonUmask makes modes mean what they say: secrets have modes of their own.
+// commonUmask is set so that the modes above take effect unchanged. Secrets are created
+// with restrictive modes of their own.
 const commonUmask = 0o022
 
 func newWorkspace(results, cache string) (*workspace, error) {
@@ -59,7 +60,8 @@ func newWorkspace(results, cache string) (*workspace, error) {
 			return nil, fmt.Errorf("--cache: %w", err)
 		}
 	}
-	// Not $TMPDIR: a database's socket has a path of at most 107 bytes.
+	// Do not use $TMPDIR, because the path of the database's socket is limited to 107
+	// bytes.
 	work, err := os.MkdirTemp("/tmp", "reprosign-demo-")
 	if err != nil {
 		return nil, fmt.Errorf("creating a work directory: %w", err)
@@ -71,7 +73,8 @@ func newWorkspace(results, cache string) (*workspace, error) {
 	return w, nil
 }
 
-// makeResults is apart from newWorkspace, so that --dir can be used again if the demo cannot start.
+// makeResults creates the subdirectories of the results. It is separate from newWorkspace,
+// so that --dir stays empty and reusable if the demo cannot start.
 func (w *workspace) makeResults() error {
 	for _, dir := range []string{artifactsDir, signaturesDir, evidenceDir, trustDir, changedDir, logsDir} {
 		if err := os.MkdirAll(w.resultPath(dir), publicDir); err != nil {
@@ -81,8 +84,9 @@ func (w *workspace) makeResults() error {
 	return nil
 }
 
-// ensureOwnDirectory makes a directory if there is none, and returns its absolute path. It may lie
-// below /var/tmp, where another user could have made it first.
+// ensureOwnDirectory creates dir if necessary, and returns its absolute path. It returns an
+// error unless dir is a directory that the current user owns and others cannot write to.
+// The directory may be below /var/tmp, where another user could have created it first.
 func ensureOwnDirectory(dir string) (string, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -106,7 +110,8 @@ func (w *workspace) resultPath(name ...string) string {
 	return filepath.Join(append([]string{w.results}, name...)...)
 }
 
-// partyPath returns the path of a party's own file; directory makes its directory.
+// partyPath returns the path of a file in the named party's work directory. It creates
+// nothing; see makeDirectory.
 func (w *workspace) partyPath(name string, file ...string) string {
 	return filepath.Join(append([]string{w.work, name}, file...)...)
 }
@@ -122,7 +127,7 @@ func (w *workspace) makeDirectory(mode os.FileMode, name string) (string, error)
 	return dir, nil
 }
 
-// remove takes the work directory away, keys and all.
+// remove deletes the work directory, including the keys.
 func (w *workspace) remove(ctx context.Context) error {
 	var large errgroup.Group
 	for _, name := range rebuilderNames {

@@ -2,8 +2,9 @@
 
 // Command reprosign-pkcs11 loads a PKCS #11 module for the signer, which starts it.
 //
-// Loading a module requires cgo. In a process of its own, the module cannot crash the signer, and
-// all other programs stay statically linked. Package internal/keys/cryptoki describes the messages.
+// Loading a module requires cgo. In a separate process, the module cannot crash the signer,
+// and all other programs stay statically linked. Package internal/keys/cryptoki describes
+// the messages.
 package main
 
 import (

@@ -23,6 +23,7 @@ type module struct {
 	opened  bool
 }
 
+// handle executes r, and encodes an error in the returned answer.
 func (m *module) handle(r cryptoki.Request) cryptoki.Answer {
 	a, err := m.call(r)
 	if err == nil {
@@ -32,7 +33,7 @@ func (m *module) handle(r cryptoki.Request) cryptoki.Answer {
 	if !ok {
 		return cryptoki.Answer{Failure: err.Error()}
 	}
-	// The library knows no names for the codes of vendors and of newer standards.
+	// The library has no names for vendor-specific codes and those of newer standards.
 	_, name, _ := strings.Cut(code.Error(), "CKR_")
 	return cryptoki.Answer{Code: uint(code), Failure: "CKR_" + cmp.Or(name, fmt.Sprintf("0x%X", uint(code)))}
 }
@@ -86,8 +87,9 @@ func (m *module) load(path string) error {
 	return nil
 }
 
-// tokens leaves out a token that does not answer, unless no other does: a reader with a foreign card
-// must not hide the right one.
+// tokens returns the tokens in all slots. It skips a token whose information cannot be
+// read, and returns that error only if no token is readable. A reader with an unrelated
+// card must not hide the right token.
 func (m *module) tokens() ([]cryptoki.Token, error) {
 	slots, err := m.api.GetSlotList(true)
 	if err != nil {
@@ -126,7 +128,8 @@ func (m *module) find(like []*pkcs11.Attribute) ([]uint, error) {
 		return nil, err
 	}
 	var objects []uint
-	// A module may return fewer objects than it has found; only none means the end.
+	// A module may return its matches in several batches. Only an empty batch marks the
+	// end.
 	for len(objects) < cryptoki.MaxObjects {
 		found, _, err := m.api.FindObjects(m.session, cryptoki.MaxObjects-len(objects))
 		if err != nil {
@@ -150,7 +153,8 @@ func (m *module) read(object pkcs11.ObjectHandle, attribute uint) ([]byte, error
 	return values[0].Value, nil
 }
 
-// close gives the session back: a YubiHSM 2 has only 16. Nobody is left to hear of an error.
+// close releases the session, because a YubiHSM 2 has only 16, and finalizes the module.
+// Errors are ignored, because the signer is gone and cannot receive them.
 func (m *module) close() {
 	if m.opened {
 		_ = m.api.Logout(m.session)

@@ -15,12 +15,14 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/cryptoki"
 )
 
-// closeTimeout is how long the module has to end its session after the signer has gone.
+// closeTimeout is how long the module may take to close its session after the signer has
+// disconnected.
 const closeTimeout = 3 * time.Second
 
-// serve answers requests until standard input ends.
+// serve handles requests until standard input is closed.
 func serve() error {
-	// systemd signals all processes of a unit at once, and the signer may still need an answer.
+	// systemd signals all processes of a unit at once, but the signer may still need a
+	// response while it shuts down.
 	signal.Ignore(syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGPIPE)
 	conn, err := detachStreams()
 	if err != nil {
@@ -37,7 +39,8 @@ func serve() error {
 			_ = conn.Send(m.handle(request)) // if the signer has gone, the requests end too
 		}
 	}()
-	// Reading goes on during a call, so that a module that hangs does not outlive the signer.
+	// Keep reading while a call runs, so that a module that hangs does not outlive the
+	// signer.
 	for {
 		var request cryptoki.Request
 		if err = conn.Receive(&request); err != nil {
@@ -56,8 +59,9 @@ func serve() error {
 	return err
 }
 
-// detachStreams moves the messages away from standard input and output. A module that prints then
-// writes to standard error, and one that asks a question reads nothing.
+// detachStreams moves the protocol from standard input and output to new descriptors, and
+// returns a connection over them. A module that prints then writes to standard error, and a
+// module that prompts reads from /dev/null.
 func detachStreams() (*cryptoki.Conn, error) {
 	null, err := os.Open(os.DevNull)
 	if err != nil {
@@ -75,7 +79,8 @@ func detachStreams() (*cryptoki.Conn, error) {
 	return cryptoki.NewConn(in, out), nil
 }
 
-// redirect returns stream under a new descriptor, and gives its old one to substitute.
+// redirect returns a duplicate of stream, and makes the original descriptor of stream refer
+// to substitute.
 func redirect(stream, substitute *os.File) (*os.File, error) {
 	moved, err := syscall.Dup(int(stream.Fd()))
 	if err != nil {

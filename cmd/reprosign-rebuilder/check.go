@@ -26,10 +26,12 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// minFreeDisk is what a large package with its environment takes.
+// minFreeDisk is the disk space, in bytes, that a large package needs together with its
+// build environment.
 const minFreeDisk = 20 << 30
 
-// check looks at everything that a rebuilder with these settings needs before its first task. It may run beside the rebuilder.
+// check checks everything that a rebuilder with the settings s needs for its first task,
+// and reports the results to c. It may run while the rebuilder is running.
 func check(ctx context.Context, c *program.Checkup, s settings.Rebuilder) {
 	if !c.Report("settings", "complete", checkSettings(s)) {
 		return
@@ -82,7 +84,9 @@ func checkKey(ctx context.Context, c *program.Checkup, s settings.Rebuilder, ver
 	c.Report("attestation key", found, err)
 }
 
-// checkVoter says where a rebuilder's votes count.
+// checkVoter returns a description of the architectures and suites for which key may vote
+// under the policy version. It returns an error if the key's votes would not count at the
+// time now.
 func checkVoter(version *policy.Version, key attest.VerifierKey, now attest.Time) (string, error) {
 	r, err := version.Rebuilder(key.Name())
 	switch {
@@ -109,7 +113,7 @@ func checkVoter(version *policy.Version, key attest.VerifierKey, now attest.Time
 	return votes, nil
 }
 
-// checkEnvironments checks what build environments need.
+// checkEnvironments reports to c whether this machine can install build environments.
 func checkEnvironments(ctx context.Context, c *program.Checkup, s settings.Rebuilder, box *sandbox.Sandbox) {
 	err := failure.InlineAdvice(box.CheckRoots(ctx))
 	if s.Packages.Dir == "" {
@@ -118,9 +122,10 @@ func checkEnvironments(ctx context.Context, c *program.Checkup, s settings.Rebui
 	c.Report("build environments", "can be installed", err)
 }
 
-// checkFreeSpace says how much space a directory's disk has.
+// checkFreeSpace describes the free space on the file system of dir. It returns an error if
+// that is less than minFreeDisk.
 func checkFreeSpace(dir string) (string, error) {
-	for !osfile.Exists(dir) && dir != "/" { // it may be made only later
+	for !osfile.Exists(dir) && dir != "/" { // dir may not have been created yet
 		dir = filepath.Dir(dir)
 	}
 	var fs unix.Statfs_t
@@ -134,7 +139,7 @@ func checkFreeSpace(dir string) (string, error) {
 	return fmt.Sprintf("%d GB free", free>>30), nil
 }
 
-// checkArchives asks each archive that build environments are made from.
+// checkArchives reports to c whether each archive in the policy has a reachable mirror.
 func checkArchives(ctx context.Context, c *program.Checkup, version *policy.Version) {
 	for _, a := range version.Archives {
 		found, err := workingMirror(ctx, a)

@@ -17,13 +17,15 @@ import (
 )
 
 const (
-	// autoDiffoscope is the value of diffoscope.program with which a rebuilder compares if it can.
+	// autoDiffoscope is the value of diffoscope.program that enables comparisons only if
+	// diffoscope is usable.
 	autoDiffoscope = "auto"
 	// comparePollInterval is short, because a publisher may be waiting for the comparison.
 	comparePollInterval = 2 * time.Second
 )
 
-// diffoscopeProgram returns the path of diffoscope. Only a program below /usr runs in the sandbox.
+// diffoscopeProgram returns the path of diffoscope, or "" if it is disabled. The automatic
+// search does not use $PATH, because only programs below /usr can run in the sandbox.
 func diffoscopeProgram(s settings.Rebuilder) string {
 	if s.Diffoscope.Program != autoDiffoscope {
 		return s.Diffoscope.Program
@@ -77,7 +79,8 @@ func newComparer(s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *
 	}, nil
 }
 
-// checkDiffoscope says whether this rebuilder can compare files. With the default setting it need not.
+// checkDiffoscope reports to c whether this rebuilder can compare files. With the default
+// setting, an unusable diffoscope is not an error.
 func checkDiffoscope(c *program.Checkup, s settings.Rebuilder, box *sandbox.Sandbox) {
 	found := diffoscopeProgram(s)
 	if found == "" {

@@ -1,11 +1,11 @@
-// Command reprosign-rebuilder is what an independent operator runs. It builds
+// Command reprosign-rebuilder is the program that an independent operator runs. It builds
 // the releases that the coordinator opens, and signs the hashes of the results.
 //
 //	$ reprosign-rebuilder --config /etc/reprosign/rebuilder.toml
 //	$ reprosign-rebuilder once --config rebuilder.toml
 //
-// With once it builds what is waiting, and ends.
-// The settings are explained in deploy/config/rebuilder.toml.
+// The subcommand once builds the waiting releases, and exits. The settings are explained in
+// deploy/config/rebuilder.toml.
 package main
 
 import (

@@ -19,7 +19,7 @@ import (
 	"github.com/reprosign/reprosign/rebuilder"
 )
 
-// defaultEvery is the time between two runs if the operator names none.
+// defaultEvery is the default of the setting once.every, the interval between two runs.
 const defaultEvery = 24 * time.Hour
 
 func onceCommand(environ []string) *cobra.Command {
@@ -64,7 +64,7 @@ func once(ctx context.Context, out io.Writer, s settings.Rebuilder) error {
 	if err != nil {
 		return err
 	}
-	if err := o.keyAvailable(ctx); err != nil { // before a task is taken and built
+	if err := o.keyAvailable(ctx); err != nil { // fail before a task is taken and built
 		return err
 	}
 	o.config.Patience = time.Duration(s.Once.Patience)
@@ -85,8 +85,8 @@ func once(ctx context.Context, out io.Writer, s settings.Rebuilder) error {
 	})
 }
 
-// connectWithTimeout connects to the bus. It and the questions on the connection fail when the
-// other side has been unavailable for the setting once.patience.
+// connectWithTimeout connects to the bus. Connecting, and later requests on the connection,
+// fail once the other side has been unavailable for the setting once.patience.
 func (o *operator) connectWithTimeout(ctx context.Context, s settings.Bus) (*bus.Conn, error) {
 	c := o.config
 	ctx, cancel := context.WithTimeoutCause(ctx, c.Patience, fmt.Errorf("gave up after %v", c.Patience))

@@ -21,13 +21,15 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// operator makes the rebuilder that the settings describe, to run permanently or once.
+// operator assembles a rebuilder from its settings, for both the serve and the once
+// command.
 type operator struct {
 	settings settings.Rebuilder
 	program  *program.Program
 	config   rebuilder.Config
-	conn     *bus.Conn // there before anything is built
+	conn     *bus.Conn // set by withAgent, before anything is built
 
+	// keyAvailable returns an error if the attestation key cannot sign at the moment.
 	keyAvailable func(context.Context) error
 }
 
@@ -53,7 +55,9 @@ func loadOperator(s settings.Rebuilder, p *program.Program) (*operator, error) {
 	return o, err
 }
 
-// withAgent opens spool, sandbox, bus and build environments, calls use, and closes them.
+// withAgent opens the spool, the sandbox, the bus connection and the store of build
+// environments, and calls use with an agent that uses them. It releases them when use
+// returns.
 func (o *operator) withAgent(ctx context.Context, connect func(context.Context, settings.Bus) (*bus.Conn, error), use func(*rebuilder.Agent) error) error {
 	s, c := o.settings, o.config
 	err := makeDirectories(s)
@@ -100,8 +104,8 @@ func openSpool(s settings.Rebuilder) (*rebuilder.Spool, error) {
 	return spool, nil
 }
 
-// loadKey returns the attestation key, and a check whether it can sign now. A key in ssh-agent
-// need not be there yet.
+// loadKey returns the attestation key, and a function that checks whether the key can sign
+// at the moment. A key in ssh-agent does not have to be loaded into the agent yet.
 func loadKey(s settings.Rebuilder) (key attest.SigningKey, available func(context.Context) error, err error) {
 	private, err := config.OpenKey(s.Key)
 	if err == nil {
@@ -114,16 +118,17 @@ func loadKey(s settings.Rebuilder) (key attest.SigningKey, available func(contex
 	switch {
 	case !inAgent:
 		return key, func(context.Context) error { return nil }, nil
-	case config.AgentKey(s.Key) == nil: // the sandbox would not learn of the socket
+	case config.AgentKey(s.Key) == nil: // otherwise the sandbox would not know to hide the socket
 		return key, nil, &program.UsageError{Err: errors.New("setting key: an OpenSSH public key must be in a regular file")}
-	case held.Socket() == "": // no wait helps
+	case held.Socket() == "": // waiting would not help
 		return key, nil, &program.UsageError{Err: fmt.Errorf("setting key selects a key in ssh-agent, but %s is not set; "+
 			"under systemd, set it with Environment= (docs/operate/keys-and-policy.md)", sshagent.SocketVariable)}
 	}
 	return key, held.Check, nil
 }
 
-// openRoots opens the store that makes build environments; nil if the settings name none.
+// openRoots opens the store of build environments. It returns nil if the setting
+// packages.dir is empty.
 func openRoots(ctx context.Context, s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *program.Program) (*roots.Store, error) {
 	if s.Packages.Dir == "" {
 		return nil, nil //nolint:nilnil // an agent without a store builds with what its host has

@@ -24,8 +24,8 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// checkSettings refuses settings that the packages behind them would not notice, or
-// only at the first task.
+// checkSettings returns an error for missing or invalid settings that the packages that use
+// them would detect late, at the first task, or not at all.
 func checkSettings(s settings.Rebuilder) error {
 	if err := program.CheckRequired(
 		program.Required{Setting: "name", Value: s.Name, What: "the rebuilder's name in the policy"},
@@ -65,8 +65,9 @@ func checkSettings(s settings.Rebuilder) error {
 	return nil
 }
 
-// makeDirectories creates the directories that the users of builds must pass through. It comes before
-// the spool and the store of packages, which would create a missing parent as private.
+// makeDirectories creates the directories that the builds' users must be able to traverse.
+// Call it before opening the spool and the store of packages, which would create a missing
+// parent with a private mode.
 func makeDirectories(s settings.Rebuilder) error {
 	if err := makePassable(s.Sandbox.WorkDir); err != nil {
 		return fmt.Errorf("setting sandbox.work_dir: %w", err)
@@ -77,12 +78,12 @@ func makeDirectories(s settings.Rebuilder) error {
 	return nil
 }
 
-// makePassable creates an absolute path and its parents with mode 0711, whatever the umask is.
-// What exists keeps its mode.
+// makePassable creates dir and its missing parents with mode 0711, regardless of the umask.
+// Existing directories keep their modes. It does nothing for a relative path.
 func makePassable(dir string) error {
 	const passable = 0o711
 	if _, err := os.Stat(dir); !filepath.IsAbs(dir) || !errors.Is(err, fs.ErrNotExist) {
-		return nil // the code that uses the directory says what is wrong with it
+		return nil // the code that uses the directory reports any problem
 	}
 	if err := makePassable(filepath.Dir(dir)); err != nil {
 		return err
@@ -94,7 +95,8 @@ func makePassable(dir string) error {
 	return os.Chmod(dir, passable)
 }
 
-// openSandbox probes with all that the rebuilder has to hide.
+// openSandbox opens the sandbox, and passes it the secrets and sockets that builds must not
+// reach.
 func openSandbox(ctx context.Context, s settings.Rebuilder, log *slog.Logger) (*sandbox.Sandbox, error) {
 	level := sandbox.Auto
 	if s.Sandbox.Level != "auto" {
@@ -110,9 +112,9 @@ func openSandbox(ctx context.Context, s settings.Rebuilder, log *slog.Logger) (*
 	})
 }
 
-// secretPaths are the files and directories that no build may read, by absolute
-// path: a build has another working directory, and would miss them. For a key
-// in ssh-agent, the socket takes the place of the file.
+// secretPaths returns the files, directories and sockets that no build may access. The
+// paths in secrets are absolute, because a build has a different working directory. For a
+// key in ssh-agent, the agent's socket replaces the key file.
 func secretPaths(s settings.Rebuilder) (secrets, sockets []string, err error) {
 	secrets = append([]string{s.Spool}, s.Sandbox.Secrets...)
 	var files []string
@@ -141,7 +143,8 @@ func secretPaths(s settings.Rebuilder) (secrets, sockets []string, err error) {
 	return secrets, sockets, nil
 }
 
-// enabledBackends returns what the rebuilder builds with. open opens sources that the coordinators store.
+// enabledBackends returns the build back-ends that the settings enable. open opens source
+// files that the coordinators store.
 func enabledBackends(s settings.Rebuilder, open func(context.Context, attest.Source) (io.ReadCloser, error)) ([]backend.Backend, error) {
 	fetcher := backend.Fetcher{FileRoots: s.Sources.FileRoots, Open: open}
 	agent := backends.Agent{Backends: s.Backends, Fetcher: fetcher, Environments: s.Packages.Dir != ""}

@@ -19,13 +19,14 @@ import (
 const (
 	day  = 24 * time.Hour
 	year = 365 * day
-	// maxLifetime is far below what overflows; the certificate's own limit is the year 2106.
+	// maxLifetime is far below any overflow. A certificate cannot represent dates after the
+	// year 2106.
 	maxLifetime = 50 * year
 )
 
-// certification is what the operator decides about a certificate.
+// certification holds the flags of the certify command.
 type certification struct {
-	file            string // of the signer's settings
+	file            string // the signer's settings file
 	key, userID     string
 	lifetime        string
 	out, revocation string
@@ -60,7 +61,7 @@ policy. Time and user id cannot be changed later. Keep the file, and give it to 
 	return cmd
 }
 
-// run has the device certify its key.
+// run creates the certificate with the signer's device, and prints its fingerprint.
 func (c certification) run(ctx context.Context, environ []string, stdout, stderr io.Writer) error {
 	lifetime, err := parseLifetime(c.lifetime)
 	if err != nil {
@@ -82,7 +83,8 @@ func (c certification) run(ctx context.Context, environ []string, stdout, stderr
 	return err
 }
 
-// parseLifetime reads days or years (of 365 days), or none.
+// parseLifetime parses a number of days ("90d") or of 365-day years ("2y"). It returns 0
+// for "none".
 func parseLifetime(text string) (time.Duration, error) {
 	if text == "none" {
 		return 0, nil

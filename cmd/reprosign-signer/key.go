@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/program"
 )
 
-// keyCommands are the commands below "key", and their common flags.
+// keyCommands builds the subcommands of "key", and holds their common flags.
 type keyCommands struct {
 	environ    []string
 	config, id string
@@ -40,7 +40,9 @@ belong to you or to root, and others must not be able to replace it.`,
 	return cmd
 }
 
-// runE returns the function of a command whose first argument is a certificate.
+// runE returns the RunE function of a subcommand whose first argument is a certificate
+// file. That function opens the signer's settings, from --config or by searching near the
+// certificate, and calls do.
 func (k *keyCommands) runE(do func(ctx context.Context, y signingkey.Ceremony, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		open, file := signerd.OpenMachine, k.config

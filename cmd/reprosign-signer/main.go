@@ -1,6 +1,5 @@
-// Command reprosign-signer decides which releases may be signed, and has the
-// hardware security module sign them. It connects only to the message bus and to
-// that device.
+// Command reprosign-signer decides which releases may be signed, and signs them with the
+// hardware security module. It connects only to the message bus and to that device.
 //
 //	$ reprosign-signer --config /etc/reprosign/signer.toml
 //
