@@ -55,7 +55,7 @@ func (c *Conn) ServeAPI(ctx context.Context, api API) error {
 			name: name, subject: subject, handle: handle, limit: MaxRequest, atOnce: atOnce, time: MaxAPITime - 10*time.Second, asker: RoleSigner,
 		}
 	}
-	receipts := serve("receipts", receiptsSubject("*"), maxRequests, answerReceipts(api))
+	receipts := serve("receipts", receiptsSubject("*"), maxRequests, receiptsHandler(api))
 	receipts.limit = maxReceiptsRequest
 	endpoints := []endpoint{
 		serve("submit", submitSubject("*"), maxRequests,

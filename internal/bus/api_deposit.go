@@ -50,28 +50,28 @@ type OnceAPI interface {
 	Schedule(ctx context.Context, rebuilder string, next time.Duration) *Error
 }
 
-// receiptsQuestion is any request on api.v1.receipts.<rebuilder>, and receiptsAnswer any reply.
+// anyReceiptsRequest is any request on api.v1.receipts.<rebuilder>, and anyReceiptsReply any reply.
 type (
-	receiptsQuestion struct {
+	anyReceiptsRequest struct {
 		Statements []attest.Digest `json:"statements,omitzero"`
 		Deposit    *Deposit        `json:"deposit,omitzero"`
 		Schedule   *Schedule       `json:"schedule,omitzero"`
 	}
-	receiptsAnswer struct {
+	anyReceiptsReply struct {
 		ReceiptsReply `json:",inline"`
 
 		Deposited *Deposited `json:"deposited,omitzero"`
 	}
 )
 
-// answerReceipts returns the handler of api.v1.receipts.<rebuilder>.
-func answerReceipts(api API) handler {
-	return respond(maxReceiptsRequest, func(ctx context.Context, rebuilder string, q receiptsQuestion) receiptsAnswer {
+// receiptsHandler returns the handler of api.v1.receipts.<rebuilder>.
+func receiptsHandler(api API) handler {
+	return respond(maxReceiptsRequest, func(ctx context.Context, rebuilder string, q anyReceiptsRequest) anyReceiptsReply {
 		return q.dispatch(ctx, api, rebuilder)
-	}, func(r receiptsAnswer) *Error { return r.Error })
+	}, func(r anyReceiptsReply) *Error { return r.Error })
 }
 
-func (q receiptsQuestion) dispatch(ctx context.Context, api API, rebuilder string) (r receiptsAnswer) {
+func (q anyReceiptsRequest) dispatch(ctx context.Context, api API, rebuilder string) (r anyReceiptsReply) {
 	switch {
 	case countTrue(q.Statements != nil, q.Deposit != nil, q.Schedule != nil) > 1:
 		r.Error = Errorf(KindInvalid, "request has more than one of statements, deposit and schedule")
@@ -100,14 +100,14 @@ func (q receiptsQuestion) dispatch(ctx context.Context, api API, rebuilder strin
 // release is unknown, is long over, or does not invite the rebuilder. Older coordinators refuse
 // with [KindInvalid].
 func (c *Conn) Deposit(ctx context.Context, rebuilder string, d Deposit) (Deposited, error) {
-	r, err := ask[receiptsAnswer](ctx, c, receiptsSubject(rebuilder), requestTimeout, receiptsQuestion{Deposit: &d})
+	r, err := ask[anyReceiptsReply](ctx, c, receiptsSubject(rebuilder), requestTimeout, anyReceiptsRequest{Deposit: &d})
 	return required(r.Deposited, replyError(err, r.Error), KindInvalid, "the answer says nothing about the deposit")
 }
 
 // Schedule reports that a scheduled agent runs now, and when it will run again. Older
 // coordinators refuse with [KindInvalid].
 func (c *Conn) Schedule(ctx context.Context, rebuilder string, next time.Duration) error {
-	q := receiptsQuestion{Schedule: &Schedule{Seconds: int64(next / time.Second)}}
-	r, err := ask[receiptsAnswer](ctx, c, receiptsSubject(rebuilder), requestTimeout, q)
+	q := anyReceiptsRequest{Schedule: &Schedule{Seconds: int64(next / time.Second)}}
+	r, err := ask[anyReceiptsReply](ctx, c, receiptsSubject(rebuilder), requestTimeout, q)
 	return replyError(err, r.Error)
 }

@@ -32,14 +32,14 @@ type HealthAPI interface {
 }
 
 func (q HealthRequest) dispatch(ctx context.Context, api StatusAPI) (*Health, *Error) {
-	answering, ok := api.(HealthAPI)
+	healthAPI, ok := api.(HealthAPI)
 	switch {
 	case !ok:
 		return nil, Errorf(KindInvalid, "this coordinator does not report its health")
 	case len(q.Checkpoint) > translog.MaxCheckpoint:
 		return nil, Errorf(KindInvalid, "checkpoint of %d bytes, at most %d allowed", len(q.Checkpoint), translog.MaxCheckpoint)
 	}
-	h := answering.Health(ctx, q)
+	h := healthAPI.Health(ctx, q)
 	return &h, nil
 }
 

@@ -60,18 +60,18 @@ func (k *Key) String() string { return ssh.FingerprintSHA256(k.wire) }
 func (k *Key) PublicFile() []byte { return ssh.MarshalAuthorizedKey(k.wire) }
 
 // Check returns nil if the agent has the key now. It makes no signature.
-func (k *Key) Check(ctx context.Context) error { return k.ask(ctx, k.listed) }
+func (k *Key) Check(ctx context.Context) error { return k.withAgent(ctx, k.checkListed) }
 
 // Sign implements [crypto.Signer] for plain Ed25519. It verifies the signature.
 func (k *Key) Sign(_ io.Reader, message []byte, opts crypto.SignerOpts) (signature []byte, err error) {
 	if opts.HashFunc() != 0 {
 		return nil, errors.New("ssh-agent signs messages, not digests")
 	}
-	err = k.ask(context.Background(), func(a agent.Agent) error {
+	err = k.withAgent(context.Background(), func(a agent.Agent) error {
 		made, err := a.Sign(k.wire, message)
 		if err != nil {
 			// The protocol has one answer for all failures.
-			if err := k.listed(a); err != nil {
+			if err := k.checkListed(a); err != nil {
 				return err
 			}
 			return fmt.Errorf("the agent refused to sign with %v; confirm the request when it asks, or add the key without ssh-add -c and -h", k)
@@ -85,7 +85,7 @@ func (k *Key) Sign(_ io.Reader, message []byte, opts crypto.SignerOpts) (signatu
 	return signature, err
 }
 
-func (k *Key) listed(a agent.Agent) error {
+func (k *Key) checkListed(a agent.Agent) error {
 	keys, err := a.List()
 	switch {
 	case err != nil:
@@ -98,8 +98,8 @@ func (k *Key) listed(a agent.Agent) error {
 	return nil
 }
 
-// ask runs requests on a new connection.
-func (k *Key) ask(ctx context.Context, requests func(agent.Agent) error) error {
+// withAgent runs requests on a new connection.
+func (k *Key) withAgent(ctx context.Context, requests func(agent.Agent) error) error {
 	if k.socket == "" {
 		return fmt.Errorf("%w: %s is not set; start ssh-agent, or keep the variable with sudo --preserve-env=%[2]s", ErrUnavailable, SocketVariable)
 	}
@@ -115,7 +115,7 @@ func (k *Key) ask(ctx context.Context, requests func(agent.Agent) error) error {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	defer time.AfterFunc(noticeAfter, k.notice).Stop()
+	defer time.AfterFunc(noticeAfter, k.printNotice).Stop()
 	switch err := requests(agent.NewClient(conn)); {
 	case err == nil:
 		return nil
@@ -128,8 +128,8 @@ func (k *Key) ask(ctx context.Context, requests func(agent.Agent) error) error {
 	}
 }
 
-// notice is for a person only: a log gets the error.
-func (k *Key) notice() {
+// printNotice is for a person only: a log gets the error.
+func (k *Key) printNotice() {
 	if term.IsTerminal(int(os.Stderr.Fd())) {
 		fmt.Fprintf(os.Stderr, "waiting for ssh-agent; confirm the use of %v if it asks\n", k)
 	}

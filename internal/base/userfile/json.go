@@ -46,7 +46,7 @@ func ReadJSON(path string, limit int64) ([]byte, error) {
 func CanonicalJSON(data []byte) ([]byte, error) {
 	text := savedtext.Normalize(data)
 	value := jsontext.Value(bytes.TrimSpace(text))
-	if err := checkForm(value); err != nil {
+	if err := checkComplexity(value); err != nil {
 		return nil, err
 	}
 	if err := value.Canonicalize(); err != nil {
@@ -67,8 +67,8 @@ func explainSyntax(err error, text []byte) error {
 	return plain
 }
 
-// checkForm refuses JSON that is small as a file and large in memory.
-func checkForm(data []byte) error {
+// checkComplexity refuses JSON that is small as a file and large in memory.
+func checkComplexity(data []byte) error {
 	depth := 0
 	values := 0
 	for i := 0; i < len(data); i++ {

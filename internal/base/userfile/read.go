@@ -23,25 +23,25 @@ func Open(path string) (*os.File, error) {
 		return f, err
 	}
 	defer f.Close()
-	kept, err := os.CreateTemp("", "reprosign-input-")
+	tmp, err := os.CreateTemp("", "reprosign-input-")
 	if err != nil {
 		return nil, fmt.Errorf("creating a temporary copy of %s: %w", path, err)
 	}
-	err = os.Remove(kept.Name()) // it lives as long as it is open
+	err = os.Remove(tmp.Name()) // it lives as long as it is open
 	if err == nil {
 		var n int64
-		n, err = io.Copy(kept, io.LimitReader(f, maxPiped+1))
+		n, err = io.Copy(tmp, io.LimitReader(f, maxPiped+1))
 		if err == nil && n > maxPiped {
 			err = fmt.Errorf("more than %d bytes in the pipe", int64(maxPiped))
 		}
 	}
 	if err == nil {
-		_, err = kept.Seek(0, io.SeekStart)
+		_, err = tmp.Seek(0, io.SeekStart)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("reading %s: %w", path, errors.Join(err, kept.Close()))
+		return nil, fmt.Errorf("reading %s: %w", path, errors.Join(err, tmp.Close()))
 	}
-	return kept, nil
+	return tmp, nil
 }
 
 // open opens a regular file or something that can be read once.

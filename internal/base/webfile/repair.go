@@ -63,7 +63,7 @@ func (r *repair) repairFile(name string) {
 	}
 	info, err := os.Lstat(filepath.Join(r.top, name))
 	if err == nil && info.Mode().IsRegular() {
-		r.setMode(name, info, readable(info))
+		r.setMode(name, info, readableMode(info))
 	}
 }
 
@@ -82,7 +82,7 @@ func (r *repair) repairDirectory(name string) fs.FileInfo {
 	if err != nil || !info.IsDir() {
 		return nil
 	}
-	r.directories[name] = r.setMode(name, info, readable(info)|inherited(info, parent))
+	r.directories[name] = r.setMode(name, info, readableMode(info)|inheritedMode(info, parent))
 	return r.directories[name]
 }
 

@@ -38,7 +38,7 @@ func RepairTop(top string, warn Warn) {
 	if err != nil || !IsOwn(info) || protectsSomething(top) {
 		return
 	}
-	if err := os.Chmod(top, readable(info)); err != nil {
+	if err := os.Chmod(top, readableMode(info)); err != nil {
 		warn("other users, such as a web server, cannot read the repository: %v", err)
 		return
 	}

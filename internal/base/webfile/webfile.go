@@ -101,7 +101,7 @@ func Share(f *os.File) error {
 			return err
 		}
 	}
-	mode := readable(info) | inherited(info, parent)
+	mode := readableMode(info) | inheritedMode(info, parent)
 	if mode == info.Mode() {
 		return nil
 	}
@@ -113,19 +113,19 @@ func Share(f *os.File) error {
 }
 
 // IsReadable reports whether everybody may read a file or a directory.
-func IsReadable(info fs.FileInfo) bool { return info.Mode() == readable(info) }
+func IsReadable(info fs.FileInfo) bool { return info.Mode() == readableMode(info) }
 
-// readable returns the mode of a file or a directory, with the permissions that let everybody read it.
-func readable(info fs.FileInfo) fs.FileMode {
+// readableMode returns the mode of a file or a directory, with the permissions that let everybody read it.
+func readableMode(info fs.FileInfo) fs.FileMode {
 	if info.IsDir() {
 		return info.Mode() | allRead | allEnter
 	}
 	return info.Mode() | allRead
 }
 
-// inherited returns the permissions that a directory or a lock file takes over from a shared parent.
+// inheritedMode returns the permissions that a directory or a lock file takes over from a shared parent.
 // They give the group no new power, because the group can replace whatever is in the parent.
-func inherited(info, parent fs.FileInfo) fs.FileMode {
+func inheritedMode(info, parent fs.FileInfo) fs.FileMode {
 	switch {
 	case !isShared(parent) || groupOf(info) != groupOf(parent):
 		return 0
