@@ -11,8 +11,8 @@ const (
 	// MaxRequest bounds a request to the API, in bytes.
 	MaxRequest = 1 << 20
 
-	// maxRequests bounds the requests that a coordinator handles at one time,
-	// for each endpoint, and maxWaits the status requests, most of which wait.
+	// maxRequests limits the concurrent requests at each endpoint of a coordinator.
+	// maxWaits is the limit for status requests, most of which are long polls.
 	maxRequests = 16
 	maxWaits    = 2048
 
@@ -20,13 +20,14 @@ const (
 	apiVersion = "1.0.0"
 )
 
-// API is what a coordinator answers on the subjects api.v1.*. Several functions share a
-// subject, because a new subject needs a new NATS configuration in every installation. This
-// package tells them apart by the members of the request, and calls a method for each.
+// API is the interface that a coordinator serves on the subjects api.v1.*. Several
+// operations share a subject, because a new subject needs a new NATS configuration in every
+// installation. This package selects the method by the fields that are set in the request.
 //
-// The implementation verifies every envelope; publisher and rebuilder are the parties that the
-// NATS server has admitted to the subject. An [*Error], returned or in the reply, goes to the
-// other side as it is. Methods are called concurrently and must end with their context.
+// The implementation must verify every envelope. The parameters publisher and rebuilder
+// name the party that the NATS server has admitted to the subject. An [*Error], whether
+// returned or in the reply, is sent to the client unchanged. Methods are called
+// concurrently and must return when their context ends.
 type API interface {
 	SubmitAPI
 	StatusAPI
@@ -40,15 +41,17 @@ type API interface {
 	Complain(ctx context.Context, rebuilder string, q ComplainRequest) ComplainReply
 }
 
-// Coordinator is all that a coordinator answers, for [Conn.ServeAPI] and [Conn.ServeLog].
-// The program wraps this interface, so it does not serve a function that is missing here.
+// Coordinator combines the interfaces that a coordinator serves with [Conn.ServeAPI] and
+// [Conn.ServeLog]. The coordinator program wraps this interface, so it does not serve an
+// operation that is missing here.
 type Coordinator interface {
 	API
 	LogAPI
 }
 
-// ServeAPI answers requests until ctx ends; coordinators share them. Unless api is also a [HealthAPI]
-// and a [ReportAPI], their requests are refused. A handler that panics answers with KindInternal.
+// ServeAPI serves api until ctx ends. NATS distributes the requests among the coordinators.
+// Health requests and reports are refused unless api also implements [HealthAPI] and
+// [ReportAPI]. If a handler panics, the client gets an error of [KindInternal].
 func (c *Conn) ServeAPI(ctx context.Context, api API) error {
 	serve := func(name, subject string, atOnce int, handle handler) endpoint {
 		return endpoint{
@@ -91,7 +94,8 @@ func (c *Conn) ServeAPI(ctx context.Context, api API) error {
 	}, endpoints)
 }
 
-// countTrue counts the members that a request has.
+// countTrue returns how many of its arguments are true. Callers use it to count the fields
+// that are set in a request.
 func countTrue(given ...bool) (n int) {
 	for _, g := range given {
 		if g {

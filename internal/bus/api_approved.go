@@ -6,49 +6,54 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// ApprovedSubmission asks to have a file or a Git tag signed because enough people approve it.
+// ApprovedSubmission is a request to sign a file or a Git tag that enough people have
+// approved.
 type ApprovedSubmission struct {
 	Approval *attest.Envelope `json:"approval"`
-	State    attest.State     `json:"state,omitempty"` // of the file; none for a tag
+	State    attest.State     `json:"state,omitempty"` // SHA-512 state of the file; empty for a tag
 }
 
-// States of an approval on its way.
+// States of a submitted approval.
 const (
 	ApprovedWaiting = "waiting" // for the signer's decision, its place in the log, or the signature
 	ApprovedSigned  = "signed"
 	ApprovedRefused = "refused" // also if it was signed, and then withdrawn
 )
 
-// ApprovedStatus is what is known of a submitted approval. The signature is in the evidence.
+// ApprovedStatus is the status of a submitted approval. The signature itself is in the
+// evidence.
 type ApprovedStatus struct {
 	Approval attest.Digest `json:"approval"`
 	State    string        `json:"state"`
 	Reason   string        `json:"reason"`            // why it is in this state, in one sentence
 	LogIndex *int64        `json:"logIndex,omitzero"` // of the decision
-	// Earlier is another approval of the same bytes, if this one gets its signature and evidence.
+	// Earlier is set if this approval reuses the signature and evidence of another approval
+	// of the same bytes.
 	Earlier attest.Digest `json:"earlier,omitzero"`
 }
 
-// ApprovedTask asks the signer for a decision about an approval, or for the signature on a
-// decision that is in the log. It has one of the two envelopes.
+// ApprovedTask is a request to the signer. With Approval it requests a decision. With
+// Decision, which must be in the log, it requests the signature. Exactly one of the two
+// must be set.
 type ApprovedTask struct {
 	Approval *attest.Envelope `json:"approval,omitzero"`
 	Decision *attest.Envelope `json:"decision,omitzero"`
-	State    attest.State     `json:"state,omitempty"` // of the file; none for a tag
+	State    attest.State     `json:"state,omitempty"` // SHA-512 state of the file; empty for a tag
 }
 
-// ApprovedAnswer is the signer's answer to an approval that holds. It has one member.
+// ApprovedAnswer is the signer's reply to a valid approval. Exactly one field is set.
 type ApprovedAnswer struct {
 	Decision *attest.Envelope `json:"decision,omitzero"`
-	// Signed is the logged decision on which the certificate has signed the same bytes already.
+	// Signed identifies a logged decision under which the certificate has already signed
+	// the same bytes.
 	Signed attest.Digest `json:"signed,omitzero"`
 }
 
-// ApprovedAPI is how files and tags are signed by approval. Its functions are on the subjects of
-// [WithdrawAPI] and [StatusAPI]. The methods of [Conn] with the same names call it. Older
-// coordinators refuse them as [KindInvalid].
+// ApprovedAPI contains the operations for signing files and tags by approval. They share
+// the subjects of [WithdrawAPI] and [StatusAPI]. Clients use the methods of [Conn] with the
+// same names. Older coordinators refuse them with [KindInvalid].
 type ApprovedAPI interface {
-	// SubmitApproved gets a submission that has an approval.
+	// SubmitApproved is called only with a non-nil q.Approval.
 	SubmitApproved(ctx context.Context, q ApprovedSubmission) *Error
 	ApprovedStatus(ctx context.Context, approval attest.Digest, waitSeconds int) (*ApprovedStatus, *Error)
 	// ApprovedEvidence is called only for an approval that ApprovedStatus has reported as signed.
@@ -80,16 +85,16 @@ func (t *ApprovedTask) dispatch(ctx context.Context, signer Signer) SignReply {
 	return signer.SignApproved(ctx, t.Decision, t.State)
 }
 
-// SubmitApproved asks to have what an approval names signed. [Conn.AwaitApproved] tells what
-// becomes of it.
+// SubmitApproved requests a signature for the file or tag that q.Approval names. Use
+// [Conn.AwaitApproved] to wait for the outcome.
 func (c *Conn) SubmitApproved(ctx context.Context, q ApprovedSubmission) error {
 	_, err := c.Withdraw(ctx, WithdrawRequest{Approved: &q})
 	return err
 }
 
-// ApprovedStatus returns what is known of an approval, by the digest of its payload;
-// [KindNotFound] if it was never submitted. The coordinator waits up to waitSeconds, at most
-// [MaxWait], for its state or the reason to change.
+// ApprovedStatus returns the status of the approval whose payload has the given digest. The
+// error is of [KindNotFound] if it was never submitted. The coordinator waits up to
+// waitSeconds, at most [MaxWait], for the state or the reason to change.
 func (c *Conn) ApprovedStatus(ctx context.Context, approval attest.Digest, waitSeconds int) (ApprovedStatus, error) {
 	r, err := c.statusOnce(ctx, StatusRequest{Approved: approval, WaitSeconds: waitSeconds})
 	return required(r.Approved, err, KindInternal, "the coordinator's answer has no status of the approval")
@@ -108,14 +113,15 @@ func (c *Conn) AwaitApproved(ctx context.Context, approval attest.Digest) (Appro
 		func(s ApprovedStatus) (string, bool) { return s.Reason, s.State == ApprovedWaiting })
 }
 
-// DecideApproved asks for the decision that what an approval names may be signed.
+// DecideApproved requests the signer's decision to sign the file or tag that approval
+// names.
 func (c SignerClient) DecideApproved(ctx context.Context, approval *attest.Envelope, state attest.State) (SignReply, error) {
 	return c.Conn.Sign(ctx, SignRequest{Approved: &ApprovedTask{Approval: approval, State: state}})
 }
 
-// SignApproved asks for the signature on a decision that is in the log. The signature and the
-// statement about it may name an earlier decision about the same bytes. An error of [KindConflict]
-// says that the approval has to be decided again.
+// SignApproved requests the signature for a decision that is in the log. The signature and
+// the statement about it may name an earlier decision about the same bytes. An error of
+// [KindConflict] means that the approval has to be decided again.
 func (c SignerClient) SignApproved(ctx context.Context, decision *attest.Envelope, state attest.State) (SignReply, error) {
 	return c.Conn.Sign(ctx, SignRequest{Approved: &ApprovedTask{Decision: decision, State: state}})
 }

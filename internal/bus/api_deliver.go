@@ -9,26 +9,29 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
-// MaxDelivery bounds the artifacts of one release that are downloaded through the coordinators,
-// together, in bytes.
+// MaxDelivery limits the total size, in bytes, of one release's artifacts that are
+// downloaded through the coordinators.
 const MaxDelivery = 8 << 30
 
-// PieceTimeout is how long one piece may be under way. An upload has not stopped before it passes.
+// PieceTimeout is the timeout for transferring one piece. An upload must not be considered
+// stalled before it has passed.
 const PieceTimeout = requestTimeout
 
-// DeliveryRequest asks the coordinators to get artifacts of a signed release from its rebuilders.
-// It holds for half a minute, so repeat it until they are stored.
+// DeliveryRequest asks the coordinators to fetch artifacts of a signed release from its
+// rebuilders. It expires after half a minute, so repeat it until the artifacts are stored.
 type DeliveryRequest struct {
 	Release attest.Digest `json:"release"`
-	// Names may be empty. Then the answer says only whether anything of the release is withdrawn.
+	// Names may be empty. The call then only checks whether the release or any of its files
+	// is withdrawn.
 	Names []string `json:"names,omitzero"`
 }
 
-// Delivery answers a [DeliveryRequest].
+// Delivery is the reply to a [DeliveryRequest].
 type Delivery struct {
 	Stored   []string `json:"stored,omitzero"`   // the names that can be downloaded now
-	Uploaded int64    `json:"uploaded,omitzero"` // bytes of the others that have arrived
-	// Asked are the rebuilders that may have one of the others, if none of them is uploading.
+	Uploaded int64    `json:"uploaded,omitzero"` // bytes received of the artifacts that are not stored yet
+	// Asked lists the rebuilders that may have a missing artifact. It is set only if none
+	// of them is uploading.
 	Asked []string `json:"asked,omitzero"`
 }
 
@@ -39,18 +42,21 @@ type ArtifactPiece struct {
 	PieceOf `json:",inline"`
 }
 
-// Offer says that an agent has voted on a release, and asks which output it is to upload next.
+// Offer is a rebuilder process's offer to upload the outputs of a release on which it has
+// voted. The reply names the next output to upload.
 type Offer struct {
 	Release attest.Digest `json:"release"`
-	// Leaving says that the agent and its disk will not be there when a publisher asks.
+	// Leaving is true if the process and its disk will be gone by the time a publisher
+	// requests the artifacts.
 	Leaving bool `json:"leaving,omitzero"`
-	// Missing is the name of the output that the agent was asked for last, if it does not have it.
+	// Missing names the most recently requested output if the process does not have it.
 	Missing string `json:"missing,omitzero"`
 }
 
-// DeliveryAPI is how the agreed artifacts get from a rebuilder to a publisher. Its functions are on
-// the subjects of [SubmitAPI], [StatusAPI] and [ExplainAPI]. The methods of [Conn] and
-// [ExplainClient] with the same names call it. Older coordinators refuse them as [KindInvalid].
+// DeliveryAPI contains the operations that transfer the agreed artifacts from a rebuilder
+// to a publisher. They share the subjects of [SubmitAPI], [StatusAPI] and [ExplainAPI].
+// Clients use the methods of [Conn] and [ExplainClient] with the same names. Older
+// coordinators refuse them with [KindInvalid].
 type DeliveryAPI interface {
 	RequestArtifacts(ctx context.Context, q DeliveryRequest) (*Delivery, *Error)
 	DownloadArtifact(ctx context.Context, p ArtifactPiece) ([]byte, *Error)
@@ -81,16 +87,18 @@ func checkArtifactNames(names ...string) *Error {
 	return nil
 }
 
-// RequestArtifacts asks, as a publisher, for artifacts of a signed release. The error is of
-// [KindConflict] if the release or one of its files is withdrawn, of [KindDenied] past
-// [MaxDelivery], and of [KindNotFound] if no rebuilder has one of them any more.
+// RequestArtifacts requests artifacts of a signed release on behalf of publisher. The error
+// is of [KindConflict] if the release or one of its files is withdrawn, of [KindDenied] if
+// the artifacts exceed [MaxDelivery], and of [KindNotFound] if an artifact is no longer
+// available from any rebuilder.
 func (c *Conn) RequestArtifacts(ctx context.Context, publisher string, q DeliveryRequest) (Delivery, error) {
 	r, err := c.submitToNewer(ctx, publisher, SubmitRequest{Deliver: &q})
 	return required(r.Delivery, err, KindInternal, "the coordinator's answer does not mention the artifacts")
 }
 
-// DownloadArtifact returns, as a publisher, a piece of an artifact; [KindNotFound] if it is not
-// stored, or withdrawn. Only its length is checked.
+// DownloadArtifact downloads one piece of an artifact on behalf of publisher. It checks
+// only the length of the piece. The error is of [KindNotFound] if the artifact is not
+// stored, or is withdrawn.
 func (c *Conn) DownloadArtifact(ctx context.Context, publisher string, p ArtifactPiece) ([]byte, error) {
 	r, err := c.submitToNewer(ctx, publisher, SubmitRequest{Download: &p})
 	if err != nil {
@@ -109,8 +117,9 @@ func (c *Conn) OpenArtifact(ctx context.Context, publisher string, release attes
 	})
 }
 
-// submitToNewer repeats a request that is refused as invalid: during an upgrade, each one may
-// reach an older coordinator by chance.
+// submitToNewer sends q, and retries a limited number of times while it is refused with
+// [KindInvalid]. During an upgrade, any attempt may reach an older coordinator that does
+// not know the request.
 func (c *Conn) submitToNewer(ctx context.Context, publisher string, q SubmitRequest) (r SubmitReply, err error) {
 	const tries, pause = 32, 5 * time.Millisecond
 	for range tries {
@@ -122,15 +131,16 @@ func (c *Conn) submitToNewer(ctx context.Context, publisher string, q SubmitRequ
 	return r, err
 }
 
-// RequestedReleases returns at most [MaxReleasesAsked] releases whose artifacts a publisher waits
-// for. If there is none, it waits some seconds for one.
+// RequestedReleases returns at most [MaxReleasesAsked] releases whose artifacts a publisher
+// is waiting for. If there are none, the coordinator waits some seconds for one before it
+// replies.
 func (c *Conn) RequestedReleases(ctx context.Context) ([]attest.Digest, error) {
 	r, err := c.statusOnce(ctx, StatusRequest{Requested: true, WaitSeconds: pollSeconds})
 	return r.Requested, err
 }
 
-// OfferArtifacts returns the output that the agent is to upload next, and the piece to begin with;
-// nil if there is none.
+// OfferArtifacts sends o and returns the next output to upload, with the number of the
+// piece to start at. It returns nil if no upload is needed.
 func (c ExplainClient) OfferArtifacts(ctx context.Context, o Offer) (*ArtifactPiece, error) {
 	r, err := c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Offer: &o})
 	if err == nil && r.Upload != nil && (r.Upload.Release != o.Release || r.Upload.check() != nil) {
@@ -139,13 +149,14 @@ func (c ExplainClient) OfferArtifacts(ctx context.Context, o Offer) (*ArtifactPi
 	return r.Upload, err
 }
 
-// BuildFile returns the file that the artifact is uploaded as.
+// BuildFile returns the [BuildFile] that identifies the artifact in an upload.
 func (p *ArtifactPiece) BuildFile() BuildFile {
 	return BuildFile{Release: p.Release, Kind: FileArtifact, Name: p.Name, File: p.File}
 }
 
-// UploadArtifact sends an artifact from the piece on that [ExplainClient.OfferArtifacts] returned.
-// The error is of [KindDenied] if it is no longer needed.
+// UploadArtifact uploads file, starting at the piece first, which
+// [ExplainClient.OfferArtifacts] has returned. The error is of [KindDenied] if the artifact
+// is no longer needed.
 func (c ExplainClient) UploadArtifact(ctx context.Context, first ArtifactPiece, file io.ReaderAt) error {
 	rest := io.NewSectionReader(file, int64(first.Number)*MaxPiece, first.File.Size)
 	return c.uploadPieces(ctx, first.BuildFile(), first.Number, rest)

@@ -18,39 +18,44 @@ const (
 	maxReceiptsRequest = 2 * MaxVote
 )
 
-// Deposit is how an agent that may have lost its spool avoids a second final statement about a
-// release. It deposits a statement before it publishes it, and the first deposit wins.
+// Deposit is an encrypted copy of a final statement. A rebuilder process deposits a
+// statement before it publishes it, and the first deposit wins. So a process that has lost
+// its spool does not make a second final statement about a release.
 type Deposit struct {
 	Release attest.Digest `json:"release"`
-	// Sealed is the statement, encrypted so that only the rebuilder can read it; at most
-	// [MaxDeposit] bytes. Without it nothing is stored.
+	// Sealed is the statement, encrypted so that only the rebuilder can read it. It has at
+	// most [MaxDeposit] bytes. If it is empty, nothing is stored.
 	Sealed []byte `json:"sealed,omitzero"`
 }
 
-// Deposited is what the coordinators have from one rebuilder about one release.
+// Deposited describes the data that the coordinators have stored from one rebuilder about
+// one release.
 type Deposited struct {
-	// Answered says that they have stored a final statement. The other members are then empty.
+	// Answered is true if a final statement is stored. The other fields are then empty.
 	Answered bool `json:"answered,omitzero"`
 	// Sealed is the first deposit, if there is one.
 	Sealed []byte `json:"sealed,omitzero"`
-	// Faults has the cause of each stored report of a fault of the machine.
+	// Faults lists the cause of each machine fault that the rebuilder has reported.
 	Faults []attest.Cause `json:"faults,omitzero"`
 }
 
-// Schedule says that a rebuilder runs from time to time, and is not away in between.
+// Schedule announces that a rebuilder runs periodically, so that it is not considered
+// offline between runs.
 type Schedule struct {
 	// Seconds is the time until its next run, from 1 to [MaxScheduleInterval].
 	Seconds int64 `json:"seconds"`
 }
 
-// OnceAPI is what a coordinator answers to scheduled agents, on api.v1.receipts.<rebuilder>.
-// The methods of [Conn] with the same names call it.
+// OnceAPI contains the operations for rebuilders that run on a schedule. A coordinator
+// serves them on api.v1.receipts.<rebuilder>. Clients use the methods of [Conn] with the
+// same names.
 type OnceAPI interface {
 	Deposit(ctx context.Context, rebuilder string, d Deposit) (Deposited, *Error)
 	Schedule(ctx context.Context, rebuilder string, next time.Duration) *Error
 }
 
-// anyReceiptsRequest is any request on api.v1.receipts.<rebuilder>, and anyReceiptsReply any reply.
+// anyReceiptsRequest is the union of the requests on api.v1.receipts.<rebuilder>, and
+// anyReceiptsReply is the union of the replies.
 type (
 	anyReceiptsRequest struct {
 		Statements []attest.Digest `json:"statements,omitzero"`
@@ -95,10 +100,10 @@ func (q anyReceiptsRequest) dispatch(ctx context.Context, api API, rebuilder str
 	return r
 }
 
-// Deposit stores a sealed statement unless the rebuilder has a deposit or a final statement
-// about the release, and returns what is stored then. The error is of [KindNotFound] if the
-// release is unknown, is long over, or does not invite the rebuilder. Older coordinators refuse
-// with [KindInvalid].
+// Deposit stores d.Sealed unless the rebuilder already has a deposit or a final statement
+// about the release, and returns the resulting state. The error is of [KindNotFound] if the
+// release is unknown, ended long ago, or does not invite the rebuilder. Older coordinators
+// refuse with [KindInvalid].
 func (c *Conn) Deposit(ctx context.Context, rebuilder string, d Deposit) (Deposited, error) {
 	r, err := ask[anyReceiptsReply](ctx, c, receiptsSubject(rebuilder), requestTimeout, anyReceiptsRequest{Deposit: &d})
 	return required(r.Deposited, replyError(err, r.Error), KindInvalid, "the answer says nothing about the deposit")

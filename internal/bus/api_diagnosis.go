@@ -1,17 +1,19 @@
 package bus
 
-// Diagnosis says who differs from whom among the builds of a release, including the builds whose
-// votes came too late to count. It is zero if no builds differ, and while the embargo lasts.
+// Diagnosis describes which parties' builds of a release differ from each other, including
+// builds whose votes came too late to count. It is zero if no builds differ, and during the
+// embargo.
 type Diagnosis struct {
 	Kind DiagnosisKind `json:"kind"`
 	// Text names the parties and the possible causes, in whole sentences.
 	Text string `json:"text"`
-	// Pending says that the answer of another operator may still change [TooFewBuilds].
+	// Pending is true if the result of another operator may still change a diagnosis of
+	// [TooFewBuilds].
 	Pending bool `json:"pending,omitzero"`
 }
 
-// DiagnosisKind tells programs what the text of a [Diagnosis] tells people. Kinds are stored, so
-// their values must not change.
+// DiagnosisKind is the machine-readable form of a [Diagnosis]. Kinds are stored, so their
+// values must not change.
 type DiagnosisKind string
 
 // The kinds of diagnoses. A publisher's claim counts as one build.

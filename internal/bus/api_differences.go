@@ -8,22 +8,23 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Differences says where the builds of a release differ, and what is known about why. It
-// exists only after the release's embargo.
+// Differences describes where the builds of a release differ, and the known causes. It is
+// available only after the release's embargo.
 type Differences struct {
 	Builds []BuildOf `json:"builds"` // by rebuilder
-	// Files are the artifacts that differ; Alike is the number of the others.
+	// Files are the artifacts that differ. Alike is the number of artifacts that do not.
 	Files []DifferingFile `json:"files"`
 	Alike int             `json:"alike"`
-	// NotCompared says why files that differ have no comparison, or none yet, and what to do.
+	// NotCompared explains why differing files have no comparison, or none yet, and what
+	// the user can do.
 	NotCompared string `json:"notCompared,omitzero"`
-	// Environment compares what the signed statements say of the machines. Rows that
-	// differ come first.
+	// Environment compares the build machines, as the signed statements describe them. Rows
+	// that differ come first.
 	Environment []EnvironmentRow `json:"environment"`
 
-	// Cause is one sentence about what the comparisons show, such as "Only the build id differs."
-	// It is empty until one is made. Advice says what helps against it, if that is known: in
-	// lower case, with commands between backquotes and no final period.
+	// Cause summarizes the comparisons in one sentence, such as "Only the build id
+	// differs." It is empty until a comparison is made. Advice is the remedy, if one is
+	// known. It is in lower case, has commands between backquotes, and has no final period.
 	Cause  string `json:"cause,omitzero"`
 	Advice string `json:"advice,omitzero"`
 	// CauseCode is the diffoscope.Kind of Cause, or [CodeOther]. It is sent in the [StatusReply],
@@ -38,7 +39,8 @@ type Differences struct {
 	Packages *LogOf `json:"packages,omitzero"`
 }
 
-// RemoveDetails removes the members that released programs refuse. See [StatusRequest].Details.
+// RemoveDetails clears the fields that older clients reject as unknown. See
+// [StatusRequest].Details.
 func (d *Differences) RemoveDetails() {
 	*d = Differences{Builds: d.Builds, Files: d.Files, Alike: d.Alike, NotCompared: d.NotCompared, Environment: d.Environment}
 	for i := range d.Builds {
@@ -55,8 +57,9 @@ func (d *Differences) RemoveDetails() {
 	}
 }
 
-// Differences asks why the builds of a release differ, with as many details as the coordinator
-// knows. It returns nil before the embargo is over, and if the coordinator is too old to tell.
+// Differences returns why the builds of a release differ, in as much detail as the
+// coordinator supports. It returns nil during the embargo, and if the coordinator is too
+// old for the request.
 func (c *Conn) Differences(ctx context.Context, release attest.Digest) (*Differences, error) {
 	reply, err := c.Status(ctx, StatusRequest{Release: release, Differences: true, Details: true})
 	if KindOf(err) == KindInvalid {
@@ -79,8 +82,8 @@ type BuildOf struct {
 	Outcome   attest.Outcome `json:"outcome"`
 	Statement attest.Digest  `json:"statement"`
 	Log       *LogOf         `json:"log,omitzero"` // if the coordinators have it
-	// BuildInfo is the build's .buildinfo or .BUILDINFO, if the coordinators have it. No statement
-	// names it, so it is only the rebuilder's word.
+	// BuildInfo is the build's .buildinfo or .BUILDINFO, if the coordinators have it. No
+	// signed statement covers it, so it cannot be verified.
 	BuildInfo *LogOf `json:"buildInfo,omitzero"`
 }
 
@@ -91,8 +94,8 @@ type LogOf struct {
 	URL    string        `json:"url,omitzero"` // on the dashboard
 }
 
-// DifferingFile is an artifact of which not all builds gave the same version, or the
-// published one.
+// DifferingFile is an artifact whose content differs between builds, or between the builds
+// and the published file.
 type DifferingFile struct {
 	Name     string        `json:"name"`
 	Versions []FileVersion `json:"versions"`
@@ -108,14 +111,14 @@ type FileVersion struct {
 	SHA256     attest.Digest `json:"sha256"`
 	Size       int64         `json:"size"`
 	Rebuilders []string      `json:"rebuilders"`
-	Published  bool          `json:"published,omitzero"` // a public claim names it; perhaps no rebuilder got it
+	Published  bool          `json:"published,omitzero"` // a public claim names it; possibly no rebuilder built it
 	// Stored is true if anybody can download this version. That requires a public claim.
 	Stored bool   `json:"stored,omitzero"`
 	URL    string `json:"url,omitzero"` // on the dashboard
 }
 
-// ComparisonOf is what diffoscope says about two versions of a file. It is help from one
-// rebuilder and no evidence.
+// ComparisonOf describes the output of diffoscope for two versions of a file. It is a
+// diagnostic aid from a single rebuilder, not evidence.
 type ComparisonOf struct {
 	Number  int    `json:"number"`
 	First   string `json:"first"`            // the letter of a version
@@ -128,14 +131,15 @@ type ComparisonOf struct {
 	Cause   string `json:"cause,omitzero"`   // one sentence about what the text shows
 }
 
-// EnvironmentRow is one fact about the machines that built.
+// EnvironmentRow is one property of the build machines.
 type EnvironmentRow struct {
 	Name    string   `json:"name"`
 	Differs bool     `json:"differs"`
-	Values  []string `json:"values"` // in the order of the builds; empty if a statement does not say
+	Values  []string `json:"values"` // in the order of the builds; "" if a statement lacks the property
 }
 
-// Link sets the URL of everything that is stored to its path on a dashboard (docs/reference/http.md).
+// Link sets the URL field of each stored file in d to the file's path on a dashboard
+// (docs/reference/http.md).
 func (d *Differences) Link(release attest.Digest) {
 	at := "/releases/" + release.String()
 	if d.Packages != nil {

@@ -11,8 +11,9 @@ import (
 
 // Bounds of the files that explain why builds differ.
 const (
-	// MaxBuildLog is how much of the end of a build log an agent keeps and sends, in bytes:
-	// the error that ended a build is there, and a browser can still show it.
+	// MaxBuildLog is how many bytes of the end of a build log a rebuilder keeps and
+	// uploads. The end contains the error that stopped the build, and a browser can still
+	// display this much.
 	MaxBuildLog = 10 << 20
 	// MaxOutput bounds an artifact that is sent for a comparison, in bytes. To compare larger
 	// ones takes hours and tens of gigabytes.
@@ -25,12 +26,12 @@ const (
 	MaxReleasesAsked = 1000
 )
 
-// What a [BuildFile] can be.
+// Values of [BuildFile].Kind.
 const (
 	FileLog        = "log"        // the end of a build log
 	FileOutput     = "output"     // an artifact that differs
 	FileComparison = "comparison" // the text of a comparison
-	FilePublished  = "published"  // an artifact that a public claim names and no rebuilder got
+	FilePublished  = "published"  // an artifact that a public claim names and no rebuilder built
 	FileBuildInfo  = "buildinfo"  // the .buildinfo or .BUILDINFO of a build
 	FilePackages   = "packages"   // the packages of the build environment; the coordinators write it
 	FileArtifact   = "artifact"   // an artifact for a publisher, see [DeliveryAPI]
@@ -43,8 +44,8 @@ type BuildFile struct {
 	Kind    string        `json:"kind"`
 	// Name is the artifact's name, the rebuilder's name for a log or .buildinfo, or a comparison's number.
 	Name string `json:"name"`
-	// File has size 0 if a log is asked for: only its digest is in the signed statement. Of a
-	// .buildinfo not even that is known.
+	// File has size 0 when a log is requested, because the signed statement has only the
+	// log's digest. When a .buildinfo is requested, the digest is unknown too.
 	File RepositoryFile `json:"file"`
 }
 
@@ -65,14 +66,15 @@ func (f BuildFile) Limit() int64 {
 	return 0
 }
 
-// BuildPiece brings a piece of a file that the coordinators want.
+// BuildPiece carries one piece of a file that the coordinators have requested.
 type BuildPiece struct {
 	File   BuildFile `json:"file"`
 	Number int       `json:"number"`
 	Data   []byte    `json:"data"`
 }
 
-// Check reports why the piece cannot be one.
+// Check returns an error if the file exceeds the limit of its kind, or if the piece does
+// not pass [Piece.Check].
 func (p *BuildPiece) Check() *Error {
 	if limit := p.File.Limit(); p.File.File.Size > limit {
 		return Errorf(KindInvalid, "file of %d bytes and kind %q, at most %d allowed", p.File.File.Size, p.File.Kind, limit)
@@ -80,32 +82,33 @@ func (p *BuildPiece) Check() *Error {
 	return (&Piece{PieceOf: PieceOf{File: p.File.File, Number: p.Number}, Data: p.Data}).Check()
 }
 
-// MissingFile says why a rebuilder cannot upload a file that it was asked for.
+// MissingFile reports why a rebuilder cannot upload a requested file.
 type MissingFile struct {
 	File   BuildFile `json:"file"`
 	Reason string    `json:"reason"` // for the public; see [attest.CleanReason]
 }
 
-// Comparison asks a rebuilder to compare two versions of an artifact. [Conn.OpenFile]
-// reads them.
+// Comparison is a task for a rebuilder: to compare two versions of an artifact. Use
+// [Conn.OpenFile] to download them.
 type Comparison struct {
 	Release attest.Digest  `json:"release"`
 	Number  int            `json:"number"` // within the release
-	Try     int            `json:"try"`    // how often it was handed out, this time included
+	Try     int            `json:"try"`    // how often the task was assigned, including this time
 	Name    string         `json:"name"`   // of the artifact
 	First   RepositoryFile `json:"first"`
 	Second  RepositoryFile `json:"second"`
 }
 
-// How a comparison ended.
+// Values of [ComparisonResult].Outcome.
 const (
 	Compared          = "compared"
 	ComparisonFailed  = "failed"
 	ComparisonTimeout = "timed-out"
 )
 
-// ComparisonResult says how a comparison ended. The text is brought after it, as a
-// [BuildFile]; until it is there, the comparison counts as not made.
+// ComparisonResult reports how a comparison ended. The rebuilder uploads the text
+// afterwards, as a [BuildFile]. The comparison counts as made only once the text has
+// arrived.
 type ComparisonResult struct {
 	Release attest.Digest  `json:"release"`
 	Number  int            `json:"number"`
@@ -114,25 +117,28 @@ type ComparisonResult struct {
 	Text    RepositoryFile `json:"text"`
 }
 
-// TextFile returns the file that the text is brought as.
+// TextFile returns the [BuildFile] that identifies the text in an upload.
 func (r ComparisonResult) TextFile() BuildFile {
 	return BuildFile{Release: r.Release, Kind: FileComparison, Name: strconv.Itoa(r.Number), File: r.Text}
 }
 
-// ExplainRequest is what a rebuilder asks and brings to explain why builds differ. It has
-// one member.
+// ExplainRequest is the union of a rebuilder's requests on api.v1.explain.<rebuilder>. Most
+// of them help to explain why builds differ. Apart from AllKinds, exactly one field must be
+// set.
 type ExplainRequest struct {
-	// Releases asks which files of the rebuilder's builds of these releases are wanted.
+	// Releases requests the list of files that the coordinators want from the rebuilder's
+	// builds of these releases.
 	Releases []attest.Digest `json:"releases,omitzero"`
-	// AllKinds goes with Releases. It says that the agent also uploads [FilePublished] and
-	// [FileBuildInfo]. Older coordinators refuse it, as [KindInvalid].
+	// AllKinds modifies Releases. It is true if the rebuilder can also upload
+	// [FilePublished] and [FileBuildInfo]. Older coordinators refuse it with [KindInvalid].
 	AllKinds bool         `json:"allKinds,omitzero"`
 	Piece    *BuildPiece  `json:"piece,omitzero"`
 	Missing  *MissingFile `json:"missing,omitzero"`
-	// Compare asks for a comparison to make.
+	// Compare requests a [Comparison] task.
 	Compare bool              `json:"compare,omitzero"`
 	Result  *ComparisonResult `json:"result,omitzero"`
-	// Working says why answers are missing: what one of the rebuilder's agents builds now.
+	// Working is a heartbeat, which lists the releases that one process of the rebuilder is
+	// building.
 	Working *Working `json:"working,omitzero"`
 	Offer   *Offer   `json:"offer,omitzero"`
 }
@@ -164,19 +170,20 @@ func (q ExplainRequest) check() *Error {
 	return nil
 }
 
-// ExplainReply answers an [ExplainRequest].
+// ExplainReply is the reply to an [ExplainRequest].
 type ExplainReply struct {
 	Wanted     []BuildFile    `json:"wanted,omitzero"`
-	Comparison *Comparison    `json:"comparison,omitzero"` // if one was asked for and there is one
-	Upload     *ArtifactPiece `json:"upload,omitzero"`     // answers an offer
+	Comparison *Comparison    `json:"comparison,omitzero"` // the reply to Compare; nil if there is no task
+	Upload     *ArtifactPiece `json:"upload,omitzero"`     // the reply to Offer
 	Error      *Error         `json:"error,omitzero"`
 }
 
-// ExplainAPI is what a coordinator answers on api.v1.explain.<rebuilder>. The methods of
-// [ExplainClient] with the same names call it. Arguments are within the limits of this package.
+// ExplainAPI is the interface that a coordinator serves on api.v1.explain.<rebuilder>.
+// Clients use the methods of [ExplainClient] with the same names. The implementation
+// receives only arguments that are within the limits of this package.
 //
-// Coordinators that do not know this subject yet look like none: calls fail with
-// [KindUnavailable] or [KindDenied].
+// If the coordinators are too old to serve this subject, calls fail with [KindUnavailable]
+// or [KindDenied].
 type ExplainAPI interface {
 	DeliveryAPI
 
@@ -189,7 +196,7 @@ type ExplainAPI interface {
 	Heartbeat(ctx context.Context, rebuilder string, w Working) *Error
 }
 
-// Dispatch calls the method of api that the request is for, unless the request is invalid.
+// Dispatch validates q and calls the matching method of api.
 func (q ExplainRequest) Dispatch(ctx context.Context, api ExplainAPI, rebuilder string) (r ExplainReply) {
 	r.Error = q.check()
 	switch {
@@ -212,24 +219,25 @@ func (q ExplainRequest) Dispatch(ctx context.Context, api ExplainAPI, rebuilder 
 	return r
 }
 
-// Explain sends a message on api.v1.explain.<rebuilder>, for [ExplainClient].
+// Explain sends q on api.v1.explain.<rebuilder> and returns the reply. [ExplainClient] has
+// a typed method for each kind of request.
 func (c *Conn) Explain(ctx context.Context, rebuilder string, q ExplainRequest) (ExplainReply, error) {
 	r, err := ask[ExplainReply](ctx, c, explainSubject(rebuilder), requestTimeout, q)
 	return r, replyError(err, r.Error)
 }
 
-// Explainer carries the messages of api.v1.explain.<rebuilder>. [Conn] is one.
+// Explainer is the transport of an [ExplainClient]. [Conn] implements it.
 type Explainer interface {
 	Explain(ctx context.Context, rebuilder string, q ExplainRequest) (ExplainReply, error)
 }
 
-// ExplainClient calls the functions that share this subject, in the name of one rebuilder.
+// ExplainClient calls the operations of [ExplainAPI] on behalf of one rebuilder.
 type ExplainClient struct {
 	Conn      Explainer
 	Rebuilder string
 }
 
-// WantedFiles asks which files of its builds a rebuilder is to upload, for 1 to
+// WantedFiles returns the files that the rebuilder should upload from its builds of 1 to
 // [MaxReleasesAsked] releases.
 func (c ExplainClient) WantedFiles(ctx context.Context, releases []attest.Digest) ([]BuildFile, error) {
 	r, err := c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Releases: releases, AllKinds: true})
@@ -239,20 +247,22 @@ func (c ExplainClient) WantedFiles(ctx context.Context, releases []attest.Digest
 	return r.Wanted, err
 }
 
-// ReportMissingFile says why a file that this rebuilder was asked for does not come. Another
-// rebuilder is then asked at once, and this one again later.
+// ReportMissingFile reports that this rebuilder cannot upload a requested file. The
+// coordinators then request it from another rebuilder at once, and from this rebuilder
+// again later.
 func (c ExplainClient) ReportMissingFile(ctx context.Context, m MissingFile) error {
 	_, err := c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Missing: &m})
 	return err
 }
 
-// UploadBuildFile sends a file that the coordinators asked this rebuilder for, piece by piece.
-// They refuse any other with [KindDenied].
+// UploadBuildFile uploads f piece by piece, reading its content from from. The error is of
+// [KindDenied] unless the coordinators have requested f from this rebuilder.
 func (c ExplainClient) UploadBuildFile(ctx context.Context, f BuildFile, from io.Reader) error {
 	return c.uploadPieces(ctx, f, 0, from)
 }
 
-// uploadPieces sends the pieces from the number first on, with which from begins.
+// uploadPieces uploads the pieces of f, starting with number first. The reader must be
+// positioned at that piece.
 func (c ExplainClient) uploadPieces(ctx context.Context, f BuildFile, first int, from io.Reader) error {
 	for number := first; number < f.File.Pieces(); number++ {
 		data := make([]byte, PieceOf{File: f.File, Number: number}.length())
@@ -269,7 +279,8 @@ func (c ExplainClient) uploadPieces(ctx context.Context, f BuildFile, first int,
 	return nil
 }
 
-// ClaimComparison asks for a comparison that this rebuilder is to make; nil if there is none.
+// ClaimComparison claims a comparison task for this rebuilder. It returns nil if there is
+// none.
 func (c ExplainClient) ClaimComparison(ctx context.Context) (*Comparison, error) {
 	r, err := c.Conn.Explain(ctx, c.Rebuilder, ExplainRequest{Compare: true})
 	return r.Comparison, err

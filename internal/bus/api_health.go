@@ -8,25 +8,27 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// healthTimeout bounds a question about health. It is never repeated: nothing depends on it.
+// healthTimeout is the timeout of a health request. Such a request is not retried, because
+// nothing depends on it.
 const healthTimeout = 5 * time.Second
 
-// HealthRequest asks a coordinator what is wrong with the installation or ends soon.
+// HealthRequest requests a coordinator's findings: the installation's problems, and
+// anything that expires soon.
 type HealthRequest struct {
-	// Checkpoint is the newest one that the asker has seen, if any. The coordinator learns from
-	// it whether its database is an old copy.
+	// Checkpoint is the newest checkpoint that the client has seen, if any. The coordinator
+	// uses it to detect that its database is an old copy.
 	Checkpoint []byte `json:"checkpoint,omitzero"`
 }
 
-// Health is what a coordinator or a signer says of itself. Nothing in it is signed but the
-// checkpoint.
+// Health is the health report of a coordinator or a signer. Only the checkpoint in it is
+// signed.
 type Health struct {
 	Findings []health.Finding `json:"findings"`
-	// Checkpoint is the newest one that the signer has verified.
+	// Checkpoint is the newest checkpoint that the signer has verified.
 	Checkpoint []byte `json:"checkpoint,omitzero"`
 }
 
-// HealthAPI is what a [StatusAPI] implements to answer [Conn.Health].
+// HealthAPI is an optional interface of a [StatusAPI]. It serves [Conn.Health].
 type HealthAPI interface {
 	Health(ctx context.Context, q HealthRequest) Health
 }
@@ -43,9 +45,10 @@ func (q HealthRequest) dispatch(ctx context.Context, api StatusAPI) (*Health, *E
 	return &h, nil
 }
 
-// Health asks a coordinator once. Older ones refuse with [KindInvalid].
+// Health returns the health report of a coordinator. It does not retry. Older coordinators
+// refuse with [KindInvalid].
 func (c *Conn) Health(ctx context.Context, q HealthRequest) (Health, error) {
-	if c.id.Role == RoleSigner { // which may not ask for the status of anything
+	if c.id.Role == RoleSigner { // a signer may not publish on subjectStatus
 		r, err := askOnce[PolicyReply](ctx, c, subjectPolicy, healthTimeout, PolicyRequest{Health: &q})
 		return healthOf(r.Health, replyError(err, r.Error))
 	}
@@ -53,7 +56,8 @@ func (c *Conn) Health(ctx context.Context, q HealthRequest) (Health, error) {
 	return healthOf(r.Health, replyError(err, r.Error))
 }
 
-// SignerHealth asks a signer once. Older ones refuse with [KindInvalid].
+// SignerHealth returns the health report of a signer. It does not retry. Older signers
+// refuse with [KindInvalid].
 func (c *Conn) SignerHealth(ctx context.Context) (Health, error) {
 	r, err := askOnce[DecideReply](ctx, c, subjectDecide, healthTimeout, DecideRequest{Health: true})
 	return healthOf(r.Health, err)
@@ -63,7 +67,7 @@ func healthOf(h *Health, err error) (Health, error) {
 	return required(h, err, KindInvalid, "the answer says nothing about health")
 }
 
-// WithHealth returns a signer that also answers [Conn.SignerHealth], with what report returns.
+// WithHealth wraps s so that it also serves [Conn.SignerHealth], by calling report.
 func WithHealth(s Signer, report func(context.Context) Health) Signer { return healthSigner{s, report} }
 
 type healthSigner struct {

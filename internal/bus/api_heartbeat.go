@@ -8,31 +8,33 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Working is what an agent builds at the moment. It says so from time to time, so that
-// people see which releases wait in its queue, and that it is there.
+// Working is the heartbeat of an agent, which is one process of a rebuilder. It lists the
+// releases that the agent is building, so that people can see that it is running, and which
+// releases wait in its queue.
 type Working struct {
 	Agent    string          `json:"agent"`    // any name that no other agent of the rebuilder has: one line of 1 to 64 bytes
 	Releases []attest.Digest `json:"releases"` // at most MaxWorking
-	// State is nil from older agents. Older coordinators refuse it, as [KindInvalid].
+	// State is nil in the heartbeats of older agents. Older coordinators refuse it with
+	// [KindInvalid].
 	State *AgentState `json:"state,omitzero"`
 }
 
-// AgentState is what an agent says about itself. It is public.
+// AgentState is the state that an agent reports about itself. It is public.
 type AgentState struct {
 	Version   string `json:"version"`           // of the program: printable ASCII, at most 64 bytes
 	Slots     int    `json:"slots"`             // 1 to MaxWorking
 	FreeBytes int64  `json:"freeBytes"`         // on the fullest of its disks
 	Stopped   bool   `json:"stopped,omitzero"`  // this is its last heartbeat
 	WrongKey  bool   `json:"wrongKey,omitzero"` // the policy has another key for its rebuilder, so it builds nothing
-	Frequent  bool   `json:"frequent,omitzero"` // it sends one every health.ReportPause
+	Frequent  bool   `json:"frequent,omitzero"` // it sends a heartbeat every health.ReportPause
 }
 
-// ScheduledAgent is the name of every agent that runs on a schedule. Such an agent may have no
-// disk on which a name could stay.
+// ScheduledAgent is the name of every agent that runs on a schedule. Such an agent may have
+// no persistent disk on which to store a unique name.
 const ScheduledAgent = "once"
 
-// WorkingPause is the longest time between two messages about what an agent builds, and
-// MaxWorking is how many releases one can name.
+// WorkingPause is the longest interval between two heartbeats. MaxWorking is the maximum
+// number of releases in a heartbeat.
 const (
 	WorkingPause = 30 * time.Second
 	MaxWorking   = 256
@@ -58,8 +60,9 @@ func (w *Working) check() *Error {
 	return nil
 }
 
-// Heartbeat reports that an agent is running, and what it builds. Send one at least every
-// [WorkingPause]. An older coordinator gets the heartbeat without the members that it refuses.
+// Heartbeat reports that an agent is running, and which releases it is building. Call it at
+// least every [WorkingPause]. If an older coordinator refuses w, Heartbeat sends it again
+// without the newer fields.
 func (c ExplainClient) Heartbeat(ctx context.Context, w Working) error {
 	attempt, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()

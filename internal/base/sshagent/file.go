@@ -10,14 +10,16 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// publicKey matches from the start of a file, so that no file with a private key before it passes.
+// publicKey is anchored at the start of the file, so that a file does not match if a
+// private key precedes the public key.
 var publicKey = regexp.MustCompile(`^\s*(?:ssh|ecdsa|sk)-[a-z0-9@.-]+[ \t]+AAAA`)
 
 // IsPublicKey reports whether a file begins as an OpenSSH public key of any type does.
 func IsPublicKey(file []byte) bool { return publicKey.Match(file) }
 
-// Select returns the key that a public key file names, in the agent at a socket. The file has one
-// line with a key of type ssh-ed25519. Select does not connect.
+// Select parses file, the content of an OpenSSH public key file, and returns a Key that
+// signs through the agent at socket. The file must contain a single line with a key of type
+// ssh-ed25519. Select does not connect to the agent.
 func Select(file []byte, socket string) (*Key, error) {
 	const create = "create a key with ssh-keygen -t ed25519"
 	if bytes.ContainsAny(bytes.TrimSpace(file), "\r\n") {

@@ -29,7 +29,8 @@ const SocketVariable = "SSH_AUTH_SOCK"
 const (
 	// Timeout bounds one request. It leaves a person time to confirm a signature.
 	Timeout = time.Minute
-	// noticeAfter is when a person at a terminal is told what the program waits for.
+	// noticeAfter is how long a request may take before a waiting notice is printed to the
+	// terminal.
 	noticeAfter = 2 * time.Second
 )
 
@@ -50,7 +51,8 @@ var _ crypto.Signer = (*Key)(nil)
 // Public implements [crypto.Signer]. It returns an [ed25519.PublicKey], and does not ask the agent.
 func (k *Key) Public() crypto.PublicKey { return k.public }
 
-// Socket returns the path of the agent's socket. It is empty if none was named.
+// Socket returns the path of the agent's socket, as it was passed to [Select]. It may be
+// empty.
 func (k *Key) Socket() string { return k.socket }
 
 // String returns the fingerprint, as ssh-add -l prints it.
@@ -85,6 +87,7 @@ func (k *Key) Sign(_ io.Reader, message []byte, opts crypto.SignerOpts) (signatu
 	return signature, err
 }
 
+// checkListed returns an error unless the agent lists k among its keys.
 func (k *Key) checkListed(a agent.Agent) error {
 	keys, err := a.List()
 	switch {
@@ -98,7 +101,8 @@ func (k *Key) checkListed(a agent.Agent) error {
 	return nil
 }
 
-// withAgent runs requests on a new connection.
+// withAgent opens a new connection to the agent and calls requests with it. The call is
+// bounded by [Timeout] and ends on SIGINT. Errors wrap [ErrUnavailable].
 func (k *Key) withAgent(ctx context.Context, requests func(agent.Agent) error) error {
 	if k.socket == "" {
 		return fmt.Errorf("%w: %s is not set; start ssh-agent, or keep the variable with sudo --preserve-env=%[2]s", ErrUnavailable, SocketVariable)
@@ -128,7 +132,8 @@ func (k *Key) withAgent(ctx context.Context, requests func(agent.Agent) error) e
 	}
 }
 
-// printNotice is for a person only: a log gets the error.
+// printNotice tells the user that the program is waiting for the agent. It prints nothing
+// unless standard error is a terminal, because a log needs only the error.
 func (k *Key) printNotice() {
 	if term.IsTerminal(int(os.Stderr.Fd())) {
 		fmt.Fprintf(os.Stderr, "waiting for ssh-agent; confirm the use of %v if it asks\n", k)

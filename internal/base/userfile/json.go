@@ -17,16 +17,17 @@ import (
 const (
 	// MaxSpaces is what indentation may add to a file of JSON, in bytes.
 	MaxSpaces = 4 << 20
-	// maxDepth and maxValues bound the form of a file of JSON. Evidence has a depth of 8
-	// and at most some 100,000 values. In memory, each can take a thousand times as
-	// much as in the file.
+	// maxDepth and maxValues limit the nesting and the number of values in a JSON file.
+	// Evidence has a depth of 8 and at most some 100,000 values. A decoded value can take a
+	// thousand times as much memory as it takes in the file.
 	maxDepth  = 32
 	maxValues = 1 << 17
 )
 
-// ReadJSON reads JSON that has at most limit bytes in canonical form, and returns it in
-// that form. People save such files in UTF-16, with other line ends or with indentation.
-// What is signed in them is a string, so it stays as it was.
+// ReadJSON reads the JSON file at path and returns its canonical form, which must not
+// exceed limit bytes. It accepts UTF-16, other line endings and indentation, because people
+// save files that way. Signed content is inside JSON strings, so canonicalization does not
+// change it.
 func ReadJSON(path string, limit int64) ([]byte, error) {
 	data, err := ReadFile(path, limit+MaxSpaces)
 	if err != nil {
@@ -41,8 +42,8 @@ func ReadJSON(path string, limit int64) ([]byte, error) {
 	return data, nil
 }
 
-// CanonicalJSON returns the canonical form of JSON as people save it. Errors wrap
-// [attest.ErrMalformed].
+// CanonicalJSON normalizes the text encoding of data and returns its canonical JSON form.
+// Errors wrap [attest.ErrMalformed].
 func CanonicalJSON(data []byte) ([]byte, error) {
 	text := savedtext.Normalize(data)
 	value := jsontext.Value(bytes.TrimSpace(text))
@@ -55,7 +56,7 @@ func CanonicalJSON(data []byte) ([]byte, error) {
 	return value, nil
 }
 
-// explainSyntax says what is wrong with a text that the decoder has refused.
+// explainSyntax turns err, the decoder's error for text, into an error for the user.
 func explainSyntax(err error, text []byte) error {
 	plain := fmt.Errorf("%w: %s", attest.ErrMalformed, attest.CleanReason(jsonerror.Plain(err).Error()))
 	if errors.Is(err, io.ErrUnexpectedEOF) { // Downloads are cut off too, so the advice about pasting may not fit.
@@ -67,7 +68,8 @@ func explainSyntax(err error, text []byte) error {
 	return plain
 }
 
-// checkComplexity refuses JSON that is small as a file and large in memory.
+// checkComplexity rejects JSON that exceeds maxDepth or maxValues. Such a file may be
+// small, but would take much memory to decode.
 func checkComplexity(data []byte) error {
 	depth := 0
 	values := 0

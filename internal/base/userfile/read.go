@@ -44,7 +44,8 @@ func Open(path string) (*os.File, error) {
 	return tmp, nil
 }
 
-// open opens a regular file or something that can be read once.
+// open opens path, or returns standard input for "-". It rejects directories and named
+// devices. If regular is false, the file is a stream and can be read only once.
 func open(path string) (f *os.File, regular bool, err error) {
 	if path == "-" {
 		f = os.Stdin
@@ -70,8 +71,9 @@ func open(path string) (f *os.File, regular bool, err error) {
 	return f, regular, nil
 }
 
-// ReadFile reads a whole file of at most limit bytes, from where [Open] does. A file that is
-// larger is refused without reading all of it. For a text that a person has saved, use [ReadSaved].
+// ReadFile reads a whole file of at most limit bytes. Like [Open], it accepts "-" and
+// pipes. A larger file is rejected without reading all of it. For a text that a person has
+// saved, use [ReadSaved].
 func ReadFile(path string, limit int64) ([]byte, error) {
 	f, _, err := open(path)
 	if err != nil {

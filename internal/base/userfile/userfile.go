@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// IsPiped reports whether a path is standard input or the end of a pipe that a shell made.
-// Its name says nothing about the file, and it can be read only once.
+// IsPiped reports whether path is "-" or is below /dev/, like the pipes that a shell
+// creates. Such a path does not identify the file, and can be read only once.
 func IsPiped(path string) bool { return path == "-" || strings.HasPrefix(path, "/dev/") }
 
 // Expand replaces patterns such as *.deb, which the shell passes on if they are in
@@ -39,7 +39,7 @@ func Expand(patterns []string) ([]string, error) {
 	return files, nil
 }
 
-// Digest hashes a file of any size.
+// Digest returns the SHA-256 of the file at path, without loading the file into memory.
 func Digest(path string) (attest.Digest, error) {
 	f, err := Open(path)
 	if err != nil {

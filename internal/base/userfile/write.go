@@ -27,7 +27,8 @@ func Write(name string, data []byte, force bool) error {
 	return WriteIn(nil, name, data, force)
 }
 
-// descriptor matches the names of open files. The shell may have opened a regular one.
+// descriptor matches paths that refer to open file descriptors. They count as streams even
+// if the shell has redirected them to a regular file.
 var descriptor = regexp.MustCompile(`^/(dev/std(out|err)$|dev/fd/|proc/)`)
 
 func isStream(name string) bool {
@@ -35,7 +36,8 @@ func isStream(name string) bool {
 	return err == nil && (!info.Mode().IsRegular() || descriptor.MatchString(name))
 }
 
-// WriteIn is [Write] for a name that must not lead out of a directory.
+// WriteIn is like [Write], but name must not escape from root, and pipes and devices get no
+// special treatment. If root is nil, name is an ordinary path.
 func WriteIn(root *os.Root, name string, data []byte, force bool) error {
 	err := durable.File{Root: root, Path: name, Data: data, Mode: Mode, Preserve: force, NoReplace: !force}.Write()
 	if errors.Is(err, fs.ErrExist) {
@@ -47,9 +49,9 @@ func WriteIn(root *os.Root, name string, data []byte, force bool) error {
 	return err
 }
 
-// Lock waits until no other command is between reading a file and writing it again. The lock is on
-// the directory, because the file is replaced. Where that cannot be locked, as on NFS, the command
-// works without.
+// Lock serializes commands that read, modify and rewrite the file name. It blocks until it
+// has the lock or ctx ends. It locks the file's directory, because a write replaces the
+// file. If the directory cannot be locked, as on NFS, Lock succeeds without a lock.
 func Lock(ctx context.Context, name string) (unlock func(), err error) {
 	dir := filepath.Dir(durable.Target(name))
 	lock, err := durable.Lock(ctx, dir, durable.Directory, nil)

@@ -12,14 +12,16 @@ import (
 
 var errReplaced = errors.New("another process has replaced it")
 
-// Warn tells the user of something that does not stop the command.
+// Warn reports a problem to the user without stopping the command.
 type Warn func(format string, args ...any)
 
-// Repair applies the rule to some files below top, and to the directories between top and these files.
-// The names are relative to top. Repair follows no symbolic link, and passes over names that do not exist.
+// Repair applies the package's permission rule to the named files, and to the directories
+// between top and these files. The names are relative to top. Repair does not follow
+// symlinks, and skips names that do not exist.
 //
-// What this user cannot repair is only a warning. The web server may be able to read it through its
-// group, and one old file must not hold back a fix.
+// If this user cannot repair a path, Repair only calls warn. The web server may still be
+// able to read the path through its group, and one old file must not block the publication
+// of a fix.
 func Repair(top string, names []string, warn Warn) {
 	info, err := os.Stat(top)
 	if err != nil {
@@ -37,7 +39,8 @@ func Repair(top string, names []string, warn Warn) {
 	}
 }
 
-// Find returns the names for [Repair] of the files below top/dir whose base names match.
+// Find returns the regular files below top/dir whose base name satisfies match. The names
+// are relative to top, as [Repair] expects them.
 func Find(top, dir string, match func(base string) bool) []string {
 	var names []string
 	_ = fs.WalkDir(os.DirFS(top), filepath.ToSlash(dir), func(name string, e fs.DirEntry, err error) error {
@@ -52,7 +55,7 @@ func Find(top, dir string, match func(base string) bool) []string {
 // repair is the state of one call of [Repair].
 type repair struct {
 	top         string
-	directories map[string]fs.FileInfo // that are done; nil if a name is not a directory
+	directories map[string]fs.FileInfo // visited directories; nil if the name is not a directory
 	failed      map[string]bool
 	firstError  error
 }
@@ -86,7 +89,8 @@ func (r *repair) repairDirectory(name string) fs.FileInfo {
 	return r.directories[name]
 }
 
-// setMode returns the new state of a file. It records a failure only if that keeps readers out.
+// setMode changes the mode of name and returns its new FileInfo, or info if that fails. It
+// records the failure only if the file is not world-readable.
 func (r *repair) setMode(name string, info fs.FileInfo, mode fs.FileMode) fs.FileInfo {
 	if info.Mode() == mode {
 		return info
@@ -104,8 +108,9 @@ func (r *repair) setMode(name string, info fs.FileInfo, mode fs.FileMode) fs.Fil
 	return info
 }
 
-// chmodSame changes the mode of the file that was examined, and returns its new state. Another user of
-// a shared repository may have put a link in its place since, so chmodSame checks what it has opened.
+// chmodSame changes the mode of name if it is still the file that examined describes, and
+// returns its new FileInfo. Another user of a shared repository may have replaced the file
+// with a link in the meantime.
 func chmodSame(top, name string, examined fs.FileInfo, mode fs.FileMode) (fs.FileInfo, error) {
 	root, err := os.OpenRoot(top)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// evidenceDirectory is in the top directory of every signed repository. No version has let the umask
-// decide its mode.
+// evidenceDirectory is in the top directory of every signed repository. Its mode never
+// depended on the umask, so it is no indication of a restrictive umask.
 const evidenceDirectory = "reprosign"
 
 const (
@@ -21,11 +21,13 @@ const (
 	othersAccess fs.FileMode = 0o005
 )
 
-// RepairTop opens the top directory of a repository if a umask has closed it. Call it before anything
-// else is written or repaired, because the sign of a umask is that all in the directory is closed too.
-// For the same reason, no file becomes readable by this step alone.
+// RepairTop makes the top directory of a repository world-readable if a restrictive umask
+// has made it private. It assumes a umask if the entries of top are inaccessible to other
+// users too. Therefore call it before anything else is written or repaired. For the same
+// reason, this step alone makes no file readable.
 //
-// Any other closed directory may be the owner's choice, and stays closed. The first run in it warns.
+// Any other private directory may be the owner's choice, and stays private. RepairTop warns
+// about it on the first run, when evidenceDirectory does not exist yet.
 func RepairTop(top string, warn Warn) {
 	if !IsPrivate(top) {
 		return
@@ -46,7 +48,8 @@ func RepairTop(top string, warn Warn) {
 		top, words.Shell("chmod", strconv.FormatUint(uint64(info.Mode().Perm()), 8), top))
 }
 
-// protectsSomething reports whether a directory has an entry that others could use if they could enter.
+// protectsSomething reports whether dir has an entry that other users could access if they
+// could enter dir. It ignores evidenceDirectory and symlinks, and returns true on an error.
 func protectsSomething(dir string) bool {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

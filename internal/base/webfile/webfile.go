@@ -31,7 +31,8 @@ const (
 	groupWrites fs.FileMode = 0o020
 )
 
-// File returns a served file that is to be written. Its directory must exist.
+// File returns a [durable.File] that writes data to path with the mode of a served file.
+// The directory must exist.
 func File(path string, data []byte) durable.File {
 	f := durable.File{Path: path, Data: data, Mode: Mode, IgnoreUmask: true}
 	// Linux lets other users make hard links to a file only if they may write it. The file gets the
@@ -43,7 +44,7 @@ func File(path string, data []byte) durable.File {
 	return f
 }
 
-// Copy writes a served file with the content of a reader.
+// Copy writes the content of from to path, with the mode of a served file.
 func Copy(path string, from io.Reader) error {
 	f := File(path, nil)
 	f.Fill = func(to *os.File) error {
@@ -82,8 +83,9 @@ func isDirectory(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-// Share applies the rule to an open directory or lock file, which every user of a shared repository
-// must be able to write. It leaves alone what this user cannot change.
+// Share applies the package's permission rule to f, an open directory or lock file, which
+// every user of a shared repository must be able to write. It is not an error if this user
+// may not change the group or the mode.
 func Share(f *os.File) error {
 	parent, err := os.Stat(filepath.Dir(f.Name()))
 	if err != nil {
@@ -123,8 +125,9 @@ func readableMode(info fs.FileInfo) fs.FileMode {
 	return info.Mode() | allRead
 }
 
-// inheritedMode returns the permissions that a directory or a lock file takes over from a shared parent.
-// They give the group no new power, because the group can replace whatever is in the parent.
+// inheritedMode returns the permission bits that a directory or a lock file inherits from a
+// shared parent. They give the group no new power, because the group can already replace
+// any entry of the parent.
 func inheritedMode(info, parent fs.FileInfo) fs.FileMode {
 	switch {
 	case !isShared(parent) || groupOf(info) != groupOf(parent):

@@ -44,8 +44,8 @@ func Names(keys []attest.VerifierKey) string {
 	return strings.Join(names, ", ")
 }
 
-// Plain removes what could rewrite the terminal that a text is shown on: control characters, and
-// marks that change the direction of writing.
+// Plain makes s safe to print on a terminal. It replaces control characters, and marks that
+// change the direction of writing, with spaces.
 func Plain(s string) string {
 	var out strings.Builder
 	for len(s) > 0 {

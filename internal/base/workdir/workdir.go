@@ -9,7 +9,8 @@ import (
 	"syscall"
 )
 
-// DiskUse sums the blocks under the directories. A file with several names counts each time: it errs on the safe side.
+// DiskUse returns the bytes that are allocated on disk below dirs. A file with several hard
+// links is counted once for each link, so the result errs on the high side.
 func DiskUse(dirs ...string) (total int64, err error) {
 	for _, dir := range dirs {
 		walkErr := filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
@@ -35,8 +36,9 @@ func DiskUse(dirs ...string) (total int64, err error) {
 	return total, err
 }
 
-// Remove is [os.RemoveAll] also for directories that a build made unreadable, as Go does with its module cache. Nothing of the
-// build may run any more, so that no name changes its meaning between the walk and the change of mode.
+// Remove is like [os.RemoveAll], but also removes directories whose permissions a build has
+// restricted, as Go does in its module cache. All processes of the build must have exited.
+// Otherwise they could replace a path between the walk and the chmod.
 func Remove(dir string) error {
 	if os.RemoveAll(dir) == nil {
 		return nil

@@ -62,7 +62,7 @@ func (a *Agent) Stop() {
 	}
 }
 
-// Hang makes the agent answer nothing any more.
+// Hang suspends the agent with SIGSTOP, so that it no longer responds.
 func (a *Agent) Hang() { testkit.Check(a.tb, a.cmd.Process.Signal(syscall.SIGSTOP)) }
 
 // Do sends requests to the agent.
