@@ -105,7 +105,7 @@ func (q anyReceiptsRequest) dispatch(ctx context.Context, api API, rebuilder str
 // release is unknown, ended long ago, or does not invite the rebuilder. Older coordinators
 // refuse with [KindInvalid].
 func (c *Conn) Deposit(ctx context.Context, rebuilder string, d Deposit) (Deposited, error) {
-	r, err := ask[anyReceiptsReply](ctx, c, receiptsSubject(rebuilder), requestTimeout, anyReceiptsRequest{Deposit: &d})
+	r, err := callRetrying[anyReceiptsReply](ctx, c, receiptsSubject(rebuilder), requestTimeout, anyReceiptsRequest{Deposit: &d})
 	return required(r.Deposited, replyError(err, r.Error), KindInvalid, "the answer says nothing about the deposit")
 }
 
@@ -113,6 +113,6 @@ func (c *Conn) Deposit(ctx context.Context, rebuilder string, d Deposit) (Deposi
 // coordinators refuse with [KindInvalid].
 func (c *Conn) Schedule(ctx context.Context, rebuilder string, next time.Duration) error {
 	q := anyReceiptsRequest{Schedule: &Schedule{Seconds: int64(next / time.Second)}}
-	r, err := ask[anyReceiptsReply](ctx, c, receiptsSubject(rebuilder), requestTimeout, q)
+	r, err := callRetrying[anyReceiptsReply](ctx, c, receiptsSubject(rebuilder), requestTimeout, q)
 	return replyError(err, r.Error)
 }

@@ -222,7 +222,7 @@ func (q ExplainRequest) Dispatch(ctx context.Context, api ExplainAPI, rebuilder 
 // Explain sends q on api.v1.explain.<rebuilder> and returns the reply. [ExplainClient] has
 // a typed method for each kind of request.
 func (c *Conn) Explain(ctx context.Context, rebuilder string, q ExplainRequest) (ExplainReply, error) {
-	r, err := ask[ExplainReply](ctx, c, explainSubject(rebuilder), requestTimeout, q)
+	r, err := callRetrying[ExplainReply](ctx, c, explainSubject(rebuilder), requestTimeout, q)
 	return r, replyError(err, r.Error)
 }
 

@@ -49,17 +49,17 @@ func (q HealthRequest) dispatch(ctx context.Context, api StatusAPI) (*Health, *E
 // refuse with [KindInvalid].
 func (c *Conn) Health(ctx context.Context, q HealthRequest) (Health, error) {
 	if c.id.Role == RoleSigner { // a signer may not publish on subjectStatus
-		r, err := askOnce[PolicyReply](ctx, c, subjectPolicy, healthTimeout, PolicyRequest{Health: &q})
+		r, err := callOnce[PolicyReply](ctx, c, subjectPolicy, healthTimeout, PolicyRequest{Health: &q})
 		return healthOf(r.Health, replyError(err, r.Error))
 	}
-	r, err := askOnce[StatusReply](ctx, c, subjectStatus, healthTimeout, StatusRequest{Health: &q})
+	r, err := callOnce[StatusReply](ctx, c, subjectStatus, healthTimeout, StatusRequest{Health: &q})
 	return healthOf(r.Health, replyError(err, r.Error))
 }
 
 // SignerHealth returns the health report of a signer. It does not retry. Older signers
 // refuse with [KindInvalid].
 func (c *Conn) SignerHealth(ctx context.Context) (Health, error) {
-	r, err := askOnce[DecideReply](ctx, c, subjectDecide, healthTimeout, DecideRequest{Health: true})
+	r, err := callOnce[DecideReply](ctx, c, subjectDecide, healthTimeout, DecideRequest{Health: true})
 	return healthOf(r.Health, err)
 }
 

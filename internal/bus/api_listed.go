@@ -103,7 +103,7 @@ func (q ListedRequest) dispatch(ctx context.Context, api ListedAPI) (r ListedRep
 // next question may reach a newer one.
 var ErrNoListedAPI = errors.New("the coordinator is too old")
 
-func (c *Conn) askListed(ctx context.Context, q ListedRequest) (ListedReply, error) {
+func (c *Conn) callListed(ctx context.Context, q ListedRequest) (ListedReply, error) {
 	r, err := c.statusOnce(ctx, StatusRequest{Listed: &q})
 	if KindOf(err) == KindInvalid {
 		err = fmt.Errorf("%w: %w", ErrNoListedAPI, err)
@@ -114,19 +114,19 @@ func (c *Conn) askListed(ctx context.Context, q ListedRequest) (ListedReply, err
 // FileDecisions returns the decisions about 1 to [MaxListed] files, for each file the best first. It
 // leaves out those for which a withdrawal covers the file.
 func (c *Conn) FileDecisions(ctx context.Context, suites []string, files []attest.Digest) ([]FileDecision, error) {
-	r, err := c.askListed(ctx, ListedRequest{Suites: suites, Files: files})
+	r, err := c.callListed(ctx, ListedRequest{Suites: suites, Files: files})
 	return r.Decisions, err
 }
 
 // ChangedFiles returns what has changed since the published log had a size.
 func (c *Conn) ChangedFiles(ctx context.Context, suites []string, since int64) (Changes, error) {
-	r, err := c.askListed(ctx, ListedRequest{Suites: suites, ChangedSince: &since})
+	r, err := c.callListed(ctx, ListedRequest{Suites: suites, ChangedSince: &since})
 	return r.Changes, err
 }
 
 // Notices returns the next withdrawals, lifts and exemptions after a position, which is 0 at first.
 // There are none at the end.
 func (c *Conn) Notices(ctx context.Context, suites []string, after int64) ([]Notice, error) {
-	r, err := c.askListed(ctx, ListedRequest{Suites: suites, NoticesAfter: &after})
+	r, err := c.callListed(ctx, ListedRequest{Suites: suites, NoticesAfter: &after})
 	return r.Notices, err
 }

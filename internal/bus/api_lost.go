@@ -36,7 +36,7 @@ func lostAbout(ctx context.Context, api LostAPI, about, after attest.Digest) (*a
 
 // ReportLost asks a coordinator to log names and withdrawals that a restore has lost. Only signers may.
 func (c *Conn) ReportLost(ctx context.Context, lost attest.Lost) error {
-	r, err := ask[PolicyReply](ctx, c, subjectPolicy, requestTimeout, PolicyRequest{Lost: &lost})
+	r, err := callRetrying[PolicyReply](ctx, c, subjectPolicy, requestTimeout, PolicyRequest{Lost: &lost})
 	return replyError(err, r.Error)
 }
 

@@ -127,7 +127,7 @@ func (c *Conn) VotesOf(ctx context.Context, entries []int64) ([]DecidedVotes, er
 // ReadLog asks for entries of the log. An answer without entries says that
 // there was none at From in the time that the question waited.
 func (c *Conn) ReadLog(ctx context.Context, q LogRequest) (LogReply, error) {
-	r, err := ask[LogReply](ctx, c, subjectLog, requestTimeout+time.Duration(q.WaitSeconds)*time.Second, q)
+	r, err := callRetrying[LogReply](ctx, c, subjectLog, requestTimeout+time.Duration(q.WaitSeconds)*time.Second, q)
 	return r, replyError(err, r.Error)
 }
 

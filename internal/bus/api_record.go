@@ -102,7 +102,7 @@ func (c *Conn) readRecordPages(ctx context.Context, q IndexRecordQuery) ([]Recor
 	var pages []RecordPage
 	for _, request := range q.split() {
 		for {
-			page, err := c.askRecord(ctx, request)
+			page, err := c.fetchRecordPage(ctx, request)
 			if err != nil {
 				return nil, err
 			}
@@ -135,7 +135,7 @@ func (q IndexRecordQuery) split() []RecordRequest {
 	return requests
 }
 
-func (c *Conn) askRecord(ctx context.Context, q RecordRequest) (RecordPage, error) {
+func (c *Conn) fetchRecordPage(ctx context.Context, q RecordRequest) (RecordPage, error) {
 	// After this check, only a coordinator that does not know the request finds it invalid.
 	if err := q.check(); err != nil {
 		return RecordPage{}, err

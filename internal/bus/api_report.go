@@ -45,7 +45,7 @@ type ReportAPI interface {
 }
 
 func (r Report) dispatch(ctx context.Context, api API, from Identity) *Error {
-	taking, ok := api.(ReportAPI)
+	reportAPI, ok := api.(ReportAPI)
 	switch {
 	case !ok:
 		return Errorf(KindInvalid, "this coordinator takes no reports")
@@ -56,7 +56,7 @@ func (r Report) dispatch(ctx context.Context, api API, from Identity) *Error {
 	case slices.ContainsFunc(r.Findings, func(f health.Finding) bool { return !mayReport(from.Role, f) }):
 		return Errorf(KindInvalid, "report has a finding that a %s must not send", from.Role)
 	}
-	return taking.Report(ctx, from, r)
+	return reportAPI.Report(ctx, from, r)
 }
 
 // mayReport keeps a monitor, which is an outsider, from putting words on the dashboard or making
@@ -73,9 +73,9 @@ func isPlain(text string) bool { return text == words.Plain(text) }
 // replyKey is the key of a request's reply subject in the context of its handler.
 type replyKey struct{}
 
-// askingSigner returns the signer that has sent a request. Outsiders cannot pose as one, because
+// requestingSigner returns the signer that has sent a request. Outsiders cannot pose as one, because
 // the server replaces their reply subjects.
-func askingSigner(ctx context.Context) (Identity, bool) {
+func requestingSigner(ctx context.Context) (Identity, bool) {
 	reply, _ := ctx.Value(replyKey{}).(string)
 	inbox, _, _ := strings.Cut(reply, ".")
 	name, ok := strings.CutPrefix(inbox, Identity{Role: RoleSigner}.inbox())
@@ -84,7 +84,7 @@ func askingSigner(ctx context.Context) (Identity, bool) {
 
 // dispatch calls the method of api that the request is for.
 func (q PolicyRequest) dispatch(ctx context.Context, api API) (r PolicyReply) {
-	switch signer, isSigner := askingSigner(ctx); {
+	switch signer, isSigner := requestingSigner(ctx); {
 	case q.Report == nil && q.Health == nil && q.Revocation == nil && q.Lost == nil:
 		r = api.Policies(ctx, q)
 	case !isSigner:
@@ -105,10 +105,10 @@ func (q PolicyRequest) dispatch(ctx context.Context, api API) (r PolicyReply) {
 // report with [KindInvalid].
 func (c *Conn) Report(ctx context.Context, r Report) error {
 	if c.id.Role == RoleSigner {
-		reply, err := askOnce[PolicyReply](ctx, c, subjectPolicy, reportTimeout, PolicyRequest{Report: &r})
+		reply, err := callOnce[PolicyReply](ctx, c, subjectPolicy, reportTimeout, PolicyRequest{Report: &r})
 		return replyError(err, reply.Error)
 	}
-	reply, err := askOnce[ReportReply](ctx, c, monitorSubject(c.id.Name), reportTimeout, r)
+	reply, err := callOnce[ReportReply](ctx, c, monitorSubject(c.id.Name), reportTimeout, r)
 	return replyError(err, reply.Error)
 }
 

@@ -17,7 +17,7 @@ type RevocationAPI interface {
 // LogRevocation asks a coordinator once to add a revocation to the log. It is no error if the log
 // has the revocation already. Only signers may ask, and older coordinators refuse with [KindInvalid].
 func (c *Conn) LogRevocation(ctx context.Context, r Revocation) error {
-	reply, err := askOnce[PolicyReply](ctx, c, subjectPolicy, reportTimeout, PolicyRequest{Revocation: &r})
+	reply, err := callOnce[PolicyReply](ctx, c, subjectPolicy, reportTimeout, PolicyRequest{Revocation: &r})
 	return replyError(err, reply.Error)
 }
 

@@ -158,12 +158,12 @@ func (c *Conn) AwaitIndex(ctx context.Context, request attest.Digest) (IndexStat
 }
 
 // await asks for the status of something that is to be signed, until it waits no longer.
-func await[S any](ctx context.Context, c *Conn, what string, ask func(waitSeconds int) (S, error), waits func(S) (reason string, waiting bool)) (none S, _ error) {
+func await[S any](ctx context.Context, c *Conn, what string, poll func(waitSeconds int) (S, error), waits func(S) (reason string, waiting bool)) (none S, _ error) {
 	pauses := newPauses()
 	began := time.Now()
 	// The reason may change between two questions, so the first one after a change is short.
 	for wait, reported := 1, ""; ; {
-		status, err := ask(wait)
+		status, err := poll(wait)
 		reason, waiting := waits(status)
 		switch {
 		case KindOf(err) == KindUnavailable && ctx.Err() == nil:
@@ -194,7 +194,7 @@ func (c *Conn) statusOnce(ctx context.Context, q StatusRequest) (StatusReply, er
 	if q.WaitSeconds > 0 {
 		timeout = time.Duration(q.WaitSeconds)*time.Second + pollSlack
 	}
-	r, err := ask[StatusReply](ctx, c, subjectStatus, timeout, q)
+	r, err := callRetrying[StatusReply](ctx, c, subjectStatus, timeout, q)
 	return r, replyError(err, r.Error)
 }
 

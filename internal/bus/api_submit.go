@@ -126,6 +126,6 @@ func (c *Conn) submitIndex(ctx context.Context, publisher string, timeout time.D
 }
 
 func (c *Conn) submit(ctx context.Context, publisher string, timeout time.Duration, q SubmitRequest) (SubmitReply, error) {
-	r, err := ask[SubmitReply](ctx, c, submitSubject(publisher), timeout, q)
+	r, err := callRetrying[SubmitReply](ctx, c, submitSubject(publisher), timeout, q)
 	return r, replyError(err, r.Error)
 }

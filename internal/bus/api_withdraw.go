@@ -69,7 +69,7 @@ func (q WithdrawRequest) Dispatch(ctx context.Context, api WithdrawAPI) (r Withd
 
 // Withdraw delivers a withdrawal, whoever signed it.
 func (c *Conn) Withdraw(ctx context.Context, q WithdrawRequest) (WithdrawReply, error) {
-	r, err := ask[WithdrawReply](ctx, c, subjectWithdraw, requestTimeout, q)
+	r, err := callRetrying[WithdrawReply](ctx, c, subjectWithdraw, requestTimeout, q)
 	return r, replyError(err, r.Error)
 }
 
@@ -83,20 +83,20 @@ func (c *Conn) SubmitApproval(ctx context.Context, approval *attest.Envelope) er
 // Withdrawable asks what there is to withdraw or to lift about the digest of a file, a release
 // or a withdrawal. A coordinator that is too old for the question answers [KindInvalid].
 func (c *Conn) Withdrawable(ctx context.Context, about attest.Digest) (*Withdrawable, error) {
-	return c.about(ctx, WithdrawRequest{About: about})
+	return c.callAbout(ctx, WithdrawRequest{About: about})
 }
 
 // Exemption returns the times of a file's newest exemption, even if it has ended; nil if there
 // is none. A coordinator that is too old for the question answers [KindInvalid].
 func (c *Conn) Exemption(ctx context.Context, file attest.Digest) (*attest.Period, error) {
-	about, err := c.about(ctx, WithdrawRequest{About: file, Exemption: true})
+	about, err := c.callAbout(ctx, WithdrawRequest{About: file, Exemption: true})
 	if err != nil {
 		return nil, err
 	}
 	return about.Exemption, nil
 }
 
-func (c *Conn) about(ctx context.Context, q WithdrawRequest) (*Withdrawable, error) {
+func (c *Conn) callAbout(ctx context.Context, q WithdrawRequest) (*Withdrawable, error) {
 	r, err := c.Withdraw(ctx, q)
 	if err == nil && r.About == nil {
 		err = Errorf(KindInternal, "the coordinator's answer does not mention %s", q.About)

@@ -29,7 +29,7 @@ const (
 func (c *Conn) Policies(ctx context.Context, q PolicyRequest) (PolicyReply, error) {
 	all := PolicyReply{Policies: []*attest.Envelope{}}
 	for range maxPolicyPages {
-		r, err := ask[PolicyReply](ctx, c, subjectPolicy, requestTimeout, q)
+		r, err := callRetrying[PolicyReply](ctx, c, subjectPolicy, requestTimeout, q)
 		if err := replyError(err, r.Error); err != nil {
 			return r, err
 		}
@@ -64,14 +64,14 @@ func serialAfter(before uint64, policies []*attest.Envelope) (uint64, error) {
 
 // AskReceipts asks, as a rebuilder, what became of its statements.
 func (c *Conn) AskReceipts(ctx context.Context, rebuilder string, q ReceiptsRequest) (ReceiptsReply, error) {
-	r, err := ask[ReceiptsReply](ctx, c, receiptsSubject(rebuilder), requestTimeout, q)
+	r, err := callRetrying[ReceiptsReply](ctx, c, receiptsSubject(rebuilder), requestTimeout, q)
 	return r, replyError(err, r.Error)
 }
 
 // Complain delivers, as a rebuilder, a complaint with what shows that it is
 // justified.
 func (c *Conn) Complain(ctx context.Context, rebuilder string, q ComplainRequest) (ComplainReply, error) {
-	r, err := ask[ComplainReply](ctx, c, complainSubject(rebuilder), requestTimeout, q)
+	r, err := callRetrying[ComplainReply](ctx, c, complainSubject(rebuilder), requestTimeout, q)
 	return r, replyError(err, r.Error)
 }
 
@@ -85,23 +85,23 @@ func replyError(err error, problem *Error) error {
 }
 
 // required returns a member that a reply must have, unless the call has failed.
-func required[T any](member *T, err error, kind Kind, missing string) (zero T, _ error) {
+func required[T any](field *T, err error, kind Kind, missing string) (zero T, _ error) {
 	if err != nil {
 		return zero, err
 	}
-	if member == nil {
+	if field == nil {
 		return zero, Errorf(kind, "%s", missing)
 	}
-	return *member, nil
+	return *field, nil
 }
 
-// askOnce sends a request and reads the answer.
-func askOnce[R, Q any](ctx context.Context, c *Conn, subject string, timeout time.Duration, q Q) (reply R, err error) {
-	question, err := encode(q, MaxMessage)
+// callOnce sends a request and reads the answer.
+func callOnce[R, Q any](ctx context.Context, c *Conn, subject string, timeout time.Duration, q Q) (reply R, err error) {
+	payload, err := encode(q, MaxMessage)
 	if err != nil {
 		return reply, c.classify(ctx, err, "asking %s", subject)
 	}
-	leave, err := c.window.enter(ctx, q)
+	leave, err := c.window.acquire(ctx, q)
 	if err != nil {
 		return reply, c.classify(ctx, err, "asking %s", subject)
 	}
@@ -110,11 +110,11 @@ func askOnce[R, Q any](ctx context.Context, c *Conn, subject string, timeout tim
 	defer done()
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	m, err := c.request(ctx, subject, question)
+	m, err := c.request(ctx, subject, payload)
 	if err != nil {
 		return reply, c.classify(ctx, err, "asking %s", subject)
 	}
-	c.metrics.count(sent, subject, len(question))
+	c.metrics.count(sent, subject, len(payload))
 	c.metrics.count(received, subject, len(m.Data))
 	if m.Header.Get(micro.ErrorCodeHeader) != "" {
 		// Whatever else the reply holds, this is the same in all of them.
@@ -135,7 +135,7 @@ var errLost = errors.New("the connection to NATS was lost")
 // retryPolicy says for how long questions are repeated. Every question of the API may be asked twice.
 type retryPolicy struct {
 	timeout time.Duration       // see Config.Patience
-	waiting func(reason string) // see Config.Waiting
+	onWait  func(reason string) // see Config.Waiting
 
 	mu    sync.Mutex
 	until time.Time     // see Conn.RepeatUntil
@@ -150,23 +150,23 @@ func (c *Conn) RepeatUntil(deadline time.Time) {
 	c.retries.until = deadline
 }
 
-// left returns how much longer a question is repeated that was first asked at begun.
-func (r *retryPolicy) left(begun time.Time) time.Duration {
+// remaining returns how much longer a question is repeated that was first asked at begun.
+func (r *retryPolicy) remaining(begun time.Time) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return max(r.timeout-time.Since(begun), time.Until(r.until))
 }
 
-// wanted reports whether the caller has set a time for which questions are repeated.
-func (r *retryPolicy) wanted() bool {
+// enabled reports whether the caller has set a time for which questions are repeated.
+func (r *retryPolicy) enabled() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.timeout > 0 || !r.until.IsZero()
 }
 
 func (r *retryPolicy) notify(reason string) {
-	if r.waiting != nil {
-		r.waiting(reason)
+	if r.onWait != nil {
+		r.onWait(reason)
 	}
 }
 
@@ -184,19 +184,19 @@ func (r *retryPolicy) nextLoss() <-chan struct{} {
 	return r.lost
 }
 
-// ask sends a request and reads the answer, and again while there may be one later. timeout
+// callRetrying sends a request and reads the answer, and again while there may be one later. timeout
 // bounds one attempt.
-func ask[R, Q any](ctx context.Context, c *Conn, subject string, timeout time.Duration, q Q) (R, error) {
-	return repeat(ctx, c, func() (R, error) { return askOnce[R](ctx, c, subject, timeout, q) })
+func callRetrying[R, Q any](ctx context.Context, c *Conn, subject string, timeout time.Duration, q Q) (R, error) {
+	return withRetries(ctx, c, func() (R, error) { return callOnce[R](ctx, c, subject, timeout, q) })
 }
 
-// repeat calls try, and again while it may succeed later and the retry policy allows it.
-func repeat[R any](ctx context.Context, c *Conn, try func() (R, error)) (R, error) {
+// withRetries calls try, and again while it may succeed later and the retry policy allows it.
+func withRetries[R any](ctx context.Context, c *Conn, try func() (R, error)) (R, error) {
 	pauses := newPauses()
 	for begun := time.Now(); ; {
 		reply, err := try()
 		kind := KindOf(err)
-		left := c.retries.left(begun)
+		left := c.retries.remaining(begun)
 		if kind != KindUnavailable && kind != KindNotReady || left <= 0 || ctx.Err() != nil || c.nc.IsClosed() {
 			return reply, err
 		}
@@ -209,13 +209,13 @@ func repeat[R any](ctx context.Context, c *Conn, try func() (R, error)) (R, erro
 
 // request sends a question and waits for the answer. NATS keeps a question until it is connected
 // again, but loses one that is under way, and would let the caller wait for its whole time-out.
-func (c *Conn) request(ctx context.Context, subject string, question []byte) (*nats.Msg, error) {
+func (c *Conn) request(ctx context.Context, subject string, payload []byte) (*nats.Msg, error) {
 	lost := c.retries.nextLoss()
 	if !c.Connected() {
-		if c.retries.wanted() { // the caller tells the reason, and keeps to its time
+		if c.retries.enabled() { // the caller tells the reason, and keeps to its time
 			return nil, errLost
 		}
-		return c.requestAble(ctx, subject, question)
+		return c.requestAble(ctx, subject, payload)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -226,7 +226,7 @@ func (c *Conn) request(ctx context.Context, subject string, question []byte) (*n
 		case <-ctx.Done():
 		}
 	}()
-	m, err := c.requestAble(ctx, subject, question)
+	m, err := c.requestAble(ctx, subject, payload)
 	if err != nil && errors.Is(context.Cause(ctx), errLost) {
 		return nil, errLost
 	}

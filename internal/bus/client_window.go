@@ -11,21 +11,21 @@ import (
 const (
 	// windowPieces is how many full pieces a fast link carries at once.
 	windowPieces = 8
-	// fastPiece is the longest time for a piece on a fast link: a full window still arrives in time.
-	fastPiece = PieceTimeout / (windowPieces + 2)
+	// fastPieceTime is the longest time for a piece on a fast link: a full window still arrives in time.
+	fastPieceTime = PieceTimeout / (windowPieces + 2)
 )
 
 // window bounds the bytes of files that are under way on a connection. On a slow link, pieces would
 // otherwise time out behind each other, and their retries would fill the link for good.
 type window struct {
-	room *semaphore.Weighted
-	fast atomic.Bool // else there is room for one full piece
+	capacity *semaphore.Weighted
+	fast     atomic.Bool // else there is room for one full piece
 }
 
-func newWindow() *window { return &window{room: semaphore.NewWeighted(windowPieces * MaxPiece)} }
+func newWindow() *window { return &window{capacity: semaphore.NewWeighted(windowPieces * MaxPiece)} }
 
-// enter waits until there is room for a request. One without a piece never waits.
-func (w *window) enter(ctx context.Context, request any) (leave func(arrived bool), err error) {
+// acquire waits until there is room for a request. One without a piece never waits.
+func (w *window) acquire(ctx context.Context, request any) (leave func(arrived bool), err error) {
 	length := min(pieceLength(request), MaxPiece)
 	if length == 0 {
 		return func(bool) {}, nil
@@ -34,18 +34,18 @@ func (w *window) enter(ctx context.Context, request any) (leave func(arrived boo
 	if !w.fast.Load() {
 		weight *= windowPieces
 	}
-	if err := w.room.Acquire(ctx, weight); err != nil {
+	if err := w.capacity.Acquire(ctx, weight); err != nil {
 		return nil, err
 	}
 	begun := time.Now()
 	return func(arrived bool) {
 		switch {
-		case time.Since(begun) > fastPiece:
+		case time.Since(begun) > fastPieceTime:
 			w.fast.Store(false)
 		case arrived && length == MaxPiece:
 			w.fast.Store(true)
 		}
-		w.room.Release(weight)
+		w.capacity.Release(weight)
 	}, nil
 }
 

@@ -14,7 +14,7 @@ func fill(ctx context.Context, w *window, request any) (n int) {
 	ctx, cancel := context.WithTimeout(ctx, time.Millisecond)
 	defer cancel()
 	for ; n < 100; n++ {
-		if _, err := w.enter(ctx, request); err != nil {
+		if _, err := w.acquire(ctx, request); err != nil {
 			break
 		}
 	}
@@ -65,7 +65,7 @@ func TestPiecesOverlapOnlyWhileTheLinkIsKnownToBeFast(t *testing.T) {
 		} {
 			w := newWindow()
 			for _, p := range c.before {
-				leave, err := w.enter(t.Context(), LogRequest{Piece: new(pieceOfSize(p.size))})
+				leave, err := w.acquire(t.Context(), LogRequest{Piece: new(pieceOfSize(p.size))})
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -113,7 +113,7 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	c := &Conn{
 		id:      cfg.Identity,
 		log:     cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
-		retries: retryPolicy{timeout: cfg.Patience, waiting: cfg.Waiting, lost: make(chan struct{})},
+		retries: retryPolicy{timeout: cfg.Patience, onWait: cfg.Waiting, lost: make(chan struct{})},
 		prober:  prober{addresses: cfg.URL, caFile: cfg.CAFile, seed: seed},
 		replica: newReplica(),
 		window:  newWindow(),
@@ -121,7 +121,7 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 		closed:  make(chan struct{}),
 	}
 	c.setDown(errNotConnected)
-	options := append(c.options(), nats.Nkey(seed.Public(), c.signer(seed)))
+	options := append(c.options(), nats.Nkey(seed.Public(), c.nonceSigner(seed)))
 	if c.id.outside() && c.id.Role != RoleBus { // the proxy of a coordinator is for witnesses and webhooks
 		options = append(options, proxyOptions(cfg.URL)...)
 	}
@@ -154,9 +154,9 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	return c, nil
 }
 
-// signer returns what answers the server's challenge. It logs a new reason for a failure, which
+// nonceSigner returns what answers the server's challenge. It logs a new reason for a failure, which
 // the library would drop when it reconnects.
-func (c *Conn) signer(seed Seed) nats.SignatureHandler {
+func (c *Conn) nonceSigner(seed Seed) nats.SignatureHandler {
 	reported := "" // the library makes one call at a time
 	return func(nonce []byte) ([]byte, error) {
 		signature, err := seed.sign(nonce)
@@ -229,9 +229,9 @@ func (c *Conn) dial(ctx context.Context, cfg Config, public string, options []na
 			return nil
 		}
 		if errors.Is(err, ErrNotAdded) && cfg.Connecting != nil {
-			cfg.Connecting(c.notAdded())
+			cfg.Connecting(c.notAddedError())
 			if !refused {
-				c.log.WarnContext(ctx, "waiting to be added", slog.Any("reason", c.notAdded()), slog.String("nkey", public))
+				c.log.WarnContext(ctx, "waiting to be added", slog.Any("reason", c.notAddedError()), slog.String("nkey", public))
 				refused = true
 			}
 			if err := retry.Sleep(ctx, admissionWait); err != nil {
@@ -262,7 +262,7 @@ func (c *Conn) dial(ctx context.Context, cfg Config, public string, options []na
 	}
 }
 
-func (c *Conn) notAdded() error {
+func (c *Conn) notAddedError() error {
 	if c.id.Role == RoleBus {
 		return wrapf(ErrNotAdded, KindDenied, "the server has not loaded accounts.conf of this host; include it in the configuration of NATS, and restart NATS")
 	}
@@ -289,9 +289,9 @@ func (c *Conn) asyncError(_ *nats.Conn, sub *nats.Subscription, err error) {
 		c.log.Error("nats refused a subject", slog.Any("error", err))
 	case errors.Is(err, ErrNotAdded): // at each attempt to reconnect
 		if !errors.Is(c.Down(), ErrNotAdded) {
-			c.log.Warn("waiting to be added", slog.Any("reason", c.notAdded()))
+			c.log.Warn("waiting to be added", slog.Any("reason", c.notAddedError()))
 		}
-		c.setDown(c.notAdded())
+		c.setDown(c.notAddedError())
 	case errors.Is(err, nats.ErrSlowConsumer):
 		// JetStream sends again what was dropped here, after AckWait.
 		c.metrics.slow.Inc()

@@ -69,12 +69,12 @@ func (q SignRequest) Dispatch(ctx context.Context, signer Signer) SignReply {
 
 // Decide asks a signer for verdicts. The whole request has to fit MaxMessage.
 func (c *Conn) Decide(ctx context.Context, q DecideRequest) (DecideReply, error) {
-	return ask[DecideReply](ctx, c, subjectDecide, MaxSignerTime, q)
+	return callRetrying[DecideReply](ctx, c, subjectDecide, MaxSignerTime, q)
 }
 
 // Sign asks a signer for signatures.
 func (c *Conn) Sign(ctx context.Context, q SignRequest) (SignReply, error) {
-	r, err := ask[SignReply](ctx, c, subjectSign, MaxSignerTime, q)
+	r, err := callRetrying[SignReply](ctx, c, subjectSign, MaxSignerTime, q)
 	return r, replyError(err, r.Error)
 }
 
@@ -112,7 +112,7 @@ func (c SignerClient) SignIndex(ctx context.Context, request *attest.Envelope, d
 // SignerRevocations asks a signer once for the OpenPGP revocations in its files. Older ones refuse
 // with [KindInvalid].
 func (c *Conn) SignerRevocations(ctx context.Context) ([][]byte, error) {
-	r, err := askOnce[DecideReply](ctx, c, subjectDecide, healthTimeout, DecideRequest{Revocations: true})
+	r, err := callOnce[DecideReply](ctx, c, subjectDecide, healthTimeout, DecideRequest{Revocations: true})
 	return r.Revocations, err
 }
 

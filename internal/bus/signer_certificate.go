@@ -5,7 +5,7 @@ import "context"
 // SignerCertificate asks a signer once for the certificate with a fingerprint, as it would come with
 // a signature. It is empty if that signer does not hold it. Older ones refuse with [KindInvalid].
 func (c *Conn) SignerCertificate(ctx context.Context, fingerprint string) ([]byte, error) {
-	r, err := askOnce[DecideReply](ctx, c, subjectDecide, healthTimeout, DecideRequest{Certificate: fingerprint})
+	r, err := callOnce[DecideReply](ctx, c, subjectDecide, healthTimeout, DecideRequest{Certificate: fingerprint})
 	return r.Certificate, err
 }
 

@@ -124,7 +124,7 @@ func (c *Conn) TakeTask(ctx context.Context, rebuilder string) (*TaskMessage, er
 func withTasks[R any](ctx context.Context, c *Conn, rebuilder string, use func(jetstream.Consumer) (R, error)) (R, error) {
 	ctx, done := c.guard(ctx, publishing, c.id.api()+".CONSUMER.")
 	defer done()
-	return repeat(ctx, c, func() (result R, err error) {
+	return withRetries(ctx, c, func() (result R, err error) {
 		consumer, err := c.lookup(ctx, StreamTasks, tasksConsumer(rebuilder))
 		if err == nil {
 			result, err = use(consumer)
