@@ -16,7 +16,8 @@ const (
 	ItemIndex     ItemKind = "index"
 	ItemExemption ItemKind = "exemption" // of one file, or by name and then without a file
 	ItemLift      ItemKind = "lift"      // of the withdrawal of one file
-	// ItemRollback is a permission to go back. It has no file. Older coordinators refuse the kind, as [KindInvalid].
+	// ItemRollback is a rollback permission. It has no file. Older coordinators refuse this
+	// kind with [KindInvalid].
 	ItemRollback ItemKind = "rollback"
 	// ItemWithdrawal is a withdrawal. Its id is the id of its release, or its own digest if it names a file.
 	// Only a request by keys returns it. Older coordinators refuse the kind, as [KindInvalid].
@@ -47,45 +48,49 @@ type Item struct {
 	State    string      `json:"state"`
 	At       attest.Time `json:"at"`                // of the decision, or else of the request
 	LogIndex *int64      `json:"logIndex,omitzero"` // of the decision
-	// Over says that no withdrawal is needed: it was refused or ended undecided, a later release stands for it,
-	// or an admin has withdrawn all its files. A withdrawal is over if it is lifted, or if it is a publisher's
-	// and an admin has withdrawn all its files too.
+	// Over is true if the item needs no withdrawal: it was refused or ended undecided, a
+	// later release replaces it, or an admin has withdrawn all its files. For a withdrawal,
+	// Over is true if it is lifted, or if it is a publisher's and an admin has withdrawn
+	// all its files too.
 	Over bool `json:"over,omitzero"`
-	// Holds says that it has enough votes or approvers without the keys that were asked about.
+	// Holds is true if the item has enough votes or approvers even without the keys in the
+	// request.
 	Holds bool `json:"holds,omitzero"`
 }
 
-// ItemsRequest has either Named, or Keys and Kind, or BroughtBy.
+// ItemsRequest is a query for items. Set either Named, or Keys and Kind, or BroughtBy.
 type ItemsRequest struct {
 	// Named is 8 to 64 digits of an id or of a file's SHA-256, or SOURCE=TAG. Releases are not found by their files.
 	Named string `json:"named,omitzero"`
 
 	Keys  *ItemKeys `json:"keys,omitzero"`
 	Kind  ItemKind  `json:"kind,omitzero"`
-	After []byte    `json:"after,omitempty"` // Next of the last reply
+	After []byte    `json:"after,omitempty"` // the cursor Items.Next of the previous reply
 
 	// BroughtBy asks for items of the kind [ItemFile]. Older coordinators refuse it, as [KindInvalid].
 	BroughtBy *BroughtBy `json:"broughtBy,omitzero"`
 }
 
-// BroughtBy selects the files without a decision that some items have brought into an index.
+// BroughtBy selects the files that have no decision, and that entered an index through one
+// of the items in IDs.
 type BroughtBy struct {
 	IDs []attest.Digest `json:"ids"` // of at most [MaxListed] indexes and exemptions by name
-	// UntilPolicy is the serial of the policy from which on the exemptions have let nothing in, or 0.
+	// UntilPolicy is the serial of the first policy under which the exemptions no longer
+	// admitted files, or 0.
 	UntilPolicy uint64 `json:"untilPolicy,omitzero"`
 }
 
-// ItemKeys selects the items in which one of these took part.
+// ItemKeys selects the items in which any of the listed keys or commits took part.
 type ItemKeys struct {
 	Parties      []string `json:"parties,omitempty"`      // verifier keys
 	Fingerprints []string `json:"fingerprints,omitempty"` // of certificates and tag keys
 	Commits      []string `json:"commits,omitempty"`      // of approved tags
 }
 
-// Items is a part of a list. More may follow an empty part.
+// Items is one page of a list of items. Even an empty page may be followed by more pages.
 type Items struct {
 	List []Item `json:"list,omitempty"`
-	Next []byte `json:"next,omitempty"` // empty at the end
+	Next []byte `json:"next,omitempty"` // cursor of the next page; empty on the last page
 }
 
 // Items finds items of all kinds, by a name or by keys. Older coordinators refuse with [KindInvalid].

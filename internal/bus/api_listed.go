@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Limits that keep the answers of [ListedAPI] below [MaxMessage].
+// Limits that keep the replies of [ListedAPI] below [MaxMessage].
 const (
 	// MaxListed bounds the files in a request, and those in [Changes].
 	MaxListed = 4000
@@ -16,8 +16,9 @@ const (
 	MaxDecisions = 4
 )
 
-// ListedRequest asks what a repository must serve beside the files that it lists. It has Suites and
-// one other member. A question about what an index has listed before has only Record.
+// ListedRequest queries the decisions and notices that a repository must serve next to the
+// files that it lists. Set Suites and one other field. To query an index's record of
+// earlier listings, set only Record.
 type ListedRequest struct {
 	Suites []string `json:"suites,omitempty"` // whose decisions count, the preferred one first
 
@@ -28,7 +29,8 @@ type ListedRequest struct {
 	Record *RecordRequest `json:"record,omitzero"`
 }
 
-// ListedReply has the member that a [ListedRequest] asks for.
+// ListedReply is the reply to a [ListedRequest]. Only the field that matches the request is
+// set.
 type ListedReply struct {
 	Decisions []FileDecision `json:"decisions,omitempty"`
 	Changes   Changes        `json:"changes,omitzero"`
@@ -46,7 +48,7 @@ const (
 	EvidenceStopped EvidenceState = "stopped" // the release ended before it was signed
 )
 
-// FileDecision says that the published log has a decision about a file.
+// FileDecision refers to a decision about a file in the published log.
 type FileDecision struct {
 	File     attest.Digest `json:"file"`
 	Release  attest.Digest `json:"release"`
@@ -56,8 +58,8 @@ type FileDecision struct {
 // Changes are the files that were decided or withdrawn, or whose withdrawal was lifted.
 type Changes struct {
 	Files   []attest.Digest `json:"files,omitempty"`
-	All     bool            `json:"all,omitzero"` // there are too many to name
-	LogSize int64           `json:"logSize"`      // where the next question begins
+	All     bool            `json:"all,omitzero"` // too many files have changed to list them
+	LogSize int64           `json:"logSize"`      // pass this as since in the next request
 }
 
 // Notice is an approval or a withdrawal. The withdrawal of a release comes with the release's
@@ -70,8 +72,9 @@ type Notice struct {
 	Decisions  []*attest.Envelope `json:"decisions,omitempty"`
 }
 
-// ListedAPI is the part of a [StatusAPI] that answers the methods of [Conn] with the same names.
-// Older coordinators refuse them, and the error is then [ErrNoListedAPI].
+// ListedAPI is the part of a [StatusAPI] that serves the methods of [Conn] with the same
+// names. Older coordinators refuse these requests, and the client's error then wraps
+// [ErrNoListedAPI].
 type ListedAPI interface {
 	RecordAPI
 
@@ -99,8 +102,8 @@ func (q ListedRequest) dispatch(ctx context.Context, api ListedAPI) (r ListedRep
 	return r, err
 }
 
-// ErrNoListedAPI says that the coordinator that has answered is too old. During an upgrade, the
-// next question may reach a newer one.
+// ErrNoListedAPI means that the coordinator that replied is too old for [ListedAPI]. During
+// an upgrade, the next request may reach a newer coordinator.
 var ErrNoListedAPI = errors.New("the coordinator is too old")
 
 func (c *Conn) callListed(ctx context.Context, q ListedRequest) (ListedReply, error) {
@@ -111,21 +114,22 @@ func (c *Conn) callListed(ctx context.Context, q ListedRequest) (ListedReply, er
 	return r.Listed, err
 }
 
-// FileDecisions returns the decisions about 1 to [MaxListed] files, for each file the best first. It
-// leaves out those for which a withdrawal covers the file.
+// FileDecisions returns the decisions about 1 to [MaxListed] files. For each file, the best
+// decision comes first. It omits a decision if a withdrawal covers the file.
 func (c *Conn) FileDecisions(ctx context.Context, suites []string, files []attest.Digest) ([]FileDecision, error) {
 	r, err := c.callListed(ctx, ListedRequest{Suites: suites, Files: files})
 	return r.Decisions, err
 }
 
-// ChangedFiles returns what has changed since the published log had a size.
+// ChangedFiles returns the files that have changed since the published log had the size
+// since.
 func (c *Conn) ChangedFiles(ctx context.Context, suites []string, since int64) (Changes, error) {
 	r, err := c.callListed(ctx, ListedRequest{Suites: suites, ChangedSince: &since})
 	return r.Changes, err
 }
 
-// Notices returns the next withdrawals, lifts and exemptions after a position, which is 0 at first.
-// There are none at the end.
+// Notices returns the next page of withdrawals, lifts and exemptions after the position
+// after. Pass 0 for the first page. An empty result marks the end.
 func (c *Conn) Notices(ctx context.Context, suites []string, after int64) ([]Notice, error) {
 	r, err := c.callListed(ctx, ListedRequest{Suites: suites, NoticesAfter: &after})
 	return r.Notices, err

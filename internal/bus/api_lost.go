@@ -10,10 +10,12 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// LostAPI is the part of an [API] that logs what a restore has lost. The methods of [Conn] with the
-// same names call it. Older coordinators refuse both calls with [KindInvalid].
+// LostAPI is the part of an [API] that logs the names and withdrawals that were lost in a
+// database restore. Clients use the methods of [Conn] with the same names. Older
+// coordinators refuse both calls with [KindInvalid].
 type LostAPI interface {
-	// ReportLost gets well-formed items from a signer.
+	// ReportLost is called only for a signer, and with items that have passed
+	// [attest.Lost.Check].
 	ReportLost(ctx context.Context, signer string, lost attest.Lost) *Error
 	// LostAbout returns the first items whose IDs are greater than after, as many as fit into a message.
 	LostAbout(ctx context.Context, about, after attest.Digest) (attest.Lost, *Error)
@@ -34,14 +36,16 @@ func lostAbout(ctx context.Context, api LostAPI, about, after attest.Digest) (*a
 	return &lost, err
 }
 
-// ReportLost asks a coordinator to log names and withdrawals that a restore has lost. Only signers may.
+// ReportLost asks a coordinator to log names and withdrawals that a restore has lost. Only
+// signers may call it.
 func (c *Conn) ReportLost(ctx context.Context, lost attest.Lost) error {
 	r, err := callRetrying[PolicyReply](ctx, c, subjectPolicy, requestTimeout, PolicyRequest{Lost: &lost})
 	return replyError(err, r.Error)
 }
 
-// LostAbout returns all logged items that are not lifted and are about a digest. The digest is an item's
-// ID, the digest or the request of a lost withdrawal, or the SHA-256 of a file.
+// LostAbout returns the logged lost items that concern the digest about and are not lifted.
+// The digest is an item's ID, the digest or the request of a lost withdrawal, or the
+// SHA-256 of a file.
 func (c *Conn) LostAbout(ctx context.Context, about attest.Digest) (attest.Lost, error) {
 	compare := func(a, b attest.Digest) int { return bytes.Compare(a[:], b[:]) }
 	var all attest.Lost

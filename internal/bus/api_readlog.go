@@ -10,37 +10,39 @@ import (
 
 // Limits of reading the log.
 const (
-	// MaxLogEntries bounds the entries of one answer.
+	// MaxLogEntries limits the entries in one reply.
 	MaxLogEntries = 1000
-	// MaxLogBytes bounds the leaves and envelopes of one answer, as they are
-	// stored. An answer holds at least one entry, however large.
+	// MaxLogBytes limits the stored size of the leaves and envelopes in one reply. The
+	// first entry is returned even if it is larger.
 	MaxLogBytes = 512 << 10
-	// MaxLogWait is the longest that a question for entries waits at the
-	// coordinator, in seconds.
+	// MaxLogWait is how long a request for entries may wait at the coordinator, in seconds.
 	MaxLogWait = 20
-	// MaxVotesOf bounds the decisions in one question for votes.
+	// MaxVotesOf limits the decisions in one request for votes.
 	MaxVotesOf = 50
 
-	// maxLogReads limits how many questions from signers a coordinator handles at one time. maxLogGuests is the
-	// same limit for rebuilders' agents. Nearly all of these questions are waiting.
+	// maxLogReads limits the concurrent requests from signers at a coordinator.
+	// maxLogGuests is the same limit for rebuilders. Nearly all of these requests are long
+	// polls.
 	maxLogReads  = 64
 	maxLogGuests = 512
-	// maxLogRequest bounds a question, in bytes.
+	// maxLogRequest limits the size of a request, in bytes.
 	maxLogRequest = 1 << 10
 )
 
-// LogRequest asks for entries of the log from an index on.
+// LogRequest requests the entries of the log, starting at the index From.
 type LogRequest struct {
 	From int64 `json:"from"`
-	// WaitSeconds lets the answer wait, at most [MaxLogWait], until there is a
-	// published entry at From.
+	// WaitSeconds is how long the coordinator may wait for a published entry at From. The
+	// maximum is [MaxLogWait].
 	WaitSeconds int `json:"waitSeconds,omitzero"`
-	// Newest asks for the newest entry alone, wherever it is, with what a reader
-	// needs to check all that follows it. From and WaitSeconds are zero then.
+	// Newest requests only the newest entry, together with [LogReply].Edge, which lets the
+	// client verify all later entries. From and WaitSeconds must then be zero.
 	Newest bool `json:"newest,omitzero"`
-	// Piece asks for a piece of a repository's file instead; the rest is zero then.
+	// Piece requests a piece of a repository's file instead of entries. Leave the other
+	// fields zero.
 	Piece *PieceOf `json:"piece,omitzero"`
-	// VotesOf asks for the votes of the decisions at these entries instead; the rest is zero then.
+	// VotesOf requests the votes of the decisions at these log indexes instead of entries.
+	// Leave the other fields zero.
 	VotesOf []int64 `json:"votesOf,omitempty"`
 }
 
@@ -50,31 +52,33 @@ type DecidedVotes struct {
 	Votes    [][]byte `json:"votes,omitempty"`
 }
 
-// LogReply holds the newest published checkpoint, a signed note, or nothing if
-// there is none yet, and the entries from the index on. They all lie below the
-// checkpoint; there may be more of them below it than the answer holds.
+// LogReply is the reply to a [LogRequest]. Checkpoint is the newest published checkpoint as
+// a signed note, and is empty if there is none yet. Entries start at the requested index.
+// The checkpoint covers all of them, and may cover further entries that the reply does not
+// contain.
 type LogReply struct {
 	Checkpoint []byte           `json:"checkpoint"`
 	Entries    []translog.Entry `json:"entries"`
-	// Edge is, if the newest entry was asked for, the right edge of the tree of
-	// the entries before it ([translog.ResumeRange]).
+	// Edge is the right edge of the Merkle tree over the entries before the newest entry
+	// (see [translog.ResumeRange]). It is set in reply to Newest.
 	Edge  []attest.Digest `json:"edge,omitempty"`
 	Error *Error          `json:"error,omitzero"`
-	Piece []byte          `json:"piece,omitempty"` // if it was asked for
-	Votes []DecidedVotes  `json:"votes,omitempty"` // likewise
+	Piece []byte          `json:"piece,omitempty"` // the reply to Piece
+	Votes []DecidedVotes  `json:"votes,omitempty"` // the reply to VotesOf
 }
 
-// LogAPI is what a coordinator answers on log.v1.read. The methods of [Conn] with the same names
-// call it. They are called concurrently and must end with their context.
+// LogAPI is the interface that a coordinator serves on log.v1.read. Clients use the methods
+// of [Conn] with the same names. Its methods are called concurrently and must return when
+// their context ends.
 type LogAPI interface {
-	// ReadLog gets a request without Piece.
+	// ReadLog is called only if q.Piece is nil.
 	ReadLog(ctx context.Context, q LogRequest) LogReply
 	DownloadPiece(ctx context.Context, p PieceOf) ([]byte, *Error)
 }
 
-// ServeLog answers those who follow the log until ctx ends; coordinators share
-// the questions. What they answer is no secret: entries and their envelopes are
-// public, and whoever asks verifies them.
+// ServeLog serves api to the followers of the log until ctx ends. NATS distributes the
+// requests among the coordinators. The replies are not secret: entries and their envelopes
+// are public, and the client verifies them.
 func (c *Conn) ServeLog(ctx context.Context, api LogAPI) error {
 	return c.serveQueue(ctx, logQueue, []endpoint{{
 		name: "log", subject: subjectLog, limit: maxLogRequest, atOnce: maxLogReads, guests: maxLogGuests, time: MaxAPITime - 10*time.Second,
@@ -84,7 +88,7 @@ func (c *Conn) ServeLog(ctx context.Context, api LogAPI) error {
 	}})
 }
 
-// Dispatch calls the method of api that the request is for, unless the request is invalid.
+// Dispatch validates q and calls the matching method of api.
 func (q LogRequest) Dispatch(ctx context.Context, api LogAPI) (r LogReply) {
 	r.Error = q.check()
 	switch {
@@ -116,16 +120,16 @@ func (q LogRequest) check() *Error {
 	return nil
 }
 
-// VotesOf returns the votes of the decisions at 1 to [MaxVotesOf] log entries, unverified. The answer
-// has the order of the entries, and ends early if it would be too large. Older coordinators refuse
-// with [KindInvalid].
+// VotesOf returns the votes of the decisions at 1 to [MaxVotesOf] log entries, unverified.
+// The result is in the order of entries, and is truncated if the reply would be too large.
+// Older coordinators refuse with [KindInvalid].
 func (c *Conn) VotesOf(ctx context.Context, entries []int64) ([]DecidedVotes, error) {
 	r, err := c.ReadLog(ctx, LogRequest{VotesOf: entries})
 	return r.Votes, err
 }
 
-// ReadLog asks for entries of the log. An answer without entries says that
-// there was none at From in the time that the question waited.
+// ReadLog requests entries of the log. A reply without entries means that no entry appeared
+// at q.From within q.WaitSeconds.
 func (c *Conn) ReadLog(ctx context.Context, q LogRequest) (LogReply, error) {
 	r, err := callRetrying[LogReply](ctx, c, subjectLog, requestTimeout+time.Duration(q.WaitSeconds)*time.Second, q)
 	return r, replyError(err, r.Error)
@@ -144,5 +148,6 @@ func (c *Conn) DownloadPiece(ctx context.Context, p PieceOf) ([]byte, error) {
 	return r.Piece, nil
 }
 
-// Piece is [Conn.DownloadPiece] under the name that the signer's released interface has for it.
+// Piece is an alias of [Conn.DownloadPiece], for the signer's public interface, which uses
+// this name.
 func (c *Conn) Piece(ctx context.Context, p PieceOf) ([]byte, error) { return c.DownloadPiece(ctx, p) }

@@ -13,7 +13,8 @@ type RebuiltRequest struct {
 	Piece   *PieceOf      `json:"piece,omitzero"`
 }
 
-// RebuiltFile is what most rebuilders built in place of a claimed file. It is not signed.
+// RebuiltFile is the version of a claimed file that most rebuilders built instead. It is
+// not signed.
 type RebuiltFile struct {
 	Name   string         `json:"name"`
 	File   RepositoryFile `json:"file"`
@@ -22,8 +23,9 @@ type RebuiltFile struct {
 	Pending bool `json:"pending,omitzero"`
 }
 
-// RebuiltAPI lets the publisher of a release in conflict see how the rebuilt files differ from its
-// claim. Its functions are on the subject of [SubmitAPI]. Older coordinators refuse them as [KindInvalid].
+// RebuiltAPI lets the publisher of a release in conflict see how the rebuilt files differ
+// from its claim. Its operations share the subject of [SubmitAPI]. Older coordinators
+// refuse them with [KindInvalid].
 type RebuiltAPI interface {
 	RebuiltFiles(ctx context.Context, publisher string, release attest.Digest) ([]RebuiltFile, *Error)
 	DownloadRebuilt(ctx context.Context, publisher string, release attest.Digest, p PieceOf) ([]byte, *Error)

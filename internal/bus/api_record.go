@@ -18,11 +18,12 @@ const (
 	MaxSpans = 250
 )
 
-// recordTries bounds how often [Conn.IndexRecord] starts reading, if indexes are signed while it reads.
+// recordTries limits the attempts of [Conn.IndexRecord], which starts over if an index is
+// signed while it reads.
 const recordTries = 5
 
-// ErrNoRecord says that the coordinator that has answered is too old. During an upgrade, the next
-// question may reach a newer coordinator.
+// ErrNoRecord means that the coordinator that replied is too old for [RecordAPI]. During an
+// upgrade, the next request may reach a newer coordinator.
 var ErrNoRecord = errors.New("the coordinator is too old to record what an index has listed")
 
 var errRecordChanged = Errorf(KindUnavailable, "the index was signed again while its record was read; try again")
@@ -34,28 +35,30 @@ type IndexRecordQuery struct {
 	Files []attest.Digest `json:"files,omitempty"`
 }
 
-// RecordRequest asks for one page of the answer to a query.
+// RecordRequest requests one page of a query's result.
 type RecordRequest struct {
 	IndexRecordQuery `json:",inline"`
 
 	Skip int `json:"skip,omitzero"` // how many spans the earlier pages had
 }
 
-// RecordPage answers a [RecordRequest].
+// RecordPage is the reply to a [RecordRequest].
 type RecordPage struct {
-	// Through numbers the newest index in the record. Pages belong together only if they agree on it.
+	// Through is the number of the newest index in the record. Pages are consistent with
+	// each other only if they have the same value.
 	Through int64 `json:"through"`
 	// Spans have 0 in place of [indexrecord.Unrecorded], which many readers of JSON would round.
 	Spans []indexrecord.Span `json:"spans,omitempty"`
 }
 
-// RecordAPI is the part of a [ListedAPI] that answers [Conn.IndexRecord].
+// RecordAPI is the part of a [ListedAPI] that serves [Conn.IndexRecord].
 type RecordAPI interface {
 	IndexRecord(ctx context.Context, q RecordRequest) (RecordPage, *Error)
 }
 
-// RecordedText returns a text of an entry as the record has it. An irregular entry can hold any bytes,
-// which neither the database nor JSON would take.
+// RecordedText sanitizes text, a field of an index entry, into the form that the record
+// stores. An irregular entry can contain arbitrary bytes, which neither the database nor
+// JSON accepts.
 func RecordedText(text string) string {
 	if text == "" {
 		return ""
@@ -86,8 +89,9 @@ func (q RecordRequest) check() *Error {
 	return nil
 }
 
-// IndexRecord returns what an index has listed, up to its last signed version, in no particular order.
-// The query may have any length. If the coordinator is too old, the error wraps [ErrNoRecord].
+// IndexRecord returns the spans that match q, in no particular order. They record the
+// packages that the index has listed, up to its last signed version. The query may have any
+// length. If the coordinator is too old, the error wraps [ErrNoRecord].
 func (c *Conn) IndexRecord(ctx context.Context, q IndexRecordQuery) ([]indexrecord.Span, error) {
 	for range recordTries {
 		pages, err := c.readRecordPages(ctx, q)
@@ -98,6 +102,8 @@ func (c *Conn) IndexRecord(ctx context.Context, q IndexRecordQuery) ([]indexreco
 	return nil, errRecordChanged
 }
 
+// readRecordPages fetches all pages for q. It returns errRecordChanged if the record
+// changes between two pages.
 func (c *Conn) readRecordPages(ctx context.Context, q IndexRecordQuery) ([]RecordPage, error) {
 	var pages []RecordPage
 	for _, request := range q.split() {
@@ -119,8 +125,8 @@ func (c *Conn) readRecordPages(ctx context.Context, q IndexRecordQuery) ([]Recor
 	return pages, nil
 }
 
-// split returns requests that keep to the limits. Even an empty query gives a request, so that the
-// caller learns whether there is a record.
+// split divides q into requests that stay within the limits. Even an empty query yields one
+// request, so that the caller learns whether there is a record.
 func (q IndexRecordQuery) split() []RecordRequest {
 	var requests []RecordRequest
 	for len(requests) == 0 || len(q.Names) > 0 || len(q.Files) > 0 {

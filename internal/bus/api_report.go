@@ -21,25 +21,26 @@ const (
 	// maxHost bounds the name of a host, in bytes.
 	maxHost = 255
 
-	// reportTimeout bounds the wait for the answer to a report or a heartbeat. Several attempts fit
-	// into [health.SilentAfter], because one may go to a coordinator that hangs.
+	// reportTimeout is the timeout for sending a report or a heartbeat. Several attempts
+	// fit into [health.SilentAfter], because an attempt may go to a coordinator that hangs.
 	reportTimeout = 3 * time.Second
 )
 
-// Report is what a signer or a monitor says of itself. Coordinators cannot ask for it: any one of
-// the signers would answer, and never a sick one.
+// Report is the health report that a signer or a monitor pushes to the coordinators. They
+// cannot poll for it, because an arbitrary signer would reply, and never an unhealthy one.
 type Report struct {
 	Health
 
 	Instance health.Instance `json:"instance"`
 }
 
-// ReportReply answers a monitor's [Report].
+// ReportReply is the reply to a monitor's [Report].
 type ReportReply struct {
 	Error *Error `json:"error,omitzero"`
 }
 
-// ReportAPI is what an [API] implements to take the reports of [Conn.Report].
+// ReportAPI is an optional interface of an [API]. It receives the reports that
+// [Conn.Report] sends.
 type ReportAPI interface {
 	Report(ctx context.Context, from Identity, r Report) *Error
 }
@@ -59,7 +60,8 @@ func (r Report) dispatch(ctx context.Context, api API, from Identity) *Error {
 	return reportAPI.Report(ctx, from, r)
 }
 
-// mayReport keeps a monitor, which is an outsider, from putting words on the dashboard or making
+// mayReport reports whether a party with the given role may send f. A monitor is an
+// outsider and may send only alarms, so that it cannot put text on the dashboard or make
 // coordinators unready.
 func mayReport(role Role, f health.Finding) bool {
 	if role != RoleSigner && (f.Topic != health.Alarm || f.Level == health.Stopped || !f.Ends.IsZero()) {
@@ -73,8 +75,9 @@ func isPlain(text string) bool { return text == words.Plain(text) }
 // replyKey is the key of a request's reply subject in the context of its handler.
 type replyKey struct{}
 
-// requestingSigner returns the signer that has sent a request. Outsiders cannot pose as one, because
-// the server replaces their reply subjects.
+// requestingSigner derives the sender of the current request from its reply subject, and
+// reports whether the sender is a signer. Parties in other accounts cannot impersonate a
+// signer, because the server replaces their reply subjects.
 func requestingSigner(ctx context.Context) (Identity, bool) {
 	reply, _ := ctx.Value(replyKey{}).(string)
 	inbox, _, _ := strings.Cut(reply, ".")
@@ -82,7 +85,8 @@ func requestingSigner(ctx context.Context) (Identity, bool) {
 	return Identity{RoleSigner, name}, ok
 }
 
-// dispatch calls the method of api that the request is for.
+// dispatch calls the method of api that matches q. Only signers may send anything but a
+// request for policies.
 func (q PolicyRequest) dispatch(ctx context.Context, api API) (r PolicyReply) {
 	switch signer, isSigner := requestingSigner(ctx); {
 	case q.Report == nil && q.Health == nil && q.Revocation == nil && q.Lost == nil:
@@ -101,8 +105,8 @@ func (q PolicyRequest) dispatch(ctx context.Context, api API) (r PolicyReply) {
 	return r
 }
 
-// Report sends the report of a signer or a monitor once. Older coordinators refuse a signer's
-// report with [KindInvalid].
+// Report sends the report of a signer or a monitor. It does not retry. Older coordinators
+// refuse a signer's report with [KindInvalid].
 func (c *Conn) Report(ctx context.Context, r Report) error {
 	if c.id.Role == RoleSigner {
 		reply, err := callOnce[PolicyReply](ctx, c, subjectPolicy, reportTimeout, PolicyRequest{Report: &r})
@@ -112,7 +116,9 @@ func (c *Conn) Report(ctx context.Context, r Report) error {
 	return replyError(err, reply.Error)
 }
 
-// KeepReporting sends what examine returns, until ctx ends. Failures show at the coordinators as silence.
+// KeepReporting periodically calls examine and sends the result as a [Report], until ctx
+// ends. It does not return or log send errors; the coordinators notice that the reports are
+// missing.
 func (c *Conn) KeepReporting(ctx context.Context, instance health.Instance, examine func(context.Context) Health) error {
 	for {
 		pause := health.ReportPause

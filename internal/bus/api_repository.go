@@ -31,15 +31,16 @@ func (p PieceOf) length() int64 {
 	return min(MaxPiece, p.File.Size-int64(p.Number)*MaxPiece)
 }
 
-// Piece brings a piece of a file to the coordinators. Nobody has compared it with
-// the digest: that takes the whole file.
+// Piece carries one piece of a file to the coordinators. Its data is unverified, because
+// the digest covers the whole file.
 type Piece struct {
 	PieceOf `json:",inline"`
 
 	Data []byte `json:"data"`
 }
 
-// Check reports why the piece cannot be one.
+// Check returns an error unless the file has a piece with this number, and Data has that
+// piece's length.
 func (p *Piece) Check() *Error {
 	if n := p.length(); n == 0 || int64(len(p.Data)) != n {
 		return Errorf(KindInvalid, "piece %d of a file of %d bytes has %d bytes, must have %d", p.Number, p.File.Size, len(p.Data), n)
@@ -47,20 +48,22 @@ func (p *Piece) Check() *Error {
 	return nil
 }
 
-// IndexSubmission asks to have a repository index signed.
+// IndexSubmission is a request to sign a repository index.
 type IndexSubmission struct {
 	Request *attest.Envelope `json:"request"`
-	// Files are all that the signer reads: the index file, every list of packages in every form
-	// that is there, and each rpm package whose entry the last signed index lacks.
+	// Files are the files that the signer reads: the index file, every package list in
+	// every available form, and each rpm package whose entry is not in the last signed
+	// index.
 	Files []RepositoryFile `json:"files"`
-	// Check asks for the verdict alone: nothing is stored, decided or signed.
+	// Check requests only the verdict: nothing is stored, decided or signed.
 	Check bool `json:"check,omitzero"`
-	// Continues makes the request conditional: it is not stored while another request for the index
-	// waits, or if another index was signed last. Older coordinators refuse it, as [KindInvalid].
+	// Continues makes the request conditional: it is not stored if another request for the
+	// index is waiting, or if the last signed index is not the one that Continues names.
+	// Older coordinators refuse it with [KindInvalid].
 	Continues *IndexBase `json:"continues,omitzero"`
 }
 
-// IndexBase names the index that the publisher takes for the last signed one.
+// IndexBase identifies the index that the publisher believes was signed last.
 type IndexBase struct {
 	Request attest.Digest `json:"request,omitzero"` // zero if no index was signed
 }
@@ -77,41 +80,43 @@ type IndexName struct {
 	Index string `json:"index"`
 }
 
-// IndexSubmitted answers an [IndexSubmission].
+// IndexSubmitted is the reply to an [IndexSubmission].
 type IndexSubmitted struct {
 	Request attest.Digest `json:"request"`
-	// Missing are the files that the coordinators do not have whole. Bring their
-	// pieces and submit again; until then nothing happens.
+	// Missing lists the files that the coordinators do not have completely. The submission
+	// has no effect until the publisher uploads their pieces and submits again.
 	Missing []attest.Digest `json:"missing,omitzero"`
 	Verdict *IndexVerdict   `json:"verdict,omitzero"` // if it was only to be checked
-	// Ahead is the other request because of which a submission with Continues was not stored.
+	// Ahead identifies the other request that prevented a submission with Continues from
+	// being stored.
 	Ahead attest.Digest `json:"ahead,omitzero"`
 }
 
-// IndexVerdict is what the signer makes of an index.
+// IndexVerdict is the result of the signer's evaluation of an index.
 type IndexVerdict struct {
 	Rule     attest.IndexRule `json:"rule"`
 	Packages int              `json:"packages"`
 	Covered  int              `json:"covered"`
 	Exempt   int              `json:"exempt"`
 	Kept     int              `json:"kept"`
-	Refused  int              `json:"refused"` // that must not be listed
+	Refused  int              `json:"refused"` // packages that must not be listed
 	// Uncompared is as in [attest.Counts]. It is absent under every policy that older programs can read.
 	Uncompared int `json:"uncompared,omitzero"`
-	// Problems and Uncovered are the first packages that must not be listed, and that
-	// may be though nothing covers them, each with the reason.
+	// Problems lists the first packages that must not be listed. Uncovered lists the first
+	// packages that may be listed although nothing covers them. Each item includes the
+	// reason.
 	Problems  []string `json:"problems,omitzero"`
 	Uncovered []string `json:"uncovered,omitzero"`
 	// UncomparedFiles are the paths of the first packages that Uncompared counts.
 	UncomparedFiles []string `json:"uncomparedFiles,omitzero"`
 }
 
-// IndexTask asks the signer about a repository index: for a decision or, if one is
-// named, for the signatures on it.
+// IndexTask is a request to the signer about a repository index. It requests a decision or,
+// if Decision is set, the signatures.
 type IndexTask struct {
 	Request  *attest.Envelope `json:"request"`
-	Check    bool             `json:"check,omitzero"`    // the verdict alone
-	Decision attest.Digest    `json:"decision,omitzero"` // that is in the log
+	Check    bool             `json:"check,omitzero"`    // request only the verdict
+	Decision attest.Digest    `json:"decision,omitzero"` // a decision that is in the log
 }
 
 // IndexAnswer holds the verdict and, if the index may be signed, the sealed decision.
@@ -120,14 +125,14 @@ type IndexAnswer struct {
 	Decision *attest.Envelope `json:"decision,omitzero"`
 }
 
-// States of an index on its way.
+// States of a requested index.
 const (
 	IndexWaiting = "waiting" // for the signer's decision, or for its place in the log
 	IndexSigned  = "signed"
 	IndexRefused = "refused" // it will not be signed
 )
 
-// IndexStatus is what is known of a requested index.
+// IndexStatus is the status of a requested index.
 type IndexStatus struct {
 	Request    attest.Digest     `json:"request"`
 	Publisher  string            `json:"publisher"`

@@ -9,13 +9,14 @@ type Revocation struct {
 	Signature   []byte `json:"signature"`
 }
 
-// RevocationAPI is the part of an [API] that answers [Conn.LogRevocation].
+// RevocationAPI is the part of an [API] that serves [Conn.LogRevocation].
 type RevocationAPI interface {
 	LogRevocation(ctx context.Context, r Revocation) *Error
 }
 
-// LogRevocation asks a coordinator once to add a revocation to the log. It is no error if the log
-// has the revocation already. Only signers may ask, and older coordinators refuse with [KindInvalid].
+// LogRevocation asks a coordinator to add r to the log. It does not retry. It is not an
+// error if the log already has the revocation. Only signers may call it, and older
+// coordinators refuse with [KindInvalid].
 func (c *Conn) LogRevocation(ctx context.Context, r Revocation) error {
 	reply, err := callOnce[PolicyReply](ctx, c, subjectPolicy, reportTimeout, PolicyRequest{Revocation: &r})
 	return replyError(err, reply.Error)

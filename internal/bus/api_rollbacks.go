@@ -6,9 +6,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Rollbacks returns the permissions to go back that an index can use now, oldest first: they have not
-// ended, and no theft has voided them. It is the coordinator's word, so no signature is verified.
-// Older coordinators refuse with [KindInvalid].
+// Rollbacks returns the rollback permissions that the named index can use now, oldest
+// first: they have not expired, and no key theft has voided them. It trusts the coordinator
+// and verifies no signatures. Older coordinators refuse with [KindInvalid].
 func (c *Conn) Rollbacks(ctx context.Context, name IndexName) ([]attest.Rollback, error) {
 	reply, err := c.statusOnce(ctx, StatusRequest{Rollbacks: &name})
 	if err != nil {

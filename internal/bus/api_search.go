@@ -17,7 +17,7 @@ type Found struct {
 // Matched is the part of a release that a search has matched.
 type Matched string
 
-// What a search matches.
+// Values of [Matched].
 const (
 	MatchedRelease Matched = "release" // its id
 	MatchedRequest Matched = "request" // the digest of its request
@@ -30,7 +30,7 @@ const (
 // Match is a release that a search has found.
 type Match struct {
 	By     Matched       `json:"by"`
-	Digest attest.Digest `json:"digest,omitzero"` // the one that matched
+	Digest attest.Digest `json:"digest,omitzero"` // the digest that matched
 	File   string        `json:"file,omitzero"`   // the name of the file or package that matched
 
 	Release      attest.Digest `json:"release"`
@@ -46,7 +46,7 @@ type Match struct {
 	Doubtful     bool          `json:"doubtful,omitzero"` // a part of the package URL could not be checked
 }
 
-// SearchAPI is the part of a [StatusAPI] that answers [Conn.Search].
+// SearchAPI is the part of a [StatusAPI] that serves [Conn.Search].
 type SearchAPI interface {
 	Search(ctx context.Context, text string) (Found, *Error)
 }

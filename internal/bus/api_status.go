@@ -10,14 +10,14 @@ import (
 )
 
 const (
-	// pollSeconds is how long, in seconds, one question waits at the coordinator
-	// when a client waits for longer, and pollSlack bounds the way of the answer.
+	// pollSeconds is the duration of one long poll, in seconds. A client that wants to wait
+	// longer repeats the request. pollSlack is the additional time for the reply to arrive.
 	pollSeconds = 10
 	pollSlack   = 5 * time.Second
 )
 
-// StatusAPI is what a coordinator answers on api.v1.status. The methods of [Conn] with the same
-// names call it.
+// StatusAPI is the interface that a coordinator serves on api.v1.status. Clients use the
+// methods of [Conn] with the same names.
 type StatusAPI interface {
 	ApprovedAPI
 	DeliveryAPI
@@ -25,8 +25,9 @@ type StatusAPI interface {
 	ListedAPI
 	SearchAPI
 
-	// Status gets a request about one release, a proof or items. It answers at once, or waits as the request
-	// asks, at most [MaxWait] seconds.
+	// Status handles the requests that have no method of their own, such as those for one
+	// release, a proof or items. It replies at once, or waits as q specifies, for at most
+	// [MaxWait] seconds.
 	Status(ctx context.Context, q StatusRequest) StatusReply
 	ListReleases(ctx context.Context, q ListRequest) ([]*ReleaseStatus, *Error)
 	IndexStatus(ctx context.Context, request attest.Digest, waitSeconds int) (*IndexStatus, *Error)
@@ -34,7 +35,7 @@ type StatusAPI interface {
 	IndexEvidence(ctx context.Context, request attest.Digest) ([]byte, *Error)
 }
 
-// Dispatch calls the method of api that the request is for, unless the request is invalid.
+// Dispatch validates q and calls the matching method of api.
 func (q StatusRequest) Dispatch(ctx context.Context, api StatusAPI) (r StatusReply) {
 	r.Error = q.check()
 	switch {
@@ -64,7 +65,7 @@ func (q StatusRequest) Dispatch(ctx context.Context, api StatusAPI) (r StatusRep
 	return r
 }
 
-// check reports why the request asks for nothing or for too much.
+// check returns an error unless q has exactly one selector and a valid WaitSeconds.
 func (q StatusRequest) check() *Error {
 	keys := countTrue(!q.Release.IsZero(), !q.Request.IsZero(), !q.Artifact.IsZero(), q.Source != "", !q.Index.IsZero(), !q.Approved.IsZero(),
 		q.List != nil, q.Search != "", q.Items != nil, q.Listed != nil, q.Health != nil, q.Proof != nil, q.Requested, q.UrgentFor != "", q.ExemptName != "",
@@ -78,11 +79,11 @@ func (q StatusRequest) check() *Error {
 	return nil
 }
 
-// Status asks for a release. With WaitFor it asks again and again until the
-// release has reached that state or can reach it no more, WaitSeconds have
-// passed (more than MaxWait is allowed here; zero means without end), or ctx
-// ends. A coordinator that is away for a while does not end the waiting. When
-// the time is over it returns the status as it is.
+// Status sends q and returns the reply. If q.WaitFor is set, it polls until the release has
+// reached that state or is final, q.WaitSeconds have passed, or ctx ends. In that case
+// q.WaitSeconds may exceed [MaxWait], and zero means no limit. It keeps polling while the
+// coordinators are unavailable. When the time is up, it returns the result of the last
+// poll.
 func (c *Conn) Status(ctx context.Context, q StatusRequest) (StatusReply, error) {
 	if q.WaitFor == "" {
 		return c.statusOnce(ctx, q)
@@ -120,9 +121,9 @@ func (c *Conn) ListReleases(ctx context.Context, q ListRequest) ([]*ReleaseStatu
 	return r.List, err
 }
 
-// IndexStatus returns what is known of an index, by the digest of its request; [KindNotFound] if
-// it was never requested. The coordinator waits up to waitSeconds, at most [MaxWait], for its
-// state or the reason to change.
+// IndexStatus returns the status of the index whose request has the given digest. The error
+// is of [KindNotFound] if it was never requested. The coordinator waits up to waitSeconds,
+// at most [MaxWait], for the state or the reason to change.
 func (c *Conn) IndexStatus(ctx context.Context, request attest.Digest, waitSeconds int) (IndexStatus, error) {
 	r, err := c.statusOnce(ctx, StatusRequest{Index: request, WaitSeconds: waitSeconds})
 	return required(r.Index, err, KindInternal, "the coordinator's answer has no status of the index")
@@ -148,20 +149,22 @@ func (c *Conn) IndexEvidence(ctx context.Context, request attest.Digest) ([]byte
 // UsualSigning is how long the signer and the log may take for a step before a user needs to know the reason.
 const UsualSigning = 5 * time.Second
 
-// AwaitIndex asks for a requested index until it is signed or refused, or ctx ends. After
-// [UsualSigning], it tells [Config.Waiting] what the index waits for. A coordinator that is away
-// for a while does not end the waiting.
+// AwaitIndex polls the status of a requested index until it is signed or refused, or ctx
+// ends. After [UsualSigning], it passes the reason for the delay to [Config.Waiting]. It
+// keeps polling while the coordinators are unavailable.
 func (c *Conn) AwaitIndex(ctx context.Context, request attest.Digest) (IndexStatus, error) {
 	return await(ctx, c, "an index",
 		func(waitSeconds int) (IndexStatus, error) { return c.IndexStatus(ctx, request, waitSeconds) },
 		func(s IndexStatus) (string, bool) { return s.Reason, s.State == IndexWaiting })
 }
 
-// await asks for the status of something that is to be signed, until it waits no longer.
+// await calls poll until waits reports that the status is no longer waiting, and returns
+// that status. It retries errors of [KindUnavailable] with backoff. what names the awaited
+// object in error messages.
 func await[S any](ctx context.Context, c *Conn, what string, poll func(waitSeconds int) (S, error), waits func(S) (reason string, waiting bool)) (none S, _ error) {
 	pauses := newPauses()
 	began := time.Now()
-	// The reason may change between two questions, so the first one after a change is short.
+	// After the reason has changed it may soon change again, so the next poll is short.
 	for wait, reported := 1, ""; ; {
 		status, err := poll(wait)
 		reason, waiting := waits(status)
@@ -189,6 +192,8 @@ func await[S any](ctx context.Context, c *Conn, what string, poll func(waitSecon
 	}
 }
 
+// statusOnce makes a single status call, without the polling loop of [Conn.Status]. The
+// connection's retry policy still applies.
 func (c *Conn) statusOnce(ctx context.Context, q StatusRequest) (StatusReply, error) {
 	timeout := requestTimeout
 	if q.WaitSeconds > 0 {
@@ -207,8 +212,9 @@ func Reached(state, wanted string) bool {
 	return state == wanted || i >= 0 && slices.Index(stateOrder, state) > i
 }
 
-// Proof asks for the proof that the decision at an index of the log was logged before its policy
-// ended, in canonical JSON. The error is of [KindNotFound] while no published policy follows it.
+// Proof returns the proof, in canonical JSON, that the decision at the given log index was
+// logged before its policy ended. The error is of [KindNotFound] until a later policy is
+// published.
 func (c *Conn) Proof(ctx context.Context, index int64) ([]byte, error) {
 	r, err := c.Status(ctx, StatusRequest{Proof: &index})
 	return r.Evidence, err

@@ -8,27 +8,27 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// checkTimeout bounds the wait for a verdict on an index that nobody signs.
+// checkTimeout is the timeout of [Conn.CheckIndex].
 const checkTimeout = MaxAPITime - 5*time.Second
 
-// SubmitAPI is what a coordinator answers on api.v1.submit.<publisher>. The methods of [Conn]
-// with the same names call it.
+// SubmitAPI is the interface that a coordinator serves on api.v1.submit.<publisher>.
+// Clients use the methods of [Conn] with the same names.
 type SubmitAPI interface {
 	DeliveryAPI
 	RebuiltAPI
 
-	// Submit gets a request that has Request, and perhaps Claim and Files.
+	// Submit is called only with a non-nil q.Request. q.Claim and q.Files are optional.
 	Submit(ctx context.Context, publisher string, q SubmitRequest) SubmitReply
 	SubmitPolicy(ctx context.Context, publisher string, policy *attest.Envelope) (attest.Digest, *Error)
 	SubmitIndex(ctx context.Context, publisher string, q IndexSubmission) (*IndexSubmitted, *Error)
 	CheckIndex(ctx context.Context, publisher string, q IndexSubmission) (*IndexSubmitted, *Error)
-	// UploadPiece gets a piece that has passed [Piece.Check].
+	// UploadPiece is called only with a piece that has passed [Piece.Check].
 	UploadPiece(ctx context.Context, publisher string, p Piece) *Error
-	// DownloadIndexPiece answers [Conn.OpenIndexFile].
+	// DownloadIndexPiece serves [Conn.OpenIndexFile].
 	DownloadIndexPiece(ctx context.Context, publisher string, p IndexPiece) ([]byte, *Error)
 }
 
-// Dispatch calls the method of api that the request is for, unless the request is invalid.
+// Dispatch validates q and calls the matching method of api.
 func (q SubmitRequest) Dispatch(ctx context.Context, api SubmitAPI, publisher string) (r SubmitReply) {
 	r.Error = q.check()
 	switch {
@@ -72,8 +72,8 @@ func (q SubmitRequest) check() *Error {
 	return nil
 }
 
-// Submit sends a release request as a publisher. The same request again answers with its
-// newest release.
+// Submit sends a release request on behalf of publisher. It is idempotent: for a known
+// request, the reply has that request's newest release.
 func (c *Conn) Submit(ctx context.Context, publisher string, q SubmitRequest) (SubmitReply, error) {
 	return c.submit(ctx, publisher, requestTimeout, q)
 }
@@ -84,21 +84,23 @@ func (c *Conn) SubmitPolicy(ctx context.Context, publisher string, policy *attes
 	return r.Policy, err
 }
 
-// SubmitIndex asks, as a publisher, to have a repository index signed. [Conn.AwaitIndex] tells
-// what becomes of it.
+// SubmitIndex requests signatures for a repository index on behalf of publisher. Use
+// [Conn.AwaitIndex] to wait for the outcome.
 func (c *Conn) SubmitIndex(ctx context.Context, publisher string, q IndexSubmission) (IndexSubmitted, error) {
 	q.Check = false
 	return c.submitIndex(ctx, publisher, requestTimeout, q)
 }
 
-// CheckIndex asks, as a publisher, what the signer makes of an index. It waits longer
-// than [Conn.SubmitIndex]: the signer reads all of it.
+// CheckIndex requests the signer's verdict on an index on behalf of publisher. Its timeout
+// is longer than that of [Conn.SubmitIndex], because the signer reads the whole index
+// before the reply.
 func (c *Conn) CheckIndex(ctx context.Context, publisher string, q IndexSubmission) (IndexSubmitted, error) {
 	q.Check = true
 	return c.submitIndex(ctx, publisher, checkTimeout, q)
 }
 
-// UploadPiece sends, as a publisher, a piece of a file that a release request or an index names.
+// UploadPiece uploads, on behalf of publisher, a piece of a file that a release request or
+// an index names.
 func (c *Conn) UploadPiece(ctx context.Context, publisher string, p Piece) error {
 	_, err := c.submit(ctx, publisher, requestTimeout, SubmitRequest{Piece: &p})
 	return err

@@ -9,19 +9,21 @@ import (
 // MaxHolders bounds the releases in a [Withdrawable].
 const MaxHolders = 100
 
-// Withdrawable is what whoever withdraws or lifts has to know about a digest: of a
-// file, a release or a withdrawal.
+// Withdrawable contains the information that a client needs to withdraw a file or a
+// release, or to lift a withdrawal.
 type Withdrawable struct {
-	// Holders are the decided releases that hold the file, in the log's order.
+	// Holders are the decided releases that contain the file, in the log's order.
 	Holders []Holder `json:"holders"`
-	// Withdrawals are the signed withdrawals that cover the file, the release's
-	// files or, if it is one, the withdrawal itself. Lifted ones are left out.
+	// Withdrawals are the signed withdrawals that cover the file or the release's files. If
+	// the queried digest identifies a withdrawal, it is that withdrawal. Lifted withdrawals
+	// are omitted.
 	Withdrawals []*attest.Envelope `json:"withdrawals"`
-	// Exemption is the file's newest one, even if it has ended; only if it was asked for.
+	// Exemption is the period of the file's newest exemption, even if it has ended. It is
+	// set only on request.
 	Exemption *attest.Period `json:"exemption,omitzero"`
 }
 
-// Holder is a decided release that holds a file.
+// Holder is a decided release that contains a file.
 type Holder struct {
 	Release      attest.Digest `json:"release"`
 	Publisher    string        `json:"publisher"`
@@ -31,21 +33,22 @@ type Holder struct {
 	Architecture string        `json:"architecture"`
 }
 
-// WithdrawAPI is what a coordinator answers on api.v1.withdraw. The methods of [Conn] with the
-// same names call it.
+// WithdrawAPI is the interface that a coordinator serves on api.v1.withdraw. Clients use
+// the methods of [Conn] with the same names.
 type WithdrawAPI interface {
 	ApprovedAPI
 	LostAPI
 
-	// Withdraw gets a request that has none of Approval, Approved and About. Withdrawal may be nil.
+	// Withdraw is called if none of q.Approval, q.Approved, q.Lost and q.About is set.
+	// q.Withdrawal may be nil.
 	Withdraw(ctx context.Context, q WithdrawRequest) WithdrawReply
 	SubmitApproval(ctx context.Context, approval *attest.Envelope) *Error
-	// Withdrawable leaves the member Exemption empty.
+	// Withdrawable leaves the field Exemption of its result nil.
 	Withdrawable(ctx context.Context, about attest.Digest) (*Withdrawable, *Error)
 	Exemption(ctx context.Context, file attest.Digest) (*attest.Period, *Error)
 }
 
-// Dispatch calls the method of api that the request is for.
+// Dispatch calls the method of api that matches q.
 func (q WithdrawRequest) Dispatch(ctx context.Context, api WithdrawAPI) (r WithdrawReply) {
 	switch {
 	case q.Approved != nil && countTrue(q.Withdrawal != nil, q.Approval != nil, !q.About.IsZero()) > 0:
@@ -67,7 +70,7 @@ func (q WithdrawRequest) Dispatch(ctx context.Context, api WithdrawAPI) (r Withd
 	return r
 }
 
-// Withdraw delivers a withdrawal, whoever signed it.
+// Withdraw sends q on api.v1.withdraw. The sender of a withdrawal need not be its signer.
 func (c *Conn) Withdraw(ctx context.Context, q WithdrawRequest) (WithdrawReply, error) {
 	r, err := callRetrying[WithdrawReply](ctx, c, subjectWithdraw, requestTimeout, q)
 	return r, replyError(err, r.Error)
@@ -80,14 +83,14 @@ func (c *Conn) SubmitApproval(ctx context.Context, approval *attest.Envelope) er
 	return err
 }
 
-// Withdrawable asks what there is to withdraw or to lift about the digest of a file, a release
-// or a withdrawal. A coordinator that is too old for the question answers [KindInvalid].
+// Withdrawable returns the releases and withdrawals that concern about, the digest of a
+// file, a release or a withdrawal. Older coordinators refuse with [KindInvalid].
 func (c *Conn) Withdrawable(ctx context.Context, about attest.Digest) (*Withdrawable, error) {
 	return c.callAbout(ctx, WithdrawRequest{About: about})
 }
 
-// Exemption returns the times of a file's newest exemption, even if it has ended; nil if there
-// is none. A coordinator that is too old for the question answers [KindInvalid].
+// Exemption returns the period of a file's newest exemption, even if it has ended, or nil
+// if there is none. Older coordinators refuse with [KindInvalid].
 func (c *Conn) Exemption(ctx context.Context, file attest.Digest) (*attest.Period, error) {
 	about, err := c.callAbout(ctx, WithdrawRequest{About: file, Exemption: true})
 	if err != nil {

@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	// requestTimeout bounds the wait for an answer of the API, beyond the time
-	// that a status request itself asks to wait.
+	// requestTimeout is the default timeout of one attempt of an API request.
 	requestTimeout = 20 * time.Second
-	// maxPolicyPages bounds the answers that make one list of policies.
+	// maxPolicyPages limits the replies that [Conn.Policies] collects.
 	maxPolicyPages = 16
 )
 
-// Policies asks for the policies after a serial, oldest first, until it has all.
+// Policies returns the policies after the serial q.After, oldest first. It fetches all
+// pages, and does not verify the policies.
 func (c *Conn) Policies(ctx context.Context, q PolicyRequest) (PolicyReply, error) {
 	all := PolicyReply{Policies: []*attest.Envelope{}}
 	for range maxPolicyPages {
@@ -47,7 +47,8 @@ func (c *Conn) Policies(ctx context.Context, q PolicyRequest) (PolicyReply, erro
 	return PolicyReply{}, fmt.Errorf("the policies fill more than %d answers", maxPolicyPages)
 }
 
-// serialAfter returns the serial of the last policy, from which the next answer goes on.
+// serialAfter returns the serial of the last of policies, which is the cursor for the next
+// page. It fails unless that serial is greater than before, the previous cursor.
 func serialAfter(before uint64, policies []*attest.Envelope) (uint64, error) {
 	if len(policies) == 0 {
 		return 0, errors.New("answer without policies says that there are more")
@@ -62,14 +63,13 @@ func serialAfter(before uint64, policies []*attest.Envelope) (uint64, error) {
 	return last.Serial, nil
 }
 
-// AskReceipts asks, as a rebuilder, what became of its statements.
+// AskReceipts requests the receipts for a rebuilder's statements.
 func (c *Conn) AskReceipts(ctx context.Context, rebuilder string, q ReceiptsRequest) (ReceiptsReply, error) {
 	r, err := callRetrying[ReceiptsReply](ctx, c, receiptsSubject(rebuilder), requestTimeout, q)
 	return r, replyError(err, r.Error)
 }
 
-// Complain delivers, as a rebuilder, a complaint with what shows that it is
-// justified.
+// Complain sends a rebuilder's complaint, together with the proof that it is justified.
 func (c *Conn) Complain(ctx context.Context, rebuilder string, q ComplainRequest) (ComplainReply, error) {
 	r, err := callRetrying[ComplainReply](ctx, c, complainSubject(rebuilder), requestTimeout, q)
 	return r, replyError(err, r.Error)
@@ -84,7 +84,8 @@ func replyError(err error, problem *Error) error {
 	return err
 }
 
-// required returns a member that a reply must have, unless the call has failed.
+// required returns *field, a mandatory field of a reply. It returns err if the call has
+// failed, and an error with the given kind and the message missing if field is nil.
 func required[T any](field *T, err error, kind Kind, missing string) (zero T, _ error) {
 	if err != nil {
 		return zero, err
@@ -95,7 +96,8 @@ func required[T any](field *T, err error, kind Kind, missing string) (zero T, _ 
 	return *field, nil
 }
 
-// callOnce sends a request and reads the answer.
+// callOnce sends q on subject and decodes the reply, without applying the retry policy.
+// timeout starts once the connection's window has admitted the request.
 func callOnce[R, Q any](ctx context.Context, c *Conn, subject string, timeout time.Duration, q Q) (reply R, err error) {
 	payload, err := encode(q, MaxMessage)
 	if err != nil {
@@ -117,7 +119,7 @@ func callOnce[R, Q any](ctx context.Context, c *Conn, subject string, timeout ti
 	c.metrics.count(sent, subject, len(payload))
 	c.metrics.count(received, subject, len(m.Data))
 	if m.Header.Get(micro.ErrorCodeHeader) != "" {
-		// Whatever else the reply holds, this is the same in all of them.
+		// All reply types have the same error member, so decode only that.
 		var p errorReply
 		if err := json.Unmarshal(m.Data, &p); err == nil && p.Error != nil {
 			return reply, c.classify(ctx, p.Error, "asking %s", subject)
@@ -129,10 +131,12 @@ func callOnce[R, Q any](ctx context.Context, c *Conn, subject string, timeout ti
 	return reply, nil
 }
 
-// errLost says that a question or its answer was lost with the connection.
+// errLost means that a request failed because the connection is down, or broke before the
+// reply arrived.
 var errLost = errors.New("the connection to NATS was lost")
 
-// retryPolicy says for how long questions are repeated. Every question of the API may be asked twice.
+// retryPolicy determines how long requests are retried. Every request of the API is safe to
+// send twice.
 type retryPolicy struct {
 	timeout time.Duration       // see Config.Patience
 	onWait  func(reason string) // see Config.Waiting
@@ -142,22 +146,24 @@ type retryPolicy struct {
 	lost  chan struct{} // closed when the connection is lost the next time
 }
 
-// RepeatUntil has questions repeated up to a time while they cannot be answered: the
-// connection is lost, nobody answers, or the answer is to ask again later.
+// RepeatUntil makes the connection retry requests until deadline if they fail temporarily:
+// the connection is lost, no reply arrives, or the error is of [KindUnavailable] or
+// [KindNotReady].
 func (c *Conn) RepeatUntil(deadline time.Time) {
 	c.retries.mu.Lock()
 	defer c.retries.mu.Unlock()
 	c.retries.until = deadline
 }
 
-// remaining returns how much longer a question is repeated that was first asked at begun.
+// remaining returns how much longer a request may be retried whose first attempt was at
+// begun.
 func (r *retryPolicy) remaining(begun time.Time) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return max(r.timeout-time.Since(begun), time.Until(r.until))
 }
 
-// enabled reports whether the caller has set a time for which questions are repeated.
+// enabled reports whether a retry timeout or deadline is set.
 func (r *retryPolicy) enabled() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -170,7 +176,7 @@ func (r *retryPolicy) notify(reason string) {
 	}
 }
 
-// disconnected ends the questions that are under way.
+// disconnected aborts the requests that are in flight.
 func (r *retryPolicy) disconnected() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -178,19 +184,21 @@ func (r *retryPolicy) disconnected() {
 	r.lost = make(chan struct{})
 }
 
+// nextLoss returns a channel that is closed when the connection is next lost.
 func (r *retryPolicy) nextLoss() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.lost
 }
 
-// callRetrying sends a request and reads the answer, and again while there may be one later. timeout
-// bounds one attempt.
+// callRetrying is callOnce with the connection's retry policy. timeout applies to each
+// attempt.
 func callRetrying[R, Q any](ctx context.Context, c *Conn, subject string, timeout time.Duration, q Q) (R, error) {
 	return withRetries(ctx, c, func() (R, error) { return callOnce[R](ctx, c, subject, timeout, q) })
 }
 
-// withRetries calls try, and again while it may succeed later and the retry policy allows it.
+// withRetries calls try, and retries it with backoff while it fails with [KindUnavailable]
+// or [KindNotReady] and the retry policy has time left.
 func withRetries[R any](ctx context.Context, c *Conn, try func() (R, error)) (R, error) {
 	pauses := newPauses()
 	for begun := time.Now(); ; {
@@ -207,12 +215,14 @@ func withRetries[R any](ctx context.Context, c *Conn, try func() (R, error)) (R,
 	}
 }
 
-// request sends a question and waits for the answer. NATS keeps a question until it is connected
-// again, but loses one that is under way, and would let the caller wait for its whole time-out.
+// request sends payload and waits for the reply. It fails with errLost as soon as the
+// connection breaks, because NATS loses a request that is in flight and would let the
+// caller wait for the whole timeout. While the connection is down, NATS buffers new
+// requests; request relies on that only if retries are disabled.
 func (c *Conn) request(ctx context.Context, subject string, payload []byte) (*nats.Msg, error) {
 	lost := c.retries.nextLoss()
 	if !c.Connected() {
-		if c.retries.enabled() { // the caller tells the reason, and keeps to its time
+		if c.retries.enabled() { // the retry loop reports the reason and enforces its own deadline
 			return nil, errLost
 		}
 		return c.requestAble(ctx, subject, payload)

@@ -11,20 +11,24 @@ import (
 const (
 	// windowPieces is how many full pieces a fast link carries at once.
 	windowPieces = 8
-	// fastPieceTime is the longest time for a piece on a fast link: a full window still arrives in time.
+	// fastPieceTime is the longest transfer time of a piece on a link that counts as fast.
+	// At this speed, a full window still arrives within [PieceTimeout].
 	fastPieceTime = PieceTimeout / (windowPieces + 2)
 )
 
-// window bounds the bytes of files that are under way on a connection. On a slow link, pieces would
-// otherwise time out behind each other, and their retries would fill the link for good.
+// window limits the bytes of file pieces that are in flight on a connection. On a slow
+// link, pieces would otherwise time out while queued behind each other, and their retries
+// would saturate the link permanently.
 type window struct {
 	capacity *semaphore.Weighted
-	fast     atomic.Bool // else there is room for one full piece
+	fast     atomic.Bool // if false, only one full piece may be in flight
 }
 
 func newWindow() *window { return &window{capacity: semaphore.NewWeighted(windowPieces * MaxPiece)} }
 
-// acquire waits until there is room for a request. One without a piece never waits.
+// acquire blocks until the window has room for request. A request without a piece never
+// blocks. The caller must call leave when the request is done, with arrived set if it
+// succeeded; leave also updates the estimate of the link's speed.
 func (w *window) acquire(ctx context.Context, request any) (leave func(arrived bool), err error) {
 	length := min(pieceLength(request), MaxPiece)
 	if length == 0 {
@@ -49,7 +53,8 @@ func (w *window) acquire(ctx context.Context, request any) (leave func(arrived b
 	}, nil
 }
 
-// pieceLength returns how many bytes of a file a request or its answer has.
+// pieceLength returns the length of the file piece that request uploads or downloads, or 0
+// if the window does not apply to request.
 func pieceLength(request any) int64 {
 	switch q := request.(type) {
 	case SubmitRequest:

@@ -25,7 +25,7 @@ import (
 const (
 	// connectTimeout bounds one attempt to connect, with its handshakes.
 	connectTimeout = 5 * time.Second
-	// failoverTimeout replaces it if there are other addresses to try.
+	// failoverTimeout replaces connectTimeout if there are other addresses to try.
 	failoverTimeout = 3 * time.Second
 	// admissionWait is the pause between attempts of a party that is not added yet.
 	admissionWait = 2 * time.Second
@@ -34,7 +34,7 @@ const (
 	reconnectWait = 500 * time.Millisecond
 	// publishTimeout bounds the wait for JetStream's acknowledgement.
 	publishTimeout = 10 * time.Second
-	// closeTimeout bounds the sending of what is left when something ends.
+	// closeTimeout limits the wait for flushing the connection or draining a subscription.
 	closeTimeout = 2 * time.Second
 	// maxAsync bounds the unacknowledged messages of one call to publish.
 	maxAsync = 256
@@ -49,33 +49,36 @@ const NotAddedYet = "is not added yet"
 
 var errNotConnected = errors.New("not connected")
 
-// Config says where the bus is and who is calling.
+// Config contains the address of the bus and the identity of the connecting party.
 type Config struct {
 	URL      string // nats://, tls://, ws:// or wss://, several separated by commas; no secrets in it
 	CAFile   string // PEM roots for TLS; empty means the system's
 	SeedFile string // nkey seed, see LoadSeed
 	Identity Identity
 	Logger   *slog.Logger // nil discards
-	Once     bool         // a server that is away is an error at once
+	Once     bool         // fail at once if the server is unreachable
 
-	// Patience is how long a question is repeated while it cannot be answered, as happens for a
-	// moment after the server was restarted. With 0 that is an error at once; see also [Conn.RepeatUntil].
+	// Patience is how long a request is retried after temporary failures, such as those
+	// just after a restart of the server. If it is 0, requests are not retried; see also
+	// [Conn.RepeatUntil].
 	Patience time.Duration
-	// Waiting, if not nil, is told why a question is repeated, or an index is not signed yet. It
-	// may be called concurrently, and again with the same reason.
+	// Waiting, if not nil, is called with the reason why a request is retried, or why an
+	// index is not signed yet. It may be called concurrently, and repeatedly with the same
+	// reason.
 	Waiting func(reason string)
 
-	// Connecting, if not nil, makes [Connect] wait also for the policy that adds the party, as a
-	// service does. It is told why each attempt has failed.
+	// Connecting, if not nil, makes [Connect] also retry while the server does not know the
+	// party's key, so that a service can wait for the policy that adds it. It is called
+	// with the error of each attempt that is retried.
 	Connecting func(reason error)
-	// Metrics, if not nil, gets the metrics before the first attempt, so that an alarm also sees
-	// a party that never connects.
+	// Metrics, if not nil, is where the connection's metrics are registered. This happens
+	// before the first attempt, so that alerts also cover a party that never connects.
 	Metrics prometheus.Registerer
 }
 
-// Conn is a party's connection. It reconnects for ever; calls made meanwhile
-// wait as long as their contexts and time-outs let them. All methods may be
-// called concurrently.
+// Conn is a party's connection to the bus. It reconnects indefinitely; calls that are made
+// meanwhile wait as long as their contexts and timeouts allow. It is safe for concurrent
+// use.
 type Conn struct {
 	id        Identity
 	log       *slog.Logger
@@ -87,18 +90,18 @@ type Conn struct {
 	prober    prober
 	denials   denials
 	replica   *replica
-	detour    atomic.Pointer[detour] // one is enough: a party asks either coordinators or signers
-	exchanges atomic.Int64           // that wait for their answer
+	detour    atomic.Pointer[detour] // a single one suffices: a party calls either coordinators or signers
+	exchanges atomic.Int64           // number of requests in flight
 	window    *window
 	metrics   *metrics
 	closed    chan struct{}
 	once      sync.Once
-	events    atomic.Pointer[jetstream.StreamConfig] // as EnsureStreams has made it
+	events    atomic.Pointer[jetstream.StreamConfig] // as set by EnsureStreams
 }
 
-// Connect connects and proves the identity by its nkey. While the server is
-// away it tries again until ctx ends, unless cfg.Once is set; a key that the server does not know is an
-// error at once, of KindDenied, unless cfg.Connecting is set.
+// Connect connects to the bus and authenticates with the party's nkey. While the server is
+// unreachable, it retries until ctx ends, unless cfg.Once is set. If the server does not
+// know the key, Connect fails at once with [KindDenied], unless cfg.Connecting is set.
 func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	if err := cfg.Identity.Check(); err != nil {
 		return nil, err
@@ -134,7 +137,7 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	if c.id.Role == RoleBus { // only its own server knows its key
 		options = append(options, nats.IgnoreDiscoveredServers())
 	}
-	if c.id.outside() { // the house is near the bus, and all others wait for it
+	if c.id.outside() { // coordinators and signers are near the bus, and must fail over quickly
 		c.links.longestUpload = maxUpload
 	}
 	if cfg.Metrics != nil {
@@ -154,8 +157,9 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	return c, nil
 }
 
-// nonceSigner returns what answers the server's challenge. It logs a new reason for a failure, which
-// the library would drop when it reconnects.
+// nonceSigner returns the handler that signs the server's authentication challenge with
+// seed. The handler logs a failure unless it repeats the previous one, because the library
+// discards the error when it reconnects.
 func (c *Conn) nonceSigner(seed Seed) nats.SignatureHandler {
 	reported := "" // the library makes one call at a time
 	return func(nonce []byte) ([]byte, error) {
@@ -216,7 +220,8 @@ func (c *Conn) options() []nats.Option {
 	}
 }
 
-// dial connects, and tries again while there is nobody to answer.
+// dial makes the initial connection, and retries as [Connect] describes. public is the
+// party's public nkey, for messages.
 func (c *Conn) dial(ctx context.Context, cfg Config, public string, options []nats.Option) error {
 	addresses := cfg.URL
 	waiting := false
@@ -270,13 +275,14 @@ func (c *Conn) notAddedError() error {
 		"a new party gets in when the admins add its request with reprosign policy edit --add", c.id, NotAddedYet)
 }
 
-// isUnreachable tells a server that is not there yet from one that will never do.
+// isUnreachable reports whether err is a network failure or a timeout, which may go away
+// when the server starts.
 func isUnreachable(err error) bool {
 	var op *net.OpError
 	return errors.As(err, &op) || errors.Is(err, nats.ErrNoServers) || errors.Is(err, nats.ErrTimeout) || errors.Is(err, io.EOF)
 }
 
-// asyncError receives what the server reports beside the calls.
+// asyncError handles the errors that NATS reports asynchronously.
 func (c *Conn) asyncError(_ *nats.Conn, sub *nats.Subscription, err error) {
 	subject := ""
 	if sub != nil {
@@ -301,14 +307,14 @@ func (c *Conn) asyncError(_ *nats.Conn, sub *nats.Subscription, err error) {
 	}
 }
 
-// Identity returns who is connected.
+// Identity returns the identity of the connected party.
 func (c *Conn) Identity() Identity { return c.id }
 
 // Connected reports whether there is a connection now.
 func (c *Conn) Connected() bool { return c.Down() == nil }
 
-// Down says why there is no connection, or returns nil. It does not ask the library, which
-// blocks while it tries a silent server.
+// Down returns the reason why the connection is down, or nil if it is up. It does not call
+// the library, which blocks while it dials an unresponsive server.
 func (c *Conn) Down() error { return *c.down.Load() }
 
 func (c *Conn) setDown(reason error) {
@@ -332,8 +338,9 @@ func (c *Conn) Close() {
 	<-c.closed
 }
 
-// flush waits until the server has all that was sent, and this side all that
-// the server had sent before it.
+// flush waits for a round trip to the server. Afterwards the server has received all
+// earlier messages, and the client has received all that the server sent before its reply.
+// It does nothing while the connection is down.
 func (c *Conn) flush() error {
 	if !c.nc.IsConnected() {
 		return nil
