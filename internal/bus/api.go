@@ -55,36 +55,36 @@ type Coordinator interface {
 func (c *Conn) ServeAPI(ctx context.Context, api API) error {
 	serve := func(name, subject string, atOnce int, handle handler) endpoint {
 		return endpoint{
-			name: name, subject: subject, handle: handle, limit: MaxRequest, atOnce: atOnce, time: MaxAPITime - 10*time.Second, asker: RoleSigner,
+			name: name, subject: subject, handle: handle, limit: MaxRequest, atOnce: atOnce, timeout: MaxAPITime - 10*time.Second, callerRole: RoleSigner,
 		}
 	}
 	receipts := serve("receipts", receiptsSubject("*"), maxRequests, receiptsHandler(api))
 	receipts.limit = maxReceiptsRequest
 	endpoints := []endpoint{
 		serve("submit", submitSubject("*"), maxRequests,
-			respond(MaxRequest, func(ctx context.Context, publisher string, q SubmitRequest) SubmitReply {
+			typedHandler(MaxRequest, func(ctx context.Context, publisher string, q SubmitRequest) SubmitReply {
 				return q.Dispatch(ctx, api, publisher)
 			},
 				func(r SubmitReply) *Error { return r.Error })),
 		serve("status", subjectStatus, maxWaits,
-			respond(MaxRequest, func(ctx context.Context, _ string, q StatusRequest) StatusReply { return q.Dispatch(ctx, api) },
+			typedHandler(MaxRequest, func(ctx context.Context, _ string, q StatusRequest) StatusReply { return q.Dispatch(ctx, api) },
 				func(r StatusReply) *Error { return r.Error })),
 		serve("policy", subjectPolicy, maxRequests,
-			respond(MaxRequest, func(ctx context.Context, _ string, q PolicyRequest) PolicyReply { return q.dispatch(ctx, api) },
+			typedHandler(MaxRequest, func(ctx context.Context, _ string, q PolicyRequest) PolicyReply { return q.dispatch(ctx, api) },
 				func(r PolicyReply) *Error { return r.Error })),
 		receipts,
 		serve("monitor", monitorSubject("*"), 1, // one at a time leaves the database to others
-			respond(maxMonitorReport, func(ctx context.Context, monitor string, r Report) ReportReply {
+			typedHandler(maxMonitorReport, func(ctx context.Context, monitor string, r Report) ReportReply {
 				return ReportReply{Error: r.dispatch(ctx, api, Identity{RoleMonitor, monitor})}
 			},
 				func(r ReportReply) *Error { return r.Error })),
 		serve("withdraw", subjectWithdraw, maxRequests,
-			respond(MaxRequest, func(ctx context.Context, _ string, q WithdrawRequest) WithdrawReply { return q.Dispatch(ctx, api) },
+			typedHandler(MaxRequest, func(ctx context.Context, _ string, q WithdrawRequest) WithdrawReply { return q.Dispatch(ctx, api) },
 				func(r WithdrawReply) *Error { return r.Error })),
 		serve("complain", complainSubject("*"), maxRequests,
-			respond(MaxRequest, api.Complain, func(r ComplainReply) *Error { return r.Error })),
+			typedHandler(MaxRequest, api.Complain, func(r ComplainReply) *Error { return r.Error })),
 		serve("explain", explainSubject("*"), maxRequests,
-			respond(MaxRequest, func(ctx context.Context, rebuilder string, q ExplainRequest) ExplainReply {
+			typedHandler(MaxRequest, func(ctx context.Context, rebuilder string, q ExplainRequest) ExplainReply {
 				return q.Dispatch(ctx, api, rebuilder)
 			},
 				func(r ExplainReply) *Error { return r.Error })),

@@ -71,7 +71,7 @@ type (
 
 // receiptsHandler returns the handler of api.v1.receipts.<rebuilder>.
 func receiptsHandler(api API) handler {
-	return respond(maxReceiptsRequest, func(ctx context.Context, rebuilder string, q anyReceiptsRequest) anyReceiptsReply {
+	return typedHandler(maxReceiptsRequest, func(ctx context.Context, rebuilder string, q anyReceiptsRequest) anyReceiptsReply {
 		return q.dispatch(ctx, api, rebuilder)
 	}, func(r anyReceiptsReply) *Error { return r.Error })
 }

@@ -81,9 +81,9 @@ type LogAPI interface {
 // are public, and the client verifies them.
 func (c *Conn) ServeLog(ctx context.Context, api LogAPI) error {
 	return c.serveQueue(ctx, logQueue, []endpoint{{
-		name: "log", subject: subjectLog, limit: maxLogRequest, atOnce: maxLogReads, guests: maxLogGuests, time: MaxAPITime - 10*time.Second,
-		asker: RoleSigner,
-		handle: respond(maxLogRequest, func(ctx context.Context, _ string, q LogRequest) LogReply { return q.Dispatch(ctx, api) },
+		name: "log", subject: subjectLog, limit: maxLogRequest, atOnce: maxLogReads, guests: maxLogGuests, timeout: MaxAPITime - 10*time.Second,
+		callerRole: RoleSigner,
+		handle: typedHandler(maxLogRequest, func(ctx context.Context, _ string, q LogRequest) LogReply { return q.Dispatch(ctx, api) },
 			func(r LogReply) *Error { return r.Error }),
 	}})
 }

@@ -108,7 +108,7 @@ func callOnce[R, Q any](ctx context.Context, c *Conn, subject string, timeout ti
 		return reply, c.classify(ctx, err, "asking %s", subject)
 	}
 	defer func() { leave(err == nil) }()
-	ctx, done := c.guard(ctx, publishing, subject)
+	ctx, done := c.cancelOnDenial(ctx, publishing, subject)
 	defer done()
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -225,7 +225,7 @@ func (c *Conn) request(ctx context.Context, subject string, payload []byte) (*na
 		if c.retries.enabled() { // the retry loop reports the reason and enforces its own deadline
 			return nil, errLost
 		}
-		return c.requestAble(ctx, subject, payload)
+		return c.requestWithFailover(ctx, subject, payload)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -236,7 +236,7 @@ func (c *Conn) request(ctx context.Context, subject string, payload []byte) (*na
 		case <-ctx.Done():
 		}
 	}()
-	m, err := c.requestAble(ctx, subject, payload)
+	m, err := c.requestWithFailover(ctx, subject, payload)
 	if err != nil && errors.Is(context.Cause(ctx), errLost) {
 		return nil, errLost
 	}

@@ -125,7 +125,7 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	}
 	c.setDown(errNotConnected)
 	options := append(c.options(), nats.Nkey(seed.Public(), c.nonceSigner(seed)))
-	if c.id.outside() && c.id.Role != RoleBus { // the proxy of a coordinator is for witnesses and webhooks
+	if c.id.isOutside() && c.id.Role != RoleBus { // the proxy of a coordinator is for witnesses and webhooks
 		options = append(options, proxyOptions(cfg.URL)...)
 	}
 	if cfg.CAFile != "" {
@@ -137,7 +137,7 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	if c.id.Role == RoleBus { // only its own server knows its key
 		options = append(options, nats.IgnoreDiscoveredServers())
 	}
-	if c.id.outside() { // coordinators and signers are near the bus, and must fail over quickly
+	if c.id.isOutside() { // coordinators and signers are near the bus, and must fail over quickly
 		c.links.longestUpload = maxUpload
 	}
 	if cfg.Metrics != nil {
@@ -146,7 +146,7 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	if err := c.dial(ctx, cfg, seed.Public(), append(options, c.links.wrap)); err != nil {
 		return nil, err
 	}
-	c.js, err = jetstream.NewWithAPIPrefix(c.nc, c.id.api(),
+	c.js, err = jetstream.NewWithAPIPrefix(c.nc, c.id.jetStreamPrefix(),
 		jetstream.WithPublishAsyncMaxPending(4*maxAsync), jetstream.WithPublishAsyncTimeout(publishTimeout))
 	if err != nil {
 		c.Close()

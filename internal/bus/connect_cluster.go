@@ -18,19 +18,19 @@ const (
 	electionTime = 10 * time.Second
 	// isolationTimeout bounds one question of [Conn.leaveIsolated].
 	isolationTimeout = 2 * time.Second
-	// longestStay bounds the time between two moves while no server is better than another.
-	longestStay = 15 * time.Second
+	// maxSwitchInterval bounds the time between two moves while no server is better than another.
+	maxSwitchInterval = 15 * time.Second
 )
 
 // leaveIsolated moves to the next server whenever this one seems cut off from its cluster, until
 // the connection is closed. Such a server still answers pings. Coordinators look for the majority,
 // and the other parties for a coordinator.
 func (c *Conn) leaveIsolated() {
-	isolated := c.withoutCoordinator
-	patience := isolationTimeout
+	isolated := c.lacksCoordinator
+	gracePeriod := isolationTimeout
 	if c.id.Role == RoleCoordinator {
-		isolated = c.withoutMajority
-		patience = electionTime
+		isolated = c.lacksMajority
+		gracePeriod = electionTime
 	}
 	moves := 0
 	for since := time.Now(); c.pause(pingPause); {
@@ -40,7 +40,7 @@ func (c *Conn) leaveIsolated() {
 		case !isolated():
 			since = time.Now()
 			moves = 0
-		case time.Since(since) > retry.Backoff(patience, longestStay, moves) && c.Connected():
+		case time.Since(since) > retry.Backoff(gracePeriod, maxSwitchInterval, moves) && c.Connected():
 			c.log.Warn("nats server reaches no majority or no coordinator, trying the next", slog.String("url", c.nc.ConnectedUrl()))
 			_ = c.nc.ForceReconnect() // fails only if the connection is closed
 			since = time.Now()
@@ -49,8 +49,8 @@ func (c *Conn) leaveIsolated() {
 	}
 }
 
-// withoutCoordinator sends an empty request, which a coordinator refuses without any work.
-func (c *Conn) withoutCoordinator() bool {
+// lacksCoordinator sends an empty request, which a coordinator refuses without any work.
+func (c *Conn) lacksCoordinator() bool {
 	subject := subjectLog
 	switch c.id.Role {
 	case RolePublisher:
@@ -63,7 +63,7 @@ func (c *Conn) withoutCoordinator() bool {
 	return errors.Is(err, nats.ErrNoResponders)
 }
 
-func (c *Conn) withoutMajority() bool {
+func (c *Conn) lacksMajority() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), isolationTimeout)
 	defer cancel()
 	stream, err := c.js.Stream(ctx, StreamVotes)

@@ -20,8 +20,8 @@ const (
 	subscribing operation = "Subscription"
 )
 
-// A refusal reads: Permissions Violation for Publish to "vote.beta".
-var refusal = regexp.MustCompile(`(?i)violation for (Publish|Subscription) to "([^"]+)"`)
+// A violationPattern reads: Permissions Violation for Publish to "vote.beta".
+var violationPattern = regexp.MustCompile(`(?i)violation for (Publish|Subscription) to "([^"]+)"`)
 
 // denials passes refusals of the server on to the calls that they concern.
 // The server reports them beside the calls, which would otherwise end in a
@@ -39,7 +39,7 @@ type watcher struct {
 
 // report tells everybody concerned about a refusal.
 func (d *denials) report(err error) {
-	match := refusal.FindStringSubmatch(err.Error())
+	match := violationPattern.FindStringSubmatch(err.Error())
 	if match == nil {
 		return
 	}
@@ -66,9 +66,9 @@ func (d *denials) watch(w *watcher) (stop func()) {
 	}
 }
 
-// guard returns a context that ends, with an error of KindDenied as its cause,
+// cancelOnDenial returns a context that ends, with an error of KindDenied as its cause,
 // as soon as the server refuses the operation on a subject with the prefix.
-func (c *Conn) guard(ctx context.Context, what operation, prefix string) (context.Context, context.CancelFunc) {
+func (c *Conn) cancelOnDenial(ctx context.Context, what operation, prefix string) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	verb := "publish to"
 	if what == subscribing {

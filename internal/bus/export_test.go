@@ -47,7 +47,9 @@ func cell(subjects []string) string {
 
 // Answerable reports whether a service that one role of the house may ask, or
 // any if it is empty, answers to a reply subject.
-func Answerable(asker Role, reply string) bool { return (&endpoint{asker: asker}).answerable(reply) }
+func Answerable(asker Role, reply string) bool {
+	return (&endpoint{callerRole: asker}).mayReplyTo(reply)
+}
 
 // Encode and Decode are how a message comes to its bytes and back, for a party that asks for no codes.
 func Encode(m any) ([]byte, error)    { return encode(m, MaxMessage, withoutCodes) }

@@ -35,8 +35,8 @@ func GenerateNKey() (seed []byte, public string, err error) {
 
 // Seed is a private nkey. It prints as its public key.
 type Seed struct {
-	pair nkeys.KeyPair // only the public half if held is set
-	held *sshagent.Key
+	pair     nkeys.KeyPair // only the public half if held is set
+	agentKey *sshagent.Key
 }
 
 // LoadSeed reads a seed from a file that nobody but its owner may read, or
@@ -102,11 +102,11 @@ func (s Seed) sign(nonce []byte) ([]byte, error) {
 	if s.pair == nil {
 		return nil, errors.New("signing in to NATS without a seed")
 	}
-	if s.held == nil {
+	if s.agentKey == nil {
 		return s.pair.Sign(nonce)
 	}
 	if !isNonce(nonce) {
 		return nil, errors.New("the server's challenge is not a nonce of NATS, so ssh-agent was not asked to sign it")
 	}
-	return s.held.Sign(nil, nonce, crypto.Hash(0))
+	return s.agentKey.Sign(nil, nonce, crypto.Hash(0))
 }

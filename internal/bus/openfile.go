@@ -27,7 +27,7 @@ func openPieces(ctx context.Context, f RepositoryFile, get download) (io.ReadClo
 	ctx, cancel := context.WithCancel(ctx)
 	r := &fileReader{get: get, ctx: ctx, cancel: cancel, file: f, hash: sha256.New()}
 	if f.Pieces() > 0 {
-		r.ask()
+		r.prefetch()
 		if err := r.next(); err != nil { // whether it is there shows with the first piece
 			cancel()
 			return nil, err
@@ -44,26 +44,26 @@ type fileReader struct {
 	file   RepositoryFile
 	hash   hash.Hash // of the pieces that came
 
-	asked int                // pieces that were asked for
-	ahead []chan pieceAnswer // the requested pieces that were not read yet, in order
-	left  []byte             // of the piece that is being read
-	err   error              // what ended the reading
+	requested int                // pieces that were asked for
+	ahead     []chan pieceResult // the requested pieces that were not read yet, in order
+	unread    []byte             // of the piece that is being read
+	err       error              // what ended the reading
 }
 
-type pieceAnswer struct {
+type pieceResult struct {
 	data []byte
 	err  error
 }
 
-// ask asks for the pieces that come next.
-func (r *fileReader) ask() {
-	for ; len(r.ahead) < piecesAhead && r.asked < r.file.Pieces(); r.asked++ {
-		p := PieceOf{File: r.file, Number: r.asked}
-		answer := make(chan pieceAnswer, 1)
+// prefetch asks for the pieces that come next.
+func (r *fileReader) prefetch() {
+	for ; len(r.ahead) < piecesAhead && r.requested < r.file.Pieces(); r.requested++ {
+		p := PieceOf{File: r.file, Number: r.requested}
+		answer := make(chan pieceResult, 1)
 		r.ahead = append(r.ahead, answer)
 		go func() {
 			data, err := r.get(r.ctx, p)
-			answer <- pieceAnswer{data, err}
+			answer <- pieceResult{data, err}
 		}()
 	}
 }
@@ -75,15 +75,15 @@ func (r *fileReader) next() error {
 	if answer.err != nil {
 		return answer.err
 	}
-	r.left = answer.data
-	r.hash.Write(r.left)
-	r.ask()
+	r.unread = answer.data
+	r.hash.Write(r.unread)
+	r.prefetch()
 	return nil
 }
 
 // Read implements [io.Reader].
 func (r *fileReader) Read(b []byte) (int, error) {
-	for len(r.left) == 0 && r.err == nil {
+	for len(r.unread) == 0 && r.err == nil {
 		switch {
 		case len(r.ahead) > 0:
 			r.err = r.next()
@@ -93,11 +93,11 @@ func (r *fileReader) Read(b []byte) (int, error) {
 			r.err = io.EOF
 		}
 	}
-	if len(r.left) == 0 {
+	if len(r.unread) == 0 {
 		return 0, r.err
 	}
-	n := copy(b, r.left)
-	r.left = r.left[n:]
+	n := copy(b, r.unread)
+	r.unread = r.unread[n:]
 	return n, nil
 }
 

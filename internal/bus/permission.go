@@ -128,19 +128,19 @@ func (id Identity) inbox() string { return fmt.Sprintf("_INBOX_%s_%s", id.Role, 
 
 // account is the NATS account that the party connects to.
 func (id Identity) account() string {
-	if id.outside() {
+	if id.isOutside() {
 		return fmt.Sprintf("%s-%s", id.Role, id.Name)
 	}
 	return houseAccount
 }
 
-// outside reports whether the party has an account of its own.
-func (id Identity) outside() bool { return id.Role != RoleCoordinator && id.Role != RoleSigner }
+// isOutside reports whether the party has an account of its own.
+func (id Identity) isOutside() bool { return id.Role != RoleCoordinator && id.Role != RoleSigner }
 
-// api is the prefix of the JetStream API for the party. The server answers
+// jetStreamPrefix is the prefix of the JetStream API for the party. The server answers
 // $JS.API itself in every account, so the house's is imported under another name.
-func (id Identity) api() string {
-	if id.outside() {
+func (id Identity) jetStreamPrefix() string {
+	if id.isOutside() {
 		return outsideAPI
 	}
 	return houseAPI

@@ -18,13 +18,13 @@ func Reach(ctx context.Context, addresses string, ca []byte) (string, error) {
 	if err := checkURL(addresses); err != nil {
 		return "", err
 	}
-	ask := func(address string) error { return probe(address, ca, proxyOptions(address)...) }
-	err := probeAny(ctx, addresses, ask)
+	tryAddress := func(address string) error { return probe(address, ca, proxyOptions(address)...) }
+	err := probeAny(ctx, addresses, tryAddress)
 	if err == nil {
 		return addresses, nil
 	}
 	if web := OverHTTPS(addresses); web != "" && !errors.Is(err, ErrUntrusted) {
-		webErr := probeAny(ctx, web, ask)
+		webErr := probeAny(ctx, web, tryAddress)
 		if webErr == nil {
 			return web, nil
 		}
@@ -57,11 +57,11 @@ func OverHTTPS(addresses string) string {
 }
 
 // probeAny asks all servers at once, and succeeds with the first that answers.
-func probeAny(ctx context.Context, addresses string, ask func(address string) error) error {
+func probeAny(ctx context.Context, addresses string, tryAddress func(address string) error) error {
 	all := strings.Split(addresses, ",")
 	results := make(chan error, len(all))
 	for _, address := range all {
-		go func() { results <- ask(address) }() // it ends by its time-outs
+		go func() { results <- tryAddress(address) }() // it ends by its time-outs
 	}
 	var errs []error
 	for range all {

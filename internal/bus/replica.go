@@ -42,37 +42,37 @@ const checkPause = time.Second
 type replica struct {
 	name string // new at each start: a restarted process has lost its requests
 
-	mu      sync.Mutex
-	unable  error
-	changed chan struct{}  // closed when the replica becomes able or unable
-	inHand  map[string]int // by the name of the request, which may come twice
+	mu         sync.Mutex
+	unable     error
+	changed    chan struct{}  // closed when the replica becomes able or unable
+	inProgress map[string]int // by the name of the request, which may come twice
 }
 
 func newReplica() *replica {
-	return &replica{name: rand.Text(), changed: make(chan struct{}), inHand: map[string]int{}}
+	return &replica{name: rand.Text(), changed: make(chan struct{}), inProgress: map[string]int{}}
 }
 
-// hold notes that a request is in hand, until release is called.
-func (r *replica) hold(request string) (release func()) {
+// track notes that a request is in hand, until release is called.
+func (r *replica) track(request string) (release func()) {
 	if request == "" || len(request) > maxRequestName {
 		return func() {}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.inHand[request]++
+	r.inProgress[request]++
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.inHand[request]--
-		if r.inHand[request] == 0 {
-			delete(r.inHand, request)
+		r.inProgress[request]--
+		if r.inProgress[request] == 0 {
+			delete(r.inProgress, request)
 		}
 	}
 }
 
-// screen returns the answer to a probe or to a request that is for another replica, and nil for a
+// stateReply returns the answer to a probe or to a request that is for another replica, and nil for a
 // request that is to be handled.
-func (r *replica) screen(header nats.Header) *nats.Msg {
+func (r *replica) stateReply(header nats.Header) *nats.Msg {
 	probe := header.Get(probeHeader)
 	to := header.Get(forHeader)
 	r.mu.Lock()
@@ -82,7 +82,7 @@ func (r *replica) screen(header nats.Header) *nats.Msg {
 		return nil
 	case r.unable != nil:
 		return &nats.Msg{Header: nats.Header{stateHeader: {stateUnable}}, Data: []byte(r.unable.Error())}
-	case r.inHand[probe] > 0:
+	case r.inProgress[probe] > 0:
 		return &nats.Msg{Header: nats.Header{stateHeader: {stateWorking}}}
 	case to == anyAble, to == r.name:
 		return nil
@@ -90,8 +90,8 @@ func (r *replica) screen(header nats.Header) *nats.Msg {
 	return &nats.Msg{Header: nats.Header{stateHeader: {stateFree}}}
 }
 
-// set notes the result of a check, and reports whether the replica has become able or unable.
-func (r *replica) set(unable error) (changed bool) {
+// setUnable notes the result of a check, and reports whether the replica has become able or unable.
+func (r *replica) setUnable(unable error) (changed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	changed = (unable == nil) != (r.unable == nil)
@@ -103,7 +103,7 @@ func (r *replica) set(unable error) (changed bool) {
 	return changed
 }
 
-func (r *replica) get() (changed <-chan struct{}, unable error) {
+func (r *replica) state() (changed <-chan struct{}, unable error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.changed, r.unable
@@ -116,7 +116,7 @@ func (c *Conn) WatchAbility(ctx context.Context, check func(context.Context) err
 	for {
 		err := check(ctx)
 		switch {
-		case ctx.Err() != nil, !c.replica.set(err):
+		case ctx.Err() != nil, !c.replica.setUnable(err):
 		case err != nil:
 			c.log.WarnContext(ctx, "unable to work; other replicas take over, if there are any", slog.Any("reason", err))
 		default:
@@ -134,7 +134,7 @@ func (c *Conn) Unable() error {
 	if !c.Connected() {
 		return errLost
 	}
-	_, unable := c.replica.get()
+	_, unable := c.replica.state()
 	return unable
 }
 
@@ -142,7 +142,7 @@ func (c *Conn) Unable() error {
 // returns when ctx ends or work fails.
 func (c *Conn) whileAble(ctx context.Context, work func(context.Context) error) error {
 	for ctx.Err() == nil {
-		changed, unable := c.replica.get()
+		changed, unable := c.replica.state()
 		period, end := context.WithCancel(ctx)
 		go func() {
 			defer end()

@@ -57,12 +57,12 @@ type detour struct {
 // again. When a replica has declined it or is unavailable, probes search for another. If there is
 // none, the sick one gets to say why.
 type exchange struct {
-	conn     *Conn
-	subject  string
-	question []byte
-	name     string // of the request
-	inbox    string
-	timer    *time.Timer // for the next probe
+	conn    *Conn
+	subject string
+	payload []byte
+	name    string // of the request
+	inbox   string
+	timer   *time.Timer // for the next probe
 
 	attempt attempt
 	probes  int
@@ -74,29 +74,29 @@ type exchange struct {
 
 // attempt is what is known since the request was sent last.
 type attempt struct {
-	number    int
-	to        string // see forHeader
-	searching bool   // no replica has the request
-	misses    int    // answers to probes in a row that were not the wanted one
-	fruitless int    // probes since an able replica has answered
+	number     int
+	to         string // see forHeader
+	searching  bool   // no replica has the request
+	misses     int    // answers to probes in a row that were not the wanted one
+	unanswered int    // probes since an able replica has answered
 }
 
-// requestAble sends a question to a replica that can work, or else to any, and waits for the answer.
-func (c *Conn) requestAble(ctx context.Context, subject string, question []byte) (*nats.Msg, error) {
+// requestWithFailover sends a question to a replica that can work, or else to any, and waits for the answer.
+func (c *Conn) requestWithFailover(ctx context.Context, subject string, payload []byte) (*nats.Msg, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	x := &exchange{conn: c, subject: subject, question: question, name: rand.Text(), inbox: c.nc.NewInbox(), timer: time.NewTimer(firstProbe)}
+	x := &exchange{conn: c, subject: subject, payload: payload, name: rand.Text(), inbox: c.nc.NewInbox(), timer: time.NewTimer(firstProbe)}
 	defer x.timer.Stop()
 	c.exchanges.Add(1)
 	defer c.exchanges.Add(-1)
 	// One subscription keeps the order: a replica's answer comes before its word that it is free.
-	heard := make(chan *nats.Msg)
+	incoming := make(chan *nats.Msg)
 	sub, err := c.nc.Subscribe(x.inbox+".>", func(m *nats.Msg) {
 		select {
-		case heard <- m:
+		case incoming <- m:
 		case <-ctx.Done():
 		}
 	})
@@ -104,18 +104,18 @@ func (c *Conn) requestAble(ctx context.Context, subject string, question []byte)
 		return nil, err
 	}
 	defer func() { _ = sub.Unsubscribe() }() // fails only if the connection is closed
-	return x.run(ctx, heard)
+	return x.run(ctx, incoming)
 }
 
-func (x *exchange) run(ctx context.Context, heard <-chan *nats.Msg) (answer *nats.Msg, err error) {
+func (x *exchange) run(ctx context.Context, incoming <-chan *nats.Msg) (answer *nats.Msg, err error) {
 	to := anyAble
 	if d := x.conn.detour.Load(); d != nil && time.Now().Before(d.until) {
 		to = d.replica
 	}
 	for err = x.send(to); answer == nil && err == nil; {
 		select {
-		case m := <-heard:
-			answer, err = x.hear(m)
+		case m := <-incoming:
+			answer, err = x.handleMessage(m)
 		case <-x.timer.C:
 			err = x.tick()
 		case <-x.conn.closed:
@@ -148,7 +148,7 @@ func (x *exchange) send(to string) error {
 	} else {
 		x.probeAfter(fastProbe)
 	}
-	return x.conn.nc.PublishMsg(&nats.Msg{Subject: x.subject, Reply: x.reply(), Header: header, Data: x.question})
+	return x.conn.nc.PublishMsg(&nats.Msg{Subject: x.subject, Reply: x.reply(), Header: header, Data: x.payload})
 }
 
 // probeAfter sets the timer to a pause, or a longer one if many requests wait.
@@ -157,8 +157,8 @@ func (x *exchange) probeAfter(pause time.Duration) {
 }
 
 func (x *exchange) tick() error {
-	x.attempt.fruitless++
-	if x.attempt.fruitless < enoughProbes {
+	x.attempt.unanswered++
+	if x.attempt.unanswered < enoughProbes {
 		x.probeAfter(fastProbe)
 	} else {
 		x.probeAfter(slowProbe)
@@ -175,8 +175,8 @@ func (x *exchange) probe() error {
 	return x.conn.nc.PublishMsg(&nats.Msg{Subject: x.subject, Reply: reply, Header: nats.Header{probeHeader: {x.name}}})
 }
 
-// hear takes a message. It returns neither answer nor error while the exchange goes on.
-func (x *exchange) hear(m *nats.Msg) (*nats.Msg, error) {
+// handleMessage takes a message. It returns neither answer nor error while the exchange goes on.
+func (x *exchange) handleMessage(m *nats.Msg) (*nats.Msg, error) {
 	reply, _, probed := strings.Cut(m.Subject, probeMark)
 	from := m.Header.Get(replicaHeader)
 	state := m.Header.Get(stateHeader)
@@ -190,11 +190,11 @@ func (x *exchange) hear(m *nats.Msg) (*nats.Msg, error) {
 	case reply != x.reply():
 		return nil, nil
 	case probed && x.attempt.searching:
-		return x.search(from, state)
+		return x.handleSearchReply(from, state)
 	case probed && noResponders(m):
 		return nil, nil // a replica that is stopping still answers what it has
 	case probed:
-		return nil, x.watch(from, state)
+		return nil, x.handleWatchReply(from, state)
 	case noResponders(m):
 		return nil, nats.ErrNoResponders
 	case from == "", x.attempt.to == "": // of a released version, or the last resort
@@ -210,8 +210,8 @@ func (x *exchange) hear(m *nats.Msg) (*nats.Msg, error) {
 // noResponders reports whether a message is the server's word that nobody serves the subject.
 func noResponders(m *nats.Msg) bool { return len(m.Data) == 0 && m.Header.Get("Status") == "503" }
 
-// search takes the answer to a probe for a replica that would handle the request.
-func (x *exchange) search(from, state string) (*nats.Msg, error) {
+// handleSearchReply takes the answer to a probe for a replica that would handle the request.
+func (x *exchange) handleSearchReply(from, state string) (*nats.Msg, error) {
 	x.attempt.misses++
 	switch {
 	case (state == stateFree || state == stateWorking) && !slices.Contains(x.failed, from):
@@ -225,8 +225,8 @@ func (x *exchange) search(from, state string) (*nats.Msg, error) {
 	return nil, x.send("")
 }
 
-// watch takes the answer to a probe for the replica that has the request.
-func (x *exchange) watch(from, state string) error {
+// handleWatchReply takes the answer to a probe for the replica that has the request.
+func (x *exchange) handleWatchReply(from, state string) error {
 	if state == stateUnable || x.losses == maxLosses && from != x.attempt.to {
 		return nil
 	}
@@ -239,10 +239,10 @@ func (x *exchange) watch(from, state string) error {
 	if from == x.attempt.to {
 		return x.send(from) // the request would have reached it before the probe
 	}
-	if x.attempt.fruitless >= enoughProbes {
+	if x.attempt.unanswered >= enoughProbes {
 		x.probeAfter(fastProbe)
 	}
-	x.attempt.fruitless = 0
+	x.attempt.unanswered = 0
 	x.attempt.misses++
 	if x.attempt.misses < x.missesUntilLost() {
 		return nil

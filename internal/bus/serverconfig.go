@@ -63,7 +63,7 @@ func ServerConfig(p *policy.Policy, o ServerOptions) (string, error) {
 	}
 	w.house(members)
 	for _, m := range members {
-		if m.outside() {
+		if m.isOutside() {
 			w.account(m)
 		}
 	}
@@ -207,7 +207,7 @@ func (w *configWriter) house(members []member) {
 	w.line("jetstream: enabled")
 	w.line("users: [")
 	for _, m := range members {
-		if !m.outside() {
+		if !m.isOutside() {
 			w.user(m)
 		}
 	}
@@ -223,7 +223,7 @@ func (w *configWriter) house(members []member) {
 		accounts[key] = append(accounts[key], account)
 	}
 	for _, m := range members {
-		if !m.outside() {
+		if !m.isOutside() {
 			continue
 		}
 		for _, subject := range importedServices(m.Identity) {

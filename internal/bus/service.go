@@ -38,10 +38,10 @@ type endpoint struct {
 	// guests, if not zero, limits how many requests from other accounts the endpoint handles at one
 	// time, in addition to the requests from the house. The endpoint refuses further ones. Otherwise
 	// one party with many waiting questions would keep the house waiting behind them.
-	guests int
-	time   time.Duration // bounds the handling of one request
-	// asker, if set, is the one role within the house that may ask here.
-	asker Role
+	guests  int
+	timeout time.Duration // bounds the handling of one request
+	// callerRole, if set, is the one role within the house that may ask here.
+	callerRole Role
 }
 
 // service runs handlers for requests. Requests and replies are JSON; a problem
@@ -81,34 +81,34 @@ func (s *service) end() {
 	s.running.Wait()
 }
 
-// receiver returns the function that takes the requests of an endpoint. That never waits, so
+// newReceiver returns the function that takes the requests of an endpoint. That never waits, so
 // that a busy replica answers probes at once and does not pass for a frozen one.
-func (s *service) receiver(e endpoint) func(subject, reply string, header nats.Header, data []byte) {
-	turns := turns{
+func (s *service) newReceiver(e endpoint) func(subject, reply string, header nats.Header, data []byte) {
+	limits := limiter{
 		house:   semaphore.NewWeighted(int64(e.atOnce)),
 		guests:  semaphore.NewWeighted(int64(e.guests)),
 		backlog: semaphore.NewWeighted(maxBacklog),
 	}
 	return func(subject, reply string, header nats.Header, data []byte) {
-		if !e.answerable(reply) {
+		if !e.mayReplyTo(reply) {
 			return
 		}
 		r := request{subject, reply, s.conn.nc.Stats().Reconnects, header.Get(codesHeader)}
-		if state := s.conn.replica.screen(header); state != nil {
+		if state := s.conn.replica.stateReply(header); state != nil {
 			s.publish(r, state)
 			return
 		}
 		s.conn.metrics.count(received, subject, len(data))
-		release := s.conn.replica.hold(header.Get(requestHeader))
+		release := s.conn.replica.track(header.Get(requestHeader))
 		begun := s.begin(func() {
 			defer release()
-			leave, refusal := turns.take(s.ctx, e.guests > 0 && fromOutside(reply), len(data))
+			leave, refusal := limits.acquire(s.ctx, e.guests > 0 && fromOutside(reply), len(data))
 			if refusal != "" {
 				s.refuse(r, refusal)
 				return
 			}
 			defer leave()
-			s.answer(e, r, data)
+			s.handleRequest(e, r, data)
 		})
 		if !begun {
 			s.refuse(r, stopping)
@@ -122,11 +122,11 @@ const (
 	tooMany  = "too many requests; try again"
 )
 
-// turns keeps the requests of an endpoint within its bounds.
-type turns struct{ house, guests, backlog *semaphore.Weighted }
+// limiter keeps the requests of an endpoint within its bounds.
+type limiter struct{ house, guests, backlog *semaphore.Weighted }
 
-// take waits until a request of a size may be handled, or says why it is not.
-func (t turns) take(ctx context.Context, guest bool, size int) (leave func(), refusal string) {
+// acquire waits until a request of a size may be handled, or says why it is not.
+func (t limiter) acquire(ctx context.Context, guest bool, size int) (leave func(), refusal string) {
 	cost := int64(size + waitingCost)
 	switch {
 	case ctx.Err() != nil:
@@ -151,14 +151,14 @@ func (s *service) refuse(r request, why string) {
 	s.send(r, data, problem)
 }
 
-// answerable reports whether the endpoint may answer to a reply subject. It allows replies to other
+// mayReplyTo reports whether the endpoint may answer to a reply subject. It allows replies to other
 // accounts and to inboxes. If only one role of the house may ask, it allows only that role's
 // inboxes. The sender chooses the reply subject, so without this check an answer could become a
 // message on any subject on which this party may publish.
-func (e *endpoint) answerable(reply string) bool {
+func (e *endpoint) mayReplyTo(reply string) bool {
 	inbox := "_INBOX_"
-	if e.asker != "" {
-		inbox += string(e.asker) + "_"
+	if e.callerRole != "" {
+		inbox += string(e.callerRole) + "_"
 	}
 	return strings.HasPrefix(reply, inbox) || fromOutside(reply)
 }
@@ -167,8 +167,8 @@ func (e *endpoint) answerable(reply string) bool {
 // its own subject in the place of the sender's.
 func fromOutside(reply string) bool { return strings.HasPrefix(reply, "_R_.") }
 
-func (s *service) answer(e endpoint, r request, data []byte) {
-	ctx, cancel := context.WithTimeout(context.WithValue(s.ctx, replyKey{}, r.reply), e.time)
+func (s *service) handleRequest(e endpoint, r request, data []byte) {
+	ctx, cancel := context.WithTimeout(context.WithValue(s.ctx, replyKey{}, r.reply), e.timeout)
 	defer cancel()
 	value, problem := s.callRecovering(ctx, e, r.subject, data)
 	answer, err := encode(value, MaxMessage, codeOptions(r.codes)...)
@@ -243,8 +243,8 @@ func headerText(s string) string {
 	}, s)
 }
 
-// respond makes a handler from a typed function.
-func respond[Q, R any](limit int, call func(ctx context.Context, party string, q Q) R, problemOf func(R) *Error) handler {
+// typedHandler makes a handler from a typed function.
+func typedHandler[Q, R any](limit int, call func(ctx context.Context, party string, q Q) R, problemOf func(R) *Error) handler {
 	return func(ctx context.Context, subject string, data []byte) (any, *Error) {
 		var q Q
 		if err := decode(data, limit, &q); err != nil {
@@ -259,12 +259,12 @@ func respond[Q, R any](limit int, call func(ctx context.Context, party string, q
 // serveQueue serves endpoints as a member of a queue group until ctx ends. Then
 // it waits for the requests in hand and refuses those on their way.
 func (c *Conn) serveQueue(ctx context.Context, queue string, endpoints []endpoint) error {
-	ctx, done := c.guard(ctx, subscribing, "")
+	ctx, done := c.cancelOnDenial(ctx, subscribing, "")
 	defer done()
 	s := &service{conn: c, ctx: ctx}
 	defer s.end()
 	for _, e := range endpoints {
-		receive := s.receiver(e)
+		receive := s.newReceiver(e)
 		sub, err := c.nc.QueueSubscribe(e.subject, queue, func(m *nats.Msg) { receive(m.Subject, m.Reply, m.Header, m.Data) })
 		if err != nil {
 			return c.classify(ctx, err, "serving %s", e.subject)
@@ -277,7 +277,7 @@ func (c *Conn) serveQueue(ctx context.Context, queue string, endpoints []endpoin
 // serveMicro serves endpoints as a NATS micro service, which the nats tools can
 // find and ask for statistics.
 func (c *Conn) serveMicro(ctx context.Context, config micro.Config, endpoints []endpoint) error {
-	ctx, done := c.guard(ctx, subscribing, "")
+	ctx, done := c.cancelOnDenial(ctx, subscribing, "")
 	defer done()
 	s := &service{conn: c, ctx: ctx}
 	defer s.end()
@@ -293,7 +293,7 @@ func (c *Conn) serveMicro(ctx context.Context, config micro.Config, endpoints []
 		}
 	}()
 	for _, e := range endpoints {
-		receive := s.receiver(e)
+		receive := s.newReceiver(e)
 		// Answers are sent by the service itself: micro's Request may not be
 		// used after its handler has returned.
 		handle := micro.HandlerFunc(func(r micro.Request) { receive(r.Subject(), r.Reply(), nats.Header(r.Headers()), r.Data()) })

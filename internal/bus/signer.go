@@ -29,14 +29,14 @@ func (c *Conn) ServeSigner(ctx context.Context, signer Signer) error {
 	const timeout = MaxSignerTime - 10*time.Second
 	serve := func(name, subject string, handle handler) endpoint {
 		return endpoint{
-			name: name, subject: subject, handle: handle, limit: MaxMessage, atOnce: maxSignerRequests, time: timeout, asker: RoleCoordinator,
+			name: name, subject: subject, handle: handle, limit: MaxMessage, atOnce: maxSignerRequests, timeout: timeout, callerRole: RoleCoordinator,
 		}
 	}
 	return c.serveQueue(ctx, signerQueue, []endpoint{
-		serve("decide", subjectDecide, respond(MaxMessage,
+		serve("decide", subjectDecide, typedHandler(MaxMessage,
 			func(ctx context.Context, _ string, q DecideRequest) DecideReply { return decide(ctx, signer, q) },
 			func(DecideReply) *Error { return nil })),
-		serve("sign", subjectSign, respond(MaxMessage,
+		serve("sign", subjectSign, typedHandler(MaxMessage,
 			func(ctx context.Context, _ string, q SignRequest) SignReply { return q.Dispatch(ctx, signer) },
 			func(r SignReply) *Error { return r.Error })),
 	})

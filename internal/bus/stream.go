@@ -111,7 +111,7 @@ func (c *Conn) EnsureStreams(ctx context.Context, o StreamOptions) error {
 }
 
 func (c *Conn) ensureStream(ctx context.Context, cfg jetstream.StreamConfig) error {
-	guarded, done := c.guard(ctx, publishing, c.id.api())
+	guarded, done := c.cancelOnDenial(ctx, publishing, c.id.jetStreamPrefix())
 	defer done()
 	_, err := c.js.CreateOrUpdateStream(guarded, cfg)
 	return c.classify(guarded, err, "creating stream %s", cfg.Name)
@@ -175,7 +175,7 @@ func (c *Conn) ensureConsumer(ctx context.Context, stream string, cfg jetstream.
 	cfg.DeliverPolicy = jetstream.DeliverAllPolicy
 	cfg.AckWait = cmp.Or(cfg.AckWait, AckWait)
 	cfg.MaxDeliver = noLimit
-	guarded, done := c.guard(ctx, publishing, c.id.api())
+	guarded, done := c.cancelOnDenial(ctx, publishing, c.id.jetStreamPrefix())
 	defer done()
 	_, err := c.js.CreateOrUpdateConsumer(guarded, stream, cfg)
 	return c.classify(guarded, err, "creating consumer %s of stream %s", cfg.Durable, stream)

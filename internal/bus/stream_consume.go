@@ -33,7 +33,7 @@ func newPauses() retry.Pauses { return retry.Pauses{First: minBackoff, Longest: 
 // exist yet: an agent may be there before its enrolment. A refusal by the
 // server is the only error it returns.
 func (c *Conn) consume(ctx context.Context, stream, name string, read func(context.Context, jetstream.Consumer) error) error {
-	ctx, done := c.guard(ctx, publishing, c.id.api()+".CONSUMER.")
+	ctx, done := c.cancelOnDenial(ctx, publishing, c.id.jetStreamPrefix()+".CONSUMER.")
 	defer done()
 	pauses := newPauses()
 	for {

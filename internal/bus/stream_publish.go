@@ -94,7 +94,7 @@ func encodeMessage(subject string, v any, limit int) (*nats.Msg, error) {
 // publish sends messages, and returns when JetStream has acknowledged all of them. After an error, any of the
 // messages may have arrived, and the caller must send all of them again.
 func (c *Conn) publish(ctx context.Context, prefix string, messages []*nats.Msg) error {
-	ctx, done := c.guard(ctx, publishing, prefix)
+	ctx, done := c.cancelOnDenial(ctx, publishing, prefix)
 	defer done()
 	for batch := range slices.Chunk(messages, maxAsync) {
 		if err := c.publishBatch(ctx, batch); err != nil {

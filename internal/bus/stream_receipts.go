@@ -64,7 +64,7 @@ func (c *Conn) handleReceipt(ctx context.Context, m jetstream.Msg, handle func(*
 // for a release asks for its status when this begins, and after a reconnection.
 func (c *Conn) Events(ctx context.Context, handle func(Event)) error {
 	const all = "event.>"
-	ctx, done := c.guard(ctx, subscribing, all)
+	ctx, done := c.cancelOnDenial(ctx, subscribing, all)
 	defer done()
 	events := make(chan *nats.Msg, receiptsAhead)
 	sub, err := c.nc.ChanSubscribe(all, events)

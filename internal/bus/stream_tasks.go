@@ -122,7 +122,7 @@ func (c *Conn) TakeTask(ctx context.Context, rebuilder string) (*TaskMessage, er
 
 // withTasks calls use with a rebuilder's consumer of tasks, and again while the bus is unavailable.
 func withTasks[R any](ctx context.Context, c *Conn, rebuilder string, use func(jetstream.Consumer) (R, error)) (R, error) {
-	ctx, done := c.guard(ctx, publishing, c.id.api()+".CONSUMER.")
+	ctx, done := c.cancelOnDenial(ctx, publishing, c.id.jetStreamPrefix()+".CONSUMER.")
 	defer done()
 	return withRetries(ctx, c, func() (result R, err error) {
 		consumer, err := c.lookup(ctx, StreamTasks, tasksConsumer(rebuilder))

@@ -82,7 +82,7 @@ func (c *Conn) consumeVotes(ctx context.Context, batch int, handle func(context.
 // AwaitVotes returns when the coordinators have stored every vote that the bus had at the time
 // of the call. After ten seconds it fails with [KindNotReady]. Only coordinators may call it.
 func (c *Conn) AwaitVotes(ctx context.Context) error {
-	ctx, done := c.guard(ctx, publishing, c.id.api())
+	ctx, done := c.cancelOnDenial(ctx, publishing, c.id.jetStreamPrefix())
 	defer done()
 	ctx, cancel := context.WithTimeoutCause(ctx, awaitVotesTimeout, Errorf(KindNotReady, "the coordinator has not stored all earlier votes yet"))
 	defer cancel()
