@@ -16,15 +16,17 @@ const (
 	// electionTime is how long a cluster may have no leader after it lost one. NATS waits 4 to 9
 	// seconds before an election, which no setting changes.
 	electionTime = 10 * time.Second
-	// isolationTimeout bounds one question of [Conn.leaveIsolated].
+	// isolationTimeout is the timeout of one check in [Conn.leaveIsolated].
 	isolationTimeout = 2 * time.Second
-	// maxSwitchInterval bounds the time between two moves while no server is better than another.
+	// maxSwitchInterval caps the backoff between server switches, which grows while every
+	// server seems isolated.
 	maxSwitchInterval = 15 * time.Second
 )
 
-// leaveIsolated moves to the next server whenever this one seems cut off from its cluster, until
-// the connection is closed. Such a server still answers pings. Coordinators look for the majority,
-// and the other parties for a coordinator.
+// leaveIsolated reconnects to the next server whenever the current server seems cut off
+// from its cluster. It runs until the connection is closed. An isolated server still
+// responds to pings, so a coordinator checks that the server reaches a majority of the
+// cluster, and other parties check that it reaches a coordinator.
 func (c *Conn) leaveIsolated() {
 	isolated := c.lacksCoordinator
 	gracePeriod := isolationTimeout
@@ -49,7 +51,8 @@ func (c *Conn) leaveIsolated() {
 	}
 }
 
-// lacksCoordinator sends an empty request, which a coordinator refuses without any work.
+// lacksCoordinator reports whether the server knows no coordinator. It sends an empty
+// request, which a coordinator refuses without any work.
 func (c *Conn) lacksCoordinator() bool {
 	subject := subjectLog
 	switch c.id.Role {
@@ -63,6 +66,8 @@ func (c *Conn) lacksCoordinator() bool {
 	return errors.Is(err, nats.ErrNoResponders)
 }
 
+// lacksMajority reports whether the votes stream is unreachable, has no leader, or has lost
+// contact with most of its replicas.
 func (c *Conn) lacksMajority() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), isolationTimeout)
 	defer cancel()
@@ -75,8 +80,8 @@ func (c *Conn) lacksMajority() bool {
 	return info.Cluster != nil && info.Cluster.Leader == "" || 2*len(silentServers(info, isolationTimeout)) > info.Config.Replicas
 }
 
-// MissingServers names the servers of a cluster that should keep the votes, and are down or cut
-// off from the others. Only coordinators may ask.
+// MissingServers returns the names of the cluster's servers that should replicate the
+// votes, but are down or cut off. Only coordinators may call it.
 func (c *Conn) MissingServers(ctx context.Context) ([]string, error) {
 	info, err := c.streamInfo(ctx, StreamVotes)
 	if err != nil {
@@ -85,8 +90,9 @@ func (c *Conn) MissingServers(ctx context.Context) ([]string, error) {
 	return silentServers(info, maxSilence), nil
 }
 
-// silentServers names those that a stream's leader has not heard for some time. Without a leader
-// nobody knows.
+// silentServers returns the names of the stream's replicas that are offline, or that its
+// leader has not heard from for longer than silence. It returns nil if there is no leader,
+// because the information comes from the leader.
 func silentServers(info *jetstream.StreamInfo, silence time.Duration) (names []string) {
 	if info.Cluster == nil || info.Cluster.Leader == "" {
 		return nil

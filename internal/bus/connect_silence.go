@@ -14,16 +14,18 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
-// A frozen or unreachable server closes nothing, so only its silence shows the fault. The library
-// counts unanswered pings, but on a slow link these wait behind a large message, and its timer
-// waits for a blocked write. So we count bytes: whatever arrives is a sign of life, and whatever
-// we have sent excuses some silence.
+// A frozen or unreachable server does not close the connection, so only its silence reveals
+// the fault. The library counts unanswered pings, but on a slow link these queue behind a
+// large message, and its timer waits for a blocked write. So [link] counts bytes instead:
+// any received byte is a sign of life, and unconfirmed sent bytes extend the allowed
+// silence.
 const (
 	pingPause  = time.Second
 	maxSilence = 5 * time.Second
 	// slowUpload is the rate of a slow link, in bytes a second.
 	slowUpload = 16 << 10
-	// maxUpload bounds the silence that an upload excuses. By then its request has failed anyway.
+	// maxUpload limits how much an upload extends the allowed silence. After this time, its
+	// request has failed anyway.
 	maxUpload = 20 * time.Second
 )
 
@@ -49,8 +51,9 @@ func (l *link) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Write implements [net.Conn]. It leaves it to Read to report that the server has closed the
-// connection: after a failed write, the library would not read that the server has refused the key.
+// Write implements [net.Conn]. It hides the error if the server has closed the connection,
+// and leaves it to Read to report that. After a failed write, the library would not read
+// the server's message that it has refused the key.
 func (l *link) Write(p []byte) (int, error) {
 	l.unconfirmed.Add(int64(len(p)))
 	n, err := l.Conn.Write(p)
@@ -66,8 +69,9 @@ func (l *link) Close() error {
 	return l.Conn.Close()
 }
 
-// watch runs until the link is closed. It counts ticks and reads no clock, so that it does not
-// blame the server for a time in which this process was stopped.
+// watch closes the link when the server has been silent for too long, and runs until the
+// link is closed. It counts ticks instead of reading the clock, so that time during which
+// this process was suspended does not count as silence.
 func (l *link) watch(ctx context.Context, longestUpload time.Duration) {
 	for retry.Sleep(ctx, pingPause) == nil {
 		upload := time.Duration(l.unconfirmed.Load()/slowUpload) * time.Second
@@ -103,7 +107,8 @@ func (d *linkDialer) Dial(network, address string) (net.Conn, error) {
 	return l, nil
 }
 
-// wrap is the last [nats.Option]: it wraps the dialer that the others have chosen.
+// wrap is a [nats.Option] that wraps the configured dialer in d. It must be the last
+// option.
 func (d *linkDialer) wrap(o *nats.Options) error {
 	d.next = o.CustomDialer
 	if d.next == nil {
@@ -113,8 +118,8 @@ func (d *linkDialer) wrap(o *nats.Options) error {
 	return nil
 }
 
-// ping gives the server something to answer, until the connection is closed. An answer confirms
-// all that was written before.
+// ping pings the server periodically until the connection is closed, so that a healthy link
+// is never silent. A response confirms all bytes that were written before the ping.
 func (c *Conn) ping() {
 	for c.pause(pingPause) {
 		l := c.links.newest.Load()

@@ -12,7 +12,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// operation is what the server may refuse, in its own words.
+// operation is an operation that the server may deny, spelled as in its error messages.
 type operation string
 
 const (
@@ -20,12 +20,13 @@ const (
 	subscribing operation = "Subscription"
 )
 
-// A violationPattern reads: Permissions Violation for Publish to "vote.beta".
+// violationPattern matches server errors such as: Permissions Violation for Publish to
+// "vote.beta".
 var violationPattern = regexp.MustCompile(`(?i)violation for (Publish|Subscription) to "([^"]+)"`)
 
-// denials passes refusals of the server on to the calls that they concern.
-// The server reports them beside the calls, which would otherwise end in a
-// time-out that says nothing.
+// denials routes the server's permission violations to the calls that they concern. The
+// server reports them asynchronously, so the calls would otherwise end in an uninformative
+// timeout.
 type denials struct {
 	mu       sync.Mutex
 	watchers map[*watcher]struct{}
@@ -37,7 +38,8 @@ type watcher struct {
 	notify    func(error)
 }
 
-// report tells everybody concerned about a refusal.
+// report notifies the watchers whose operation and prefix match the permission violation
+// err.
 func (d *denials) report(err error) {
 	match := violationPattern.FindStringSubmatch(err.Error())
 	if match == nil {
@@ -83,8 +85,9 @@ func (c *Conn) cancelOnDenial(ctx context.Context, what operation, prefix string
 	}
 }
 
-// classify turns what NATS or the context say about a call into an error with a
-// kind. ctx is the guarded context of the call.
+// classify wraps err, an error of NATS or of the context, in an error that has a [Kind].
+// format and args describe the call. ctx is the call's context; if [Conn.cancelOnDenial]
+// has canceled it, the denial replaces err.
 func (c *Conn) classify(ctx context.Context, err error, format string, args ...any) error {
 	if err == nil {
 		return nil
@@ -119,8 +122,8 @@ func (c *Conn) classify(ctx context.Context, err error, format string, args ...a
 	return wrapf(err, KindUnavailable, "%s", what)
 }
 
-// Unanswered is the error of a request that somebody took and did not answer in time, while the
-// bus itself was available.
+// Unanswered is the error of a request that timed out although the connection to the bus
+// was up.
 type Unanswered struct{ Err error }
 
 // Error implements error.

@@ -17,7 +17,8 @@ import (
 // proxyTimeout bounds the wait for a tunnel. A proxy must first resolve the name and connect.
 const proxyTimeout = 5 * time.Second
 
-// Servers returns the URLs in a list of addresses. It leaves out what is none.
+// Servers parses a comma-separated list of URLs. It skips items that are not URLs with a
+// host.
 func Servers(addresses string) (all []*url.URL) {
 	for address := range strings.SplitSeq(addresses, ",") {
 		if u, err := url.Parse(strings.TrimSpace(address)); err == nil && u.Host != "" {
@@ -27,7 +28,9 @@ func Servers(addresses string) (all []*url.URL) {
 	return all
 }
 
-// proxyOptions lead a connection with TLS through the proxy of the environment, if it names one.
+// proxyOptions returns the options that route connections through the proxy that the
+// environment names. It returns nil unless a proxy applies to one of the tls:// or wss://
+// addresses.
 func proxyOptions(addresses string) []nats.Option {
 	all := Servers(addresses)
 	proxied := func(u *url.URL) bool { return (u.Scheme == "tls" || u.Scheme == "wss") && proxy.For(u.Host) != nil }
@@ -38,8 +41,8 @@ func proxyOptions(addresses string) []nats.Option {
 	return []nats.Option{nats.SkipHostLookup(), nats.SetCustomDialer(proxyDialer{proxyFor: proxy.For, greets: all[0].Scheme != "wss"})}
 }
 
-// proxyDialer tries the proxy and then the direct way: many machines have a proxy for their
-// downloads that does not lead to the bus.
+// proxyDialer dials through the proxy, and falls back to a direct connection. Many machines
+// have a proxy for their downloads that cannot reach the bus.
 type proxyDialer struct {
 	proxyFor func(address string) *url.URL
 	greets   bool // the server speaks first, as it does without WebSocket

@@ -10,14 +10,14 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// prober signs in to single servers as a [Conn] does.
+// prober connects to individual servers, with the same credentials as its [Conn].
 type prober struct {
 	addresses string
 	caFile    string
 	seed      Seed
 }
 
-// Servers examines each server of the settings, with a new connection.
+// Servers probes each configured server with a new connection, and returns the results.
 func (c *Conn) Servers(ctx context.Context) []health.Server {
 	return health.Probe(ctx, strings.Split(c.prober.addresses, ","), c.prober.probe)
 }
@@ -51,9 +51,10 @@ func (p prober) probe(ctx context.Context, address string) health.Server {
 	return s
 }
 
-// CheckStreams reports why the bus cannot store tasks or votes: it has lost the streams or its
-// cluster's majority, or has turned JetStream off, as it does when its disk is full. Otherwise it
-// returns [Conn.MissingServers]. Only coordinators may ask.
+// CheckStreams returns an error if the bus cannot store tasks or votes: it has lost the
+// streams or its cluster's majority, or has turned JetStream off, as it does when its disk
+// is full. Otherwise it returns the result of [Conn.MissingServers]. Only coordinators may
+// call it.
 func (c *Conn) CheckStreams(ctx context.Context) (missing []string, err error) {
 	if err := c.Down(); err != nil {
 		return nil, err

@@ -11,8 +11,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// The users through which a host of the bus follows the policy. No policy names them: each server
-// admits only the keys of its own host. They are two because a user belongs to one account.
+// These are the NATS users with which a host of the bus keeps its server in line with the
+// policy. No policy lists them: each server admits only the keys of its own host. Two users
+// are needed because a user belongs to a single account.
 var (
 	// Follower asks coordinators and other hosts for policies.
 	Follower = Identity{RoleBus, "follower"}
@@ -25,15 +26,17 @@ const (
 	// subjectHosts exists only in the account of the followers.
 	subjectHosts = "hosts.v1.policy"
 
-	// hostsTimeout is how long the other hosts have to answer. They are silent if they know no more.
+	// hostsTimeout is how long to wait for the other hosts. A host does not reply if it has
+	// no newer policy.
 	hostsTimeout  = 500 * time.Millisecond
 	reloadTimeout = 10 * time.Second
 )
 
 func reloadSubject(server string) string { return "$SYS.REQ.SERVER." + server + ".RELOAD" }
 
-// Reload has the server of a [Reloader] read its configuration again. It does so twice, because
-// the imports of a new account do not work after the first time (nats-server 2.15.2).
+// Reload makes the connected server reload its configuration. The connection must be that
+// of a [Reloader]. It reloads twice, because the imports of a new account do not work after
+// the first reload (nats-server 2.15.2).
 func (c *Conn) Reload(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, reloadTimeout)
 	defer cancel()
@@ -57,8 +60,8 @@ func (c *Conn) Reload(ctx context.Context) error {
 	return nil
 }
 
-// AskHosts returns a policy after a serial from another [Follower]. Nobody has verified it. The
-// call fails if none has one.
+// AskHosts fetches a policy whose serial is greater than after from another [Follower]. The
+// caller must verify it. The call fails if no host has such a policy.
 func (c *Conn) AskHosts(ctx context.Context, after uint64) (*attest.Envelope, error) {
 	ctx, cancel := context.WithTimeout(ctx, hostsTimeout)
 	defer cancel()
@@ -74,7 +77,9 @@ func (c *Conn) AskHosts(ctx context.Context, after uint64) (*attest.Envelope, er
 	return e, decode(m.Data, MaxMessage, e)
 }
 
-// AnswerHosts answers [Conn.AskHosts] until the connection is closed, unless next returns nil.
+// AnswerHosts subscribes to the requests of [Conn.AskHosts] and returns. Until the
+// connection is closed, each request is answered with the result of next. If that is nil,
+// no reply is sent.
 func (c *Conn) AnswerHosts(next func(after uint64) *attest.Envelope) error {
 	_, err := c.nc.Subscribe(subjectHosts, func(m *nats.Msg) {
 		var q PolicyRequest
@@ -86,7 +91,7 @@ func (c *Conn) AnswerHosts(next func(after uint64) *attest.Envelope) error {
 			return
 		}
 		if answer, err := encode(e, MaxMessage); err == nil {
-			_ = m.Respond(answer) // the question is repeated
+			_ = m.Respond(answer) // the other host retries
 		}
 	})
 	return err

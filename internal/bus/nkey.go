@@ -35,7 +35,7 @@ func GenerateNKey() (seed []byte, public string, err error) {
 
 // Seed is a private nkey. It prints as its public key.
 type Seed struct {
-	pair     nkeys.KeyPair // only the public half if held is set
+	pair     nkeys.KeyPair // only the public half if agentKey is set
 	agentKey *sshagent.Key
 }
 
@@ -48,7 +48,7 @@ func LoadSeed(path string) (Seed, error) {
 		return Seed{}, fmt.Errorf("reading the NATS seed: %w", err)
 	}
 	if held != nil {
-		if config.AgentKey(path) == nil { // a rebuilder must know of the socket, to keep builds from it
+		if config.AgentKey(path) == nil { // a rebuilder must know of the socket, to hide it from builds
 			return Seed{}, fmt.Errorf("reading the NATS seed: the OpenSSH public key in %s must be in a regular file", path)
 		}
 		return seedInAgent(held)
@@ -56,7 +56,8 @@ func LoadSeed(path string) (Seed, error) {
 	defer clear(data)
 	pair, err := nkeys.FromSeed(bytes.TrimSpace(data))
 	if err != nil {
-		// The library's errors name no part of the seed, but need not stay so.
+		// Do not wrap err: it contains no part of the seed today, but the library might
+		// change.
 		return Seed{}, fmt.Errorf("reading the NATS seed: %s holds no nkey seed", path)
 	}
 	public, err := pair.PublicKey()
@@ -91,11 +92,12 @@ func (s Seed) Public() string {
 // String implements fmt.Stringer and keeps the seed out of logs.
 func (s Seed) String() string { return s.Public() }
 
-// GoString does so for %#v.
+// GoString implements fmt.GoStringer and keeps the seed out of %#v output.
 func (s Seed) GoString() string { return s.Public() }
 
-// isNonce matches the challenges of NATS. A key in ssh-agent may have other uses, and the server
-// chooses what is signed. No statement, SSH login or digest has this form.
+// isNonce matches the authentication challenges of NATS. A key in ssh-agent may have other
+// uses, and the server chooses the bytes to sign, so they must be restricted. No statement,
+// SSH login or digest has this form.
 var isNonce = regexp.MustCompile(`^[A-Za-z0-9_-]{8,24}$`).Match
 
 func (s Seed) sign(nonce []byte) ([]byte, error) {

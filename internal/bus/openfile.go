@@ -9,13 +9,13 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// piecesAhead is how many pieces of a file are asked for before they are read. Each takes
-// some 2 MB of memory.
+// piecesAhead is how many pieces of a file are prefetched. Each takes some 2 MB of memory.
 const piecesAhead = 4
 
-// OpenFile reads a file that the coordinators keep. It compares size and digest: whoever
-// reads up to [io.EOF] had the right bytes. The error is of [KindNotFound] if the file is
-// not there. A coordinator that is away for a while does not end the reading, but ctx does.
+// OpenFile returns a reader for a file that the coordinators store. The reader verifies the
+// size and the digest at the end, so the content is authentic only once Read has returned
+// [io.EOF]. The error is of [KindNotFound] if the file is not stored. While the
+// coordinators are unavailable, the download is retried until ctx ends.
 func (c *Conn) OpenFile(ctx context.Context, f RepositoryFile) (io.ReadCloser, error) {
 	return openPieces(ctx, f, c.awaitPiece)
 }
@@ -23,12 +23,14 @@ func (c *Conn) OpenFile(ctx context.Context, f RepositoryFile) (io.ReadCloser, e
 // download returns a piece of a file. It is called concurrently.
 type download func(context.Context, PieceOf) ([]byte, error)
 
+// openPieces returns a reader that downloads f with get and verifies its digest. It waits
+// for the first piece.
 func openPieces(ctx context.Context, f RepositoryFile, get download) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	r := &fileReader{get: get, ctx: ctx, cancel: cancel, file: f, hash: sha256.New()}
 	if f.Pieces() > 0 {
 		r.prefetch()
-		if err := r.next(); err != nil { // whether it is there shows with the first piece
+		if err := r.next(); err != nil { // the first piece shows whether the file exists
 			cancel()
 			return nil, err
 		}
@@ -42,12 +44,12 @@ type fileReader struct {
 	ctx    context.Context //nolint:containedctx // an io.Reader knows no contexts
 	cancel context.CancelFunc
 	file   RepositoryFile
-	hash   hash.Hash // of the pieces that came
+	hash   hash.Hash // of the pieces received so far
 
-	requested int                // pieces that were asked for
+	requested int                // number of pieces requested so far
 	ahead     []chan pieceResult // the requested pieces that were not read yet, in order
-	unread    []byte             // of the piece that is being read
-	err       error              // what ended the reading
+	unread    []byte             // the rest of the current piece
+	err       error              // returned by Read once unread is empty
 }
 
 type pieceResult struct {
@@ -55,7 +57,8 @@ type pieceResult struct {
 	err  error
 }
 
-// prefetch asks for the pieces that come next.
+// prefetch starts downloads until piecesAhead pieces are pending, or all pieces have been
+// requested.
 func (r *fileReader) prefetch() {
 	for ; len(r.ahead) < piecesAhead && r.requested < r.file.Pieces(); r.requested++ {
 		p := PieceOf{File: r.file, Number: r.requested}
@@ -68,7 +71,7 @@ func (r *fileReader) prefetch() {
 	}
 }
 
-// next takes the next piece.
+// next waits for the next piece and makes it the current piece.
 func (r *fileReader) next() error {
 	answer := <-r.ahead[0]
 	r.ahead = r.ahead[1:]
@@ -107,12 +110,13 @@ func (r *fileReader) Close() error {
 	return nil
 }
 
-// awaitPiece asks for a piece until a coordinator gives it or does not have it.
+// awaitPiece downloads p. It retries errors of [KindUnavailable] and [KindInvalid] until
+// ctx ends.
 func (c *Conn) awaitPiece(ctx context.Context, p PieceOf) ([]byte, error) {
 	pauses := newPauses()
 	for {
 		data, err := c.DownloadPiece(ctx, p)
-		// During an upgrade a coordinator may answer that does not know this question yet.
+		// During an upgrade, an older coordinator may refuse the request as invalid.
 		kind := KindOf(err)
 		if kind != KindUnavailable && kind != KindInvalid || pauses.Wait(ctx) != nil {
 			return data, err

@@ -7,12 +7,14 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Limits of answers. A service may answer each message it received once and
-// within this time; it may publish to nobody's inbox otherwise.
+// Time limits for replies. The server lets a service reply once to each message that it
+// received, within this time. Apart from that, a service may not publish to any inbox.
 const (
-	// MaxAPITime bounds an answer of the request API; a status request waits MaxWait seconds of it.
+	// MaxAPITime is the limit for the request API. A status request may spend MaxWait
+	// seconds of it waiting.
 	MaxAPITime = 2 * time.Minute
-	// MaxSignerTime bounds an answer of the signer: a full set is 1,024 signatures of a slow device.
+	// MaxSignerTime is the limit for the signer, which may have to make 1,024 signatures on
+	// a slow device.
 	MaxSignerTime = 10 * time.Minute
 )
 
@@ -20,17 +22,17 @@ const (
 type Permissions struct {
 	// Publish are the subjects that the party may publish to.
 	Publish []string
-	// Subscribe are the subjects that the party may hear, as "subject" or, for
-	// members of a queue group only, as "subject group".
+	// Subscribe are the subjects that the party may subscribe to. An item "subject group"
+	// permits a subscription only in that queue group.
 	Subscribe []string
-	// Answer, if not zero, lets the party answer each message that reached it
-	// once, within this time.
+	// Answer, if not zero, lets the party reply once to each message that it received,
+	// within this time.
 	Answer time.Duration
 }
 
-// PermissionsOf returns what a party may do. Nobody but a coordinator can read
-// votes or ask a signer; nobody can publish a vote, a request, a complaint or a
-// question about receipts under another's name.
+// PermissionsOf returns the NATS permissions of id. Only a coordinator can read votes or
+// call a signer. No party can publish a vote, a release request, a complaint or a request
+// for receipts under another party's name.
 func PermissionsOf(id Identity) Permissions {
 	p := Permissions{Subscribe: []string{id.inbox() + ".>"}}
 	switch id.Role {
@@ -83,11 +85,11 @@ func consumerSubjects(api, stream, consumer string) []string {
 	}
 }
 
-// Role is what a party does on the bus.
+// Role is the role of a party on the bus.
 type Role string
 
-// The roles. Admins have no connection of their own: any party may deliver
-// what they signed.
+// The roles. Admins have no connection of their own: any party may deliver their signed
+// statements.
 const (
 	RoleCoordinator Role = "coordinator"
 	RoleSigner      Role = "signer"
@@ -106,7 +108,7 @@ type Identity struct {
 // String returns "role name".
 func (id Identity) String() string { return string(id.Role) + " " + id.Name }
 
-// Check reports why the identity cannot be on the bus.
+// Check returns an error if the role is unknown, or if the name is invalid or reserved.
 func (id Identity) Check() error {
 	switch id.Role {
 	case RoleCoordinator, RoleSigner, RoleRebuilder, RolePublisher, RoleBus, RoleMonitor:
@@ -122,8 +124,9 @@ func (id Identity) Check() error {
 	return nil
 }
 
-// inbox is the prefix of the subjects on which the party hears answers. With
-// the default of NATS, _INBOX, parties of one account could read each other's.
+// inbox returns the prefix of the subjects on which the party receives replies. With the
+// default prefix of NATS, _INBOX, the parties of one account could read each other's
+// replies.
 func (id Identity) inbox() string { return fmt.Sprintf("_INBOX_%s_%s", id.Role, id.Name) }
 
 // account is the NATS account that the party connects to.
@@ -134,11 +137,13 @@ func (id Identity) account() string {
 	return houseAccount
 }
 
-// isOutside reports whether the party has an account of its own.
+// isOutside reports whether the party has an account of its own, outside the account HOUSE
+// that coordinators and signers share.
 func (id Identity) isOutside() bool { return id.Role != RoleCoordinator && id.Role != RoleSigner }
 
-// jetStreamPrefix is the prefix of the JetStream API for the party. The server answers
-// $JS.API itself in every account, so the house's is imported under another name.
+// jetStreamPrefix returns the prefix of the JetStream API for the party. The server handles
+// $JS.API itself in every account, so outside parties import the API of HOUSE under another
+// name.
 func (id Identity) jetStreamPrefix() string {
 	if id.isOutside() {
 		return outsideAPI

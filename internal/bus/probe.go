@@ -15,9 +15,10 @@ import (
 // ErrUntrusted says that the certificate authority does not vouch for the bus.
 var ErrUntrusted = errors.New("the certificate of the bus is not trusted")
 
-// Probe fails if something answers at one address that no party could use, such as a server whose
-// certificate the authorities in ca (PEM) have not issued. It needs no key. A server that does not
-// run yet is no error.
+// Probe connects to address without a key, and returns an error if the server there is
+// unusable for every party, for example because the authorities in ca (PEM) have not issued
+// its certificate. An unreachable server is not an error, because it may not be running
+// yet.
 func Probe(address string, ca []byte) error {
 	if err := probe(address, ca); !isUnreachable(err) {
 		return err
@@ -25,6 +26,7 @@ func Probe(address string, ca []byte) error {
 	return nil
 }
 
+// probe is like [Probe], but also returns an error if the server is unreachable.
 func probe(address string, ca []byte, options ...nats.Option) error {
 	options = append(options, nats.Timeout(connectTimeout), nats.NoReconnect())
 	if len(ca) > 0 {
@@ -40,7 +42,7 @@ func probe(address string, ca []byte, options ...nats.Option) error {
 	case err == nil:
 		nc.Close()
 		return nil
-	case errors.Is(err, nats.ErrAuthorization): // that is asked after TLS
+	case errors.Is(err, nats.ErrAuthorization): // authentication comes after the TLS handshake
 		return nil
 	case untrusted:
 		err = fmt.Errorf("%w: %w", ErrUntrusted, certificate.Err)
@@ -50,8 +52,8 @@ func probe(address string, ca []byte, options ...nats.Option) error {
 	return fmt.Errorf("connecting to NATS at %s: %w", address, err)
 }
 
-// trustAuthorities is [nats.RootCAs] for a file as a person has saved it. The client reads the file
-// again for each connection.
+// trustAuthorities is like [nats.RootCAs], but first normalizes the file's text encoding.
+// The client reads the file again for each connection.
 func trustAuthorities(file string) nats.Option {
 	return nats.ClientTLSConfig(nil, func() (*x509.CertPool, error) {
 		saved, err := os.ReadFile(file)

@@ -34,7 +34,9 @@ func Reach(ctx context.Context, addresses string, ca []byte) (string, error) {
 	return "", err
 }
 
-// CheckTrust is [Reach] for parties that connect only directly. It fails only with [ErrUntrusted].
+// CheckTrust probes addresses without a proxy and without the fallback of [Reach]. It
+// returns an error only if no probe succeeds and a server's certificate is not trusted. The
+// error wraps [ErrUntrusted].
 func CheckTrust(ctx context.Context, addresses string, ca []byte) error {
 	err := probeAny(ctx, addresses, func(address string) error { return probe(address, ca) })
 	if errors.Is(err, ErrUntrusted) {
@@ -56,7 +58,8 @@ func OverHTTPS(addresses string) string {
 	return strings.Join(slices.Compact(web), ",")
 }
 
-// probeAny asks all servers at once, and succeeds with the first that answers.
+// probeAny calls tryAddress concurrently for each of the comma-separated addresses. It
+// returns nil as soon as one call succeeds, and the joined errors if all fail.
 func probeAny(ctx context.Context, addresses string, tryAddress func(address string) error) error {
 	all := strings.Split(addresses, ",")
 	results := make(chan error, len(all))

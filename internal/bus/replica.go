@@ -12,15 +12,17 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
-// NATS gives each request to a random replica, sick or not, and replicas may not talk to one
-// another. So the asker finds one that works, with these headers, which released programs ignore.
-// This file implements the replica's side, and [exchange] implements the asker's side.
+// A replica is one of several coordinator or signer processes that serve the same subjects.
+// NATS delivers each request to a random replica, healthy or not, and replicas are not
+// permitted to talk to each other. So the client finds a healthy replica itself, using
+// these headers, which older programs ignore. This file implements the replica's side, and
+// [exchange] implements the client's side.
 const (
-	requestHeader = "Reprosign-Request" // names a request
-	forHeader     = "Reprosign-For"     // who is to handle it: a replica, or anyAble; absent means whoever gets it
-	probeHeader   = "Reprosign-Probe"   // of an empty message that asks about the named request
-	replicaHeader = "Reprosign-Replica" // names the process that answers
-	stateHeader   = "Reprosign-State"   // answers a probe, or a request that the replica declines
+	requestHeader = "Reprosign-Request" // a random name that identifies the request
+	forHeader     = "Reprosign-For"     // the addressee: a replica's name or anyAble; if absent, the receiver
+	probeHeader   = "Reprosign-Probe"   // marks an empty message that queries the state of the named request
+	replicaHeader = "Reprosign-Replica" // the name of the replying replica
+	stateHeader   = "Reprosign-State"   // the reply to a probe, or to a request that the replica declines
 
 	anyAble = "any"
 
@@ -30,29 +32,29 @@ const (
 
 // The values of stateHeader.
 const (
-	stateWorking = "working" // on this request
-	stateFree    = "free"    // it can work, and does not have this request
-	stateUnable  = "unable"  // the body says why
+	stateWorking = "working" // the replica is handling this request
+	stateFree    = "free"    // the replica is healthy, and does not have this request
+	stateUnable  = "unable"  // the replica is unhealthy; the body has the reason
 )
 
-// checkPause is the time between two checks whether a replica can work.
+// checkPause is the interval between the checks of [Conn.WatchAbility].
 const checkPause = time.Second
 
-// replica is this process among those that serve the same subjects.
+// replica tracks the health of this process, and the requests that it is handling.
 type replica struct {
 	name string // new at each start: a restarted process has lost its requests
 
 	mu         sync.Mutex
 	unable     error
 	changed    chan struct{}  // closed when the replica becomes able or unable
-	inProgress map[string]int // by the name of the request, which may come twice
+	inProgress map[string]int // counts by request name, because a request may arrive twice
 }
 
 func newReplica() *replica {
 	return &replica{name: rand.Text(), changed: make(chan struct{}), inProgress: map[string]int{}}
 }
 
-// track notes that a request is in hand, until release is called.
+// track records that the named request is in progress, until release is called.
 func (r *replica) track(request string) (release func()) {
 	if request == "" || len(request) > maxRequestName {
 		return func() {}
@@ -70,8 +72,9 @@ func (r *replica) track(request string) (release func()) {
 	}
 }
 
-// stateReply returns the answer to a probe or to a request that is for another replica, and nil for a
-// request that is to be handled.
+// stateReply returns the reply to a probe, or to a request that this replica declines
+// because it is unable to work or is not the addressee. It returns nil if the replica
+// should handle the request.
 func (r *replica) stateReply(header nats.Header) *nats.Msg {
 	probe := header.Get(probeHeader)
 	to := header.Get(forHeader)
@@ -90,7 +93,8 @@ func (r *replica) stateReply(header nats.Header) *nats.Msg {
 	return &nats.Msg{Header: nats.Header{stateHeader: {stateFree}}}
 }
 
-// setUnable notes the result of a check, and reports whether the replica has become able or unable.
+// setUnable stores the result of a health check, and reports whether the replica has
+// changed between able and unable.
 func (r *replica) setUnable(unable error) (changed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -103,15 +107,17 @@ func (r *replica) setUnable(unable error) (changed bool) {
 	return changed
 }
 
+// state returns a channel that is closed at the next change between able and unable, and
+// the error of the last health check.
 func (r *replica) state() (changed <-chan struct{}, unable error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.changed, r.unable
 }
 
-// WatchAbility calls check every second until ctx ends. While that fails, this coordinator or
-// signer takes no votes, and only the requests that no other replica takes. Everybody on the bus
-// can read the error of check.
+// WatchAbility calls check every second until ctx ends. While check fails, this coordinator
+// or signer consumes no votes, and handles only the requests that no other replica accepts.
+// The error of check is sent to clients, so it must not contain secrets.
 func (c *Conn) WatchAbility(ctx context.Context, check func(context.Context) error) error {
 	for {
 		err := check(ctx)
@@ -128,8 +134,8 @@ func (c *Conn) WatchAbility(ctx context.Context, check func(context.Context) err
 	}
 }
 
-// Unable says why this process should leave work to other replicas: the check of
-// [Conn.WatchAbility] fails, or the bus is away. It does not wait.
+// Unable returns an error if this process should leave work to other replicas: the check of
+// [Conn.WatchAbility] is failing, or the connection is down. It does not block.
 func (c *Conn) Unable() error {
 	if !c.Connected() {
 		return errLost

@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	// firstProbe is how long an answer may take before the replicas are asked who has the request,
-	// and slowProbe how often that is repeated. Until one says that it has, probes follow at fastProbe.
+	// firstProbe is how long a client waits for a reply before it probes which replica has
+	// the request. Probes then follow at the interval fastProbe, and at slowProbe once a
+	// replica has confirmed that it has the request.
 	firstProbe = 500 * time.Millisecond
 	slowProbe  = 2 * time.Second
 	fastProbe  = 25 * time.Millisecond
@@ -26,14 +27,17 @@ const (
 	// probes would slow a busy bus further, and so cause more probes.
 	probeSpacing = 5 * time.Millisecond
 
-	// enoughProbes reach every replica: they miss one of two once in 16 million times. Probes are
-	// counted, not timed, so that a slow link or a stalled asker does not look like a fault of others.
+	// enoughProbes is the number of probes after which every replica has very likely been
+	// reached: they miss one of two replicas once in 16 million times. Probes are counted,
+	// not timed, so that a slow link or a stalled client is not mistaken for a failed
+	// replica.
 	enoughProbes = 24
-	// enoughSignerProbes give a stalled signer some seconds: a repeated request costs signatures.
+	// enoughSignerProbes is higher, to give a stalled signer some seconds: repeating a
+	// request would repeat its signatures.
 	enoughSignerProbes = 80
 
-	// maxLosses bounds how often a lost request is repeated: it may be what crashes the replicas.
-	// maxAttempts bounds how often it is sent for any reason.
+	// maxLosses limits how often a lost request is resent, because the request itself may
+	// crash the replicas. maxAttempts limits how often a request is sent for any reason.
 	maxLosses   = 2
 	maxAttempts = 64
 
@@ -44,18 +48,24 @@ const (
 	probeMark = ".probe." // in a reply subject, between the numbers of attempt and probe
 )
 
-// detour is the replica that took over a lost request. The next requests are addressed to it, so
-// that it can tell at once when one has gone astray, and so that a thawed replica declines them.
+// detour records the replica that took over a lost request. Later requests are addressed to
+// it. Its reply to a probe then shows at once that a request went elsewhere, and a frozen
+// replica that resumes declines such requests.
 type detour struct {
 	replica string
 	until   time.Time
 }
 
-// exchange brings one request to a replica that works, and its answer back.
+// exchange is the client's state for one request, which fails over between replicas. It
+// alternates between two phases:
 //
-// While a replica may have the request, probes ask who has it. If only others answer, it is sent
-// again. When a replica has declined it or is unavailable, probes search for another. If there is
-// none, the sick one gets to say why.
+//   - Watching: the request was sent and the reply is overdue, so the client probes which
+//     replica has it. If only replicas without the request respond, the request counts as
+//     lost and is resent to one of them.
+//   - Searching: a replica has declined the request or replied with [KindUnavailable], so
+//     the client probes for a healthy replica. If it finds none, it returns that reply, or
+//     else resends the request without an addressee, so that an unhealthy replica handles
+//     it and reports the reason.
 type exchange struct {
 	conn    *Conn
 	subject string
@@ -67,21 +77,22 @@ type exchange struct {
 	attempt attempt
 	probes  int
 	losses  int
-	failed  []string  // replicas that have answered with KindUnavailable
-	refusal *nats.Msg // the last such answer
-	unable  string    // why a replica cannot work, unless one has been heard since that can
+	failed  []string  // replicas that have replied with KindUnavailable
+	refusal *nats.Msg // the last such reply
+	unable  string    // an unhealthy replica's reason; cleared when a healthy one responds
 }
 
-// attempt is what is known since the request was sent last.
+// attempt is the part of an exchange's state that is reset when the request is resent.
 type attempt struct {
 	number     int
 	to         string // see forHeader
 	searching  bool   // no replica has the request
-	misses     int    // answers to probes in a row that were not the wanted one
-	unanswered int    // probes since an able replica has answered
+	misses     int    // consecutive probe replies that did not end the phase
+	unanswered int    // timer-driven probes since a healthy replica last replied
 }
 
-// requestWithFailover sends a question to a replica that can work, or else to any, and waits for the answer.
+// requestWithFailover sends payload on subject and waits for the reply. It prefers a
+// healthy replica, as [exchange] describes.
 func (c *Conn) requestWithFailover(ctx context.Context, subject string, payload []byte) (*nats.Msg, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -92,7 +103,8 @@ func (c *Conn) requestWithFailover(ctx context.Context, subject string, payload 
 	defer x.timer.Stop()
 	c.exchanges.Add(1)
 	defer c.exchanges.Add(-1)
-	// One subscription keeps the order: a replica's answer comes before its word that it is free.
+	// A single subscription preserves the order: a replica's reply arrives before its
+	// report that it is free again.
 	incoming := make(chan *nats.Msg)
 	sub, err := c.nc.Subscribe(x.inbox+".>", func(m *nats.Msg) {
 		select {
@@ -130,10 +142,11 @@ func (x *exchange) run(ctx context.Context, incoming <-chan *nats.Msg) (answer *
 	return answer, err
 }
 
-// reply is the subject for the answer to the newest attempt.
+// reply returns the reply subject of the current attempt.
 func (x *exchange) reply() string { return x.inbox + "." + strconv.Itoa(x.attempt.number) }
 
-// send begins an attempt. An answer to an earlier one is still welcome.
+// send starts a new attempt, with to as the value of forHeader. A reply to an earlier
+// attempt is still accepted.
 func (x *exchange) send(to string) error {
 	if x.attempt.number == maxAttempts {
 		return errors.New("the request or its answer keeps getting lost; see the log of the NATS server")
@@ -151,11 +164,14 @@ func (x *exchange) send(to string) error {
 	return x.conn.nc.PublishMsg(&nats.Msg{Subject: x.subject, Reply: x.reply(), Header: header, Data: x.payload})
 }
 
-// probeAfter sets the timer to a pause, or a longer one if many requests wait.
+// probeAfter schedules the next probe after pause, or later if the connection has many
+// requests in flight.
 func (x *exchange) probeAfter(pause time.Duration) {
 	x.timer.Reset(max(pause, time.Duration(x.conn.exchanges.Load())*probeSpacing))
 }
 
+// tick sends a probe and schedules the next one. It slows down once enoughProbes have had
+// no reply from a healthy replica.
 func (x *exchange) tick() error {
 	x.attempt.unanswered++
 	if x.attempt.unanswered < enoughProbes {
@@ -168,14 +184,15 @@ func (x *exchange) tick() error {
 
 func (x *exchange) probe() error {
 	if !x.conn.Connected() {
-		return nil // they would pile up
+		return nil // probes would pile up in the reconnect buffer
 	}
 	x.probes++
 	reply := x.reply() + probeMark + strconv.Itoa(x.probes) // NATS permits one answer on a subject
 	return x.conn.nc.PublishMsg(&nats.Msg{Subject: x.subject, Reply: reply, Header: nats.Header{probeHeader: {x.name}}})
 }
 
-// handleMessage takes a message. It returns neither answer nor error while the exchange goes on.
+// handleMessage processes a message on the exchange's inbox. It returns the final reply or
+// an error, or nil and nil if the exchange continues.
 func (x *exchange) handleMessage(m *nats.Msg) (*nats.Msg, error) {
 	reply, _, probed := strings.Cut(m.Subject, probeMark)
 	from := m.Header.Get(replicaHeader)
@@ -185,32 +202,38 @@ func (x *exchange) handleMessage(m *nats.Msg) (*nats.Msg, error) {
 		x.unable = attest.CleanReason(string(m.Data))
 	}
 	switch {
+	// A regular reply ends the exchange, even if it belongs to an earlier attempt.
 	case !probed && state == "" && !unavailable && !noResponders(m):
 		return m, nil
+	// Other messages about earlier attempts are stale.
 	case reply != x.reply():
 		return nil, nil
 	case probed && x.attempt.searching:
 		return x.handleSearchReply(from, state)
 	case probed && noResponders(m):
-		return nil, nil // a replica that is stopping still answers what it has
+		return nil, nil // a replica that is shutting down still replies to its pending requests
 	case probed:
 		return nil, x.handleWatchReply(from, state)
 	case noResponders(m):
 		return nil, nats.ErrNoResponders
-	case from == "", x.attempt.to == "": // of a released version, or the last resort
+	case from == "", x.attempt.to == "": // from an older replica, or the reply to the last resort
 		return m, nil
 	case unavailable:
 		x.failed = append(x.failed, from)
 		x.refusal = m
 	}
+	// The replica has declined the request or is unavailable, so search for another.
 	x.attempt = attempt{number: x.attempt.number, searching: true}
 	return nil, x.tick()
 }
 
-// noResponders reports whether a message is the server's word that nobody serves the subject.
+// noResponders reports whether m is the server's notice that the subject has no subscriber.
 func noResponders(m *nats.Msg) bool { return len(m.Data) == 0 && m.Header.Get("Status") == "503" }
 
-// handleSearchReply takes the answer to a probe for a replica that would handle the request.
+// handleSearchReply processes a probe reply in the searching phase. It resends the request
+// to the replica from if that is healthy and has not failed the request. After enoughProbes
+// other replies, it returns the last refusal or, if there is none, resends the request
+// without an addressee.
 func (x *exchange) handleSearchReply(from, state string) (*nats.Msg, error) {
 	x.attempt.misses++
 	switch {
@@ -225,13 +248,15 @@ func (x *exchange) handleSearchReply(from, state string) (*nats.Msg, error) {
 	return nil, x.send("")
 }
 
-// handleWatchReply takes the answer to a probe for the replica that has the request.
+// handleWatchReply processes a probe reply in the watching phase. It resends the request to
+// the replica from if that is the addressee and does not have it, or if enough consecutive
+// replies indicate that the request was lost.
 func (x *exchange) handleWatchReply(from, state string) error {
 	if state == stateUnable || x.losses == maxLosses && from != x.attempt.to {
 		return nil
 	}
 	x.unable = ""
-	if state != stateFree { // a released version does not say, so it may have it
+	if state != stateFree { // an older replica reports no state, so it may have the request
 		x.attempt = attempt{number: x.attempt.number, to: x.attempt.to}
 		x.probeAfter(slowProbe)
 		return nil

@@ -36,7 +36,7 @@ type ServerOptions struct {
 	Follower, Reloader string
 }
 
-// member is a party of a policy with its public nkey.
+// member is a party of the policy, with its public nkey.
 type member struct {
 	Identity
 
@@ -148,8 +148,8 @@ func (w *configWriter) close() {
 	w.line("}")
 }
 
-// quoted writes a value. NATS knows no escape that would be the same in all
-// its versions, and no honest path or address needs one.
+// quoted returns s in quotation marks, and records an error if s would need escaping. No
+// escape syntax works in all versions of NATS, and no legitimate path or address needs one.
 func (w *configWriter) quoted(s string) string {
 	if strings.ContainsAny(s, "\"\\\r\n$") && w.err == nil {
 		w.err = fmt.Errorf("value %q holds a quotation mark, backslash, dollar sign or line break", s)
@@ -200,8 +200,8 @@ func (w *configWriter) tls(o ServerOptions) {
 	w.close()
 }
 
-// house writes the account of coordinators and signers, where the streams are,
-// and what it exports, each subject to the accounts that need it.
+// house writes the account HOUSE, which contains the coordinators, the signers and the
+// streams. It exports each subject only to the accounts that import it.
 func (w *configWriter) house(members []member) {
 	w.open(houseAccount)
 	w.line("jetstream: enabled")
@@ -265,7 +265,7 @@ func (w *configWriter) account(m member) {
 	w.close()
 }
 
-// system adds a user to the account in which NATS takes commands.
+// system writes the system account of NATS, with m as its user.
 func (w *configWriter) system(m member) {
 	w.open(systemAccount)
 	w.line("users: [")
@@ -300,7 +300,8 @@ func (w *configWriter) list(name string, subjects []string) {
 	w.line("  ]")
 }
 
-// houseSubject is the subject's name in the house.
+// houseSubject translates a subject of an outside account into its name in the account
+// HOUSE.
 func houseSubject(subject string) string {
 	if rest, ok := strings.CutPrefix(subject, outsideAPI+"."); ok {
 		return houseAPI + "." + rest

@@ -15,11 +15,12 @@ type HostOptions struct {
 	// The rest is for a cluster.
 
 	Route  string   // host:port at which the other servers reach this one
-	Routes []string // the same of those, with the host names that their certificates have
+	Routes []string // host:port of the other servers, with the host names in their certificates
 	CAFile string   // for their certificates; empty means the system's
 }
 
-// HostConfig returns the configuration of a server, which no policy changes.
+// HostConfig returns the NATS configuration of a server. It does not depend on the policy,
+// because the accounts are in an included file.
 func HostConfig(o HostOptions) (string, error) {
 	w := &configWriter{}
 	w.line("# Written by reprosign join, which replaces it each time. docs/operate/bus.md explains it.")

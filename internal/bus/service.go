@@ -18,12 +18,12 @@ import (
 const (
 	// maxBacklog bounds the bytes of the requests that wait for their turn at one endpoint.
 	maxBacklog = 64 << 20
-	// waitingCost is about what a request takes beside its bytes while it waits.
+	// waitingCost estimates the memory overhead of a queued request, in bytes.
 	waitingCost = 8 << 10
 )
 
-// handler answers one request. A nil error with a reply that holds an Error is
-// an answer too.
+// handler handles one request and returns the reply to encode. problem is the error that
+// the reply contains, if any; the service copies it into the headers.
 type handler func(ctx context.Context, subject string, data []byte) (reply any, problem *Error)
 
 // endpoint is one subject of a service.
@@ -31,16 +31,18 @@ type endpoint struct {
 	name    string
 	subject string
 	handle  handler
-	// limit bounds a request in bytes, atOnce the requests handled at one time.
-	// Further ones wait, up to maxBacklog, so their senders may give up.
+	// limit is the maximum size of a request in bytes, and atOnce is the maximum number of
+	// concurrent requests. Further requests are queued, up to maxBacklog, so their senders
+	// may time out.
 	limit  int
 	atOnce int
-	// guests, if not zero, limits how many requests from other accounts the endpoint handles at one
-	// time, in addition to the requests from the house. The endpoint refuses further ones. Otherwise
-	// one party with many waiting questions would keep the house waiting behind them.
+	// guests, if not zero, is a separate concurrency limit for requests from accounts other
+	// than HOUSE. Requests beyond it are refused, not queued. Otherwise one party with many
+	// long polls would block the requests from HOUSE.
 	guests  int
-	timeout time.Duration // bounds the handling of one request
-	// callerRole, if set, is the one role within the house that may ask here.
+	timeout time.Duration // for handling one request
+	// callerRole, if set, is the only role within the account HOUSE whose requests are
+	// handled.
 	callerRole Role
 }
 
@@ -55,14 +57,14 @@ type service struct {
 	running sync.WaitGroup
 }
 
-// request says where a request came from.
+// request holds the details of a received request that are needed to reply to it.
 type request struct {
 	subject, reply string
 	reconnects     uint64 // of the connection, when it was received
 	codes          string // the value of codesHeader
 }
 
-// begin runs do beside others, unless the service has ended.
+// begin runs do in a new goroutine. It returns false instead if the service has ended.
 func (s *service) begin(do func()) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -73,7 +75,7 @@ func (s *service) begin(do func()) bool {
 	return true
 }
 
-// end waits for the requests in hand.
+// end stops accepting requests, and waits for the running ones.
 func (s *service) end() {
 	s.mu.Lock()
 	s.ended = true
@@ -81,8 +83,8 @@ func (s *service) end() {
 	s.running.Wait()
 }
 
-// newReceiver returns the function that takes the requests of an endpoint. That never waits, so
-// that a busy replica answers probes at once and does not pass for a frozen one.
+// newReceiver returns the callback for the messages of e. The callback does not block, so
+// that a busy replica still replies to probes at once and is not mistaken for a frozen one.
 func (s *service) newReceiver(e endpoint) func(subject, reply string, header nats.Header, data []byte) {
 	limits := limiter{
 		house:   semaphore.NewWeighted(int64(e.atOnce)),
@@ -122,10 +124,12 @@ const (
 	tooMany  = "too many requests; try again"
 )
 
-// limiter keeps the requests of an endpoint within its bounds.
+// limiter enforces the limits of an endpoint on concurrent and on queued requests.
 type limiter struct{ house, guests, backlog *semaphore.Weighted }
 
-// acquire waits until a request of a size may be handled, or says why it is not.
+// acquire blocks until a request of size bytes may be handled, and returns the function
+// that frees its slot. A guest's request does not block. If the request is refused, refusal
+// has the reason and leave is nil.
 func (t limiter) acquire(ctx context.Context, guest bool, size int) (leave func(), refusal string) {
 	cost := int64(size + waitingCost)
 	switch {
@@ -143,18 +147,18 @@ func (t limiter) acquire(ctx context.Context, guest bool, size int) (leave func(
 	return func() { t.house.Release(1) }, ""
 }
 
-// refuse answers what cannot be handled now: the other side asks again, and
-// does not wait for its time-out first.
+// refuse replies to r with an error of [KindUnavailable], so that the client can retry
+// without waiting for its timeout.
 func (s *service) refuse(r request, why string) {
 	problem := Errorf(KindUnavailable, "%s", why)
 	data, _ := encode(errorReply{problem}, MaxMessage) // cannot be too large
 	s.send(r, data, problem)
 }
 
-// mayReplyTo reports whether the endpoint may answer to a reply subject. It allows replies to other
-// accounts and to inboxes. If only one role of the house may ask, it allows only that role's
-// inboxes. The sender chooses the reply subject, so without this check an answer could become a
-// message on any subject on which this party may publish.
+// mayReplyTo reports whether the endpoint may publish to the reply subject of a request. It
+// allows replies to other accounts and to inboxes. If e.callerRole is set, it allows only
+// that role's inboxes. The sender chooses the reply subject, so without this check it could
+// turn a reply into a message on any subject on which this party may publish.
 func (e *endpoint) mayReplyTo(reply string) bool {
 	inbox := "_INBOX_"
 	if e.callerRole != "" {
@@ -163,8 +167,8 @@ func (e *endpoint) mayReplyTo(reply string) bool {
 	return strings.HasPrefix(reply, inbox) || fromOutside(reply)
 }
 
-// fromOutside reports whether a reply is to another account: the server has put
-// its own subject in the place of the sender's.
+// fromOutside reports whether a request came from another account. The server replaces the
+// reply subject of such a request with one of its own.
 func fromOutside(reply string) bool { return strings.HasPrefix(reply, "_R_.") }
 
 func (s *service) handleRequest(e endpoint, r request, data []byte) {
@@ -194,7 +198,7 @@ func (s *service) send(r request, answer []byte, problem *Error) {
 	}
 }
 
-// publish sends the one message that answers a request, and reports whether it could.
+// publish sends m as the single reply to r, and reports whether it was sent.
 func (s *service) publish(r request, m *nats.Msg) bool {
 	// The server permits an answer only on the connection that got the request. On another
 	// one it would report a permission violation, for which operators have an alarm.
@@ -243,7 +247,9 @@ func headerText(s string) string {
 	}, s)
 }
 
-// typedHandler makes a handler from a typed function.
+// typedHandler returns a handler that decodes a request of at most limit bytes and passes
+// it to call. party is the last token of the request's subject. problemOf extracts the
+// error from a reply.
 func typedHandler[Q, R any](limit int, call func(ctx context.Context, party string, q Q) R, problemOf func(R) *Error) handler {
 	return func(ctx context.Context, subject string, data []byte) (any, *Error) {
 		var q Q
@@ -256,8 +262,8 @@ func typedHandler[Q, R any](limit int, call func(ctx context.Context, party stri
 	}
 }
 
-// serveQueue serves endpoints as a member of a queue group until ctx ends. Then
-// it waits for the requests in hand and refuses those on their way.
+// serveQueue serves endpoints as a member of a queue group until ctx ends. It then refuses
+// the requests that are still arriving, and waits for the running ones.
 func (c *Conn) serveQueue(ctx context.Context, queue string, endpoints []endpoint) error {
 	ctx, done := c.cancelOnDenial(ctx, subscribing, "")
 	defer done()
@@ -286,8 +292,8 @@ func (c *Conn) serveMicro(ctx context.Context, config micro.Config, endpoints []
 		return fmt.Errorf("serving the request API: %w", err)
 	}
 	defer func() {
-		// Stop drains the subscriptions; the flush brings what the server had
-		// sent before it heard of that.
+		// Stop drains the subscriptions. The flush receives the requests that the server
+		// had sent before it processed the unsubscription.
 		if err := errors.Join(service.Stop(), c.flush()); err != nil && !c.nc.IsClosed() {
 			c.log.WarnContext(ctx, "stopping a nats service failed", slog.Any("error", err))
 		}
@@ -325,6 +331,8 @@ func (c *Conn) drain(sub *nats.Subscription) {
 	}
 }
 
+// untilDone blocks until ctx ends or the connection is closed. It returns nil if ctx ends
+// for a reason other than a permission violation.
 func (c *Conn) untilDone(ctx context.Context) error {
 	select {
 	case <-ctx.Done():

@@ -7,12 +7,13 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Signer is what a signer answers on signer.v1.decide and, from Sign on, on signer.v1.sign. The
-// methods of [Conn] and [SignerClient] with the same names call it. They are called concurrently.
-// Nothing in a request is verified here, and any envelope may be nil.
+// Signer is the interface that a signer serves: Decide on signer.v1.decide, and the other
+// methods on signer.v1.sign. Clients use the methods of [Conn] and [SignerClient] with the
+// same names. Its methods are called concurrently. This package verifies nothing in a
+// request, and any envelope may be nil.
 type Signer interface {
 	Decide(ctx context.Context, q DecideRequest) DecideReply
-	// Sign gets a request without Index and Approved.
+	// Sign is called only if q.Index and q.Approved are nil.
 	Sign(ctx context.Context, q SignRequest) SignReply
 	CheckIndex(ctx context.Context, request *attest.Envelope) SignReply
 	DecideIndex(ctx context.Context, request *attest.Envelope) SignReply
@@ -24,7 +25,8 @@ type Signer interface {
 // maxSignerRequests bounds the requests that a signer handles at one time.
 const maxSignerRequests = 4
 
-// ServeSigner answers coordinators until ctx ends; signers share the requests.
+// ServeSigner serves the coordinators' requests until ctx ends. NATS distributes the
+// requests among the signers.
 func (c *Conn) ServeSigner(ctx context.Context, signer Signer) error {
 	const timeout = MaxSignerTime - 10*time.Second
 	serve := func(name, subject string, handle handler) endpoint {
@@ -44,12 +46,12 @@ func (c *Conn) ServeSigner(ctx context.Context, signer Signer) error {
 
 func decide(ctx context.Context, signer Signer, q DecideRequest) DecideReply {
 	if q.FileWithdrawals && len(q.Cases) == 0 {
-		return DecideReply{} // see ProbeFileWithdrawals: that the request was read is the answer
+		return DecideReply{} // see ProbeFileWithdrawals: decoding the request proves the support
 	}
 	return signer.Decide(ctx, q)
 }
 
-// Dispatch calls the method of the signer that the request is for.
+// Dispatch calls the method of signer that matches q.
 func (q SignRequest) Dispatch(ctx context.Context, signer Signer) SignReply {
 	switch task := q.Index; {
 	case q.Approved != nil && task != nil:
@@ -78,17 +80,19 @@ func (c *Conn) Sign(ctx context.Context, q SignRequest) (SignReply, error) {
 	return r, replyError(err, r.Error)
 }
 
-// SignerConn carries the messages of the signer's two subjects. [Conn] is one.
+// SignerConn is the transport of a [SignerClient]. [Conn] implements it.
 type SignerConn interface {
 	Decide(ctx context.Context, q DecideRequest) (DecideReply, error)
 	Sign(ctx context.Context, q SignRequest) (SignReply, error)
 }
 
-// SignerClient calls the functions that share these subjects with Decide and Sign.
+// SignerClient has typed methods for the operations that share the signer's two subjects
+// with Decide and Sign.
 type SignerClient struct{ Conn SignerConn }
 
-// ProbeFileWithdrawals returns nil if the signer knows withdrawals of files, and an error of
-// [KindInvalid] if it is too old. Of several signers, one is asked.
+// ProbeFileWithdrawals returns nil if the signer supports withdrawals of files, and an
+// error of [KindInvalid] if it is too old. If there are several signers, it reaches only
+// one of them.
 func (c SignerClient) ProbeFileWithdrawals(ctx context.Context) error {
 	_, err := c.Conn.Decide(ctx, DecideRequest{FileWithdrawals: true})
 	return err
@@ -109,14 +113,14 @@ func (c SignerClient) SignIndex(ctx context.Context, request *attest.Envelope, d
 	return c.Conn.Sign(ctx, SignRequest{Index: &IndexTask{Request: request, Decision: decision}})
 }
 
-// SignerRevocations asks a signer once for the OpenPGP revocations in its files. Older ones refuse
-// with [KindInvalid].
+// SignerRevocations returns the OpenPGP revocations in a signer's files. It does not retry.
+// Older signers refuse with [KindInvalid].
 func (c *Conn) SignerRevocations(ctx context.Context) ([][]byte, error) {
 	r, err := callOnce[DecideReply](ctx, c, subjectDecide, healthTimeout, DecideRequest{Revocations: true})
 	return r.Revocations, err
 }
 
-// WithRevocations returns a signer that also answers [Conn.SignerRevocations], with what list returns.
+// WithRevocations wraps s so that it also serves [Conn.SignerRevocations], by calling list.
 func WithRevocations(s Signer, list func() [][]byte) Signer { return revocationSigner{s, list} }
 
 type revocationSigner struct {

@@ -2,14 +2,16 @@ package bus
 
 import "context"
 
-// SignerCertificate asks a signer once for the certificate with a fingerprint, as it would come with
-// a signature. It is empty if that signer does not hold it. Older ones refuse with [KindInvalid].
+// SignerCertificate returns a signer's certificate with the given fingerprint, in the form
+// that accompanies a signature. The result is empty if the signer that replies does not
+// have it. It does not retry. Older signers refuse with [KindInvalid].
 func (c *Conn) SignerCertificate(ctx context.Context, fingerprint string) ([]byte, error) {
 	r, err := callOnce[DecideReply](ctx, c, subjectDecide, healthTimeout, DecideRequest{Certificate: fingerprint})
 	return r.Certificate, err
 }
 
-// WithCertificates returns a signer that also answers [Conn.SignerCertificate], with what find returns.
+// WithCertificates wraps s so that it also serves [Conn.SignerCertificate], by calling
+// find.
 func WithCertificates(s Signer, find func(fingerprint string) []byte) Signer {
 	return certificateSigner{s, find}
 }
