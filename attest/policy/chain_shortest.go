@@ -44,6 +44,7 @@ func (c *Chain) To(target attest.Digest, also ...attest.Digest) []*attest.Envelo
 		own := c.newAdminRun(i, from.steps+1)
 		switch current := &runs[len(runs)-1]; {
 		case !found || wanted(c.versions[i]) || unbroken && i >= oldest:
+			// This policy cannot be omitted, so no later path may start before it.
 			runs = append(runs[:0], own)
 		case own.Threshold != current.Threshold || !slices.Equal(own.fingerprints, current.fingerprints):
 			runs = append(runs, own)

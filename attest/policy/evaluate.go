@@ -45,9 +45,10 @@ import (
 //  6. The outcome is Conflict if n operators support one set that contradicts the claim,
 //     and A < n.
 //  7. The outcome is Conflict if A + O + the number of recoverable operators is below n,
-//     because no set can reach n in any attempt. An operator is recoverable if it reported
-//     infra-error, fetch-failed or timed-out, or has no valid key. Among one rebuilder's
-//     reports, build-failed takes precedence over timed-out, and timed-out over the others.
+//     because no set can reach n in any attempt. An operator that is not counted in A, D or
+//     O is recoverable if it reported infra-error, fetch-failed or timed-out, or has no
+//     valid key. Among one rebuilder's reports, build-failed takes precedence over
+//     timed-out, and timed-out over the others.
 //  8. Before the time of the opening, the outcome is Waiting.
 //  9. From the policy's expiry on, or more than [Grace] after the deadline, the outcome is
 //     Expired, with Retry set.

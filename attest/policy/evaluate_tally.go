@@ -84,6 +84,7 @@ type rebuilderTally struct {
 // accepted is a statement accepted by rule 1.
 type accepted struct {
 	statement attest.Digest
+	// rebuilder is an index into tally.rebuilders.
 	rebuilder int
 	vote      bool
 	set       attest.Digest // of a vote
