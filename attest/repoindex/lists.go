@@ -98,7 +98,7 @@ func listsOf(files []File, lines []int) ([]List, error) {
 // mayMiss reports whether the named file may be missing in spite of these rules. Clients
 // might then read a list that nobody has checked. A nil mayMiss allows no exceptions.
 func (r *Release) Read(open func(File) (io.ReadCloser, error), mayMiss func(name string) bool, each func(Entry) error) error {
-	return r.readLists(mayMiss, each, func(i int, mayMiss func(string) bool, seen *tally, each func(Entry) error) error {
+	return r.readLists(mayMiss, each, func(i int, mayMiss func(string) bool, seen *indexTally, each func(Entry) error) error {
 		l := r.Lists[i]
 		return l.readAllForms(open, mayMiss, func(text io.Reader) error { return readPackages(l.Name, text, nil, checkedBy(seen.addEntry, each)) })
 	})
@@ -106,7 +106,7 @@ func (r *Release) Read(open func(File) (io.ReadCloser, error), mayMiss func(name
 
 // listReader calls each for the entries of the list at position i of [Release.Lists]. It first adds each
 // entry to seen.
-type listReader func(i int, mayMiss func(name string) bool, seen *tally, each func(Entry) error) error
+type listReader func(i int, mayMiss func(name string) bool, seen *indexTally, each func(Entry) error) error
 
 // checkedBy returns a function that passes an entry to each, unless check returns an error.
 func checkedBy(check, each func(Entry) error) func(Entry) error {

@@ -57,7 +57,7 @@ type databaseReader struct {
 
 	current *description
 	names   map[string]bool // of all packages so far
-	seen    tally
+	seen    indexTally
 
 	descs, fileLists int64 // bytes so far, of the members that are not file lists and of the file lists
 	lines            int   // so far, of all members

@@ -31,7 +31,7 @@ type entryAt struct {
 
 // readList is the [listReader] of [Release.ReadAgain]. It must be called for each list in
 // order, and not after an error.
-func (r *cachingReader) readList(i int, mayMiss func(string) bool, seen *tally, each func(Entry) error) error {
+func (r *cachingReader) readList(i int, mayMiss func(string) bool, seen *indexTally, each func(Entry) error) error {
 	l := r.lists[i]
 	isRepeatedNext := i+1 < len(r.lists) && l.hasDigestsOf(r.lists[i+1])
 	if r.isKept {

@@ -10,25 +10,25 @@ const (
 	maxText    = 128 << 20 // bytes in names, versions, architectures and file names
 )
 
-// tally checks the rules that concern all entries of an index together: the limits above, and that
+// indexTally checks the rules that concern all entries of an index together: the limits above, and that
 // each file has only one digest.
-type tally struct {
+type indexTally struct {
 	entries, text int
 	digests       map[string]attest.Digest // by file name
 }
 
 // newTally reserves room for the entries of the longest list, because a map that grows takes twice the time.
-func newTally(lists []List) tally {
+func newTally(lists []List) indexTally {
 	const usualEntry = 768 // bytes
 	var longest int64
 	for _, l := range lists {
 		longest = max(longest, l.Size)
 	}
-	return tally{digests: make(map[string]attest.Digest, min(longest, MaxList)/usualEntry)}
+	return indexTally{digests: make(map[string]attest.Digest, min(longest, MaxList)/usualEntry)}
 }
 
 // addEntry counts an entry, and returns an error if the index now breaks a rule.
-func (t *tally) addEntry(e Entry) error {
+func (t *indexTally) addEntry(e Entry) error {
 	if err := t.count(e); err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func (t *tally) addEntry(e Entry) error {
 }
 
 // count is [tally.addEntry] for an entry that was added before, so that its file and its digest are known.
-func (t *tally) count(e Entry) error {
+func (t *indexTally) count(e Entry) error {
 	t.entries++
 	t.text += len(e.Name) + len(e.Version) + len(e.Architecture) + len(e.File)
 	if e.Source != e.Name || e.SourceVersion != e.Version {
@@ -48,7 +48,7 @@ func (t *tally) count(e Entry) error {
 	return nil
 }
 
-func (t *tally) addFile(e Entry) error {
+func (t *indexTally) addFile(e Entry) error {
 	if t.digests == nil {
 		t.digests = make(map[string]attest.Digest)
 	}

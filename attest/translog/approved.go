@@ -58,14 +58,14 @@ func tagNameOf(a attest.SigningApproval) tagName {
 	return tagName{a.Suite, policy.NormalName(a.Source), a.Name}
 }
 
-func stateOf(s *ApprovedState) (ApprovedState, bool) {
+func copyState(s *ApprovedState) (ApprovedState, bool) {
 	if s == nil {
 		return ApprovedState{}, false
 	}
 	return *s, true
 }
 
-func statesOf(list []*ApprovedState) (all []ApprovedState) {
+func copyStates(list []*ApprovedState) (all []ApprovedState) {
 	for _, s := range list {
 		all = append(all, *s)
 	}
@@ -75,32 +75,32 @@ func statesOf(list []*ApprovedState) (all []ApprovedState) {
 // ApprovedDecision returns the decision by approval with this digest, or false if the log does
 // not contain it.
 func (f *Follower) ApprovedDecision(statement attest.Digest) (ApprovedState, bool) {
-	return stateOf(f.index.approvals.decisions[statement])
+	return copyState(f.index.approvals.decisions[statement])
 }
 
 // DecisionsOn returns the decisions on the approval with this digest, in the log's order. There
 // are several if the policy changed before it was signed.
 func (f *Follower) DecisionsOn(approval attest.Digest) []ApprovedState {
-	return statesOf(f.index.approvals.byApproval[approval])
+	return copyStates(f.index.approvals.byApproval[approval])
 }
 
 // DecisionsOnTag returns the decisions about the tag name of an approval, whatever their text,
 // in the log's order. Late ones are left out. Sources are compared by [policy.NormalName]. A
 // file has no source, so there are none for it.
 func (f *Follower) DecisionsOnTag(a attest.SigningApproval) []ApprovedState {
-	return statesOf(f.index.approvals.byTag[tagNameOf(a)])
+	return copyStates(f.index.approvals.byTag[tagNameOf(a)])
 }
 
 // DecisionsOnCommit is [Follower.DecisionsOnTag] for the tags with a name and a commit, in all
 // suites and sources.
 func (f *Follower) DecisionsOnCommit(tag, commit string) []ApprovedState {
-	return statesOf(f.index.approvals.byCommit[taggedCommit{tag, commit}])
+	return copyStates(f.index.approvals.byCommit[taggedCommit{tag, commit}])
 }
 
 // SignedByApproval returns the one decision on which a certificate has signed the bytes with
 // this SHA-512, or false if the log has no such signature.
 func (f *Follower) SignedByApproval(sha512 attest.Digest512, certificate string) (ApprovedState, bool) {
-	return stateOf(f.index.approvals.signed[signedBytes{sha512, certificate}])
+	return copyState(f.index.approvals.signed[signedBytes{sha512, certificate}])
 }
 
 // WithdrawnApproval returns the withdrawal because of which the bytes of an approval may not be
@@ -118,7 +118,7 @@ func (f *Follower) WithdrawnApproval(a attest.SigningApproval) (Withdrawal, bool
 // tag for another text. A text gives up its name when it is withdrawn, or when its approval ends
 // before it is signed. For the approval of a file the result is nil.
 func (f *Follower) CheckTag(a attest.SigningApproval, now attest.Time) error {
-	var waiting error
+	var unsignedConflict error
 	for _, s := range f.DecisionsOnTag(a) {
 		if _, withdrawn := f.WithdrawnApproval(s.Approval); withdrawn {
 			continue
@@ -131,11 +131,11 @@ func (f *Follower) CheckTag(a attest.SigningApproval, now attest.Time) error {
 				ErrTagTaken, a.Subject(), s.Index, s.Approval.SHA256)
 		}
 		if now < s.Approval.Until {
-			waiting = fmt.Errorf("%w: %s is approved with other content until %v (log entry %d); choose another name, or have an admin withdraw file %s",
+			unsignedConflict = fmt.Errorf("%w: %s is approved with other content until %v (log entry %d); choose another name, or have an admin withdraw file %s",
 				ErrTagTaken, a.Subject(), s.Approval.Until, s.Index, s.Approval.SHA256)
 		}
 	}
-	return waiting
+	return unsignedConflict
 }
 
 // readApprovedDecision reads a decision about an approved file or tag.

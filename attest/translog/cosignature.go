@@ -74,8 +74,8 @@ func findCosignature(signed, answer []byte, key attest.VerifierKey) ([]byte, Cos
 	return cosignatureLine(key, found[0].bytes), found[0].Cosignature, nil
 }
 
-// verified is a cosignature with its bytes.
-type verified struct {
+// verifiedCosignature is a cosignature with its bytes.
+type verifiedCosignature struct {
 	Cosignature
 
 	bytes []byte
@@ -83,11 +83,11 @@ type verified struct {
 
 // openCosignatures verifies the cosignatures by the given witnesses, and returns them in the order of
 // their lines. It ignores the lines of all other keys.
-func openCosignatures(signed []byte, w Witnesses) ([]verified, error) {
+func openCosignatures(signed []byte, w Witnesses) ([]verifiedCosignature, error) {
 	if len(signed) > MaxCheckpoint {
 		return nil, malformed("%d bytes, at most %d allowed", len(signed), MaxCheckpoint)
 	}
-	var out []verified
+	var out []verifiedCosignature
 	verifiers := make([]note.Verifier, len(w.Keys))
 	for i, k := range w.Keys {
 		verifiers[i] = cosignatureVerifier{k, &out}
@@ -125,14 +125,14 @@ func cosignatureLine(key attest.VerifierKey, cosignature []byte) []byte {
 type cosignatureVerifier struct {
 	attest.VerifierKey
 
-	found *[]verified // gets each valid cosignature
+	found *[]verifiedCosignature // gets each valid cosignature
 }
 
 func (v cosignatureVerifier) KeyHash() uint32 { return v.ID() }
 func (v cosignatureVerifier) Verify(text, cosignature []byte) bool {
 	at, err := v.VerifyCosignature(text, cosignature)
 	if err == nil {
-		*v.found = append(*v.found, verified{Cosignature{v.Name(), at}, cosignature})
+		*v.found = append(*v.found, verifiedCosignature{Cosignature{v.Name(), at}, cosignature})
 	}
 	return err == nil
 }

@@ -64,16 +64,16 @@ func (f *Follower) NamedByStolenAdmins() []attest.Key {
 // suitePackage is the name of a package in a suite.
 type suitePackage struct{ suite, name string }
 
-// exemption is an approval of the admins, at an entry of the log.
-type exemption struct {
+// loggedApproval is an approval of the admins, at an entry of the log.
+type loggedApproval struct {
 	record *RecordFact
 	entry  int64
 	policy *policy.Version // the policy in force at that entry
 }
 
-// lacksAdmins reports whether too few admins have signed an exemption, not counting the keys that the
+// lacksQuorum reports whether too few admins have signed an exemption, not counting the keys that the
 // newest policy declares stolen. Facts of older programs name no admins, so their exemptions stay.
-func (e *exemption) lacksAdmins(newest *policy.Version) bool {
+func (e *loggedApproval) lacksQuorum(newest *policy.Version) bool {
 	if e.record.Admins == nil {
 		return false
 	}
@@ -88,18 +88,18 @@ func (e *exemption) lacksAdmins(newest *policy.Version) bool {
 }
 
 // learnExemption notes an approval if it exempts files or names.
-func (x *index) learnExemption(e exemption) {
+func (x *index) learnExemption(e loggedApproval) {
 	if len(e.record.Exempts) > 0 || len(e.record.Packages) > 0 {
 		x.exemptions = append(x.exemptions, e)
 		x.applyExemption(e)
 	}
 }
 
-// reviewExemptions ends the exemption of every file and name that was exempted with keys which a new
+// voidStolenExemptions ends the exemption of every file and name that was exempted with keys which a new
 // policy declares stolen. An approval that is logged afterwards can exempt them again.
-func (x *index) reviewExemptions(at int64, newest *policy.Version) {
-	x.exemptions = slices.DeleteFunc(x.exemptions, func(e exemption) bool {
-		if !e.lacksAdmins(newest) {
+func (x *index) voidStolenExemptions(at int64, newest *policy.Version) {
+	x.exemptions = slices.DeleteFunc(x.exemptions, func(e loggedApproval) bool {
+		if !e.lacksQuorum(newest) {
 			return false
 		}
 		for _, file := range e.record.Exempts {
@@ -124,7 +124,7 @@ func voidExemption[K comparable](exempt map[K]Exemption, key K, stolen *RecordFa
 }
 
 // applyExemption gives each file and name of an approval its period.
-func (x *index) applyExemption(approval exemption) {
+func (x *index) applyExemption(approval loggedApproval) {
 	for _, file := range approval.record.Exempts {
 		setExemption(x.exempt, file, approval)
 	}
@@ -134,7 +134,7 @@ func (x *index) applyExemption(approval exemption) {
 }
 
 // setExemption gives a file or name the period of an approval, unless a newer approval has it too.
-func setExemption[K comparable](exempt map[K]Exemption, key K, approval exemption) {
+func setExemption[K comparable](exempt map[K]Exemption, key K, approval loggedApproval) {
 	period := attest.Period{At: approval.record.At, Until: approval.record.Until}
 	e, known := exempt[key]
 	counts := !known || period.Supersedes(e.Period)

@@ -19,7 +19,7 @@ func DiffFollowers(a, b *Follower) string {
 	}
 	sameKey := cmp.Comparer(func(k, l attest.VerifierKey) bool { return k.Fingerprint() == l.Fingerprint() })
 	return cmp.Diff(a.index, b.index, sameKey, cmp.AllowUnexported(losses{}, lostKey{}, lostWithdrawal{}, spellings{}, decidedPackages{}, entryPackage{}),
-		cmp.AllowUnexported(approvals{}, exemption{}, suitePackage{}, index{}, turn{}, entryRelease{}, owner{}, withdrawal{}, history{}, removal{}, indexed{}), same)
+		cmp.AllowUnexported(approvals{}, loggedApproval{}, suitePackage{}, index{}, turn{}, entryRelease{}, owner{}, withdrawal{}, history{}, removal{}, indexed{}), same)
 }
 
 // OpenLeaf and MakeLeaf read and write leaves without looking at signatures.

@@ -50,7 +50,7 @@ type index struct {
 	exempt      map[attest.Digest]Exemption // by SHA-256
 	exemptNames map[suitePackage]Exemption
 	rollbacks   map[indexName][]loggedRollback
-	exemptions  []exemption // in the order of the log
+	exemptions  []loggedApproval // in the order of the log
 
 	approvals approvals
 	spellings spellings
@@ -194,7 +194,7 @@ func (x *index) learnSignatures(at int64, s *SignaturesFact) error {
 
 func (x *index) learnRecord(p *policies, at int64, kind Kind, record *RecordFact) error {
 	if kind == KindApproval {
-		approval := exemption{record, at, p.inForce()}
+		approval := loggedApproval{record, at, p.inForce()}
 		if err := x.learnRollback(approval); err != nil {
 			return err
 		}
@@ -213,7 +213,7 @@ func (x *index) learnRecord(p *policies, at int64, kind Kind, record *RecordFact
 		if changed {
 			// With a newer policy the admins have settled which of two contradicting policies counts.
 			x.contradicted = ""
-			x.reviewExemptions(at, p.inForce())
+			x.voidStolenExemptions(at, p.inForce())
 			x.reviewRollbacks(p.inForce())
 		}
 		return err

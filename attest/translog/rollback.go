@@ -18,7 +18,7 @@ type Rollback struct {
 // loggedRollback is a [Rollback] as the index holds it.
 type loggedRollback struct {
 	statement attest.Rollback
-	approval  exemption
+	approval  loggedApproval
 	stolen    bool
 }
 
@@ -52,7 +52,7 @@ func (r *reader) readRollback(body *attest.Envelope) error {
 }
 
 // learnRollback notes an approval if it lets an index go back.
-func (x *index) learnRollback(approval exemption) error {
+func (x *index) learnRollback(approval loggedApproval) error {
 	if approval.record.Rollback == nil {
 		return nil
 	}
@@ -69,7 +69,7 @@ func (x *index) learnRollback(approval exemption) error {
 func (x *index) reviewRollbacks(newest *policy.Version) {
 	for _, rollbacks := range x.rollbacks {
 		for i := range rollbacks {
-			if rollbacks[i].approval.lacksAdmins(newest) {
+			if rollbacks[i].approval.lacksQuorum(newest) {
 				rollbacks[i].stolen = true
 			}
 		}

@@ -14,7 +14,7 @@ func newGzip(r *bufio.Reader) (io.Reader, error) {
 		return nil, err
 	}
 	member.Multistream(false)
-	return &parts{current: member, next: func() (io.Reader, error) {
+	return &concatReader{current: member, next: func() (io.Reader, error) {
 		if err := detectEnd(r); err != nil {
 			return nil, err
 		}

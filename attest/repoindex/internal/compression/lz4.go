@@ -23,7 +23,7 @@ const (
 // block, and reads zeros in the place of earlier blocks.
 func newIndependentLZ4(r *bufio.Reader) (io.Reader, error) {
 	frames := &lz4Frames{r: r}
-	return lz4.NewReader(&parts{next: frames.nextPart}), nil
+	return lz4.NewReader(&concatReader{next: frames.nextPart}), nil
 }
 
 // lz4Frames passes on compressed data unchanged, and checks the header of each frame.

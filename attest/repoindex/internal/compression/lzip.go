@@ -14,7 +14,7 @@ import (
 func newLzip(r *bufio.Reader) (io.Reader, error) {
 	sum := crc32.NewIEEE()
 	begun := false
-	return &parts{next: func() (io.Reader, error) {
+	return &concatReader{next: func() (io.Reader, error) {
 		if begun {
 			trailer, err := readExactly(r, 20)
 			if err != nil {

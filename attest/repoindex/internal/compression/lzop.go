@@ -36,7 +36,7 @@ func newLzop(r *bufio.Reader) (io.Reader, error) {
 	if _, err := readExactly(r, nameLength+4); err != nil {
 		return nil, err
 	}
-	return &parts{next: func() (io.Reader, error) { return readLzopBlock(r) }}, nil
+	return &concatReader{next: func() (io.Reader, error) { return readLzopBlock(r) }}, nil
 }
 
 // readLzopBlock returns the content of the next block, or [io.EOF] after the last block.

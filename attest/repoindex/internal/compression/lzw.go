@@ -44,7 +44,7 @@ func newLZW(r *bufio.Reader) (io.Reader, error) {
 		z.table[c] = lzwString{first: byte(c), last: byte(c)}
 	}
 	z.clearTable()
-	return &parts{next: z.decodeGroup}, nil
+	return &concatReader{next: z.decodeGroup}, nil
 }
 
 func (z *lzw) clearTable() {

@@ -8,15 +8,15 @@ import (
 	"io"
 )
 
-// parts joins the readers that next returns, until next returns an error. The regular end is [io.EOF].
-type parts struct {
+// concatReader joins the readers that next returns, until next returns an error. The regular end is [io.EOF].
+type concatReader struct {
 	next func() (io.Reader, error)
 
 	current io.Reader
 	err     error
 }
 
-func (p *parts) Read(buffer []byte) (int, error) {
+func (p *concatReader) Read(buffer []byte) (int, error) {
 	for p.err == nil && len(buffer) > 0 {
 		if p.current == nil {
 			p.current, p.err = p.next()
