@@ -10,14 +10,15 @@ const (
 	maxText    = 128 << 20 // bytes in names, versions, architectures and file names
 )
 
-// indexTally checks the rules that concern all entries of an index together: the limits above, and that
-// each file has only one digest.
+// indexTally enforces the rules that span all entries of an index: the limits above, and
+// that each file name has only one digest.
 type indexTally struct {
 	entries, text int
 	digests       map[string]attest.Digest // by file name
 }
 
-// newTally reserves room for the entries of the longest list, because a map that grows takes twice the time.
+// newTally returns a tally whose map is preallocated for the entries of the longest list,
+// because growing the map takes twice the time.
 func newTally(lists []List) indexTally {
 	const usualEntry = 768 // bytes
 	var longest int64
@@ -35,7 +36,8 @@ func (t *indexTally) addEntry(e Entry) error {
 	return t.addFile(e)
 }
 
-// count is [tally.addEntry] for an entry that was added before, so that its file and its digest are known.
+// count adds e to the totals and checks their limits. Unlike [indexTally.addEntry] it does
+// not check the file's digest, so on its own it suits only an entry that was added before.
 func (t *indexTally) count(e Entry) error {
 	t.entries++
 	t.text += len(e.Name) + len(e.Version) + len(e.Architecture) + len(e.File)
@@ -48,13 +50,16 @@ func (t *indexTally) count(e Entry) error {
 	return nil
 }
 
+// addFile records the digest of e's file. It returns an error if the file was listed with
+// another digest, or if there are too many files.
 func (t *indexTally) addFile(e Entry) error {
 	if t.digests == nil {
 		t.digests = make(map[string]attest.Digest)
 	}
 	key := e.File
 	if key == "" {
-		// An entry without a file name counts as a file of its own. No real name has a NUL.
+		// Key an entry without a file name by its digest. The NUL prevents a collision with
+		// a real name.
 		key = "\x00" + e.SHA256.String()
 	}
 	if earlier, known := t.digests[key]; known && earlier != e.SHA256 {

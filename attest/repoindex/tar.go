@@ -16,15 +16,17 @@ const (
 	maxExtension = 64 << 10
 )
 
-// tarReader reads archives of files and directories in the formats ustar, pax and GNU.
+// tarReader reads tar archives in the formats ustar, pax and GNU that contain only regular
+// files and directories.
 //
-// Package archive/tar cannot be used. Some extensions of tar rename and resize members, and
-// archive/tar knows other extensions than libarchive, the library that pacman uses. So the signer
-// and pacman could find different members in one archive.
+// It replaces archive/tar, which is unsafe for this purpose. Some tar extensions rename and
+// resize members, and archive/tar supports different extensions than libarchive, which
+// pacman uses. The signer and pacman could therefore see different members in the same
+// archive.
 type tarReader struct {
 	r       io.Reader
 	offset  int64 // bytes read
-	left    int64 // bytes of the current member's content
+	left    int64 // unread bytes of the current member's content
 	headers int64 // bytes of all headers and extensions
 }
 
@@ -116,8 +118,8 @@ func (t *tarReader) checkTail() error {
 	return malformed("archive has more than %d zero bytes after its end", maxTail)
 }
 
-// readError converts the error of a read at a place where the archive must not end. It never returns
-// [io.EOF], because the caller would take that for the regular end.
+// readError converts an error from a read at a position where the archive must not end. It
+// never returns [io.EOF], because the caller would mistake that for the regular end.
 func (t *tarReader) readError(err error) error {
 	switch {
 	case err == nil:

@@ -92,7 +92,8 @@ func errNotPlain(name string) error {
 	return fmt.Errorf("%.80q is not a plain file or directory", name)
 }
 
-// memberName reads a name that is filled up with zeros.
+// memberName parses a NUL-padded name. It rejects control characters and names longer than
+// maxPath.
 func memberName(text []byte) (string, error) {
 	text = bytes.TrimRight(text, "\x00")
 	if len(text) > maxPath || bytes.ContainsFunc(text, isControl) {
@@ -113,7 +114,8 @@ func parseOctal(text []byte) int64 {
 	return n
 }
 
-// extension collects what extended headers say about the next member. They stand before the member's own header.
+// extension accumulates the name and size from the extended headers that precede a member's
+// own header.
 type extension struct {
 	kind       byte   // of the last extended header; zero if there was none
 	name, size string // empty if no extended header gives them

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// alphabet is a set of ASCII characters.
+// alphabet is a set of ASCII characters that are allowed in a name, version or path.
 type alphabet [128]bool
 
 func alphabetOf(characters string) *alphabet {
@@ -24,7 +24,7 @@ const (
 
 var (
 	firstCharacters = alphabetOf(alphanumeric)
-	debianName      = alphabetOf(lowerCase + "+-.")  // dpkg takes Foo for foo
+	debianName      = alphabetOf(lowerCase + "+-.")  // dpkg treats Foo as foo
 	underscoredName = alphabetOf(lowerCase + "+-._") // see [Entry.markAmbiguousName]
 	debianVersion   = alphabetOf(alphanumeric + "+-.:~")
 	pacmanName      = alphabetOf(alphanumeric + "+-._@")
@@ -33,8 +33,8 @@ var (
 	pathCharacters  = alphabetOf(alphanumeric + "+-.:~_@^=,/")
 )
 
-// checkWord returns an error unless text is a word of the alphabet, and begins with a letter or digit.
-// The error continues a sentence such as "the name …".
+// checkWord returns an error unless text consists of characters of a and begins with a
+// letter or digit. The message has no subject; the caller prefixes the field's name.
 func (a *alphabet) checkWord(text string) error {
 	if text == "" {
 		return errors.New("is missing")
@@ -82,7 +82,8 @@ func isBlank(r rune) bool { return r == ' ' || r >= '\t' && r <= '\r' }
 // isControl reports whether r is a control character of ASCII.
 func isControl(r rune) bool { return r < ' ' || r == 0x7f }
 
-// toLower changes capitals of ASCII in place. Clients leave other letters as they are.
+// toLower converts ASCII letters to lower case in place. Like the clients, it leaves other
+// letters unchanged.
 func toLower(text []byte) []byte {
 	for i, c := range text {
 		if c >= 'A' && c <= 'Z' {

@@ -8,11 +8,13 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex/internal/compression"
 )
 
-// Endings returns the endings of compressed lists that apt reads, the quickest to unpack first.
+// Endings returns the file extensions of the compressed lists that apt reads, ordered from
+// the fastest to decompress to the slowest.
 func Endings() []string { return slices.Clone(compression.Endings[:]) }
 
-// Unpack returns the content of a list of packages or sources, which may be compressed. The ending of
-// name gives the method. Close does not close r. Unpack compares no digests.
+// Unpack returns the decompressed content of r, a list of packages or sources. The
+// extension of name selects the compression format; a name without an extension is not
+// compressed. Closing the result does not close r. Unpack verifies no digests.
 func Unpack(name string, r io.Reader) (io.ReadCloser, error) {
 	dot := strings.LastIndexByte(name, '.')
 	if dot <= strings.LastIndexByte(name, '/') {
@@ -25,8 +27,8 @@ func Unpack(name string, r io.Reader) (io.ReadCloser, error) {
 	return io.NopCloser(plain), nil
 }
 
-// UnpackDatabase returns the tar archive of a pacman database, which may be packed. Its size is
-// not limited; [ReadPacman] checks that.
+// UnpackDatabase returns the tar archive of a pacman database, which may be compressed.
+// Unlike [ReadPacman], it does not limit the size.
 func UnpackDatabase(database io.Reader) (io.Reader, error) {
 	plain, err := compression.ByContent(database)
 	if err != nil {

@@ -8,26 +8,28 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// ErrTagTaken says that the name of a Git tag stands for another text.
+// ErrTagTaken indicates that the log already has a decision on a Git tag with the same name
+// but different content.
 var ErrTagTaken = errors.New("tag name is taken")
 
-// ApprovedState is a decision about an approved file or Git tag.
+// ApprovedState is a logged decision to sign an approved file or Git tag, together with its
+// signing status.
 type ApprovedState struct {
 	Index     int64 // number of the decision's log entry, from 0
 	Statement attest.Digest
 	Decision  attest.ApprovedDecision
-	Approval  attest.SigningApproval // the one in Decision
+	Approval  attest.SigningApproval // the approval inside Decision
 	Signed    bool                   // whether the log has a signature on it
 	Signature attest.Digest          // SHA-256 of that signature's packet
 	Late      bool                   // its policy had ended, see [Fact].Late
 }
 
-// approvals are the decisions by approval. They are kept apart from releases, so that no
-// question about reproduced files can find them.
+// approvals holds the logged decisions that are based on approvals. They are kept apart
+// from releases, so that a query for reproduced files cannot return them.
 type approvals struct {
-	decisions  map[attest.Digest]*ApprovedState   // by their statement
-	byApproval map[attest.Digest][]*ApprovedState // in the log's order
-	byTag      map[tagName][]*ApprovedState       // without the late ones, which are never signed
+	decisions  map[attest.Digest]*ApprovedState   // by the digest of the decision
+	byApproval map[attest.Digest][]*ApprovedState // by the digest of the approval, in log order
+	byTag      map[tagName][]*ApprovedState       // omits late decisions, which are never signed
 	byCommit   map[taggedCommit][]*ApprovedState  // the same decisions as in byTag
 	signed     map[signedBytes]*ApprovedState
 }
@@ -35,10 +37,11 @@ type approvals struct {
 // tagName is the name of a tag in a project of a suite.
 type tagName struct{ suite, source, name string }
 
-// taggedCommit is a tag as a request for a release names it.
+// taggedCommit is a tag name and its commit, as they appear in a release request.
 type taggedCommit struct{ tag, commit string }
 
-// signedBytes are bytes that a certificate has signed.
+// signedBytes identifies a signature by the digest of the signed bytes and the
+// certificate's fingerprint.
 type signedBytes struct {
 	sha512      attest.Digest512
 	certificate string
@@ -78,34 +81,36 @@ func (f *Follower) ApprovedDecision(statement attest.Digest) (ApprovedState, boo
 	return copyState(f.index.approvals.decisions[statement])
 }
 
-// DecisionsOn returns the decisions on the approval with this digest, in the log's order. There
-// are several if the policy changed before it was signed.
+// DecisionsOn returns the decisions on the approval with the given digest, in log order.
+// There can be several if the policy changed before the signature was made.
 func (f *Follower) DecisionsOn(approval attest.Digest) []ApprovedState {
 	return copyStates(f.index.approvals.byApproval[approval])
 }
 
-// DecisionsOnTag returns the decisions about the tag name of an approval, whatever their text,
-// in the log's order. Late ones are left out. Sources are compared by [policy.NormalName]. A
-// file has no source, so there are none for it.
+// DecisionsOnTag returns, in log order, the decisions on tags with the same suite, source
+// and name as a, regardless of their content. It omits late decisions. Sources are compared
+// by [policy.NormalName]. The result is empty if a approves a file, because a file has no
+// source.
 func (f *Follower) DecisionsOnTag(a attest.SigningApproval) []ApprovedState {
 	return copyStates(f.index.approvals.byTag[tagNameOf(a)])
 }
 
-// DecisionsOnCommit is [Follower.DecisionsOnTag] for the tags with a name and a commit, in all
-// suites and sources.
+// DecisionsOnCommit is like [Follower.DecisionsOnTag], but selects the tags named tag that
+// point to commit, in all suites and sources.
 func (f *Follower) DecisionsOnCommit(tag, commit string) []ApprovedState {
 	return copyStates(f.index.approvals.byCommit[taggedCommit{tag, commit}])
 }
 
-// SignedByApproval returns the one decision on which a certificate has signed the bytes with
-// this SHA-512, or false if the log has no such signature.
+// SignedByApproval returns the decision under which certificate signed the bytes with the
+// given SHA-512, or false if the log has no such signature. There is at most one such
+// decision.
 func (f *Follower) SignedByApproval(sha512 attest.Digest512, certificate string) (ApprovedState, bool) {
 	return copyState(f.index.approvals.signed[signedBytes{sha512, certificate}])
 }
 
-// WithdrawnApproval returns the withdrawal because of which the bytes of an approval may not be
-// signed: one that names them, or an admin's withdrawal of a release that contains them. It
-// returns false if there is none.
+// WithdrawnApproval returns a withdrawal that forbids signing the subject of a, or false if
+// there is none. The withdrawal either names the file, or is an admin's withdrawal of a
+// release that contains the same bytes.
 func (f *Follower) WithdrawnApproval(a attest.SigningApproval) (Withdrawal, bool) {
 	if w, withdrawn := f.WithdrawnFile(a.SHA256); withdrawn {
 		return w, true
@@ -114,9 +119,10 @@ func (f *Follower) WithdrawnApproval(a attest.SigningApproval) (Withdrawal, bool
 	return f.Covered(a.SHA512, "")
 }
 
-// CheckTag returns an error that wraps [ErrTagTaken] if a decision holds the name of an approved
-// tag for another text. A text gives up its name when it is withdrawn, or when its approval ends
-// before it is signed. For the approval of a file the result is nil.
+// CheckTag returns an error that wraps [ErrTagTaken] if the log has a decision on a tag
+// with the same name as a but different content. Such a decision does not block the name if
+// its tag was withdrawn, or if it is unsigned and its approval has expired by now. CheckTag
+// returns nil if a approves a file.
 func (f *Follower) CheckTag(a attest.SigningApproval, now attest.Time) error {
 	var unsignedConflict error
 	for _, s := range f.DecisionsOnTag(a) {
@@ -170,8 +176,9 @@ func (r *reader) readApprovedDecision() error {
 	return nil
 }
 
-// readApprovedSigned reads a signer's statement that it has signed an approved file or tag. Each
-// statement that it refuses could otherwise hide a signature that the device made in secret.
+// readApprovedSigned reads a signer's statement that it has signed an approved file or tag.
+// It rejects statements that match no valid decision, and duplicates, because they could
+// account for a signature that the HSM made in secret.
 func (r *reader) readApprovedSigned() error {
 	s, err := attest.ParseApprovedSigned(r.entry.Envelope.Payload)
 	if err != nil {
@@ -213,6 +220,7 @@ func (f *Fact) ApprovedSigned() (attest.ApprovedSigned, error) {
 	return attest.ParseApprovedSigned(f.Approved.Payload)
 }
 
+// learnDecision records the decision in fact, which is at log index at.
 func (x *approvals) learnDecision(at int64, fact *Fact) error {
 	d, err := fact.ApprovedDecision()
 	if err != nil {
@@ -238,6 +246,7 @@ func (x *approvals) learnDecision(at int64, fact *Fact) error {
 	return nil
 }
 
+// learnSigned marks the decision that fact refers to as signed.
 func (x *approvals) learnSigned(fact *Fact) error {
 	signed, err := fact.ApprovedSigned()
 	if err != nil {

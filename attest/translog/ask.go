@@ -9,14 +9,14 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Errors about file names. The first release that contains a file name in a suite determines
-// its content and its source for ever.
+// Errors about file names. Within a suite, the first decision that contains a file name
+// permanently binds the name to its content and its source.
 var (
 	ErrNameContent = errors.New("has other content in this suite already")
 	ErrNameSource  = errors.New("belongs to another source in this suite")
 )
 
-// Release is what the log contains about a release.
+// Release is the state of a release according to the log.
 type Release struct {
 	Index       int64 // number of the opening's log entry, from 0
 	Request     attest.Digest
@@ -27,18 +27,20 @@ type Release struct {
 	Source      string
 	Tag, Commit string   // empty unless it is a release from Git
 	Decision    *Decided // nil if there is none
-	// Withdrawn says that this release, or an earlier attempt at its request, was withdrawn.
+	// Withdrawn is true if this release, or an earlier attempt at its request, was
+	// withdrawn.
 	Withdrawn bool
-	// Reopened says that there was a later attempt at its request, since this release had
-	// expired. If it has a decision, the witnesses saw that too late.
+	// Reopened is true if the log has a later attempt at the same request, which means that
+	// this release expired. If it has a decision nevertheless, the witnesses saw the
+	// decision too late.
 	Reopened bool
-	// Equivocators has one rebuilder of each operator that voted for two artifact sets.
+	// Equivocators names one rebuilder of each operator that voted for two artifact sets.
 	Equivocators []string
 	// Complainants are the rebuilders that complained about the decision, see
 	// [attest.Complaint]. The complaints are not checked here; policy.Dispute.Judge does that.
 	Complainants []string
-	// Refused says why a decision about the release in the log has no effect, "" if there is
-	// no such decision.
+	// Refused is the reason why a logged decision about this release was rejected, or "" if
+	// none was.
 	Refused string
 }
 
@@ -54,8 +56,8 @@ type Decided struct {
 	Late      bool   // its policy had ended, see [Fact].Late
 }
 
-// Release returns what the log contains about a release. It returns false if the log has no
-// opening of the release.
+// Release returns the state of the release with the given ID, or false if the log has no
+// opening for it.
 func (f *Follower) Release(id attest.Digest) (Release, bool) {
 	x := &f.index
 	i, known := x.byID[id]
@@ -72,8 +74,9 @@ func (f *Follower) Release(id attest.Digest) (Release, bool) {
 	}, true
 }
 
-// Contradiction returns a message if the admins signed two different policies with the same
-// serial number, and no newer one since. Sign nothing in that case. Otherwise it returns "".
+// Contradiction returns a description of the conflict if the admins signed two different
+// policies with the same serial, and no newer policy since. The caller must sign nothing in
+// that case. Otherwise it returns "".
 func (f *Follower) Contradiction() string { return f.index.contradicted }
 
 // CheckName returns an error if an artifact may not have this name in the suite, because the
@@ -97,9 +100,9 @@ func (f *Follower) CheckName(suite, source, name string, sha256 attest.Digest) e
 	return nil
 }
 
-// decisionCounts reports whether the decision about a release still counts. A signed decision always
-// counts. An unsigned decision came too late if its policy had ended, or if the coordinator has opened
-// its request again.
+// decisionCounts reports whether the decision about r is still valid. A signed decision
+// always is. An unsigned decision is void if it was logged after its policy had ended, or
+// if the coordinator has opened a later attempt at its request.
 func (x *index) decisionCounts(r *entryRelease) bool {
 	if r.signed {
 		return true
@@ -112,19 +115,21 @@ func (x *index) isReopened(r *entryRelease) bool {
 	return x.reopened[r.request].after(turn{x.versions[r.version].Serial, int(r.attempt)})
 }
 
-// FirstDecision returns the first decision in the log about a file, given by its SHA-512, in
-// a suite that signs artifacts with the certificate. The signature of the file must name this
-// decision, so that there is only one signature for each file and certificate.
+// FirstDecision returns the first decision in the log about the file with the given
+// SHA-512, among the suites whose artifacts certificate may sign. It returns false if there
+// is none. The file's signature must name this decision, so that there is only one
+// signature for each file and certificate.
 //
-// A decision counts even if its release was withdrawn later, since it may have been signed
-// before. If the release was opened again, or its policy had ended, the decision counts only if
-// the log has signatures on it.
+// A decision counts even if its release was withdrawn later, since the file may have been
+// signed before that. If the release was reopened, or its policy had ended, the decision
+// counts only if the log has signatures on it.
 func (f *Follower) FirstDecision(sha512 attest.Digest512, certificate string) (Decided, bool) {
 	return f.FirstDecisionSince(sha512, certificate, 0)
 }
 
-// FirstDecisionSince is [Follower.FirstDecision] for a certificate that is valid from a time on. It
-// skips earlier decisions, because the certificate cannot have signed on them.
+// FirstDecisionSince is like [Follower.FirstDecision], but skips decisions made before
+// from. Pass the start of the certificate's validity, because it cannot have signed under
+// an earlier decision.
 func (f *Follower) FirstDecisionSince(sha512 attest.Digest512, certificate string, from attest.Time) (Decided, bool) {
 	x := &f.index
 	for _, i := range x.releasesWithBytes(sha512) {
@@ -140,8 +145,9 @@ func (f *Follower) FirstDecisionSince(sha512 attest.Digest512, certificate strin
 	return Decided{}, false
 }
 
-// Deciding returns the releases of a suite that have decided the bytes of [Follower.DecidedFile], and
-// whether the log has signatures on a release with these bytes in any suite.
+// Deciding looks up the content of the file called name in suite, and returns the suite's
+// releases whose valid decisions contain that content. signed reports whether the log has
+// signatures on any release with that content, in any suite.
 func (f *Follower) Deciding(suite, name string) (releases []Release, signed bool) {
 	x := &f.index
 	o, known := x.names[suite][name]

@@ -6,9 +6,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// BodyOf returns the digest of the statement that a leaf stands for. The log publishes the
-// statement's envelope under this digest. It is an error if the leaf has another form; a
-// [Follower] accepts such leaves as [KindForeign].
+// BodyOf returns the digest of the statement that leaf commits to. The log publishes the
+// statement's envelope under this digest. BodyOf returns an error if leaf does not have the
+// form that [Leaf] produces; a [Follower] records such a leaf as [KindForeign].
 func BodyOf(leaf []byte) (attest.Digest, error) {
 	body, _, _, err := openLeaf(leaf)
 	if err != nil {
@@ -17,9 +17,10 @@ func BodyOf(leaf []byte) (attest.Digest, error) {
 	return body, nil
 }
 
-// BodiesOf returns the digests of further envelopes that a [Follower] needs for the entry of
-// a statement: the request of an opening, and the envelopes that a record adds to the log.
-// For a statement that cannot be parsed it returns none.
+// BodiesOf returns the digests of the additional envelopes that a [Follower] needs to read
+// the entry for statement: the request of an opening, or the envelopes that a record adds
+// to the log. It returns nil for other statements, and for a statement that cannot be
+// parsed.
 func BodiesOf(statement *attest.Envelope) []attest.Digest {
 	switch attest.PredicateType(statement.Payload) {
 	case attest.OpeningType:

@@ -62,7 +62,7 @@ func isHostLabel(label string) bool {
 	return strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") == ""
 }
 
-// check refuses a checkpoint that no log can have.
+// check validates the origin and the size, and that an empty tree has the empty root.
 func (c Checkpoint) check() error {
 	if err := CheckOrigin(c.Origin); err != nil {
 		return err
@@ -76,13 +76,15 @@ func (c Checkpoint) check() error {
 	return nil
 }
 
-// text returns what the log signs: three lines, and no extension lines.
+// text returns the note text that the log signs: origin, size and root, without extension
+// lines.
 func (c Checkpoint) text() string {
 	return fmt.Sprintf("%s\n%d\n%s\n", c.Origin, c.Size, c.Root)
 }
 
-// Sign returns the checkpoint as a signed note. The key must be Ed25519 and have the name
-// Origin. First store the tree durably: a signed checkpoint cannot be revoked.
+// Sign returns the checkpoint as a signed note. key must be an Ed25519 key named c.Origin.
+// The caller must store the tree durably first, because a signed checkpoint cannot be
+// revoked.
 func (c Checkpoint) Sign(key attest.SigningKey) ([]byte, error) {
 	if err := checkLogKey(key.VerifierKey); err != nil {
 		return nil, fmt.Errorf("signing checkpoint: %w", err)
@@ -129,7 +131,8 @@ func openCheckpoint(signed []byte, key attest.VerifierKey) (Checkpoint, error) {
 	return c, nil
 }
 
-// openNote verifies that one of the keys signed a note of the log, and returns its text.
+// openNote verifies that at least one of keys signed the note, and returns its text. log is
+// the log's name, for errors.
 func openNote(signed []byte, log string, keys ...attest.VerifierKey) (string, error) {
 	opened, err := openSigned(signed, log, keys)
 	if err != nil {
@@ -161,7 +164,8 @@ func openSigned(signed []byte, log string, keys []attest.VerifierKey) (*note.Not
 	return opened, nil
 }
 
-// parseText reads the text of a checkpoint, and accepts only what [Checkpoint.text] writes.
+// parseText parses the text of a checkpoint. It accepts only the canonical form that
+// [Checkpoint.text] produces.
 func parseText(text string) (Checkpoint, error) {
 	lines := strings.Split(text, "\n")
 	if len(lines) != 4 || lines[3] != "" {

@@ -9,9 +9,9 @@ import (
 // MaxConsistency is the largest number of hashes in a consistency proof (C2SP tlog-witness).
 const MaxConsistency = 63
 
-// CheckConsistency returns nil if the newer checkpoint's tree continues the older one: it is
-// of the same log, not smaller, and all older entries are unchanged. The proof must be empty
-// if the sizes are equal or the older tree is empty.
+// CheckConsistency verifies that proof shows newer to be an extension of older: both belong
+// to the same log, newer is not smaller, and all of older's entries are unchanged. proof
+// must be empty if the sizes are equal or older is empty.
 func CheckConsistency(proof []tlog.Hash, newer, older Checkpoint) error {
 	if err := checkConsistency(proof, newer, older); err != nil {
 		return fmt.Errorf("checking that size %d continues size %d: %w", newer.Size, older.Size, err)

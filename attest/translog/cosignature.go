@@ -12,12 +12,12 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// MaxCosignatures is the size limit of a witness's answer in bytes. The largest cosignature
-// has 3.4 kB.
+// MaxCosignatures is the size limit of a witness's response in bytes. The largest
+// cosignature has 3.4 kB.
 const MaxCosignatures = 32 << 10
 
-// Cosignature says that a witness signed a checkpoint at this time, when it knew of no larger
-// tree of the log.
+// Cosignature records that a witness signed a checkpoint at time At, and knew of no larger
+// tree of the log at that time.
 type Cosignature struct {
 	Witness string // the name of the witness's key
 	At      attest.Time
@@ -38,10 +38,10 @@ func Cosign(signed []byte, key attest.SigningKey, at attest.Time) ([]byte, error
 	return cosignatureLine(key.VerifierKey, cosignature), nil
 }
 
-// FindCosignature finds and verifies the cosignature by key in a witness's answer (C2SP
-// tlog-witness, status 200). It returns the line, as [Cosign] writes it, and its contents.
-// Lines of other keys are ignored. It is an error if the answer is malformed, or has no good
-// cosignature by key.
+// FindCosignature verifies the cosignature by key on the checkpoint signed. answer is the
+// body of the witness's response (C2SP tlog-witness, status 200). It returns the signature
+// line, as [Cosign] writes it, and its parsed form. Lines of other keys are ignored. It
+// returns an error if answer is malformed, or has no valid cosignature by key.
 func FindCosignature(signed, answer []byte, key attest.VerifierKey) ([]byte, Cosignature, error) {
 	line, c, err := findCosignature(signed, answer, key)
 	if err != nil {
@@ -58,8 +58,8 @@ func findCosignature(signed, answer []byte, key attest.VerifierKey) ([]byte, Cos
 	if err != nil {
 		return nil, Cosignature{}, err
 	}
-	// In a note, the last empty line ends the signed text. With an empty line in its answer, a witness
-	// could therefore add to the text that is verified.
+	// In a note, the last empty line ends the signed text. A witness could therefore extend
+	// the verified text by putting an empty line into its response.
 	if len(answer) == 0 || answer[0] == '\n' || bytes.Contains(answer, []byte("\n\n")) {
 		return nil, Cosignature{}, malformed("answer is not a list of signature lines")
 	}
@@ -120,12 +120,12 @@ func cosignatureLine(key attest.VerifierKey, cosignature []byte) []byte {
 	return fmt.Appendf(nil, "— %s %s\n", key.Name(), base64.StdEncoding.EncodeToString(line))
 }
 
-// cosignatureVerifier adapts a witness's key to package note. That package passes on only the first line
-// by each key, so no witness is counted twice.
+// cosignatureVerifier adapts a witness's key to [note.Verifier]. Package note verifies only
+// the first line by each key, so no witness is counted twice.
 type cosignatureVerifier struct {
 	attest.VerifierKey
 
-	found *[]verifiedCosignature // gets each valid cosignature
+	found *[]verifiedCosignature // Verify appends each valid cosignature
 }
 
 func (v cosignatureVerifier) KeyHash() uint32 { return v.ID() }

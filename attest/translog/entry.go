@@ -5,9 +5,9 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// Entry is one entry of a log with everything that is needed to read it: the leaf, the
-// statement that it stands for, and the envelopes that the statement refers to. Nothing in
-// it is verified yet; a [Follower] does that.
+// Entry is one log entry with everything needed to read it: the leaf, the statement that
+// the leaf commits to, and the envelopes that the statement refers to. Its content is
+// unverified; a [Follower] verifies it.
 type Entry struct {
 	Index int64  `json:"index"`
 	Leaf  []byte `json:"leaf"`

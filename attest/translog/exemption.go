@@ -8,23 +8,26 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Exemption is the approval that sets the end of the exemption of a file, or of a package's name,
-// from the rules of repository indexes.
+// Exemption is the current exemption of a file, or of a package name, from the rules of
+// repository indexes. Its Period comes from the admins' approval that currently applies.
 type Exemption struct {
 	attest.Period
 
-	Approval attest.Digest // of its statement
+	Approval attest.Digest // digest of the approval
 	Entry    int64         // the number of the approval's log entry
-	// StolenUntil is the latest end that a stolen key has given to an exemption of the same file or
-	// name. DeclaredEntry is the log entry of the policy that declared the last such key stolen. Both
-	// are zero if no stolen key has signed such an exemption.
+	// StolenUntil is the latest end among the exemptions of the same file or name that were
+	// voided because they depended on a stolen key. DeclaredEntry is the log index of the
+	// policy that last declared such a key stolen. Both are zero if no exemption was
+	// voided.
 	StolenUntil   attest.Time
 	DeclaredEntry int64
 }
 
-// RestsOnTheft reports whether nothing may remain of the exemption after its end. A stolen key has
-// exempted the same file or name, and since the theft was declared, the admins have at most signed an
-// earlier end. That is how they end an exemption, so it does not say that they want the files.
+// RestsOnTheft reports whether the exemption stems from a stolen key, and so must have no
+// lasting effect after it ends. That is the case if an exemption of the same file or name
+// was voided, and the admins have since signed at most an exemption that ends earlier.
+// Signing an earlier end is how admins revoke an exemption, so it does not show that they
+// endorse the files.
 func (e Exemption) RestsOnTheft() bool { return e.Until < e.StolenUntil }
 
 // Exemption returns the exemption of a file, given by its SHA-256, even if it has ended. It
@@ -34,23 +37,25 @@ func (f *Follower) Exemption(sha256 attest.Digest) (Exemption, bool) {
 	return e, known
 }
 
-// Exempt reports whether a file, given by its SHA-256, is exempted at this time from the rules
-// of repository indexes. ended reports whether it was exempted before, but no longer is. The
-// newest approval that was read counts, see [attest.Period.Supersedes].
+// Exempt reports whether the file with the given SHA-256 is exempt from the rules of
+// repository indexes at time at. ended is true if the file had an exemption that is over.
+// Among several approvals the newest applies; see [attest.Period.Supersedes].
 func (f *Follower) Exempt(sha256 attest.Digest, at attest.Time) (exempt, ended bool) {
 	e, known := f.Exemption(sha256)
 	return at < e.Until, known && at >= e.Until
 }
 
-// NameExemption returns the exemption by name of a suite's package, even if it has ended. Its end is
-// zero if it rested on stolen keys. It returns false if no approval names the package.
+// NameExemption returns the exemption of the package called name in suite, even if it has
+// ended. Its Until is zero if it was voided because of a stolen key. It returns false if no
+// approval names the package.
 func (f *Follower) NameExemption(suite, name string) (Exemption, bool) {
 	e, known := f.index.exemptNames[suitePackage{suite, name}]
 	return e, known
 }
 
-// NamedByStolenAdmins returns the keys of the files that were exempted or withdrawn with an admin's key
-// which the policy in force declares stolen. Either statement can have allowed a lower version.
+// NamedByStolenAdmins returns the files, as [attest.Key] values, that were exempted or
+// withdrawn with an admin key that was declared stolen. Either kind of statement may have
+// let an index list a lower version.
 func (f *Follower) NamedByStolenAdmins() []attest.Key {
 	files := slices.Collect(maps.Keys(f.index.filesWithdrawnBy(f.isByStolenAdmin)))
 	for file, e := range f.index.exempt {
@@ -64,15 +69,17 @@ func (f *Follower) NamedByStolenAdmins() []attest.Key {
 // suitePackage is the name of a package in a suite.
 type suitePackage struct{ suite, name string }
 
-// loggedApproval is an approval of the admins, at an entry of the log.
+// loggedApproval is an exemption or rollback that the admins signed, with its position in
+// the log.
 type loggedApproval struct {
 	record *RecordFact
 	entry  int64
 	policy *policy.Version // the policy in force at that entry
 }
 
-// lacksQuorum reports whether too few admins have signed an exemption, not counting the keys that the
-// newest policy declares stolen. Facts of older programs name no admins, so their exemptions stay.
+// lacksQuorum reports whether the approval falls below the admins' threshold once the keys
+// that newest declares stolen are discounted. Facts stored by older versions do not list
+// the admins; for them it returns false.
 func (e *loggedApproval) lacksQuorum(newest *policy.Version) bool {
 	if e.record.Admins == nil {
 		return false
@@ -87,7 +94,7 @@ func (e *loggedApproval) lacksQuorum(newest *policy.Version) bool {
 	return left < e.policy.Admins.Threshold
 }
 
-// learnExemption notes an approval if it exempts files or names.
+// learnExemption records and applies e if it exempts files or package names.
 func (x *index) learnExemption(e loggedApproval) {
 	if len(e.record.Exempts) > 0 || len(e.record.Packages) > 0 {
 		x.exemptions = append(x.exemptions, e)
@@ -95,8 +102,9 @@ func (x *index) learnExemption(e loggedApproval) {
 	}
 }
 
-// voidStolenExemptions ends the exemption of every file and name that was exempted with keys which a new
-// policy declares stolen. An approval that is logged afterwards can exempt them again.
+// voidStolenExemptions ends the exemption of every file and name in an approval that lacks
+// its quorum under newest, the policy at log index at. An approval that is logged
+// afterwards can exempt them again.
 func (x *index) voidStolenExemptions(at int64, newest *policy.Version) {
 	x.exemptions = slices.DeleteFunc(x.exemptions, func(e loggedApproval) bool {
 		if !e.lacksQuorum(newest) {
@@ -112,18 +120,21 @@ func (x *index) voidStolenExemptions(at int64, newest *policy.Version) {
 	})
 }
 
-// voidExemption ends the exemption of a file or name that is in a thief's approval. Honest admins may
-// have shortened or renewed it since. But they did not know of the theft then, so their approval ends too.
+// voidExemption ends the exemption of key, a file or name in the forged approval stolen.
+// declared is the log index of the policy that declared the theft. Honest admins may have
+// shortened or renewed the exemption in the meantime, but they did not know of the theft
+// then, so their approval ends too.
 func voidExemption[K comparable](exempt map[K]Exemption, key K, stolen *RecordFact, declared int64) {
 	e := exempt[key]
-	// The exemption loses its end but keeps its time, so that no older approval counts again.
+	// Clear the end but keep the signing time, so that no older approval can take effect
+	// again.
 	e.Until = 0
 	e.StolenUntil = max(e.StolenUntil, stolen.Until)
 	e.DeclaredEntry = declared
 	exempt[key] = e
 }
 
-// applyExemption gives each file and name of an approval its period.
+// applyExemption calls [setExemption] for each file and package name in approval.
 func (x *index) applyExemption(approval loggedApproval) {
 	for _, file := range approval.record.Exempts {
 		setExemption(x.exempt, file, approval)
@@ -133,12 +144,14 @@ func (x *index) applyExemption(approval loggedApproval) {
 	}
 }
 
-// setExemption gives a file or name the period of an approval, unless a newer approval has it too.
+// setExemption sets the exemption of key, a file or name, to the period of approval, unless
+// the existing exemption is newer.
 func setExemption[K comparable](exempt map[K]Exemption, key K, approval loggedApproval) {
 	period := attest.Period{At: approval.record.At, Until: approval.record.Until}
 	e, known := exempt[key]
 	counts := !known || period.Supersedes(e.Period)
-	// Older programs stored no time of signing, and let the approval with the latest end count.
+	// Facts stored by older versions have no signing time. For them, the approval with the
+	// latest end applies.
 	if period.At.IsZero() {
 		counts = period.Until > e.Until
 	}

@@ -7,15 +7,16 @@ import (
 	"sync"
 )
 
-// With smaller or fewer blocks, waking the other goroutine takes much of the saved time.
+// With smaller or fewer blocks, goroutine wakeups would use up much of the time saved.
 const (
 	blockSize = 256 << 10 // bytes of a block
 	ringSize  = 8
 )
 
-// Read calls consume with the content of r. If the expected size is large, another goroutine reads r
-// meanwhile. This saves time, because unpacking, hashing and parsing a list each take about equally
-// long. Nothing reads r after Read has returned.
+// Read calls consume with a reader for the content of r. If size, the expected length, is
+// large, a separate goroutine reads ahead from r while consume runs. This saves time,
+// because decompressing, hashing and parsing a list each take about equally long. r is not
+// read after Read returns.
 func Read(r io.Reader, size int64, consume func(io.Reader) error) error {
 	if size <= ringSize*blockSize { // Allocating the ring would cost more than it saves.
 		return consume(r)
@@ -42,7 +43,8 @@ type queue struct {
 func (q *queue) readBlocks(r io.Reader, done <-chan struct{}) {
 	defer close(q.blocks)
 	defer func() {
-		// The caller cannot recover from a panic in this goroutine, so one bad list would end the signer.
+		// The caller cannot recover from a panic in this goroutine, so one bad list would
+		// crash the signer.
 		if p := recover(); p != nil {
 			q.err = fmt.Errorf("internal error in a decoder: %v", p)
 		}

@@ -1,8 +1,8 @@
-// Package compression reads the compressed files that apt and pacman read, with bounded memory.
-// apt knows the method from the end of a file's name, see [ByEnding]. pacman leaves it to
-// libarchive, which looks at the first bytes, see [ByContent].
+// Package compression decompresses the formats that apt and pacman read, with bounded
+// memory. apt detects the format from the file extension; see [ByEnding]. pacman uses
+// libarchive, which detects it from the first bytes; see [ByContent].
 //
-// No decoder holds anything but memory, so none needs to be closed.
+// The decoders hold no resources other than memory, so they need not be closed.
 package compression
 
 import (
@@ -25,7 +25,8 @@ type decoder func(*bufio.Reader) (io.Reader, error)
 
 var byEnding = map[string]decoder{".gz": newGzip, ".zst": newZstd, ".lz4": newLZ4, ".bz2": newBzip2, ".xz": newXZ, ".lzma": newLZMA}
 
-// ByEnding returns the content of a file whose name has one of the [Endings].
+// ByEnding returns the decompressed content of r. ending must be one of [Endings]. An empty
+// file has empty content.
 func ByEnding(ending string, r io.Reader) (io.Reader, error) {
 	decode, known := byEnding[ending]
 	if !known {
@@ -34,7 +35,7 @@ func ByEnding(ending string, r io.Reader) (io.Reader, error) {
 	packed := bufio.NewReaderSize(r, 64<<10)
 	_, err := packed.Peek(1)
 	if errors.Is(err, io.EOF) {
-		return bytes.NewReader(nil), nil // scripts make an empty list with touch
+		return bytes.NewReader(nil), nil // scripts create an empty list with touch
 	}
 	if err != nil {
 		return nil, err
@@ -42,9 +43,10 @@ func ByEnding(ending string, r io.Reader) (io.Reader, error) {
 	return decode(packed)
 }
 
-// byContent has the first bytes of each method, in hexadecimal. A pattern may match only files that
-// libarchive also decompresses with this method. Otherwise libarchive would look for an archive in
-// the compressed bytes, and could find another archive than the signer.
+// byContent maps the magic bytes of each format, as a pattern over hexadecimal digits, to
+// its decoder. A pattern may match only files that libarchive also decompresses in this
+// format. Otherwise libarchive would search the compressed bytes for an archive, and could
+// find a different archive than the signer.
 var byContent = [...]struct {
 	begin  *regexp.Regexp
 	decode decoder
@@ -63,7 +65,9 @@ var byContent = [...]struct {
 	}},
 }
 
-// ByContent returns the content of a file that may be compressed.
+// ByContent detects the compression format of r from its first bytes, and returns the
+// decompressed content. It passes uncompressed input through, and rejects input that is
+// compressed twice.
 func ByContent(r io.Reader) (io.Reader, error) {
 	packed := bufio.NewReader(r)
 	decode, err := decoderOf(packed)

@@ -7,7 +7,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 )
 
-// newGzip reads one or more members, which zeros may follow.
+// newGzip decompresses one or more gzip members, optionally followed by zero padding.
 func newGzip(r *bufio.Reader) (io.Reader, error) {
 	member, err := gzip.NewReader(r)
 	if err != nil {

@@ -18,9 +18,9 @@ const (
 	lz4Checksum      = 0x04
 )
 
-// newIndependentLZ4 reads frames whose blocks do not refer to one another, as the program lz4
-// writes them by default. It refuses linked blocks, because libarchive remembers only the last
-// block, and reads zeros in the place of earlier blocks.
+// newIndependentLZ4 decompresses frames whose blocks do not refer to one another, which is
+// the default of the program lz4. It rejects linked blocks, because libarchive keeps only
+// the last block, and reads zeros in place of earlier blocks.
 func newIndependentLZ4(r *bufio.Reader) (io.Reader, error) {
 	frames := &lz4Frames{r: r}
 	return lz4.NewReader(&concatReader{next: frames.nextPart}), nil
@@ -32,7 +32,7 @@ type lz4Frames struct {
 	flags byte // zero between frames
 }
 
-// nextPart returns a header, a block or the end of a frame.
+// nextPart returns the raw bytes of the next frame header, block or end marker.
 func (f *lz4Frames) nextPart() (io.Reader, error) {
 	if f.flags == 0 {
 		return f.readHeader()

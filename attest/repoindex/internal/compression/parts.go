@@ -8,7 +8,8 @@ import (
 	"io"
 )
 
-// concatReader joins the readers that next returns, until next returns an error. The regular end is [io.EOF].
+// concatReader concatenates the readers that next returns, like a lazy [io.MultiReader]. It
+// stops when next returns an error; [io.EOF] marks the regular end.
 type concatReader struct {
 	next func() (io.Reader, error)
 
@@ -39,7 +40,8 @@ func (p *concatReader) Read(buffer []byte) (int, error) {
 // 10 KiB when it writes to a pipe.
 const maxPadding = 1 << 20
 
-// detectEnd returns [io.EOF] if nothing but zeros is left, and nil if another stream may follow.
+// detectEnd returns [io.EOF] if only zero padding is left in r, and nil if a nonzero byte
+// comes next, which may begin another stream. Data after the padding is an error.
 func detectEnd(r *bufio.Reader) error {
 	next, err := r.Peek(1)
 	if err != nil {
