@@ -78,13 +78,13 @@ func copyStates(list []*ApprovedState) (all []ApprovedState) {
 // ApprovedDecision returns the decision by approval with this digest, or false if the log does
 // not contain it.
 func (f *Follower) ApprovedDecision(statement attest.Digest) (ApprovedState, bool) {
-	return copyState(f.index.approvals.decisions[statement])
+	return copyState(f.state.approvals.decisions[statement])
 }
 
 // DecisionsOn returns the decisions on the approval with the given digest, in log order.
 // There can be several if the policy changed before the signature was made.
 func (f *Follower) DecisionsOn(approval attest.Digest) []ApprovedState {
-	return copyStates(f.index.approvals.byApproval[approval])
+	return copyStates(f.state.approvals.byApproval[approval])
 }
 
 // DecisionsOnTag returns, in log order, the decisions on tags with the same suite, source
@@ -92,20 +92,20 @@ func (f *Follower) DecisionsOn(approval attest.Digest) []ApprovedState {
 // by [policy.NormalName]. The result is empty if a approves a file, because a file has no
 // source.
 func (f *Follower) DecisionsOnTag(a attest.SigningApproval) []ApprovedState {
-	return copyStates(f.index.approvals.byTag[tagNameOf(a)])
+	return copyStates(f.state.approvals.byTag[tagNameOf(a)])
 }
 
 // DecisionsOnCommit is like [Follower.DecisionsOnTag], but selects the tags named tag that
 // point to commit, in all suites and sources.
 func (f *Follower) DecisionsOnCommit(tag, commit string) []ApprovedState {
-	return copyStates(f.index.approvals.byCommit[taggedCommit{tag, commit}])
+	return copyStates(f.state.approvals.byCommit[taggedCommit{tag, commit}])
 }
 
 // SignedByApproval returns the decision under which certificate signed the bytes with the
 // given SHA-512, or false if the log has no such signature. There is at most one such
 // decision.
 func (f *Follower) SignedByApproval(sha512 attest.Digest512, certificate string) (ApprovedState, bool) {
-	return copyState(f.index.approvals.signed[signedBytes{sha512, certificate}])
+	return copyState(f.state.approvals.signed[signedBytes{sha512, certificate}])
 }
 
 // WithdrawnApproval returns a withdrawal that forbids signing the subject of a, or false if
@@ -145,7 +145,7 @@ func (f *Follower) CheckTag(a attest.SigningApproval, now attest.Time) error {
 }
 
 // readApprovedDecision reads a decision about an approved file or tag.
-func (r *reader) readApprovedDecision() error {
+func (r *entryReader) readApprovedDecision() error {
 	d, err := attest.ParseApprovedDecision(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
@@ -179,7 +179,7 @@ func (r *reader) readApprovedDecision() error {
 // readApprovedSigned reads a signer's statement that it has signed an approved file or tag.
 // It rejects statements that match no valid decision, and duplicates, because they could
 // account for a signature that the HSM made in secret.
-func (r *reader) readApprovedSigned() error {
+func (r *entryReader) readApprovedSigned() error {
 	s, err := attest.ParseApprovedSigned(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
@@ -207,7 +207,7 @@ func (r *reader) readApprovedSigned() error {
 // ApprovedDecision returns the decision in a fact of [KindApprovedDecision].
 func (f *Fact) ApprovedDecision() (attest.ApprovedDecision, error) {
 	if f.Approved == nil {
-		return attest.ApprovedDecision{}, errFact
+		return attest.ApprovedDecision{}, errInconsistentFact
 	}
 	return attest.ParseApprovedDecision(f.Approved.Payload)
 }
@@ -215,7 +215,7 @@ func (f *Fact) ApprovedDecision() (attest.ApprovedDecision, error) {
 // ApprovedSigned returns the statement in a fact of [KindApprovedSigned].
 func (f *Fact) ApprovedSigned() (attest.ApprovedSigned, error) {
 	if f.Approved == nil {
-		return attest.ApprovedSigned{}, errFact
+		return attest.ApprovedSigned{}, errInconsistentFact
 	}
 	return attest.ParseApprovedSigned(f.Approved.Payload)
 }
@@ -227,7 +227,7 @@ func (x *approvals) learnDecision(at int64, fact *Fact) error {
 		return err
 	}
 	if x.decisions[fact.Statement] != nil {
-		return errFact
+		return errInconsistentFact
 	}
 	s := &ApprovedState{Index: at, Statement: fact.Statement, Decision: d, Approval: d.Approved(), Late: fact.Late != ""}
 	x.decisions[s.Statement] = s
@@ -254,7 +254,7 @@ func (x *approvals) learnSigned(fact *Fact) error {
 	}
 	s := x.decisions[signed.Decision]
 	if s == nil {
-		return errFact
+		return errInconsistentFact
 	}
 	s.Signed = true
 	s.Signature = signed.Signature

@@ -59,7 +59,7 @@ type Decided struct {
 // Release returns the state of the release with the given ID, or false if the log has no
 // opening for it.
 func (f *Follower) Release(id attest.Digest) (Release, bool) {
-	x := &f.index
+	x := &f.state
 	i, known := x.byID[id]
 	if !known {
 		return Release{}, false
@@ -67,7 +67,7 @@ func (f *Follower) Release(id attest.Digest) (Release, bool) {
 	r := &x.releases[i]
 	return Release{
 		Index: r.opened, Request: r.request, Policy: x.versions[r.version], Attempt: int(r.attempt),
-		Publisher: x.words[r.publisher], Suite: x.words[r.suite], Source: x.words[r.source], Tag: x.words[r.tag], Commit: x.words[r.commit],
+		Publisher: x.interned[r.publisher], Suite: x.interned[r.suite], Source: x.interned[r.source], Tag: x.interned[r.tag], Commit: x.interned[r.commit],
 		Decision: x.decisionOf(r), Withdrawn: x.isWithdrawn(r),
 		Reopened:     x.isReopened(r),
 		Equivocators: slices.Clone(x.equivocators[id]), Complainants: slices.Clone(x.complainants[id]), Refused: x.refused[id],
@@ -77,13 +77,13 @@ func (f *Follower) Release(id attest.Digest) (Release, bool) {
 // Contradiction returns a description of the conflict if the admins signed two different
 // policies with the same serial, and no newer policy since. The caller must sign nothing in
 // that case. Otherwise it returns "".
-func (f *Follower) Contradiction() string { return f.index.contradicted }
+func (f *Follower) Contradiction() string { return f.state.contradicted }
 
 // CheckName returns an error if an artifact may not have this name in the suite, because the
 // log has a decision about the name with other content ([ErrNameContent]) or from another
 // source ([ErrNameSource]).
 func (f *Follower) CheckName(suite, source, name string, sha256 attest.Digest) error {
-	x := &f.index
+	x := &f.state
 	o, taken := x.names[suite][name]
 	if !taken {
 		return nil
@@ -91,8 +91,8 @@ func (f *Follower) CheckName(suite, source, name string, sha256 attest.Digest) e
 	refuse := func(why error) error {
 		return fmt.Errorf("file name %s %w (log entry %d); publish it under another name or version", name, why, x.releases[o.release].decided)
 	}
-	if x.words[o.source] != source {
-		return refuse(fmt.Errorf("%w, %s", ErrNameSource, x.words[o.source]))
+	if x.interned[o.source] != source {
+		return refuse(fmt.Errorf("%w, %s", ErrNameSource, x.interned[o.source]))
 	}
 	if x.files[o.file] != sha256 {
 		return refuse(ErrNameContent)
@@ -103,7 +103,7 @@ func (f *Follower) CheckName(suite, source, name string, sha256 attest.Digest) e
 // decisionCounts reports whether the decision about r is still valid. A signed decision
 // always is. An unsigned decision is void if it was logged after its policy had ended, or
 // if the coordinator has opened a later attempt at its request.
-func (x *index) decisionCounts(r *entryRelease) bool {
+func (x *followerState) decisionCounts(r *releaseState) bool {
 	if r.signed {
 		return true
 	}
@@ -111,8 +111,8 @@ func (x *index) decisionCounts(r *entryRelease) bool {
 }
 
 // isReopened reports whether the log has a later attempt at a release's request.
-func (x *index) isReopened(r *entryRelease) bool {
-	return x.reopened[r.request].after(turn{x.versions[r.version].Serial, int(r.attempt)})
+func (x *followerState) isReopened(r *releaseState) bool {
+	return x.reopened[r.request].after(attemptOrder{x.versions[r.version].Serial, int(r.attempt)})
 }
 
 // FirstDecision returns the first decision in the log about the file with the given
@@ -131,13 +131,13 @@ func (f *Follower) FirstDecision(sha512 attest.Digest512, certificate string) (D
 // from. Pass the start of the certificate's validity, because it cannot have signed under
 // an earlier decision.
 func (f *Follower) FirstDecisionSince(sha512 attest.Digest512, certificate string, from attest.Time) (Decided, bool) {
-	x := &f.index
+	x := &f.state
 	for _, i := range x.releasesWithBytes(sha512) {
 		r := &x.releases[i]
 		if !x.decisionCounts(r) || r.at < from {
 			continue
 		}
-		suite, err := x.versions[r.version].Suite(x.words[r.suite])
+		suite, err := x.versions[r.version].Suite(x.interned[r.suite])
 		if err == nil && suite.MaySign(certificate) == nil {
 			return *x.decisionOf(r), true
 		}
@@ -149,19 +149,19 @@ func (f *Follower) FirstDecisionSince(sha512 attest.Digest512, certificate strin
 // releases whose valid decisions contain that content. signed reports whether the log has
 // signatures on any release with that content, in any suite.
 func (f *Follower) Deciding(suite, name string) (releases []Release, signed bool) {
-	x := &f.index
+	x := &f.state
 	o, known := x.names[suite][name]
 	if !known {
 		return nil, false
 	}
 	deciding := []uint32{o.release}
-	if sha512, shared := x.shared[x.files[o.file]]; shared {
+	if sha512, shared := x.sharedSHA512[x.files[o.file]]; shared {
 		deciding = x.releasesWithBytes(sha512)
 	}
 	for _, i := range deciding {
 		r := &x.releases[i]
 		signed = signed || r.signed
-		if x.decisionCounts(r) && x.words[r.suite] == suite {
+		if x.decisionCounts(r) && x.interned[r.suite] == suite {
 			release, _ := f.Release(r.id)
 			releases = append(releases, release)
 		}
@@ -171,9 +171,9 @@ func (f *Follower) Deciding(suite, name string) (releases []Release, signed bool
 
 // DecidedIn returns the SHA-256 of each artifact in the decision about a release.
 func (f *Follower) DecidedIn(release attest.Digest) []attest.Digest {
-	i, known := f.index.byID[release]
+	i, known := f.state.byID[release]
 	if !known {
 		return nil
 	}
-	return slices.Clone(f.index.filesOfRelease(&f.index.releases[i]))
+	return slices.Clone(f.state.filesOfRelease(&f.state.releases[i]))
 }

@@ -33,7 +33,7 @@ func (e Exemption) RestsOnTheft() bool { return e.Until < e.StolenUntil }
 // Exemption returns the exemption of a file, given by its SHA-256, even if it has ended. It
 // returns false if no approval names the file.
 func (f *Follower) Exemption(sha256 attest.Digest) (Exemption, bool) {
-	e, known := f.index.exempt[sha256]
+	e, known := f.state.exempt[sha256]
 	return e, known
 }
 
@@ -49,7 +49,7 @@ func (f *Follower) Exempt(sha256 attest.Digest, at attest.Time) (exempt, ended b
 // ended. Its Until is zero if it was voided because of a stolen key. It returns false if no
 // approval names the package.
 func (f *Follower) NameExemption(suite, name string) (Exemption, bool) {
-	e, known := f.index.exemptNames[suitePackage{suite, name}]
+	e, known := f.state.exemptNames[suitePackage{suite, name}]
 	return e, known
 }
 
@@ -57,8 +57,8 @@ func (f *Follower) NameExemption(suite, name string) (Exemption, bool) {
 // withdrawn with an admin key that was declared stolen. Either kind of statement may have
 // let an index list a lower version.
 func (f *Follower) NamedByStolenAdmins() []attest.Key {
-	files := slices.Collect(maps.Keys(f.index.filesWithdrawnBy(f.isByStolenAdmin)))
-	for file, e := range f.index.exempt {
+	files := slices.Collect(maps.Keys(f.state.filesWithdrawnBy(f.isByStolenAdmin)))
+	for file, e := range f.state.exempt {
 		if !e.StolenUntil.IsZero() {
 			files = append(files, attest.KeyOf(file))
 		}
@@ -95,7 +95,7 @@ func (e *loggedApproval) lacksQuorum(newest *policy.Version) bool {
 }
 
 // learnExemption records and applies e if it exempts files or package names.
-func (x *index) learnExemption(e loggedApproval) {
+func (x *followerState) learnExemption(e loggedApproval) {
 	if len(e.record.Exempts) > 0 || len(e.record.Packages) > 0 {
 		x.exemptions = append(x.exemptions, e)
 		x.applyExemption(e)
@@ -105,7 +105,7 @@ func (x *index) learnExemption(e loggedApproval) {
 // voidStolenExemptions ends the exemption of every file and name in an approval that lacks
 // its quorum under newest, the policy at log index at. An approval that is logged
 // afterwards can exempt them again.
-func (x *index) voidStolenExemptions(at int64, newest *policy.Version) {
+func (x *followerState) voidStolenExemptions(at int64, newest *policy.Version) {
 	x.exemptions = slices.DeleteFunc(x.exemptions, func(e loggedApproval) bool {
 		if !e.lacksQuorum(newest) {
 			return false
@@ -135,7 +135,7 @@ func voidExemption[K comparable](exempt map[K]Exemption, key K, stolen *RecordFa
 }
 
 // applyExemption calls [setExemption] for each file and package name in approval.
-func (x *index) applyExemption(approval loggedApproval) {
+func (x *followerState) applyExemption(approval loggedApproval) {
 	for _, file := range approval.record.Exempts {
 		setExemption(x.exempt, file, approval)
 	}

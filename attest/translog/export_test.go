@@ -11,15 +11,15 @@ import (
 // policies or index. It returns "" if there is none.
 func DiffFollowers(a, b *Follower) string {
 	same := cmp.Comparer(func(v, w *policy.Version) bool { return v.Digest == w.Digest })
-	if d := cmp.Diff(a.edge.Edges(), b.edge.Edges()); d != "" {
+	if d := cmp.Diff(a.tree.Edges(), b.tree.Edges()); d != "" {
 		return d
 	}
 	if d := cmp.Diff(a.Policies(), b.Policies(), same); d != "" {
 		return d
 	}
 	sameKey := cmp.Comparer(func(k, l attest.VerifierKey) bool { return k.Fingerprint() == l.Fingerprint() })
-	return cmp.Diff(a.index, b.index, sameKey, cmp.AllowUnexported(losses{}, lostKey{}, lostWithdrawal{}, spellings{}, decidedPackages{}, entryPackage{}),
-		cmp.AllowUnexported(approvals{}, loggedApproval{}, suitePackage{}, index{}, turn{}, entryRelease{}, owner{}, withdrawal{}, history{}, removal{}, indexed{}), same)
+	return cmp.Diff(a.state, b.state, sameKey, cmp.AllowUnexported(losses{}, lostKey{}, lostWithdrawal{}, spellings{}, decidedPackages{}, entryPackage{}),
+		cmp.AllowUnexported(approvals{}, loggedApproval{}, suitePackage{}, followerState{}, attemptOrder{}, releaseState{}, nameOwner{}, withdrawal{}, history{}, removal{}, indexed{}), same)
 }
 
 // OpenLeaf and MakeLeaf read and write leaves without looking at signatures.

@@ -24,10 +24,10 @@ type Follower struct {
 	policies  policies
 	isTrusted func(leaf attest.Digest) bool // see [Follower.Trust]; may be nil
 
-	edge      Range      // the tree of all entries that were read
+	tree      Range      // the tree of all entries that were read
 	confirmed Checkpoint // see [Follower.Confirmed]
 
-	index index
+	state followerState
 }
 
 // NewFollower returns a follower that has read no entries. chain holds the policy that the
@@ -37,7 +37,7 @@ func NewFollower(chain *policy.Chain) *Follower {
 	f := &Follower{
 		policies:  policies{known: chain, entries: map[attest.Digest]int64{}},
 		confirmed: Checkpoint{Root: emptyRoot},
-		index:     newIndex(),
+		state:     newFollowerState(),
 	}
 	// A caller may pass no policy at all. The follower then stands for an empty log.
 	if chain != nil && len(chain.Since(0)) > 0 {
@@ -51,10 +51,10 @@ func NewFollower(chain *policy.Chain) *Follower {
 func (f *Follower) Trust(known func(leaf attest.Digest) bool) { f.isTrusted = known }
 
 // Size returns the number of entries that were read.
-func (f *Follower) Size() int64 { return f.edge.Size() }
+func (f *Follower) Size() int64 { return f.tree.Size() }
 
 // Root returns the root hash of the entries that were read.
-func (f *Follower) Root() tlog.Hash { return f.edge.Root() }
+func (f *Follower) Root() tlog.Hash { return f.tree.Root() }
 
 // Confirmed returns the checkpoint of the last successful [Follower.Advance].
 func (f *Follower) Confirmed() Checkpoint { return f.confirmed }
@@ -86,10 +86,10 @@ func (f *Follower) Append(entries []Entry) ([]Fact, error) {
 // it, or the pinned policy ([policy.ErrOtherChain]).
 func (f *Follower) Learn(fact Fact) error {
 	index := f.Size()
-	if err := f.index.learn(&f.policies, index, &fact); err != nil {
+	if err := f.state.learn(&f.policies, index, &fact); err != nil {
 		return fmt.Errorf("learning of log entry %d: %w", index, err)
 	}
-	return f.edge.Append(tlog.Hash(fact.Leaf))
+	return f.tree.Append(tlog.Hash(fact.Leaf))
 }
 
 // Advance compares the entries that were read with a checkpoint, which the caller has

@@ -61,7 +61,7 @@ func lostKeyOf(n attest.LostName) lostKey {
 
 // readLoss reads a coordinator's statement of what a restore has lost. Only a coordinator of the policy
 // in force may make it, so that the admins can silence a coordinator by removing it from the policy.
-func (r *reader) readLoss() error {
+func (r *entryReader) readLoss() error {
 	l, err := attest.ParseLoss(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
@@ -75,7 +75,7 @@ func (r *reader) readLoss() error {
 
 func (x *losses) learn(at int64, lost *attest.Lost) error {
 	if lost == nil {
-		return errFact
+		return errInconsistentFact
 	}
 	x.add(at, *lost)
 	for _, id := range lost.IDs() {
@@ -120,11 +120,11 @@ func (x *losses) add(at int64, lost attest.Lost) {
 
 // Recall makes the follower obey the losses that the caller knows of, as if the last entry had reported
 // them. It changes no fact.
-func (f *Follower) Recall(lost attest.Lost) { f.index.losses.add(f.Size()-1, lost) }
+func (f *Follower) Recall(lost attest.Lost) { f.state.losses.add(f.Size()-1, lost) }
 
 // Lacks returns the lost items that the log has neither reported as lost nor recorded again.
 func (f *Follower) Lacks(lost attest.Lost) (lacking attest.Lost) {
-	x := &f.index
+	x := &f.state
 	for _, n := range lost.Names {
 		if !f.hasName(n) && !x.losses.logged[n.ID()] {
 			lacking.Names = append(lacking.Names, n)
@@ -146,12 +146,12 @@ func (f *Follower) hasName(n attest.LostName) bool {
 	}
 	signed := func(s *ApprovedState) bool { return s.Signed && s.Approval.SHA256 == n.SHA256 }
 	tag := tagName{n.Suite, policy.NormalName(n.Source), n.Name}
-	return slices.ContainsFunc(f.index.approvals.byTag[tag], signed)
+	return slices.ContainsFunc(f.state.approvals.byTag[tag], signed)
 }
 
 // hasWithdrawal reports whether the log has the withdrawal itself, and the decisions about all
 // files that it covers.
-func (x *index) hasWithdrawal(w attest.LostWithdrawal) bool {
+func (x *followerState) hasWithdrawal(w attest.LostWithdrawal) bool {
 	same := func(logged withdrawal) bool { return logged.statement == w.Statement }
 	if w.Request.IsZero() {
 		return len(w.Files) == 1 && slices.ContainsFunc(x.fileWithdrawals[w.Files[0]], same)
@@ -172,12 +172,12 @@ func (x *index) hasWithdrawal(w attest.LostWithdrawal) bool {
 // that. Only suite and name of n count, and for a tag its source.
 func (f *Follower) LostNames(n attest.LostName) []attest.LostName {
 	lifted := func(lost attest.LostName) bool { return f.Lifted(lost.ID()) }
-	return slices.DeleteFunc(slices.Clone(f.index.losses.names[lostKeyOf(n)]), lifted)
+	return slices.DeleteFunc(slices.Clone(f.state.losses.names[lostKeyOf(n)]), lifted)
 }
 
 // checkLostSpelling is [Follower.CheckSpelling] for the lost names.
 func (f *Follower) checkLostSpelling(suite string, file spelling.File) error {
-	for _, n := range f.index.losses.bySpelling[spelling.KeyOf(suite, file.Source, file.Name)] {
+	for _, n := range f.state.losses.bySpelling[spelling.KeyOf(suite, file.Source, file.Name)] {
 		lost := spelling.File{Source: n.Source, Version: n.Version, Name: n.Name, SHA256: n.SHA256}
 		if n.Name != file.Name && file.Contradicts(lost) && !f.Lifted(n.ID()) {
 			return fmt.Errorf("%v %w, under the name %s (signed before a restore); publish it under another name or version, "+
@@ -188,13 +188,13 @@ func (f *Follower) checkLostSpelling(suite string, file spelling.File) error {
 }
 
 // Lifted reports whether the admins have lifted a withdrawal, or a lost item with this ID.
-func (f *Follower) Lifted(id attest.Digest) bool { return f.index.losses.lifted[id] }
+func (f *Follower) Lifted(id attest.Digest) bool { return f.state.losses.lifted[id] }
 
 // LostWithdrawal returns a lost withdrawal because of which a file, given by its SHA-256, may not
 // be signed if this publisher requests it. It returns false if there is none. Ask it before signing,
 // besides [Follower.WithdrawnFile] and [Follower.Covered].
 func (f *Follower) LostWithdrawal(sha256 attest.Digest, publisher string) (attest.LostWithdrawal, bool) {
-	x := &f.index
+	x := &f.state
 	candidates := slices.Clone(x.losses.byFile[sha256])
 	for request, withdrawals := range x.losses.byRequest {
 		if slices.Contains(x.decidedIfOpened(request), sha256) {
@@ -210,28 +210,28 @@ func (f *Follower) LostWithdrawal(sha256 attest.Digest, publisher string) (attes
 }
 
 // eachLostFile calls note for each file that a lost withdrawal covers, whoever has signed it.
-func (x *index) eachLostFile(note func(attest.Digest, Withdrawal)) {
-	noteAll := func(file attest.Digest, withdrawals []*lostWithdrawal) {
+func (x *followerState) eachLostFile(visit func(attest.Digest, Withdrawal)) {
+	visitAll := func(file attest.Digest, withdrawals []*lostWithdrawal) {
 		for _, w := range withdrawals {
 			if x.losses.coversFiles(w) {
-				note(file, Withdrawal{Index: w.index, Role: w.Role, By: w.By})
+				visit(file, Withdrawal{Index: w.index, Role: w.Role, By: w.By})
 			}
 		}
 	}
 	for file, withdrawals := range x.losses.byFile {
-		noteAll(file, withdrawals)
+		visitAll(file, withdrawals)
 	}
 	// The next log may have decided the request before it learned of the withdrawal.
 	for request, withdrawals := range x.losses.byRequest {
 		for _, file := range x.decidedIfOpened(request) {
-			noteAll(file, withdrawals)
+			visitAll(file, withdrawals)
 		}
 	}
 }
 
 // decidedIfOpened is [index.filesOfRequest] for a request that the log may not have.
-func (x *index) decidedIfOpened(request attest.Digest) []attest.Digest {
-	if _, opened := x.attempts[request]; !opened {
+func (x *followerState) decidedIfOpened(request attest.Digest) []attest.Digest {
+	if _, opened := x.lastAttempt[request]; !opened {
 		return nil
 	}
 	return x.filesOfRequest(request)

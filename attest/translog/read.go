@@ -67,7 +67,7 @@ func (f *Follower) read(e *Entry, fact *Fact) error {
 	if !isEnvelopeOfLeaf(e.Envelope, body, signature) {
 		return fmt.Errorf("%w: statement %s", ErrMissingBody, body.Short())
 	}
-	r := reader{f: f, entry: e, fact: fact, spki: spki}
+	r := entryReader{f: f, entry: e, fact: fact, spki: spki}
 	readers := map[string]func() error{
 		attest.OpeningType:        r.readOpening,
 		attest.DecisionType:       r.readDecision,
@@ -97,9 +97,9 @@ func isEnvelopeOfLeaf(e *attest.Envelope, body attest.Digest, signature []byte) 
 	return len(e.Signatures) == 1 && bytes.Equal(e.Signatures[0].Sig, signature)
 }
 
-// reader judges one entry whose leaf matches its statement. Its methods fill in the fact, and never
+// entryReader judges one entry whose leaf matches its statement. Its methods fill in the fact, and never
 // change the follower.
-type reader struct {
+type entryReader struct {
 	f     *Follower
 	entry *Entry
 	fact  *Fact
@@ -109,7 +109,7 @@ type reader struct {
 // authenticate checks that one of the policies gives the leaf's key to the statement's author, and that
 // this key has signed the statement. Only then does the fact get its kind; until then the entry counts
 // as foreign. keyOf looks the author up in the role that may sign this kind of statement.
-func (r *reader) authenticate(kind Kind, author string, keyOf func(*policy.Policy, string) (attest.VerifierKey, error), policies ...*policy.Policy) error {
+func (r *entryReader) authenticate(kind Kind, author string, keyOf func(*policy.Policy, string) (attest.VerifierKey, error), policies ...*policy.Policy) error {
 	i := slices.IndexFunc(policies, func(p *policy.Policy) bool {
 		k, err := keyOf(p, author)
 		return err == nil && bytes.Equal(k.SPKI(), r.spki)
@@ -134,7 +134,7 @@ func (r *reader) authenticate(kind Kind, author string, keyOf func(*policy.Polic
 
 // namedPolicy returns the policy that a statement names, which must have come into force before the
 // entry. what describes the statement in errors.
-func (r *reader) namedPolicy(what string, digest attest.Digest, serial uint64) (*policy.Version, error) {
+func (r *entryReader) namedPolicy(what string, digest attest.Digest, serial uint64) (*policy.Version, error) {
 	p := &r.f.policies
 	version, _ := p.find(digest)
 	// If the caller's chain begins after the named policy, the entry may well be valid. The follower
@@ -151,7 +151,7 @@ func (r *reader) namedPolicy(what string, digest attest.Digest, serial uint64) (
 }
 
 // readOpening reads the statement with which a coordinator opens a release.
-func (r *reader) readOpening() error {
+func (r *entryReader) readOpening() error {
 	o, err := attest.ParseOpening(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
@@ -191,7 +191,7 @@ func (r *reader) readOpening() error {
 
 // readDecision reads a signer's decision about a release. A release has only one decision, and a
 // decision cannot take a file name that stands for other content or belongs to another source.
-func (r *reader) readDecision() error {
+func (r *entryReader) readDecision() error {
 	d, err := attest.ParseDecision(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
@@ -226,7 +226,7 @@ func (r *reader) readDecision() error {
 // versions could log a decision that the signer made just before it learned of the next policy, and
 // signers then signed on it. The follower keeps such a decision and marks the fact as late. No signer
 // has ever signed on any other late decision.
-func (r *reader) judgeLateness(d attest.Decision, release Release) error {
+func (r *entryReader) judgeLateness(d attest.Decision, release Release) error {
 	p := &r.f.policies
 	late := p.whyLate(release.Policy, d.Decided)
 	if late == "" {
@@ -242,13 +242,13 @@ func (r *reader) judgeLateness(d attest.Decision, release Release) error {
 }
 
 // isSignerInForce reports whether the policy in force gives the leaf's key to a signer.
-func (r *reader) isSignerInForce(name string) bool {
+func (r *entryReader) isSignerInForce(name string) bool {
 	k, err := r.f.InForce().SignerKey(name)
 	return err == nil && bytes.Equal(k.SPKI(), r.spki)
 }
 
 // readSignatures reads a signer's statement that it has signed the files of a decided release.
-func (r *reader) readSignatures() error {
+func (r *entryReader) readSignatures() error {
 	m, err := attest.ParseSignaturesMade(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
@@ -264,14 +264,14 @@ func (r *reader) readSignatures() error {
 	if !decided || release.Decision.Statement != m.Decision || release.Decision.Index != m.LogIndex {
 		return problemf("signatures on a decision about release %s that is not at log entry %d", m.Release.Short(), m.LogIndex)
 	}
-	if err := r.f.index.checkNewSignatures(m); err != nil {
+	if err := r.f.state.checkNewSignatures(m); err != nil {
 		return problemf("%w", err)
 	}
 	return nil
 }
 
 // policiesSoFar returns all policies that have been in force, the newest first.
-func (r *reader) policiesSoFar() []*policy.Policy {
+func (r *entryReader) policiesSoFar() []*policy.Policy {
 	var all []*policy.Policy
 	for _, v := range r.f.policies.soFar() {
 		all = append(all, &v.Policy)

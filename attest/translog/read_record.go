@@ -11,7 +11,7 @@ import (
 
 // readRecord reads a record, with which a coordinator logs the envelopes of other parties. The record
 // also fixes which signatures these envelopes carry, so all readers come to the same verdict on them.
-func (r *reader) readRecord() error {
+func (r *entryReader) readRecord() error {
 	record, err := attest.ParseRecord(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
@@ -71,7 +71,7 @@ func (r *reader) readRecord() error {
 
 // bodiesOf returns the envelopes that a record names, in the record's order. An element is nil if the
 // entry lacks that envelope.
-func (r *reader) bodiesOf(record attest.Record) []*attest.Envelope {
+func (r *entryReader) bodiesOf(record attest.Record) []*attest.Envelope {
 	bodies := make([]*attest.Envelope, len(record.Bodies))
 	for i := range bodies {
 		at := slices.IndexFunc(r.entry.Bodies, func(b *attest.Envelope) bool { return record.Brings(i, b) })
@@ -83,7 +83,7 @@ func (r *reader) bodiesOf(record attest.Record) []*attest.Envelope {
 }
 
 // readPolicy reads the record of a policy. notSuccessor is the result of [policies.checkSuccessor].
-func (r *reader) readPolicy(bodies []*attest.Envelope, notSuccessor error) error {
+func (r *entryReader) readPolicy(bodies []*attest.Envelope, notSuccessor error) error {
 	if len(bodies) != 1 {
 		return problemf("record of %d policies", len(bodies))
 	}
@@ -98,7 +98,7 @@ func (r *reader) readPolicy(bodies []*attest.Envelope, notSuccessor error) error
 // readWithdrawal reads a withdrawal. The author of a release's withdrawal must be in the policy in force
 // or in the release's policy. The second is allowed because a new policy can reach the log after the
 // coordinator has accepted the withdrawal, and before it has logged it.
-func (r *reader) readWithdrawal(bodies []*attest.Envelope) error {
+func (r *entryReader) readWithdrawal(bodies []*attest.Envelope) error {
 	if len(bodies) != 1 {
 		return problemf("record of %d withdrawals", len(bodies))
 	}
@@ -133,7 +133,7 @@ func (r *reader) readWithdrawal(bodies []*attest.Envelope) error {
 
 // readFileWithdrawal reads the withdrawal of a file. Its author may be an admin of any policy so far,
 // because coordinators of released versions could log it after the policy that removed the author.
-func (r *reader) readFileWithdrawal(body *attest.Envelope) error {
+func (r *entryReader) readFileWithdrawal(body *attest.Envelope) error {
 	var first error
 	for _, p := range r.policiesSoFar() {
 		w, err := attest.OpenWithdrawal(body, p.AuthorKey)
@@ -156,7 +156,7 @@ const approvalTypes = 3
 // readApproval reads an approval, with which the admins exempt files, permit a rollback or lift withdrawals.
 // Only the admins of the policy in force count. If a new policy replaces them before their approval reaches the
 // log, the new admins must sign it again.
-func (r *reader) readApproval(body *attest.Envelope) error {
+func (r *entryReader) readApproval(body *attest.Envelope) error {
 	if _, err := attest.ParseNameExemption(body.Payload); err == nil {
 		return r.readNameExemption(body)
 	}
@@ -170,11 +170,11 @@ func (r *reader) readApproval(body *attest.Envelope) error {
 	}
 	if a.Kind == attest.ApprovalListing {
 		r.fact.Record.Exempts = a.Digests
-		r.noteExemption(body, attest.Period{At: a.At, Until: a.Until})
+		r.setPeriodAndAdmins(body, attest.Period{At: a.At, Until: a.Until})
 		return nil
 	}
 	for _, d := range a.Digests {
-		logged := r.f.index.findWithdrawal(d) != nil || r.f.index.losses.canLift(d)
+		logged := r.f.state.findWithdrawal(d) != nil || r.f.state.losses.canLift(d)
 		if !logged {
 			return problemf("approval to lift withdrawal %s, which is not in the log before it", d.Short())
 		}
@@ -184,7 +184,7 @@ func (r *reader) readApproval(body *attest.Envelope) error {
 }
 
 // readNameExemption reads an approval that exempts packages by name.
-func (r *reader) readNameExemption(body *attest.Envelope) error {
+func (r *entryReader) readNameExemption(body *attest.Envelope) error {
 	inForce := r.f.InForce()
 	x, err := attest.OpenNameExemption(body, inForce.Admins.Keys, inForce.Admins.Threshold)
 	if err != nil {
@@ -195,12 +195,12 @@ func (r *reader) readNameExemption(body *attest.Envelope) error {
 	}
 	r.fact.Record.Suite = x.Suite
 	r.fact.Record.Packages = x.Packages
-	r.noteExemption(body, x.Period)
+	r.setPeriodAndAdmins(body, x.Period)
 	return nil
 }
 
-// noteExemption adds to the fact what exemptions and rollbacks have: their times, and who signed them.
-func (r *reader) noteExemption(body *attest.Envelope, period attest.Period) {
+// setPeriodAndAdmins adds to the fact what exemptions and rollbacks have: their times, and who signed them.
+func (r *entryReader) setPeriodAndAdmins(body *attest.Envelope, period attest.Period) {
 	r.fact.Record.At = period.At
 	r.fact.Record.Until = period.Until
 	for _, key := range body.SignedBy(r.f.InForce().Admins.Keys) {
@@ -211,7 +211,7 @@ func (r *reader) noteExemption(body *attest.Envelope, period attest.Period) {
 // readComplaint reads a rebuilder's complaint. As with a withdrawal, its author must be in the policy in
 // force or in the release's policy. The record also has a receipt and a statement as proof, which the
 // follower does not judge.
-func (r *reader) readComplaint(body *attest.Envelope) error {
+func (r *entryReader) readComplaint(body *attest.Envelope) error {
 	c, err := attest.ParseComplaint(body.Payload)
 	if err != nil {
 		return problemf("%w", err)
@@ -234,7 +234,7 @@ func (r *reader) readComplaint(body *attest.Envelope) error {
 
 // readEquivocation reads the proof that one operator has voted for two different sets of artifacts in
 // one release.
-func (r *reader) readEquivocation(bodies []*attest.Envelope) error {
+func (r *entryReader) readEquivocation(bodies []*attest.Envelope) error {
 	claimed, err := attest.ParseRebuild(bodies[0].Payload)
 	if err != nil {
 		return problemf("%w", err)

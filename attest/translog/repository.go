@@ -36,7 +36,7 @@ type IndexState struct {
 
 // Newest returns the newest decision about an index of a suite, or false if there is none.
 func (f *Follower) Newest(suite, index string) (s IndexState, ok bool) {
-	h := f.index.indexes[indexName{suite, index}]
+	h := f.state.indexes[indexName{suite, index}]
 	if h == nil {
 		return s, false
 	}
@@ -46,7 +46,7 @@ func (f *Follower) Newest(suite, index string) (s IndexState, ok bool) {
 // IndexDecision returns the decision about an index with this digest, or false if the log
 // does not contain it.
 func (f *Follower) IndexDecision(statement attest.Digest) (s IndexState, ok bool) {
-	d, known := f.index.listed[statement]
+	d, known := f.state.indexDecisions[statement]
 	if !known {
 		return s, false
 	}
@@ -56,7 +56,7 @@ func (f *Follower) IndexDecision(statement attest.Digest) (s IndexState, ok bool
 // readIndexDecision reads a decision about a repository index. Each decision must name the newest
 // decision as its predecessor, so an index never moves back. If two decisions name the same predecessor,
 // only the first in the log counts.
-func (r *reader) readIndexDecision() error {
+func (r *entryReader) readIndexDecision() error {
 	d, err := attest.ParseIndexDecision(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
@@ -107,7 +107,7 @@ func comesAfter(d, previous attest.IndexDecision) bool {
 }
 
 // readIndexSigned reads a signer's statement that it has signed a decided index.
-func (r *reader) readIndexSigned() error {
+func (r *entryReader) readIndexSigned() error {
 	s, err := attest.ParseIndexSigned(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
@@ -116,7 +116,7 @@ func (r *reader) readIndexSigned() error {
 		return err
 	}
 	r.fact.Index = &IndexFact{r.entry.Envelope.Payload}
-	d, known := r.f.index.listed[s.Decision]
+	d, known := r.f.state.indexDecisions[s.Decision]
 	if !known || d.at != s.LogIndex {
 		return problemf("signatures on a decision about an index that is not at log entry %d", s.LogIndex)
 	}
@@ -132,7 +132,7 @@ func (r *reader) readIndexSigned() error {
 // isNextCertificate reports whether the certificates that have signed on a decision, followed by this
 // certificate, are exactly those that the decision's policy names for the index. Any other repeated
 // statement could hide a signature that the device made in secret.
-func (r *reader) isNextCertificate(d *indexed, certificate string) bool {
+func (r *entryReader) isNextCertificate(d *indexed, certificate string) bool {
 	version, known := r.f.Chain().ByDigest(d.decision.Policy)
 	if !known {
 		return false
@@ -150,7 +150,7 @@ func (r *reader) isNextCertificate(d *indexed, certificate string) bool {
 // IndexDecision returns the decision in a fact of [KindIndexDecision].
 func (f *Fact) IndexDecision() (attest.IndexDecision, error) {
 	if f.Index == nil {
-		return attest.IndexDecision{}, errFact
+		return attest.IndexDecision{}, errInconsistentFact
 	}
 	return attest.ParseIndexDecision(f.Index.Payload)
 }
@@ -158,18 +158,18 @@ func (f *Fact) IndexDecision() (attest.IndexDecision, error) {
 // IndexSigned returns the statement in a fact of [KindIndexSigned].
 func (f *Fact) IndexSigned() (attest.IndexSigned, error) {
 	if f.Index == nil {
-		return attest.IndexSigned{}, errFact
+		return attest.IndexSigned{}, errInconsistentFact
 	}
 	return attest.ParseIndexSigned(f.Index.Payload)
 }
 
-func (x *index) learnIndexDecision(at int64, fact *Fact) error {
+func (x *followerState) learnIndexDecision(at int64, fact *Fact) error {
 	d, err := fact.IndexDecision()
 	if err != nil {
 		return err
 	}
-	if _, twice := x.listed[fact.Statement]; twice {
-		return errFact
+	if _, twice := x.indexDecisions[fact.Statement]; twice {
+		return errInconsistentFact
 	}
 	name := indexName{d.Suite, d.Index}
 	h := x.indexes[name]
@@ -178,9 +178,9 @@ func (x *index) learnIndexDecision(at int64, fact *Fact) error {
 		x.indexes[name] = h
 	}
 	if d.Previous != h.newest {
-		return errFact
+		return errInconsistentFact
 	}
-	before := x.listed[d.Previous]
+	before := x.indexDecisions[d.Previous]
 	repeats := before != nil && len(d.Removed)+len(d.Barred) == 0 && d.Counts.Packages == before.decision.Counts.Packages
 	h.add(fact.Statement, d)
 	// The history now holds both lists, so the index does not keep them a second time.
@@ -192,18 +192,18 @@ func (x *index) learnIndexDecision(at int64, fact *Fact) error {
 	} else if before != nil {
 		next.reported = before.reported
 	}
-	x.listed[fact.Statement] = next
+	x.indexDecisions[fact.Statement] = next
 	return nil
 }
 
-func (x *index) learnIndexSigned(fact *Fact) error {
+func (x *followerState) learnIndexSigned(fact *Fact) error {
 	s, err := fact.IndexSigned()
 	if err != nil {
 		return err
 	}
-	d, known := x.listed[s.Decision]
+	d, known := x.indexDecisions[s.Decision]
 	if !known {
-		return errFact
+		return errInconsistentFact
 	}
 	d.signers = append(d.signers, s.Certificate)
 	if len(d.signers) == 1 {
@@ -216,7 +216,7 @@ func (x *index) learnIndexSigned(fact *Fact) error {
 // sorted.
 func (f *Follower) Indexes() [][2]string {
 	var all [][2]string
-	for name := range f.index.indexes {
+	for name := range f.state.indexes {
 		all = append(all, [2]string{name.suite, name.index})
 	}
 	slices.SortFunc(all, func(a, b [2]string) int { return slices.Compare(a[:], b[:]) })

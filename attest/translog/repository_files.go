@@ -8,7 +8,7 @@ import (
 // DecidedFile returns the SHA-256 that the log has decided for a file name in a suite, or
 // false if there is no decision. Decisions that came too late and are not signed do not count.
 func (f *Follower) DecidedFile(suite, name string) (sha256 attest.Digest, ok bool) {
-	x := &f.index
+	x := &f.state
 	o, known := x.names[suite][name]
 	if !known || !x.decisionCounts(&x.releases[o.release]) {
 		return sha256, false
@@ -18,38 +18,38 @@ func (f *Follower) DecidedFile(suite, name string) (sha256 attest.Digest, ok boo
 
 // DecidedWith reports whether the file of [Follower.DecidedFile] was decided with this SHA-512.
 func (f *Follower) DecidedWith(suite, name string, sha512 attest.Digest512) bool {
-	o, known := f.index.names[suite][name]
-	return known && f.index.sha512s[o.file] == keyOfBytes(sha512)
+	o, known := f.state.names[suite][name]
+	return known && f.state.sha512s[o.file] == contentKeyOf(sha512)
 }
 
 // DecidedSource returns name and version of the source in the request behind
 // [Follower.DecidedFile]. Both are empty if there is no decision.
 func (f *Follower) DecidedSource(suite, name string) (source, version string) {
-	x := &f.index
+	x := &f.state
 	o, known := x.names[suite][name]
 	if !known {
 		return "", ""
 	}
-	return x.words[o.source], x.words[x.releases[o.release].sourceVersion]
+	return x.interned[o.source], x.interned[x.releases[o.release].sourceVersion]
 }
 
 // DecidedFromTag reports whether the request behind [Follower.DecidedFile] was for a Git tag.
 func (f *Follower) DecidedFromTag(suite, name string) bool {
-	x := &f.index
+	x := &f.state
 	o, known := x.names[suite][name]
-	return known && x.words[x.releases[o.release].tag] != ""
+	return known && x.interned[x.releases[o.release].tag] != ""
 }
 
 // DecidedAndSigned reports whether the log has signatures on the decision behind [Follower.DecidedFile].
 func (f *Follower) DecidedAndSigned(suite, name string) bool {
-	o, known := f.index.names[suite][name]
-	return known && f.index.releases[o.release].signed
+	o, known := f.state.names[suite][name]
+	return known && f.state.releases[o.release].signed
 }
 
 // DecidedPolicy returns the policy of the decision behind [Follower.DecidedFile], or nil if there is
 // no decision.
 func (f *Follower) DecidedPolicy(suite, name string) *policy.Version {
-	x := &f.index
+	x := &f.state
 	o, known := x.names[suite][name]
 	if !known {
 		return nil

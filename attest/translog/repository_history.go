@@ -70,7 +70,7 @@ func (h *history) removedAfter(decision int, pkg attest.Key) (files []attest.Key
 // without another version in their place. They may return, and some may be back. See
 // [attest.IndexDecision].
 func (f *Follower) Removed(decision attest.Digest, pkg attest.Key) []attest.Key {
-	d := f.index.listed[decision]
+	d := f.state.indexDecisions[decision]
 	if d == nil {
 		return nil
 	}
@@ -79,7 +79,7 @@ func (f *Follower) Removed(decision attest.Digest, pkg attest.Key) []attest.Key 
 
 // EverRemoved is [Follower.Removed], but also returns the files that were barred after their removal.
 func (f *Follower) EverRemoved(decision attest.Digest, pkg attest.Key) []attest.Key {
-	d := f.index.listed[decision]
+	d := f.state.indexDecisions[decision]
 	if d == nil {
 		return nil
 	}
@@ -95,7 +95,7 @@ func (f *Follower) EverRemoved(decision attest.Digest, pkg attest.Key) []attest.
 // LeftAt returns the time of the last decision that lists a file as removed or barred, up to and
 // including a decision about the index. It is zero if the file has never left the index.
 func (f *Follower) LeftAt(decision attest.Digest, file attest.Key) attest.Time {
-	d := f.index.listed[decision]
+	d := f.state.indexDecisions[decision]
 	if d == nil {
 		return 0
 	}
@@ -110,7 +110,7 @@ func (f *Follower) LeftAt(decision attest.Digest, file attest.Key) attest.Time {
 // Barred reports whether a decision about an index, or one before it, says that another version
 // replaced a file.
 func (f *Follower) Barred(decision attest.Digest, file attest.Key) bool {
-	d := f.index.listed[decision]
+	d := f.state.indexDecisions[decision]
 	return d != nil && d.history.barredIn(file, 1, d.number)
 }
 
@@ -118,8 +118,8 @@ func (f *Follower) Barred(decision attest.Digest, file attest.Key) bool {
 // true, in no order. It goes through all files of the suite.
 func (f *Follower) Replaced(decision attest.Digest, suite string) iter.Seq2[string, attest.Key] {
 	return func(yield func(string, attest.Key) bool) {
-		for name, o := range f.index.names[suite] {
-			file := attest.KeyOf(f.index.files[o.file])
+		for name, o := range f.state.names[suite] {
+			file := attest.KeyOf(f.state.files[o.file])
 			if f.Barred(decision, file) && !yield(name, file) {
 				return
 			}
@@ -130,7 +130,7 @@ func (f *Follower) Replaced(decision attest.Digest, suite string) iter.Seq2[stri
 // ReportedAt returns when an index was last decided under the rule report, up to and including a
 // decision about it. It is zero if that never happened.
 func (f *Follower) ReportedAt(decision attest.Digest) attest.Time {
-	d := f.index.listed[decision]
+	d := f.state.indexDecisions[decision]
 	if d == nil {
 		return 0
 	}
@@ -140,7 +140,7 @@ func (f *Follower) ReportedAt(decision attest.Digest) attest.Time {
 // Left returns all that [Follower.Removed] and [Follower.Barred] say after the newest decision
 // about an index. The caller may change the maps.
 func (f *Follower) Left(suite, index string) (removed map[attest.Removed]struct{}, barred map[attest.Key]struct{}) {
-	h := f.index.indexes[indexName{suite, index}]
+	h := f.state.indexes[indexName{suite, index}]
 	if h == nil {
 		return nil, nil
 	}
@@ -160,6 +160,6 @@ func (f *Follower) Left(suite, index string) (removed map[attest.Removed]struct{
 // SignedIndex reports whether exactly this file was signed before for an index of a suite. It ignores a
 // signature on the decision with the digest except.
 func (f *Follower) SignedIndex(suite, index string, file attest.IndexFile, except attest.Digest) bool {
-	h := f.index.indexes[indexName{suite, index}]
+	h := f.state.indexes[indexName{suite, index}]
 	return h != nil && slices.ContainsFunc(h.signed[file], func(d attest.Digest) bool { return d != except })
 }

@@ -42,23 +42,23 @@ func newDecidedPackages() decidedPackages {
 // DecidedPackage returns the package as which a file was first decided. It returns false if no decision
 // has the file as a package.
 func (f *Follower) DecidedPackage(file attest.Key) (Package, bool) {
-	place, known := f.index.packages.byFile[file]
+	place, known := f.state.packages.byFile[file]
 	if !known {
 		return Package{}, false
 	}
-	return f.index.packageAt(place), true
+	return f.state.packageAt(place), true
 }
 
 // DecidedPackages returns the decided files of the packages with a name, in all suites. A file that
 // was decided several times is returned as often.
 func (f *Follower) DecidedPackages(name string) []Package {
-	word, known := f.index.wordOf[name]
+	word, known := f.state.internedIndex[name]
 	if !known {
 		return nil
 	}
 	var packages []Package
-	for _, place := range f.index.packages.byName[word] {
-		packages = append(packages, f.index.packageAt(place))
+	for _, place := range f.state.packages.byName[word] {
+		packages = append(packages, f.state.packageAt(place))
 	}
 	return packages
 }
@@ -69,16 +69,16 @@ func (f *Follower) DecidedVersion(file attest.Key) string {
 	return p.Version
 }
 
-func (x *index) packageAt(place uint32) Package {
+func (x *followerState) packageAt(place uint32) Package {
 	p := x.packages.all[place]
 	return Package{
-		SHA256: x.files[p.file], Suite: x.words[p.suite], Kind: x.words[p.kind],
-		Name: x.words[p.name], Version: x.words[p.version], Architecture: x.words[p.architecture],
+		SHA256: x.files[p.file], Suite: x.interned[p.suite], Kind: x.interned[p.kind],
+		Name: x.interned[p.name], Version: x.interned[p.version], Architecture: x.interned[p.architecture],
 	}
 }
 
 // learnPackage notes a decided file if it is a package that an index can list. file is its place in x.files.
-func (x *index) learnPackage(r *entryRelease, fileName string, file uint32) {
+func (x *followerState) learnPackage(r *releaseState, fileName string, file uint32) {
 	p, isPackage := x.describePackage(r, fileName)
 	if !isPackage {
 		return
@@ -102,13 +102,13 @@ var usualVersion = regexp.MustCompile(`\A[0-9]([^-]*|.*-[0-9][^-]*)\z`)
 
 // describePackage reads the name of a file in a release. It returns false if the file is no package
 // that an index can list.
-func (x *index) describePackage(r *entryRelease, fileName string) (packaging.FileName, bool) {
+func (x *followerState) describePackage(r *releaseState, fileName string) (packaging.FileName, bool) {
 	p, hasUsualForm := packaging.ParseFileName(fileName)
 	if p.Kind != packaging.Deb && p.Kind != packaging.Pacman && p.Kind != packaging.RPM {
 		return p, false
 	}
-	sourceVersion := x.words[r.sourceVersion]
-	fromTag := x.words[r.tag] != ""
+	sourceVersion := x.interned[r.sourceVersion]
+	fromTag := x.interned[r.tag] != ""
 	if !fromTag && !hasUsualForm {
 		return p, false
 	}
@@ -120,7 +120,7 @@ func (x *index) describePackage(r *entryRelease, fileName string) (packaging.Fil
 	}
 	if fromTag && (!hasUsualForm || !usualVersion.MatchString(p.Version)) {
 		p.Version = tagpackage.FromTag(p.Kind, sourceVersion)
-		p.Name = nameOfTagPackage(fileName, p.Kind, x.words[r.source], sourceVersion)
+		p.Name = nameOfTagPackage(fileName, p.Kind, x.interned[r.source], sourceVersion)
 	}
 	// The file name of a Debian package leaves out the epoch, so the package gets its release's epoch.
 	epoch, _, _ := packaging.SplitVersion(sourceVersion)

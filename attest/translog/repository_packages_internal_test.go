@@ -16,11 +16,11 @@ func TestTheLogKnowsTheVersionOfATagsPackageUnderAnyName(t *testing.T) {
 		"hello-1.2.0-rc1-linux-amd64.pkg.tar.zst": "1.2.0rc1",
 		"hello_1.2.0-rc1_linux_amd64.tar.gz":      "",
 	} {
-		f := &Follower{index: newIndex()}
-		x := &f.index
+		f := &Follower{state: newFollowerState()}
+		x := &f.state
 		file := NamedBytes{Name: name, SHA256: attest.SHA256([]byte(name))}
 		x.files = append(x.files, file.SHA256)
-		x.learnPackage(&entryRelease{tag: x.intern("v1.2.0-rc1"), source: x.intern("hello"), sourceVersion: x.intern("1.2.0-rc1")}, name, 0)
+		x.learnPackage(&releaseState{tag: x.intern("v1.2.0-rc1"), source: x.intern("hello"), sourceVersion: x.intern("1.2.0-rc1")}, name, 0)
 		got, isPackage := f.DecidedPackage(attest.KeyOf(file.SHA256))
 		if got.Version != want {
 			t.Errorf("%s: got version %q, want %q", name, got.Version, want)
@@ -40,9 +40,9 @@ func TestTheLogKnowsAPackageWithAnUnderscoreByItsWholeName(t *testing.T) {
 		"tiny_exporter-doc_1.2.0-1_all.deb":       "tiny_exporter-doc",
 		"tiny_exporter-cli_v1.2.0_linux_mips.deb": "tiny_exporter-cli",
 	} {
-		f := &Follower{index: newIndex()}
-		x := &f.index
-		got, _ := x.describePackage(&entryRelease{tag: x.intern("v1.2.0"), source: x.intern("tiny_exporter"), sourceVersion: x.intern("1.2.0")}, name)
+		f := &Follower{state: newFollowerState()}
+		x := &f.state
+		got, _ := x.describePackage(&releaseState{tag: x.intern("v1.2.0"), source: x.intern("tiny_exporter"), sourceVersion: x.intern("1.2.0")}, name)
 		if got.Name != want {
 			t.Errorf("%s: got name %q, want %q", name, got.Name, want)
 		}

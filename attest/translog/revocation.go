@@ -21,7 +21,7 @@ type RevocationFact struct {
 
 // readRevocation reads the revocation of an OpenPGP key. The follower accepts it even if no policy names
 // the certificate. Otherwise a later policy could add the certificate, and the revoked key would sign.
-func (r *reader) readRevocation() error {
+func (r *entryReader) readRevocation() error {
 	statement, err := attest.ParseRevocation(r.entry.Envelope.Payload)
 	if err != nil {
 		return problemf("%w", err)
@@ -41,20 +41,20 @@ func (r *reader) readRevocation() error {
 	return nil
 }
 
-func (x *index) learnRevocation(r *RevocationFact) error {
+func (x *followerState) learnRevocation(r *RevocationFact) error {
 	if r == nil {
-		return errFact
+		return errInconsistentFact
 	}
 	x.revocations = append(x.revocations, *r)
 	return nil
 }
 
 // Revocations returns the revocations in the log, oldest first. Do not change their signatures.
-func (f *Follower) Revocations() []RevocationFact { return slices.Clone(f.index.revocations) }
+func (f *Follower) Revocations() []RevocationFact { return slices.Clone(f.state.revocations) }
 
 // Revoked reports whether the log has a revocation of the certificate or primary key with a fingerprint.
 func (f *Follower) Revoked(fingerprint string) bool {
-	return slices.ContainsFunc(f.index.revocations, func(r RevocationFact) bool {
+	return slices.ContainsFunc(f.state.revocations, func(r RevocationFact) bool {
 		return r.Certificate == fingerprint || r.Key == fingerprint
 	})
 }

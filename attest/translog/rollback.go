@@ -26,7 +26,7 @@ type loggedRollback struct {
 // they have ended. The caller must not change their lists.
 func (f *Follower) Rollbacks(suite, index string) []Rollback {
 	var all []Rollback
-	for _, r := range f.index.rollbacks[indexName{suite, index}] {
+	for _, r := range f.state.rollbacks[indexName{suite, index}] {
 		all = append(all, Rollback{
 			Rollback: r.statement,
 			Approval: r.approval.record.Bodies[0],
@@ -37,7 +37,7 @@ func (f *Follower) Rollbacks(suite, index string) []Rollback {
 }
 
 // readRollback reads an approval that lets an index go back.
-func (r *reader) readRollback(body *attest.Envelope) error {
+func (r *entryReader) readRollback(body *attest.Envelope) error {
 	inForce := r.f.InForce()
 	rollback, err := attest.OpenRollback(body, inForce.Admins.Keys, inForce.Admins.Threshold)
 	if err != nil {
@@ -47,12 +47,12 @@ func (r *reader) readRollback(body *attest.Envelope) error {
 		return problemf("%w", err)
 	}
 	r.fact.Record.Rollback = body
-	r.noteExemption(body, rollback.Period)
+	r.setPeriodAndAdmins(body, rollback.Period)
 	return nil
 }
 
 // learnRollback notes an approval if it lets an index go back.
-func (x *index) learnRollback(approval loggedApproval) error {
+func (x *followerState) learnRollback(approval loggedApproval) error {
 	if approval.record.Rollback == nil {
 		return nil
 	}
@@ -65,8 +65,8 @@ func (x *index) learnRollback(approval loggedApproval) error {
 	return nil
 }
 
-// reviewRollbacks voids each permission that needed keys which a new policy declares stolen.
-func (x *index) reviewRollbacks(newest *policy.Version) {
+// voidStolenRollbacks voids each permission that needed keys which a new policy declares stolen.
+func (x *followerState) voidStolenRollbacks(newest *policy.Version) {
 	for _, rollbacks := range x.rollbacks {
 		for i := range rollbacks {
 			if rollbacks[i].approval.lacksQuorum(newest) {

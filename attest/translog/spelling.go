@@ -32,13 +32,13 @@ func newSpellings() spellings {
 // valid even if CheckSpelling refuses its files, because earlier signers did not compare spellings. For
 // the same reason CheckSpelling accepts a name that is signed already in the release's version.
 func (f *Follower) CheckSpelling(release attest.Digest, name string, sha256 attest.Digest) error {
-	x := &f.index
+	x := &f.state
 	i, known := x.byID[release]
 	if !known {
 		return nil
 	}
 	r := &x.releases[i]
-	suite := x.words[r.suite]
+	suite := x.interned[r.suite]
 	file := x.fileOf(r, name, sha256)
 	qualified := x.spellings.qualified[spelling.KeyOf(suite, file.Source, name)]
 	for _, otherName := range append(slices.Clone(qualified), outputname.Short(name)) {
@@ -58,8 +58,8 @@ func (f *Follower) CheckSpelling(release attest.Digest, name string, sha256 atte
 
 // prevails reports whether a file may be signed although a rival release has decided other content
 // for it: the file is signed already, or it was decided first and the rival is not signed.
-func (x *index) prevails(suite string, file spelling.File, rival *entryRelease) bool {
-	return slices.ContainsFunc(x.holdersOf(suite, file.Name), func(r *entryRelease) bool {
+func (x *followerState) prevails(suite string, file spelling.File, rival *releaseState) bool {
+	return slices.ContainsFunc(x.holdersOf(suite, file.Name), func(r *releaseState) bool {
 		if !file.IsOfSameVersion(x.fileOf(r, file.Name, file.SHA256)) {
 			return false
 		}
@@ -70,12 +70,12 @@ func (x *index) prevails(suite string, file spelling.File, rival *entryRelease) 
 	})
 }
 
-func (x *index) fileOf(r *entryRelease, name string, sha256 attest.Digest) spelling.File {
-	return spelling.File{Source: x.words[r.source], Version: x.words[r.sourceVersion], Name: name, SHA256: sha256}
+func (x *followerState) fileOf(r *releaseState, name string, sha256 attest.Digest) spelling.File {
+	return spelling.File{Source: x.interned[r.source], Version: x.interned[r.sourceVersion], Name: name, SHA256: sha256}
 }
 
 // holdersOf returns the releases that have decided a name.
-func (x *index) holdersOf(suite, name string) (holders []*entryRelease) {
+func (x *followerState) holdersOf(suite, name string) (holders []*releaseState) {
 	for _, i := range x.spellings.repeated[suiteName{suite, name}] {
 		holders = append(holders, &x.releases[i])
 	}
@@ -86,9 +86,9 @@ func (x *index) holdersOf(suite, name string) (holders []*entryRelease) {
 }
 
 // learnSpelling notes that a release has decided a name. Call it before the name gets its owner.
-func (x *index) learnSpelling(release uint32, name string) {
+func (x *followerState) learnSpelling(release uint32, name string) {
 	r := &x.releases[release]
-	suite := x.words[r.suite]
+	suite := x.interned[r.suite]
 	if o, taken := x.names[suite][name]; taken {
 		key := suiteName{suite, name}
 		holders := x.spellings.repeated[key]
@@ -99,7 +99,7 @@ func (x *index) learnSpelling(release uint32, name string) {
 		return
 	}
 	if outputname.IsQualified(name) {
-		key := spelling.KeyOf(suite, x.words[r.source], name)
+		key := spelling.KeyOf(suite, x.interned[r.source], name)
 		x.spellings.qualified[key] = append(x.spellings.qualified[key], name)
 	}
 }

@@ -36,7 +36,7 @@ type Withdrawal struct {
 // Use this before signing only. A decision in the log about such a file is still valid, since
 // it can be older than the withdrawal.
 func (f *Follower) Covered(sha512 attest.Digest512, publisher string) (Withdrawal, bool) {
-	x := &f.index
+	x := &f.state
 	if len(x.withdrawals) == 0 {
 		return Withdrawal{}, false
 	}
@@ -61,18 +61,18 @@ func (w withdrawal) forbidsFilesOf(publisher string) bool {
 func (w withdrawal) forbidsFiles() bool { return !w.onlyRelease && !w.lifted }
 
 // releasesWithBytes returns the releases that have decided the bytes with a SHA-512, in the log's order.
-func (x *index) releasesWithBytes(sha512 attest.Digest512) []uint32 {
-	key := keyOfBytes(sha512)
-	first, known := x.first[key]
+func (x *followerState) releasesWithBytes(sha512 attest.Digest512) []uint32 {
+	key := contentKeyOf(sha512)
+	first, known := x.firstByContent[key]
 	if !known {
 		return nil
 	}
-	return append([]uint32{first}, x.more[key]...)
+	return append([]uint32{first}, x.laterByContent[key]...)
 }
 
 // learnWithdrawal notes the withdrawal of a release under its request, so that later attempts find it
 // too.
-func (x *index) learnWithdrawal(at int64, r *entryRelease, record *RecordFact, inForce *policy.Version) {
+func (x *followerState) learnWithdrawal(at int64, r *releaseState, record *RecordFact, inForce *policy.Version) {
 	x.withdrawals[r.request] = appendIfNew(x.withdrawals[r.request], withdrawal{
 		Withdrawal: Withdrawal{Index: at, Release: r.id, Role: record.Role, By: record.By},
 		statement:  record.Bodies[0], attempt: r.attempt, serial: x.versions[r.version].Serial, onlyRelease: record.OnlyRelease,
@@ -90,7 +90,7 @@ func appendIfNew(known []withdrawal, w withdrawal) []withdrawal {
 }
 
 // isWithdrawn reports whether a release was withdrawn, or an earlier attempt at its request.
-func (x *index) isWithdrawn(r *entryRelease) bool {
+func (x *followerState) isWithdrawn(r *releaseState) bool {
 	if x.losses.stopsRequest(r.request) {
 		return true
 	}
@@ -101,7 +101,7 @@ func (x *index) isWithdrawn(r *entryRelease) bool {
 
 // findWithdrawal returns a withdrawal by the digest of its statement, or nil if the log has none. It
 // searches all withdrawals, because there are few and only lifting one needs the search.
-func (x *index) findWithdrawal(statement attest.Digest) *withdrawal {
+func (x *followerState) findWithdrawal(statement attest.Digest) *withdrawal {
 	for _, byDigest := range []map[attest.Digest][]withdrawal{x.withdrawals, x.fileWithdrawals} {
 		for _, withdrawals := range byDigest {
 			for i := range withdrawals {
@@ -115,11 +115,11 @@ func (x *index) findWithdrawal(statement attest.Digest) *withdrawal {
 }
 
 // learnLifts notes that the admins have lifted withdrawals or lost items.
-func (x *index) learnLifts(statements []attest.Digest) error {
+func (x *followerState) learnLifts(statements []attest.Digest) error {
 	for _, d := range statements {
 		w := x.findWithdrawal(d)
 		if w == nil && !x.losses.canLift(d) {
-			return errFact
+			return errInconsistentFact
 		}
 		if w != nil {
 			w.lifted = true

@@ -12,7 +12,7 @@ import (
 // false if there is none, or if all are lifted. For the files of withdrawn releases see
 // [Follower.Covered]; ask both before signing.
 func (f *Follower) WithdrawnFile(sha256 attest.Digest) (Withdrawal, bool) {
-	for _, w := range f.index.fileWithdrawals[sha256] {
+	for _, w := range f.state.fileWithdrawals[sha256] {
 		if !w.lifted {
 			return w.Withdrawal, true
 		}
@@ -29,7 +29,7 @@ func (f *Follower) WithdrawnFile(sha256 attest.Digest) (Withdrawal, bool) {
 //
 // Its cost depends on what was withdrawn, not on the length of the log.
 func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal {
-	x := &f.index
+	x := &f.state
 	files := map[attest.Digest]Withdrawal{}
 	note := func(file attest.Digest, w Withdrawal) {
 		// The last withdrawal in the log wins, so that the answer does not depend on the order of a map.
@@ -61,7 +61,7 @@ func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal
 }
 
 // learnRPMHeaders notes the headers among the artifacts of a decision.
-func (x *index) learnRPMHeaders(artifacts []NamedBytes) {
+func (x *followerState) learnRPMHeaders(artifacts []NamedBytes) {
 	headers := map[string]attest.Digest{}
 	for _, a := range artifacts {
 		if file, d := attest.SplitDerived(a.Name); d == attest.DeriveRPMHeader {
@@ -79,7 +79,7 @@ func (x *index) learnRPMHeaders(artifacts []NamedBytes) {
 // withdrawn. Callers permit something on this ground. So it leaves out the withdrawals of former admins,
 // those by stolen keys, and those that a restore has lost.
 func (f *Follower) WithdrawnByAdmins() map[attest.Key]bool {
-	return f.index.filesWithdrawnBy(func(w withdrawal) bool {
+	return f.state.filesWithdrawnBy(func(w withdrawal) bool {
 		return !w.admin.IsZero() && w.forbidsFiles() && !f.isByStolenAdmin(w)
 	})
 }
@@ -94,7 +94,7 @@ func (f *Follower) isByStolenAdmin(w withdrawal) bool {
 }
 
 // filesWithdrawnBy returns the keys of the files that have a withdrawal which counts.
-func (x *index) filesWithdrawnBy(counts func(withdrawal) bool) map[attest.Key]bool {
+func (x *followerState) filesWithdrawnBy(counts func(withdrawal) bool) map[attest.Key]bool {
 	files := map[attest.Key]bool{}
 	for request, withdrawals := range x.withdrawals {
 		if !slices.ContainsFunc(withdrawals, counts) {
@@ -129,30 +129,30 @@ func adminOf(record *RecordFact, inForce *policy.Version) attest.VerifierKey {
 }
 
 // filesOfRequest returns the files that were decided in all attempts at a request that is in the log.
-func (x *index) filesOfRequest(request attest.Digest) (files []attest.Digest) {
-	i := x.attempts[request]
+func (x *followerState) filesOfRequest(request attest.Digest) (files []attest.Digest) {
+	i := x.lastAttempt[request]
 	for {
 		r := &x.releases[i]
 		files = append(files, x.filesOfRelease(r)...)
-		if r.before == i { // The first attempt points to itself.
+		if r.previous == i { // The first attempt points to itself.
 			return files
 		}
-		i = r.before
+		i = r.previous
 	}
 }
 
 // filesOfRelease returns the files that were decided in a release.
-func (x *index) filesOfRelease(r *entryRelease) []attest.Digest {
+func (x *followerState) filesOfRelease(r *releaseState) []attest.Digest {
 	if r.decided < 0 {
 		return nil
 	}
-	return x.files[r.files:][:r.artifacts]
+	return x.files[r.firstFile:][:r.artifacts]
 }
 
 // isHeldElsewhere reports whether a withdrawn file was also decided in a release whose files no
 // withdrawal covers.
-func (x *index) isHeldElsewhere(file attest.Digest) bool {
-	sha512, shared := x.shared[file]
+func (x *followerState) isHeldElsewhere(file attest.Digest) bool {
+	sha512, shared := x.sharedSHA512[file]
 	if !shared {
 		return false
 	}
@@ -163,7 +163,7 @@ func (x *index) isHeldElsewhere(file attest.Digest) bool {
 }
 
 // learnFileWithdrawal notes a withdrawal that names a file.
-func (x *index) learnFileWithdrawal(at int64, record *RecordFact, inForce *policy.Version) {
+func (x *followerState) learnFileWithdrawal(at int64, record *RecordFact, inForce *policy.Version) {
 	x.fileWithdrawals[record.File] = appendIfNew(x.fileWithdrawals[record.File], withdrawal{
 		Withdrawal: Withdrawal{Index: at, Role: record.Role, By: record.By}, statement: record.Bodies[0], admin: adminOf(record, inForce),
 	})
