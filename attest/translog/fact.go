@@ -13,7 +13,7 @@ const MaxFact = attest.MaxEnvelope + 64<<10
 // Kind is the kind of a log entry.
 type Kind string
 
-// The kinds of entries. Entries of records have a kind for each [attest.RecordKind].
+// The kinds of entries. A record's entry has the kind that matches its [attest.RecordKind].
 const (
 	KindOpening    Kind = "opening"
 	KindDecision   Kind = "decision"
@@ -33,27 +33,32 @@ const (
 	KindEquivocation = Kind(attest.RecordEquivocation)
 	KindComplaint    = Kind(attest.RecordComplaint)
 	KindApproval     = Kind(attest.RecordApproval)
-	// KindForeign is the kind of entries that no party of the policies signed.
+	// KindForeign marks an entry that could not be authenticated as a statement by a party
+	// in the policies.
 	KindForeign Kind = "foreign"
 )
 
-// Fact is what a [Follower] remembers of an entry. Store the facts to build the same follower
-// again without the entries, see [Follower.Learn]. A fact depends only on the entry and on those
-// before it, so it stays valid when another policy of the chain is pinned.
+// Fact is the result of verifying one entry: the part that a [Follower] needs to keep.
+// Store the facts to rebuild the same follower later without the entries; see
+// [Follower.Learn]. A fact depends only on its entry and the entries before it, so it stays
+// valid when another policy of the chain is pinned.
 type Fact struct {
 	Leaf      attest.Digest `json:"leaf"` // hash of the leaf
 	Kind      Kind          `json:"kind"`
 	Statement attest.Digest `json:"statement,omitzero"` // digest of the statement; zero if foreign
-	// Problem says which rule the entry breaks, "" if none. Such an entry has no effect. An
-	// honest coordinator and an honest signer never log one.
+	// Problem describes the rule that the entry breaks, or is "" for a valid entry. An
+	// entry with a problem has no effect. An honest coordinator and an honest signer never
+	// log such an entry.
 	Problem string `json:"problem,omitzero"`
-	// Late says how the policy of a decision had ended before the decision was logged, "" if it had
-	// not. Sign nothing on a late decision. Coordinators of released versions could log one by
-	// accident, so it keeps its file names and its place among the decisions about an index
-	// (docs/spec/log.md, "Late decisions").
-	// A decision by approval can be late too, and then keeps no name.
+	// Late is set if the entry is a decision whose policy had ended before the decision was
+	// logged, and describes how it ended. Sign nothing under a late decision.
+	//
+	// Earlier coordinator versions could log a late decision by accident, so it still keeps
+	// its file names and its position among the decisions about an index (docs/spec/log.md,
+	// "Late decisions"). A decision by approval can be late too, but then reserves no name.
 	Late string `json:"late,omitzero"`
 
+	// At most one of the following fields is set, depending on Kind.
 	Opening    *OpeningFact    `json:"opening,omitzero"`
 	Decision   *DecisionFact   `json:"decision,omitzero"`
 	Signatures *SignaturesFact `json:"signatures,omitzero"`
@@ -125,7 +130,7 @@ type RecordFact struct {
 	Role        attest.Role   `json:"role,omitzero"`
 	OnlyRelease bool          `json:"onlyRelease,omitzero"`
 	File        attest.Digest `json:"file,omitzero"`
-	// Withdrawal is the signed withdrawal, with which a signer can have it logged again after a
+	// Withdrawal is the signed withdrawal, which a signer can resubmit to the log after a
 	// restore. It is absent in facts that older programs stored.
 	Withdrawal *attest.Envelope `json:"withdrawal,omitzero"`
 	// Lifts are the withdrawals, and the IDs of lost items, that an approval lifts.
@@ -144,23 +149,27 @@ type RecordFact struct {
 	// Admins names the admins who signed an exemption or a rollback. It is absent in
 	// facts that older programs stored.
 	Admins []string `json:"admins,omitzero"`
-	// KnownTypes is set for a rejected approval. It counts the types of the admins' statements that the
-	// reader knew, and is absent in facts that older programs stored.
+	// KnownTypes is set for a rejected approval. It is the number of approval types that
+	// the reading program supported; see [Fact.MayBeNewerApproval]. It is absent in facts
+	// that older programs stored.
 	KnownTypes int `json:"knownTypes,omitzero"`
-	// Contradicts says that the admins signed two different policies with this serial number.
+	// Contradicts is true if the record proves that the admins signed two different
+	// policies with the same serial.
 	Contradicts bool `json:"contradicts,omitzero"`
 }
 
-// MayBeNewerApproval reports whether an older program has rejected the entry, which may be a statement of
-// the admins that this program knows. Whoever has stored such a fact must read the log again.
+// MayBeNewerApproval reports whether f is an approval that was rejected by an older
+// program, which supported fewer approval types than this one. The entry may be valid after
+// all, so a caller that has stored such a fact must read the log again.
 func (f *Fact) MayBeNewerApproval() bool {
 	isRejected := f.Kind == KindApproval && f.Problem != ""
 	return isRejected && f.Record != nil && f.Record.KnownTypes < approvalTypes
 }
 
 // MayBePolicy reports whether the entry was rejected, and may be a policy that only its own
-// admins signed. That is the one kind of entry that another pin can make valid: read the log
-// again if the pin has changed, and [Follower.Pending] says that it is not in the log.
+// admins signed. This is the only kind of entry that pinning another policy can make valid.
+// If a stored fact is of this kind, the pinned policy has changed, and [Follower.Pending]
+// returns an error, read the log again.
 func (f *Fact) MayBePolicy() bool {
 	return f.Problem != "" && (f.Kind == KindPolicy || f.Kind == KindForeign)
 }
@@ -177,8 +186,8 @@ func (f *Fact) Encode() ([]byte, error) {
 	return data, nil
 }
 
-// ParseFact reads what [Fact.Encode] wrote. Facts are not signed, so read only those that you
-// stored yourself.
+// ParseFact parses the output of [Fact.Encode]. Facts are not signed, so parse only facts
+// from your own trusted storage.
 func ParseFact(data []byte) (Fact, error) {
 	var f Fact
 	if err := attest.UnmarshalStrict(data, MaxFact, &f); err != nil {

@@ -9,17 +9,19 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Follower reads a log from its first entry on, and answers questions about what it has read:
-// which releases were opened, decided and withdrawn, which file names are taken, what was signed
-// by approval, and which policies are in force. It verifies each entry by the policy in force
-// at its place in the log. An entry that breaks a rule has no effect; its [Fact].Problem says why.
+// Follower reads a log from its first entry on, and answers queries about it: which
+// releases were opened, decided and withdrawn, which file names are taken, what was signed
+// by approval, and which policies are in force. It verifies each entry against the policies
+// that precede it in the log. An entry that breaks a rule has no effect, and its
+// [Fact].Problem gives the reason.
 //
 // Call [Follower.Append] with new entries, then [Follower.Advance] with a checkpoint, which
-// verifies that the log signed these entries. Ask no questions between the two calls.
+// verifies that the log signed these entries. Do not query the follower between the two
+// calls, because the new entries are not yet confirmed.
 //
-// Followers that read the same entries give the same answers, whichever policy of the chain
-// is pinned.
-// Several goroutines may ask a follower at the same time, but not while it reads.
+// Followers that read the same entries give the same results, whichever policy of the chain
+// is pinned. Queries may run concurrently with each other, but not with a method that
+// changes the follower.
 type Follower struct {
 	policies  policies
 	isTrusted func(leaf attest.Digest) bool // see [Follower.Trust]; may be nil
@@ -31,23 +33,24 @@ type Follower struct {
 }
 
 // NewFollower returns a follower that has read no entries. chain holds the policy that the
-// caller trusts, and older ones if they are known. The follower adds the policies that it
-// finds in the log. Afterwards add only older ones, with [policy.Chain.Trace].
+// caller trusts, and any known older policies. The follower adds the policies that it finds
+// in the log to chain. From then on the caller may add only older policies, with
+// [policy.Chain.Trace].
 func NewFollower(chain *policy.Chain) *Follower {
 	f := &Follower{
 		policies:  policies{known: chain, entries: map[attest.Digest]int64{}},
 		confirmed: Checkpoint{Root: emptyRoot},
 		state:     newFollowerState(),
 	}
-	// A caller may pass no policy at all. The follower then stands for an empty log.
+	// The caller may pass no policy at all. The follower then only represents an empty log.
 	if chain != nil && len(chain.Since(0)) > 0 {
 		f.policies.pinned = chain.Newest()
 	}
 	return f
 }
 
-// Trust makes reading faster for a party that signed entries itself: the follower does not
-// verify the signatures of leaves for whose hash known returns true.
+// Trust makes the follower skip signature verification for each leaf for whose hash known
+// returns true. This speeds up reading for a party that signed those entries itself.
 func (f *Follower) Trust(known func(leaf attest.Digest) bool) { f.isTrusted = known }
 
 // Size returns the number of entries that were read.
@@ -59,8 +62,9 @@ func (f *Follower) Root() tlog.Hash { return f.tree.Root() }
 // Confirmed returns the checkpoint of the last successful [Follower.Advance].
 func (f *Follower) Confirmed() Checkpoint { return f.confirmed }
 
-// Chain returns the policies that are known so far. The newest is [Follower.InForce], unless
-// [Follower.Pending] says that the pinned one is still to come.
+// Chain returns the policies that are known so far. Its newest policy is
+// [Follower.InForce], unless the log has not reached the pinned policy yet; see
+// [Follower.Pending].
 func (f *Follower) Chain() *policy.Chain { return f.policies.known }
 
 // Append reads the next entries of the log and returns a fact for each. If an entry fails, the
@@ -81,9 +85,9 @@ func (f *Follower) Append(entries []Entry) ([]Fact, error) {
 	return facts, nil
 }
 
-// Learn does the same as [Follower.Append] for one entry, but from a stored fact instead of
-// the entry. It verifies no signatures. It is an error if the fact does not fit those before
-// it, or the pinned policy ([policy.ErrOtherChain]).
+// Learn applies the fact for the next entry, as returned by [Follower.Read] or loaded from
+// storage. It verifies no signatures. It returns an error if the fact is inconsistent with
+// the earlier facts, or with the pinned policy ([policy.ErrOtherChain]).
 func (f *Follower) Learn(fact Fact) error {
 	index := f.Size()
 	if err := f.state.learn(&f.policies, index, &fact); err != nil {
@@ -92,9 +96,10 @@ func (f *Follower) Learn(fact Fact) error {
 	return f.tree.Append(tlog.Hash(fact.Leaf))
 }
 
-// Advance compares the entries that were read with a checkpoint, which the caller has
-// verified. Its size must be [Follower.Size]. If the roots differ, the error wraps
-// [ErrForked]; discard the follower then.
+// Advance checks that the entries read so far match checkpoint c, and records c as
+// confirmed. The caller must have verified c's signature, and c.Size must equal
+// [Follower.Size]. If the roots differ, the error wraps [ErrForked], and the caller must
+// discard the follower.
 func (f *Follower) Advance(c Checkpoint) error {
 	if c.Size != f.Size() {
 		return fmt.Errorf("checkpoint of size %d for %d entries", c.Size, f.Size())

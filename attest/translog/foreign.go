@@ -72,8 +72,8 @@ func parseForeign(text string) (Checkpoint, error) {
 	return Checkpoint{Origin: lines[0], Size: size, Root: root}, nil
 }
 
-// Prune removes all signatures from a checkpoint that are not by one of keys. At least one of
-// them must have signed. Anybody could have added the other signatures.
+// Prune returns the checkpoint signed with only the signatures by keys, because anyone
+// could have added the others. It returns an error unless at least one of keys has signed.
 func Prune(signed []byte, keys ...attest.VerifierKey) ([]byte, error) {
 	opened, err := openSigned(signed, Origin(signed), keys)
 	if err != nil {

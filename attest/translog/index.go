@@ -9,31 +9,32 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// followerState is the state that the facts add up to, from which a follower answers questions. It is not a
-// repository index. It refers to releases, files and frequent strings by their place in a slice.
+// followerState is the in-memory state that results from all facts so far. A [Follower]
+// answers queries from it. To save memory, it refers to releases, files and frequent
+// strings by their position in a slice.
 //
-// Its large maps hold no pointers, so that the garbage collector does not walk the memory of millions
-// of entries. The map names is the exception: with digests as its keys, hashing would be half the work
-// of judging a repository index.
+// Its large maps hold no pointers, so that the garbage collector need not scan millions of
+// entries. The map names is the exception: if its keys were digests, hashing would take
+// half the time of checking a repository index.
 type followerState struct {
 	versions      []*policy.Version               // the policies under which releases were opened
-	interned      []string                        // strings that many releases share, see [index.intern]
-	internedIndex map[string]uint32               // the place of each string in words
+	interned      []string                        // strings that many releases share; see [followerState.intern]
+	internedIndex map[string]uint32               // the position of each string in interned
 	releases      []releaseState                  // in the order of their openings
-	files         []attest.Digest                 // the SHA-256 of each decided file, decision after decision
+	files         []attest.Digest                 // the SHA-256 of each decided file, grouped by decision
 	sha512s       []contentKey                    // the SHA-512 of the same files
-	byID          map[attest.Digest]uint32        // the place of each release in releases
+	byID          map[attest.Digest]uint32        // the position of each release in releases
 	names         map[string]map[string]nameOwner // by suite and file name
 	packages      decidedPackages
-	// firstByContent has the release that first decided some bytes. more has the releases that decided the same
-	// bytes later.
+	// firstByContent maps a file's content to the release that first decided it.
+	// laterByContent lists the releases that decided the same content afterwards.
 	firstByContent map[contentKey]uint32
 	laterByContent map[contentKey][]uint32
-	// sharedSHA512 has the SHA-512 of the files that are in more, by their SHA-256.
+	// sharedSHA512 maps SHA-256 to SHA-512 for the files in laterByContent.
 	sharedSHA512 map[attest.Digest]attest.Digest512
-	// rpmHeaders has the SHA-256 of each decided rpm package's header, by the SHA-256 of the package.
+	// rpmHeaders maps the SHA-256 of each decided rpm package to the SHA-256 of its header.
 	rpmHeaders map[attest.Digest]attest.Digest
-	// lastAttempt has the release that was opened last for each request.
+	// lastAttempt maps each request to the release that was opened last for it.
 	lastAttempt map[attest.Digest]uint32
 
 	signatures      map[signedKey]int64            // the log entry that reports the signatures
@@ -59,25 +60,27 @@ type followerState struct {
 	revocations []RevocationFact // in the order of the log
 }
 
-// releaseState is a release as the index holds it. Its fields from publisher to signer are places in
-// index.words.
+// releaseState is the compact form of a [Release]. The fields from publisher to signer are
+// positions in followerState.interned.
 type releaseState struct {
-	id, request, decision    attest.Digest
-	opened, decided          int64 // indexes of entries; decided is negative without a decision
+	id, request, decision attest.Digest
+	opened, decided       int64 // log indexes; decided is negative without a decision
+	// at is the time of the decision.
 	at                       attest.Time
-	version                  uint32 // the place of its policy in index.versions
+	version                  uint32 // the position of its policy in followerState.versions
 	publisher, suite, source uint32
 	sourceVersion, ground    uint32
 	tag, commit, signer      uint32
-	firstFile                uint32 // the place of its first file in index.files
-	previous                 uint32 // the release that was opened before for the same request; itself if there is none
+	firstFile                uint32 // the position of its first file in followerState.files
+	previous                 uint32 // the previous release for the same request; itself if there is none
 	attempt                  int32
 	artifacts                uint16 // the number of decided files
 	signed, late             bool
 }
 
-// attemptOrder orders the attempts at a request. Under a later policy an attempt can have the same
-// number again, or a lower one if that policy allows fewer retries.
+// attemptOrder orders the attempts at a request, by policy serial and then by attempt
+// number. The number alone is not enough: under a later policy it can repeat, or be lower
+// if that policy allows fewer retries.
 type attemptOrder struct {
 	serial  uint64
 	attempt int
@@ -90,15 +93,16 @@ func (t attemptOrder) after(u attemptOrder) bool {
 	return t.attempt > u.attempt
 }
 
-// signedKey is a release, by its number, and a certificate.
+// signedKey identifies a release by its position, and a certificate by its interned
+// fingerprint.
 type signedKey struct{ release, certificate uint32 }
 
-// contentKey is the first half of a SHA-512, which is enough to tell contents apart.
+// contentKey is the first half of a SHA-512, which is enough to distinguish file contents.
 type contentKey [32]byte
 
-// nameOwner is the file, the source and the release to which a file name belongs.
+// nameOwner is the file, the source and the release that a file name is bound to.
 type nameOwner struct {
-	file    uint32 // its place in index.files
+	file    uint32 // its position in followerState.files
 	source  uint32
 	release uint32
 }
@@ -136,10 +140,12 @@ func contentKeyOf(d attest.Digest512) contentKey { return contentKey(d[:len(cont
 
 var errInconsistentFact = errors.New("fact does not follow from those before it")
 
-// learn adds the fact of log entry number at to the index. The reader has already judged the entry. The
-// checks here and in the other learn methods only catch stored facts that are damaged or out of order.
+// learn applies the fact of the entry at log index at. [Follower.Read] has already verified
+// the entry. The checks here and in the other learn methods only detect stored facts that
+// are damaged or out of order.
 func (x *followerState) learn(p *policies, at int64, fact *Fact) error {
-	// An entry that breaks a rule has no effect. The index only keeps what its callers must be told.
+	// An entry that breaks a rule has no effect. Record only the problems that queries
+	// report.
 	if fact.Problem != "" {
 		if d := fact.Decision; d != nil {
 			x.refused[d.Release] = fmt.Sprintf("decision at log entry %d: %s", at, fact.Problem)
@@ -169,7 +175,7 @@ func (x *followerState) learn(p *policies, at int64, fact *Fact) error {
 	case KindRevocation:
 		return x.learnRevocation(fact.Revocation)
 	case KindForeign:
-		return errInconsistentFact // The reader gives every foreign entry a problem.
+		return errInconsistentFact // a foreign entry always has a problem
 	case KindPolicy, KindWithdrawal, KindEquivocation, KindComplaint, KindApproval:
 		// These kinds are records.
 	}
@@ -192,6 +198,8 @@ func (x *followerState) learnSignatures(at int64, s *SignaturesFact) error {
 	return nil
 }
 
+// learnRecord applies a valid record: an approval, a withdrawal, a policy, an equivocation
+// or a complaint.
 func (x *followerState) learnRecord(p *policies, at int64, kind Kind, record *RecordFact) error {
 	if kind == KindApproval {
 		approval := loggedApproval{record, at, p.inForce()}
@@ -211,7 +219,8 @@ func (x *followerState) learnRecord(p *policies, at int64, kind Kind, record *Re
 		}
 		changed, err := p.learn(at, record.Policy)
 		if changed {
-			// With a newer policy the admins have settled which of two contradicting policies counts.
+			// By signing a newer policy, the admins have resolved any conflict between two
+			// policies.
 			x.contradicted = ""
 			x.voidStolenExemptions(at, p.inForce())
 			x.voidStolenRollbacks(p.inForce())
@@ -236,6 +245,8 @@ func (x *followerState) learnRecord(p *policies, at int64, kind Kind, record *Re
 	return nil
 }
 
+// learnOpening adds the release that fact opens, and links it to the previous attempt at
+// its request.
 func (x *followerState) learnOpening(p *policies, at int64, fact *Fact) error {
 	o := fact.Opening
 	if o == nil || len(x.releases) > maxReleases {
@@ -283,9 +294,10 @@ func (x *followerState) learnOpening(p *policies, at int64, fact *Fact) error {
 	return nil
 }
 
-// checkNewSignatures refuses a second statement of signatures for one release and certificate, and a
-// statement with more signatures than the release has files. Monitors compare the device's count of
-// signatures with the log, so either statement could hide signatures that were made in secret.
+// checkNewSignatures rejects m if the log already has signatures for the same release and
+// certificate, or if m has more signatures than the release has artifacts. Monitors compare
+// the HSM's signature counter with the log, so such a statement could account for
+// signatures that were made in secret.
 func (x *followerState) checkNewSignatures(m attest.SignaturesMade) error {
 	i := x.byID[m.Release]
 	if word, known := x.internedIndex[m.Certificate]; known {
@@ -299,7 +311,8 @@ func (x *followerState) checkNewSignatures(m attest.SignaturesMade) error {
 	return nil
 }
 
-// HasSignatures reports whether the log has signatures by a certificate on the decision about a release.
+// HasSignatures reports whether the log has a signatures-made statement for release and
+// certificate.
 func (f *Follower) HasSignatures(release attest.Digest, certificate string) bool {
 	i, opened := f.state.byID[release]
 	word, known := f.state.internedIndex[certificate]
@@ -310,10 +323,10 @@ func (f *Follower) HasSignatures(release attest.Digest, certificate string) bool
 // HasRPMHeaders reports whether any decision in the log is about the header of an rpm package.
 func (f *Follower) HasRPMHeaders() bool { return len(f.state.rpmHeaders) > 0 }
 
-// maxReleases keeps the place of every release within a uint32.
+// maxReleases keeps the position of every release within a uint32.
 const maxReleases = 1<<32 - 2
 
-// intern returns the place of a string in x.words, and adds the string if it is new.
+// intern returns the position of s in x.interned, and adds s if it is new.
 func (x *followerState) intern(s string) uint32 {
 	i, known := x.internedIndex[s]
 	if !known {
@@ -324,6 +337,8 @@ func (x *followerState) intern(s string) uint32 {
 	return i
 }
 
+// learnDecision records a release's decision, and indexes its files by name, by package and
+// by content.
 func (x *followerState) learnDecision(at int64, fact *Fact) error {
 	d := fact.Decision
 	if d == nil {
@@ -350,8 +365,8 @@ func (x *followerState) learnDecision(at int64, fact *Fact) error {
 		x.files = append(x.files, a.SHA256)
 		x.sha512s = append(x.sha512s, contentKeyOf(a.SHA512))
 		x.learnSpelling(i, a.Name)
-		// A name stays with the first release that decided it, unless that decision came too late to
-		// count. The name then passes to this release.
+		// A name stays bound to the first release that decided it, unless that decision is
+		// void. The name then passes to this release.
 		o, taken := x.names[suite][a.Name]
 		if !taken || !x.decisionCounts(&x.releases[o.release]) {
 			x.names[suite][a.Name] = nameOwner{uint32(len(x.files) - 1), r.source, i}

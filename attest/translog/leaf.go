@@ -15,8 +15,8 @@ import (
 // bits. The leaves that [Leaf] makes have about 500 bytes.
 const MaxLeaf = 1<<16 - 1
 
-// A leaf is a Rekor v2 hashedrekord entry in the one spelling of RFC 8785. All
-// that varies is base64, which JSON need not escape, so the rest is fixed text.
+// A leaf is a Rekor v2 hashedrekord entry in canonical JSON (RFC 8785). Its variable parts
+// are base64, which needs no escaping in JSON, so everything between them is fixed text.
 const (
 	leafDigest    = `{"apiVersion":"0.0.2","kind":"hashedrekord","spec":{"hashedRekordV002":{"data":{"algorithm":"SHA2_256","digest":"`
 	leafSignature = `"},"signature":{"content":"`
@@ -50,7 +50,8 @@ func makeLeaf(body attest.Digest, signature, spki []byte) []byte {
 	return append(b, leafEnd...)
 }
 
-// openLeaf returns the three parts of a leaf. It refuses all bytes that [makeLeaf] would not write.
+// openLeaf parses a leaf into the statement's digest, the signature and the public key. It
+// accepts only the exact output of [makeLeaf], and does not verify the signature.
 func openLeaf(leaf []byte) (body attest.Digest, signature, spki []byte, err error) {
 	rest, hasDigest := bytes.CutPrefix(leaf, []byte(leafDigest))
 	digest, rest, hasSignature := bytes.Cut(rest, []byte(leafSignature))

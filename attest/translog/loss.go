@@ -9,16 +9,18 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/spelling"
 )
 
-// KindLoss is the kind of entries that say what a restore has lost, see [attest.Loss].
+// KindLoss is the kind of entries that report the file names and withdrawals that were lost
+// in a restore; see [attest.Loss].
 const KindLoss Kind = "loss"
 
-// losses holds the names and withdrawals that a restore has lost. A coordinator can claim them with its
-// own signature alone. The follower therefore keeps them apart, so that they never make an entry valid
-// or free a name.
+// losses holds the file names and withdrawals that were lost in a restore. A coordinator's
+// signature alone is enough to report them. The follower therefore keeps them apart from
+// the verified state, so that they never make an entry valid or free a name.
 type losses struct {
-	logged map[attest.Digest]bool // the IDs that are in the log
+	logged map[attest.Digest]bool // the IDs of the lost items that the log has reported
 	lifted map[attest.Digest]bool // IDs of items, and digests of withdrawals
-	// statements has the digests of the logged lost withdrawals. A repository's clients know only these.
+	// statements holds the digests of the original withdrawals that the log has reported as
+	// lost. A repository's clients know only these digests, not the IDs.
 	statements map[attest.Digest]bool
 
 	names      map[lostKey][]attest.LostName
@@ -27,8 +29,8 @@ type losses struct {
 	byRequest  map[attest.Digest][]*lostWithdrawal
 }
 
-// lostKey identifies a lost name. As in the log, a file name is unique in its suite, and a tag name in
-// its project.
+// lostKey identifies a lost name. As in the log, a file name is unique within its suite,
+// and a tag name within its project. project is empty for a file name.
 type lostKey struct{ suite, project, name string }
 
 // lostWithdrawal is a lost withdrawal with its ID, and the log entry at which the follower learned of
@@ -59,8 +61,9 @@ func lostKeyOf(n attest.LostName) lostKey {
 	return lostKey{suite: n.Suite, name: n.Name}
 }
 
-// readLoss reads a coordinator's statement of what a restore has lost. Only a coordinator of the policy
-// in force may make it, so that the admins can silence a coordinator by removing it from the policy.
+// readLoss reads a coordinator's statement of what was lost in a restore. It accepts only
+// coordinators of the policy in force, so that the admins can silence a coordinator by
+// removing it from the policy.
 func (r *entryReader) readLoss() error {
 	l, err := attest.ParseLoss(r.entry.Envelope.Payload)
 	if err != nil {
@@ -90,8 +93,8 @@ func (x *losses) learn(at int64, lost *attest.Lost) error {
 // canLift reports whether a digest is the ID of a logged item, or the statement of a logged lost withdrawal.
 func (x *losses) canLift(d attest.Digest) bool { return x.logged[d] || x.statements[d] }
 
-// add notes lost names and withdrawals. It skips a name that it has, and a withdrawal that an earlier
-// log entry has reported.
+// add records the names and withdrawals in lost, as of log index at. It skips names that it
+// already has, and withdrawals that an earlier log entry reported.
 func (x *losses) add(at int64, lost attest.Lost) {
 	for _, n := range lost.Names {
 		key := lostKeyOf(n)
@@ -118,11 +121,12 @@ func (x *losses) add(at int64, lost attest.Lost) {
 	}
 }
 
-// Recall makes the follower obey the losses that the caller knows of, as if the last entry had reported
-// them. It changes no fact.
+// Recall makes the follower enforce losses that the caller knows of from another source, as
+// if the last entry had reported them. It does not affect any fact.
 func (f *Follower) Recall(lost attest.Lost) { f.state.losses.add(f.Size()-1, lost) }
 
-// Lacks returns the lost items that the log has neither reported as lost nor recorded again.
+// Lacks returns the items of lost that are missing from the log: it has neither reported
+// them as lost nor recorded them again.
 func (f *Follower) Lacks(lost attest.Lost) (lacking attest.Lost) {
 	x := &f.state
 	for _, n := range lost.Names {
@@ -138,7 +142,8 @@ func (f *Follower) Lacks(lost attest.Lost) (lacking attest.Lost) {
 	return lacking
 }
 
-// hasName reports whether the log's own decisions keep a name from getting another content.
+// hasName reports whether the log's own decisions already keep the name in n from being
+// bound to new content.
 func (f *Follower) hasName(n attest.LostName) bool {
 	if !n.Tag {
 		_, decided := f.DecidedFile(n.Suite, n.Name)
@@ -168,8 +173,8 @@ func (x *followerState) hasWithdrawal(w attest.LostWithdrawal) bool {
 	return true
 }
 
-// LostNames returns what the name of n stood for before a restore, unless the admins have lifted
-// that. Only suite and name of n count, and for a tag its source.
+// LostNames returns the lost bindings of the name in n, except those that the admins have
+// lifted. It uses only n's suite and name and, if n is a tag, its source.
 func (f *Follower) LostNames(n attest.LostName) []attest.LostName {
 	lifted := func(lost attest.LostName) bool { return f.Lifted(lost.ID()) }
 	return slices.DeleteFunc(slices.Clone(f.state.losses.names[lostKeyOf(n)]), lifted)
@@ -190,9 +195,9 @@ func (f *Follower) checkLostSpelling(suite string, file spelling.File) error {
 // Lifted reports whether the admins have lifted a withdrawal, or a lost item with this ID.
 func (f *Follower) Lifted(id attest.Digest) bool { return f.state.losses.lifted[id] }
 
-// LostWithdrawal returns a lost withdrawal because of which a file, given by its SHA-256, may not
-// be signed if this publisher requests it. It returns false if there is none. Ask it before signing,
-// besides [Follower.WithdrawnFile] and [Follower.Covered].
+// LostWithdrawal returns a lost withdrawal that forbids signing the file with the given
+// SHA-256 for publisher, or false if there is none. Call it before signing, in addition to
+// [Follower.WithdrawnFile] and [Follower.Covered].
 func (f *Follower) LostWithdrawal(sha256 attest.Digest, publisher string) (attest.LostWithdrawal, bool) {
 	x := &f.state
 	candidates := slices.Clone(x.losses.byFile[sha256])
@@ -209,7 +214,8 @@ func (f *Follower) LostWithdrawal(sha256 attest.Digest, publisher string) (attes
 	return attest.LostWithdrawal{}, false
 }
 
-// eachLostFile calls note for each file that a lost withdrawal covers, whoever has signed it.
+// eachLostFile calls visit for each file that a lost withdrawal covers, regardless of the
+// withdrawal's author.
 func (x *followerState) eachLostFile(visit func(attest.Digest, Withdrawal)) {
 	visitAll := func(file attest.Digest, withdrawals []*lostWithdrawal) {
 		for _, w := range withdrawals {
@@ -221,7 +227,8 @@ func (x *followerState) eachLostFile(visit func(attest.Digest, Withdrawal)) {
 	for file, withdrawals := range x.losses.byFile {
 		visitAll(file, withdrawals)
 	}
-	// The next log may have decided the request before it learned of the withdrawal.
+	// The log that continues after the restore may have decided the request before the loss
+	// was reported.
 	for request, withdrawals := range x.losses.byRequest {
 		for _, file := range x.decidedIfOpened(request) {
 			visitAll(file, withdrawals)
@@ -229,7 +236,8 @@ func (x *followerState) eachLostFile(visit func(attest.Digest, Withdrawal)) {
 	}
 }
 
-// decidedIfOpened is [index.filesOfRequest] for a request that the log may not have.
+// decidedIfOpened is like [followerState.filesOfRequest], but returns nil if the request is
+// not in the log.
 func (x *followerState) decidedIfOpened(request attest.Digest) []attest.Digest {
 	if _, opened := x.lastAttempt[request]; !opened {
 		return nil

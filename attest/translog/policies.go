@@ -9,12 +9,13 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// ErrPinNotLogged says that the log has not reached the pinned policy.
+// ErrPinNotLogged indicates that the entries read so far have not reached the pinned
+// policy.
 var ErrPinNotLogged = errors.New("the pinned policy is not in the log")
 
-// policies holds what a follower knows of policies. The follower judges entries only by the policies in
-// the log, so that all followers agree. It uses the pinned policy to see whether the log has the right
-// chain.
+// policies tracks the policies of a follower. The follower verifies entries only against
+// the policies in the log, so that all followers agree. The pinned policy serves to check
+// that the log has the expected chain.
 type policies struct {
 	known  *policy.Chain // the caller's chain, to which the follower adds the logged policies
 	pinned *policy.Version
@@ -23,15 +24,16 @@ type policies struct {
 	entries map[attest.Digest]int64 // the log entry of each policy, by its digest
 }
 
-// InForce returns the policy in force after the entries that were read: the last one that they
-// brought. Before the first it is the oldest known policy.
+// InForce returns the policy in force after the entries read so far, which is the last
+// valid policy among them. If there is none yet, it returns the oldest known policy.
 func (f *Follower) InForce() *policy.Version { return f.policies.inForce() }
 
 // Policies returns the policies that were in force so far, oldest first.
 func (f *Follower) Policies() []*policy.Version { return slices.Clone(f.policies.soFar()) }
 
-// Pending returns an error that wraps [ErrPinNotLogged] while the policy in force is older than
-// the pinned one. Sign nothing then: the log is held back, or that policy was not submitted.
+// Pending returns an error that wraps [ErrPinNotLogged] while the policy in force is older
+// than the pinned policy. The caller must then sign nothing: either the server is
+// withholding newer entries, or the pinned policy was never submitted to the log.
 func (f *Follower) Pending() error {
 	pinned := f.policies.pinned
 	inForce := f.InForce()
@@ -41,8 +43,8 @@ func (f *Follower) Pending() error {
 	return nil
 }
 
-// soFar returns the policies that have been in force, oldest first. Until the log brings a policy, the
-// oldest known policy is in force.
+// soFar returns the policies that have been in force, oldest first. Until the log contains
+// a policy, the oldest known policy is in force.
 func (p *policies) soFar() []*policy.Version {
 	if len(p.logged) == 0 {
 		return []*policy.Version{p.known.Oldest()}
@@ -66,9 +68,10 @@ func (p *policies) find(digest attest.Digest) (version, next *policy.Version) {
 	return nil, nil
 }
 
-// checkSuccessor refuses the policy in log entry number at, unless it may come into force there.
-// Normally the admins in force must have signed it. A policy that the caller trusts needs only its own
-// admins if it is the first entry of the log, or if it is imposed.
+// checkSuccessor returns an error unless the policy in e may come into force at log index
+// at. Normally the admins in force must have signed it. A policy that the caller trusts
+// needs only the signatures of its own admins if it is the first entry of the log, or if
+// [policies.isImposed] is true for it.
 func (p *policies) checkSuccessor(at int64, e *attest.Envelope) error {
 	if first, twice := p.entries[e.Digest()]; twice {
 		return fmt.Errorf("policy %s is in the log already, at entry %d", e.Digest().Short(), first)
@@ -126,8 +129,8 @@ func (p *policies) checkAgreesWithPin(e *attest.Envelope) error {
 	return nil
 }
 
-// learn brings the policy in log entry number at into force, and reports whether the policy in force has
-// changed.
+// learn records the policy at log index at, and reports whether it has become the policy in
+// force.
 func (p *policies) learn(at int64, e *attest.Envelope) (changed bool, err error) {
 	// If the log does not begin with a policy, its first entries were under the oldest known policy.
 	if at > 0 {
@@ -148,8 +151,9 @@ func (p *policies) learn(at int64, e *attest.Envelope) (changed bool, err error)
 	return changed, nil
 }
 
-// whyLate says how a policy had ended before a decision that the next entry makes under it. It returns
-// "" if the decision is in time.
+// whyLate returns how version had ended, if a decision under it with the time decided were
+// logged as the next entry: a successor was logged, or it had expired. It returns "" if the
+// decision is in time.
 func (p *policies) whyLate(version *policy.Version, decided attest.Time) string {
 	if _, next := p.find(version.Digest); next != nil {
 		return fmt.Sprintf("policy %d had ended with policy %d at log entry %d", version.Serial, next.Serial, p.entries[next.Digest])

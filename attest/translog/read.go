@@ -12,32 +12,35 @@ import (
 
 // Errors that stop a follower.
 var (
-	// ErrMissingBody says that the server of the log did not return an envelope that an entry
-	// refers to, or returned another one. The meaning of the entry is then unknown, and no
-	// later entry may be read before it is.
+	// ErrMissingBody indicates that the log's server did not return an envelope that an
+	// entry refers to, or returned a different one. The entry's meaning is then unknown, so
+	// no later entry may be read until the envelope is available.
 	ErrMissingBody = errors.New("body missing")
-	// ErrOldPolicy says that an entry refers to a policy that is older than the pinned one, so
-	// that it cannot be verified. Start the follower with an older policy.
+	// ErrOldPolicy indicates that an entry cannot be verified, because it refers to a
+	// policy older than the oldest known one. Start the follower with an older policy.
 	ErrOldPolicy = errors.New("entry is under a policy older than the pinned one")
-	// ErrForked says that the log signed other entries than those that were read, or two
-	// different histories. Stop, and investigate.
+	// ErrForked indicates that the log signed entries other than those that were read, or
+	// signed two different histories. Stop and investigate.
 	ErrForked = errors.New("log is forked")
 )
 
-// problem is a rule that an entry breaks. The follower notes it in the fact, gives the entry no effect,
-// and reads on. Every other error stops the follower, because the meaning of the entry is unknown.
+// problem is the error for an entry that breaks a rule. The follower stores it in the fact,
+// gives the entry no effect, and continues. Every other error stops the follower, because
+// the entry's meaning is then unknown.
 type problem struct{ why string }
 
 func (p problem) Error() string { return p.why }
 
-// problemf returns a [problem]. It cleans the text, which can quote the entry.
+// problemf returns a [problem]. It sanitizes the text, which may quote untrusted parts of
+// the entry.
 func problemf(format string, args ...any) error {
 	return problem{attest.CleanReason(fmt.Errorf(format, args...).Error())}
 }
 
-// Read returns the fact for the next entry without changing the follower. If the entry breaks
-// a rule there is no error, but [Fact].Problem says why. Errors wrap [ErrMissingBody],
-// [ErrOldPolicy], [policy.ErrOtherChain] or [policy.ErrUnreadable].
+// Read verifies e, which must be the next entry, and returns its fact without changing the
+// follower. An entry that breaks a rule is not an error: the reason is in [Fact].Problem.
+// Errors can wrap [ErrMissingBody], [ErrOldPolicy], [policy.ErrOtherChain] or
+// [policy.ErrUnreadable].
 func (f *Follower) Read(e Entry) (Fact, error) {
 	if e.Index != f.Size() {
 		return Fact{}, fmt.Errorf("log entry %d where entry %d is next", e.Index, f.Size())
@@ -57,8 +60,8 @@ func (f *Follower) Read(e Entry) (Fact, error) {
 	return fact, nil
 }
 
-// read matches the leaf of an entry with its statement, and fills in the fact by the rules for the type
-// of that statement.
+// read checks that the entry's leaf matches its envelope, and then fills in fact with the
+// read method for the statement's type.
 func (f *Follower) read(e *Entry, fact *Fact) error {
 	body, signature, spki, err := openLeaf(e.Leaf)
 	if err != nil {
@@ -97,8 +100,8 @@ func isEnvelopeOfLeaf(e *attest.Envelope, body attest.Digest, signature []byte) 
 	return len(e.Signatures) == 1 && bytes.Equal(e.Signatures[0].Sig, signature)
 }
 
-// entryReader judges one entry whose leaf matches its statement. Its methods fill in the fact, and never
-// change the follower.
+// entryReader verifies one entry whose leaf matches its statement. Its methods fill in the
+// fact, return a [problem] if the entry breaks a rule, and never change the follower.
 type entryReader struct {
 	f     *Follower
 	entry *Entry
@@ -106,9 +109,11 @@ type entryReader struct {
 	spki  []byte // the key in the leaf
 }
 
-// authenticate checks that one of the policies gives the leaf's key to the statement's author, and that
-// this key has signed the statement. Only then does the fact get its kind; until then the entry counts
-// as foreign. keyOf looks the author up in the role that may sign this kind of statement.
+// authenticate checks that one of policies lists the leaf's key for author, and that this
+// key signed the statement. It skips the signature for a leaf that the caller trusts; see
+// [Follower.Trust]. keyOf looks up author in the role that may sign this kind of statement.
+//
+// On success it sets the fact's Kind and Statement. Until then the entry counts as foreign.
 func (r *entryReader) authenticate(kind Kind, author string, keyOf func(*policy.Policy, string) (attest.VerifierKey, error), policies ...*policy.Policy) error {
 	i := slices.IndexFunc(policies, func(p *policy.Policy) bool {
 		k, err := keyOf(p, author)
@@ -189,8 +194,9 @@ func (r *entryReader) readOpening() error {
 	return nil
 }
 
-// readDecision reads a signer's decision about a release. A release has only one decision, and a
-// decision cannot take a file name that stands for other content or belongs to another source.
+// readDecision reads a signer's decision about a release. It rejects a second decision
+// about the same release, and a decision with a file name that is already bound to other
+// content or to another source.
 func (r *entryReader) readDecision() error {
 	d, err := attest.ParseDecision(r.entry.Envelope.Payload)
 	if err != nil {
@@ -222,10 +228,13 @@ func (r *entryReader) readDecision() error {
 	return r.judgeLateness(d, release)
 }
 
-// judgeLateness refuses a decision whose policy had ended, with one exception. Coordinators of released
-// versions could log a decision that the signer made just before it learned of the next policy, and
-// signers then signed on it. The follower keeps such a decision and marks the fact as late. No signer
-// has ever signed on any other late decision.
+// judgeLateness rejects a decision whose policy had ended, with one exception, for which it
+// sets the fact's Late instead. The exception applies if the release was opened before the
+// next policy was logged, and the signer's key is still in force.
+//
+// The exception exists because earlier coordinator versions could log a decision that the
+// signer made just before it learned of the next policy, and signers then signed under it.
+// No signer has ever signed under any other late decision.
 func (r *entryReader) judgeLateness(d attest.Decision, release Release) error {
 	p := &r.f.policies
 	late := p.whyLate(release.Policy, d.Decided)
@@ -241,7 +250,8 @@ func (r *entryReader) judgeLateness(d attest.Decision, release Release) error {
 	return nil
 }
 
-// isSignerInForce reports whether the policy in force gives the leaf's key to a signer.
+// isSignerInForce reports whether the policy in force lists the leaf's key for the signer
+// called name.
 func (r *entryReader) isSignerInForce(name string) bool {
 	k, err := r.f.InForce().SignerKey(name)
 	return err == nil && bytes.Equal(k.SPKI(), r.spki)

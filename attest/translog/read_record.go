@@ -9,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// readRecord reads a record, with which a coordinator logs the envelopes of other parties. The record
-// also fixes which signatures these envelopes carry, so all readers come to the same verdict on them.
+// readRecord reads a record, the statement with which a coordinator logs the envelopes of
+// other parties. A record also commits to the signatures on these envelopes, so all readers
+// reach the same result.
 func (r *entryReader) readRecord() error {
 	record, err := attest.ParseRecord(r.entry.Envelope.Payload)
 	if err != nil {
@@ -22,8 +23,8 @@ func (r *entryReader) readRecord() error {
 	if record.Kind == attest.RecordPolicy && bodies[0] != nil {
 		notSuccessor = r.f.policies.checkSuccessor(r.entry.Index, bodies[0])
 		if errors.Is(notSuccessor, policy.ErrUnreadable) {
-			// A newer program may accept this policy, and would judge all later entries by it. This
-			// follower must stop, or the two would disagree about the log.
+			// A newer program may accept this policy, and would verify all later entries
+			// against it. This follower must stop, or the two would disagree about the log.
 			return notSuccessor
 		}
 		if notSuccessor != nil && r.entry.Index == 0 {
@@ -95,9 +96,10 @@ func (r *entryReader) readPolicy(bodies []*attest.Envelope, notSuccessor error) 
 	return r.f.policies.checkAgreesWithPin(bodies[0])
 }
 
-// readWithdrawal reads a withdrawal. The author of a release's withdrawal must be in the policy in force
-// or in the release's policy. The second is allowed because a new policy can reach the log after the
-// coordinator has accepted the withdrawal, and before it has logged it.
+// readWithdrawal reads a withdrawal. The author of a release's withdrawal must be in the
+// policy in force or in the release's policy. The latter is allowed because a new policy
+// can reach the log after the coordinator has accepted the withdrawal, but before it has
+// logged it.
 func (r *entryReader) readWithdrawal(bodies []*attest.Envelope) error {
 	if len(bodies) != 1 {
 		return problemf("record of %d withdrawals", len(bodies))
@@ -131,8 +133,9 @@ func (r *entryReader) readWithdrawal(bodies []*attest.Envelope) error {
 	return nil
 }
 
-// readFileWithdrawal reads the withdrawal of a file. Its author may be an admin of any policy so far,
-// because coordinators of released versions could log it after the policy that removed the author.
+// readFileWithdrawal reads the withdrawal of a file. Its author may be an admin of any
+// policy so far, because earlier coordinator versions could log it after the policy that
+// removed the author.
 func (r *entryReader) readFileWithdrawal(body *attest.Envelope) error {
 	var first error
 	for _, p := range r.policiesSoFar() {
@@ -150,7 +153,8 @@ func (r *entryReader) readFileWithdrawal(body *attest.Envelope) error {
 	return problemf("%w", first)
 }
 
-// approvalTypes counts the types of statements that [reader.readApproval] knows.
+// approvalTypes is the number of statement types that [entryReader.readApproval] supports.
+// Increase it with each new type; see [Fact.MayBeNewerApproval].
 const approvalTypes = 3
 
 // readApproval reads an approval, with which the admins exempt files, permit a rollback or lift withdrawals.
@@ -199,7 +203,8 @@ func (r *entryReader) readNameExemption(body *attest.Envelope) error {
 	return nil
 }
 
-// setPeriodAndAdmins adds to the fact what exemptions and rollbacks have: their times, and who signed them.
+// setPeriodAndAdmins stores the period of an exemption or rollback in the fact, with the
+// names of the admins in force who signed body.
 func (r *entryReader) setPeriodAndAdmins(body *attest.Envelope, period attest.Period) {
 	r.fact.Record.At = period.At
 	r.fact.Record.Until = period.Until
@@ -208,9 +213,9 @@ func (r *entryReader) setPeriodAndAdmins(body *attest.Envelope, period attest.Pe
 	}
 }
 
-// readComplaint reads a rebuilder's complaint. As with a withdrawal, its author must be in the policy in
-// force or in the release's policy. The record also has a receipt and a statement as proof, which the
-// follower does not judge.
+// readComplaint reads a rebuilder's complaint. As with a withdrawal, its author must be in
+// the policy in force or in the release's policy. The record also contains a receipt and a
+// statement as proof, which the follower does not verify.
 func (r *entryReader) readComplaint(body *attest.Envelope) error {
 	c, err := attest.ParseComplaint(body.Payload)
 	if err != nil {
