@@ -19,7 +19,7 @@ import (
 func TestLongStockCosignAcceptsTheExtractedBundleWithTheExportedRoot(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.write(t, dir)
 	w.writeOthers(t, dir)
 	in := func(name string) string { return filepath.Join(dir, name) }

@@ -215,7 +215,7 @@ type publisherFixture struct {
 
 func newPublisher(t *testing.T, format policy.IndexFormat) *publisherFixture {
 	t.Helper()
-	w := newWorldWith(t, evidencetest.Options{Epoch: evidencetest.Recently(time.Now()), Index: format})
+	w := newFixtureWith(t, evidencetest.Options{Epoch: evidencetest.Recently(time.Now()), Index: format})
 	p := &publisherFixture{fakeCoordinator: startCoordinator(t, w), dir: t.TempDir()}
 	p.signing.t = t
 	home := t.TempDir()

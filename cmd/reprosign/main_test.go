@@ -39,9 +39,9 @@ type fixture struct {
 	seeds         map[string][]byte // of the bus, by party
 }
 
-func newWorld(t testing.TB) *fixture { return newWorldWith(t, evidencetest.Options{}) }
+func newFixture(t testing.TB) *fixture { return newFixtureWith(t, evidencetest.Options{}) }
 
-func newWorldWith(t testing.TB, o evidencetest.Options) *fixture {
+func newFixtureWith(t testing.TB, o evidencetest.Options) *fixture {
 	t.Helper()
 	w := &fixture{seeds: map[string][]byte{}}
 	enrol := func(who string) string {
@@ -255,7 +255,7 @@ func newWorldOf(t testing.TB, suite string) *evidencetest.World {
 
 func TestOffline(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	others := t.TempDir()
 	w.writeOthers(t, others)
 	w.writeSaved(t, others)
@@ -293,7 +293,7 @@ func eachScript(t *testing.T, directory string, run func(t *testing.T, script st
 func TestOnline(t *testing.T) {
 	t.Parallel()
 	eachScript(t, "online", func(t *testing.T, script string) {
-		w := newWorld(t)
+		w := newFixture(t)
 		c := startCoordinator(t, w)
 		testscript.Run(t, testscript.Params{
 			Files:               []string{script},

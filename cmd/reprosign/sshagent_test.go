@@ -15,7 +15,7 @@ import (
 
 func TestAnOpenSSHPublicKeySelectsTheKeyInTheAgent(t *testing.T) {
 	t.Parallel()
-	w, agent := newWorld(t), sshagenttest.New(t)
+	w, agent := newFixture(t), sshagenttest.New(t)
 	agent.Add(evidencetest.Ed25519("admin admin-1"))
 	testscript.Run(t, testscript.Params{
 		Dir:  "testdata/sshagent",

@@ -35,7 +35,7 @@ func newArchiveUser(t *testing.T) *archiveUser {
 	p.archive.Add(t, apttest.Package{Name: "libfoo", Version: "1.0-1", Source: "foo"})
 	p.archive.Add(t, apttest.Package{Name: "foo-doc", Version: "1.0-1", Source: "foo", Architecture: "all"})
 	p.archive.Publish(t, time.Now())
-	w := newWorldWith(t, evidencetest.Options{Change: func(rules *policy.Policy) {
+	w := newFixtureWith(t, evidencetest.Options{Change: func(rules *policy.Policy) {
 		rules.Archives = []policy.Archive{p.archive.Policy}
 		rules.Suites[0].Archives = []string{p.archive.Policy.Name}
 	}})

@@ -27,7 +27,7 @@ type pacmanUser struct {
 func newPacmanUser(t *testing.T) *pacmanUser {
 	t.Helper()
 	dir, r := t.TempDir(), pacmantest.New(t, t.TempDir())
-	w := newWorldWith(t, evidencetest.Options{Change: func(rules *policy.Policy) {
+	w := newFixtureWith(t, evidencetest.Options{Change: func(rules *policy.Policy) {
 		rules.Archives, rules.Suites[0].Archives = []policy.Archive{r.Archive}, []string{r.Archive.Name}
 		rules.Suites[0].Backends = append(rules.Suites[0].Backends, "archlinux")
 	}})

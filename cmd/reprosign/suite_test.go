@@ -39,7 +39,7 @@ func oldSecretKey(t *testing.T) ([]byte, string) {
 // Each script has a new NetHSM, and the settings of a signer for it in the directory signer.
 func TestSuitesAndIndexesAreAdded(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	old, fingerprint := oldSecretKey(t)
 	holders := sealedtest.NewHolders(t, 2, "first", "second", "third")
 	eachScript(t, "setup", func(t *testing.T, script string) {

@@ -42,7 +42,7 @@ func waitForHeld(t *testing.T, w *fixture, request attest.Digest) []*attest.Enve
 
 func TestTheWithdrawalOfAHeldReleaseBlocksNoFiles(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	withdrawals := waitForHeld(t, w, w.first.Request.Digest())
 	if len(withdrawals) != 1 {
 		t.Fatalf("got %d withdrawals, want 1", len(withdrawals))
@@ -54,7 +54,7 @@ func TestTheWithdrawalOfAHeldReleaseBlocksNoFiles(t *testing.T) {
 
 func TestACoordinatorCannotHaveTheReleaseOfAnotherRequestWithdrawn(t *testing.T) {
 	t.Parallel()
-	if withdrawals := waitForHeld(t, newWorld(t), attest.Digest{1}); len(withdrawals) > 0 {
+	if withdrawals := waitForHeld(t, newFixture(t), attest.Digest{1}); len(withdrawals) > 0 {
 		t.Errorf("got %d withdrawals, want none", len(withdrawals))
 	}
 }

@@ -19,7 +19,7 @@ import (
 func isAdd(q *http.Request) bool { return q.Method == http.MethodPost }
 
 // verify checks an anchor as somebody who knows the other log's key does.
-func (r *rekor) verify(t *testing.T, a coordinator.Anchor) {
+func (r *fakeRekor) verify(t *testing.T, a coordinator.Anchor) {
 	t.Helper()
 	var s evidence.Sigstore
 	if err := attest.UnmarshalStrict(a.Bundle, 1<<20, &s); err != nil {
@@ -55,10 +55,10 @@ func TestAnEntryWhoseAnswerWasLostIsFoundByItsTiles(t *testing.T) {
 	r := newRekor(t)
 	r.fill(300)
 	d := r.decision(1)
-	r.setSpoil(func(q *http.Request, w *httptest.ResponseRecorder) {
+	r.setTamper(func(q *http.Request, w *httptest.ResponseRecorder) {
 		if isAdd(q) {
 			w.Code = http.StatusBadGateway // after the entry was logged
-			r.setSpoil(nil)
+			r.setTamper(nil)
 		}
 	})
 	synctest.Test(t, func(t *testing.T) {
@@ -70,8 +70,8 @@ func TestAnEntryWhoseAnswerWasLostIsFoundByItsTiles(t *testing.T) {
 			t.Fatalf("not anchored: %+v", q.waiting[0])
 		}
 		r.verify(t, q.stored[d.Release])
-		if len(r.log.Leaves) != 301 || r.asked != 2 {
-			t.Errorf("%d entries after %d requests, want 301 after 2", len(r.log.Leaves), r.asked)
+		if len(r.log.Leaves) != 301 || r.addRequests != 2 {
+			t.Errorf("%d entries after %d requests, want 301 after 2", len(r.log.Leaves), r.addRequests)
 		}
 	})
 }
@@ -81,7 +81,7 @@ func TestAnOutageOnlyDelays(t *testing.T) {
 	for name, fault := range map[string]func(*http.Request, *httptest.ResponseRecorder){
 		"away":          func(_ *http.Request, w *httptest.ResponseRecorder) { w.Code = http.StatusServiceUnavailable },
 		"overloaded":    func(_ *http.Request, w *httptest.ResponseRecorder) { w.Code = http.StatusTooManyRequests },
-		"never answers": func(_ *http.Request, w *httptest.ResponseRecorder) { w.Code = hangs },
+		"never answers": func(_ *http.Request, w *httptest.ResponseRecorder) { w.Code = statusHang },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRekor(t)
@@ -89,7 +89,7 @@ func TestAnOutageOnlyDelays(t *testing.T) {
 			for i := range 4 {
 				all = append(all, r.decision(i+1))
 			}
-			r.setSpoil(fault)
+			r.setTamper(fault)
 			synctest.Test(t, func(t *testing.T) {
 				q := newQueue(all...)
 				defer start(t, q, r)()
@@ -101,7 +101,7 @@ func TestAnOutageOnlyDelays(t *testing.T) {
 				if n := r.requests(); n < 10 || n > 60 {
 					t.Errorf("%d requests in %v", n, away)
 				}
-				r.setSpoil(nil)
+				r.setTamper(nil)
 				<-time.After(20 * time.Minute)
 				synctest.Wait()
 				if q.anchored() != len(all) {
@@ -138,75 +138,75 @@ func TestDecisionsThatBecomeLoggedAreAnchoredAtOnce(t *testing.T) {
 // Whatever a server answers: nothing is stored that does not prove the leaf, the
 // decision is set aside with the reason, and others go on.
 func TestAnswersThatProveNothingAreNotStored(t *testing.T) {
-	conflict := func(index string) func(*rekor, *http.Request, *httptest.ResponseRecorder) {
-		return func(_ *rekor, q *http.Request, w *httptest.ResponseRecorder) {
+	conflict := func(index string) func(*fakeRekor, *http.Request, *httptest.ResponseRecorder) {
+		return func(_ *fakeRekor, q *http.Request, w *httptest.ResponseRecorder) {
 			if isAdd(q) {
 				w.Code = http.StatusConflict
 				w.Header().Set("X-Log-Index", index)
 			}
 		}
 	}
-	body := func(change func(*rekor, []byte) []byte) func(*rekor, *http.Request, *httptest.ResponseRecorder) {
-		return func(r *rekor, q *http.Request, w *httptest.ResponseRecorder) {
+	body := func(change func(*fakeRekor, []byte) []byte) func(*fakeRekor, *http.Request, *httptest.ResponseRecorder) {
+		return func(r *fakeRekor, q *http.Request, w *httptest.ResponseRecorder) {
 			if isAdd(q) && w.Code == http.StatusCreated {
-				replace(w, func(b []byte) []byte { return change(r, b) })
+				replaceBody(w, func(b []byte) []byte { return change(r, b) })
 			}
 		}
 	}
 	for _, test := range []struct {
 		name  string
 		want  string // in the reason
-		spoil func(*rekor, *http.Request, *httptest.ResponseRecorder)
+		spoil func(*fakeRekor, *http.Request, *httptest.ResponseRecorder)
 	}{
-		{"garbage", "reading its entry", body(func(*rekor, []byte) []byte { return []byte("garbage") })},
-		{"nothing", "reading its entry", body(func(*rekor, []byte) []byte { return nil })},
-		{"null", "another entry", body(func(*rekor, []byte) []byte { return []byte("null") })},
-		{"member twice", "reading its entry", body(func(_ *rekor, b []byte) []byte {
+		{"garbage", "reading its entry", body(func(*fakeRekor, []byte) []byte { return []byte("garbage") })},
+		{"nothing", "reading its entry", body(func(*fakeRekor, []byte) []byte { return nil })},
+		{"null", "another entry", body(func(*fakeRekor, []byte) []byte { return []byte("null") })},
+		{"member twice", "reading its entry", body(func(_ *fakeRekor, b []byte) []byte {
 			return append([]byte(`{"logIndex":"0",`), b[1:]...)
 		})},
-		{"endless", "more than", body(func(*rekor, []byte) []byte { return bytes.Repeat([]byte(" "), 1<<20) })},
-		{"another entry", "another entry", body(func(r *rekor, _ []byte) []byte {
+		{"endless", "more than", body(func(*fakeRekor, []byte) []byte { return bytes.Repeat([]byte(" "), 1<<20) })},
+		{"another entry", "another entry", body(func(r *fakeRekor, _ []byte) []byte {
 			w := httptest.NewRecorder()
-			r.answer(w, 7)
+			r.writeEntry(w, 7)
 			return w.Body.Bytes()
 		})},
-		{"another index", "not at index 3", body(func(_ *rekor, b []byte) []byte {
+		{"another index", "not at index 3", body(func(_ *fakeRekor, b []byte) []byte {
 			return bytes.Replace(b, []byte(`"logIndex":"300"`), []byte(`"logIndex":"3"`), 1)
 		})},
-		{"index below zero", "log index", body(func(_ *rekor, b []byte) []byte {
+		{"index below zero", "log index", body(func(_ *fakeRekor, b []byte) []byte {
 			return bytes.Replace(b, []byte(`"logIndex":"300"`), []byte(`"logIndex":"-1"`), 1)
 		})},
-		{"no proof", "not at index", body(func(_ *rekor, b []byte) []byte { return shorten(b, `"hashes":[`, `]`) })},
-		{"half a hash", "hash of 3 bytes", body(func(_ *rekor, b []byte) []byte {
+		{"no proof", "not at index", body(func(_ *fakeRekor, b []byte) []byte { return shorten(b, `"hashes":[`, `]`) })},
+		{"half a hash", "hash of 3 bytes", body(func(_ *fakeRekor, b []byte) []byte {
 			return bytes.Replace(b, []byte(`"hashes":[`), []byte(`"hashes":["AAAA",`), 1)
 		})},
-		{"no checkpoint", "checkpoint of 0 bytes", body(func(_ *rekor, b []byte) []byte { return shorten(b, `"envelope":"`, `"`) })},
+		{"no checkpoint", "checkpoint of 0 bytes", body(func(_ *fakeRekor, b []byte) []byte { return shorten(b, `"envelope":"`, `"`) })},
 		{"foreign key", "signature does not verify", body(signedBy("thief", origin))},
 		{"foreign origin", "no signature of log", body(signedBy("log", "other.example.org"))},
-		{"refusal", "status 400", func(_ *rekor, _ *http.Request, w *httptest.ResponseRecorder) { w.Code = http.StatusBadRequest }},
-		{"elsewhere", "status 307", func(_ *rekor, _ *http.Request, w *httptest.ResponseRecorder) {
+		{"refusal", "status 400", func(_ *fakeRekor, _ *http.Request, w *httptest.ResponseRecorder) { w.Code = http.StatusBadRequest }},
+		{"elsewhere", "status 307", func(_ *fakeRekor, _ *http.Request, w *httptest.ResponseRecorder) {
 			w.Code = http.StatusTemporaryRedirect
 			w.Header().Set("Location", "https://elsewhere.example.org/")
 		}},
 		{"known without index", "it knows the entry", conflict("")},
 		{"known at no index", "it knows the entry", conflict("-5")},
 		{"known at another index", "not at index 5", conflict("5")},
-		{"known, and its tiles are gone", "status 404", func(r *rekor, q *http.Request, w *httptest.ResponseRecorder) {
+		{"known, and its tiles are gone", "status 404", func(r *fakeRekor, q *http.Request, w *httptest.ResponseRecorder) {
 			conflict("300")(r, q, w)
 			if strings.Contains(q.URL.Path, "/tile/") {
 				w.Code = http.StatusNotFound
 			}
 		}},
-		{"known, and its tiles are others", "proving entry 300", func(r *rekor, q *http.Request, w *httptest.ResponseRecorder) {
+		{"known, and its tiles are others", "proving entry 300", func(r *fakeRekor, q *http.Request, w *httptest.ResponseRecorder) {
 			conflict("300")(r, q, w)
 			if strings.Contains(q.URL.Path, "/tile/") {
-				replace(w, func(b []byte) []byte { b[3] ^= 1; return b })
+				replaceBody(w, func(b []byte) []byte { b[3] ^= 1; return b })
 			}
 		}},
-		{"known, and its tiles are cut off", "proving entry 300", func(r *rekor, q *http.Request, w *httptest.ResponseRecorder) {
+		{"known, and its tiles are cut off", "proving entry 300", func(r *fakeRekor, q *http.Request, w *httptest.ResponseRecorder) {
 			conflict("300")(r, q, w)
 			if strings.Contains(q.URL.Path, "/tile/") {
-				replace(w, func(b []byte) []byte { return b[:31] })
+				replaceBody(w, func(b []byte) []byte { return b[:31] })
 			}
 		}},
 	} {
@@ -214,7 +214,7 @@ func TestAnswersThatProveNothingAreNotStored(t *testing.T) {
 			r := newRekor(t)
 			r.fill(300)
 			d, other := r.decision(1), r.decision(2)
-			r.setSpoil(func(q *http.Request, w *httptest.ResponseRecorder) { test.spoil(r, q, w) })
+			r.setTamper(func(q *http.Request, w *httptest.ResponseRecorder) { test.spoil(r, q, w) })
 			synctest.Test(t, func(t *testing.T) {
 				q := newQueue(d)
 				defer start(t, q, r)()
@@ -222,10 +222,10 @@ func TestAnswersThatProveNothingAreNotStored(t *testing.T) {
 				if q.anchored() != 0 {
 					t.Fatalf("stored %+v", q.stored[d.Release])
 				}
-				if i := q.waiting[0]; !strings.Contains(i.reason, test.want) || i.aside < time.Minute {
-					t.Errorf("set aside for %v: %s; want %q", i.aside, i.reason, test.want)
+				if i := q.waiting[0]; !strings.Contains(i.reason, test.want) || i.retryDelay < time.Minute {
+					t.Errorf("set aside for %v: %s; want %q", i.retryDelay, i.reason, test.want)
 				}
-				r.setSpoil(nil)
+				r.setTamper(nil)
 				q.mu.Lock()
 				q.waiting = append(q.waiting, &item{Unanchored: other})
 				q.mu.Unlock()
@@ -240,13 +240,13 @@ func TestAnswersThatProveNothingAreNotStored(t *testing.T) {
 }
 
 // signedBy answers with a checkpoint by another key.
-func signedBy(role, name string) func(*rekor, []byte) []byte {
-	return func(r *rekor, _ []byte) []byte {
+func signedBy(role, name string) func(*fakeRekor, []byte) []byte {
+	return func(r *fakeRekor, _ []byte) []byte {
 		honest := r.log.Key
 		defer func() { r.log.Key = honest }()
 		r.log.Key = evidencetest.Ed25519Key(r.t, role, name)
 		w := httptest.NewRecorder()
-		r.answer(w, 300)
+		r.writeEntry(w, 300)
 		return w.Body.Bytes()
 	}
 }

@@ -2,8 +2,8 @@ package anchor
 
 import "net/http"
 
-// ReachThrough has the anchorer reach its server another way than over the network.
-func (a *Anchorer) ReachThrough(t http.RoundTripper) { a.server.http.Transport = t }
+// SetTransport has the anchorer reach its server another way than over the network.
+func (a *Anchorer) SetTransport(t http.RoundTripper) { a.server.http.Transport = t }
 
 // Current returns the log that takes entries at a time.
 var Current = currentLog

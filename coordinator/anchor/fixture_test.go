@@ -31,32 +31,32 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m, testkit.IgnoreFinalizers(
 
 const origin = "rekor.example.org"
 
-// rekor is a Rekor v2 server in memory, for the faults that the real one does
+// fakeRekor is a Rekor v2 server in memory, for the faults that the real one does
 // not have; cmd tests against the real one.
-type rekor struct {
+type fakeRekor struct {
 	t     testing.TB
 	log   evidencetest.Log
 	world *evidencetest.World
 
-	mu    sync.Mutex
-	known map[string]*attest.Envelope // decisions that may come, by the PAE's digest
-	index map[string]int64            // of those that are logged
-	asked int                         // entries
-	// spoil may change an answer that is ready.
-	spoil func(*http.Request, *httptest.ResponseRecorder)
+	mu          sync.Mutex
+	known       map[string]*attest.Envelope // decisions that may come, by the PAE's digest
+	index       map[string]int64            // of those that are logged
+	addRequests int                         // entries
+	// tamper may change an answer that is ready.
+	tamper func(*http.Request, *httptest.ResponseRecorder)
 }
 
-func newRekor(t testing.TB) *rekor { return newRekorOf(t, "log", origin) }
+func newRekor(t testing.TB) *fakeRekor { return newRekorOf(t, "log", origin) }
 
-func newRekorOf(t testing.TB, role, origin string) *rekor {
-	return &rekor{
+func newRekorOf(t testing.TB, role, origin string) *fakeRekor {
+	return &fakeRekor{
 		t: t, world: evidencetest.New(t, evidencetest.Options{}), known: map[string]*attest.Envelope{}, index: map[string]int64{},
 		log: evidencetest.Log{Key: evidencetest.Ed25519Key(t, role, origin)},
 	}
 }
 
 // decision makes the i-th decision as our log has it.
-func (r *rekor) decision(i int) coordinator.Unanchored {
+func (r *fakeRekor) decision(i int) coordinator.Unanchored {
 	r.t.Helper()
 	release := r.world.Release(r.t, i)
 	leaf, err := translog.Leaf(release.Decision, r.world.Signer.VerifierKey)
@@ -69,7 +69,7 @@ func (r *rekor) decision(i int) coordinator.Unanchored {
 }
 
 // fill logs entries of others, so that proofs have something to prove.
-func (r *rekor) fill(n int) {
+func (r *fakeRekor) fill(n int) {
 	for i := range n {
 		e, err := attest.Seal(attest.StatementType, []byte("entry of others "+strconv.Itoa(i)), r.world.Signer)
 		if err != nil {
@@ -79,34 +79,34 @@ func (r *rekor) fill(n int) {
 	}
 }
 
-func (r *rekor) setSpoil(f func(*http.Request, *httptest.ResponseRecorder)) {
+func (r *fakeRekor) setTamper(f func(*http.Request, *httptest.ResponseRecorder)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.spoil = f
+	r.tamper = f
 }
 
 // requests tells how many entries were asked to be added.
-func (r *rekor) requests() int {
+func (r *fakeRekor) requests() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.asked
+	return r.addRequests
 }
 
 // RoundTrip answers a request without a network, so that a test's time can
 // pass as fast as it likes.
-func (r *rekor) RoundTrip(q *http.Request) (*http.Response, error) {
+func (r *fakeRekor) RoundTrip(q *http.Request) (*http.Response, error) {
 	if err := q.Context().Err(); err != nil {
 		return nil, err
 	}
 	w := httptest.NewRecorder()
 	r.mu.Lock()
 	r.serve(w, q)
-	spoil := r.spoil
+	tamper := r.tamper
 	r.mu.Unlock()
-	if spoil != nil {
-		spoil(q, w)
+	if tamper != nil {
+		tamper(q, w)
 	}
-	if w.Code == hangs {
+	if w.Code == statusHang {
 		<-q.Context().Done()
 		return nil, q.Context().Err()
 	}
@@ -115,7 +115,7 @@ func (r *rekor) RoundTrip(q *http.Request) (*http.Response, error) {
 }
 
 // ServeHTTP answers over the network.
-func (r *rekor) ServeHTTP(w http.ResponseWriter, q *http.Request) {
+func (r *fakeRekor) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	a, err := r.RoundTrip(q)
 	if err != nil {
 		r.t.Error(err)
@@ -126,10 +126,10 @@ func (r *rekor) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	_, _ = io.Copy(w, a.Body)
 }
 
-// hangs is the status of an answer that never comes.
-const hangs = 999
+// statusHang is the status of an answer that never comes.
+const statusHang = 999
 
-func (r *rekor) serve(w *httptest.ResponseRecorder, q *http.Request) {
+func (r *fakeRekor) serve(w *httptest.ResponseRecorder, q *http.Request) {
 	path := strings.TrimPrefix(q.URL.Path, "/api/v2/")
 	switch {
 	case path == "log/entries":
@@ -152,7 +152,7 @@ func (r *rekor) serve(w *httptest.ResponseRecorder, q *http.Request) {
 }
 
 // hashes reads the tree from its leaves, slowly.
-func (r *rekor) hashes(indexes []int64) ([]tlog.Hash, error) {
+func (r *fakeRekor) hashes(indexes []int64) ([]tlog.Hash, error) {
 	var stored []tlog.Hash
 	for i, leaf := range r.log.Leaves {
 		more, err := tlog.StoredHashes(int64(i), leaf, tlog.HashReaderFunc(func(at []int64) ([]tlog.Hash, error) { return pick(stored, at), nil }))
@@ -172,8 +172,8 @@ func pick(all []tlog.Hash, indexes []int64) []tlog.Hash {
 	return out
 }
 
-func (r *rekor) add(w *httptest.ResponseRecorder, q *http.Request) {
-	r.asked++
+func (r *fakeRekor) add(w *httptest.ResponseRecorder, q *http.Request) {
+	r.addRequests++
 	var body struct {
 		Entry struct {
 			Digest []byte `json:"digest"`
@@ -191,11 +191,11 @@ func (r *rekor) add(w *httptest.ResponseRecorder, q *http.Request) {
 	}
 	r.index[d] = r.log.Append(r.t, r.known[d], r.world.Signer.VerifierKey)
 	w.WriteHeader(http.StatusCreated)
-	r.answer(w, r.index[d])
+	r.writeEntry(w, r.index[d])
 }
 
-// answer writes the entry at an index as Rekor does.
-func (r *rekor) answer(w *httptest.ResponseRecorder, index int64) {
+// writeEntry writes the entry at an index as Rekor does.
+func (r *fakeRekor) writeEntry(w *httptest.ResponseRecorder, index int64) {
 	proof := r.log.Prove(r.t, index)
 	hashes := [][]byte{}
 	for _, h := range proof.Hashes {
@@ -211,9 +211,9 @@ func (r *rekor) answer(w *httptest.ResponseRecorder, index int64) {
 	_, _ = w.Write(data)
 }
 
-// queue is an outbox in memory, whose clock is the test's. What the database
+// fakeQueue is an outbox in memory, whose clock is the test's. What the database
 // does with the same calls is tested in coordinator/store.
-type queue struct {
+type fakeQueue struct {
 	mu      sync.Mutex
 	waiting []*item
 	stored  map[attest.Digest]coordinator.Anchor
@@ -224,22 +224,22 @@ type queue struct {
 type item struct {
 	coordinator.Unanchored
 
-	at     time.Time // claimable from then on
-	reason string    // why it was put back
-	aside  time.Duration
+	at         time.Time // claimable from then on
+	reason     string    // why it was put back
+	retryDelay time.Duration
 }
 
-func newQueue(decisions ...coordinator.Unanchored) *queue {
-	q := &queue{stored: map[attest.Digest]coordinator.Anchor{}, topics: make(chan coordinator.Topic), changed: make(chan struct{}, 1)}
+func newQueue(decisions ...coordinator.Unanchored) *fakeQueue {
+	q := &fakeQueue{stored: map[attest.Digest]coordinator.Anchor{}, topics: make(chan coordinator.Topic), changed: make(chan struct{}, 1)}
 	for _, d := range decisions {
 		q.waiting = append(q.waiting, &item{Unanchored: d})
 	}
 	return q
 }
 
-func (q *queue) Listen(context.Context) (<-chan coordinator.Topic, error) { return q.topics, nil }
+func (q *fakeQueue) Listen(context.Context) (<-chan coordinator.Topic, error) { return q.topics, nil }
 
-func (q *queue) ClaimAnchors(_ context.Context, limit int, lease time.Duration) ([]coordinator.Unanchored, error) {
+func (q *fakeQueue) ClaimAnchors(_ context.Context, limit int, lease time.Duration) ([]coordinator.Unanchored, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	slices.SortStableFunc(q.waiting, func(a, b *item) int { return cmp.Compare(a.at.UnixNano(), b.at.UnixNano()) })
@@ -254,28 +254,28 @@ func (q *queue) ClaimAnchors(_ context.Context, limit int, lease time.Duration) 
 	return out, nil
 }
 
-func (q *queue) Anchored(_ context.Context, a coordinator.Anchor) error {
+func (q *fakeQueue) Anchored(_ context.Context, a coordinator.Anchor) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.stored[a.Release] = a
 	q.waiting = slices.DeleteFunc(q.waiting, func(i *item) bool { return i.Release == a.Release })
-	q.tell()
+	q.notify()
 	return nil
 }
 
-func (q *queue) RetryAnchor(_ context.Context, release attest.Digest, reason string, pause time.Duration) error {
+func (q *fakeQueue) RetryAnchor(_ context.Context, release attest.Digest, reason string, pause time.Duration) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, i := range q.waiting {
 		if i.Release == release {
-			i.at, i.reason, i.aside = time.Now().Add(pause), reason, pause
+			i.at, i.reason, i.retryDelay = time.Now().Add(pause), reason, pause
 		}
 	}
-	q.tell()
+	q.notify()
 	return nil
 }
 
-func (q *queue) tell() {
+func (q *fakeQueue) notify() {
 	select {
 	case q.changed <- struct{}{}:
 	default:
@@ -283,7 +283,7 @@ func (q *queue) tell() {
 }
 
 // recall is what the store does on [store.Writer.RecallAnchors].
-func (q *queue) recall(context.Context) error {
+func (q *fakeQueue) recall(context.Context) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, i := range q.waiting {
@@ -292,8 +292,8 @@ func (q *queue) recall(context.Context) error {
 	return nil
 }
 
-// until waits for a change of the queue after which a condition holds.
-func (q *queue) until(t *testing.T, what string, done func() bool) {
+// await waits for a change of the queue after which a condition holds.
+func (q *fakeQueue) await(t *testing.T, what string, done func() bool) {
 	t.Helper()
 	deadline := time.After(time.Minute)
 	for {
@@ -311,34 +311,34 @@ func (q *queue) until(t *testing.T, what string, done func() bool) {
 	}
 }
 
-func (q *queue) AnchorsWaiting(context.Context) (int, error) {
+func (q *fakeQueue) AnchorsWaiting(context.Context) (int, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.waiting), nil
 }
 
-func (q *queue) anchored() int {
+func (q *fakeQueue) anchored() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.stored)
 }
 
 // start runs an anchorer until the returned function is called.
-func start(t *testing.T, q *queue, r *rekor) (stop func()) {
+func start(t *testing.T, q *fakeQueue, r *fakeRekor) (stop func()) {
 	t.Helper()
 	a, err := anchor.New(anchor.Config{Store: q, URL: "https://" + origin, Key: r.log.Key.VerifierKey})
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.ReachThrough(r)
+	a.SetTransport(r)
 	ctx, cancel := context.WithCancel(t.Context())
 	var ended sync.WaitGroup
 	ended.Go(func() { _ = a.Run(ctx) })
 	return func() { cancel(); ended.Wait() }
 }
 
-// replace gives an answer another body.
-func replace(w *httptest.ResponseRecorder, change func([]byte) []byte) {
+// replaceBody gives an answer another body.
+func replaceBody(w *httptest.ResponseRecorder, change func([]byte) []byte) {
 	body := change(bytes.Clone(w.Body.Bytes()))
 	w.Body.Reset()
 	_, _ = w.Body.Write(body)

@@ -15,7 +15,7 @@ func FuzzAnAnswerProvesTheEntryOrIsRefused(f *testing.F) {
 	r.fill(5)
 	for _, i := range []int64{index, index - 1} {
 		w := httptest.NewRecorder()
-		r.answer(w, i)
+		r.writeEntry(w, i)
 		f.Add(w.Body.Bytes())
 	}
 	f.Add([]byte(`{"logIndex":"9223372036854775807","canonicalizedBody":null,"inclusionProof":{"hashes":[""]}}`))

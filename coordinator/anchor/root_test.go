@@ -43,11 +43,11 @@ func root(t *testing.T, logs ...map[string]any) []byte {
 
 // twoLogs are a log that has ended, and refuses whatever comes, and the next one. Both
 // know the same decisions.
-func twoLogs(t *testing.T) (ended, next *rekor, endedURL, nextURL string) {
+func twoLogs(t *testing.T) (ended, next *fakeRekor, endedURL, nextURL string) {
 	t.Helper()
 	ended, next = newRekorOf(t, "log", loopback), newRekorOf(t, "next log", loopback)
 	next.known = ended.known
-	ended.setSpoil(func(_ *http.Request, w *httptest.ResponseRecorder) { w.Code = http.StatusForbidden })
+	ended.setTamper(func(_ *http.Request, w *httptest.ResponseRecorder) { w.Code = http.StatusForbidden })
 	a, b := httptest.NewServer(ended), httptest.NewServer(next)
 	t.Cleanup(a.Close)
 	t.Cleanup(b.Close)
@@ -75,12 +75,12 @@ func TestDecisionsGoOnInTheNextLogWhenTheTrustedRootNamesIt(t *testing.T) {
 		defer mu.Unlock()
 		return anchor.ParseTrustedRoot(file)
 	}})()
-	q.until(t, "refused by the log that has ended", func() bool { return q.waiting[0].aside > 0 && q.waiting[1].aside > 0 })
+	q.await(t, "refused by the log that has ended", func() bool { return q.waiting[0].retryDelay > 0 && q.waiting[1].retryDelay > 0 })
 	mu.Lock()
 	file = root(t, old, listed(t, nextURL, next.log.Key.VerifierKey, now.Add(-time.Minute), time.Time{}))
 	mu.Unlock()
 	q.topics <- coordinator.TopicSign
-	q.until(t, "anchored in the next log", func() bool { return len(q.stored) == 2 })
+	q.await(t, "anchored in the next log", func() bool { return len(q.stored) == 2 })
 	if len(next.log.Leaves) != 2 {
 		t.Errorf("the next log has %d entries", len(next.log.Leaves))
 	}
@@ -91,10 +91,10 @@ func TestAfterACorrectedAddressNothingWaitsOn(t *testing.T) {
 	q := newQueue(ended.decision(1))
 	q.waiting[0].Attempts = 20 // so it is set aside for hours
 	stop := run(t, anchor.Config{Store: q, URL: endedURL, Key: ended.log.Key.VerifierKey})
-	q.until(t, "refused", func() bool { return q.waiting[0].aside > time.Hour })
+	q.await(t, "refused", func() bool { return q.waiting[0].retryDelay > time.Hour })
 	stop()
 	defer run(t, anchor.Config{Store: q, Recall: q.recall, URL: nextURL, Key: next.log.Key.VerifierKey})()
-	q.until(t, "anchored after the restart", func() bool { return len(q.stored) == 1 })
+	q.await(t, "anchored after the restart", func() bool { return len(q.stored) == 1 })
 }
 
 func TestOfATrustedRootTheNewestLogThatTakesEntriesIsUsed(t *testing.T) {

@@ -26,8 +26,8 @@ const (
 )
 
 // newApprovingHouse is a house whose policy lets 2 of 3 approvers approve files and tags.
-func newApprovingHouse(t testing.TB, changes ...func(*policy.Policy)) *house {
-	return houseOf(t, storetest.Borrow(t), evidencetest.Options{Approvals: true}, changes...)
+func newApprovingHouse(t testing.TB, changes ...func(*policy.Policy)) *fixture {
+	return fixtureOf(t, storetest.Borrow(t), evidencetest.Options{Approvals: true}, changes...)
 }
 
 // approval is a file or tag on its way through the store.
@@ -41,14 +41,14 @@ type approval struct {
 func (a approval) path() string { return "/approvals/" + a.id.String() }
 
 // approvedFile returns the approval of a file whose content is its name.
-func (h *house) approvedFile(name, reason string) *evidencetest.Approved {
+func (h *fixture) approvedFile(name, reason string) *evidencetest.Approved {
 	x := h.world.NewApprovedFile()
 	x.SetFile([]byte(name))
 	x.Approval.Name, x.Approval.Reason = name, reason
 	return x
 }
 
-func (h *house) approvedTag(name, message string) *evidencetest.Approved {
+func (h *fixture) approvedTag(name, message string) *evidencetest.Approved {
 	h.t.Helper()
 	text, err := attest.Tag{
 		Commit: strings.Repeat("a1", 20), Name: name, Tagger: "Release team", Email: "release@example.org", At: evidencetest.Opened, Zone: "+0000", Message: message + "\n",
@@ -61,7 +61,7 @@ func (h *house) approvedTag(name, message string) *evidencetest.Approved {
 }
 
 // logApproval stores the decision about an approval, and publishes no checkpoint.
-func (h *house) logApproval(x *evidencetest.Approved) approval {
+func (h *fixture) logApproval(x *evidencetest.Approved) approval {
 	h.t.Helper()
 	x.Sign(h.t)
 	var state attest.State
@@ -77,7 +77,7 @@ func (h *house) logApproval(x *evidencetest.Approved) approval {
 	return approval{Approved: x, id: x.SealedApproval.Digest()}
 }
 
-func (h *house) claimApproval() coordinator.ApprovedJob {
+func (h *fixture) claimApproval() coordinator.ApprovedJob {
 	h.t.Helper()
 	jobs, err := h.writer.ClaimApproved(h.t.Context(), 2, time.Hour)
 	if err != nil || len(jobs) != 1 {
@@ -87,7 +87,7 @@ func (h *house) claimApproval() coordinator.ApprovedJob {
 }
 
 // decideApproval publishes the decision about an approval.
-func (h *house) decideApproval(x *evidencetest.Approved) approval {
+func (h *fixture) decideApproval(x *evidencetest.Approved) approval {
 	h.t.Helper()
 	a := h.logApproval(x)
 	h.publish()
@@ -96,7 +96,7 @@ func (h *house) decideApproval(x *evidencetest.Approved) approval {
 }
 
 // signApproval brings an approval all the way.
-func (h *house) signApproval(x *evidencetest.Approved) approval {
+func (h *fixture) signApproval(x *evidencetest.Approved) approval {
 	h.t.Helper()
 	a := h.decideApproval(x)
 	_, index, err := h.writer.ApprovedDecision(h.t.Context(), x.SealedDecision.Digest())
@@ -115,7 +115,7 @@ func (h *house) signApproval(x *evidencetest.Approved) approval {
 	return a
 }
 
-func (h *house) expectStatus(status int, paths ...string) {
+func (h *fixture) expectStatus(status int, paths ...string) {
 	h.t.Helper()
 	for _, path := range paths {
 		if a := h.get(path); a.status != status {
@@ -134,7 +134,7 @@ func TestASignedApprovalSaysWhoApprovedWhatAndItsDownloadsVerify(t *testing.T) {
 		wantText(t, h.page(path), a.path(), twoOfThree)
 	}
 	for _, path := range []string{a.path(), "/approvals"} {
-		refuseText(t, h.page(path), "status good", "verdict good", `href="#i-check"`)
+		wantNoText(t, h.page(path), "status good", "verdict good", `href="#i-check"`)
 	}
 	wantText(t, h.page("/log"), "decided to sign file image.iso", "signed the file or tag of entry 1: approved, not rebuilt")
 	for _, path := range []string{"/suites/stable", "/policies/1"} {
@@ -176,7 +176,7 @@ func TestAnApprovalIsShownFromItsPublishedDecisionOnWithItsReason(t *testing.T) 
 
 	testkit.Check(t, h.writer.RefuseApproved(t.Context(), h.claimApproval(), "the approval has ended"))
 	wantText(t, h.page(a.path()), "Not signed:</b> the approval has ended")
-	refuseText(t, h.page(a.path()), "Check it yourself", "Downloads")
+	wantNoText(t, h.page(a.path()), "Check it yourself", "Downloads")
 	h.expectStatus(http.StatusNotFound, downloads...)
 }
 
@@ -190,7 +190,7 @@ func TestAWithdrawnApprovalKeepsItsEvidenceAndGivesNoSignature(t *testing.T) {
 	w := h.withdrawFile(a.Approval.SHA256)
 	page := h.page(a.path())
 	wantText(t, page, "Do not use this file:</b> withdrawn by admin admin-1: "+w.Reason, "It was signed before the withdrawal.")
-	refuseText(t, page, "signature.asc", "Check it yourself", w.Reason)
+	wantNoText(t, page, "signature.asc", "Check it yourself", w.Reason)
 	h.expectStatus(http.StatusGone, a.path()+"/signature.asc", a.path()+"/signature.sig")
 	h.expectStatus(http.StatusOK, "/api/v1"+a.path()+"/evidence")
 	wantText(t, h.get("/api/v1/artifacts/"+a.Approval.SHA256.String()).body, `"Withdrawn"`)
@@ -205,7 +205,7 @@ func TestTheTextOfATagAndAReasonStayText(t *testing.T) {
 	wantText(t, h.page(a.path()), x.Approval.Text, "reprosign verify --tag 'release/v1.2;rm' --accept-approved", "release_v1.2;rm.evidence.json")
 	for _, path := range []string{a.path(), "/approvals", "/suites/stable"} {
 		wantText(t, h.page(path), markup)
-		refuseText(t, h.page(path), "<script>alert", "<img src=x")
+		wantNoText(t, h.page(path), "<script>alert", "<img src=x")
 	}
 }
 

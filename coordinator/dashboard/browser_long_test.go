@@ -56,13 +56,13 @@ func startBrowser(t testing.TB) *browser {
 	tab, closeTab := chromedp.NewContext(allocator)
 	t.Cleanup(closeTab)
 	b := &browser{t: t, tab: tab, loaded: make(chan struct{}, 1)}
-	testkit.Check(t, chromedp.Listen(tab, b.note))
+	testkit.Check(t, chromedp.Listen(tab, b.handleEvent))
 	b.resize(wide, "light")
 	return b
 }
 
-// note takes an event of the tab.
-func (b *browser) note(event any) {
+// handleEvent takes an event of the tab.
+func (b *browser) handleEvent(event any) {
 	switch e := event.(type) {
 	case *page.EventLoadEventFired:
 		select {

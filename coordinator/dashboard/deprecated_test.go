@@ -11,11 +11,11 @@ import (
 
 func TestABoardWhoseReaderKnowsNoIndexesShowsNone(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.exempt("firmware", time.Hour)
 	server := serve(t, struct{ dashboard.Reader }{h.reader}, io.Discard)
 	for path, want := range map[string]string{"/": "<h1>", "/api/v1/indexes": `"indexes": [],` + "\n  " + `"exemptions": []`} {
-		a := ask(t, server, http.MethodGet, path)
+		a := sendRequest(t, server, http.MethodGet, path)
 		if a.status != http.StatusOK {
 			t.Errorf("%s: status %d", path, a.status)
 		}

@@ -18,7 +18,7 @@ var links = regexp.MustCompile(`(?:href|src)="(/[^"#]*)|"(/[^" ]+)"|"next": "(\?
 
 // crawl gets everything that can be found from the first pages, all tiles and
 // every body that an entry names, and returns it by URL.
-func (h *house) crawl() map[string]string {
+func (h *fixture) crawl() map[string]string {
 	h.t.Helper()
 	todo := []string{
 		"/", "/log", "/checkpoint", "/api/v1/releases", "/api/v1/releases?votes=true", "/api/v1/log", "/api/v1/packages", "/api/v1/export", "/reproducible.json",
@@ -86,7 +86,7 @@ func holding(pages map[string]string, texts []string) []string {
 
 func TestNothingServedTellsWhatAnUndecidedReleaseHolds(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	agreed, other := build(t, "agreed", "planted-one.deb", "planted-two.deb"), build(t, "other", "planted-one.deb")
 	n := h.open("hello", "1.0")
 	hidden := append(secrets(t, agreed), secrets(t, other)...)
@@ -157,7 +157,7 @@ func TestNothingServedTellsWhatAnUndecidedReleaseHolds(t *testing.T) {
 
 func TestEndedAttemptStaysSilentWhileAnotherIsOpen(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.open("hello", "1.0")
 	b := build(t, "x", "planted.deb")
 	h.vote(n.ID, 0, b)
@@ -167,6 +167,6 @@ func TestEndedAttemptStaysSilentWhileAnotherIsOpen(t *testing.T) {
 	h.expire(n.ID)
 	second := h.attempt(h.requestOf(n.ID), nil, 2)
 	page := h.page("/releases/" + n.ID.String())
-	refuseText(t, page, secrets(t, b)[0], "planted.deb", "agrees", "same files</span>")
+	wantNoText(t, page, secrets(t, b)[0], "planted.deb", "agrees", "same files</span>")
 	wantText(t, page, "in this attempt too few operators can agree any more", "attempt 2 followed", "Go to the newest attempt", `href="/releases/`+second.ID.String()+`"`)
 }

@@ -17,7 +17,7 @@ import (
 
 func TestLongReadersOfAWholeDistributionHoldNoConnection(t *testing.T) {
 	t.Parallel()
-	h := newLargeHouse(t)
+	h := newLargeFixture(t)
 	const packages = 65_000
 	n := h.signed("1.0", build(t, "x", "hello_1.0_amd64.deb"), nil)
 	_, err := h.owner.Exec(t.Context(), `

@@ -35,7 +35,7 @@ func lines(t testing.TB, body string) []dashboard.Package {
 
 func TestTheExportHasEveryPackageOfASuite(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	if a := h.get("/api/v1/export"); a.status != 200 || a.body != "" {
 		t.Errorf("without packages: status %d, %q", a.status, a.body)
 	}
@@ -61,7 +61,7 @@ func TestTheExportHasEveryPackageOfASuite(t *testing.T) {
 	if a := h.get("/api/v1/export?site=stable"); a.status != 400 {
 		t.Errorf("unknown parameter: status %d", a.status)
 	}
-	if a := ask(t, h.server, http.MethodHead, "/api/v1/export"); a.status != 200 || a.body != "" || a.header.Get("ETag") == "" {
+	if a := sendRequest(t, h.server, http.MethodHead, "/api/v1/export"); a.status != 200 || a.body != "" || a.header.Get("ETag") == "" {
 		t.Errorf("HEAD: status %d, header %v", a.status, a.header)
 	}
 }
@@ -83,25 +83,25 @@ func (c *counting) Packages(ctx context.Context, f coordinator.PackageFilter, li
 
 func TestAnUnchangedExportIsNotReadAgain(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	reader := &counting{Reader: h.reader}
 	server := serve(t, reader, h.logged)
 	h.signed("1.0", build(t, "x", "hello_1.0_amd64.deb"), nil)
 	h.catalogue()
 	for i, path := range []string{"/api/v1/export", "/reproducible.json"} {
-		tag := ask(t, server, http.MethodGet, path).header.Get("ETag")
+		tag := sendRequest(t, server, http.MethodGet, path).header.Get("ETag")
 		reader.lists = 0
 		for _, headers := range [][]string{{"If-None-Match", tag}, {"If-None-Match", tag, "Prefer", "wait=50"}, {"If-None-Match", `"x", ` + tag}} {
-			if a := ask(t, server, http.MethodGet, path, headers...); a.status != 304 || reader.lists != 0 || a.body != "" {
+			if a := sendRequest(t, server, http.MethodGet, path, headers...); a.status != 304 || reader.lists != 0 || a.body != "" {
 				t.Errorf("%s with %q: status %d after %d lists", path, headers, a.status, reader.lists)
 			}
 		}
 		// Another file becomes known later than the state of its release changed.
 		version := fmt.Sprint(i + 2)
 		h.signed(version, build(t, version, "hello_"+version+"_amd64.deb"), nil)
-		before := ask(t, server, http.MethodGet, path)
+		before := sendRequest(t, server, http.MethodGet, path)
 		h.catalogue()
-		if a := ask(t, server, http.MethodGet, path, "If-None-Match", before.header.Get("ETag")); a.status != 200 || a.body == before.body {
+		if a := sendRequest(t, server, http.MethodGet, path, "If-None-Match", before.header.Get("ETag")); a.status != 200 || a.body == before.body {
 			t.Errorf("%s: after another package became known: status %d", path, a.status)
 		}
 	}
@@ -109,7 +109,7 @@ func TestAnUnchangedExportIsNotReadAgain(t *testing.T) {
 
 func TestAnExportThatBreaksOffDoesNotLookComplete(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.signed("1.0", build(t, "x", "hello_1.0_amd64.deb"), nil)
 	h.catalogue()
 	server := serve(t, &counting{Reader: h.reader, fails: errors.New("the database went away")}, h.logged)
@@ -128,7 +128,7 @@ func TestAnExportThatBreaksOffDoesNotLookComplete(t *testing.T) {
 
 func TestReproducibleJSONHasTheStatusOfEachPackage(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.signed("1.0", build(t, "x", "hello_1.0_amd64.deb"), nil)
 	h.differing("world")
 	// Of what is published, one was built by nobody, and one by a single rebuilder.
@@ -189,7 +189,7 @@ func TestOnlySoManyExportsAreSentAtATime(t *testing.T) {
 	reader := stalled{asked: make(chan struct{}), released: make(chan struct{})}
 	server := serve(t, reader, io.Discard)
 	export := func(want int) {
-		if a := ask(t, server, http.MethodGet, "/api/v1/export"); a.status != want {
+		if a := sendRequest(t, server, http.MethodGet, "/api/v1/export"); a.status != want {
 			t.Errorf("status %d, want %d", a.status, want)
 		}
 	}

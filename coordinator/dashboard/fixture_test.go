@@ -38,9 +38,9 @@ const (
 	rebuilders = 4
 )
 
-// house is a real database with a policy in it, written as the coordinator
+// fixture is a real database with a policy in it, written as the coordinator
 // writes it, and the dashboard over the read-only role.
-type house struct {
+type fixture struct {
 	t         testing.TB
 	writer    *store.Writer
 	reader    *store.Reader
@@ -69,21 +69,21 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-func newHouse(t testing.TB) *house { return newHouseWith(t, 0) }
+func newFixture(t testing.TB) *fixture { return newFixtureWith(t, 0) }
 
-// newHouseWith is a house whose policy names witnesses.
-func newHouseWith(t testing.TB, witnesses int) *house {
-	return houseOn(t, storetest.Borrow(t), witnesses)
+// newFixtureWith is a house whose policy names witnesses.
+func newFixtureWith(t testing.TB, witnesses int) *fixture {
+	return fixtureOn(t, storetest.Borrow(t), witnesses)
 }
 
-// newLargeHouse is a house for so many releases that its database is of no use to other tests.
-func newLargeHouse(t testing.TB) *house { return houseOn(t, storetest.New(t), 0) }
+// newLargeFixture is a house for so many releases that its database is of no use to other tests.
+func newLargeFixture(t testing.TB) *fixture { return fixtureOn(t, storetest.New(t), 0) }
 
-func houseOn(t testing.TB, db storetest.Database, witnesses int, changes ...func(*policy.Policy)) *house {
-	return houseOf(t, db, evidencetest.Options{Witnesses: witnesses}, changes...)
+func fixtureOn(t testing.TB, db storetest.Database, witnesses int, changes ...func(*policy.Policy)) *fixture {
+	return fixtureOf(t, db, evidencetest.Options{Witnesses: witnesses}, changes...)
 }
 
-func houseOf(t testing.TB, db storetest.Database, o evidencetest.Options, changes ...func(*policy.Policy)) *house {
+func fixtureOf(t testing.TB, db storetest.Database, o evidencetest.Options, changes ...func(*policy.Policy)) *fixture {
 	now := attest.At(time.Now())
 	o.Rebuilders, o.Threshold = rebuilders, threshold
 	o.Change = func(p *policy.Policy) {
@@ -96,7 +96,7 @@ func houseOf(t testing.TB, db storetest.Database, o evidencetest.Options, change
 			change(p)
 		}
 	}
-	h := &house{t: t, writer: db.Writer, reader: db.Reader, owner: db.Owner, logged: &lockedBuffer{}, world: evidencetest.New(t, o)}
+	h := &fixture{t: t, writer: db.Writer, reader: db.Reader, owner: db.Owner, logged: &lockedBuffer{}, world: evidencetest.New(t, o)}
 	var err error
 	h.sequencer, err = sequencer.New(h.writer, h.world.Log.Key, nil)
 	testkit.Check(t, err)
@@ -114,7 +114,7 @@ func serve(t testing.TB, r dashboard.Reader, logTo io.Writer) *httptest.Server {
 	return server
 }
 
-func (h *house) entry(e *attest.Envelope, key attest.SigningKey) coordinator.Entry {
+func (h *fixture) entry(e *attest.Envelope, key attest.SigningKey) coordinator.Entry {
 	h.t.Helper()
 	leaf, err := translog.Leaf(e, key.VerifierKey)
 	testkit.Check(h.t, err)
@@ -123,12 +123,12 @@ func (h *house) entry(e *attest.Envelope, key attest.SigningKey) coordinator.Ent
 	return coordinator.Entry{Leaf: leaf, Bodies: map[attest.Digest][]byte{translog.BodyDigest(e): body}}
 }
 
-func (h *house) record(e *attest.Envelope) coordinator.Entry {
+func (h *fixture) record(e *attest.Envelope) coordinator.Entry {
 	h.t.Helper()
 	return h.recordAs(attest.RecordPolicy, e)
 }
 
-func (h *house) recordAs(kind attest.RecordKind, e *attest.Envelope) coordinator.Entry {
+func (h *fixture) recordAs(kind attest.RecordKind, e *attest.Envelope) coordinator.Entry {
 	h.t.Helper()
 	r, err := attest.NewRecord(h.world.Coordinator.Name(), kind, e)
 	testkit.Check(h.t, err)
@@ -141,14 +141,14 @@ func (h *house) recordAs(kind attest.RecordKind, e *attest.Envelope) coordinator
 }
 
 // open opens attempt 1 of a request.
-func (h *house) open(source, version string) coordinator.NewRelease {
+func (h *fixture) open(source, version string) coordinator.NewRelease {
 	h.t.Helper()
 	return h.claim(source, version, nil)
 }
 
 // claim opens attempt 1 of a request with a claim, unless that is nil. Claims about some
 // files are about published ones.
-func (h *house) claim(source, version string, claim *attest.Claim, changes ...func(*attest.Request)) coordinator.NewRelease {
+func (h *fixture) claim(source, version string, claim *attest.Claim, changes ...func(*attest.Request)) coordinator.NewRelease {
 	h.t.Helper()
 	r := attest.Request{
 		Publisher: h.world.Publisher.Name(), Suite: evidencetest.Suite, Source: source, Version: version, Architecture: "amd64",
@@ -167,7 +167,7 @@ func (h *house) claim(source, version string, claim *attest.Claim, changes ...fu
 	return h.attempt(request, claim, 1)
 }
 
-func (h *house) attempt(request *attest.Envelope, claim *attest.Claim, attempt int) coordinator.NewRelease {
+func (h *fixture) attempt(request *attest.Envelope, claim *attest.Claim, attempt int) coordinator.NewRelease {
 	h.t.Helper()
 	now, err := h.writer.Now(h.t.Context())
 	testkit.Check(h.t, err)
@@ -218,18 +218,18 @@ func build(t testing.TB, content string, names ...string) built {
 }
 
 // vote has the i-th rebuilder vote for a build.
-func (h *house) vote(release attest.Digest, i int, b built) {
+func (h *fixture) vote(release attest.Digest, i int, b built) {
 	h.t.Helper()
 	h.ingest(i, attest.Rebuild{Release: release, Outcome: attest.Built, Set: b.set}, b)
 }
 
 // report has the i-th rebuilder report that it built nothing.
-func (h *house) report(release attest.Digest, i int, outcome attest.Outcome) {
+func (h *fixture) report(release attest.Digest, i int, outcome attest.Outcome) {
 	h.t.Helper()
 	h.ingest(i, attest.Rebuild{Release: release, Outcome: outcome, Source: attest.SHA256([]byte("source"))}, built{})
 }
 
-func (h *house) ingest(i int, r attest.Rebuild, b built) {
+func (h *fixture) ingest(i int, r attest.Rebuild, b built) {
 	h.t.Helper()
 	key := h.world.Rebuilders[i]
 	r.Rebuilder, r.Isolation, r.Started, r.Finished = key.Name(), attest.IsolationUID, 1700000000, 1700000100
@@ -246,19 +246,19 @@ func (h *house) ingest(i int, r attest.Rebuild, b built) {
 }
 
 // evaluate judges all releases that are due or soon will be, as the coordinator does.
-func (h *house) evaluate() { h.evaluateAt(0) }
+func (h *fixture) evaluate() { h.evaluateAt(0) }
 
 // expire judges them as if a release's deadline had passed.
-func (h *house) expire(release attest.Digest) {
+func (h *fixture) expire(release attest.Digest) {
 	h.t.Helper()
 	r, err := h.writer.Release(h.t.Context(), release)
 	testkit.Check(h.t, err)
 	h.evaluateAt(r.Deadline.Add(time.Minute))
 }
 
-func (h *house) evaluateAt(late attest.Time) {
+func (h *fixture) evaluateAt(late attest.Time) {
 	h.t.Helper()
-	h.sooner("due_at")
+	h.makeDue("due_at")
 	_, err := h.writer.EvaluateDue(h.t.Context(), 100, func(c coordinator.Case, at attest.Time) coordinator.Transition {
 		return coordinator.Judge(h.world.Version, c, max(at, late))
 	})
@@ -266,23 +266,23 @@ func (h *house) evaluateAt(late attest.Time) {
 }
 
 // reword tells of what came late.
-func (h *house) reword() {
+func (h *fixture) reword() {
 	h.t.Helper()
-	h.sooner("reword_at")
+	h.makeDue("reword_at")
 	_, err := h.writer.Reword(h.t.Context(), 100, func(c coordinator.Case, at attest.Time) coordinator.Transition {
 		return coordinator.Judge(h.world.Version, c, at)
 	})
 	testkit.Check(h.t, err)
 }
 
-// sooner makes work due that waits for others to be done with it.
-func (h *house) sooner(column string) {
+// makeDue makes work due that waits for others to be done with it.
+func (h *fixture) makeDue(column string) {
 	h.t.Helper()
 	_, err := h.owner.Exec(h.t.Context(), "UPDATE reprosign.releases SET "+column+" = now() WHERE "+column+" IS NOT NULL")
 	testkit.Check(h.t, err)
 }
 
-func (h *house) requestOf(release attest.Digest) *attest.Envelope {
+func (h *fixture) requestOf(release attest.Digest) *attest.Envelope {
 	h.t.Helper()
 	r, err := h.writer.Release(h.t.Context(), release)
 	testkit.Check(h.t, err)
@@ -290,7 +290,7 @@ func (h *house) requestOf(release attest.Digest) *attest.Envelope {
 }
 
 // decide stores the decision of every release that has enough votes.
-func (h *house) decide() {
+func (h *fixture) decide() {
 	h.t.Helper()
 	h.evaluate()
 	closed, err := h.writer.ClaimUndecided(h.t.Context(), 100, time.Minute)
@@ -320,7 +320,7 @@ func (h *house) decide() {
 }
 
 // withdraw has the publisher withdraw a release.
-func (h *house) withdraw(n coordinator.NewRelease) {
+func (h *fixture) withdraw(n coordinator.NewRelease) {
 	h.t.Helper()
 	w := attest.Withdrawal{Role: attest.RolePublisher, By: h.world.Publisher.Name(), Release: n.ID, Reason: "wrong branch", At: n.Opening.Opened}
 	e, err := w.Seal(h.world.Publisher)
@@ -329,7 +329,7 @@ func (h *house) withdraw(n coordinator.NewRelease) {
 }
 
 // announce publishes the changes of releases, as the coordinator does.
-func (h *house) announce() {
+func (h *fixture) announce() {
 	h.t.Helper()
 	events, err := h.writer.UnpublishedEvents(h.t.Context(), 1000)
 	testkit.Check(h.t, err)
@@ -341,7 +341,7 @@ func (h *house) announce() {
 }
 
 // catalogue makes the files of releases known by name and counts packages, as the coordinator does.
-func (h *house) catalogue() {
+func (h *fixture) catalogue() {
 	h.t.Helper()
 	_, err := h.writer.Catalogue(h.t.Context(), 100, coordinator.Describe)
 	testkit.Check(h.t, err)
@@ -350,7 +350,7 @@ func (h *house) catalogue() {
 }
 
 // publish integrates the log and publishes its checkpoint.
-func (h *house) publish() {
+func (h *fixture) publish() {
 	h.t.Helper()
 	testkit.Check(h.t, h.sequencer.Drain(h.t.Context()))
 }
@@ -363,7 +363,7 @@ var errUnpublished = errors.New("checkpoint lost")
 func (unpublished) Publish(context.Context, coordinator.Tree, []byte) error { return errUnpublished }
 
 // integrate puts all entries into the tree and publishes no checkpoint.
-func (h *house) integrate() {
+func (h *fixture) integrate() {
 	h.t.Helper()
 	s, err := sequencer.New(unpublished{h.writer}, h.world.Log.Key, nil)
 	testkit.Check(h.t, err)
@@ -374,7 +374,7 @@ func (h *house) integrate() {
 
 // sign finishes all signing jobs with signatures that a program could parse
 // only as bytes: the dashboard never looks into them.
-func (h *house) sign() {
+func (h *fixture) sign() {
 	h.t.Helper()
 	jobs, err := h.writer.ClaimJobs(h.t.Context(), 100, time.Minute)
 	testkit.Check(h.t, err)
@@ -404,7 +404,7 @@ func (h *house) sign() {
 func signatureOf(a attest.Artifact) []byte { return []byte("signature of " + a.SHA512.String()) }
 
 // signed brings a release of hello all the way: three agree, the fourth does what last does.
-func (h *house) signed(version string, b built, last func(attest.Digest)) coordinator.NewRelease {
+func (h *fixture) signed(version string, b built, last func(attest.Digest)) coordinator.NewRelease {
 	h.t.Helper()
 	n := h.open("hello", version)
 	for i := range threshold {
@@ -420,20 +420,20 @@ func (h *house) signed(version string, b built, last func(attest.Digest)) coordi
 	return n
 }
 
-// answer is an HTTP answer, read.
-type answer struct {
+// httpResponse is an HTTP answer, read.
+type httpResponse struct {
 	status int
 	header http.Header
 	body   string
 }
 
 // get asks the dashboard, without following redirects.
-func (h *house) get(path string, headers ...string) answer {
+func (h *fixture) get(path string, headers ...string) httpResponse {
 	h.t.Helper()
-	return ask(h.t, h.server, http.MethodGet, path, headers...)
+	return sendRequest(h.t, h.server, http.MethodGet, path, headers...)
 }
 
-func ask(t testing.TB, server *httptest.Server, method, path string, headers ...string) answer {
+func sendRequest(t testing.TB, server *httptest.Server, method, path string, headers ...string) httpResponse {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, server.URL+path, nil)
 	testkit.Check(t, err)
@@ -450,11 +450,11 @@ func ask(t testing.TB, server *httptest.Server, method, path string, headers ...
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
 	testkit.Check(t, err)
-	return answer{response.StatusCode, response.Header, string(body)}
+	return httpResponse{response.StatusCode, response.Header, string(body)}
 }
 
 // page gets a page that must be there.
-func (h *house) page(path string) string {
+func (h *fixture) page(path string) string {
 	h.t.Helper()
 	a := h.get(path)
 	if a.status != http.StatusOK {
@@ -464,7 +464,7 @@ func (h *house) page(path string) string {
 }
 
 // decode gets JSON that must be there.
-func decode[T any](h *house, path string) T {
+func decode[T any](h *fixture, path string) T {
 	h.t.Helper()
 	var value T
 	testkit.Check(h.t, json.Unmarshal([]byte(h.page(path)), &value))
@@ -482,8 +482,8 @@ func wantText(t testing.TB, body string, texts ...string) {
 	}
 }
 
-// refuseText looks for texts in the bytes as they are sent.
-func refuseText(t testing.TB, body string, texts ...string) {
+// wantNoText looks for texts in the bytes as they are sent.
+func wantNoText(t testing.TB, body string, texts ...string) {
 	t.Helper()
 	for _, text := range texts {
 		if i := strings.Index(body, text); i >= 0 {

@@ -4,7 +4,7 @@ import "testing"
 
 func TestLateDissentNeedsAttentionUntilTheReleaseIsWithdrawn(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	release := h.open("hello", "1.0")
 	for i := range threshold {
 		h.vote(release.ID, i, build(t, "same", "hello_1.0_amd64.deb"))
@@ -20,5 +20,5 @@ func TestLateDissentNeedsAttentionUntilTheReleaseIsWithdrawn(t *testing.T) {
 
 	h.withdraw(release)
 	h.server = serve(t, h.reader, h.logged) // a board remembers its first page for a while
-	refuseText(t, h.page("/"), "Dissent")
+	wantNoText(t, h.page("/"), "Dissent")
 }

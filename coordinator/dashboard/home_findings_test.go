@@ -9,16 +9,16 @@ import (
 
 func TestTheFirstPageShowsWarningsAndEveryPageWhatStopsSigning(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	testkit.Check(t, h.writer.PublishFindings(t.Context(), []health.Finding{
 		{Level: health.Warning, Topic: health.Certificate, Text: "certificate <b>.asc expires", Advice: "run `key extend <b>.asc` soon"},
 		health.Forked("the signer is ahead"),
 		{Level: health.Stopped, Topic: health.Device, Text: "the device is locked", Advice: "docs/operate/hsm.md says what to do"},
 	}))
 	wantText(t, h.page("/"), "Certificate <b>.asc expires.", "Run <code>key extend <b>.asc</code> soon.", "Log forked: the signer is ahead.")
-	refuseText(t, h.page("/"), "<b>.asc")
+	wantNoText(t, h.page("/"), "<b>.asc")
 	other := h.page("/releases")
 	wantText(t, other, "Nothing can be signed", "Log forked: the signer is ahead.", "<code>reprosign restore --in-place</code>")
 	wantText(t, other, "The device is locked.", "docs/operate/hsm.md says what to do.")
-	refuseText(t, other, "key extend")
+	wantNoText(t, other, "key extend")
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // suspect stores a finding about some releases as a coordinator does, and returns the notice for it.
-func (h *house) suspect(releases ...attest.Digest) dashboard.Notice {
+func (h *fixture) suspect(releases ...attest.Digest) dashboard.Notice {
 	h.t.Helper()
 	testkit.Check(h.t, h.writer.PublishFindings(h.t.Context(), []health.Finding{{
 		Level: health.Warning, Topic: health.Releases, Name: health.SuspectName(releases),
@@ -25,7 +25,7 @@ func (h *house) suspect(releases ...attest.Digest) dashboard.Notice {
 }
 
 // wantNotices checks the notices that link to a release.
-func (h *house) wantNotices(want ...dashboard.Notice) {
+func (h *fixture) wantNotices(want ...dashboard.Notice) {
 	h.t.Helper()
 	got := slices.DeleteFunc(decode[dashboard.Home](h, "/api/v1/home").Attention, func(n dashboard.Notice) bool {
 		return !strings.HasPrefix(n.Link, "/releases/")
@@ -37,7 +37,7 @@ func (h *house) wantNotices(want ...dashboard.Notice) {
 
 func TestASuspectNeedsAttentionAfterItsVersionIsSigned(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	refused := h.tampered("1.5")
 	h.release("1.5")
 	h.wantNotices(h.suspect(refused.ID))
@@ -45,26 +45,26 @@ func TestASuspectNeedsAttentionAfterItsVersionIsSigned(t *testing.T) {
 
 func TestAWithdrawnReleaseIsNotRefusedButItsSuspectNeedsAttention(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.release("1.4")
 	refused := h.tampered("1.5")
 	h.withdraw(refused)
 	h.catalogue()
 
 	h.wantNotices(h.suspect(refused.ID))
-	refuseText(t, h.page("/"), "refused")
+	wantNoText(t, h.page("/"), "refused")
 }
 
 func TestNoReleaseOfASuspectHasASecondNotice(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	first, second := h.tampered("1.4"), h.tampered("1.5")
 	h.wantNotices(h.suspect(first.ID, second.ID))
 }
 
 func TestCommandsThatAskTheDashboardDoNotWarnOfASuspect(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	notice := h.suspect(h.tampered("1.5").ID)
 	client := testkit.Must(query.OpenDashboard(h.server.URL))
 	for _, f := range client.Findings(t.Context()) {

@@ -16,7 +16,7 @@ import (
 )
 
 // wantTiles checks how a log of 301 entries is served.
-func wantTiles(t *testing.T, h *house) {
+func wantTiles(t *testing.T, h *fixture) {
 	t.Helper()
 	note := h.get("/checkpoint")
 	if got := note.header.Get("Content-Type") + "; " + note.header.Get("Cache-Control"); got != "text/plain; charset=utf-8; public, max-age=3" {

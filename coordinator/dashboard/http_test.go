@@ -19,7 +19,7 @@ import (
 
 func TestEveryAnswerIsLockedDown(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.signed("1.0", build(t, "x", "hello.deb"), nil)
 	const policy = "default-src 'none'; style-src 'self'; img-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 	const pagePolicy = policy + "; script-src 'self'; connect-src 'self'"
@@ -42,17 +42,17 @@ func TestEveryAnswerIsLockedDown(t *testing.T) {
 		}
 	}
 	page := h.page("/releases/" + n.ID.String())
-	refuseText(t, page, "<script", "<style", " style=", " onclick=", "http://", "src=\"//")
+	wantNoText(t, page, "<script", "<style", " style=", " onclick=", "http://", "src=\"//")
 }
 
 func TestUnchangedAnswersAreNotSentAgain(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.open("hello", "1.0")
 	signed := h.signed("0.9", build(t, "x", "hello.deb"), nil) // the page of an open release counts seconds
 	for _, path := range []string{"/", "/releases/" + signed.ID.String(), "/api/v1/releases/" + n.ID.String(), "/log", "/checkpoint"} {
 		var tag string
-		var again answer
+		var again httpResponse
 		for range 20 { // a page shows the second in which it was read
 			tag = h.get(path).header.Get("ETag")
 			again = h.get(path, "If-None-Match", tag)
@@ -94,7 +94,7 @@ func rootOf(t testing.TB, leaves [][]byte) tlog.Hash {
 
 func TestTilesEndWhereTheCheckpointEnds(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.open("hello", "1")
 	h.publish() // two entries: the policy and the opening
 	h.open("hello", "2")
@@ -134,7 +134,7 @@ func TestMalformedPathsNeverReachTheDatabase(t *testing.T) {
 		"/body/", "/body/xyz", "/body/" + strings.Repeat("A", 64), "/body/" + strings.Repeat("a", 63),
 		"/releases/" + strings.Repeat("G", 64), "/api/v1/artifacts/00", "/log/18446744073709551616", "/certificates/x.asc",
 	} {
-		if a := ask(t, server, http.MethodGet, path); a.status != 404 && a.status != 400 {
+		if a := sendRequest(t, server, http.MethodGet, path); a.status != 404 && a.status != 400 {
 			t.Errorf("%s: status %d, want 404 or 400", path, a.status)
 		}
 	}
@@ -145,7 +145,7 @@ func TestNothingButReadingIsAnswered(t *testing.T) {
 	server := serve(t, strict{t: t}, io.Discard)
 	for _, method := range []string{"POST", "PUT", "PATCH", "DELETE", "OPTIONS"} {
 		for _, path := range []string{"/", "/api/v1/releases", "/checkpoint"} {
-			if a := ask(t, server, method, path); a.status != 405 || a.header.Get("Allow") != "GET, HEAD" {
+			if a := sendRequest(t, server, method, path); a.status != 405 || a.header.Get("Allow") != "GET, HEAD" {
 				t.Errorf("%s %s: status %d, Allow %q", method, path, a.status, a.header.Get("Allow"))
 			}
 		}
@@ -186,11 +186,11 @@ func TestErrorsTellClientsNothingOfTheInside(t *testing.T) {
 				"/releases/":        "text/html; charset=utf-8",
 				"/api/v1/releases/": "application/json",
 			} {
-				a := ask(t, server, http.MethodGet, path+strings.Repeat("0", 64))
+				a := sendRequest(t, server, http.MethodGet, path+strings.Repeat("0", 64))
 				if a.status != test.status || a.header.Get("Content-Type") != kind || a.header.Get("Cache-Control") != "no-store" {
 					t.Errorf("%s: status %d, type %q, cache %q", path, a.status, a.header.Get("Content-Type"), a.header.Get("Cache-Control"))
 				}
-				refuseText(t, a.body, "password", "10.0.0.7", "secret.go", "goroutine")
+				wantNoText(t, a.body, "password", "10.0.0.7", "secret.go", "goroutine")
 				if (test.status == 503) != (a.header.Get("Retry-After") != "") {
 					t.Errorf("%s: Retry-After %q", path, a.header.Get("Retry-After"))
 				}
@@ -204,9 +204,9 @@ func TestErrorsTellClientsNothingOfTheInside(t *testing.T) {
 
 func TestHeadAnswersLikeGetWithoutABody(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for _, path := range []string{"/", "/nowhere", "/api/v1/releases"} {
-		get, head := h.get(path), ask(t, h.server, http.MethodHead, path)
+		get, head := h.get(path), sendRequest(t, h.server, http.MethodHead, path)
 		if get.status != head.status || head.body != "" || get.header.Get("Content-Type") != head.header.Get("Content-Type") {
 			t.Errorf("%s: GET %d, HEAD %d with %d bytes", path, get.status, head.status, len(head.body))
 		}
@@ -215,7 +215,7 @@ func TestHeadAnswersLikeGetWithoutABody(t *testing.T) {
 
 func TestLogWithoutACheckpointIsNotFound(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for _, path := range []string{"/checkpoint", "/tile/0/000.p/1", "/log", "/log/0"} {
 		if a := h.get(path); a.status != 404 {
 			t.Errorf("%s: status %d, want 404", path, a.status)

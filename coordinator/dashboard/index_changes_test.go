@@ -17,7 +17,7 @@ import (
 )
 
 // reproduces has a version of a package signed.
-func (h *house) reproduces(name, version string) {
+func (h *fixture) reproduces(name, version string) {
 	h.t.Helper()
 	n := h.open(name, version)
 	for i := range threshold {
@@ -30,7 +30,7 @@ func (h *house) reproduces(name, version string) {
 }
 
 // differs ends a version of a package with different builds, and returns the file of the first rebuilder.
-func (h *house) differs(name, version string) attest.Digest {
+func (h *fixture) differs(name, version string) attest.Digest {
 	h.t.Helper()
 	n := h.open(name, version)
 	buildOf := func(i int) built { return build(h.t, fmt.Sprint(name, version, i), name+"_"+version+"_amd64.deb") }
@@ -61,7 +61,7 @@ func wantChanged(t *testing.T, got coordinator.ChangedPackages, want ...string) 
 
 func TestPackagesThatNoLongerReproduceAreListed(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.reproduces("broken", "1.0")
 	h.differs("broken", "2.0")
 	h.differs("never", "1.0")
@@ -76,7 +76,7 @@ func TestPackagesThatNoLongerReproduceAreListed(t *testing.T) {
 
 func TestExemptPackagesThatReproduceAreListed(t *testing.T) {
 	t.Parallel()
-	h := houseOf(t, storetest.Borrow(t), evidencetest.Options{Index: policy.IndexApt})
+	h := fixtureOf(t, storetest.Borrow(t), evidencetest.Options{Index: policy.IndexApt})
 	now := attest.At(time.Now())
 	for _, e := range []*attest.Envelope{
 		h.world.ExemptNames(t, now-100, now.Add(time.Hour), "named", "linux", "ended"),

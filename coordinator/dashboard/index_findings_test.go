@@ -16,7 +16,7 @@ import (
 )
 
 // signIndex stores a signed index with so many packages, of which one is covered. It returns the digest of its decision.
-func (h *house) signIndex(previous attest.Digest, packages int) attest.Digest {
+func (h *fixture) signIndex(previous attest.Digest, packages int) attest.Digest {
 	h.t.Helper()
 	ctx := h.t.Context()
 	file := attest.IndexFile{SHA256: attest.SHA256(previous[:]), SHA512: sha512.Sum512(previous[:]), Size: 1}
@@ -66,7 +66,7 @@ func TestTheLastSignedIndexIsNotGreenWhileSomethingIsWrongWithIt(t *testing.T) {
 		"expires soon":                     {indexhealth.OfExpiry(repository, attest.At(now)-9000, attest.At(now)+1000, now), "reprosign publish DIR"},
 		"expired":                          {indexhealth.OfExpiry(repository, attest.At(now)-9000, attest.At(now)-1000, now), "reprosign publish DIR"},
 	} {
-		h := newHouse(t)
+		h := newFixture(t)
 		h.signIndex(h.signIndex(attest.Digest{}, 1), 1)
 		testkit.Check(t, h.writer.PublishFindings(t.Context(), []health.Finding{c.finding}))
 
@@ -76,7 +76,7 @@ func TestTheLastSignedIndexIsNotGreenWhileSomethingIsWrongWithIt(t *testing.T) {
 		wantText(t, page, "<code>"+c.command+"</code>")
 		rows := strings.Split(page, `<td data-label="State">`)
 		wantText(t, rows[1], "</svg>"+state+"</span>")
-		refuseText(t, rows[1], "status good")
+		wantNoText(t, rows[1], "status good")
 		wantText(t, rows[2], "status good")
 	}
 }

@@ -17,8 +17,8 @@ const (
 )
 
 // vendorAlone returns a house whose insecure policy has an index, and is content with one operator.
-func vendorAlone(t *testing.T, confirmed bool) *house {
-	return houseOf(t, storetest.Borrow(t), evidencetest.Options{Index: policy.IndexApt}, func(p *policy.Policy) {
+func vendorAlone(t *testing.T, confirmed bool) *fixture {
+	return fixtureOf(t, storetest.Borrow(t), evidencetest.Options{Index: policy.IndexApt}, func(p *policy.Policy) {
 		p.Insecure = true
 		p.Suites[0].Threshold = 1
 		p.Suites[0].MaxDissent = 0
@@ -27,7 +27,7 @@ func vendorAlone(t *testing.T, confirmed bool) *house {
 }
 
 // requireQuorum puts a second policy in force, which has the usual threshold and is not insecure.
-func (h *house) requireQuorum() {
+func (h *fixture) requireQuorum() {
 	next := h.world.Policy
 	next.Serial = 2
 	next.Previous = h.world.Version.Digest
@@ -44,7 +44,7 @@ func TestAnIndexOfConfirmedBuildsIsReproducedAlthoughItsPolicyIsInsecure(t *test
 	h := vendorAlone(t, true)
 	h.signIndex(attest.Digest{}, 1)
 	wantText(t, h.page("/indexes"), allReproduced)
-	refuseText(t, h.page("/indexes"), maybeOnce)
+	wantNoText(t, h.page("/indexes"), maybeOnce)
 }
 
 func TestAnIndexMayListSingleBuildsOfAnEarlierPolicy(t *testing.T) {
@@ -53,5 +53,5 @@ func TestAnIndexMayListSingleBuildsOfAnEarlierPolicy(t *testing.T) {
 	h.requireQuorum()
 	h.signIndex(attest.Digest{}, 1)
 	wantText(t, h.page("/indexes"), maybeOnce)
-	refuseText(t, h.page("/indexes"), allReproduced)
+	wantNoText(t, h.page("/indexes"), allReproduced)
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // exempt has the admins exempt a file from the rules of indexes.
-func (h *house) exempt(content string, lasts time.Duration) {
+func (h *fixture) exempt(content string, lasts time.Duration) {
 	h.t.Helper()
 	now := attest.At(time.Now())
 	a := attest.Approval{
@@ -25,18 +25,18 @@ func (h *house) exempt(content string, lasts time.Duration) {
 
 func TestEveryPageSaysWhatIsExemptAndWhatSoonEnds(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	release := h.open("hello", "1.0")
 	h.publish()
 	pages := []string{"/", "/releases/" + release.ID.String(), "/indexes", "/log", "/log/0"}
 	for _, path := range pages {
-		refuseText(t, h.page(path), "The admins have exempted")
+		wantNoText(t, h.page(path), "The admins have exempted")
 	}
 	h.exempt("firmware", 60*24*time.Hour)
 	h.publish()
 	for _, path := range pages {
 		wantText(t, h.page(path), `The admins have exempted <a href="/indexes#exempt">1 file</a> from the rules of repositories.`)
-		refuseText(t, h.page(path), "The exemption ends soon")
+		wantNoText(t, h.page(path), "The exemption ends soon")
 	}
 	h.exempt("driver", 10*24*time.Hour)
 	h.publish()
@@ -47,7 +47,7 @@ func TestEveryPageSaysWhatIsExemptAndWhatSoonEnds(t *testing.T) {
 
 func TestEveryPageSaysWhatIsExemptByName(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	now := attest.At(time.Now())
 	for _, e := range []*attest.Envelope{
 		h.world.ExemptNames(t, now-100, now.Add(time.Hour), "firefox", "linux", "linux-lts"),
@@ -62,7 +62,7 @@ func TestEveryPageSaysWhatIsExemptByName(t *testing.T) {
 
 func TestThePageOfRepositoriesHasTheLinesForUsersAsText(t *testing.T) {
 	t.Parallel()
-	h := houseOf(t, storetest.Borrow(t), evidencetest.Options{Index: policy.IndexApt}, func(p *policy.Policy) {
+	h := fixtureOf(t, storetest.Borrow(t), evidencetest.Options{Index: policy.IndexApt}, func(p *policy.Policy) {
 		p.Suites[0].Indexes[0].PublishedAs = "<i>$(id)"
 	})
 	page := h.page("/indexes")
@@ -72,10 +72,10 @@ func TestThePageOfRepositoriesHasTheLinesForUsersAsText(t *testing.T) {
 		"the trust file has policy 1 with the checksum "+h.world.Version.Digest.String(),
 		"over a channel other than the repository's server",
 		"packages that were not rebuilt")
-	refuseText(t, page, "<i>")
+	wantNoText(t, page, "<i>")
 }
 
 func TestThePageOfRepositoriesHasNoLinesForAPolicyWithoutIndexes(t *testing.T) {
 	t.Parallel()
-	refuseText(t, newHouse(t).page("/indexes"), "reprosign-verify", "#enable")
+	wantNoText(t, newFixture(t).page("/indexes"), "reprosign-verify", "#enable")
 }

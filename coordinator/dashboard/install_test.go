@@ -13,8 +13,8 @@ import (
 
 func TestThePagesLeadToTheInstallationPageIfThereIsOne(t *testing.T) {
 	t.Parallel()
-	h := houseOf(t, storetest.Borrow(t), evidencetest.Options{Index: policy.IndexApt})
-	refuseText(t, h.get("/indexes").body, ">Install</a>", "installation page", "details>")
+	h := fixtureOf(t, storetest.Borrow(t), evidencetest.Options{Index: policy.IndexApt})
+	wantNoText(t, h.get("/indexes").body, ">Install</a>", "installation page", "details>")
 
 	board, err := dashboard.New(dashboard.Config{Reader: h.reader})
 	testkit.Check(t, err)

@@ -15,7 +15,7 @@ import (
 
 func TestLongAnOpenPageFollowsItsReleaseWithoutBeingLoadedAgain(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	server := h.live()
 	n := h.open("hello", "1.0")
 	h.evaluate()
@@ -48,14 +48,14 @@ func TestLongAnOpenPageFollowsItsReleaseWithoutBeingLoadedAgain(t *testing.T) {
 			t.Errorf("the console says %s", p)
 		}
 	}
-	if page := ask(t, server, "GET", "/releases/"+n.ID.String()).body; strings.Contains(page, "<script") || strings.Contains(page, "http-equiv") {
+	if page := sendRequest(t, server, "GET", "/releases/"+n.ID.String()).body; strings.Contains(page, "<script") || strings.Contains(page, "http-equiv") {
 		t.Error("the page of a signed release is still followed")
 	}
 }
 
 func TestLongAListThatGrowsKeepsWhatSomebodyTypes(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	server := h.live()
 	h.open("first", "1.0")
 	w := startBrowser(t)
@@ -77,7 +77,7 @@ func TestLongAListThatGrowsKeepsWhatSomebodyTypes(t *testing.T) {
 
 func TestLongPagesRefreshThemselvesWithoutScripts(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	server := h.live()
 	n := h.open("hello", "1.0")
 	w := startBrowser(t)

@@ -12,7 +12,7 @@ import (
 
 func TestAnchorIsServedBesideTheEvidence(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.signed("1.0", build(t, "content", "hello_1.0_amd64.deb"), func(attest.Digest) {})
 	path := "/api/v1/releases/" + n.ID.String()
 	if r := decode[dashboard.Release](h, path); r.Anchor != nil {

@@ -14,7 +14,7 @@ import (
 
 func TestE2ETheLogIsServedAsTilesInEveryPublishedSize(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	var published []translog.Checkpoint
 	for _, size := range []int{2, 3, 255, 256, 257, 301} {
 		for n := h.size(); n < size; n++ {

@@ -144,8 +144,8 @@ func (y *years) ApprovedEvidence(context.Context, attest.Digest) ([]byte, error)
 }
 
 // get asks for evidence as curl does.
-func (y *years) get(kind, parameters string) answer {
-	return ask(y.t, y.server, http.MethodGet, evidencePath(kind)+parameters, "Accept", "*/*")
+func (y *years) get(kind, parameters string) httpResponse {
+	return sendRequest(y.t, y.server, http.MethodGet, evidencePath(kind)+parameters, "Accept", "*/*")
 }
 
 func evidencePath(kind string) string {
@@ -192,7 +192,7 @@ func TestEarlierVerifiersGetEvidenceAsItIsStored(t *testing.T) {
 	t.Parallel()
 	y := newYears(t)
 	y.next(y.replaceWitnesses)
-	monitor := ask(t, y.server, http.MethodGet, evidencePath("releases"))
+	monitor := sendRequest(t, y.server, http.MethodGet, evidencePath("releases"))
 	if monitor.body != string(y.release) || !slices.Contains(monitor.header.Values("Vary"), "Accept") {
 		t.Errorf("a monitor gets other bytes, or caches are not told: %v", monitor.header)
 	}
@@ -280,7 +280,7 @@ func TestAnUpdateThatFailsChangesNothingAndSaysWhy(t *testing.T) {
 
 func TestAProofHasOnlyPublishedPolicies(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.open("hello", "1.0")
 	h.publish()
 	h.loosen()

@@ -13,7 +13,7 @@ import (
 )
 
 // size returns how many entries the published log has; the policy is there at first.
-func (h *house) size() int {
+func (h *fixture) size() int {
 	h.t.Helper()
 	a := h.get("/checkpoint")
 	if a.status == http.StatusNotFound {
@@ -26,7 +26,7 @@ func (h *house) size() int {
 
 func TestWhatCompressesIsCompressedForWhoeverAccepts(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.signed("1.0", build(t, "x", "hello.deb"), nil)
 	for path, compresses := range map[string]bool{
 		"/" + translog.EntriesPath(0, 2):                     true,
@@ -61,13 +61,13 @@ func TestWhatCompressesIsCompressedForWhoeverAccepts(t *testing.T) {
 
 func TestTheLogAnswersHeadAndSaysWhatItHasNot(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.open("hello", "1")
 	h.publish()
 	for _, path := range []string{
 		"/checkpoint", "/tile/0/000.p/2", "/tile/0/000.p/3", "/tile/0/0", "/tile/entries/000.p/1", "/body/" + translog.BodyDigest(n.Envelope).String(), "/body/x",
 	} {
-		get, head := h.get(path), ask(t, h.server, http.MethodHead, path)
+		get, head := h.get(path), sendRequest(t, h.server, http.MethodHead, path)
 		if get.status != head.status || head.body != "" || get.header.Get("Content-Type") != head.header.Get("Content-Type") ||
 			get.status == 200 && get.header.Get("Content-Length") != head.header.Get("Content-Length") || get.header.Get("Cache-Control") != head.header.Get("Cache-Control") {
 			t.Errorf("%s: GET %d %v, HEAD %d %v", path, get.status, get.header, head.status, head.header)
@@ -89,7 +89,7 @@ func TestTheLogAnswersHeadAndSaysWhatItHasNot(t *testing.T) {
 
 func TestBodiesInTheLogStayWhenTheirRequestIsOpenedAnew(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.open("hello", "1.0")
 	h.vote(n.ID, 0, build(t, "x", "planted.deb"))
 	h.vote(n.ID, 0, build(t, "y", "planted.deb"))

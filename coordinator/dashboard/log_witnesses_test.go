@@ -16,7 +16,7 @@ import (
 type cosigned struct {
 	dashboard.Reader
 
-	h *house
+	h *fixture
 }
 
 func (c cosigned) Checkpoint(ctx context.Context) ([]byte, error) {
@@ -29,7 +29,7 @@ func (c cosigned) Checkpoint(ctx context.Context) ([]byte, error) {
 
 func TestWitnessesAreShownWithTheTimesOfTheirCosignatures(t *testing.T) {
 	t.Parallel()
-	h := newHouseWith(t, 3)
+	h := newFixtureWith(t, 3)
 	h.publish()
 	h.world.Log.Now, h.world.Log.Witnesses = evidencetest.Opened, h.world.Witnesses[:2] // the third is away
 	h.server = serve(t, cosigned{h.reader, h}, h.logged)
@@ -54,7 +54,7 @@ func TestWitnessesAreShownWithTheTimesOfTheirCosignatures(t *testing.T) {
 type watched struct {
 	*store.Reader
 
-	h *house
+	h *fixture
 }
 
 func (w watched) Checkpoints(ctx context.Context, limit int) ([]coordinator.CheckpointView, error) {
@@ -67,7 +67,7 @@ func (w watched) Checkpoints(ctx context.Context, limit int) ([]coordinator.Chec
 
 func TestAWitnessThatCosignsNothingIsCalledLate(t *testing.T) {
 	t.Parallel()
-	h := newHouseWith(t, 3)
+	h := newFixtureWith(t, 3)
 	for _, version := range []string{"1", "2", "3"} {
 		h.open("hello", version)
 		h.publish()

@@ -23,7 +23,7 @@ const sources = 40_000
 // tables. Writing it through the coordinator would take an hour. The newest thousand releases are
 // open, and one every 30 seconds was opened before them. One of 50 is a conflict, which a further
 // try follows. Constraints and indexes are as always; only triggers are off.
-func (h *house) fill(n int) {
+func (h *fixture) fill(n int) {
 	h.t.Helper()
 	ctx := h.t.Context()
 	conn, err := pgx.ConnectConfig(ctx, h.owner.Config().ConnConfig)
@@ -106,7 +106,7 @@ func (h *house) fill(n int) {
 		`CHECKPOINT`,
 	} {
 		started := time.Now()
-		_, err := conn.Exec(ctx, numbered(sql, n))
+		_, err := conn.Exec(ctx, expandCounts(sql, n))
 		testkit.Check(h.t, err)
 		h.t.Logf("%6.1f s: %.60s", time.Since(started).Seconds(), sql)
 	}
@@ -122,7 +122,7 @@ func (h *house) fill(n int) {
 
 // formStatements gives the statements of some releases their real form, which their pages parse.
 // For all releases that would take several gigabytes more.
-func (h *house) formStatements(releases []attest.Digest) {
+func (h *fixture) formStatements(releases []attest.Digest) {
 	h.t.Helper()
 	b := &pgx.Batch{}
 	b.Queue(`SET LOCAL session_replication_role = replica`)
@@ -143,7 +143,7 @@ func (h *house) formStatements(releases []attest.Digest) {
 	testkit.Check(h.t, pgx.BeginFunc(h.t.Context(), h.owner, func(tx pgx.Tx) error { return tx.SendBatch(h.t.Context(), b).Close() }))
 }
 
-// numbered puts the numbers into the text of a statement.
-func numbered(sql string, n int) string {
+// expandCounts puts the numbers into the text of a statement.
+func expandCounts(sql string, n int) string {
 	return strings.NewReplacer(":n", fmt.Sprint(n), ":sources", fmt.Sprint(sources)).Replace(sql)
 }

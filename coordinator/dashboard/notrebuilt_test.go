@@ -24,7 +24,7 @@ import (
 const urgentFix = "fix_2.0_amd64.deb"
 
 // unreproducible returns a house in which hello 1.0 is reproduced, and the builds of age 2.0 differ.
-func unreproducible(t testing.TB) *house {
+func unreproducible(t testing.TB) *fixture {
 	h := newApprovingHouse(t)
 	h.signed("1.0", build(t, "", "hello_1.0_amd64.deb"), nil)
 	h.end(h.open("age", "2.0"), "age_2.0_amd64.deb", coordinator.ResultDiffers)
@@ -35,7 +35,7 @@ func unreproducible(t testing.TB) *house {
 
 // approvePackages signs an unknown package, a later version of the reproduced one, and one build of
 // the one that differs.
-func (h *house) approvePackages() (fix, age approval) {
+func (h *fixture) approvePackages() (fix, age approval) {
 	h.t.Helper()
 	h.signApproval(h.approvedFile("hello_1.1_amd64.deb", "cannot wait"))
 	x := h.approvedFile("age_2.0_amd64.deb0", "does not reproduce") // what the first rebuilder built
@@ -47,7 +47,7 @@ func (h *house) approvePackages() (fix, age approval) {
 
 // expectUnchangedByApprovals compares the answers with the answers of a dashboard that starts after
 // the approvals, and so has kept nothing.
-func expectUnchangedByApprovals(t *testing.T, paths ...string) *house {
+func expectUnchangedByApprovals(t *testing.T, paths ...string) *fixture {
 	t.Helper()
 	h, before := unreproducible(t), map[string]string{}
 	for _, path := range paths {

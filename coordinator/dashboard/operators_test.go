@@ -8,7 +8,7 @@ import (
 
 func TestTwoResultsOfAnOperatorAreShownWithoutBlamingOneRebuilder(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	agreed := build(t, "x", "hello.deb")
 	release := h.signed("1.0", agreed, func(id attest.Digest) {
 		h.vote(id, 3, agreed)

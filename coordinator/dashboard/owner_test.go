@@ -9,7 +9,7 @@ import (
 )
 
 // own replaces the dashboard by one that has an owner.
-func (h *house) own(name, address string) {
+func (h *fixture) own(name, address string) {
 	h.t.Helper()
 	board, err := dashboard.New(dashboard.Config{Reader: h.reader})
 	testkit.Check(h.t, err)
@@ -20,7 +20,7 @@ func (h *house) own(name, address string) {
 
 func TestEveryPageAndTheExportNameTheOwner(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	release := "/releases/" + h.signed("1.0", build(t, "x", "hello_1.0_amd64.deb"), nil).ID.String()
 	wantText(t, h.page(release), "Get it from the admins, not from this site.")
 
@@ -29,7 +29,7 @@ func TestEveryPageAndTheExportNameTheOwner(t *testing.T) {
 	for _, path := range []string{"/", "/releases", release, "/rebuilders", "/log", "/no-such-page"} {
 		page := h.get(path).body
 		wantText(t, page, " · Müller <b></title>", "This site belongs to "+link)
-		refuseText(t, page, "Müller <b>")
+		wantNoText(t, page, "Müller <b>")
 	}
 	wantText(t, h.page(release), "Get it from "+link)
 	const want = `<https://example.org/keys>; rel="author"; title*=UTF-8''M%C3%BCller%20%3Cb%3E`

@@ -15,7 +15,7 @@ import (
 )
 
 // differing brings version 2.0 of a source to its end with four different builds.
-func (h *house) differing(source string) coordinator.NewRelease {
+func (h *fixture) differing(source string) coordinator.NewRelease {
 	h.t.Helper()
 	n := h.open(source, "2.0")
 	for i := range rebuilders {
@@ -27,7 +27,7 @@ func (h *house) differing(source string) coordinator.NewRelease {
 
 func TestPackagesAreListedWithWhatIsKnownOfThem(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	b := build(t, "x", "hello_1.0_amd64.deb", "hello-doc_1.0_all.deb")
 	n := h.signed("1.0", b, nil)
 	d := h.differing("world")
@@ -71,7 +71,7 @@ func TestPackagesAreListedWithWhatIsKnownOfThem(t *testing.T) {
 
 func TestBadgesSayWhatIsKnownOfTheNewestVersion(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.signed("1.2-3<&", build(t, "x", "hello.deb"), nil)
 	h.differing("world")
 	h.catalogue()
@@ -102,7 +102,7 @@ func TestBadgesSayWhatIsKnownOfTheNewestVersion(t *testing.T) {
 
 func TestABadgeDoesNotHideAnArchitectureThatDiffers(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	first := h.open("hello", "1.0")
 	later := h.open("hello-cross", "1.0")
 	h.signedAndConflict(later.ID, first.ID, "hello_1.0_arm64.deb", "hello_1.0_amd64.deb")

@@ -10,7 +10,7 @@ import (
 )
 
 // signedAndConflict ends two releases of one file each: the first is signed, the second not.
-func (h *house) signedAndConflict(signed, conflict attest.Digest, same, differs string) {
+func (h *fixture) signedAndConflict(signed, conflict attest.Digest, same, differs string) {
 	h.t.Helper()
 	for i := range rebuilders {
 		h.vote(signed, i, build(h.t, "same", same))
@@ -25,7 +25,7 @@ func (h *house) signedAndConflict(signed, conflict attest.Digest, same, differs 
 
 func TestASignedPartOfASourceDoesNotHideAConflictOfTheOther(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	part := func(version, build string) attest.Digest {
 		return h.claim("hello", version, nil, func(r *attest.Request) {
 			r.Recipe.Parameters = map[string]string{"build": build}
@@ -49,7 +49,7 @@ func TestASignedPartOfASourceDoesNotHideAConflictOfTheOther(t *testing.T) {
 
 func TestThePageOfABinaryPackageWithALongHistoryShowsItsEnd(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.signed("0.9", build(t, "x", "libhello_0.9_i386.deb"), nil)
 	h.catalogue()
 	var files []string

@@ -30,7 +30,7 @@ func TestBenchPages(t *testing.T) {
 		n, err = strconv.Atoi(text)
 		testkit.Check(t, err)
 	}
-	h := newLargeHouse(t)
+	h := newLargeFixture(t)
 	h.publish()
 	h.fill(n)
 	var asked []attest.Digest
@@ -54,7 +54,7 @@ func TestBenchPages(t *testing.T) {
 var overviewPages = []string{"/", "/rebuilders", "/rebuilders/REBUILDER", "/suites/stable"}
 
 // serveWhileChanging replaces the dashboard by one that is told of changes all the time.
-func (h *house) serveWhileChanging() {
+func (h *fixture) serveWhileChanging() {
 	changes := make(chan struct{})
 	close(changes)
 	board, err := dashboard.New(dashboard.Config{Reader: h.reader, Changes: changes})
@@ -140,13 +140,13 @@ const (
 // load asks for a page 50 times a second, without waiting for answers, and returns the median
 // and the 99th percentile of the times in milliseconds. The first seconds do not count: then the
 // database plans its queries, once for each connection.
-func (h *house) load(path func(int) string) (median, slow float64) {
+func (h *fixture) load(path func(int) string) (median, slow float64) {
 	h.t.Helper()
 	h.ask(path, warmUp)
 	return h.ask(func(i int) string { return path(i + rate*warmUp) }, measured)
 }
 
-func (h *house) ask(path func(int) string, seconds int) (median, slow float64) {
+func (h *fixture) ask(path func(int) string, seconds int) (median, slow float64) {
 	h.t.Helper()
 	times := make([]time.Duration, rate*seconds)
 	client := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}

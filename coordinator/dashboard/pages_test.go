@@ -17,7 +17,7 @@ import (
 )
 
 // leads returns where a URL redirects to.
-func (h *house) leads(path string) string {
+func (h *fixture) leads(path string) string {
 	h.t.Helper()
 	a := h.get(path)
 	if a.status != http.StatusFound {
@@ -28,7 +28,7 @@ func (h *house) leads(path string) string {
 
 func TestSearchLeadsToWhatATextNames(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	b, other := build(t, "content", "hello_1.0_amd64.deb", "libhello1_1.0_amd64.deb"), build(t, "other", "hello_1.0_amd64.deb")
 	signed := h.signed("1.0", b, func(id attest.Digest) { h.vote(id, 3, other) })
 	h.catalogue()
@@ -61,7 +61,7 @@ func TestSearchLeadsToWhatATextNames(t *testing.T) {
 
 func TestAFileThatIsNotTheAgreedOneIsMarkedSo(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	other := build(t, "other", "hello_1.0_amd64.deb")
 	b := build(t, "content", "hello_1.0_amd64.deb")
 	signed := h.signed("1.0", b, func(id attest.Digest) { h.vote(id, 3, other) })
@@ -75,7 +75,7 @@ func TestAFileThatIsNotTheAgreedOneIsMarkedSo(t *testing.T) {
 
 func TestThePageOfAPackageNamesWhoRebuiltIt(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.signed("1.0", build(t, "content", "hello_1.0_amd64.deb", "libhello1_1.0_amd64.deb"), nil)
 	open := h.open("age", "1.1")
 	h.catalogue()
@@ -89,7 +89,7 @@ func TestThePageOfAPackageNamesWhoRebuiltIt(t *testing.T) {
 
 func TestThePageOfAPackageIsFollowedUntilNothingMoreComes(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n, tried := h.open("hello", "1.0"), h.open("tried", "1.0")
 	const follows = `<meta name="topic" content="suite/stable">`
 	wantText(t, h.page("/packages/hello"), "Waiting:", follows)
@@ -105,12 +105,12 @@ func TestThePageOfAPackageIsFollowedUntilNothingMoreComes(t *testing.T) {
 	h.publish()
 	page := h.page("/packages/hello")
 	wantText(t, page, "Signed:")
-	refuseText(t, page, follows)
+	wantNoText(t, page, follows)
 }
 
 func TestAnOldVersionThatIsSubmittedLaterIsNotTheNewest(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for _, version := range []string{"1.10", "1.9"} {
 		h.open("hello", version)
 	}
@@ -122,7 +122,7 @@ func TestAnOldVersionThatIsSubmittedLaterIsNotTheNewest(t *testing.T) {
 
 func TestADecidedReleaseIsNotCountedAsSigned(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.open("hello", "1.0")
 	for i := range threshold {
 		h.vote(n.ID, i, build(t, "x", "hello_1.0_amd64.deb"))
@@ -137,7 +137,7 @@ func TestADecidedReleaseIsNotCountedAsSigned(t *testing.T) {
 
 func TestEqualBuildsHaveTheSameLetter(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	signed := h.signed("1.0", build(t, "content", "hello_1.0_amd64.deb"), func(id attest.Digest) {
 		h.vote(id, 3, build(t, "other", "hello_1.0_amd64.deb"))
 	})
@@ -153,7 +153,7 @@ func TestEqualBuildsHaveTheSameLetter(t *testing.T) {
 
 func TestRebuildersAreComparedOnceReleasesAreDecided(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.signed("1.0", build(t, "content", "hello_1.0_amd64.deb"), func(id attest.Digest) {
 		h.vote(id, 3, build(t, "other", "hello_1.0_amd64.deb"))
 	})
@@ -175,7 +175,7 @@ func TestRebuildersAreComparedOnceReleasesAreDecided(t *testing.T) {
 
 func TestTheFirstPageShowsWhatNeedsAttention(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	split := h.open("hello", "1.0")
 	for i := range rebuilders {
 		h.vote(split.ID, i, build(t, fmt.Sprint(i), "hello_1.0_amd64.deb"))
@@ -195,18 +195,18 @@ func TestTheFirstPageShowsWhatNeedsAttention(t *testing.T) {
 
 func TestDissentOnASignedReleaseNeedsAttention(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	other := build(t, "other", "hello.deb")
 	h.signed("0.9", build(t, "x", "old.deb"), func(id attest.Digest) { h.report(id, 3, attest.BuildFailed) })
 	h.signed("1.0", build(t, "x", "hello.deb"), func(id attest.Digest) { h.vote(id, 3, other) })
 	page := h.page("/")
 	wantText(t, page, "hello 1.0 (amd64) was accepted, but operator-4 built different files.")
-	refuseText(t, page, "0.9 (amd64) was agreed on")
+	wantNoText(t, page, "0.9 (amd64) was agreed on")
 }
 
 func TestEntriesOfTheLogSayWhatTheyAreAbout(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	signed := h.signed("1.0", build(t, "content", "hello_1.0_amd64.deb"), nil)
 	log := decode[dashboard.Log](h, "/api/v1/log")
 	var said strings.Builder
@@ -235,22 +235,22 @@ func TestAnInstallationWithoutAPolicySaysSo(t *testing.T) {
 		"/": "has no policy yet", "/rebuilders": "has no policy yet", "/log": "has no policy yet",
 		"/releases": "No release was opened yet", "/indexes": "No index was signed yet", "/search?q=hello": "Nothing has this name",
 	} {
-		wantText(t, ask(t, server, http.MethodGet, path).body, want)
+		wantText(t, sendRequest(t, server, http.MethodGet, path).body, want)
 	}
-	if a := ask(t, server, http.MethodGet, "/"); a.status != http.StatusOK {
+	if a := sendRequest(t, server, http.MethodGet, "/"); a.status != http.StatusOK {
 		t.Errorf("the first page of a new installation: status %d", a.status)
 	}
 }
 
 func TestChartsLeaveOutEmptyDaysAndHaveAScaleAndLabels(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.differing("hello")
 	h.differing("world")
 	h.catalogue()
 	page := h.page("/suites/stable")
 	wantText(t, page, "<td>2 not reproduced</td>")
-	refuseText(t, page, `class="bars"`)
+	wantNoText(t, page, `class="bars"`)
 
 	_, err := h.owner.Exec(t.Context(), `
 		INSERT INTO reprosign.published_counts

@@ -77,7 +77,7 @@ func (b *browser) reads(step string, texts ...string) {
 
 func TestLongAPackagerSeesWhatAPackageWaitsForAndWhyBuildsDiffer(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	server := h.live()
 	differs := differing(t, h)
 	h.decide()
@@ -126,7 +126,7 @@ func TestLongAPackagerSeesWhatAPackageWaitsForAndWhyBuildsDiffer(t *testing.T) {
 
 func TestLongAUserLearnsWhetherAFileIsTheAgreedOne(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	agreed, other := build(t, "agreed", "hello-doc_1.0_all.deb", "hello_1.0_amd64.deb"), build(t, "other", "hello_1.0_amd64.deb")
 	h.signed("1.0", agreed, func(id attest.Digest) { h.vote(id, 3, other) })
 	h.catalogue()
@@ -161,7 +161,7 @@ func TestLongAUserLearnsWhetherAFileIsTheAgreedOne(t *testing.T) {
 
 func TestLongAnOperatorSeesWhatTheOwnRebuilderDoes(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.signed("1.0", build(t, "agreed", "hello_1.0_amd64.deb"), nil)
 	broken, split := h.open("broken", "2.0"), h.open("split", "2.1")
 	for i := range threshold { // the fourth never answers

@@ -13,7 +13,7 @@ import (
 )
 
 // loosen stores a second policy that permits more than the first.
-func (h *house) loosen() policy.Policy {
+func (h *fixture) loosen() policy.Policy {
 	t := h.t
 	t.Helper()
 	next := h.world.Policy
@@ -32,11 +32,11 @@ func (h *house) loosen() policy.Policy {
 
 func TestThePageOfAPolicyShowsWhatLoosensFirst(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	next := h.loosen()
 	page := h.page("/policies/2")
 	wantText(t, page, "<b>Looser:</b> suite stable: kinds gains <i>", policydiff.KeyChecksum(next.Signers[0].Key.String()))
-	refuseText(t, page, "<i>")
+	wantNoText(t, page, "<i>")
 	if looser, other := strings.Index(page, "<b>Looser:</b> suite stable: retries"), strings.Index(page, "<li>serial changes from 1 to 2"); looser < 0 || other < looser {
 		t.Errorf("the loosening change is at %d, another one at %d", looser, other)
 	}
@@ -45,7 +45,7 @@ func TestThePageOfAPolicyShowsWhatLoosensFirst(t *testing.T) {
 
 func TestThePagesOfPoliciesLinkToEachOtherOverSkippedSerials(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	restored := h.world.Policy
 	restored.Serial = 20270116080220
 	restored.Previous = h.world.Version.Digest
@@ -57,7 +57,7 @@ func TestThePagesOfPoliciesLinkToEachOtherOverSkippedSerials(t *testing.T) {
 
 func TestAPolicyThatTheDashboardCannotReadTakesOnlyItsOwnPagesAway(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	before := h.open("hello", "1.0")
 	next := h.world.Policy
 	next.Serial, next.Previous = 2, h.world.Version.Digest

@@ -10,7 +10,7 @@ import (
 
 // contradicted opens a release whose rebuilders all build another file than the claimed one.
 // It is not evaluated yet.
-func (h *house) contradicted(source string, public bool) (attest.Digest, built) {
+func (h *fixture) contradicted(source string, public bool) (attest.Digest, built) {
 	h.t.Helper()
 	file := source + "_1.0_amd64.deb"
 	claimed := build(h.t, "claimed", file)
@@ -25,7 +25,7 @@ func (h *house) contradicted(source string, public bool) (attest.Digest, built) 
 
 func TestWhoeverHasAPublishedFileThatNobodyRebuiltIsTold(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	release, published := h.contradicted("hello", true)
 	h.evaluate()
 	h.catalogue()
@@ -42,7 +42,7 @@ func TestWhoeverHasAPublishedFileThatNobodyRebuiltIsTold(t *testing.T) {
 
 func TestClaimedFilesAreSecretIfBlindOrUnderEmbargo(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	blind, secret := h.contradicted("blind", false)
 	h.evaluate()
 	open, early := h.contradicted("open", true)
@@ -55,7 +55,7 @@ func TestClaimedFilesAreSecretIfBlindOrUnderEmbargo(t *testing.T) {
 			t.Errorf("status %d, want 404", a.status)
 		}
 		wantText(t, h.page("/search?q="+sum), "No file, release or statement")
-		refuseText(t, h.page("/api/v1/releases/"+release.String()+"?file="+sum), "askedFile")
+		wantNoText(t, h.page("/api/v1/releases/"+release.String()+"?file="+sum), "askedFile")
 		if found := holding(pages, []string{sum}); len(found) > 0 {
 			t.Errorf("the claimed digest stands in %q", found)
 		}
@@ -67,7 +67,7 @@ func TestClaimedFilesAreSecretIfBlindOrUnderEmbargo(t *testing.T) {
 
 func TestThePageSaysWhyAClaimedFileIsNotCompared(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	public, published := h.contradicted("hello", true)
 	blind, secret := h.contradicted("blind", false)
 	h.evaluate()
@@ -75,7 +75,7 @@ func TestThePageSaysWhyAClaimedFileIsNotCompared(t *testing.T) {
 	wantText(t, page, "Version B", "<b>published</b>", published.artifacts[0].SHA256.String(), "hello_1.0_amd64.deb")
 	page = h.page("/releases/" + blind.String() + "/differences")
 	wantText(t, page, "have only the digests", "reprosign explain FILE")
-	refuseText(t, page, secret.artifacts[0].SHA256.String())
+	wantNoText(t, page, secret.artifacts[0].SHA256.String())
 	found, err := h.writer.Unexplained(t.Context(), []attest.Digest{public, blind})
 	if err != nil || len(found) != 2 {
 		t.Errorf("logs are wanted of %d releases, want 2: %v", len(found), err)

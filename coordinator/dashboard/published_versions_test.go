@@ -14,25 +14,25 @@ import (
 )
 
 // buildOf is what the rebuilders build of a version of hello.
-func (h *house) buildOf(version string) built {
+func (h *fixture) buildOf(version string) built {
 	return build(h.t, "same", "libhello_"+version+"_amd64.deb")
 }
 
 // release has a version of hello reproduced and signed.
-func (h *house) release(version string) coordinator.NewRelease {
+func (h *fixture) release(version string) coordinator.NewRelease {
 	h.t.Helper()
 	return h.settle(h.open("hello", version), h.buildOf(version), 0, 1, 2)
 }
 
 // tampered submits a version of hello with the secret claim of another build than the rebuilders'.
-func (h *house) tampered(version string) coordinator.NewRelease {
+func (h *fixture) tampered(version string) coordinator.NewRelease {
 	h.t.Helper()
 	claim := &attest.Claim{Set: build(h.t, "planted", "libhello_"+version+"_amd64.deb").set}
 	return h.settle(h.claim("hello", version, claim), h.buildOf(version), 0, 1, 2)
 }
 
 // offer has an index signed that lists one file of hello, and notes it as the coordinator does.
-func (h *house) offer(previous attest.Digest, version string, file attest.Digest) standing.Index {
+func (h *fixture) offer(previous attest.Digest, version string, file attest.Digest) standing.Index {
 	h.t.Helper()
 	x := standing.Index{Suite: evidencetest.Suite, Name: evidencetest.IndexName, Decision: h.signIndex(previous, 1)}
 	files := []standing.OfferedFile{{SHA256: file, Source: "hello", Version: version, Architecture: "amd64"}}
@@ -42,7 +42,7 @@ func (h *house) offer(previous attest.Digest, version string, file attest.Digest
 }
 
 // wantPublished checks every page that names the published version of hello.
-func (h *house) wantPublished(version, headline, badge string) {
+func (h *fixture) wantPublished(version, headline, badge string) {
 	h.t.Helper()
 	wantText(h.t, h.page("/"), "<h1>"+headline+";")
 	for _, path := range []string{"/", "/suites/stable", "/packages/hello", "/packages/libhello"} {
@@ -51,13 +51,13 @@ func (h *house) wantPublished(version, headline, badge string) {
 	wantText(h.t, h.badge("hello"), ">"+badge+"<")
 }
 
-func (h *house) publishedRates() []standing.Rate {
+func (h *fixture) publishedRates() []standing.Rate {
 	return decode[dashboard.Home](h, "/api/v1/home").PublishedHistory
 }
 
 func TestABuildAndARefusedReleaseChangeNoRate(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	signed := h.release("1.4")
 	_, err := h.owner.Exec(t.Context(), `UPDATE reprosign.published_history SET at = at - interval '1 hour'`)
 	testkit.Check(t, err)
@@ -75,19 +75,19 @@ func TestABuildAndARefusedReleaseChangeNoRate(t *testing.T) {
 	for _, path := range []string{"/", "/suites/stable"} {
 		page := h.page(path)
 		wantText(t, page, "<b>100 %</b>", "was refused: publisher's build differs", "1 refused release", "1 release that is not decided yet")
-		refuseText(t, page, "not reproduced", "Not reproduced")
+		wantNoText(t, page, "not reproduced", "Not reproduced")
 	}
 	wantText(t, h.page("/"), "hello 1.5 (amd64) in stable was not signed. The rebuilders of ", "or it is compromised. The published version is 1.4.")
 	wantText(t, h.page("/releases?published=refused"), refused.ID.String())
 	wantText(t, h.page("/releases?published=reproduced"), signed.ID.String())
 	files := h.page("/api/v1/export?published=true")
 	wantText(t, files, "libhello_1.4_amd64.deb", `"published":"reproduced"`)
-	refuseText(t, files, "libhello_1.5")
+	wantNoText(t, files, "libhello_1.5")
 }
 
 func TestTheReleasedMembersStillCountTheNewestVersion(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.release("1.4")
 	h.tampered("1.5")
 	home := decode[dashboard.Home](h, "/api/v1/home")
@@ -102,7 +102,7 @@ func TestTheReleasedMembersStillCountTheNewestVersion(t *testing.T) {
 
 func TestATamperedBuildOfThePublishedVersionChangesNoRate(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.release("1.4")
 	h.tampered("1.4")
 	h.wantPublished("1.4", "1 of 1 package is reproducible", "reproducible: signed 1.4")
@@ -110,7 +110,7 @@ func TestATamperedBuildOfThePublishedVersionChangesNoRate(t *testing.T) {
 
 func TestARefusedFirstReleaseIsNotPublished(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.tampered("1.0")
 	wantText(t, h.page("/"), "<h1>No package is published yet;", ">not published<", "1 refused release")
 	wantText(t, h.badge("hello"), "publisher's build differs: 1.0")
@@ -118,13 +118,13 @@ func TestARefusedFirstReleaseIsNotPublished(t *testing.T) {
 
 func TestAnImportedVersionCountsAlthoughItIsNotSigned(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.release("1.4")
 	shipped := claimOfFiles(build(t, "shipped", "libhello_1.5_amd64.deb"))
 	h.settle(h.claim("hello", "1.5", shipped), h.buildOf("1.5"), 0, 1, 2)
 	h.wantPublished("1.5", "0 of 1 package is reproducible as published", "publisher's build differs: 1.5")
 	wantText(t, h.badge("libhello"), "publisher's build differs: 1.5")
-	refuseText(t, h.page("/"), "refused")
+	wantNoText(t, h.page("/"), "refused")
 
 	h.try("hello", "1.5", "again")
 	h.catalogue()
@@ -134,7 +134,7 @@ func TestAnImportedVersionCountsAlthoughItIsNotSigned(t *testing.T) {
 func TestThePublishedVersionFollowsTheIndex(t *testing.T) {
 	t.Parallel()
 	const reproducible = "1 of 1 package is reproducible"
-	h := newHouse(t)
+	h := newFixture(t)
 	old, next := h.buildOf("1.2").artifacts[0].SHA256, h.buildOf("1.3").artifacts[0].SHA256
 	h.release("1.2")
 	x := h.offer(attest.Digest{}, "1.2-1", old) // The release's version counts, not the entry's.
@@ -149,7 +149,7 @@ func TestThePublishedVersionFollowsTheIndex(t *testing.T) {
 	h.wantPublished("1.3", "1 package was withdrawn", "withdrawn 1.3")
 	wantText(t, h.badge("libhello"), "withdrawn 1.3")
 	wantText(t, h.page("/"), "Withdrawn packages do not count in the rate")
-	refuseText(t, h.page("/"), "No package was compared")
+	wantNoText(t, h.page("/"), "No package was compared")
 
 	x = h.offer(x.Decision, "1.2", old)
 	h.wantPublished("1.2", reproducible, "reproducible: signed 1.2")
@@ -164,7 +164,7 @@ func TestThePublishedVersionFollowsTheIndex(t *testing.T) {
 
 func TestAReplacedIndexIsNotNoted(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.release("1.2")
 	replaced := h.offer(attest.Digest{}, "1.1", attest.SHA256([]byte("old")))
 	h.offer(replaced.Decision, "1.2", h.buildOf("1.2").artifacts[0].SHA256)
@@ -175,7 +175,7 @@ func TestAReplacedIndexIsNotNoted(t *testing.T) {
 
 func TestThePagesSayThatAnIndexListsPackagesThatWereNeverSubmitted(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.release("1.2")
 	h.signIndex(attest.Digest{}, 10)
 	for _, path := range []string{"/", "/suites/stable"} {
@@ -185,7 +185,7 @@ func TestThePagesSayThatAnIndexListsPackagesThatWereNeverSubmitted(t *testing.T)
 
 func TestNoChangeIsMissedWhileAnOlderCoordinatorRanks(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.release("1.2")
 	h.signed("1.3", h.buildOf("1.3"), nil)
 	_, err := h.owner.Exec(t.Context(), `DELETE FROM reprosign.unranked`)

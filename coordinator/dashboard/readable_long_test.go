@@ -203,7 +203,7 @@ func TestLongPagesAreReadableInABrowser(t *testing.T) {
 
 func TestLongAVendorsPagesAreReadableInABrowser(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.release("1.4")
 	h.offer(attest.Digest{}, "1.4", h.buildOf("1.4").artifacts[0].SHA256)
 	h.tampered("1.5")

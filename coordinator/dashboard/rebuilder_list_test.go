@@ -9,7 +9,7 @@ import (
 
 func TestAnAgentThatIsNotSeenForTwoMinutesIsMissingAndItsRebuilderSilent(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for i, stopped := range []bool{false, false, true} {
 		state := &bus.AgentState{Version: "v1.2.3<b>", Slots: 4, FreeBytes: 20 << 30, Stopped: stopped}
 		testkit.Check(t, h.writer.NoteWork(t.Context(), h.world.Rebuilders[i].Name(), bus.Working{Agent: "abc", State: state}))

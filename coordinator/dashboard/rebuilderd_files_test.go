@@ -19,7 +19,7 @@ func differenceOf(name string) string { return "--- a/" + name + "\n" }
 
 // compare brings the comparison of a file that the first two rebuilders built, each with its
 // number as the content.
-func (h *house) compare(release attest.Digest, name string) {
+func (h *fixture) compare(release attest.Digest, name string) {
 	h.t.Helper()
 	ctx, by := h.t.Context(), h.world.Rebuilders[0].Name()
 	sum := func(text string) bus.RepositoryFile {
@@ -51,7 +51,7 @@ type packageIDs struct {
 }
 
 // binary returns the numbers of a package in version 1.
-func (h *house) binary(name string) packageIDs {
+func (h *fixture) binary(name string) packageIDs {
 	h.t.Helper()
 	return decode[struct {
 		Records []packageIDs `json:"records"`
@@ -59,14 +59,14 @@ func (h *house) binary(name string) packageIDs {
 }
 
 // pathsOf returns where both versions of the API have a file about a package.
-func (h *house) pathsOf(name, what string) []string {
+func (h *fixture) pathsOf(name, what string) []string {
 	h.t.Helper()
 	v0, v1 := decode[[]packageIDs](h, "/api/v0/pkgs/list?name="+name)[0], h.binary(name)
 	return []string{fmt.Sprintf("/api/v0/builds/%d/%s", v0.Build, what), fmt.Sprintf("/api/v1/builds/%d/artifacts/%d/%s", v1.Build, v1.ID, what)}
 }
 
 // wantNothing fails unless each path is answered as for a build that does not exist.
-func (h *house) wantNothing(paths ...string) {
+func (h *fixture) wantNothing(paths ...string) {
 	h.t.Helper()
 	for _, path := range paths {
 		want := h.get(path[:len("/api/v0/")] + "builds/0/log")
@@ -78,7 +78,7 @@ func (h *house) wantNothing(paths ...string) {
 
 func TestEachPackageHasItsOwnComparisonWhileThatIsKept(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.open("hello", "1.0")
 	for i := range rebuilders {
 		h.vote(n.ID, i, build(t, strconv.Itoa(i%2), "one_1.0_all.deb", "two_1.0_all.deb"))
@@ -137,7 +137,7 @@ func (*linked) Link(_ context.Context, id int32) ([]byte, error) {
 
 func TestEachGoodPackageHasItsOwnAttestation(t *testing.T) {
 	t.Parallel()
-	h := &house{t: t, server: serve(t, &linked{}, io.Discard)}
+	h := &fixture{t: t, server: serve(t, &linked{}, io.Discard)}
 	if got := brief(t, h.page("/api/v0/pkgs/list"), "has_attestation"); got != "true\nfalse\ntrue\nfalse\n" {
 		t.Errorf("has_attestation: %q", got)
 	}
@@ -152,7 +152,7 @@ func TestEachGoodPackageHasItsOwnAttestation(t *testing.T) {
 
 func TestAComparisonDoesNotHideTheAttestationOfAnotherSuite(t *testing.T) {
 	t.Parallel()
-	h := &house{t: t, server: serve(t, &linked{}, io.Discard)}
+	h := &fixture{t: t, server: serve(t, &linked{}, io.Discard)}
 	for id, want := range map[int]int{1: 1, 2: 0, 4: 4} {
 		if got := decode[packageIDs](h, fmt.Sprintf("/api/v1/packages/binary/%d", id)).Artifact; got != want {
 			t.Errorf("package %d: artifact id %d, want %d", id, got, want)

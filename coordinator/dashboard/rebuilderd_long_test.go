@@ -68,7 +68,7 @@ func TestLongAllPackagesOfDebianAreReadOnceForEachChange(t *testing.T) {
 		var all sync.WaitGroup
 		for range 20 {
 			all.Go(func() {
-				a := ask(t, server, http.MethodGet, "/api/v0/pkgs/list", "Accept-Encoding", "gzip")
+				a := sendRequest(t, server, http.MethodGet, "/api/v0/pkgs/list", "Accept-Encoding", "gzip")
 				if a.status != http.StatusOK || len(a.body) > 2<<20 {
 					t.Errorf("status %d with %d bytes", a.status, len(a.body))
 				}
@@ -87,7 +87,7 @@ func TestLongAllPackagesOfDebianAreReadOnceForEachChange(t *testing.T) {
 				ID int `json:"id"`
 			} `json:"records"`
 		}
-		testkit.Check(t, json.Unmarshal([]byte(ask(t, server, http.MethodGet, "/api/v1/packages/binary?limit=1000&sort=name"+after).body), &page))
+		testkit.Check(t, json.Unmarshal([]byte(sendRequest(t, server, http.MethodGet, "/api/v1/packages/binary?limit=1000&sort=name"+after).body), &page))
 		if len(page.Records) == 0 {
 			break
 		}

@@ -24,8 +24,8 @@ import (
 const ageFile = "age-2.0-1-x86_64.pkg.tar.zst"
 
 // archive is a house with a signed, a differing and an open release.
-func archive(t testing.TB) (h *house, signed, split, open coordinator.NewRelease) {
-	h = newHouse(t)
+func archive(t testing.TB) (h *fixture, signed, split, open coordinator.NewRelease) {
+	h = newFixture(t)
 	signed = h.signed("1:1.0-1", build(t, "x", "hello_1.0-1_amd64.deb", "hello-doc_1.0-1_all.deb", "hello.tar.gz"), nil)
 	split = h.open("age", "2.0")
 	for i := range rebuilders {
@@ -237,7 +237,7 @@ func TestEveryRecordHasWhatClientsOfRebuilderdNeed(t *testing.T) {
 func TestTheQueueOfRebuilderdIsReadOnly(t *testing.T) {
 	t.Parallel()
 	h, _, _, open := archive(t)
-	post := func(path, body string) answer {
+	post := func(path, body string) httpResponse {
 		t.Helper()
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, h.server.URL+path, strings.NewReader(body))
 		testkit.Check(t, err)
@@ -246,7 +246,7 @@ func TestTheQueueOfRebuilderdIsReadOnly(t *testing.T) {
 		defer response.Body.Close()
 		data, err := io.ReadAll(response.Body)
 		testkit.Check(t, err)
-		return answer{response.StatusCode, response.Header, string(data)}
+		return httpResponse{response.StatusCode, response.Header, string(data)}
 	}
 	if a := post("/api/v0/queue/list", "{}"); a.status != http.StatusOK || !strings.Contains(a.body, open.ID.String()) || !strings.Contains(a.body, `"world"`) {
 		t.Errorf("queue: status %d, %s", a.status, a.body)

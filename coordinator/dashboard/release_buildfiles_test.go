@@ -62,7 +62,7 @@ func (b built) with(t testing.TB, more built) built {
 }
 
 // differsFromPublished opens a mismatch. It is not evaluated yet.
-func (h *house) differsFromPublished(source, version string) mismatch {
+func (h *fixture) differsFromPublished(source, version string) mismatch {
 	h.t.Helper()
 	file := source + "_" + version + "_amd64.deb"
 	same := build(h.t, "same", "z"+source+"-doc_"+version+"_all.deb")
@@ -75,7 +75,7 @@ func (h *house) differsFromPublished(source, version string) mismatch {
 }
 
 // compareWithPublished has the first rebuilder upload all that explains a mismatch.
-func (h *house) compareWithPublished(m mismatch) {
+func (h *fixture) compareWithPublished(m mismatch) {
 	h.t.Helper()
 	name := h.world.Rebuilders[0].Name()
 	wanted := func(kind, file, content string) coordinator.WantedFile {
@@ -107,7 +107,7 @@ func (h *house) compareWithPublished(m mismatch) {
 	h.bring(0, result.TextFile(), onlyBuildID)
 }
 
-func (h *house) wantStatus(status int, paths ...string) {
+func (h *fixture) wantStatus(status int, paths ...string) {
 	h.t.Helper()
 	for _, path := range paths {
 		if got := h.get(path).status; got != status {
@@ -118,7 +118,7 @@ func (h *house) wantStatus(status int, paths ...string) {
 
 func TestThePageOfAReleaseShowsHowItDiffersFromThePublishedFile(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	m := h.differsFromPublished("hello", "1.0")
 	h.wantStatus(http.StatusNotFound, m.download(m.rebuilt), m.path()+"/environment")
 	h.evaluate()
@@ -130,7 +130,7 @@ func TestThePageOfAReleaseShowsHowItDiffersFromThePublishedFile(t *testing.T) {
 		wantText(t, page, `href="`+link+`"`)
 		h.wantStatus(http.StatusOK, link)
 	}
-	refuseText(t, page, "retry", "ask an operator", "data-pending")
+	wantNoText(t, page, "retry", "ask an operator", "data-pending")
 	if warned, equal := strings.Count(page, `class="cell notice"`), strings.Count(page, `class="cell good"`); warned != 1 || equal != 1 {
 		t.Errorf("%d files are shown to differ and %d to be equal, want one each", warned, equal)
 	}
@@ -139,7 +139,7 @@ func TestThePageOfAReleaseShowsHowItDiffersFromThePublishedFile(t *testing.T) {
 	}
 	environment := h.page(m.path() + "/environment")
 	wantText(t, environment, "2 packages", "gcc-12", "12.2.0-14+deb12u1", "security@20260131T120000Z")
-	refuseText(t, environment, "libc6<b>")
+	wantNoText(t, environment, "libc6<b>")
 	if text := h.get(info); text.body != buildInfo || text.header.Get("Content-Type") != "text/plain; charset=utf-8" {
 		t.Errorf(".buildinfo: %q, header %v", text.body, text.header)
 	}
@@ -147,7 +147,7 @@ func TestThePageOfAReleaseShowsHowItDiffersFromThePublishedFile(t *testing.T) {
 
 func TestUnsignedFilesAreOnlyDownloadedAndNotIfEmbargoedOrWithdrawn(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	m := h.differsFromPublished("hello", "1.0")
 	h.evaluate()
 	h.compareWithPublished(m)
@@ -182,15 +182,15 @@ func TestUnsignedFilesAreOnlyDownloadedAndNotIfEmbargoedOrWithdrawn(t *testing.T
 	h.withdrawFile(m.published)
 	h.wantStatus(http.StatusGone, m.download(m.published))
 	h.wantStatus(http.StatusOK, m.download(m.rebuilt))
-	refuseText(t, h.page(m.path()), m.download(m.published))
+	wantNoText(t, h.page(m.path()), m.download(m.published))
 	h.withdraw(m.NewRelease)
 	h.wantStatus(http.StatusGone, m.download(m.rebuilt))
-	refuseText(t, h.page(m.path()), m.download(m.rebuilt))
+	wantNoText(t, h.page(m.path()), m.download(m.rebuilt))
 }
 
 func TestASignedPageSaysThatFilesEqualThePublishedOnesOnlyIfTheyWereClaimed(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	pages := map[string]string{}
 	for source, want := range map[string]string{
 		"one": "The rebuilt file equals the published one.", "all": "All 2 rebuilt files equal the published ones.",
@@ -214,7 +214,7 @@ func TestASignedPageSaysThatFilesEqualThePublishedOnesOnlyIfTheyWereClaimed(t *t
 		page := h.page(path)
 		wantText(t, page, want)
 		if !strings.Contains(want, "published") {
-			refuseText(t, page, "the published")
+			wantNoText(t, page, "the published")
 		}
 	}
 }

@@ -15,15 +15,15 @@ import (
 const helloFile = "libhello_1.0_amd64.deb"
 
 // newTrialHouse is a house in which the vote of one operator is enough.
-func newTrialHouse(t testing.TB) *house {
-	return houseOn(t, storetest.Borrow(t), 0, func(p *policy.Policy) {
+func newTrialHouse(t testing.TB) *fixture {
+	return fixtureOn(t, storetest.Borrow(t), 0, func(p *policy.Policy) {
 		p.Insecure = true
 		p.Suites[0].Threshold, p.Suites[0].MaxDissent, p.Suites[0].Settle = 1, 0, 0
 	})
 }
 
 // settle has some operators vote for a build, and lets the coordinator do all that follows.
-func (h *house) settle(n coordinator.NewRelease, b built, operators ...int) coordinator.NewRelease {
+func (h *fixture) settle(n coordinator.NewRelease, b built, operators ...int) coordinator.NewRelease {
 	h.t.Helper()
 	for _, i := range operators {
 		h.vote(n.ID, i, b)
@@ -44,7 +44,7 @@ func claimOfFiles(b built) *attest.Claim {
 }
 
 // wantComparison checks every place that says whether hello 1.0 was reproduced.
-func (h *house) wantComparison(n coordinator.NewRelease, want string) {
+func (h *fixture) wantComparison(n coordinator.NewRelease, want string) {
 	h.t.Helper()
 	texts := map[string]struct{ banner, badge, headline, feed, shared string }{
 		"reproduced":     {"<b>Reproduced:", "reproducible: signed", "1 of 1 package is reproducible;", ": signed (", `"status":"reproducible"`},
@@ -72,7 +72,7 @@ func TestOneBuildIsReproducedOnlyWhenASecondOperatorAgrees(t *testing.T) {
 		n := h.settle(h.open("hello", "1.0"), build(t, "same", helloFile), 0)
 		h.wantComparison(n, "built-once")
 		wantText(t, h.page("/releases"), "built once, not compared")
-		refuseText(t, h.page("/"), "%</b>", "over time")
+		wantNoText(t, h.page("/"), "%</b>", "over time")
 		h.settle(n, build(t, content, helloFile), 1)
 		h.wantComparison(n, want)
 	}
@@ -90,7 +90,7 @@ func TestAClaimReproducesOnlyTheFilesThatItNames(t *testing.T) {
 	wantText(t, h.badge("libhello"), "reproducible")
 	wantText(t, h.badge("tools"), "built once, not compared")
 	wantText(t, h.badge("hello"), "partly compared")
-	refuseText(t, h.page("/"), "%</b>")
+	wantNoText(t, h.page("/"), "%</b>")
 }
 
 func TestAClaimOfAllFilesNeedsNoDerivedValues(t *testing.T) {
@@ -125,14 +125,14 @@ func TestALaterConflictWithAClaimCountsUntilItIsWithdrawn(t *testing.T) {
 
 func TestNoComparisonIsShownUnderTheEmbargo(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	b := build(t, "same", helloFile)
 	n := h.open("hello", "1.0")
 	for i := range threshold {
 		h.vote(n.ID, i, b)
 	}
 	h.decide()
-	refuseText(t, h.page("/api/v1/releases"), `"comparison"`)
+	wantNoText(t, h.page("/api/v1/releases"), `"comparison"`)
 	h.settle(n, b)
 
 	later := h.claim("hello", "1.0", claimOfFiles(build(t, "shipped", helloFile)))
@@ -147,8 +147,8 @@ func TestNoComparisonIsShownUnderTheEmbargo(t *testing.T) {
 
 func TestTheHomePageDrawsTheRateOverAnySpan(t *testing.T) {
 	t.Parallel()
-	wantText(t, newHouse(t).page("/"), "<h1>There are no packages yet; no rebuilder is online</h1>")
-	h := newHouse(t)
+	wantText(t, newFixture(t).page("/"), "<h1>There are no packages yet; no rebuilder is online</h1>")
+	h := newFixture(t)
 	h.settle(h.open("hello", "1.0"), build(t, "same", helloFile), 0, 1, 2)
 	wantText(t, h.page("/"), "; 3 of 4 rebuilders are online</h1>", `class="line" d="M0 0H720"`)
 

@@ -11,7 +11,7 @@ import (
 
 // complain stores the complaint of the i-th rebuilder about a vote that nobody
 // has ever counted; whether it is justified is not the dashboard's to judge.
-func (h *house) complain(release attest.Digest, i int, decision attest.Digest, b built) []*attest.Envelope {
+func (h *fixture) complain(release attest.Digest, i int, decision attest.Digest, b built) []*attest.Envelope {
 	h.t.Helper()
 	key := h.world.Rebuilders[i]
 	statement, err := attest.Rebuild{
@@ -47,7 +47,7 @@ func (h *house) complain(release attest.Digest, i int, decision attest.Digest, b
 
 func TestPageOfAReleaseShowsWhoComplainsAndTheProof(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	b := build(t, "content", "hello_1.0_amd64.deb")
 	n := h.signed("1.0", b, nil)
 	path := "/releases/" + n.ID.String()
@@ -55,9 +55,9 @@ func TestPageOfAReleaseShowsWhoComplainsAndTheProof(t *testing.T) {
 	if len(before.Complaints) != 0 {
 		t.Fatalf("complaints before there is one: %+v", before.Complaints)
 	}
-	refuseText(t, h.page(path), "Complaints")
+	wantNoText(t, h.page(path), "Complaints")
 	bodies := h.complain(n.ID, 3, before.Decision.Digest, b)
-	refuseText(t, h.page(path), "Complaints") // the log does not show it yet
+	wantNoText(t, h.page(path), "Complaints") // the log does not show it yet
 	h.publish()
 
 	r := decode[dashboard.Release](h, "/api/v1"+path)

@@ -14,7 +14,7 @@ import (
 )
 
 // say has the i-th rebuilder make a statement with a log and an environment.
-func (h *house) say(release attest.Digest, i int, log string, environment map[string]string, b built) {
+func (h *fixture) say(release attest.Digest, i int, log string, environment map[string]string, b built) {
 	h.t.Helper()
 	key := h.world.Rebuilders[i]
 	r := attest.Rebuild{
@@ -33,7 +33,7 @@ func (h *house) say(release attest.Digest, i int, log string, environment map[st
 }
 
 // bring has the i-th rebuilder bring a file that it was asked for.
-func (h *house) bring(i int, f bus.BuildFile, text string) {
+func (h *fixture) bring(i int, f bus.BuildFile, text string) {
 	h.t.Helper()
 	f.File = bus.RepositoryFile{SHA256: attest.SHA256([]byte(text)), Size: int64(len(text))}
 	wrong, err := h.writer.StoreBuildPiece(h.t.Context(), h.world.Rebuilders[i].Name(), bus.BuildPiece{File: f, Data: []byte(text)})
@@ -48,7 +48,7 @@ const hostileText = "<script>alert(1)</script></pre>\x1b[2J\nand more\n"
 
 // differing is a signed release that one rebuilder built differently and one could not build,
 // with the log of the latter and a comparison.
-func differing(t testing.TB, h *house) coordinator.NewRelease {
+func differing(t testing.TB, h *fixture) coordinator.NewRelease {
 	t.Helper()
 	n := h.open("hello", "1.0")
 	agreed, other := build(t, "agreed", "hello.deb", "same.deb"), build(t, "other", "hello.deb")
@@ -64,7 +64,7 @@ func differing(t testing.TB, h *house) coordinator.NewRelease {
 }
 
 // explain brings the files that explain a release made by [differing].
-func (h *house) explain(release attest.Digest) {
+func (h *fixture) explain(release attest.Digest) {
 	h.t.Helper()
 	last := h.world.Rebuilders[threshold].Name()
 	log := bus.BuildFile{Release: release, Kind: bus.FileLog, Name: last, File: bus.RepositoryFile{SHA256: attest.SHA256([]byte(hostileText))}}
@@ -96,7 +96,7 @@ func (h *house) explain(release attest.Digest) {
 
 func TestThePageSaysWhoBuiltWhatAndWhyBuildsDiffer(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := differing(t, h)
 	at, last := "/releases/"+n.ID.String(), h.world.Rebuilders[threshold].Name()
 	for _, path := range []string{at + "/differences", "/api/v1" + at + "/differences", at + "/logs/" + last, at + "/comparisons/1"} {
@@ -112,7 +112,7 @@ func TestThePageSaysWhoBuiltWhatAndWhyBuildsDiffer(t *testing.T) {
 	page := h.page(at + "/differences")
 	wantText(t, page, "why do builds differ?", "1 other file is the same", "what diffoscope says, run by operator-4", "<script>alert(1)</script>", "and more",
 		`href="`+at+`/logs/`+last+`"`, `href="`+at+`/comparisons/1"`, "6.12", "3 facts without a difference")
-	refuseText(t, page, "<script>", "\x1b", "have only the digests")
+	wantNoText(t, page, "<script>", "\x1b", "have only the digests")
 	if kernel, same := strings.Index(page, ">kernel<"), strings.Index(page, "<details>"); kernel < 0 || kernel > same {
 		t.Error("the kernels differ, and are not before the facts without a difference")
 	}
@@ -126,7 +126,7 @@ func TestThePageSaysWhoBuiltWhatAndWhyBuildsDiffer(t *testing.T) {
 
 func TestLogsAndComparisonsArePlainTextOfWhichAPartCanBeRead(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := differing(t, h)
 	h.decide()
 	h.publish()

@@ -12,7 +12,7 @@ import (
 
 func TestWhoeverHasADifferingFileIsTold(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	other := build(t, "other", "hello_1.0_amd64.deb")
 	n := h.signed("1.0", build(t, "agreed", "hello_1.0_amd64.deb"), func(r attest.Digest) { h.vote(r, 3, other) })
 	apart := h.open("world", "2.0")
@@ -44,7 +44,7 @@ func TestWhoeverHasADifferingFileIsTold(t *testing.T) {
 
 func TestDigestsAreUnderstoodHoweverTheyWereCopied(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	b := build(t, "x", "hello.deb")
 	n := h.signed("1.0", b, nil)
 	text := b.artifacts[0].SHA256.String()

@@ -12,8 +12,8 @@ import (
 )
 
 // newVendorHouse is a house whose rebuilders all belong to one operator.
-func newVendorHouse(t testing.TB, change func(*policy.Suite)) *house {
-	return houseOn(t, storetest.Borrow(t), 0, func(p *policy.Policy) {
+func newVendorHouse(t testing.TB, change func(*policy.Suite)) *fixture {
+	return fixtureOn(t, storetest.Borrow(t), 0, func(p *policy.Policy) {
 		p.Insecure = true
 		p.Suites[0].Threshold, p.Suites[0].MaxDissent, p.Suites[0].Settle = 1, 0, 0
 		for i := range p.Rebuilders {
@@ -33,13 +33,13 @@ func TestTheHomePageSaysWhoBuildsBeforeItShowsTheMark(t *testing.T) {
 		before, after, _ := strings.Cut(newVendorHouse(t, change).page("/"), "insecure")
 		wantText(t, before, fact)
 		wantText(t, after, "a second operator")
-		refuseText(t, after, "insecure")
+		wantNoText(t, after, "insecure")
 	}
 }
 
 func TestAReleaseKeepsItsMarkWhenThePolicyLosesIt(t *testing.T) {
 	t.Parallel()
-	h := houseOn(t, storetest.Borrow(t), 0, func(p *policy.Policy) { p.Insecure = true })
+	h := fixtureOn(t, storetest.Borrow(t), 0, func(p *policy.Policy) { p.Insecure = true })
 	old := h.end(h.open("hello", "1.0"), helloFile, coordinator.ResultEqual)
 	h.catalogue()
 	next := h.world.Policy
@@ -48,7 +48,7 @@ func TestAReleaseKeepsItsMarkWhenThePolicyLosesIt(t *testing.T) {
 	testkit.Check(t, h.writer.AddPolicy(t.Context(), 2, sealed.Digest(), sealed, h.record(sealed)))
 	for _, path := range []string{"/", "/releases", "/packages/hello"} {
 		wantText(t, h.page(path), ">insecure</span>")
-		refuseText(t, h.page(path), "has the mark")
+		wantNoText(t, h.page(path), "has the mark")
 	}
 	wantText(t, h.page("/releases/"+old.ID.String()), "has the mark")
 }

@@ -18,7 +18,7 @@ import (
 
 func TestListGoesThroughAllReleasesOnce(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	const releases = 120
 	var want []string
 	for i := range releases {
@@ -49,7 +49,7 @@ func TestListGoesThroughAllReleasesOnce(t *testing.T) {
 
 func TestListIsNarrowedByItsQuery(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.signed("1.0", build(t, "x", "hello.deb"), nil)
 	h.open("hello", "2.0")
 	h.open("world", "1.0")
@@ -94,7 +94,7 @@ func TestListIsNarrowedByItsQuery(t *testing.T) {
 
 func TestOnlyProgramsAreToldOfParametersThatDoNotExist(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.open("hello", "1.0")
 	a := h.get("/api/v1/releases?sute=stable&arch=amd64")
 	if a.status != 400 {
@@ -106,7 +106,7 @@ func TestOnlyProgramsAreToldOfParametersThatDoNotExist(t *testing.T) {
 
 func TestPartsOfAListKeepItsFilters(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for i := range 5 {
 		h.open("hello", fmt.Sprint(i))
 		h.open("world", fmt.Sprint(i))
@@ -127,7 +127,7 @@ func TestPartsOfAListKeepItsFilters(t *testing.T) {
 
 func TestAListHasTheVotesOnRequest(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.open("hello", "1.0")
 	h.vote(n.ID, 0, build(t, "x", "hello.deb"))
 	h.report(n.ID, 1, attest.BuildFailed)
@@ -148,9 +148,9 @@ func TestAListHasTheVotesOnRequest(t *testing.T) {
 
 func TestTheListLeavesOutCountersThatAreZero(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.open("hello", "1.0")
 	page := h.page("/releases")
 	wantText(t, page, "building</span> <b>1</b>")
-	refuseText(t, page, "<b>0</b>")
+	wantNoText(t, page, "<b>0</b>")
 }

@@ -27,7 +27,7 @@ func TestAReleasesPageShowsPackagesFirstAndChecksumFilesLast(t *testing.T) {
 		}
 	}
 	b.set = testkit.Must(b.artifacts.SetDigest())
-	h := houseOf(t, storetest.Borrow(t), evidencetest.Options{}, func(p *policy.Policy) {
+	h := fixtureOf(t, storetest.Borrow(t), evidencetest.Options{}, func(p *policy.Policy) {
 		p.Suites[0].Kinds = []string{packaging.Deb, packaging.File}
 	})
 	page := h.page("/releases/" + h.signed("1.0", b, nil).ID.String())

@@ -15,18 +15,18 @@ import (
 
 func TestThePagesOfTriesLinkToOneAnother(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	path := func(n coordinator.NewRelease) string { return "/releases/" + n.ID.String() }
 	link := func(n coordinator.NewRelease) string { return `href="` + path(n) + `"` }
 	first := h.end(h.try("hello", "1.0", "first"), "hello.deb", coordinator.ResultDiffers)
-	refuseText(t, h.page(path(first)), "<dt>Attempt", "<dt>Try", `id="tries"`)
+	wantNoText(t, h.page(path(first)), "<dt>Attempt", "<dt>Try", `id="tries"`)
 
 	second := h.try("hello", "1.0", "second")
 	h.expire(second.ID)
 	third, other := h.attempt(h.requestOf(second.ID), nil, 2), h.open("hello", "2.0")
 	page := h.page(path(first))
 	wantText(t, page, "This is try 1 of 3.", `id="tries"`, "the builds differ", link(second), link(third))
-	refuseText(t, page, "<dt>Attempt", link(other))
+	wantNoText(t, page, "<dt>Attempt", link(other))
 	wantText(t, h.page(path(third)), ">3 of 3</a>", "2 of 2 at this request", link(first), link(second))
 	if r := decode[dashboard.Release](h, "/api/v1"+path(second)); r.Try != 2 || len(r.AllTries) != 3 || len(r.Attempted) != 1 {
 		t.Errorf("try %d of %+v, other attempts %+v", r.Try, r.AllTries, r.Attempted)
@@ -35,7 +35,7 @@ func TestThePagesOfTriesLinkToOneAnother(t *testing.T) {
 
 func TestVerdictsOnOneReleaseOrFileHaveTheMarkOfAnInsecurePolicy(t *testing.T) {
 	t.Parallel()
-	h := houseOn(t, storetest.Borrow(t), 0, func(p *policy.Policy) { p.Insecure = true })
+	h := fixtureOn(t, storetest.Borrow(t), 0, func(p *policy.Policy) { p.Insecure = true })
 	signed := h.end(h.open("signed", "1.0"), "signed.deb", coordinator.ResultEqual)
 	split := h.end(h.open("split", "1.0"), "split.deb", coordinator.ResultDiffers)
 	h.catalogue()
@@ -52,7 +52,7 @@ func TestVerdictsOnOneReleaseOrFileHaveTheMarkOfAnInsecurePolicy(t *testing.T) {
 
 func TestVersionsInSentencesAreMarkedAndStayText(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.end(h.open("hello", "1.0"), "hello_1.0-1<b>_amd64.deb", coordinator.ResultEqual)
 	page := h.page("/releases/" + n.ID.String() + "?file=" + build(t, "same", "hello_1.0-1<b>_amd64.deb").artifacts[0].SHA256.String())
 	if want := `<span class="ver">1.0-1&lt;b&gt;_</span><span class="ver">amd64.deb</span> with this SHA-256`; !strings.Contains(page, want) {
@@ -62,7 +62,7 @@ func TestVersionsInSentencesAreMarkedAndStayText(t *testing.T) {
 
 func TestAFailedDownloadIsShownWithFileAndStatus(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	const found = "hello_1.0.orig.tar.gz: HTTP status 404"
 	n := h.open("hello", "1.0")
 	for i := range rebuilders {
@@ -73,23 +73,23 @@ func TestAFailedDownloadIsShownWithFileAndStatus(t *testing.T) {
 	h.evaluate()
 	page := h.page("/releases/" + n.ID.String())
 	wantText(t, page, found, ">download failed</span>")
-	refuseText(t, page, "network", "retry")
+	wantNoText(t, page, "network", "retry")
 	wantText(t, h.page("/releases"), `<p class="reason">`+found+"</p>")
 }
 
 func TestAnOpenReleaseThatTooFewCanBuildIsMarkedAsStuck(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.open("hello", "1.0")
 	h.report(n.ID, 0, attest.FetchFailed)
-	refuseText(t, h.page("/releases/"+n.ID.String()), "is stuck")
+	wantNoText(t, h.page("/releases/"+n.ID.String()), "is stuck")
 	h.report(n.ID, 1, attest.FetchFailed)
 	wantText(t, h.page("/releases/"+n.ID.String()), "This release is stuck.", `class="verdict notice"`)
 }
 
 func TestThePageOfAFailedBuildSaysSoAndShowsTheEndOfALog(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n, log := h.open("hello", "1.0"), "first line\n"+strings.Repeat("compiling\n", 30)+hostileText
 	for i := range rebuilders {
 		h.say(n.ID, i, log, nil, built{})
@@ -108,15 +108,15 @@ func TestThePageOfAFailedBuildSaysSoAndShowsTheEndOfALog(t *testing.T) {
 	h.bring(1, file, log)
 	page := h.page(path)
 	wantText(t, page, "The end of the log of operator-2", "and more")
-	refuseText(t, page, "first line", "<script>", "\x1b")
+	wantNoText(t, page, "first line", "<script>", "\x1b")
 }
 
 func TestPagesSayWhyFilesWithoutAPublicClaimHaveNoLinks(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	path := "/releases/" + h.end(h.open("hello", "1.0"), "hello.deb", coordinator.ResultDiffers).ID.String()
 	for _, page := range []string{h.page(path), h.page(path + "/differences")} {
 		wantText(t, page, "can be downloaded only if")
-		refuseText(t, page, "The build failed.")
+		wantNoText(t, page, "The build failed.")
 	}
 }

@@ -12,12 +12,12 @@ import (
 )
 
 // newGitHouse is a house whose policy names keys for the tags of hello.
-func newGitHouse(t testing.TB) *house {
-	return houseOn(t, storetest.Borrow(t), 0, evidencetest.FromGit(evidencetest.TagRule("hello", "ann", "bob")).Change)
+func newGitHouse(t testing.TB) *fixture {
+	return fixtureOn(t, storetest.Borrow(t), 0, evidencetest.FromGit(evidencetest.TagRule("hello", "ann", "bob")).Change)
 }
 
 // signedFromGit brings a release from Git all the way, and returns the path of its page.
-func (h *house) signedFromGit(source string, from attest.GitSource) string {
+func (h *fixture) signedFromGit(source string, from attest.GitSource) string {
 	h.t.Helper()
 	n := h.claim(source, "1.2", nil, func(r *attest.Request) { r.Recipe = evidencetest.GitRecipe(from) })
 	b := build(h.t, source, source+"_1.2_amd64.deb")
@@ -47,7 +47,7 @@ func TestPagesSayWhoChoseTheCommit(t *testing.T) {
 		wantText(t, h.page(path), from.Subdirectory)
 		for _, page := range []string{h.page(path), h.page("/packages/" + source)} {
 			wantText(t, page, from.Commit, from.Tag, from.Repository, "publisher says")
-			refuseText(t, page, "<i>", `="javascript`)
+			wantNoText(t, page, "<i>", `="javascript`)
 			if strings.Contains(page, "The publisher chose the commit") != (want == evidence.ChosenByPublisher) {
 				t.Errorf("%s: the page does not fit the chooser %s:\n%s", source, want, page)
 			}
@@ -66,5 +66,5 @@ func TestAReleasePageNamesInputsThatAreNotInTheTag(t *testing.T) {
 	h.publish()
 	page := h.page("/releases/" + n.ID.String())
 	wantText(t, page, "1 file that is not in the tag: host.m4 from https://example.org/host.m4")
-	refuseText(t, page, `href="https://example.org/host.m4`)
+	wantNoText(t, page, `href="https://example.org/host.m4`)
 }

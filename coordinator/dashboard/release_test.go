@@ -17,7 +17,7 @@ import (
 
 func TestPageOfASignedReleaseSaysSoFirst(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	b := build(t, "content", "hello_1.0_amd64.deb", "libhello_1.0_amd64.deb")
 	n := h.signed("1.0", b, func(id attest.Digest) { h.vote(id, 3, build(t, "else", "hello_1.0_amd64.deb")) })
 	path := "/releases/" + n.ID.String()
@@ -71,7 +71,7 @@ func TestPageOfASignedReleaseSaysSoFirst(t *testing.T) {
 
 func TestPageOfAWaitingReleaseSaysWhatItWaitsFor(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.open("hello", "1.0")
 	path := "/releases/" + n.ID.String()
 	wantText(t, h.page(path), "<b>Waiting:</b> 0 of 4 operators have answered, 3 must agree; "+
@@ -82,12 +82,12 @@ func TestPageOfAWaitingReleaseSaysWhatItWaitsFor(t *testing.T) {
 	page := h.page(path)
 	wantText(t, page, "2 of 4 operators have answered, 3 must agree; operator-2 could not build: the machine had a fault; waiting for operator-3, operator-4 until ",
 		"not rebuilt yet", "could not build", "reported a build", "Deadline")
-	refuseText(t, page, "differs", "wrong", "danger", "alert", "What this does not prove")
+	wantNoText(t, page, "differs", "wrong", "danger", "alert", "What this does not prove")
 }
 
 func TestFailingToBuildIsNeverShownAsADifference(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	b := build(t, "content", "hello.deb")
 	for _, outcome := range []attest.Outcome{attest.BuildFailed, attest.TimedOut, attest.FetchFailed, attest.InfraError} {
 		n := h.signed(string(outcome), b, func(id attest.Digest) { h.report(id, 3, outcome) })
@@ -108,7 +108,7 @@ func TestFailingToBuildIsNeverShownAsADifference(t *testing.T) {
 
 func TestConflictShowsWhereBuildsDiffer(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.open("hello", "1.0")
 	one, two := build(t, "one", "a.deb", "b.deb"), build(t, "two", "a.deb")
 	// The second file is the same in both.
@@ -132,7 +132,7 @@ func TestConflictShowsWhereBuildsDiffer(t *testing.T) {
 }
 
 // says returns what is said of a release, which must be the same everywhere.
-func (h *house) says(release attest.Digest) string {
+func (h *fixture) says(release attest.Digest) string {
 	h.t.Helper()
 	r := decode[dashboard.Release](h, "/api/v1/releases/"+release.String())
 	v, err := h.reader.View(h.t.Context(), release) // what the bus tells
@@ -148,7 +148,7 @@ func (h *house) says(release attest.Digest) string {
 	return v.Reason
 }
 
-func (h *house) viewsOf(release attest.Digest) []policy.View {
+func (h *fixture) viewsOf(release attest.Digest) []policy.View {
 	h.t.Helper()
 	var views []policy.View
 	for _, v := range decode[dashboard.Release](h, "/api/v1/releases/"+release.String()).Votes {
@@ -159,7 +159,7 @@ func (h *house) viewsOf(release attest.Digest) []policy.View {
 
 func TestIdenticalBuildsThatAreNotWhatThePublisherClaimsAreShownToDiffer(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	b := build(t, "content", "a.deb", "b.deb")
 	n := h.claim("hello", "1.0", &attest.Claim{Salt: attest.SHA256([]byte("salt")), Set: build(t, "claimed", "a.deb", "b.deb").set})
 	for i := range threshold {
@@ -170,7 +170,7 @@ func TestIdenticalBuildsThatAreNotWhatThePublisherClaimsAreShownToDiffer(t *test
 	if got := h.says(n.ID); got != want {
 		t.Errorf("says %q, want %q", got, want)
 	}
-	refuseText(t, h.page("/releases/"+n.ID.String()), "agrees", `class="cell good"`)
+	wantNoText(t, h.page("/releases/"+n.ID.String()), "agrees", `class="cell good"`)
 	if got := h.viewsOf(n.ID); !slices.Equal(got, []policy.View{policy.ViewDiffers, policy.ViewDiffers, policy.ViewDiffers, policy.ViewPending}) {
 		t.Errorf("views %v", got)
 	}
@@ -178,7 +178,7 @@ func TestIdenticalBuildsThatAreNotWhatThePublisherClaimsAreShownToDiffer(t *test
 
 func TestAnAnswerThatCameLateIsInTheWordsAsItIsInTheTable(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.open("hello", "1.0")
 	for i := range threshold {
 		h.report(n.ID, i, attest.BuildFailed)
@@ -199,7 +199,7 @@ func TestAnAnswerThatCameLateIsInTheWordsAsItIsInTheTable(t *testing.T) {
 
 func TestAContradictionOfTheRequestNamesBothValues(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.open("hello", "1.0")
 	for i := range 2 {
 		h.ingest(i, attest.Rebuild{Release: n.ID, Outcome: attest.BuildFailed, Source: attest.SHA256([]byte("source")), Environment: map[string]string{
@@ -214,7 +214,7 @@ func TestAContradictionOfTheRequestNamesBothValues(t *testing.T) {
 
 func TestAFileThatOnlyItsPublisherNamesIsShownAsSuch(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	for _, kind := range []string{"deb", "executable"} {
 		b := build(t, "content", "hello-"+kind)
 		b.artifacts[0].Kind = kind
@@ -230,11 +230,11 @@ func TestAFileThatOnlyItsPublisherNamesIsShownAsSuch(t *testing.T) {
 
 func TestNamesCannotWriteThePageNorTheCommands(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	b := build(t, "x", "a$(reboot)&<b>'.deb")
 	n := h.signed("1.0", b, nil)
 	page := h.page("/releases/" + n.ID.String())
-	refuseText(t, page, "<b>'")
+	wantNoText(t, page, "<b>'")
 	wantText(t, page, `reprosign verify 'a$(reboot)&<b>'\''.deb' hello_1.0`)
 	r := decode[dashboard.Release](h, "/api/v1/releases/"+n.ID.String())
 	if got := h.page(r.Artifacts[0].Signatures[0].Binary); got != string(signatureOf(b.artifacts[0])) {
@@ -244,19 +244,19 @@ func TestNamesCannotWriteThePageNorTheCommands(t *testing.T) {
 
 func TestWithdrawnReleaseSaysWhy(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.open("hello", "1.0")
 	h.withdraw(n)
 	h.publish()
 	page := h.page("/releases/" + n.ID.String())
 	wantText(t, page, "<b>Withdrawn:</b>", "wrong branch", ">no answer</span>")
-	refuseText(t, page, "not rebuilt yet", "signed its answer", "Compare the builds")
+	wantNoText(t, page, "not rebuilt yet", "signed its answer", "Compare the builds")
 }
 
 // A later version may refuse what an earlier one has opened.
 func TestAReleaseThatItsPolicyDoesNotAdmitEndsAndSaysWhy(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.claim("hello", "1.0", nil, func(r *attest.Request) { r.Recipe.Backend = "unknown" })
 	h.vote(n.ID, 0, build(t, "content", "hello.deb"))
 	h.evaluate()
@@ -267,7 +267,7 @@ func TestAReleaseThatItsPolicyDoesNotAdmitEndsAndSaysWhy(t *testing.T) {
 
 func TestFourDifferentBuildsAreCalledSoAlthoughTheLastCameLate(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.open("hello", "1.0")
 	for i, content := range []string{"a", "b", "c", "d"} {
 		h.vote(n.ID, i, build(t, content, "hello.deb"))

@@ -12,7 +12,7 @@ import (
 
 func TestEvidenceOfAReleaseThatIsNotSignedIsNotTakenForMore(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	logged, withdrawn := h.open("hello", "1.0"), h.open("hello", "2.0")
 	for _, n := range []coordinator.NewRelease{logged, withdrawn} {
 		for i := range threshold {
@@ -35,7 +35,7 @@ func TestEvidenceOfAReleaseThatIsNotSignedIsNotTakenForMore(t *testing.T) {
 	for id, state := range map[attest.Digest]coordinator.State{logged.ID: coordinator.Logged, withdrawn.ID: coordinator.Withdrawn} {
 		page := h.page("/releases/" + id.String())
 		wantText(t, page, "This release is not signed", "It proves nothing about the files")
-		refuseText(t, page, "--trust trust.json", "gpg --verify", "Check it yourself", "<b>Signed:</b>")
+		wantNoText(t, page, "--trust trust.json", "gpg --verify", "Check it yourself", "<b>Signed:</b>")
 		r := decode[dashboard.Release](h, "/api/v1/releases/"+id.String())
 		if r.State != state || !r.Signed.IsZero() {
 			t.Errorf("%s: state %s, signed at %v", state, r.State, r.Signed)
@@ -48,5 +48,5 @@ func TestEvidenceOfAReleaseThatIsNotSignedIsNotTakenForMore(t *testing.T) {
 	h.sign() // the device is back
 	page := h.page("/releases/" + logged.ID.String())
 	wantText(t, page, "<b>Signed:</b>", "--trust trust.json")
-	refuseText(t, page, "This release is not signed")
+	wantNoText(t, page, "This release is not signed")
 }

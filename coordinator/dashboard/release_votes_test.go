@@ -12,7 +12,7 @@ import (
 
 func TestEveryVoteOfAConflictCanBeChecked(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.open("hello", "1.0")
 	path := "/api/v1/releases/" + n.ID.String() + "/votes"
 	for i := range rebuilders - 1 {

@@ -10,7 +10,7 @@ import (
 )
 
 // withdrawFile has an admin withdraw a file.
-func (h *house) withdrawFile(file attest.Digest) attest.Withdrawal {
+func (h *fixture) withdrawFile(file attest.Digest) attest.Withdrawal {
 	h.t.Helper()
 	w := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin-1", File: file, Reason: "a <b>backdoor</b>", At: attest.At(time.Now())}
 	e, err := w.Seal(h.world.Admins[0])
@@ -22,14 +22,14 @@ func (h *house) withdrawFile(file attest.Digest) attest.Withdrawal {
 
 func TestAWithdrawnFileIsShownAsSuchAndNotAsExempt(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.exempt("firmware", time.Hour)
 	file := attest.SHA256([]byte("firmware"))
 	w := h.withdrawFile(file)
 
 	wantText(t, h.page("/log"), "A file was withdrawn: "+file.Short())
 	wantText(t, h.page("/indexes"), "Withdrawn files", file.String(), w.Reason)
-	refuseText(t, h.page("/indexes"), "Exempt by the admins")
+	wantNoText(t, h.page("/indexes"), "Exempt by the admins")
 	page := h.get("/artifacts/" + file.String()).header.Get("Location")
 	wantText(t, h.page(page), "This file was withdrawn", "Admin admin-1 gave this reason: "+w.Reason)
 	a := h.get("/api/v1/artifacts/" + file.String())

@@ -12,7 +12,7 @@ import (
 
 func TestReleasesAreFoundByShortIDVersionAndPackageURL(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	b, secret := build(t, "content", "libhello1_1.0_amd64.deb"), build(t, "secret", "libhello2_2.0_amd64.deb")
 	signed := h.signed("1.0", b, nil)
 	open := h.open("hello", "2.0")

@@ -15,13 +15,13 @@ import (
 )
 
 // try opens a request that differs from others of its version by its way.
-func (h *house) try(source, version, way string) coordinator.NewRelease {
+func (h *fixture) try(source, version, way string) coordinator.NewRelease {
 	h.t.Helper()
 	return h.claim(source, version, nil, func(r *attest.Request) { r.Recipe.Parameters = map[string]string{"way": way} })
 }
 
 // end has a release of a source come to a result.
-func (h *house) end(n coordinator.NewRelease, file string, result coordinator.Result) coordinator.NewRelease {
+func (h *fixture) end(n coordinator.NewRelease, file string, result coordinator.Result) coordinator.NewRelease {
 	h.t.Helper()
 	for i := range threshold {
 		switch result {
@@ -43,7 +43,7 @@ func (h *house) end(n coordinator.NewRelease, file string, result coordinator.Re
 
 // wantShare compares equal, differs, failed and waiting on the first page, the page of the suite,
 // its chart and the lists.
-func (h *house) wantShare(when string, want [4]int) {
+func (h *fixture) wantShare(when string, want [4]int) {
 	h.t.Helper()
 	h.catalogue()
 	suite := decode[dashboard.Suite](h, "/api/v1/suites/stable")
@@ -65,11 +65,11 @@ func (h *house) wantShare(when string, want [4]int) {
 	}
 }
 
-func (h *house) badge(name string) string { return h.page("/api/v1/packages/" + name + "/badge.svg") }
+func (h *fixture) badge(name string) string { return h.page("/api/v1/packages/" + name + "/badge.svg") }
 
 func TestTheShareCountsTheNewestVersionOfEachPackage(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	const file = "hello_1.10_amd64.deb"
 	h.end(h.try("hello", "1.10", "first"), file, coordinator.ResultDiffers)
 	h.wantShare("after a conflict", [4]int{0, 1, 0, 0})
@@ -78,7 +78,7 @@ func TestTheShareCountsTheNewestVersionOfEachPackage(t *testing.T) {
 	h.end(second, file, coordinator.ResultEqual)
 	h.end(h.open("hello", "1.9"), "hello_1.9_amd64.deb", coordinator.ResultDiffers)
 	h.wantShare("after it, and an older version", [4]int{1, 0, 0, 0})
-	refuseText(t, h.page("/"), "has builds that differ")
+	wantNoText(t, h.page("/"), "has builds that differ")
 	wantText(t, h.page("/api/v1/export?version=1.10"), `"counted":"equal"`)
 
 	newer := h.open("hello", "2.0")
@@ -103,7 +103,7 @@ func TestTheShareCountsTheNewestVersionOfEachPackage(t *testing.T) {
 
 func TestWaitingPackagesAreNotCountedAndStuckOnesNeedAttention(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	h.end(h.open("hello", "1.0"), "hello_1.0_amd64.deb", coordinator.ResultEqual)
 	for i := range 6 {
 		n := h.open(fmt.Sprint("stuck-", i), "1.0")
@@ -116,7 +116,7 @@ func TestWaitingPackagesAreNotCountedAndStuckOnesNeedAttention(t *testing.T) {
 
 func TestAPackageIsWaitingWhileAnotherAttemptFollows(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.open("hello", "1.0")
 	h.vote(n.ID, 0, build(t, "one", "hello.deb"))
 	h.vote(n.ID, 1, build(t, "other", "hello.deb"))
@@ -130,7 +130,7 @@ func TestAPackageIsWaitingWhileAnotherAttemptFollows(t *testing.T) {
 
 func TestTriesOfAPackageAreOneRow(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	first := h.end(h.try("hello", "1.0", "first"), "hello.deb", coordinator.ResultDiffers)
 	second := h.try("hello", "1.0", "second")
 	h.expire(second.ID)
@@ -139,7 +139,7 @@ func TestTriesOfAPackageAreOneRow(t *testing.T) {
 	for _, path := range []string{"/", "/releases", "/releases?rebuilder=rebuilder-1", "/releases?rebuilder=rebuilder-1&source=hello", "/suites/stable"} {
 		page := h.page(path)
 		wantText(t, page, `<a href="/releases/`+third.ID.String()+`#tries">try 3 of 3</a>`, "build all")
-		refuseText(t, page, first.ID.String(), second.ID.String())
+		wantNoText(t, page, first.ID.String(), second.ID.String())
 	}
 	wantText(t, h.page("/packages/hello"), ">3 tries</a>")
 	wantText(t, h.page("/releases?state=conflict"), "No release matches.")
@@ -163,7 +163,7 @@ func TestTriesOfAPackageAreOneRow(t *testing.T) {
 func TestEveryVerdictUnderAnInsecurePolicySaysSo(t *testing.T) {
 	t.Parallel()
 	for _, insecure := range []bool{false, true} {
-		h := houseOn(t, storetest.Borrow(t), 0, func(p *policy.Policy) { p.Insecure = insecure })
+		h := fixtureOn(t, storetest.Borrow(t), 0, func(p *policy.Policy) { p.Insecure = insecure })
 		h.end(h.open("hello", "1.0"), "libhello_1.0_amd64.deb", coordinator.ResultEqual)
 		h.catalogue()
 		h.announce()
@@ -187,7 +187,7 @@ func TestEveryVerdictUnderAnInsecurePolicySaysSo(t *testing.T) {
 
 func TestEveryPageShowsItsAge(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.open("hello", "1.0")
 	for _, path := range []string{"/", "/releases", "/suites/stable", "/packages/hello", "/rebuilders", "/releases/" + n.ID.String()} {
 		main, _, _ := strings.Cut(h.page(path), "</main>") // which live updates replace

@@ -33,7 +33,7 @@ type atomHead struct {
 
 // feed reads a feed and checks what RFC 4287 requires of it. It returns the ids of the
 // entries by title.
-func (h *house) feed(path string) map[string]string {
+func (h *fixture) feed(path string) map[string]string {
 	h.t.Helper()
 	a := h.get(path)
 	if a.status != 200 || a.header.Get("Content-Type") != "application/atom+xml; charset=utf-8" {
@@ -68,7 +68,7 @@ func (h *house) feed(path string) map[string]string {
 
 func TestFeedsTellWhatBecameOfReleasesAndBuilds(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	other := build(t, "other", "hello_1.0_amd64.deb")
 	h.signed("1.0", build(t, "x", "hello_1.0_amd64.deb", "hello-doc_1.0_all.deb"), func(r attest.Digest) { h.vote(r, 3, other) })
 	failed := h.differing("world<&")
@@ -113,7 +113,7 @@ func TestFeedsTellWhatBecameOfReleasesAndBuilds(t *testing.T) {
 
 func TestFeedsTellNothingUnderEmbargo(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.open("hello", "1.0")
 	for i := range 3 {
 		h.vote(n.ID, i, build(t, strings.Repeat("x", i), "hello_1.0_amd64.deb"))

@@ -99,7 +99,7 @@ func withoutTimeToWrite(t testing.TB, next http.Handler, some func(*http.Request
 }
 
 // live serves a house's board that hears of changes.
-func (h *house) live() *httptest.Server {
+func (h *fixture) live() *httptest.Server {
 	h.t.Helper()
 	board, err := dashboard.New(dashboard.Config{Reader: h.reader, Changes: h.reader.Changes(h.t.Context())})
 	testkit.Check(h.t, err)
@@ -109,13 +109,13 @@ func (h *house) live() *httptest.Server {
 	}))
 	h.t.Cleanup(server.Close)
 	testkit.Eventually(h.t, "the dashboard to read the newest number", func() bool {
-		return ask(h.t, server, http.MethodHead, "/api/v1/events").status != http.StatusServiceUnavailable
+		return sendRequest(h.t, server, http.MethodHead, "/api/v1/events").status != http.StatusServiceUnavailable
 	})
 	return server
 }
 
 func TestReleasesCanBeFollowedAndNothingIsMissedInBetween(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	server := h.live()
 	hello, world := h.open("hello", "1.0"), h.open("world", "1.0")
 	about := server.URL + "/events?topic=release/" + hello.ID.String()
@@ -160,17 +160,17 @@ func TestReleasesCanBeFollowedAndNothingIsMissedInBetween(t *testing.T) {
 }
 
 func TestStreamsSayWhatIsWrongWithAQuestion(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	server := h.live()
 	for path, want := range map[string]string{
 		"/events": "Give one topic", "/events?topic=": "Give one topic", "/events?topic=suite/": "Give one topic", "/events?topic=x": "Give one topic",
 		"/events?topic=release/1": "64 lower-case", "/api/v1/events?topic=x": "Give one topic",
 	} {
-		if a := ask(t, server, http.MethodGet, path); a.status != http.StatusBadRequest || !strings.Contains(a.body, want) {
+		if a := sendRequest(t, server, http.MethodGet, path); a.status != http.StatusBadRequest || !strings.Contains(a.body, want) {
 			t.Errorf("%s: status %d, %s", path, a.status, a.body)
 		}
 	}
-	if a := ask(t, server, http.MethodGet, "/api/v1/events", "Last-Event-ID", "-1"); a.status != http.StatusBadRequest {
+	if a := sendRequest(t, server, http.MethodGet, "/api/v1/events", "Last-Event-ID", "-1"); a.status != http.StatusBadRequest {
 		t.Errorf("a wrong number: status %d, want 400", a.status)
 	}
 }

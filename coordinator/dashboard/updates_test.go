@@ -9,7 +9,7 @@ import (
 )
 
 // updates returns what happened after a number, and the number to go on from.
-func (h *house) updates(after int64) ([]coordinator.Update, int64) {
+func (h *fixture) updates(after int64) ([]coordinator.Update, int64) {
 	h.t.Helper()
 	found, err := h.reader.UpdatesAfter(h.t.Context(), after, 100)
 	testkit.Check(h.t, err)
@@ -23,7 +23,7 @@ func (h *house) updates(after int64) ([]coordinator.Update, int64) {
 
 func TestEachAnswerOfARebuilderIsAnUpdate(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	r := h.open("hello", "1.0")
 	h.evaluate()
 	h.announce()
@@ -51,7 +51,7 @@ func TestEachAnswerOfARebuilderIsAnUpdate(t *testing.T) {
 
 func TestUnderTheEmbargoNoUpdateTellsWhetherBuildsAreEqual(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	r := h.open("hello", "1.0")
 	h.vote(r.ID, 0, build(t, "one", "hello_1.0_amd64.deb"))
 	h.evaluate()

@@ -187,7 +187,7 @@ func TestStoppingAnswersThoseWhoWait(t *testing.T) {
 // Over a connection and a database, with a server whose time for an answer is over
 // when the wait is.
 func TestReleasesCanBeWaitedFor(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	board, err := dashboard.New(dashboard.Config{Reader: h.reader, Changes: h.reader.Changes(t.Context())})
 	testkit.Check(t, err)
 	go board.Run(t.Context())
@@ -196,12 +196,14 @@ func TestReleasesCanBeWaitedFor(t *testing.T) {
 
 	n := h.open("hello", "1.0")
 	path := "/api/v1/releases/" + n.ID.String()
-	tag := ask(t, server, http.MethodGet, path).header.Get("ETag")
-	if a := ask(t, server, http.MethodGet, path, "If-None-Match", tag, "Prefer", "wait=1"); a.status != http.StatusNotModified {
+	tag := sendRequest(t, server, http.MethodGet, path).header.Get("ETag")
+	if a := sendRequest(t, server, http.MethodGet, path, "If-None-Match", tag, "Prefer", "wait=1"); a.status != http.StatusNotModified {
 		t.Fatalf("unchanged: status %d, want 304", a.status)
 	}
-	answered := make(chan answer)
-	go func() { answered <- ask(t, server, http.MethodGet, path, "If-None-Match", tag, "Prefer", "wait=50") }()
+	answered := make(chan httpResponse)
+	go func() {
+		answered <- sendRequest(t, server, http.MethodGet, path, "If-None-Match", tag, "Prefer", "wait=50")
+	}()
 	h.report(n.ID, 0, attest.BuildFailed)
 	if a := <-answered; a.status != http.StatusOK || a.header.Get("ETag") == tag {
 		t.Errorf("changed: status %d, want 200 with another ETag", a.status)

@@ -11,7 +11,7 @@ import (
 
 func TestAReleaseThatIsBuiltIsToldFromOneInAQueue(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t)
+	h := newFixture(t)
 	n := h.open("hello", "1.0")
 	h.vote(n.ID, 0, build(t, "x", "hello_1.0_amd64.deb"))
 	for rebuilder, releases := range map[string][]attest.Digest{"rebuilder-1": nil, "rebuilder-2": {n.ID}, "rebuilder-3": {}} {

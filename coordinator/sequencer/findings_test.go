@@ -24,7 +24,7 @@ func wantFinding(t *testing.T, q *sequencer.Sequencer, level health.Level, text 
 
 func TestAnOldCopyIsFoundByTheWitnessesBeforeThereIsAnythingToSign(t *testing.T) {
 	t.Parallel()
-	w := newWatched(t, 3)
+	w := newWitnessedLog(t, 3)
 	q := w.open(t, w.writer)
 	wantFinding(t, q, health.Stopped, health.Checking.Text)
 	for range 2 {
@@ -47,7 +47,7 @@ func TestAnOldCopyIsFoundByTheWitnessesBeforeThereIsAnythingToSign(t *testing.T)
 
 func TestOnlyACheckpointWithTheLogsSignatureThatDoesNotFitHaltsTheLog(t *testing.T) {
 	t.Parallel()
-	w := newWatched(t, 0)
+	w := newWitnessedLog(t, 0)
 	store := w.writer
 	q := w.open(t, store)
 	var notes [][]byte
@@ -77,12 +77,12 @@ func TestOnlyACheckpointWithTheLogsSignatureThatDoesNotFitHaltsTheLog(t *testing
 	if err := w.open(t, store).Drain(t.Context()); !errors.Is(err, coordinator.ErrForked) {
 		t.Errorf("drain after a restart: %v, want ErrForked", err)
 	}
-	unpublished(t, store, 3)
+	wantUnpublished(t, store, 3)
 }
 
 func TestAStoreThatCannotRememberAForkHaltsTheLogAndSaysSo(t *testing.T) {
 	t.Parallel()
-	w := newWatched(t, 0)
+	w := newWitnessedLog(t, 0)
 	q := w.open(t, w.writer)
 	for range 2 {
 		add(t, connect(t, w.dsn), "first history", 3)
@@ -99,12 +99,12 @@ func TestAStoreThatCannotRememberAForkHaltsTheLogAndSaysSo(t *testing.T) {
 	if err := next.Drain(t.Context()); !errors.Is(err, coordinator.ErrForked) {
 		t.Errorf("drain: %v, want ErrForked", err)
 	}
-	unpublished(t, w.writer, 3)
+	wantUnpublished(t, w.writer, 3)
 }
 
 func TestWitnessesWithoutAnAddressStopTheLogIfTheOthersAreTooFew(t *testing.T) {
 	t.Parallel()
-	w := newWatched(t, 3)
+	w := newWitnessedLog(t, 3)
 	for _, level := range []health.Level{health.Problem, health.Stopped} {
 		w.endpoints = w.endpoints[1:]
 		q := w.open(t, w.writer)
@@ -125,11 +125,11 @@ func adviceOfWait(t *testing.T, q *sequencer.Sequencer) string {
 
 func TestAWaitingLogNamesTheCommandThatRemovesTheAbsentWitnesses(t *testing.T) {
 	t.Parallel()
-	w := newWatched(t, 3)
+	w := newWitnessedLog(t, 3)
 	running := w.open(t, w.writer)
 	drain(t, running)
-	w.servers[0].fault(goneAway)
-	w.servers[2].fault(goneAway)
+	w.servers[0].setFault(abortConnection)
+	w.servers[2].setFault(abortConnection)
 	add(t, connect(t, w.dsn), "entry", 1)
 
 	const want = "`reprosign policy edit --remove-witness witness-1 --remove-witness witness-3 --key ADMIN-KEY`, and then replaces CI's secret"
@@ -143,9 +143,9 @@ func TestAWaitingLogNamesTheCommandThatRemovesTheAbsentWitnesses(t *testing.T) {
 
 func TestNobodyIsAdvisedToRemoveAWitnessThatKnowsALargerLog(t *testing.T) {
 	t.Parallel()
-	w := newWatched(t, 3)
-	w.servers[0].fault(goneAway)
-	w.servers[1].fault(func(rw http.ResponseWriter, _ *http.Request) { http.Error(rw, "99", http.StatusConflict) })
+	w := newWitnessedLog(t, 3)
+	w.servers[0].setFault(abortConnection)
+	w.servers[1].setFault(func(rw http.ResponseWriter, _ *http.Request) { http.Error(rw, "99", http.StatusConflict) })
 
 	got := adviceOfWait(t, w.open(t, w.writer))
 	if want := "start or repair these witnesses; signing then continues by itself"; got != want {
@@ -159,22 +159,22 @@ func blamesAWitness(q *sequencer.Sequencer) bool {
 
 func TestAnIdleLogNoticesThatAWitnessIsBack(t *testing.T) {
 	t.Parallel()
-	w := newWatched(t, 3)
+	w := newWitnessedLog(t, 3)
 	q := w.open(t, w.writer)
-	w.servers[0].fault(goneAway)
+	w.servers[0].setFault(abortConnection)
 	testkit.Eventually(t, "a finding", func() bool { return q.Drain(t.Context()) == nil && blamesAWitness(q) })
-	w.servers[0].fault(nil)
+	w.servers[0].setFault(nil)
 	testkit.Eventually(t, "its end", func() bool { return q.Drain(t.Context()) == nil && !blamesAWitness(q) })
 }
 
 func TestNoWitnessIsBlamedBecauseAnotherReplicaWasAhead(t *testing.T) {
 	t.Parallel()
-	w := newWatched(t, 2)
+	w := newWitnessedLog(t, 2)
 	c, q, o := connect(t, w.dsn), w.open(t, w.writer), w.servers[0]
 	drain(t, q)
 	add(t, c, "first", 1)
-	o.fault(func(rw http.ResponseWriter, r *http.Request) {
-		o.fault(nil)
+	o.setFault(func(rw http.ResponseWriter, r *http.Request) {
+		o.setFault(nil)
 		add(t, c, "second", 1)
 		drain(t, w.open(t, w.writer))
 		o.ServeHTTP(rw, r)

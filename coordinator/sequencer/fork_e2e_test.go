@@ -15,7 +15,7 @@ import (
 // the coordinator is started over it; then the newest copy comes back.
 func TestE2EARestoredBackupIsNotSignedUntilTheNewestCopyIsBack(t *testing.T) {
 	t.Parallel()
-	w := newWatched(t, 2)
+	w := newWitnessedLog(t, 2)
 	c := connect(t, w.dsn)
 	q := w.open(t, w.writer)
 	add(t, c, "first history", 300)
@@ -34,7 +34,7 @@ func TestE2EARestoredBackupIsNotSignedUntilTheNewestCopyIsBack(t *testing.T) {
 			t.Fatalf("over the backup: %v, want ErrForked", err)
 		}
 	}
-	unpublished(t, f, 300)
+	wantUnpublished(t, f, 300)
 	// The newest copy is there after all.
 	add(t, c, "first history", 5)
 	drain(t, w.open(t, openWriter(t, w.dsn)))

@@ -54,7 +54,7 @@ func TestAfterARestoreNothingIsSignedThatTheWitnessesKnowBetter(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			w := newWatched(t, 3)
+			w := newWitnessedLog(t, 3)
 			c := connect(t, w.dsn)
 			before := w.writer
 			q := w.open(t, before)
@@ -64,7 +64,7 @@ func TestAfterARestoreNothingIsSignedThatTheWitnessesKnowBetter(t *testing.T) {
 			}
 			if test.blind {
 				for _, o := range w.servers {
-					o.fault(func(rw http.ResponseWriter, r *http.Request) {
+					o.setFault(func(rw http.ResponseWriter, r *http.Request) {
 						if r.Method == http.MethodGet {
 							http.NotFound(rw, r)
 							return
@@ -125,7 +125,7 @@ func forked(t *testing.T, q *sequencer.Sequencer) float64 {
 }
 
 // size asks a witness what it cosigned last.
-func (o *observed) size(t *testing.T, w *watched) int64 {
+func (o *testWitness) size(t *testing.T, w *witnessedLog) int64 {
 	t.Helper()
 	empty, err := translog.Checkpoint{Origin: evidencetest.Origin, Root: emptyRoot}.Sign(w.Log.Key)
 	testkit.Check(t, err)
@@ -139,13 +139,13 @@ func (o *observed) size(t *testing.T, w *watched) int64 {
 
 func TestNothingIsSignedBeforeEnoughWitnessesVouch(t *testing.T) {
 	t.Parallel()
-	w := newWatched(t, 3)
+	w := newWitnessedLog(t, 3)
 	c := connect(t, w.dsn)
 	add(t, c, "first history", 3)
 	drain(t, w.open(t, w.writer))
 	add(t, c, "first history", 3)
-	w.servers[0].fault(goneAway)
-	w.servers[1].fault(goneAway)
+	w.servers[0].setFault(abortConnection)
+	w.servers[1].setFault(abortConnection)
 	q := w.open(t, openWriter(t, w.dsn))
 	for range 2 {
 		if err := q.Drain(t.Context()); err == nil || !strings.Contains(err.Error(), "before anything is signed: 1 of 2 witnesses") &&
@@ -156,13 +156,13 @@ func TestNothingIsSignedBeforeEnoughWitnessesVouch(t *testing.T) {
 	if size := w.servers[2].size(t, w); size != 3 {
 		t.Errorf("a witness got to see size %d before the others vouched", size)
 	}
-	w.servers[0].fault(nil)
+	w.servers[0].setFault(nil)
 	drain(t, q)
 }
 
 func TestAnotherCopyOfTheDatabaseBehindTheSameAddressIsFoundOut(t *testing.T) {
 	t.Parallel()
-	w := newWatched(t, 2)
+	w := newWitnessedLog(t, 2)
 	c := connect(t, w.dsn)
 	f := &faulty{Writer: w.writer}
 	q := w.open(t, f)
@@ -187,7 +187,7 @@ func TestAnotherCopyOfTheDatabaseBehindTheSameAddressIsFoundOut(t *testing.T) {
 	if after := w.servers[0].size(t, w); after != before {
 		t.Errorf("the witness went from size %d to %d", before, after)
 	}
-	unpublished(t, f, 3)
+	wantUnpublished(t, f, 3)
 }
 
 // ahead is a store that calls between after each look at what is committed, once
@@ -226,7 +226,7 @@ func (r refusals) Handle(ctx context.Context, record slog.Record) error {
 // the size that another replica has just had cosigned.
 func TestAReplicaThatIsAheadIsNoFork(t *testing.T) {
 	t.Parallel()
-	w := newWatched(t, 3)
+	w := newWitnessedLog(t, 3)
 	c := connect(t, w.dsn)
 	s := &ahead{faulty: &faulty{Writer: w.writer}}
 	heard := refusals{slog.DiscardHandler, make(chan struct{}, 8)}
@@ -239,7 +239,7 @@ func TestAReplicaThatIsAheadIsNoFork(t *testing.T) {
 	add(t, c, "writer", 3)
 	slow, first, gate := w.servers[2], make(chan struct{}), make(chan struct{})
 	var once sync.Once
-	slow.fault(func(rw http.ResponseWriter, r *http.Request) {
+	slow.setFault(func(rw http.ResponseWriter, r *http.Request) {
 		ours := false
 		once.Do(func() { ours = true })
 		if ours {
@@ -252,7 +252,7 @@ func TestAReplicaThatIsAheadIsNoFork(t *testing.T) {
 		slow.Handler().ServeHTTP(rw, r)
 	})
 	for _, o := range w.servers[:2] {
-		o.fault(func(rw http.ResponseWriter, r *http.Request) {
+		o.setFault(func(rw http.ResponseWriter, r *http.Request) {
 			<-first // or the slow one might not be asked yet
 			o.Handler().ServeHTTP(rw, r)
 		})
@@ -293,7 +293,7 @@ func run(t *testing.T, program string, args ...string) {
 
 func TestRunOutlivesAForkAndEndsWithItsContext(t *testing.T) {
 	t.Parallel()
-	w := newWatched(t, 2)
+	w := newWitnessedLog(t, 2)
 	c := connect(t, w.dsn)
 	q := w.open(t, w.writer)
 	for range 2 {

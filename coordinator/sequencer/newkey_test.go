@@ -17,7 +17,7 @@ import (
 func TestACheckpointOfTheKeyBeforeIsReplacedByOneOfTheNewKey(t *testing.T) {
 	t.Parallel()
 	next := evidencetest.Ed25519Key(t, "the next log key of", evidencetest.Origin)
-	w := newWatched(t, 0)
+	w := newWitnessedLog(t, 0)
 	witness := evidencetest.WitnessKey(t, "late.example.net")
 	w.serve(t, witness, next)
 	first := w.Policy

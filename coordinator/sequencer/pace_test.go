@@ -12,9 +12,9 @@ import (
 )
 
 // newPaced returns a log whose policy allows a checkpoint every five minutes.
-func newPaced(t *testing.T) *watched {
+func newPaced(t *testing.T) *witnessedLog {
 	t.Helper()
-	w := newWatched(t, 2)
+	w := newWitnessedLog(t, 2)
 	w.Policy.CheckpointInterval = 300
 	w.Envelope = w.Seal(t, w.Policy)
 	w.pin(t)
@@ -22,7 +22,7 @@ func newPaced(t *testing.T) *watched {
 }
 
 // passAnHour ends the pauses in the database.
-func (w *watched) passAnHour(t *testing.T) {
+func (w *witnessedLog) passAnHour(t *testing.T) {
 	t.Helper()
 	_, err := connect(t, w.dsn).Exec(t.Context(), `
 		UPDATE reprosign.witness_round SET begun = begun - interval '1 hour';
@@ -31,9 +31,9 @@ func (w *watched) passAnHour(t *testing.T) {
 }
 
 // requests returns how many all witnesses have got since the last call.
-func (w *watched) requests() (n int64) {
+func (w *witnessedLog) requests() (n int64) {
 	for _, o := range w.servers {
-		n += o.asked.Swap(0)
+		n += o.requests.Swap(0)
 	}
 	return n
 }
@@ -53,7 +53,7 @@ func TestAStoreThatCannotKeepTheIntervalGetsNoCheckpoint(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "checkpoint_interval") {
 		t.Errorf("drain: %v, want a refusal that names the interval", err)
 	}
-	unpublished(t, w.writer, 0)
+	wantUnpublished(t, w.writer, 0)
 }
 
 func TestReplicasTogetherAskEachWitnessOnceInAnInterval(t *testing.T) {
@@ -76,7 +76,7 @@ func TestReplicasTogetherAskEachWitnessOnceInAnInterval(t *testing.T) {
 		}
 		w.passAnHour(t)
 		testkit.Check(t, replicas[size%2].Drain(t.Context()))
-		got, _ := w.seen(t, w.writer)
+		got, _ := w.cosigners(t, w.writer)
 		if n := w.requests(); got != size || n != 2 {
 			t.Fatalf("size %d after %d requests, want %d after 2", got, n, size)
 		}
@@ -86,7 +86,7 @@ func TestReplicasTogetherAskEachWitnessOnceInAnInterval(t *testing.T) {
 func TestAFailedRoundIsNotRepeatedWithinTheInterval(t *testing.T) {
 	t.Parallel()
 	w := newPaced(t)
-	w.servers[0].fault(func(rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(http.StatusForbidden) })
+	w.servers[0].setFault(func(rw http.ResponseWriter, _ *http.Request) { rw.WriteHeader(http.StatusForbidden) })
 	q := w.open(t, w.writer)
 	wantDelay(t, q, "does not know this log")
 	w.requests()
@@ -109,18 +109,18 @@ func TestNoReplicaAsksAWitnessBeforeItsRetryAfter(t *testing.T) {
 		"not a pause": {http.StatusTooManyRequests, "soon"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWatched(t, 2)
+			w := newWitnessedLog(t, 2)
 			q := w.open(t, w.writer)
 			drain(t, q)
 			limited := w.servers[0]
-			limited.fault(func(rw http.ResponseWriter, _ *http.Request) {
+			limited.setFault(func(rw http.ResponseWriter, _ *http.Request) {
 				rw.Header().Set("Retry-After", answer.header)
 				rw.WriteHeader(answer.status)
 			})
 			add(t, connect(t, w.dsn), "first", 1)
 			why := limited.name + " limits requests until"
 			wantDelay(t, q, why)
-			limited.fault(nil)
+			limited.setFault(nil)
 			w.requests()
 			wantDelay(t, q, why)
 			wantDelay(t, w.open(t, w.writer), why)

@@ -27,10 +27,10 @@ func (j *judging) PublishSeen(ctx context.Context, tree coordinator.Tree, note [
 
 func TestAReplacedWitnessBlocksNeitherTheLogNorWhatWasDecidedUnderIt(t *testing.T) {
 	t.Parallel()
-	w := newWatched(t, 2)
+	w := newWitnessedLog(t, 2)
 	s := &judging{policies: policies{Writer: w.writer, all: []*attest.Envelope{w.Envelope}}}
 	q := w.open(t, s)
-	w.servers[0].fault(goneAway)
+	w.servers[0].setFault(abortConnection)
 	add(t, connect(t, w.dsn), "waiting", 2)
 	if err := q.Drain(t.Context()); err == nil {
 		t.Fatal("published without the witness")

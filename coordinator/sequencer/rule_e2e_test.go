@@ -26,7 +26,7 @@ func TestE2EANewPolicyChangesTheLogsKeyItsOriginAndItsWitnesses(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			pinned := test.pinned
 			next := evidencetest.Ed25519Key(t, "the next log key of", test.origin)
-			w := newWatched(t, 0)
+			w := newWitnessedLog(t, 0)
 			key := evidencetest.WitnessKey(t, "late.example.net")
 			late := w.serve(t, key, next)
 			writer := w.writer
@@ -68,7 +68,7 @@ func TestE2EANewPolicyChangesTheLogsKeyItsOriginAndItsWitnesses(t *testing.T) {
 			if c, err := translog.OpenCheckpoint(note, next.VerifierKey); err != nil || c.Origin != test.origin || c.Size != 301 {
 				t.Errorf("newest checkpoint: %v, %v", c, err)
 			}
-			if late.asked.Load() == 0 {
+			if late.requests.Load() == 0 {
 				t.Error("the witness of the new policy was never asked")
 			}
 			// Either policy's readers get a proof that they accept.

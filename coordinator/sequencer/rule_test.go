@@ -31,7 +31,7 @@ func (o older) Checkpoint(ctx context.Context) (coordinator.Tree, []byte, error)
 
 func TestAnOldCheckpointIsCosignedAgainAndProofsKeepTheFirstTime(t *testing.T) {
 	t.Parallel()
-	w := newWatched(t, 2)
+	w := newWitnessedLog(t, 2)
 	writer := w.writer
 	add(t, connect(t, w.dsn), "writer", 3)
 	// The witnesses' clocks were behind when they cosigned it.
@@ -97,7 +97,7 @@ func (p *policies) Policies(_ context.Context, after uint64) ([]*attest.Envelope
 
 func TestALogKeyThatThePolicyDoesNotNameSignsNothing(t *testing.T) {
 	t.Parallel()
-	w := newWatched(t, 0)
+	w := newWitnessedLog(t, 0)
 	f := &faulty{Writer: w.writer}
 	f.publish = func(context.Context, coordinator.Tree, []byte) error {
 		t.Error("a checkpoint was signed with it")

@@ -22,51 +22,51 @@ import (
 	"github.com/reprosign/reprosign/witness"
 )
 
-// watched is a log under a policy with real witnesses, each behind a handler
+// witnessedLog is a log under a policy with real witnesses, each behind a handler
 // that a test may put another before.
-type watched struct {
+type witnessedLog struct {
 	*evidencetest.World
 
 	dsn       string
 	writer    *store.Writer
 	trust     *policy.Chain
 	set       translog.Witnesses
-	servers   []*observed
+	servers   []*testWitness
 	endpoints []sequencer.Endpoint
 }
 
-type observed struct {
+type testWitness struct {
 	*witness.Witness
 
-	key    attest.SigningKey
-	name   string
-	skew   atomic.Int64 // of its clock, in nanoseconds
-	before atomic.Pointer[http.HandlerFunc]
-	asked  atomic.Int64
+	key      attest.SigningKey
+	name     string
+	skew     atomic.Int64 // of its clock, in nanoseconds
+	override atomic.Pointer[http.HandlerFunc]
+	requests atomic.Int64
 }
 
-// fault puts a handler before the witness; nil takes it away.
-func (o *observed) fault(h http.HandlerFunc) {
+// setFault puts a handler before the witness; nil takes it away.
+func (o *testWitness) setFault(h http.HandlerFunc) {
 	if h == nil {
-		o.before.Store(nil)
+		o.override.Store(nil)
 		return
 	}
-	o.before.Store(&h)
+	o.override.Store(&h)
 }
 
-func (o *observed) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
-	o.asked.Add(1)
-	if h := o.before.Load(); h != nil {
+func (o *testWitness) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
+	o.requests.Add(1)
+	if h := o.override.Load(); h != nil {
 		(*h)(rw, r)
 		return
 	}
 	o.Handler().ServeHTTP(rw, r)
 }
 
-func newWatched(t testing.TB, witnesses int) *watched {
+func newWitnessedLog(t testing.TB, witnesses int) *witnessedLog {
 	t.Helper()
 	db := storetest.Borrow(t)
-	w := &watched{dsn: db.DSN, writer: db.Writer}
+	w := &witnessedLog{dsn: db.DSN, writer: db.Writer}
 	w.World = evidencetest.New(t, evidencetest.Options{Witnesses: witnesses, Rebuilders: 3})
 	w.pin(t)
 	for _, k := range w.Witnesses {
@@ -75,7 +75,7 @@ func newWatched(t testing.TB, witnesses int) *watched {
 	return w
 }
 
-func (w *watched) pin(t testing.TB) {
+func (w *witnessedLog) pin(t testing.TB) {
 	t.Helper()
 	var err error
 	w.trust, err = policy.Pin(w.Envelope)
@@ -84,9 +84,9 @@ func (w *watched) pin(t testing.TB) {
 }
 
 // serve starts a witness of the log.
-func (w *watched) serve(t testing.TB, key attest.SigningKey, logs ...attest.SigningKey) *observed {
+func (w *witnessedLog) serve(t testing.TB, key attest.SigningKey, logs ...attest.SigningKey) *testWitness {
 	t.Helper()
-	o := &observed{key: key, name: key.Name()}
+	o := &testWitness{key: key, name: key.Name()}
 	dir := filepath.Join(t.TempDir(), "memory")
 	testkit.Check(t, witness.Create(dir, key.VerifierKey))
 	config := witness.Config{
@@ -110,7 +110,7 @@ func (w *watched) serve(t testing.TB, key attest.SigningKey, logs ...attest.Sign
 }
 
 // open returns a sequencer as a process that has just started.
-func (w *watched) open(t testing.TB, s sequencer.Store) *sequencer.Sequencer {
+func (w *witnessedLog) open(t testing.TB, s sequencer.Store) *sequencer.Sequencer {
 	t.Helper()
 	q, err := sequencer.Open(sequencer.Config{
 		Store: s, Key: w.Log.Key, Trust: w.trust, Witnesses: w.endpoints,
@@ -120,8 +120,8 @@ func (w *watched) open(t testing.TB, s sequencer.Store) *sequencer.Sequencer {
 	return q
 }
 
-// seen opens the newest published checkpoint and returns who cosigned it.
-func (w *watched) seen(t testing.TB, s sequencer.Store) (int64, []translog.Cosignature) {
+// cosigners opens the newest published checkpoint and returns who cosigned it.
+func (w *witnessedLog) cosigners(t testing.TB, s sequencer.Store) (int64, []translog.Cosignature) {
 	t.Helper()
 	tree, note, err := s.Checkpoint(t.Context())
 	testkit.Check(t, err)
@@ -138,8 +138,8 @@ func (w *watched) seen(t testing.TB, s sequencer.Store) (int64, []translog.Cosig
 	return c.Size, by
 }
 
-// unpublished fails the test if a checkpoint above a size is public.
-func unpublished(t testing.TB, s sequencer.Store, above int64) {
+// wantUnpublished fails the test if a checkpoint above a size is public.
+func wantUnpublished(t testing.TB, s sequencer.Store, above int64) {
 	t.Helper()
 	tree, _, err := s.Checkpoint(t.Context())
 	if err == nil && tree.Size > above {
@@ -156,8 +156,8 @@ func drain(t testing.TB, q *sequencer.Sequencer) {
 	testkit.Await(t, "a published checkpoint", func() error { return q.Drain(t.Context()) })
 }
 
-// goneAway is a witness that nobody reaches.
-func goneAway(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
+// abortConnection is a witness that nobody reaches.
+func abortConnection(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
 // hanging is one that takes a request and never answers.
 func hanging(_ http.ResponseWriter, r *http.Request) {

@@ -20,16 +20,16 @@ import (
 
 func TestNothingIsPublicBeforeAQuorumHasCosigned(t *testing.T) {
 	t.Parallel()
-	w := newWatched(t, 3)
+	w := newWitnessedLog(t, 3)
 	writer, c := w.writer, connect(t, w.dsn)
 	q := w.open(t, writer)
 	add(t, c, "first", 3)
 	testkit.Check(t, q.Drain(t.Context()))
-	if size, _ := w.seen(t, writer); size != 3 {
+	if size, _ := w.cosigners(t, writer); size != 3 {
 		t.Fatalf("size %d is public, want 3", size)
 	}
 	for _, o := range w.servers[1:] {
-		o.fault(goneAway)
+		o.setFault(abortConnection)
 	}
 	add(t, c, "second", 2)
 	for range 2 {
@@ -39,21 +39,21 @@ func TestNothingIsPublicBeforeAQuorumHasCosigned(t *testing.T) {
 				t.Fatalf("with one witness: %v", err)
 			}
 		}
-		unpublished(t, writer, 3)
+		wantUnpublished(t, writer, 3)
 	}
-	w.servers[1].fault(nil)
+	w.servers[1].setFault(nil)
 	drain(t, q)
-	if size, by := w.seen(t, writer); size != 5 || len(by) != 2 {
+	if size, by := w.cosigners(t, writer); size != 5 || len(by) != 2 {
 		t.Errorf("size %d is public, by %v", size, by)
 	}
 	// The one that was away is told what it missed, from where it was.
-	w.servers[2].fault(nil)
+	w.servers[2].setFault(nil)
 	want := int64(5)
 	testkit.Eventually(t, "a cosignature of the witness that was away", func() bool {
 		add(t, c, "later", 1)
 		want++
 		drain(t, q)
-		size, by := w.seen(t, writer)
+		size, by := w.cosigners(t, writer)
 		if size != want {
 			t.Fatalf("size %d is public, want %d", size, want)
 		}
@@ -79,7 +79,7 @@ func TestAFaultyWitnessDoesNoHarm(t *testing.T) {
 	const size = "text/x.tlog.size"
 	for name, fault := range map[string]http.HandlerFunc{
 		"never answers":             hanging,
-		"closes the connection":     goneAway,
+		"closes the connection":     abortConnection,
 		"answers garbage":           reply(http.StatusOK, "text/plain", "\xff\x00<html>\n\n"),
 		"answers nothing":           reply(http.StatusOK, "text/plain", ""),
 		"answers without end":       reply(http.StatusOK, "text/plain", strings.Repeat("x", translog.MaxCosignatures+1)),
@@ -97,19 +97,19 @@ func TestAFaultyWitnessDoesNoHarm(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newWatched(t, 3)
+			w := newWitnessedLog(t, 3)
 			bad := w.servers[1]
 			if fault == nil {
 				bad.skew.Store(int64(24 * time.Hour))
 			} else {
-				bad.fault(fault)
+				bad.setFault(fault)
 			}
 			writer, c := w.writer, connect(t, w.dsn)
 			q := w.open(t, writer)
 			for round := int64(1); round <= 3; round++ {
 				add(t, c, "writer", 2)
 				testkit.Check(t, q.Drain(t.Context()))
-				size, by := w.seen(t, writer)
+				size, by := w.cosigners(t, writer)
 				if size != 2*round {
 					t.Fatalf("size %d is public, want %d", size, 2*round)
 				}
@@ -121,7 +121,7 @@ func TestAFaultyWitnessDoesNoHarm(t *testing.T) {
 			}
 			check(t, w.dsn, w.Log.Key, q)
 			// And it is well again as soon as it behaves.
-			bad.fault(nil)
+			bad.setFault(nil)
 			bad.skew.Store(0)
 			if fault == nil {
 				return // it remembers a time that is still to come
@@ -132,7 +132,7 @@ func TestAFaultyWitnessDoesNoHarm(t *testing.T) {
 			testkit.Eventually(t, "a cosignature of the witness that was faulty", func() bool {
 				add(t, c, "later", 1)
 				testkit.Check(t, q.Drain(t.Context()))
-				_, by := w.seen(t, writer)
+				_, by := w.cosigners(t, writer)
 				return len(by) == 3
 			})
 		})
@@ -180,7 +180,7 @@ func forging(t *testing.T) http.HandlerFunc {
 func TestTwoReplicasPublishOneWitnessedHistory(t *testing.T) {
 	t.Parallel()
 	const rounds = 15
-	w := newWatched(t, 3)
+	w := newWitnessedLog(t, 3)
 	c := connect(t, w.dsn)
 	var replicas []*sequencer.Sequencer
 	for range 2 {
@@ -202,7 +202,7 @@ func TestTwoReplicasPublishOneWitnessedHistory(t *testing.T) {
 	drain(t, replicas[0])
 	drain(t, replicas[1])
 	writer := openWriter(t, w.dsn)
-	if size, _ := w.seen(t, writer); size != 3*rounds {
+	if size, _ := w.cosigners(t, writer); size != 3*rounds {
 		t.Errorf("size %d is public, want %d", size, 3*rounds)
 	}
 	rows, err := c.Query(t.Context(), `SELECT note FROM log_checkpoints`)

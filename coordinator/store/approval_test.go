@@ -24,7 +24,7 @@ type approval struct {
 
 func (a approval) id() attest.Digest { return a.envelope.Digest() }
 
-func (w *world) sealApproval(a attest.SigningApproval, state attest.State) approval {
+func (w *fixture) sealApproval(a attest.SigningApproval, state attest.State) approval {
 	w.t.Helper()
 	a.Log, a.Suite, a.At = "log.example.org", suite, attest.At(w.now())
 	a.Until = a.At.Add(time.Hour)
@@ -33,14 +33,14 @@ func (w *world) sealApproval(a attest.SigningApproval, state attest.State) appro
 	return approval{a, e, state}
 }
 
-func (w *world) fileApproval(content, reason string) approval {
+func (w *fixture) fileApproval(content, reason string) approval {
 	w.t.Helper()
 	f, state, err := attest.HashArtifact(strings.NewReader(content), "image.iso", "file")
 	testkit.Check(w.t, err)
 	return w.sealApproval(attest.SigningApproval{Kind: attest.ApprovedFile, Name: f.Name, Size: f.Size, SHA256: f.SHA256, SHA512: f.SHA512, Reason: reason}, state)
 }
 
-func (w *world) tagApproval(source, message string) approval {
+func (w *fixture) tagApproval(source, message string) approval {
 	w.t.Helper()
 	text, err := attest.Tag{Commit: strings.Repeat("a", 40), Name: "v1", Tagger: "Team", Email: "team@example.org", At: 1 << 30, Zone: "+0000", Message: message + "\n"}.Text()
 	testkit.Check(w.t, err)
@@ -49,11 +49,11 @@ func (w *world) tagApproval(source, message string) approval {
 	return w.sealApproval(a, nil)
 }
 
-func (w *world) deliverApproval(a approval) error {
+func (w *fixture) deliverApproval(a approval) error {
 	return w.writer.RequestApproved(w.t.Context(), a.envelope, a.SigningApproval, a.state)
 }
 
-func (w *world) claimApprovals(lease time.Duration) []coordinator.ApprovedJob {
+func (w *fixture) claimApprovals(lease time.Duration) []coordinator.ApprovedJob {
 	w.t.Helper()
 	jobs, err := w.writer.ClaimApproved(w.t.Context(), 100, lease)
 	testkit.Check(w.t, err)
@@ -61,7 +61,7 @@ func (w *world) claimApprovals(lease time.Duration) []coordinator.ApprovedJob {
 }
 
 // claimApproval expects that only this approval is due.
-func (w *world) claimApproval(a approval) coordinator.ApprovedJob {
+func (w *fixture) claimApproval(a approval) coordinator.ApprovedJob {
 	w.t.Helper()
 	jobs := w.claimApprovals(time.Minute)
 	if len(jobs) != 1 || jobs[0].Envelope.Digest() != a.id() {
@@ -70,7 +70,7 @@ func (w *world) claimApproval(a approval) coordinator.ApprovedJob {
 	return jobs[0]
 }
 
-func (w *world) approvedDecision(a approval, at attest.Time) coordinator.ApprovedDecision {
+func (w *fixture) approvedDecision(a approval, at attest.Time) coordinator.ApprovedDecision {
 	w.t.Helper()
 	d := attest.ApprovedDecision{
 		Signer: w.signer.Name(), Approval: a.envelope, Approvers: []string{"alice"}, Threshold: 1, Eligible: 1,
@@ -82,7 +82,7 @@ func (w *world) approvedDecision(a approval, at attest.Time) coordinator.Approve
 }
 
 // decideApproval delivers an approval, and returns the job that is to sign its published decision.
-func (w *world) decideApproval(a approval) coordinator.ApprovedJob {
+func (w *fixture) decideApproval(a approval) coordinator.ApprovedJob {
 	w.t.Helper()
 	testkit.Check(w.t, w.deliverApproval(a))
 	testkit.Check(w.t, w.writer.DecideApproved(w.t.Context(), w.claimApproval(a), w.approvedDecision(a, a.At)))
@@ -90,7 +90,7 @@ func (w *world) decideApproval(a approval) coordinator.ApprovedJob {
 	return w.claimApproval(a)
 }
 
-func (w *world) finishApproval(a approval, decision attest.Digest) error {
+func (w *fixture) finishApproval(a approval, decision attest.Digest) error {
 	w.t.Helper()
 	_, index, err := w.writer.ApprovedDecision(w.t.Context(), decision)
 	testkit.Check(w.t, err)
@@ -101,7 +101,7 @@ func (w *world) finishApproval(a approval, decision attest.Digest) error {
 	})
 }
 
-func (w *world) expectApproval(a approval, state, reason string) *bus.ApprovedStatus {
+func (w *fixture) expectApproval(a approval, state, reason string) *bus.ApprovedStatus {
 	w.t.Helper()
 	s, err := w.writer.ApprovedStatus(w.t.Context(), a.id())
 	testkit.Check(w.t, err)
@@ -120,7 +120,7 @@ func expectDenied(t *testing.T, err error, cause string) {
 
 func TestAnApprovalIsPublicAndSignedOnlyAfterItsDecisionIsPublished(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	a := w.fileApproval("image", "monthly image")
 	testkit.Check(t, w.deliverApproval(a))
 	lost := w.claimApprovals(0)[0]
@@ -172,7 +172,7 @@ func TestAnApprovalIsPublicAndSignedOnlyAfterItsDecisionIsPublished(t *testing.T
 
 func TestARefusalDoesNotEndAnApprovalThatCameWithOtherSignatures(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	a := w.fileApproval("image", "monthly image")
 	j := w.decideApproval(a)
 	testkit.Check(t, a.envelope.AddSignature(ed(t, "bob")))
@@ -194,7 +194,7 @@ func TestARefusalDoesNotEndAnApprovalThatCameWithOtherSignatures(t *testing.T) {
 
 func TestApprovalsOfTheSameBytesHaveOneSignature(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	first, again, third := w.fileApproval("image", "first"), w.fileApproval("image", "again"), w.fileApproval("image", "third")
 	j := w.decideApproval(first)
 	testkit.Check(t, w.writer.RefuseApproved(t.Context(), j, "the answer was lost"))
@@ -222,7 +222,7 @@ func TestApprovalsOfTheSameBytesHaveOneSignature(t *testing.T) {
 
 func TestADecidedTagHoldsItsNameUntilItEndsAndASignedOneUntilItIsWithdrawn(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	first, other := w.tagApproval("hello", "first"), w.tagApproval("Hello", "other")
 	testkit.Check(t, w.deliverApproval(other))
 	rival := w.claimApproval(other)
@@ -253,7 +253,7 @@ func TestADecidedTagHoldsItsNameUntilItEndsAndASignedOneUntilItIsWithdrawn(t *te
 
 func TestAnAdminsWithdrawalStopsAnApprovalAtEveryStepUntilItIsLifted(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	a := w.fileApproval("image", "monthly image")
 	j := w.decideApproval(a)
 	again := w.fileApproval("image", "again")
@@ -276,7 +276,7 @@ func TestAnAdminsWithdrawalStopsAnApprovalAtEveryStepUntilItIsLifted(t *testing.
 
 func TestOnlyAnAdminsWithdrawalOfAReleaseStopsAnApprovalOfItsFile(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	b := build(t, "content", "hello.deb")
 	release := w.closed("publisher-1", "1.0", b)
 	w.decide(release, fingerprint)
@@ -294,7 +294,7 @@ func TestOnlyAnAdminsWithdrawalOfAReleaseStopsAnApprovalOfItsFile(t *testing.T) 
 
 func TestReceiversHearOfPublicApprovalsInAFormOfTheirOwn(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	h := newHook(t, nil)
 	w.tell(h.receiver())
 	private := w.fileApproval("not decided", "monthly image")

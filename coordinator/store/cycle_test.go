@@ -15,7 +15,7 @@ import (
 
 func TestReleaseGoesThroughTheWholeCycle(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 2})
 
 	tasks, err := w.writer.UnpublishedTasks(t.Context(), 10)
@@ -104,7 +104,7 @@ func TestReleaseGoesThroughTheWholeCycle(t *testing.T) {
 	assertEvents(t, w, r.ID, coordinator.Building, coordinator.Agreed, coordinator.Logged, coordinator.Signed)
 }
 
-func assertEvents(t *testing.T, w *world, release attest.Digest, want ...coordinator.State) {
+func assertEvents(t *testing.T, w *fixture, release attest.Digest, want ...coordinator.State) {
 	t.Helper()
 	events, err := w.writer.UnpublishedEvents(t.Context(), 1000)
 	testkit.Check(t, err)
@@ -127,7 +127,7 @@ func assertEvents(t *testing.T, w *world, release attest.Digest, want ...coordin
 
 func TestSubmittingAgainAnswersWithTheSameRelease(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	set := attest.SHA256([]byte("set"))
 	s := w.submission("hello", "1.0", &attest.Claim{Salt: attest.SHA256([]byte("salt")), Set: set})
 	newest, created, err := w.writer.Submit(t.Context(), s, 1)
@@ -160,7 +160,7 @@ func TestSubmittingAgainAnswersWithTheSameRelease(t *testing.T) {
 
 func TestExpiredReleaseIsRetriedAsOftenAsItsSuiteAllows(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	s := w.submission("hello", "1.0", nil)
 	_, _, err := w.writer.Submit(t.Context(), s, 10)
 	testkit.Check(t, err)
@@ -186,7 +186,7 @@ func TestExpiredReleaseIsRetriedAsOftenAsItsSuiteAllows(t *testing.T) {
 
 func TestNewPolicyMakesOpenReleasesDue(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	if n := w.evaluate(); n != 0 {
 		t.Fatalf("%d due before", n)
@@ -203,7 +203,7 @@ func TestNewPolicyMakesOpenReleasesDue(t *testing.T) {
 
 func TestNothingIsOpenedUnderASupersededPolicy(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	s := w.submission("hello", "1.0", nil)
 	_, _, err := w.writer.Submit(t.Context(), s, 1)
 	testkit.Check(t, err)
@@ -216,7 +216,7 @@ func TestNothingIsOpenedUnderASupersededPolicy(t *testing.T) {
 
 func TestAbandonedRequestEndsAndMayBeAskedForAgain(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	s := w.submission("hello", "1.0", nil)
 	_, _, err := w.writer.Submit(t.Context(), s, 1)
 	testkit.Check(t, err)
@@ -233,7 +233,7 @@ func TestAbandonedRequestEndsAndMayBeAskedForAgain(t *testing.T) {
 
 func TestARequestThatIsOpenedDuringItsRepetitionGetsNoSecondAttempt(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	s := w.submission("hello", "1.0", nil)
 	_, _, err := w.writer.Submit(t.Context(), s, 2)
 	testkit.Check(t, err)

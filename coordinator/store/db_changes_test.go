@@ -11,7 +11,7 @@ import (
 // are none by what the database says of its transactions.
 func TestReadersHearOfChanges(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	for name, way := range map[string]func(*store.Reader, context.Context, func()){"notified": store.Listen, "looked-up": store.Compare} {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())

@@ -20,7 +20,7 @@ func TestE2ECommitsWaitForTheStandbyAlthoughTheServerWouldNot(t *testing.T) {
 	t.Parallel()
 	pair := storetest.NewPair(t)
 	pair.Query(t, `ALTER ROLE postgres SET synchronous_commit = off`)
-	w := worldOn(t, pair.DSN)
+	w := fixtureOn(t, pair.DSN)
 	pair.CutOff(t)
 	if _, err := w.withdrawFile(attest.SHA256([]byte("file")), attest.At(w.now())); !errors.Is(err, coordinator.ErrUnavailable) {
 		t.Errorf("withdrawal: got %v, want ErrUnavailable", err)
@@ -41,7 +41,7 @@ func TestE2ECommitsAreSynchronousWithoutAStandbyAndKeepRemoteApply(t *testing.T)
 	testkit.Check(t, server.EnsureDatabase(t.Context(), db))
 	testkit.Check(t, storetest.Migrate(dsn))
 	query := func(sql string) string { return testkit.Must(server.Query(t.Context(), db, sql)) }
-	w := worldOn(t, dsn)
+	w := fixtureOn(t, dsn)
 	query(`CREATE TABLE public.seen (setting text);
 		CREATE FUNCTION public.note() RETURNS trigger SECURITY DEFINER LANGUAGE plpgsql AS
 			$$BEGIN INSERT INTO public.seen VALUES (current_setting('synchronous_commit')); RETURN NULL; END$$;
@@ -85,7 +85,7 @@ func TestE2EARequestIsNotCalledQueuedBeforeTheStandbyHasIt(t *testing.T) {
 	t.Parallel()
 	const quota = 1
 	pair := storetest.NewPair(t)
-	w := worldOn(t, pair.DSN)
+	w := fixtureOn(t, pair.DSN)
 	_, _, err := w.writer.Enqueue(t.Context(), w.submission("hello", "1.0", nil), quota, false)
 	testkit.Check(t, err)
 	pair.CutOff(t)

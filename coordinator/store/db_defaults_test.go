@@ -24,7 +24,7 @@ func setDefaults(t *testing.T, dsn string, settings ...string) {
 }
 
 // dequeueAtTheSameTime has a second coordinator wait for the queue while the first takes the only request.
-func (w *world) dequeueAtTheSameTime(t *testing.T) {
+func (w *fixture) dequeueAtTheSameTime(t *testing.T) {
 	t.Helper()
 	const quota = 1
 	w.open("hello", "1.0", rules{invited: operators("alpha"), threshold: 1}) // it uses up the quota
@@ -64,7 +64,7 @@ func TestCoordinatorsTakeTurnsWhateverTheServersDefaults(t *testing.T) {
 			t.Parallel()
 			dsn := boxtest.Database(t, storetest.Migrate)
 			setDefaults(t, dsn, setting)
-			worldOn(t, dsn).dequeueAtTheSameTime(t)
+			fixtureOn(t, dsn).dequeueAtTheSameTime(t)
 		})
 	}
 }

@@ -59,7 +59,7 @@ func TestE2EAConnectionToAMachineThatIsGoneEnds(t *testing.T) {
 func TestE2EEverybodyLeavesAServerThatBecameReadOnly(t *testing.T) {
 	t.Parallel()
 	dsn := boxtest.Database(t, storetest.Migrate)
-	w, first := worldOn(t, dsn), newPostgres(t)
+	w, first := fixtureOn(t, dsn), newPostgres(t)
 	name := regexp.MustCompile(`dbname=(\S+)`).FindStringSubmatch(dsn)[1]
 	testkit.Check(t, first.EnsureDatabase(t.Context(), name))
 	host := regexp.MustCompile(`^host=(\S+)`)
@@ -94,7 +94,7 @@ func TestE2EEverybodyLeavesAServerThatBecameReadOnly(t *testing.T) {
 
 func TestE2EAServerThatBecameReadOnlyIsLeft(t *testing.T) {
 	t.Parallel()
-	w := newPrivateWorld(t)
+	w := newPrivateFixture(t)
 	testkit.Check(t, w.writer.MakeReadOnly(t.Context()))
 	if !unavailable(t, w.writer.CheckSchema(t.Context())) {
 		t.Error("a coordinator is ready at a server that is read-only")

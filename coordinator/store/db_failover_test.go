@@ -12,7 +12,7 @@ import (
 
 // loseAnswer runs work at a server that commits, and is gone before it says so. The query counts
 // the rows that work stores.
-func (w *world) loseAnswer(work func(*store.Writer) error, query string, rows int) {
+func (w *fixture) loseAnswer(work func(*store.Writer) error, query string, rows int) {
 	w.t.Helper()
 	dsn, servers := boxtest.Proxies(w.t, w.dsn, 1)
 	defer servers[0].Close()
@@ -33,7 +33,7 @@ func TestACommitWithoutAnAnswerCountsNoVoteAndMakesNoSignatureTwice(t *testing.T
 		countVotes      = `SELECT count(*) FROM statements`
 		countSignatures = `SELECT count(*) FROM signatures, signatures_made`
 	)
-	w := newWorld(t)
+	w := newFixture(t)
 	release := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	b := build(t, "content", "hello.deb")
 	votes := []coordinator.Incoming{w.vote(release.ID, "alpha", b), w.vote(release.ID, "beta", b)}

@@ -15,7 +15,7 @@ import (
 )
 
 // agreeOn has alpha and beta vote for the same file of each release, in one batch.
-func (w *world) agreeOn(ids []attest.Digest) {
+func (w *fixture) agreeOn(ids []attest.Digest) {
 	w.t.Helper()
 	var votes []coordinator.Incoming
 	for i, id := range ids {
@@ -26,7 +26,7 @@ func (w *world) agreeOn(ids []attest.Digest) {
 }
 
 // logged brings n releases with one artifact each into the log.
-func (w *world) logged(n int, certificates ...string) []attest.Digest {
+func (w *fixture) logged(n int, certificates ...string) []attest.Digest {
 	w.t.Helper()
 	ids := w.many(n, rules{invited: operators("alpha", "beta"), threshold: 2})
 	w.agreeOn(ids)
@@ -51,7 +51,7 @@ func (w *world) logged(n int, certificates ...string) []attest.Digest {
 
 func TestResultOfALostLeaseIsRefused(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	b := build(t, "content", "hello.deb")
 	w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))
@@ -98,7 +98,7 @@ func TestResultOfALostLeaseIsRefused(t *testing.T) {
 // A signer that does not know of the first signature answers with another one.
 func TestAnotherSignatureOfTheSameBytesIsRefused(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	b := build(t, "content", "hello.deb")
 	for i, version := range []string{"1.0-amd64", "1.0-arm64"} {
 		r := w.open("hello", version, rules{invited: operators("alpha", "beta"), threshold: 2})
@@ -129,7 +129,7 @@ func TestAnotherSignatureOfTheSameBytesIsRefused(t *testing.T) {
 // on, the other reuses its signature.
 func TestSameBytesAreSignedOnce(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	rule := rules{invited: operators("alpha", "beta"), threshold: 2}
 	b := build(t, "content", "hello_all.deb")
 	var ids []attest.Digest
@@ -183,7 +183,7 @@ func TestSameBytesAreSignedOnce(t *testing.T) {
 // A worker may extend its lease just after it has stored its result. That must not delay the next step.
 func TestStoringTheResultEndsEveryKindOfLease(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	ctx := t.Context()
 	w.logged(1, fingerprint)
 	releaseJob := w.jobs()[0]

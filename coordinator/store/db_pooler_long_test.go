@@ -72,7 +72,7 @@ default_pool_size = 40
 func TestLongTheStoreWorksThroughAPoolerOfSessions(t *testing.T) {
 	dsn := pooled(t, boxtest.Database(t, nil), "session")
 	testkit.Eventually(t, "the start of the pooler", func() bool { return !unavailable(t, store.Migrate(t.Context(), dsn)) })
-	w := worldOn(t, dsn)
+	w := fixtureOn(t, dsn)
 	testkit.Check(t, w.writer.CheckSchema(t.Context()))
 	testkit.Check(t, w.reader.Check(t.Context()))
 	topics, err := w.writer.Listen(t.Context())
@@ -94,7 +94,7 @@ func TestLongCoordinatorsTakeTurnsThroughAPoolerWhateverTheServersIsolation(t *t
 	setDefaults(t, direct, "default_transaction_isolation = 'repeatable read'")
 	dsn := pooled(t, direct, "session")
 	testkit.Eventually(t, "the start of the pooler", func() bool { return !unavailable(t, store.Migrate(t.Context(), dsn)) })
-	w := worldOn(t, direct)
+	w := fixtureOn(t, direct)
 	w.writer = openWriter(t, dsn)
 	w.dequeueAtTheSameTime(t)
 }

@@ -26,14 +26,14 @@ func TestE2EMigrationsGoUpDownAndUpAgain(t *testing.T) {
 		testkit.Check(t, store.Unmigrate(t.Context(), dsn, 0))
 	}
 	testkit.Check(t, store.Migrate(t.Context(), dsn))
-	worldOn(t, dsn).open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
+	fixtureOn(t, dsn).open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 }
 
 // Whichever of two tables a transaction takes first, in this order or the other.
 func TestE2EMigrationOfReferencesWaitsForARunningCoordinatorWithoutDeadlock(t *testing.T) {
 	t.Parallel()
 	const references = 45
-	w := newPrivateWorld(t)
+	w := newPrivateFixture(t)
 	for _, order := range [][2]string{{"log_bodies", "signing_jobs"}, {"signing_jobs", "log_bodies"}, {"decisions", "openings"}} {
 		testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, references-1))
 		tx, err := w.connect("").Begin(t.Context())
@@ -60,7 +60,7 @@ func TestE2EAMigrationContinuesWhenTheServerEndsItsSession(t *testing.T) {
 		WHERE datname = current_database() AND application_name = 'reprosign-migrate' AND wait_event_type = 'Lock'`
 	newest, err := migrations.Newest()
 	testkit.Check(t, err)
-	w := newPrivateWorld(t)
+	w := newPrivateFixture(t)
 	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, newest-1))
 
 	// This lock stops the last step just before it is recorded.
@@ -85,7 +85,7 @@ func TestE2EAMigrationContinuesWhenTheServerEndsItsSession(t *testing.T) {
 func TestE2EMigrationsOverADecidedReleaseKeepWhatItHolds(t *testing.T) {
 	t.Parallel()
 	const once = 19 // decisions have no envelope of their own since
-	w := newPrivateWorld(t)
+	w := newPrivateFixture(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	b := build(t, "content", "hello.deb")
 	w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))

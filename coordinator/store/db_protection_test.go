@@ -51,7 +51,7 @@ const (
 
 func TestWhatIsSignedCanOnlyBeAddedTo(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	owner, role := w.connect(""), w.connect("reprosign_coordinator")
 	for _, table := range appendOnly {
 		var column string
@@ -72,7 +72,7 @@ func TestWhatIsSignedCanOnlyBeAddedTo(t *testing.T) {
 
 func TestOnlyTheSignatureOfAnUnopenedRequestCanChange(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	owner, role := w.connect(""), w.connect("reprosign_coordinator")
 	for _, table := range []string{"requests", "index_requests"} {
 		refusedWith(t, role, insufficientPrivilege, "UPDATE "+table+" SET suite = 'other'")
@@ -100,7 +100,7 @@ func TestOnlyTheSignatureOfAnUnopenedRequestCanChange(t *testing.T) {
 func TestTheCoordinatorMayReadEveryTableAndSequence(t *testing.T) {
 	t.Parallel()
 	var unreadable string
-	testkit.Check(t, newWorld(t).connect("").QueryRow(t.Context(), `
+	testkit.Check(t, newFixture(t).connect("").QueryRow(t.Context(), `
 		SELECT COALESCE(string_agg(relname, ', '), '') FROM pg_class
 		 WHERE relnamespace = 'reprosign'::regnamespace AND relkind IN ('r', 'S')
 		   AND NOT has_table_privilege('reprosign_coordinator', oid, 'SELECT')`).Scan(&unreadable))
@@ -111,7 +111,7 @@ func TestTheCoordinatorMayReadEveryTableAndSequence(t *testing.T) {
 
 func TestPublicFaceReachesNothingButItsViews(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	role := w.connect("reprosign_dashboard")
 	for _, table := range append(appendOnly, "requests", "index_requests", "releases", "names", "embargoes", "request_progress", "request_files", "log_pending", "evidence_wanted", "evidence_progress", "schema_version", "explained_releases", "build_files", "build_pieces", "comparisons", "approval_progress") {
 		refusedWith(t, role, insufficientPrivilege, "SELECT * FROM reprosign."+table)
@@ -126,7 +126,7 @@ func TestPublicFaceReachesNothingButItsViews(t *testing.T) {
 
 func TestNoDigestOfAnUndecidedReleaseIsVisible(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	b, other := build(t, "content", "hello.deb"), build(t, "other", "hello.deb")
 	claim := &attest.Claim{Salt: attest.SHA256([]byte("salt")), Set: b.set}
 	s := w.submission("hello", "1.0", claim)
@@ -180,7 +180,7 @@ func TestNoDigestOfAnUndecidedReleaseIsVisible(t *testing.T) {
 	}
 }
 
-func assertHidden(t *testing.T, w *world, when string, secrets []attest.Digest) {
+func assertHidden(t *testing.T, w *fixture, when string, secrets []attest.Digest) {
 	t.Helper()
 	shown := dump(t, w)
 	for _, s := range secrets {
@@ -191,7 +191,7 @@ func assertHidden(t *testing.T, w *world, when string, secrets []attest.Digest) 
 }
 
 // dump returns all that the dashboard's role can read, digests in hexadecimal.
-func dump(t *testing.T, w *world) string {
+func dump(t *testing.T, w *fixture) string {
 	t.Helper()
 	role := w.connect("reprosign_dashboard")
 	var all strings.Builder
@@ -219,7 +219,7 @@ func dump(t *testing.T, w *world) string {
 
 func TestStatesMoveOnlyForward(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	owner := w.connect("")
 	refusedWith(t, owner, checkViolation, `UPDATE releases SET state = 'agreed' WHERE id = $1`, r.ID[:]) // no time, no set
@@ -234,7 +234,7 @@ func TestStatesMoveOnlyForward(t *testing.T) {
 
 func TestDecidedFileNameKeepsItsContentAndSource(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	b := build(t, "content", "hello.deb")
 	w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))
@@ -281,7 +281,7 @@ func TestDecidedFileNameKeepsItsContentAndSource(t *testing.T) {
 
 func TestReservedNameWaitsAndIsFreedWhenItsReleaseEnds(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	rule := rules{invited: operators("alpha", "beta"), threshold: 2}
 	first, next := w.open("hello", "1.0", rule), w.open("hello", "1.1", rule)
 	b, c := build(t, "content", "hello.deb"), build(t, "changed", "hello.deb")
@@ -303,7 +303,7 @@ func TestReservedNameWaitsAndIsFreedWhenItsReleaseEnds(t *testing.T) {
 
 func TestLogAndJobsReferOnlyToWhatIsThere(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	b := build(t, "content", "hello.deb")
 	w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))
@@ -325,7 +325,7 @@ func TestLogAndJobsReferOnlyToWhatIsThere(t *testing.T) {
 func TestWithdrawnReleaseTakesNoDecisionAndNoSignature(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} {
-		w := newWorld(t)
+		w := newFixture(t)
 		r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2, retries: 3})
 		b := build(t, "content", "hello.deb")
 		w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))

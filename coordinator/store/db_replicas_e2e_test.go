@@ -24,7 +24,7 @@ func TestE2ENoQuorumIsLostWhenLastVotesCommitAtTheSameTime(t *testing.T) {
 func TestE2EReplicasNeverClaimTheSameUndecidedRelease(t *testing.T) {
 	t.Parallel()
 	const releases = 200
-	w := newWorld(t)
+	w := newFixture(t)
 	ids := w.many(releases, rules{invited: operators("alpha", "beta"), threshold: 2})
 	w.agreeOn(ids)
 	var claimed sync.Map
@@ -63,7 +63,7 @@ func TestE2EReplicasNeverClaimTheSameUndecidedRelease(t *testing.T) {
 func TestE2EReplicasNeverClaimTheSameJob(t *testing.T) {
 	t.Parallel()
 	const releases, workers = 150, 6
-	w := newWorld(t)
+	w := newFixture(t)
 	w.logged(releases, fingerprint)
 	var mu sync.Mutex
 	claimed := map[attest.Digest]int{}
@@ -97,7 +97,7 @@ func TestE2EReplicasNeverClaimTheSameJob(t *testing.T) {
 
 func TestE2EOfSeveralCoordinatorsOneTells(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	h := newHook(t, nil)
 	for range 3 {
 		w.tell(h.receiver())
@@ -115,7 +115,7 @@ func TestE2EOfSeveralCoordinatorsOneTells(t *testing.T) {
 
 func TestE2EReplicasShareTheDecisionsToShow(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	want := map[attest.Digest]int{}
 	for i := range 20 {
 		want[w.decided(fmt.Sprintf("1.%d", i))] = 1

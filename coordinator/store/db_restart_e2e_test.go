@@ -13,7 +13,7 @@ import (
 func TestE2ECrashOfTheDatabaseIsSurvived(t *testing.T) {
 	t.Parallel()
 	p := newPostgres(t)
-	w := worldOn(t, migrated(t, p))
+	w := fixtureOn(t, migrated(t, p))
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	b := build(t, "content", "file.deb")
 	topics, err := w.writer.Listen(t.Context())

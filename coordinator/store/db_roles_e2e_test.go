@@ -28,7 +28,7 @@ func TestE2ERolesForRealClustersSuffice(t *testing.T) {
 	testkit.Check(t, err)
 	testkit.Check(t, storetest.Migrate(p.DSN("reprosign", "reprosign_owner")))
 
-	w := worldOn(t, p.DSN("reprosign", "reprosign_coordinator_login"))
+	w := fixtureOn(t, p.DSN("reprosign", "reprosign_coordinator_login"))
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	b := build(t, "content", "hello.deb")
 	w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))

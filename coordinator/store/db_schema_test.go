@@ -13,7 +13,7 @@ import (
 func TestSchemaThatIsTooOldIsNamed(t *testing.T) {
 	t.Parallel()
 	dsn := boxtest.Database(t, storetest.Migrate)
-	w, owner := openWriter(t, dsn), worldOn(t, dsn).connect("")
+	w, owner := openWriter(t, dsn), fixtureOn(t, dsn).connect("")
 	current := func(want bool) {
 		t.Helper()
 		err := w.CheckSchema(t.Context())
@@ -44,7 +44,7 @@ func TestPublicViewsThatAreTooOldAreNamed(t *testing.T) {
 	dsn := boxtest.Database(t, storetest.Migrate)
 	r := openReader(t, dsn)
 	testkit.Check(t, r.Check(t.Context()))
-	owner := worldOn(t, dsn).connect("")
+	owner := fixtureOn(t, dsn).connect("")
 	_, err := owner.Exec(t.Context(), `DELETE FROM reprosign.schema_version WHERE version_id = (SELECT max(version_id) FROM reprosign.schema_version)`)
 	testkit.Check(t, err)
 	if err := r.Check(t.Context()); !errors.Is(err, store.ErrSchemaOld) {

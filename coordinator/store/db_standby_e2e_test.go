@@ -23,7 +23,7 @@ func TestE2ENothingIsAcknowledgedThatTheStandbyLacks(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	pair := storetest.NewPair(t)
-	w := worldOn(t, pair.DSN)
+	w := fixtureOn(t, pair.DSN)
 	s := w.writer
 	logged := w.logged(2, fingerprint)
 	made := w.made(testkit.Must(s.ClaimJobs(ctx, 1, time.Hour))[0])

@@ -19,7 +19,7 @@ import (
 
 func TestE2EWithdrawalsOfTheSchemaBeforeCoverTheirFiles(t *testing.T) {
 	t.Parallel()
-	w := newPrivateWorld(t)
+	w := newPrivateFixture(t)
 	b := build(t, "content", "hello.deb")
 	first := w.closed("publisher-1", "1.7", b)
 	w.decide(first)
@@ -38,7 +38,7 @@ func TestE2EWithdrawalsOfTheSchemaBeforeCoverTheirFiles(t *testing.T) {
 
 func TestE2EReleasesFromBeforeAreToldAnewAndKeepReasonsThatNoVoteExplains(t *testing.T) {
 	t.Parallel()
-	w := newPrivateWorld(t)
+	w := newPrivateFixture(t)
 	b := build(t, "content", "file.deb")
 	var releases []attest.Digest
 	for _, version := range []string{"1", "2"} {
@@ -72,7 +72,7 @@ func TestE2EReleasesFromBeforeAreToldAnewAndKeepReasonsThatNoVoteExplains(t *tes
 func TestE2EMigrationEndsTheWaitOfReleasesOpenedBesideAPolicy(t *testing.T) {
 	t.Parallel()
 	const missed = 47 // what a released coordinator could leave is made due
-	w := newPrivateWorld(t)
+	w := newPrivateFixture(t)
 	w.open("hello", "1.0", rules{invited: operators("alpha"), threshold: 1})
 	w.addPolicy(2)
 	_, err := w.owner.Exec(t.Context(), `UPDATE releases SET due_at = now() + interval '1 hour'`)
@@ -87,7 +87,7 @@ func TestE2EMigrationEndsTheWaitOfReleasesOpenedBesideAPolicy(t *testing.T) {
 func TestE2EReleasesFromBeforeTheStandingsAreCounted(t *testing.T) {
 	t.Parallel()
 	const standings = 70
-	w := newPrivateWorld(t)
+	w := newPrivateFixture(t)
 	r := rules{invited: operators("alpha", "beta"), threshold: 2}
 	w.expire("hello")
 	further := w.anotherTry("another", r)
@@ -123,7 +123,7 @@ func TestE2EReleasesFromBeforeTheStandingsAreCounted(t *testing.T) {
 func TestE2EStoredPackagesThatWereBuiltOnceLeaveTheRate(t *testing.T) {
 	t.Parallel()
 	const beforeRatings = 86
-	w := newPrivateWorld(t)
+	w := newPrivateFixture(t)
 	for source, voters := range map[string][]string{"once": {"alpha"}, "twice": {"alpha", "beta"}} {
 		r := w.open(source, "1.0", rules{invited: operators(voters...), threshold: len(voters)})
 		for _, voter := range voters {
@@ -154,7 +154,7 @@ func TestE2EStoredPackagesThatWereBuiltOnceLeaveTheRate(t *testing.T) {
 func TestE2EStoredPackagesGetTheirPublishedVersion(t *testing.T) {
 	t.Parallel()
 	const beforePublishedVersions = 91
-	w := newPrivateWorld(t)
+	w := newPrivateFixture(t)
 	w.decide(w.closed("publisher-1", "1.4", build(t, "content", "hello.deb")))
 	w.publish()
 	w.open("hello", "1.5", pair)
@@ -180,7 +180,7 @@ func TestE2EStoredPackagesGetTheirPublishedVersion(t *testing.T) {
 
 func TestE2EAMigrationThatLosesADeadlockIsRepeated(t *testing.T) {
 	t.Parallel()
-	w := newPrivateWorld(t)
+	w := newPrivateFixture(t)
 	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, 60))
 	_, err := w.owner.Exec(t.Context(), `
 		CREATE SEQUENCE public.commands; -- it counts also what is rolled back
@@ -199,7 +199,7 @@ func TestE2EAMigrationThatLosesADeadlockIsRepeated(t *testing.T) {
 func TestE2EAReleaseExplainedBeforeTheUpgradeIsComparedWithThePublishedFile(t *testing.T) {
 	t.Parallel()
 	const publishedFilesCompared = 71
-	w := newPrivateWorld(t)
+	w := newPrivateFixture(t)
 	releases := []attest.Digest{w.ended("1.0", false)}
 	a, b, published := version(releases[0], "aaaa", "alpha"), version(releases[0], "bbbb", "alpha"), version(releases[0], "cccc", "alpha")
 	published.Kind = bus.FilePublished

@@ -17,24 +17,24 @@ func Unmigrate(ctx context.Context, dsn string, version int64) error {
 	})
 }
 
-// hasty waits for a server no longer than a test can. With less time to connect, it would pass
+// shortTimeouts waits for a server no longer than a test can. With less time to connect, it would pass
 // over a healthy server on a busy machine.
-var hasty = timeouts{
+var shortTimeouts = timeouts{
 	connect: 2 * time.Second, statement: time.Second, listenIdle: 20 * time.Millisecond, lifetime: time.Second,
 	probe: 2 * time.Second, idleTx: 30 * time.Second,
 }
 
 // OpenHastyWriter, OpenHastyReader and MigrateHastily wait for a server no longer than a test can.
 func OpenHastyWriter(ctx context.Context, dsn string) (*Writer, error) {
-	return openWriter(ctx, dsn, nil, hasty)
+	return openWriter(ctx, dsn, nil, shortTimeouts)
 }
 
 func OpenHastyReader(ctx context.Context, dsn string) (*Reader, error) {
-	return openReader(ctx, dsn, hasty)
+	return openReader(ctx, dsn, shortTimeouts)
 }
 
 func MigrateHastily(ctx context.Context, dsn string) error {
-	return withMigrations(ctx, dsn, hasty, func(p *goose.Provider) error {
+	return withMigrations(ctx, dsn, shortTimeouts, func(p *goose.Provider) error {
 		_, err := p.Up(ctx)
 		return err
 	})
@@ -65,7 +65,7 @@ var (
 // OpenWatchfulWriter soon notices a silent server or coordinator. No other time limit ends within a test.
 func OpenWatchfulWriter(ctx context.Context, dsn string) (*Writer, error) {
 	return openWriter(ctx, dsn, nil, timeouts{
-		connect: time.Hour, statement: time.Hour, listenIdle: time.Hour, lifetime: time.Hour, probe: hasty.probe, idleTx: time.Second,
+		connect: time.Hour, statement: time.Hour, listenIdle: time.Hour, lifetime: time.Hour, probe: shortTimeouts.probe, idleTx: time.Second,
 	})
 }
 

@@ -32,8 +32,8 @@ const (
 	second      = "FEDCBA9876543210FEDCBA9876543210FEDCBA98"
 )
 
-// world is a migrated database with one policy and the keys of all parties.
-type world struct {
+// fixture is a migrated database with one policy and the keys of all parties.
+type fixture struct {
 	t           testing.TB
 	dsn         string
 	writer      *store.Writer
@@ -46,22 +46,22 @@ type world struct {
 	sequencer   *sequencer.Sequencer
 }
 
-func newWorld(t testing.TB) *world { return checkedWorld(t, storetest.Borrow(t)) }
+func newFixture(t testing.TB) *fixture { return checkedFixture(t, storetest.Borrow(t)) }
 
-// newPrivateWorld is for a test that changes the schema or the settings of its database.
-func newPrivateWorld(t testing.TB) *world { return checkedWorld(t, storetest.New(t)) }
+// newPrivateFixture is for a test that changes the schema or the settings of its database.
+func newPrivateFixture(t testing.TB) *fixture { return checkedFixture(t, storetest.New(t)) }
 
-// checkedWorld also checks, after the test, that the tables for lists are what a full query says.
-func checkedWorld(t testing.TB, db storetest.Database) *world {
-	w := worldOf(t, db)
+// checkedFixture also checks, after the test, that the tables for lists are what a full query says.
+func checkedFixture(t testing.TB, db storetest.Database) *fixture {
+	w := fixtureOf(t, db)
 	t.Cleanup(w.checkLists)
 	return w
 }
 
-func worldOn(t testing.TB, dsn string) *world { return worldOf(t, storetest.Open(t, dsn)) }
+func fixtureOn(t testing.TB, dsn string) *fixture { return fixtureOf(t, storetest.Open(t, dsn)) }
 
-func worldOf(t testing.TB, db storetest.Database) *world {
-	w := &world{
+func fixtureOf(t testing.TB, db storetest.Database) *fixture {
+	w := &fixture{
 		t: t, dsn: db.DSN, writer: db.Writer, reader: db.Reader, owner: db.Owner,
 		coordinator: p256(t, "coordinator-1"), signer: p256(t, "signer-1"), agents: map[string]attest.SigningKey{},
 	}
@@ -100,7 +100,7 @@ func ed(t testing.TB, name string) attest.SigningKey {
 	return key
 }
 
-func (w *world) agent(name string) attest.SigningKey {
+func (w *fixture) agent(name string) attest.SigningKey {
 	if _, ok := w.agents[name]; !ok {
 		w.agents[name] = ed(w.t, name)
 	}
@@ -108,7 +108,7 @@ func (w *world) agent(name string) attest.SigningKey {
 }
 
 // entry makes the log entry of an envelope sealed with a P-256 key.
-func (w *world) entry(e *attest.Envelope, key attest.SigningKey) coordinator.Entry {
+func (w *fixture) entry(e *attest.Envelope, key attest.SigningKey) coordinator.Entry {
 	w.t.Helper()
 	leaf, err := translog.Leaf(e, key.VerifierKey)
 	testkit.Check(w.t, err)
@@ -117,7 +117,7 @@ func (w *world) entry(e *attest.Envelope, key attest.SigningKey) coordinator.Ent
 	return coordinator.Entry{Leaf: leaf, Bodies: map[attest.Digest][]byte{translog.BodyDigest(e): body}}
 }
 
-func (w *world) record(kind attest.RecordKind, envelopes ...*attest.Envelope) coordinator.Entry {
+func (w *fixture) record(kind attest.RecordKind, envelopes ...*attest.Envelope) coordinator.Entry {
 	w.t.Helper()
 	r, err := attest.NewRecord(w.coordinator.Name(), kind, envelopes...)
 	testkit.Check(w.t, err)
@@ -132,7 +132,7 @@ func (w *world) record(kind attest.RecordKind, envelopes ...*attest.Envelope) co
 }
 
 // addPolicy stores a policy. The store never looks into it.
-func (w *world) addPolicy(serial uint64) attest.Digest {
+func (w *fixture) addPolicy(serial uint64) attest.Digest {
 	w.t.Helper()
 	e, err := attest.Seal(attest.PolicyType, fmt.Appendf(nil, `{"serial":%d}`, serial), ed(w.t, "admin"))
 	testkit.Check(w.t, err)
@@ -140,7 +140,7 @@ func (w *world) addPolicy(serial uint64) attest.Digest {
 	return e.Digest()
 }
 
-func (w *world) submission(source, version string, claim *attest.Claim) coordinator.Submission {
+func (w *fixture) submission(source, version string, claim *attest.Claim) coordinator.Submission {
 	w.t.Helper()
 	r := attest.Request{
 		Publisher: "publisher-1", Suite: suite, Source: source, Version: version, Architecture: "amd64",
@@ -175,7 +175,7 @@ func operators(names ...string) []coordinator.Invited {
 	return out
 }
 
-func (w *world) newRelease(s coordinator.Submission, r rules) coordinator.NewRelease {
+func (w *fixture) newRelease(s coordinator.Submission, r rules) coordinator.NewRelease {
 	w.t.Helper()
 	if r.deadline == 0 {
 		r.deadline = time.Hour
@@ -202,14 +202,14 @@ func (w *world) newRelease(s coordinator.Submission, r rules) coordinator.NewRel
 	}
 }
 
-func (w *world) now() time.Time {
+func (w *fixture) now() time.Time {
 	now, err := w.writer.Now(w.t.Context())
 	testkit.Check(w.t, err)
 	return now
 }
 
 // open submits a request for a source and opens its first attempt.
-func (w *world) open(source, version string, r rules) coordinator.NewRelease {
+func (w *fixture) open(source, version string, r rules) coordinator.NewRelease {
 	w.t.Helper()
 	s := w.submission(source, version, nil)
 	_, _, err := w.writer.Submit(w.t.Context(), s, 1<<20)
@@ -240,19 +240,19 @@ func build(t testing.TB, content string, names ...string) built {
 	return b
 }
 
-func (w *world) vote(release attest.Digest, rebuilder string, b built) coordinator.Incoming {
+func (w *fixture) vote(release attest.Digest, rebuilder string, b built) coordinator.Incoming {
 	w.t.Helper()
 	in := w.incoming(attest.Rebuild{Release: release, Rebuilder: rebuilder, Outcome: attest.Built, Set: b.set})
 	in.Artifacts, in.States = b.artifacts, b.states
 	return in
 }
 
-func (w *world) report(release attest.Digest, rebuilder string, outcome attest.Outcome) coordinator.Incoming {
+func (w *fixture) report(release attest.Digest, rebuilder string, outcome attest.Outcome) coordinator.Incoming {
 	w.t.Helper()
 	return w.incoming(attest.Rebuild{Release: release, Rebuilder: rebuilder, Outcome: outcome, Source: attest.SHA256([]byte("source"))})
 }
 
-func (w *world) incoming(r attest.Rebuild) coordinator.Incoming {
+func (w *fixture) incoming(r attest.Rebuild) coordinator.Incoming {
 	w.t.Helper()
 	r.Isolation, r.Started, r.Finished = attest.IsolationUID, 1700000000, 1700000100
 	_, _ = rand.Read(r.Log[:])
@@ -261,7 +261,7 @@ func (w *world) incoming(r attest.Rebuild) coordinator.Incoming {
 	return coordinator.Incoming{Statement: e.Digest(), Envelope: e, Rebuild: r}
 }
 
-func (w *world) ingest(batch ...coordinator.Incoming) []coordinator.Disposition {
+func (w *fixture) ingest(batch ...coordinator.Incoming) []coordinator.Disposition {
 	w.t.Helper()
 	d, err := w.writer.Ingest(w.t.Context(), batch)
 	testkit.Check(w.t, err)
@@ -292,14 +292,14 @@ func judge(threshold int) func(coordinator.Case, attest.Time) coordinator.Transi
 	}
 }
 
-func (w *world) evaluate() int {
+func (w *fixture) evaluate() int {
 	w.t.Helper()
 	n, err := w.writer.EvaluateDue(w.t.Context(), 1000, judge(2))
 	testkit.Check(w.t, err)
 	return n
 }
 
-func (w *world) claim(lease time.Duration) []coordinator.Undecided {
+func (w *fixture) claim(lease time.Duration) []coordinator.Undecided {
 	w.t.Helper()
 	u, err := w.writer.ClaimUndecided(w.t.Context(), 100, lease)
 	testkit.Check(w.t, err)
@@ -307,7 +307,7 @@ func (w *world) claim(lease time.Duration) []coordinator.Undecided {
 }
 
 // decision seals what a signer would answer to u.
-func (w *world) decision(u coordinator.Undecided, certificates ...string) coordinator.Decision {
+func (w *fixture) decision(u coordinator.Undecided, certificates ...string) coordinator.Decision {
 	w.t.Helper()
 	set, err := u.Artifacts.SetDigest()
 	testkit.Check(w.t, err)
@@ -327,7 +327,7 @@ func (w *world) decision(u coordinator.Undecided, certificates ...string) coordi
 }
 
 // decide brings a release with enough votes to a stored decision.
-func (w *world) decide(release attest.Digest, certificates ...string) {
+func (w *fixture) decide(release attest.Digest, certificates ...string) {
 	w.t.Helper()
 	w.evaluate()
 	for _, u := range w.claim(time.Minute) {
@@ -345,7 +345,7 @@ func (w *world) decide(release attest.Digest, certificates ...string) {
 }
 
 // made is a signer's answer to a job.
-func (w *world) made(j coordinator.Job) coordinator.Made {
+func (w *fixture) made(j coordinator.Job) coordinator.Made {
 	w.t.Helper()
 	m := coordinator.Made{Job: j, Signatures: map[string][]byte{}, Certificate: []byte("certificate " + j.Certificate), Evidence: []byte("{}")}
 	if len(j.Missing) == 0 {
@@ -373,26 +373,26 @@ func (w *world) made(j coordinator.Job) coordinator.Made {
 }
 
 // publish integrates the log and publishes a checkpoint.
-func (w *world) publish() {
+func (w *fixture) publish() {
 	w.t.Helper()
 	testkit.Check(w.t, w.sequencer.Drain(w.t.Context()))
 }
 
-func (w *world) jobs() []coordinator.Job {
+func (w *fixture) jobs() []coordinator.Job {
 	w.t.Helper()
 	j, err := w.writer.ClaimJobs(w.t.Context(), 100, time.Minute)
 	testkit.Check(w.t, err)
 	return j
 }
 
-func (w *world) state(release attest.Digest) coordinator.State {
+func (w *fixture) state(release attest.Digest) coordinator.State {
 	w.t.Helper()
 	r, err := w.writer.Release(w.t.Context(), release)
 	testkit.Check(w.t, err)
 	return r.State
 }
 
-func (w *world) view(release attest.Digest) *coordinator.View {
+func (w *fixture) view(release attest.Digest) *coordinator.View {
 	w.t.Helper()
 	v, err := w.reader.View(w.t.Context(), release)
 	testkit.Check(w.t, err)
@@ -400,7 +400,7 @@ func (w *world) view(release attest.Digest) *coordinator.View {
 }
 
 // connect opens a connection as the cluster's superuser, in the given role.
-func (w *world) connect(role string) *pgx.Conn {
+func (w *fixture) connect(role string) *pgx.Conn {
 	w.t.Helper()
 	config, err := pgx.ParseConfig(w.dsn)
 	testkit.Check(w.t, err)
@@ -415,7 +415,7 @@ func (w *world) connect(role string) *pgx.Conn {
 }
 
 // count runs a query for one number as the owner.
-func (w *world) count(sql string) int {
+func (w *fixture) count(sql string) int {
 	w.t.Helper()
 	var n int
 	testkit.Check(w.t, w.owner.QueryRow(w.t.Context(), sql).Scan(&n))

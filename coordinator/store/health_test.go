@@ -15,7 +15,7 @@ import (
 
 func TestASilentReplicaIsKeptUntilItHasASuccessorOrThePolicyChanges(t *testing.T) {
 	t.Parallel()
-	w := newPrivateWorld(t)
+	w := newPrivateFixture(t)
 	conn := w.connect("")
 	testkit.Must(conn.Exec(t.Context(), `ALTER TABLE policies DISABLE TRIGGER USER; UPDATE policies SET stored_at = now() - interval '1 day'`))
 	report := func(host, want string) {
@@ -48,7 +48,7 @@ func TestASilentReplicaIsKeptUntilItHasASuccessorOrThePolicyChanges(t *testing.T
 
 func TestOnlyFrequentHeartbeatsOfRunningRebuildersCountAsReports(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	for name, state := range map[string]bus.AgentState{
 		"new": {Frequent: true}, "old": {}, "stopped": {Frequent: true, Stopped: true}, bus.ScheduledAgent: {Frequent: true},
 	} {
@@ -61,7 +61,7 @@ func TestOnlyFrequentHeartbeatsOfRunningRebuildersCountAsReports(t *testing.T) {
 
 func TestEveryLongWaitIsFound(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.logged(2, fingerprint)
 	w.closed("publisher-1", "3.0", build(t, "content", "agreed.deb"))
 	w.decide(w.claim(0)[0].Release)

@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-func (w *world) exemptFiles(at, until attest.Time, files ...attest.Digest) error {
+func (w *fixture) exemptFiles(at, until attest.Time, files ...attest.Digest) error {
 	w.t.Helper()
 	e := evidencetest.Exempt(w.t, []attest.SigningKey{ed(w.t, "admin")}, at, until, files...)
 	a, err := attest.ParseApproval(e.Payload)
@@ -21,7 +21,7 @@ func (w *world) exemptFiles(at, until attest.Time, files ...attest.Digest) error
 }
 
 // wantExempt compares the ends of the exemptions that are shown.
-func (w *world) wantExempt(want map[attest.Digest]attest.Time) {
+func (w *fixture) wantExempt(want map[attest.Digest]attest.Time) {
 	w.t.Helper()
 	w.publish()
 	got, err := w.reader.Exemptions(w.t.Context())
@@ -37,7 +37,7 @@ func (w *world) wantExempt(want map[attest.Digest]attest.Time) {
 
 func TestOnlyTheNewestExemptionOfAFileIsTakenAndShown(t *testing.T) {
 	t.Parallel()
-	w := newPrivateWorld(t)
+	w := newPrivateFixture(t)
 	now := attest.At(w.now())
 	one, other := attest.Digest{1}, attest.Digest{2}
 	long, short := now.Add(48*time.Hour), now.Add(time.Hour)
@@ -71,7 +71,7 @@ func TestOnlyTheNewestExemptionOfAFileIsTakenAndShown(t *testing.T) {
 
 func TestOnlyTheRecentExemptionsByNameIncludeThoseThatHaveEnded(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	now := attest.At(w.now())
 	admins := evidencetest.New(t, evidencetest.Options{})
 	for name, until := range map[string]attest.Time{"old": now.Add(-48 * time.Hour), "ended": now - 60, "lasting": now.Add(time.Hour)} {

@@ -13,7 +13,7 @@ import (
 
 func TestARollbackHoldsUpTheSignerUntilItIsPublishedAndIsServedUntilItEnds(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	admins := evidencetest.New(t, evidencetest.Options{Index: policy.IndexApt})
 	now := attest.At(w.now())
 	for _, r := range []attest.Rollback{admins.Rollback("main", now), admins.Rollback("other", now), admins.Rollback("main", now.Add(-2*time.Hour))} {

@@ -10,7 +10,7 @@ import (
 )
 
 // wantWithdrawnSinceIndex compares the files that were withdrawn after the last signed index was decided.
-func (w *world) wantWithdrawnSinceIndex(want ...attest.Digest) {
+func (w *fixture) wantWithdrawnSinceIndex(want ...attest.Digest) {
 	w.t.Helper()
 	last, err := w.writer.LastSignedIndexes(w.t.Context())
 	testkit.Check(w.t, err)
@@ -26,7 +26,7 @@ func (w *world) wantWithdrawnSinceIndex(want ...attest.Digest) {
 
 func TestAWithdrawalConcernsTheIndexUntilItIsLiftedOrAnotherIndexIsSigned(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.signIndex(w.request(randomFile(10)))
 	file, other := attest.SHA256([]byte("file")), attest.SHA256([]byte("other"))
 	withdrawal, err := w.withdrawFile(file, attest.At(w.now()))
@@ -44,7 +44,7 @@ func TestAWithdrawalConcernsTheIndexUntilItIsLiftedOrAnotherIndexIsSigned(t *tes
 
 func TestAnotherPublishersWithdrawalConcernsTheIndexUnlessTheFileHasAnotherRelease(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	b := build(t, "content", "hello.deb")
 	second := w.closed("publisher-2", "1.7", b)
 	w.decide(second)

@@ -38,7 +38,7 @@ func (f file) piece(number int) bus.Piece {
 }
 
 // bring stores all pieces of files.
-func (w *world) bring(files ...file) {
+func (w *fixture) bring(files ...file) {
 	w.t.Helper()
 	for _, f := range files {
 		for n := range f.named().Pieces() {
@@ -50,7 +50,7 @@ func (w *world) bring(files ...file) {
 }
 
 // missing tells which files are not there whole.
-func (w *world) missing(files ...file) []attest.Digest {
+func (w *fixture) missing(files ...file) []attest.Digest {
 	w.t.Helper()
 	missing, err := w.writer.MissingFiles(w.t.Context(), namedFiles(files))
 	testkit.Check(w.t, err)
@@ -67,7 +67,7 @@ func namedFiles(files []file) []bus.RepositoryFile {
 
 func TestAFileIsThereWhenAllItsPiecesAre(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	f, other := randomFile(2*bus.MaxPiece+7), randomFile(10)
 	for _, n := range []int{2, 0, 0} {
 		_, err := w.writer.StorePiece(t.Context(), "publisher-1", f.piece(n))
@@ -96,7 +96,7 @@ func TestAFileIsThereWhenAllItsPiecesAre(t *testing.T) {
 
 func TestAWrongPieceBlocksNobody(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	f := randomFile(2 * bus.MaxPiece)
 	forged := f.piece(0)
 	forged.Data = randomFile(bus.MaxPiece)
@@ -121,7 +121,7 @@ func TestAWrongPieceBlocksNobody(t *testing.T) {
 
 func TestFilesThatNobodyRequestsAreBoundedAndGoAfterADay(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	f := randomFile(10)
 	w.bring(f)
 	huge := bus.Piece{PieceOf: bus.PieceOf{File: bus.RepositoryFile{SHA256: attest.SHA256([]byte("huge")), Size: coordinator.MaxUnnamedFiles - 10}}, Data: randomFile(bus.MaxPiece)}
@@ -150,7 +150,7 @@ func TestFilesThatNobodyRequestsAreBoundedAndGoAfterADay(t *testing.T) {
 // Requests wait while the signer is away, and each keeps its files.
 func TestFilesOfWaitingRequestsAreBoundedToo(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	begin := func(name string, size int64) error {
 		_, err := w.writer.StorePiece(t.Context(), "publisher-1", bus.Piece{
 			PieceOf: bus.PieceOf{File: bus.RepositoryFile{SHA256: attest.SHA256([]byte(name)), Size: size}}, Data: randomFile(bus.MaxPiece),
@@ -167,7 +167,7 @@ func TestFilesOfWaitingRequestsAreBoundedToo(t *testing.T) {
 	}
 }
 
-func (w *world) newIndex(index file, lists ...file) coordinator.NewIndex {
+func (w *fixture) newIndex(index file, lists ...file) coordinator.NewIndex {
 	w.t.Helper()
 	q := attest.IndexRequest{
 		Publisher: "publisher-1", Suite: suite, Index: "main",
@@ -179,7 +179,7 @@ func (w *world) newIndex(index file, lists ...file) coordinator.NewIndex {
 }
 
 // request brings the files of an index and requests it.
-func (w *world) request(index file, lists ...file) coordinator.NewIndex {
+func (w *fixture) request(index file, lists ...file) coordinator.NewIndex {
 	w.t.Helper()
 	w.bring(append(lists, index)...)
 	n := w.newIndex(index, lists...)
@@ -191,7 +191,7 @@ func (w *world) request(index file, lists ...file) coordinator.NewIndex {
 	return n
 }
 
-func (w *world) claimIndexes(lease time.Duration) []coordinator.IndexJob {
+func (w *fixture) claimIndexes(lease time.Duration) []coordinator.IndexJob {
 	w.t.Helper()
 	jobs, err := w.writer.ClaimIndexes(w.t.Context(), 100, lease)
 	testkit.Check(w.t, err)
@@ -199,7 +199,7 @@ func (w *world) claimIndexes(lease time.Duration) []coordinator.IndexJob {
 }
 
 // claimIndex leases the one request that is ready.
-func (w *world) claimIndex(n coordinator.NewIndex) coordinator.IndexJob {
+func (w *fixture) claimIndex(n coordinator.NewIndex) coordinator.IndexJob {
 	w.t.Helper()
 	jobs := w.claimIndexes(time.Minute)
 	if len(jobs) != 1 || jobs[0].Request != n.Digest {
@@ -210,7 +210,7 @@ func (w *world) claimIndex(n coordinator.NewIndex) coordinator.IndexJob {
 
 var verdict = bus.IndexVerdict{Rule: attest.IndexReport, Packages: 3, Covered: 2, Uncovered: []string{"hello: nothing covers it"}}
 
-func (w *world) indexDecision(n coordinator.NewIndex) coordinator.IndexDecision {
+func (w *fixture) indexDecision(n coordinator.NewIndex) coordinator.IndexDecision {
 	w.t.Helper()
 	var previous []byte
 	testkit.Check(w.t, w.owner.QueryRow(w.t.Context(), `SELECT (SELECT digest FROM index_decisions ORDER BY leaf DESC LIMIT 1)`).Scan(&previous))
@@ -224,7 +224,7 @@ func (w *world) indexDecision(n coordinator.NewIndex) coordinator.IndexDecision 
 	return coordinator.IndexDecision{Envelope: e, Decision: d, Entry: w.entry(e, w.signer), Verdict: verdict}
 }
 
-func (w *world) signedIndex(j coordinator.IndexJob) coordinator.SignedIndex {
+func (w *fixture) signedIndex(j coordinator.IndexJob) coordinator.SignedIndex {
 	w.t.Helper()
 	signature := []byte("signature on " + j.Decision.Digest().String())
 	s := attest.IndexSigned{
@@ -239,12 +239,12 @@ func (w *world) signedIndex(j coordinator.IndexJob) coordinator.SignedIndex {
 	}
 }
 
-func (w *world) decideIndex(n coordinator.NewIndex) {
+func (w *fixture) decideIndex(n coordinator.NewIndex) {
 	w.t.Helper()
 	testkit.Check(w.t, w.writer.DecideIndex(w.t.Context(), w.claimIndex(n), w.indexDecision(n)))
 }
 
-func (w *world) signIndex(n coordinator.NewIndex) {
+func (w *fixture) signIndex(n coordinator.NewIndex) {
 	w.t.Helper()
 	w.decideIndex(n)
 	w.publish()
@@ -252,7 +252,7 @@ func (w *world) signIndex(n coordinator.NewIndex) {
 	testkit.Check(w.t, w.writer.FinishIndex(w.t.Context(), j, w.signedIndex(j)))
 }
 
-func (w *world) index(n coordinator.NewIndex) *bus.IndexStatus {
+func (w *fixture) index(n coordinator.NewIndex) *bus.IndexStatus {
 	w.t.Helper()
 	s, err := w.writer.Index(w.t.Context(), n.Digest)
 	testkit.Check(w.t, err)
@@ -261,7 +261,7 @@ func (w *world) index(n coordinator.NewIndex) *bus.IndexStatus {
 
 func TestAnIndexIsDecidedThenLoggedThenSigned(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	index, list := randomFile(10), randomFile(20)
 	n := w.newIndex(index, list)
 	w.bring(index)
@@ -326,7 +326,7 @@ func TestAnIndexIsDecidedThenLoggedThenSigned(t *testing.T) {
 
 func TestAnIndexIsReadyToBeSignedWhenACheckpointCoversItsDecision(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.request(randomFile(10))
 	w.decideIndex(n)
 	_, err := w.writer.Integrate(t.Context(), 100, func(old coordinator.Tree, leaves []tlog.Hash, _ func([]tlog.Tile) ([][]byte, error)) (coordinator.Tree, []coordinator.Tile, error) {
@@ -345,7 +345,7 @@ func TestAnIndexIsReadyToBeSignedWhenACheckpointCoversItsDecision(t *testing.T) 
 
 func TestOfAnIndexOneRequestAtATimeIsInHandTheOldestFirst(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	first := w.request(randomFile(10))
 	second := w.request(randomFile(10))
 	j := w.claimIndex(first)
@@ -369,7 +369,7 @@ func TestOfAnIndexOneRequestAtATimeIsInHandTheOldestFirst(t *testing.T) {
 
 func TestADecisionFollowsOnTheNewestOne(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	index := randomFile(10)
 	behind := w.indexDecision(w.newIndex(index))
 	w.signIndex(w.request(randomFile(10)))
@@ -388,7 +388,7 @@ func TestADecisionFollowsOnTheNewestOne(t *testing.T) {
 
 func TestOnlyTheNewestSignedIndexCanBeRequestedAgain(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	old := w.request(randomFile(10))
 	w.signIndex(old)
 	_, err := w.writer.RequestIndex(t.Context(), old)
@@ -401,7 +401,7 @@ func TestOnlyTheNewestSignedIndexCanBeRequestedAgain(t *testing.T) {
 
 func TestTheSignerCanReadTheIndexBeforeThisOne(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	oldest, before, now, next := randomFile(10), randomFile(11), randomFile(12), randomFile(13)
 	shared, refused := randomFile(20), randomFile(14)
 	there := func(want ...file) {
@@ -434,7 +434,7 @@ func TestTheSignerCanReadTheIndexBeforeThisOne(t *testing.T) {
 
 func TestThePublicFaceShowsIndexesThatTheLogShows(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.request(randomFile(10))
 	face := w.connect("reprosign_dashboard")
 	shown := func() (rows int) {
@@ -464,7 +464,7 @@ func TestThePublicFaceShowsIndexesThatTheLogShows(t *testing.T) {
 
 func TestExemptionsAreLoggedOnceAndUnderTheNewestPolicy(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	now := attest.At(w.now())
 	a := attest.Approval{
 		Kind: attest.ApprovalListing, Digests: []attest.Digest{attest.SHA256([]byte("firmware"))}, Reason: "cannot be built again", At: now, Until: now.Add(time.Hour),

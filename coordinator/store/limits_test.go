@@ -13,7 +13,7 @@ import (
 func TestNobodyClaimsMoreThanAskedForWhateverThePlan(t *testing.T) {
 	t.Parallel()
 	const limit, rows = 3, 12
-	w := newPrivateWorld(t)
+	w := newPrivateFixture(t)
 	for i, id := range w.many(2*rows, rules{invited: operators("alpha", "beta"), threshold: 2}) {
 		b := build(t, fmt.Sprint(i), fmt.Sprintf("file-%d.deb", i))
 		w.ingest(w.vote(id, "alpha", b), w.vote(id, "beta", b))

@@ -14,7 +14,7 @@ import (
 )
 
 // decided brings a release to its decision, which the log does not show yet.
-func (w *world) decided(version string) attest.Digest {
+func (w *fixture) decided(version string) attest.Digest {
 	w.t.Helper()
 	r := w.open("hello", version, rules{invited: operators("alpha", "beta", "gamma"), threshold: 2})
 	b := build(w.t, "content", "hello_"+version+"_amd64.deb")
@@ -23,7 +23,7 @@ func (w *world) decided(version string) attest.Digest {
 	return r.ID
 }
 
-func (w *world) unanchored(lease time.Duration) []coordinator.Unanchored {
+func (w *fixture) unanchored(lease time.Duration) []coordinator.Unanchored {
 	w.t.Helper()
 	u, err := w.writer.ClaimAnchors(w.t.Context(), 10, lease)
 	testkit.Check(w.t, err)
@@ -32,7 +32,7 @@ func (w *world) unanchored(lease time.Duration) []coordinator.Unanchored {
 
 func TestDecisionsAreAnchoredOnceTheLogShowsThem(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	if u := w.unanchored(time.Minute); len(u) != 0 {
 		t.Fatalf("an empty log has %d decisions to anchor", len(u))
 	}
@@ -83,7 +83,7 @@ func TestDecisionsAreAnchoredOnceTheLogShowsThem(t *testing.T) {
 
 func TestAnchoringThatBeginsLateFindsEarlierDecisions(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	want := map[attest.Digest]bool{}
 	for _, version := range []string{"1.0", "1.1", "1.2"} {
 		want[w.decided(version)] = true
@@ -99,7 +99,7 @@ func TestAnchoringThatBeginsLateFindsEarlierDecisions(t *testing.T) {
 
 func TestDecisionsThatLedToNothingAreNotAnchored(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	release := w.decided("1.0")
 	x := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin", Release: release, Reason: "wrong source", At: attest.At(w.now())}
 	e, err := x.Seal(ed(t, "admin"))

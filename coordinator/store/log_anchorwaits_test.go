@@ -9,7 +9,7 @@ import (
 
 func TestDecisionsThatALogRefusedAreAnchoredAtOnceWhenItIsAnotherOne(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	release := w.decided("1.0")
 	w.publish()
 	w.unanchored(time.Minute)

@@ -30,7 +30,7 @@ func (s seenStore) Publish(ctx context.Context, tree coordinator.Tree, note []by
 }
 
 // publishSeen integrates what waits and publishes it as seen at a time.
-func (w *world) publishSeen(key attest.SigningKey, at attest.Time, confirm func(coordinator.Case, attest.Decision, policy.Seen) error) error {
+func (w *fixture) publishSeen(key attest.SigningKey, at attest.Time, confirm func(coordinator.Case, attest.Decision, policy.Seen) error) error {
 	w.t.Helper()
 	q, err := sequencer.New(seenStore{w.writer, coordinator.Seen{At: at, Confirm: confirm}}, key, nil)
 	testkit.Check(w.t, err)
@@ -39,7 +39,7 @@ func (w *world) publishSeen(key attest.SigningKey, at attest.Time, confirm func(
 
 func TestOfTheDecisionsThatWitnessesSawThoseInTimeAreLogged(t *testing.T) {
 	t.Parallel()
-	w, key := newWorld(t), ed(t, "log.example.org")
+	w, key := newFixture(t), ed(t, "log.example.org")
 	opened := attest.At(time.Now())
 	testkit.Check(t, w.publishSeen(key, opened, nil)) // nothing is decided yet, so nothing is judged
 	decided := map[string]attest.Digest{}
@@ -109,7 +109,7 @@ func TestOfTheDecisionsThatWitnessesSawThoseInTimeAreLogged(t *testing.T) {
 
 func TestWhatDecisionsWaitForIsShownUntilTheyAreLogged(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	release := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	b := build(t, "content", "hello_1.0_amd64.deb")
 	w.ingest(w.vote(release.ID, "alpha", b), w.vote(release.ID, "beta", b))
@@ -132,7 +132,7 @@ func TestWhatDecisionsWaitForIsShownUntilTheyAreLogged(t *testing.T) {
 
 func TestRenewedCheckpointIsTheNewestAndNeverAnOlderOne(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.publish()
 	tree, first, err := w.writer.Checkpoint(t.Context())
 	testkit.Check(t, err)
@@ -165,7 +165,7 @@ func TestRenewedCheckpointIsTheNewestAndNeverAnOlderOne(t *testing.T) {
 
 func TestADecisionThatIsTheFirstEntryOfItsCheckpointIsLogged(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	w.publish() // up to the opening
 	b := build(t, "content", "hello.deb")
@@ -179,7 +179,7 @@ func TestADecisionThatIsTheFirstEntryOfItsCheckpointIsLogged(t *testing.T) {
 
 func TestCheckpointsStoredOutOfTurnPassNoDecisionOver(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	b := build(t, "content", "hello.deb")
 	grow := func(old coordinator.Tree, leaves []tlog.Hash, _ func([]tlog.Tile) ([][]byte, error)) (coordinator.Tree, []coordinator.Tile, error) {
 		size := old.Size + int64(len(leaves))

@@ -14,7 +14,7 @@ const unbounded = 1 << 30
 
 func TestFollowersReadEntriesWithTheirEnvelopes(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	if note, entries, err := w.writer.LogEntries(t.Context(), 0, 10, unbounded); note != nil || entries != nil || err != nil {
 		t.Fatalf("before the first checkpoint: got %q, %v, %v", note, entries, err)
 	}
@@ -46,7 +46,7 @@ func TestFollowersReadEntriesWithTheirEnvelopes(t *testing.T) {
 
 func TestFollowersReadNoMoreThanTheyAskFor(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, version := range []string{"1", "2", "3", "4"} {
 		w.open("hello", version, rules{invited: operators("a", "b", "c"), threshold: 2})
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // decidable returns the decisions about releases that are in their last attempt.
-func (w *world) decidable(releases int) (decisions []coordinator.Decision) {
+func (w *fixture) decidable(releases int) (decisions []coordinator.Decision) {
 	w.t.Helper()
 	for i := range releases {
 		source := fmt.Sprint("hello-", i)
@@ -27,7 +27,7 @@ func (w *world) decidable(releases int) (decisions []coordinator.Decision) {
 	return decisions
 }
 
-func (w *world) wantReopened(n int) {
+func (w *fixture) wantReopened(n int) {
 	w.t.Helper()
 	if waiting, _, err := w.writer.Unopened(w.t.Context(), 100, 0); err != nil || len(waiting) != n {
 		w.t.Errorf("%d requests are opened again, want %d; %v", len(waiting), n, err)
@@ -36,7 +36,7 @@ func (w *world) wantReopened(n int) {
 
 func TestNoDecisionIsStoredUnderAnEndedPolicy(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	d := w.decidable(3)
 	d[0].Expires = attest.At(w.now())
 	for i := range 2 { // by expiry, then by succession
@@ -51,7 +51,7 @@ func TestNoDecisionIsStoredUnderAnEndedPolicy(t *testing.T) {
 
 func TestDecisionsPrecedeAPolicyThatIsStoredAtTheSameTime(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	decisions := w.decidable(8)
 	var group sync.WaitGroup
 	for i, d := range decisions {
@@ -76,7 +76,7 @@ func TestDecisionsPrecedeAPolicyThatIsStoredAtTheSameTime(t *testing.T) {
 
 func TestNoDecisionAboutAnIndexIsStoredUnderAnEndedPolicy(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.request(randomFile(10))
 	j, d := w.claimIndex(n), w.indexDecision(n)
 	expired := d
@@ -93,7 +93,7 @@ func TestNoDecisionAboutAnIndexIsStoredUnderAnEndedPolicy(t *testing.T) {
 // A coordinator loads the policies before it judges, so a policy can be stored between these steps.
 func TestAReleaseIsJudgedAgainSoonIfItsJudgeMissedANewPolicy(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	w.addPolicy(2)
 

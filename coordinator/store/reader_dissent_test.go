@@ -11,7 +11,7 @@ import (
 )
 
 // decidedByTwo returns a release that alpha and beta have decided, without gamma and delta.
-func (w *world) decidedByTwo(b built) attest.Digest {
+func (w *fixture) decidedByTwo(b built) attest.Digest {
 	w.t.Helper()
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma", "delta"), threshold: 2})
 	w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))
@@ -19,7 +19,7 @@ func (w *world) decidedByTwo(b built) attest.Digest {
 	return r.ID
 }
 
-func (w *world) lateDissent() []coordinator.LateDissent {
+func (w *fixture) lateDissent() []coordinator.LateDissent {
 	w.t.Helper()
 	found, _, err := w.reader.LateDissent(w.t.Context(), time.Hour, 5)
 	testkit.Check(w.t, err)
@@ -37,7 +37,7 @@ func (h *hook) nextDissent() notice {
 
 func TestWebhooksTellOfDissentAfterTheSignature(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	h := newHook(t, nil)
 	w.tell(h.receiver())
 	b := build(t, "content", "hello.deb")
@@ -64,7 +64,7 @@ func TestToleratedDissentIsReportedAlikeWhetherItComesEarlyOrLate(t *testing.T) 
 	for name, early := range map[string]bool{"early": true, "late": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t)
+			w := newFixture(t)
 			h := newHook(t, nil)
 			w.tell(h.receiver())
 			agreed := build(t, "content", "hello.deb")
@@ -94,7 +94,7 @@ func TestToleratedDissentIsReportedAlikeWhetherItComesEarlyOrLate(t *testing.T) 
 
 func TestLateDissentWaitsForTheEndOfTheEmbargo(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	_, err := w.writer.KeepWebhook(t.Context(), "receiver", nil)
 	testkit.Check(t, err)
 	release := w.decidedByTwo(build(t, "content", "hello.deb"))
@@ -118,7 +118,7 @@ func TestLateDissentWaitsForTheEndOfTheEmbargo(t *testing.T) {
 
 func TestEarlierCoordinatorsDoNotSendLateDissentAsAState(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	release := w.decidedByTwo(build(t, "content", "hello.deb"))
 	w.publish()
 	_, err := w.writer.KeepWebhook(t.Context(), "receiver", nil)

@@ -10,7 +10,7 @@ import (
 
 func TestTheListOfPackagesHasATimeForEachChange(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	before, err := w.reader.PackagesChanged(t.Context())
 	testkit.Check(t, err)
 	for _, version := range []string{"1.0", "2.0"} {
@@ -40,7 +40,7 @@ func TestTheListOfPackagesHasATimeForEachChange(t *testing.T) {
 
 func TestAWithdrawalOfAFileChangesTheListForOtherProgramsAtOnce(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	b := build(t, "content", "hello_1.7_amd64.deb")
 	first := w.closed("publisher-1", "1.7", b)
 	w.decide(first)

@@ -18,7 +18,7 @@ import (
 
 func TestReleasesAreListedPageByPage(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	ids := w.many(25, rules{invited: operators("alpha", "beta"), threshold: 2})
 	seen := map[attest.Digest]int{}
 	f := coordinator.Filter{Suite: suite, State: coordinator.Building}
@@ -51,7 +51,7 @@ func TestReleasesAreListedPageByPage(t *testing.T) {
 
 func TestTheReleaseOpenedLastIsTheNewestEvenWithinOneSecond(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	for i := range 8 {
 		opened := w.open("hello", fmt.Sprint("1.", i), rules{invited: operators("alpha"), threshold: 1})
 		newest, err := w.reader.NewestOfSource(t.Context(), "hello")
@@ -63,7 +63,7 @@ func TestTheReleaseOpenedLastIsTheNewestEvenWithinOneSecond(t *testing.T) {
 
 func TestEmbargoOfAnAttemptEndsWithTheLastAttempt(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	b, other := build(t, "content", "hello.deb"), build(t, "other", "hello.deb")
 	s := w.submission("hello", "1.0", nil)
 	_, _, err := w.writer.Submit(t.Context(), s, 10)
@@ -110,7 +110,7 @@ func TestEmbargoOfAnAttemptEndsWithTheLastAttempt(t *testing.T) {
 
 func TestWhatIsNotPublishedIsNotFound(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	if _, err := w.reader.Checkpoint(t.Context()); !errors.Is(err, coordinator.ErrNotFound) {
 		t.Errorf("checkpoint of a new log: %v", err)
 	}
@@ -151,7 +151,7 @@ func TestWhatIsNotPublishedIsNotFound(t *testing.T) {
 // Anybody may ask for it at any time: it must not cost more the longer the log is.
 func TestNewestCheckpointIsReadWithoutTheOthers(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	role := w.connect("reprosign_dashboard")
 	_, err := role.Exec(t.Context(), `SET enable_seqscan = off`) // as if there were many
 	testkit.Check(t, err)

@@ -13,7 +13,7 @@ import (
 
 func TestAgentsAreListedWithTheirStatusExceptOldNamesOfOlderVersions(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	release := []attest.Digest{attest.SHA256([]byte("release"))}
 	state, stopped := &bus.AgentState{Version: "v2", Slots: 3, FreeBytes: 4}, &bus.AgentState{Version: "v2", Slots: 3, FreeBytes: 4, Stopped: true}
 	note := func(work ...bus.Working) {

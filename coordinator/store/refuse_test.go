@@ -13,7 +13,7 @@ import (
 
 func TestARefusedReleaseIsOpenedAgainOnlyUnderANewerPolicy(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.logged(2, fingerprint, second)
 	const why = "certificate " + fingerprint + " is removed"
 	for i, j := range w.jobs() {
@@ -36,7 +36,7 @@ func TestARefusedReleaseIsOpenedAgainOnlyUnderANewerPolicy(t *testing.T) {
 
 func TestAReleaseThatIsNotSignedIsReportedUntilItIsRequestedAgain(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	want := func(n int, why string) {
 		t.Helper()
 		if s := testkit.Must(w.writer.Unsignable(t.Context(), 5)); s.Count != n || n > 0 && s.Releases[0].Why != why {
@@ -60,7 +60,7 @@ func TestAReleaseThatIsNotSignedIsReportedUntilItIsRequestedAgain(t *testing.T) 
 
 func TestWhatAdminsWithdrawOrLiftIsUnpublishedUntilACheckpointCoversIt(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	publish := func(what string, want bool) {
 		t.Helper()
 		before := testkit.Must(w.writer.UnpublishedWithdrawal(t.Context()))
@@ -79,7 +79,7 @@ func TestWhatAdminsWithdrawOrLiftIsUnpublishedUntilACheckpointCoversIt(t *testin
 
 func TestASentenceOfAnOlderReplicaHasNoCode(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	release := w.logged(1, fingerprint)[0]
 	testkit.Check(t, w.writer.RefuseJob(t.Context(), w.jobs()[0], "no"))
 	before := w.view(release).Code.Kind
@@ -91,7 +91,7 @@ func TestASentenceOfAnOlderReplicaHasNoCode(t *testing.T) {
 
 func TestACodeIsUnderTheSameEmbargoAsItsSentence(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.open("hello", "1", rules{invited: operators("alpha", "beta"), threshold: 2, retries: 1})
 	w.count(`UPDATE releases SET due_at = now() RETURNING 1`)
 	testkit.Must(w.writer.EvaluateDue(t.Context(), 1, func(coordinator.Case, attest.Time) coordinator.Transition {

@@ -11,7 +11,7 @@ import (
 // The votes of a world say that they were built years ago.
 func TestTheCoordinatorDatesABackdatedVoteByItsArrival(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 1})
 	w.ingest(w.vote(r.ID, "alpha", build(t, "content", "hello.deb")))
 

@@ -15,7 +15,7 @@ import (
 )
 
 // checkLists compares the tables that lists read with the tables that they follow.
-func (w *world) checkLists() {
+func (w *fixture) checkLists() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for what, sql := range map[string]string{
@@ -48,14 +48,14 @@ func (w *world) checkLists() {
 }
 
 // catalogue makes everything known by name that may be.
-func (w *world) catalogue() {
+func (w *fixture) catalogue() {
 	w.t.Helper()
 	_, err := w.writer.Catalogue(w.t.Context(), 100, coordinator.Describe)
 	testkit.Check(w.t, err)
 	testkit.Check(w.t, w.writer.TidyLists(w.t.Context(), time.Hour))
 }
 
-func (w *world) packages(f coordinator.PackageFilter) []coordinator.PackageView {
+func (w *fixture) packages(f coordinator.PackageFilter) []coordinator.PackageView {
 	w.t.Helper()
 	found, err := w.reader.Packages(w.t.Context(), f, 100)
 	testkit.Check(w.t, err)
@@ -64,7 +64,7 @@ func (w *world) packages(f coordinator.PackageFilter) []coordinator.PackageView 
 
 func TestFilesAreKnownByNameOnceTheirReleaseIsInTheLog(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.open("hello", "1:1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 2})
 	agreed, other := build(t, "agreed", "hello_1.0_amd64.deb"), build(t, "other", "hello_1.0_amd64.deb")
 	w.ingest(w.vote(r.ID, "alpha", agreed), w.vote(r.ID, "beta", agreed), w.vote(r.ID, "gamma", other))
@@ -99,7 +99,7 @@ func TestFilesAreKnownByNameOnceTheirReleaseIsInTheLog(t *testing.T) {
 
 func TestABuildThatComesLateIsFoundByItsDigest(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 2})
 	agreed, late := build(t, "agreed", "hello_1.0_amd64.deb"), build(t, "late", "hello_1.0_amd64.deb")
 	w.ingest(w.vote(r.ID, "alpha", agreed), w.vote(r.ID, "beta", agreed))
@@ -115,7 +115,7 @@ func TestABuildThatComesLateIsFoundByItsDigest(t *testing.T) {
 
 func TestANewerVersionTakesThePlaceOfTheNewestPackage(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, version := range []string{"1.0", "1.1", "1.2"} {
 		r := w.open("hello", version, rules{invited: operators("alpha", "beta"), threshold: 2})
 		b := build(t, version, "hello_"+version+"_amd64.deb")
@@ -136,7 +136,7 @@ func TestANewerVersionTakesThePlaceOfTheNewestPackage(t *testing.T) {
 
 func TestTheDatabaseListsNoFileUnderEmbargo(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.decide(w.closed("publisher-1", "0.9", build(t, "known", "hello_0.9_amd64.deb")))
 	w.publish()
 	w.catalogue()
@@ -157,7 +157,7 @@ func TestTheDatabaseListsNoFileUnderEmbargo(t *testing.T) {
 
 func TestChangesAreReadInOrderAfterTheyWerePublished(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.many(5, rules{invited: operators("alpha", "beta"), threshold: 2})
 	if changes, err := w.reader.UpdatesAfter(t.Context(), 0, 10); err != nil || len(changes) != 0 {
 		t.Fatalf("before they are published: %v, %v", changes, err)
@@ -179,7 +179,7 @@ func TestChangesAreReadInOrderAfterTheyWerePublished(t *testing.T) {
 
 func TestPackagesOfWithdrawnFilesAreListedAsWithdrawn(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	b := build(t, "content", "hello_1.7_amd64.deb")
 	first := w.closed("publisher-1", "1.7", b)
 	w.decide(first)
@@ -215,7 +215,7 @@ func TestPackagesOfWithdrawnFilesAreListedAsWithdrawn(t *testing.T) {
 
 func TestTheNumberOfTheNewestChangeNeverFalls(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.closed("publisher-1", "1.7", build(t, "content", "hello_1.7_amd64.deb"))
 	events, err := w.writer.UnpublishedEvents(t.Context(), 10)
 	testkit.Check(t, err)
@@ -233,7 +233,7 @@ func TestTheNumberOfTheNewestChangeNeverFalls(t *testing.T) {
 
 func TestFilesOfAnEndedReleaseAreHiddenWhileItIsAttemptedAgain(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	first := w.open("hello", "1.0", pair).ID
 	built := build(t, "one", "hello_1.0_amd64.deb")
 	w.ingest(w.vote(first, "alpha", built), w.vote(first, "beta", build(t, "two", "hello_1.0_amd64.deb")))
@@ -272,7 +272,7 @@ func TestFilesOfAnEndedReleaseAreHiddenWhileItIsAttemptedAgain(t *testing.T) {
 
 func TestTheNewestPackageHasTheHighestVersion(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, version := range []string{"1.9", "1.10", "1.10~rc1", "1.2"} {
 		w.decide(w.closed("publisher-1", version, build(t, version, "hello_"+version+"_amd64.deb")))
 		w.publish()
@@ -285,7 +285,7 @@ func TestTheNewestPackageHasTheHighestVersion(t *testing.T) {
 
 func TestABuildThatComesWhileItsReleaseIsListedIsNotForgotten(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	late := build(t, "late", "hello_1.0_amd64.deb")
 	w.ingest(w.vote(w.open("other", "1.0", pair).ID, "alpha", late)) // which stores the set
 	release := w.closed("publisher-1", "1.0", build(t, "agreed", "hello_1.0_amd64.deb"))
@@ -309,7 +309,7 @@ func TestWhatAPublisherClaimsInSecretIsNotListed(t *testing.T) {
 	t.Parallel()
 	for name, public := range map[string]bool{"secret": false, "public": true} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newFixture(t)
 			claimed := build(t, "claimed", "hello-doc_1.0_all.deb", "hello_1.0_amd64.deb")
 			s := w.submission("hello", "1.0", &attest.Claim{Files: &claimed.artifacts, Salt: claimed.set, Set: claimed.set})
 			s.Request.ClaimPublic = public

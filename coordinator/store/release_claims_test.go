@@ -15,7 +15,7 @@ import (
 
 func TestAClaimIsFoundForItsPublisherAndReleaseAlone(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	claim := attest.Claim{Salt: attest.SHA256([]byte("salt")), Set: attest.SHA256([]byte("set"))}
 	s := w.submission("hello", "1.0", &claim)
 	_, _, err := w.writer.Submit(t.Context(), s, 10)
@@ -43,7 +43,7 @@ func TestAClaimIsFoundForItsPublisherAndReleaseAlone(t *testing.T) {
 
 func TestAClaimAboutSomeFilesIsKeptWithTheListsThatItIsComparedWith(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	b, late := build(t, "content", "a.deb", "b.deb"), build(t, "other", "a.deb", "b.deb")
 	claim := evidencetest.PartialClaim(t, b.artifacts[:1])
 	s := w.submission("hello", "1.0", claim)

@@ -14,7 +14,7 @@ import (
 )
 
 // tagged is a request of hello 1.2 from a commit whose id is one digit 40 times.
-func (w *world) tagged(digit int, change func(*attest.Request)) coordinator.Submission {
+func (w *fixture) tagged(digit int, change func(*attest.Request)) coordinator.Submission {
 	w.t.Helper()
 	r := attest.Request{
 		Publisher: "publisher-1", Suite: suite, Source: "hello-world", Version: "1.2", Architecture: "amd64",
@@ -30,7 +30,7 @@ func (w *world) tagged(digit int, change func(*attest.Request)) coordinator.Subm
 
 func commitOf(digit int) string { return strings.Repeat(fmt.Sprint(digit), 40) }
 
-func (w *world) openTagged(s coordinator.Submission) attest.Digest {
+func (w *fixture) openTagged(s coordinator.Submission) attest.Digest {
 	w.t.Helper()
 	_, _, err := w.writer.Submit(w.t.Context(), s, 100)
 	testkit.Check(w.t, err)
@@ -39,13 +39,13 @@ func (w *world) openTagged(s coordinator.Submission) attest.Digest {
 	return n.ID
 }
 
-func (w *world) withdrawAsAdmin(release attest.Digest) {
+func (w *fixture) withdrawAsAdmin(release attest.Digest) {
 	w.t.Helper()
 	_, err := w.withdraw(attest.Withdrawal{Release: release, Role: attest.RoleAdmin, By: "admin"})
 	testkit.Check(w.t, err)
 }
 
-func (w *world) wantMoved(s coordinator.Submission, texts ...string) {
+func (w *fixture) wantMoved(s coordinator.Submission, texts ...string) {
 	w.t.Helper()
 	_, _, err := w.writer.Submit(w.t.Context(), s, 100)
 	for _, text := range append(texts, "the tag was moved") {
@@ -57,7 +57,7 @@ func (w *world) wantMoved(s coordinator.Submission, texts ...string) {
 
 func TestAVersionIsReleasedFromOneCommit(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	first := w.openTagged(w.tagged(1, nil))
 	w.wantMoved(w.tagged(2, nil), commitOf(1), commitOf(2), first.String(), "reprosign withdraw for that release")
 
@@ -80,7 +80,7 @@ func TestAVersionIsReleasedFromOneCommit(t *testing.T) {
 
 func TestATagMayBeMovedAfterItsReleaseEndedUndecided(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	abandoned := w.tagged(1, nil)
 	_, _, err := w.writer.Submit(t.Context(), abandoned, 100)
 	testkit.Check(t, err)
@@ -100,7 +100,7 @@ func TestATagMayBeMovedAfterItsReleaseEndedUndecided(t *testing.T) {
 
 func TestOfCommitsThatComeAtOnceOneIsTaken(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	const versions = 10
 	var all sync.WaitGroup
 	for version := range versions {

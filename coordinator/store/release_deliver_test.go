@@ -16,7 +16,7 @@ import (
 
 // delivered is a release with one file of two pieces, which alpha and beta build alike and gamma differently.
 type delivered struct {
-	*world
+	*fixture
 
 	id            attest.Digest
 	name          string
@@ -24,9 +24,9 @@ type delivered struct {
 	quota         int64
 }
 
-func (w *world) toDeliver(version string) *delivered {
+func (w *fixture) toDeliver(version string) *delivered {
 	w.t.Helper()
-	d := &delivered{world: w, name: "hello_" + version + ".deb", quota: 1 << 30}
+	d := &delivered{fixture: w, name: "hello_" + version + ".deb", quota: 1 << 30}
 	d.id = w.open("hello", version, rules{invited: operators("alpha", "beta", "gamma"), threshold: 2}).ID
 	agreed, other := strings.Repeat("a", bus.MaxPiece), strings.Repeat("b", bus.MaxPiece)
 	d.agreed, d.other = []byte(d.name+agreed), []byte(d.name+other)
@@ -102,13 +102,13 @@ func (d *delivered) downloads(content []byte) bool {
 }
 
 // changeCopies sets columns of all copies, so that no result depends on how long the test takes.
-func (w *world) changeCopies(assignments string) {
+func (w *fixture) changeCopies(assignments string) {
 	w.t.Helper()
 	_, err := w.owner.Exec(w.t.Context(), `UPDATE delivery_copies SET `+assignments)
 	testkit.Check(w.t, err)
 }
 
-func (w *world) wantCopies(limit int64, want int) {
+func (w *fixture) wantCopies(limit int64, want int) {
 	w.t.Helper()
 	testkit.Check(w.t, w.writer.DropCopies(w.t.Context(), limit))
 	if got := w.count(`SELECT count(*) FROM delivery_copies`); got != want {
@@ -118,7 +118,7 @@ func (w *world) wantCopies(limit int64, want int) {
 
 func TestOneRebuilderOfTheAgreedSetIsAskedAndTheNextIfItFails(t *testing.T) {
 	t.Parallel()
-	d := newWorld(t).toDeliver("1.0").sign()
+	d := newFixture(t).toDeliver("1.0").sign()
 	alpha, beta := d.offered("alpha", false, false), d.offered("beta", false, false)
 	if d.asked(alpha) || d.asked(d.offered("alpha", true, false)) || d.asked(d.offered("alpha", false, true)) {
 		t.Error("a file is copied that no publisher has asked for")
@@ -173,7 +173,7 @@ func TestOneRebuilderOfTheAgreedSetIsAskedAndTheNextIfItFails(t *testing.T) {
 
 func TestAnUploadHasStoppedOnlyWhenItsPieceIsOverdue(t *testing.T) {
 	t.Parallel()
-	d := newWorld(t).toDeliver("1.0").sign()
+	d := newFixture(t).toDeliver("1.0").sign()
 	d.request()
 	if !d.asked(d.offered("alpha", false, false)) {
 		t.Fatal("alpha is not asked")
@@ -188,7 +188,7 @@ func TestAnUploadHasStoppedOnlyWhenItsPieceIsOverdue(t *testing.T) {
 
 func TestUploadsUnderTheEmbargoTellNobodyWhatOthersBuilt(t *testing.T) {
 	t.Parallel()
-	d := newWorld(t).toDeliver("1.0")
+	d := newFixture(t).toDeliver("1.0")
 	d.request()
 	if d.asked(d.offered("alpha", false, true)) || d.asked(d.offered("alpha", true, false)) || d.asked(d.offered("delta", true, true)) {
 		t.Error("under the embargo, a file is accepted from an agent that stays, is not from Git, or has no vote")
@@ -218,7 +218,7 @@ func TestUploadsUnderTheEmbargoTellNobodyWhatOthersBuilt(t *testing.T) {
 
 func TestCopiesStayUntilTheirTimeAndThoseFromGitAreNotDisplacedByOthers(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	git := w.toDeliver("1.0").sign()
 	git.upload(git.offered("alpha", true, true), git.agreed)
 	var others []*delivered

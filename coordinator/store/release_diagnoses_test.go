@@ -24,7 +24,7 @@ func judging(state coordinator.State, found bus.Diagnosis) func(coordinator.Case
 }
 
 // diagnosed returns a release to which the vote of alpha has given a state and a diagnosis.
-func (w *world) diagnosed(state coordinator.State, found bus.Diagnosis) attest.Digest {
+func (w *fixture) diagnosed(state coordinator.State, found bus.Diagnosis) attest.Digest {
 	w.t.Helper()
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 1})
 	w.ingest(w.vote(r.ID, "alpha", build(w.t, "content", "hello.deb")))
@@ -34,7 +34,7 @@ func (w *world) diagnosed(state coordinator.State, found bus.Diagnosis) attest.D
 }
 
 // diagnoseLateVote has a rebuilder vote on a release in conflict.
-func (w *world) diagnoseLateVote(release attest.Digest, rebuilder string, found bus.Diagnosis) {
+func (w *fixture) diagnoseLateVote(release attest.Digest, rebuilder string, found bus.Diagnosis) {
 	w.t.Helper()
 	w.ingest(w.vote(release, rebuilder, build(w.t, "content", "hello.deb")))
 	_, err := w.owner.Exec(w.t.Context(), `UPDATE releases SET reword_at = now() WHERE reword_at IS NOT NULL`) // as if time had passed
@@ -43,7 +43,7 @@ func (w *world) diagnoseLateVote(release attest.Digest, rebuilder string, found 
 	testkit.Check(w.t, err)
 }
 
-func (w *world) suspects() int {
+func (w *fixture) suspects() int {
 	w.t.Helper()
 	_, count, err := w.writer.Suspects(w.t.Context(), []string{suite}, time.Hour, 5)
 	testkit.Check(w.t, err)
@@ -52,7 +52,7 @@ func (w *world) suspects() int {
 
 func TestADiagnosisIsSecretUntilTheEmbargoEnds(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	h := newHook(t, nil)
 	w.tell(h.receiver())
 	release := w.diagnosed(coordinator.Held, publisherDiffers)
@@ -74,7 +74,7 @@ func TestADiagnosisIsSecretUntilTheEmbargoEnds(t *testing.T) {
 
 func TestWebhooksHearOfAConflictAgainWhenALateVoteChangesItsDiagnosis(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	h := newHook(t, nil)
 	w.tell(h.receiver())
 	release := w.diagnosed(coordinator.Conflict, tooFewBuilds)
@@ -95,7 +95,7 @@ func TestWebhooksHearOfAConflictAgainWhenALateVoteChangesItsDiagnosis(t *testing
 
 func TestOnlyAnAdminsWithdrawalEndsTheWarningOfASuspect(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	release := w.diagnosed(coordinator.Conflict, publisherDiffers)
 
 	_, err := w.withdraw(attest.Withdrawal{Release: release, Role: attest.RolePublisher, By: "publisher-1", OnlyRelease: true})
@@ -113,7 +113,7 @@ func TestOnlyAnAdminsWithdrawalEndsTheWarningOfASuspect(t *testing.T) {
 
 func TestAClaimedFileIsFoundIfNoRebuilderBuiltItAndTheEmbargoIsOver(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	rebuilt := build(t, "content", "a.deb", "b.deb")
 	claimed := attest.Artifacts{rebuilt.artifacts[0], build(t, "planted", "b.deb").artifacts[0]}
 	s := w.submission("hello", "1.0", evidencetest.PartialClaim(t, claimed))
@@ -141,7 +141,7 @@ func TestOneRebuildMakesAPublicBuildASuspectOnlyIfItIsFromGit(t *testing.T) {
 	t.Parallel()
 	claim := evidencetest.PartialClaim(t, build(t, "planted", "hello.deb").artifacts)
 	for _, isFromGit := range []bool{true, false} {
-		w := newWorld(t)
+		w := newFixture(t)
 		s := w.submission("hello", "1.2", claim)
 		s.Request.ClaimPublic = true
 		if isFromGit {
@@ -162,7 +162,7 @@ func TestOneRebuildMakesAPublicBuildASuspectOnlyIfItIsFromGit(t *testing.T) {
 
 func TestABuildThatVariesMakesNoMachineASuspect(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.diagnosed(coordinator.Conflict, bus.Diagnosis{Kind: bus.NotReproducible, Text: "All differ."})
 	if n := w.suspects(); n != 0 {
 		t.Errorf("%d suspects, want none", n)

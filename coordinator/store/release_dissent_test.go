@@ -11,7 +11,7 @@ import (
 
 func TestACaseHasTheVotesOfOtherReleasesOfTheSameBuildOnly(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	// Each release gets one vote, by a rebuilder that is named after the difference from the judged release.
 	openAndVote := func(rebuilder string, change func(*attest.Request)) attest.Digest {
 		r := w.submission("hello", "1.0", nil).Request

@@ -15,7 +15,7 @@ import (
 
 // ended opens a release that two rebuilders build differently, and ends it. The embargo is
 // over unless another attempt follows.
-func (w *world) ended(version string, again bool) attest.Digest {
+func (w *fixture) ended(version string, again bool) attest.Digest {
 	w.t.Helper()
 	r := w.open("hello", version, rules{invited: operators("alpha", "beta"), threshold: 2, retries: 1})
 	w.ingest(w.vote(r.ID, "alpha", build(w.t, "one", "hello.deb")), w.vote(r.ID, "beta", build(w.t, "two", "hello.deb")))
@@ -23,7 +23,7 @@ func (w *world) ended(version string, again bool) attest.Digest {
 	return r.ID
 }
 
-func (w *world) end(release attest.Digest, again bool) {
+func (w *fixture) end(release attest.Digest, again bool) {
 	w.t.Helper()
 	_, err := w.owner.Exec(w.t.Context(), `UPDATE releases SET due_at = now() WHERE id = $1`, release[:])
 	testkit.Check(w.t, err)
@@ -41,13 +41,13 @@ func version(release attest.Digest, content string, builders ...string) coordina
 }
 
 // want notes that two versions are to be compared.
-func (w *world) want(release attest.Digest, perRelease, total int64, pairs ...coordinator.WantedPair) {
+func (w *fixture) want(release attest.Digest, perRelease, total int64, pairs ...coordinator.WantedPair) {
 	w.t.Helper()
 	testkit.Check(w.t, w.writer.WantFiles(w.t.Context(), coordinator.Explanation{Release: release, Statements: 2, Pairs: pairs}, perRelease, total))
 }
 
 // wantedFrom returns the digests of what a rebuilder is to bring.
-func (w *world) wantedFrom(rebuilder string, releases ...attest.Digest) []attest.Digest {
+func (w *fixture) wantedFrom(rebuilder string, releases ...attest.Digest) []attest.Digest {
 	w.t.Helper()
 	files, err := w.writer.WantedFrom(w.t.Context(), rebuilder, releases)
 	testkit.Check(w.t, err)
@@ -58,7 +58,7 @@ func (w *world) wantedFrom(rebuilder string, releases ...attest.Digest) []attest
 	return found
 }
 
-func (w *world) brings(rebuilder string, f coordinator.WantedFile, content string) {
+func (w *fixture) brings(rebuilder string, f coordinator.WantedFile, content string) {
 	w.t.Helper()
 	wrong, err := w.writer.StoreBuildPiece(w.t.Context(), rebuilder, bus.BuildPiece{File: f.BuildFile, Data: []byte(content)})
 	testkit.Check(w.t, err)
@@ -69,7 +69,7 @@ func (w *world) brings(rebuilder string, f coordinator.WantedFile, content strin
 
 func TestFilesOfBuildsTakeNoMoreRoomThanTheyMay(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	first, second := w.ended("1.0", false), w.ended("2.0", false)
 	a, b, c := version(first, "aaaa", "alpha"), version(first, "bbbb", "alpha"), version(first, "cccc", "alpha")
 	w.want(first, 10, 100, coordinator.WantedPair{First: a, Second: b}, coordinator.WantedPair{First: a, Second: c})
@@ -94,7 +94,7 @@ func TestFilesOfBuildsTakeNoMoreRoomThanTheyMay(t *testing.T) {
 
 func TestAComparisonIsHandedOutThreeTimesAtMost(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	release := w.ended("1.0", false)
 	a, b := version(release, "aaaa", "alpha"), version(release, "bbbb", "beta")
 	w.want(release, 100, 100, coordinator.WantedPair{First: a, Second: b})
@@ -125,7 +125,7 @@ func TestAComparisonIsHandedOutThreeTimesAtMost(t *testing.T) {
 
 func TestAnotherRebuilderIsAskedForAFileThatDidNotCome(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	release := w.ended("1.0", false)
 	a := version(release, "aaaa", "alpha", "beta")
 	w.want(release, 100, 100, coordinator.WantedPair{First: a, Second: version(release, "bbbb", "gamma")})
@@ -147,7 +147,7 @@ func TestAnotherRebuilderIsAskedForAFileThatDidNotCome(t *testing.T) {
 
 func TestNoFileOfABuildIsWantedOrShownWhileAnotherAttemptFollows(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	over, waits := w.ended("1.0", false), w.ended("2.0", true)
 	found, err := w.writer.Unexplained(t.Context(), []attest.Digest{over, waits})
 	testkit.Check(t, err)
@@ -173,7 +173,7 @@ func TestNoFileOfABuildIsWantedOrShownWhileAnotherAttemptFollows(t *testing.T) {
 
 func TestWhatExplainsBuildsIsHiddenAgainWhenAnotherAttemptFollows(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	release := w.ended("1.0", false)
 	a, b := version(release, "aaaa", "alpha"), version(release, "bbbb", "alpha")
 	log := coordinator.WantedFile{BuildFile: bus.BuildFile{Release: release, Kind: bus.FileLog, Name: "alpha", File: bus.RepositoryFile{SHA256: attest.SHA256([]byte("log"))}}, Builders: []string{"alpha"}}
@@ -208,7 +208,7 @@ func TestWhatExplainsBuildsIsHiddenAgainWhenAnotherAttemptFollows(t *testing.T) 
 
 func TestARebuilderCannotMakeUpAgentsWithoutEnd(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	for i := range 100 {
 		testkit.Check(t, w.writer.NoteWork(t.Context(), "alpha", bus.Working{Agent: fmt.Sprint("agent-", i)}))
 	}

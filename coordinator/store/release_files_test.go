@@ -15,7 +15,7 @@ import (
 )
 
 // submissionWith is a request whose recipe has files as sources without URL.
-func (w *world) submissionWith(version string, files ...file) coordinator.Submission {
+func (w *fixture) submissionWith(version string, files ...file) coordinator.Submission {
 	w.t.Helper()
 	s := w.submission("hello", version, nil)
 	s.Request.Recipe.Sources = nil
@@ -31,7 +31,7 @@ func (w *world) submissionWith(version string, files ...file) coordinator.Submis
 }
 
 // openWith submits a request and opens its first release, which ends at once.
-func (w *world) openWith(s coordinator.Submission, filesUntil time.Time) {
+func (w *fixture) openWith(s coordinator.Submission, filesUntil time.Time) {
 	w.t.Helper()
 	_, _, err := w.writer.Submit(w.t.Context(), s, 1<<20)
 	testkit.Check(w.t, err)
@@ -41,7 +41,7 @@ func (w *world) openWith(s coordinator.Submission, filesUntil time.Time) {
 }
 
 // endOverdue ends all releases whose deadline is over.
-func (w *world) endOverdue() {
+func (w *fixture) endOverdue() {
 	w.t.Helper()
 	_, err := w.owner.Exec(w.t.Context(), `UPDATE releases SET due_at = now() WHERE due_at IS NOT NULL`)
 	testkit.Check(w.t, err)
@@ -50,7 +50,7 @@ func (w *world) endOverdue() {
 
 func TestARequestIsStoredOnlyWithAllItsFiles(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	there, missing := randomFile(10), randomFile(20)
 	w.bring(there)
 	s := w.submissionWith("1.0", there, missing)
@@ -70,7 +70,7 @@ func TestARequestIsStoredOnlyWithAllItsFiles(t *testing.T) {
 
 func TestFilesOfAReleaseStayWhileItIsOpenAndForAWhileAfter(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	shared, own, kept := randomFile(10), randomFile(20), randomFile(30)
 	w.bring(shared, own, kept)
 	past, later := w.now().Add(-time.Minute), w.now().Add(time.Hour)
@@ -104,7 +104,7 @@ func TestFilesOfAReleaseStayWhileItIsOpenAndForAWhileAfter(t *testing.T) {
 
 func TestARequestAnewHasTheFilesOfTheEarlierOne(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	list, index, other := randomFile(10), randomFile(20), randomFile(30)
 	w.bring(list, index, other)
 	earlier := w.submissionWith("1.0", list)

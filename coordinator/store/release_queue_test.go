@@ -13,7 +13,7 @@ import (
 // If the release were missed, a queued request would take the room of its next attempt.
 func TestAReleaseThatEndsWhileTheQueueIsReadCountsOnce(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	testkit.Check(t, w.writer.NoteWork(t.Context(), "alpha", bus.Working{Agent: "a", State: &bus.AgentState{Slots: 1}}))
 	w.open("hello", "1.0", rules{invited: operators("alpha"), threshold: 1, deadline: -time.Minute, retries: 1})
 	const quota = 10

@@ -19,14 +19,14 @@ type told struct {
 	Gamma  policy.View
 }
 
-func (w *world) told(release attest.Digest) told {
+func (w *fixture) told(release attest.Digest) told {
 	w.t.Helper()
 	v := w.view(release)
 	return told{v.State, v.Reason, v.Votes[2].View}
 }
 
 // reword has a judge that knows of late statements look at what is due.
-func (w *world) reword(verdict coordinator.Transition) int {
+func (w *fixture) reword(verdict coordinator.Transition) int {
 	w.t.Helper()
 	n, err := w.writer.Reword(w.t.Context(), 100, func(c coordinator.Case, at attest.Time) coordinator.Transition {
 		if at.IsZero() || at > attest.At(w.now()) || len(c.Votes) != 2 {
@@ -45,7 +45,7 @@ func (w *world) reword(verdict coordinator.Transition) int {
 
 func TestALateStatementChangesTheWordsOfASignedReleaseAndNotItsState(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 2})
 	b := build(t, "content", "file.deb")
 	w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))
@@ -74,7 +74,7 @@ func TestALateStatementChangesTheWordsOfASignedReleaseAndNotItsState(t *testing.
 
 func TestWhatACoordinatorWithoutWordsClosesIsToldByOneThatHasThem(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 2})
 	b := build(t, "content", "file.deb")
 	w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))
@@ -93,7 +93,7 @@ func TestWhatACoordinatorWithoutWordsClosesIsToldByOneThatHasThem(t *testing.T) 
 
 func TestTheNextAttemptWaitsForItsTime(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 2, retries: 1})
 	w.ingest(w.report(r.ID, "alpha", attest.InfraError), w.report(r.ID, "beta", attest.InfraError))
 	again := attest.At(w.now()).Add(time.Hour)

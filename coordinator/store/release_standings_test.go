@@ -12,7 +12,7 @@ import (
 )
 
 // anotherTry submits hello 1.0 with a recipe of its own, and returns the release to open.
-func (w *world) anotherTry(way string, r rules) coordinator.NewRelease {
+func (w *fixture) anotherTry(way string, r rules) coordinator.NewRelease {
 	w.t.Helper()
 	s := w.submission("hello", "1.0", nil)
 	s.Request.Recipe.Parameters = map[string]string{"way": way}
@@ -27,7 +27,7 @@ func (w *world) anotherTry(way string, r rules) coordinator.NewRelease {
 
 func TestOfTriesThatOpenAtOnceOnlyTheLastIsListed(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	var tries []coordinator.NewRelease
 	for i := range 8 {
 		tries = append(tries, w.anotherTry(strconv.Itoa(i), rules{invited: operators("alpha", "beta"), threshold: 2}))

@@ -10,7 +10,7 @@ import (
 
 func TestOnlyTasksOlderThanTheirStreamArePublishedAgain(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	testkit.Check(t, w.writer.TasksPublished(t.Context(), []attest.Digest{r.ID}))
 	for want, age := range []time.Duration{time.Hour, 0} {

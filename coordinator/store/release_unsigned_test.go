@@ -12,14 +12,14 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-func (w *world) unsigned(after, lease time.Duration) []coordinator.Unsigned {
+func (w *fixture) unsigned(after, lease time.Duration) []coordinator.Unsigned {
 	w.t.Helper()
 	u, err := w.writer.ClaimUnsigned(w.t.Context(), after, 10, lease)
 	testkit.Check(w.t, err)
 	return u
 }
 
-func (w *world) evidence(release attest.Digest) string {
+func (w *fixture) evidence(release attest.Digest) string {
 	w.t.Helper()
 	b, err := w.reader.Evidence(w.t.Context(), release)
 	if errors.Is(err, coordinator.ErrNotFound) {
@@ -31,7 +31,7 @@ func (w *world) evidence(release attest.Digest) string {
 
 func TestALoggedDecisionWithoutEvidenceIsFoundOnceItIsOldEnough(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	signed, waits := w.decided("1.0"), w.decided("2.0")
 	if u := w.unsigned(0, time.Minute); len(u) != 0 {
 		t.Fatalf("%d decisions to show, none is in the published log", len(u))
@@ -68,7 +68,7 @@ func TestALoggedDecisionWithoutEvidenceIsFoundOnceItIsOldEnough(t *testing.T) {
 
 func TestALeaseThatEndsWithoutEvidenceIsGivenAgain(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	release := w.decided("1.0")
 	w.publish()
 	for range 2 {
@@ -80,7 +80,7 @@ func TestALeaseThatEndsWithoutEvidenceIsGivenAgain(t *testing.T) {
 
 func TestDecisionsThatDoNotCountAreShownToo(t *testing.T) {
 	t.Parallel()
-	w, key := newWorld(t), ed(t, "log.example.org")
+	w, key := newFixture(t), ed(t, "log.example.org")
 	withdrawn, late := w.decided("1.0"), w.decided("2.0")
 	x := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin", Release: withdrawn, Reason: "wrong source", At: attest.At(w.now())}
 	e, err := x.Seal(ed(t, "admin"))
@@ -107,7 +107,7 @@ func TestDecisionsThatDoNotCountAreShownToo(t *testing.T) {
 
 func TestEvidenceWithSignaturesReplacesThatWithoutAndNeverTheOtherWayRound(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	release := w.decided("1.0")
 	w.publish()
 	w.unsigned(0, time.Minute)

@@ -17,7 +17,7 @@ func lostWithdrawal(request attest.Digest, files ...attest.Digest) attest.LostWi
 	return attest.LostWithdrawal{Statement: attest.SHA256([]byte("lost")), Role: attest.RoleAdmin, By: "alice", Request: request, Files: files}
 }
 
-func (w *world) logLost(withdrawals ...attest.LostWithdrawal) {
+func (w *fixture) logLost(withdrawals ...attest.LostWithdrawal) {
 	w.t.Helper()
 	lost := attest.Lost{Withdrawals: withdrawals}
 	e, err := attest.Loss{Coordinator: w.coordinator.Name(), Lost: lost}.Seal(w.coordinator)
@@ -26,7 +26,7 @@ func (w *world) logLost(withdrawals ...attest.LostWithdrawal) {
 	w.publish()
 }
 
-func (w *world) requestOf(release attest.Digest) attest.Digest {
+func (w *fixture) requestOf(release attest.Digest) attest.Digest {
 	w.t.Helper()
 	r, err := w.writer.Release(w.t.Context(), release)
 	testkit.Check(w.t, err)
@@ -34,7 +34,7 @@ func (w *world) requestOf(release attest.Digest) attest.Digest {
 }
 
 // loggedWith returns a release whose decision is in the published log.
-func (w *world) loggedWith(version string, b built) attest.Digest {
+func (w *fixture) loggedWith(version string, b built) attest.Digest {
 	w.t.Helper()
 	release := w.closed("publisher-1", version, b)
 	w.decide(release, fingerprint)
@@ -42,7 +42,7 @@ func (w *world) loggedWith(version string, b built) attest.Digest {
 	return release
 }
 
-func (w *world) wantWithdrawnBeforeRestore(release attest.Digest) {
+func (w *fixture) wantWithdrawnBeforeRestore(release attest.Digest) {
 	w.t.Helper()
 	v := w.view(release)
 	if v.State != coordinator.Withdrawn {
@@ -58,7 +58,7 @@ func (w *world) wantWithdrawnBeforeRestore(release attest.Digest) {
 
 func TestALostWithdrawalStopsItsSignedReleaseAndOthersWithItsFiles(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	b := build(t, "content", "hello.deb")
 	own := w.loggedWith("1.7", b)
 	other := w.loggedWith("1.8", b)
@@ -84,7 +84,7 @@ func TestALostWithdrawalStopsItsSignedReleaseAndOthersWithItsFiles(t *testing.T)
 
 func TestALostWithdrawalEndsAnUndecidedReleaseAtOnce(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	open := w.open("hello", "1.7", pair)
 	later := w.submission("hello", "1.8", nil)
 	w.logLost(lostWithdrawal(open.Opening.Request), lostWithdrawal(later.Digest))
@@ -99,7 +99,7 @@ func TestALostWithdrawalEndsAnUndecidedReleaseAtOnce(t *testing.T) {
 
 func TestOneLiftOfALostAndASignedWithdrawalHasADecidedReleaseSigned(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	b := build(t, "content", "hello.deb")
 	first := w.loggedWith("1.7", b)
 	waiting := w.loggedWith("1.8", b)
@@ -123,7 +123,7 @@ func TestOneLiftOfALostAndASignedWithdrawalHasADecidedReleaseSigned(t *testing.T
 
 func TestAFileWhoseReleaseIsLostIsListedAsWithdrawn(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	file := attest.SHA256([]byte("file"))
 	w.logLost(lostWithdrawal(attest.SHA256([]byte("request")), file))
 	found, err := w.reader.FileWithdrawals(t.Context(), file, 10)
@@ -135,7 +135,7 @@ func TestAFileWhoseReleaseIsLostIsListedAsWithdrawn(t *testing.T) {
 
 func TestThePagesOfLostItemsHaveThemAll(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	file := attest.SHA256([]byte("LICENSE"))
 	var all []attest.LostWithdrawal
 	for i := range 9 {
@@ -159,7 +159,7 @@ func TestThePagesOfLostItemsHaveThemAll(t *testing.T) {
 
 func TestARestoreRefusesAWaitingIndex(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	n := w.request(randomFile(10))
 	testkit.Check(t, w.writer.Pause(t.Context(), 2))
 	status := w.index(n)
@@ -176,7 +176,7 @@ func TestARestoreRefusesAWaitingIndex(t *testing.T) {
 
 func TestARestorePausesAReleaseThatIsDecidedAndNotSigned(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	release := w.loggedWith("1.7", build(t, "content", "hello.deb"))
 	testkit.Check(t, w.writer.Pause(t.Context(), 2))
 	w.addPolicy(2)

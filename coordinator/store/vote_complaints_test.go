@@ -16,7 +16,7 @@ import (
 )
 
 // complaint seals a complaint about a logged release, with any receipt.
-func (w *world) complaint(d *coordinator.Disputed, statement coordinator.Incoming) (coordinator.Complaint, coordinator.Entry) {
+func (w *fixture) complaint(d *coordinator.Disputed, statement coordinator.Incoming) (coordinator.Complaint, coordinator.Entry) {
 	w.t.Helper()
 	receipt, err := attest.Receipt{
 		Coordinator: w.coordinator.Name(), Rebuilder: statement.Rebuild.Rebuilder, Issued: attest.At(w.now()), Counted: []attest.Digest{statement.Statement},
@@ -34,7 +34,7 @@ func (w *world) complaint(d *coordinator.Disputed, statement coordinator.Incomin
 
 func TestAComplaintIsStoredOnceAndShownWhenTheLogShowsIt(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 2})
 	b := build(t, "content", "hello.deb")
 	known := w.vote(r.ID, "gamma", b)
@@ -119,7 +119,7 @@ func TestAComplaintIsStoredOnceAndShownWhenTheLogShowsIt(t *testing.T) {
 // A decision may stand in the log though its release came to another end.
 func TestADecisionThatLedToNothingCanBeDisputedToo(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 2})
 	b := build(t, "content", "hello.deb")
 	w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))
@@ -148,7 +148,7 @@ func TestADecisionThatLedToNothingCanBeDisputedToo(t *testing.T) {
 // has ended, what a rebuilder built stays with the coordinator.
 func TestADisputeWaitsForTheEndOfTheEmbargo(t *testing.T) {
 	t.Parallel()
-	w, key := newWorld(t), ed(t, "log.example.org")
+	w, key := newFixture(t), ed(t, "log.example.org")
 	for retries, disputable := range map[int]bool{0: true, 1: false} {
 		r := w.open("hello", fmt.Sprint(retries), rules{invited: operators("alpha", "beta", "gamma"), threshold: 2, retries: retries})
 		b := build(t, "content", fmt.Sprintf("hello_%d.deb", retries))

@@ -17,7 +17,7 @@ import (
 )
 
 // many opens n releases with the same rules, quickly.
-func (w *world) many(n int, r rules) []attest.Digest {
+func (w *fixture) many(n int, r rules) []attest.Digest {
 	w.t.Helper()
 	ids := make([]attest.Digest, n)
 	parallel(w.t, 8, n, func(i int) error {
@@ -63,7 +63,7 @@ func parallel(t testing.TB, workers, n int, do func(int) error) {
 func voteAtTheSameTime(t *testing.T, releases, batch int) {
 	t.Helper()
 	const voters = 7
-	w := newWorld(t)
+	w := newFixture(t)
 	var names []string
 	for i := range voters {
 		names = append(names, fmt.Sprintf("rebuilder-%d", i))
@@ -94,7 +94,7 @@ func voteAtTheSameTime(t *testing.T, releases, batch int) {
 func TestStormOfRepeatedAndContradictingStatementsIsStoredExactly(t *testing.T) {
 	t.Parallel()
 	const releases, repeats, writers = 100, 8, 8
-	w := newWorld(t)
+	w := newFixture(t)
 	names := []string{"alpha", "beta", "gamma", "delta"}
 	for _, n := range names {
 		w.agent(n)
@@ -138,7 +138,7 @@ func TestStormOfRepeatedAndContradictingStatementsIsStoredExactly(t *testing.T) 
 
 func TestStatementsGetTheirDispositions(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	invited := append(operators("alpha", "beta", "gamma"), coordinator.Invited{Rebuilder: "alpha-2", Operator: "op-alpha"})
 	open := w.open("hello", "1.0", rules{invited: invited, threshold: 3})
 	over := w.open("over", "1.0", rules{invited: invited, threshold: 3, deadline: -time.Hour})
@@ -190,7 +190,7 @@ func TestStatementsGetTheirDispositions(t *testing.T) {
 
 func TestVoteAfterTheSetIsClosedIsLateAndNeverCounted(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 2})
 	b := build(t, "content", "file.deb")
 	w.ingest(w.vote(r.ID, "alpha", b), w.vote(r.ID, "beta", b))
@@ -210,7 +210,7 @@ func TestVoteAfterTheSetIsClosedIsLateAndNeverCounted(t *testing.T) {
 
 func TestOneRebuilderCannotFillTheStore(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
 	counted := 0
 	for range 40 {
@@ -241,7 +241,7 @@ const (
 
 func TestReleaseFallsDueExactlyWhenItMayBeDecided(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	r := w.open("hello", "1.0", rules{invited: append(operators("alpha", "beta", "gamma"), coordinator.Invited{Rebuilder: "alpha-2", Operator: "op-alpha"}), threshold: 2})
 	b := build(t, "content", "file.deb")
 	for _, step := range []struct {
@@ -261,7 +261,7 @@ func TestReleaseFallsDueExactlyWhenItMayBeDecided(t *testing.T) {
 
 func TestReportsOfBuildsThatTheDeadlineEndedAreCountedAndLaterOnesKept(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	b := build(t, "content", "file.deb")
 	for _, test := range []struct {
 		since         time.Duration // the deadline
@@ -282,7 +282,7 @@ func TestReportsOfBuildsThatTheDeadlineEndedAreCountedAndLaterOnesKept(t *testin
 // in batches of 500 by two writers, on a server that syncs its commits.
 func BenchmarkIngest(b *testing.B) {
 	const voters, batch = 7, 500
-	w := worldOn(b, durable(b))
+	w := fixtureOn(b, durable(b))
 	var names []string
 	for i := range voters {
 		names = append(names, fmt.Sprintf("rebuilder-%d", i))
@@ -312,7 +312,7 @@ func durable(b testing.TB) string {
 
 func TestEachReleaseOfABatchHasItsOwnElectorate(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	var releases []coordinator.NewRelease
 	for i, invited := range [][]string{{"alpha", "beta"}, {"alpha", "beta"}, {"beta", "gamma"}, {"alpha", "beta"}} {
 		releases = append(releases, w.open("hello", fmt.Sprint(i), rules{invited: operators(invited...), threshold: 2}))

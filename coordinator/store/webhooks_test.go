@@ -128,7 +128,7 @@ func (h *hook) states(n int) []string {
 
 // tell runs a sender, as a coordinator does, until the test ends or the returned
 // function is called. It returns when the database knows of the receivers.
-func (w *world) tell(receivers ...webhook.Receiver) (stop func()) {
+func (w *fixture) tell(receivers ...webhook.Receiver) (stop func()) {
 	w.t.Helper()
 	s, err := webhook.New(webhook.Config{Store: openWriter(w.t, w.dsn), Receivers: receivers, Public: "https://reprosign.example.org"})
 	testkit.Check(w.t, err)
@@ -146,7 +146,7 @@ func (w *world) tell(receivers ...webhook.Receiver) (stop func()) {
 }
 
 // expire ends releases, as evaluations do.
-func (w *world) expire(sources ...string) {
+func (w *fixture) expire(sources ...string) {
 	w.t.Helper()
 	owner := w.connect("")
 	for _, source := range sources {
@@ -158,7 +158,7 @@ func (w *world) expire(sources ...string) {
 
 func TestWebhooksTellOfEachStateInOrderAndKeepTheEmbargo(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	h, other := newHook(t, nil), newHook(t, nil)
 	w.tell(h.receiver(suite), other.receiver("another"))
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
@@ -199,7 +199,7 @@ func TestWebhooksTellOfEachStateInOrderAndKeepTheEmbargo(t *testing.T) {
 // While another attempt is to come, nobody may know who built the same.
 func TestTheReasonThatIsToldIsThePublicOne(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	h := newHook(t, nil)
 	w.tell(h.receiver())
 	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2, deadline: -time.Hour, retries: 1})
@@ -224,7 +224,7 @@ func TestANoticeIsSentUntilItIsTaken(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t)
+			w := newFixture(t)
 			tried := make(chan notice, 1)
 			h := newHook(t, func(w http.ResponseWriter, r *http.Request, n notice) bool {
 				select {
@@ -248,7 +248,7 @@ func TestANoticeIsSentUntilItIsTaken(t *testing.T) {
 // Also if the first notice of a release is not taken at once.
 func TestTheStatesOfAReleaseAreToldInTheirOrder(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	var refused sync.Map
 	h := newHook(t, func(w http.ResponseWriter, _ *http.Request, n notice) bool {
 		_, again := refused.LoadOrStore(n.Source, true)
@@ -276,7 +276,7 @@ func TestTheStatesOfAReleaseAreToldInTheirOrder(t *testing.T) {
 
 func TestAReceiverMayComeLater(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	h := newHook(t, nil)
 	receiver, address := h.receiver(), h.server.Listener.Addr().String()
 	h.server.Close()
@@ -296,7 +296,7 @@ func TestAReceiverMayComeLater(t *testing.T) {
 }
 
 // await waits until a query gives a number.
-func (w *world) await(sql string, want int) {
+func (w *fixture) await(sql string, want int) {
 	w.t.Helper()
 	testkit.Await(w.t, sql, func() error {
 		if got := w.count(sql); got != want {
@@ -308,7 +308,7 @@ func (w *world) await(sql string, want int) {
 
 func TestNothingIsLostOverARestart(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	asked, restarted := make(chan struct{}, 1), make(chan struct{})
 	h := newHook(t, func(_ http.ResponseWriter, r *http.Request, n notice) bool {
 		if n.Source != "during" {
@@ -342,7 +342,7 @@ func TestNothingIsLostOverARestart(t *testing.T) {
 
 func TestADeadReceiverDelaysNobodyElse(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	hanging := make(chan struct{})
 	dead := newHook(t, func(http.ResponseWriter, *http.Request, notice) bool { <-hanging; return true })
 	defer close(hanging)
@@ -357,7 +357,7 @@ func TestADeadReceiverDelaysNobodyElse(t *testing.T) {
 // What a receiver does not take of one release, it is told of others meanwhile.
 func TestANoticeThatIsNeverTakenDelaysNoOtherRelease(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	h := newHook(t, func(w http.ResponseWriter, _ *http.Request, n notice) bool {
 		if n.Source == "bad" {
 			w.WriteHeader(http.StatusBadRequest)
@@ -373,7 +373,7 @@ func TestANoticeThatIsNeverTakenDelaysNoOtherRelease(t *testing.T) {
 
 func TestWithoutReceiversNothingIsWritten(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	w.expire("a")
 	if n := w.count(`SELECT count(*) FROM webhook_notices`); n != 0 {
 		t.Errorf("%d notices for nobody", n)
@@ -396,7 +396,7 @@ func TestWithoutReceiversNothingIsWritten(t *testing.T) {
 
 func TestWebhooksArePrivate(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, table := range []string{"webhooks", "webhook_notices", "next_notices", "ready_notices"} {
 		refusedWith(t, w.connect("reprosign_dashboard"), insufficientPrivilege, "SELECT * FROM reprosign."+table)
 	}

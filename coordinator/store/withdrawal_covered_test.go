@@ -14,7 +14,7 @@ import (
 var pair = rules{invited: operators("alpha", "beta"), threshold: 2, retries: 3}
 
 // closed opens a release of a publisher that two operators vote for, and evaluates it.
-func (w *world) closed(publisher, version string, b built) attest.Digest {
+func (w *fixture) closed(publisher, version string, b built) attest.Digest {
 	w.t.Helper()
 	s := w.submission("hello", version, nil)
 	s.Request.Publisher = publisher
@@ -31,7 +31,7 @@ func (w *world) closed(publisher, version string, b built) attest.Digest {
 }
 
 // withdraw stores a withdrawal, for a reason that names nothing else.
-func (w *world) withdraw(x attest.Withdrawal) (attest.Digest, error) {
+func (w *fixture) withdraw(x attest.Withdrawal) (attest.Digest, error) {
 	w.t.Helper()
 	x.Reason = "malware"
 	if x.At.IsZero() {
@@ -42,7 +42,7 @@ func (w *world) withdraw(x attest.Withdrawal) (attest.Digest, error) {
 	return e.Digest(), w.writer.Withdraw(w.t.Context(), e.Digest(), x, e, w.record(attest.RecordWithdrawal, e))
 }
 
-func (w *world) lift(policy uint64, withdrawals ...attest.Digest) error {
+func (w *fixture) lift(policy uint64, withdrawals ...attest.Digest) error {
 	w.t.Helper()
 	attest.SortDigests(withdrawals)
 	a := attest.Approval{Kind: attest.ApprovalLift, Digests: withdrawals, Reason: "a false alarm", At: attest.At(w.now())}
@@ -66,7 +66,7 @@ func TestAReleaseWithAWithdrawnFileEndsInConflict(t *testing.T) {
 		"by an admin called like somebody": {attest.Withdrawal{Role: attest.RoleAdmin, By: own}, other, coordinator.Conflict},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newFixture(t)
 			more := build(t, "content", "hello-doc.deb", "hello.deb") // the file and another one
 			first := w.closed(own, "1.7", build(t, "content", "hello.deb"))
 			w.decide(first, fingerprint)
@@ -103,7 +103,7 @@ func TestAReleaseWithAWithdrawnFileEndsInConflict(t *testing.T) {
 // A withdrawal may come between any two steps of another release.
 func TestAWithdrawalStopsAReleaseThatHasClosed(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	b := build(t, "content", "hello.deb")
 	first := w.closed("publisher-1", "1.7", b)
 	w.decide(first, fingerprint)
@@ -154,7 +154,7 @@ func TestAWithdrawalStopsAReleaseThatHasClosed(t *testing.T) {
 
 func TestALiftFindsASigningJobThatIsBeingTakenBack(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	b := build(t, "content", "hello.deb")
 	first := w.closed("publisher-1", "1.7", b)
 	w.decide(first, fingerprint)
@@ -187,7 +187,7 @@ func TestALiftFindsASigningJobThatIsBeingTakenBack(t *testing.T) {
 
 func TestAFileIsShownAsWithdrawnIfAllReleasesWithItAre(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	b := build(t, "content", "hello.deb")
 	sign := func(release attest.Digest) {
 		t.Helper()
@@ -252,7 +252,7 @@ func TestAFileIsShownAsWithdrawnIfAllReleasesWithItAre(t *testing.T) {
 
 func TestAWithdrawalIsStoredIfItStopsMore(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	release := w.closed("publisher-1", "1.7", build(t, "content", "hello.deb"))
 	w.decide(release)
 	w.publish()
@@ -297,7 +297,7 @@ func TestAWithdrawalIsStoredIfItStopsMore(t *testing.T) {
 	}
 }
 
-func (w *world) withdrawFile(file attest.Digest, at attest.Time) (attest.Digest, error) {
+func (w *fixture) withdrawFile(file attest.Digest, at attest.Time) (attest.Digest, error) {
 	w.t.Helper()
 	x := attest.Withdrawal{Role: attest.RoleAdmin, By: "alice", File: file, Reason: "malware", At: at}
 	e, err := x.Seal(ed(w.t, x.By))
@@ -307,7 +307,7 @@ func (w *world) withdrawFile(file attest.Digest, at attest.Time) (attest.Digest,
 
 func TestAFileThatWasWithdrawnWithoutAReleaseEndsReleasesUntilItIsLifted(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newFixture(t)
 	b := build(t, "content", "hello.deb")
 	file, now := b.artifacts[0].SHA256, attest.At(w.now())
 	withdrawal, err := w.withdrawFile(file, now)

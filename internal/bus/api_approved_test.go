@@ -45,7 +45,7 @@ func (r *refusingLater) ApprovedStatus(context.Context, attest.Digest, int) (*bu
 
 func TestAnApprovalIsAwaitedUntilItsEndAndARefusedOneHasNoEvidence(t *testing.T) {
 	t.Parallel()
-	h, ctx, d := startHouse(t), within(t), digestOf("any")
+	h, ctx, d := startTestBus(t), timeoutContext(t), digestOf("any")
 	c, p := h.Connect(t, one), h.Connect(t, press)
 	run(t, func(ctx context.Context) error { return c.ServeAPI(ctx, &refusingLater{}) })
 	if status, err := p.AwaitApproved(ctx, d); err != nil || status.Reason != "withdrawn" {

@@ -23,14 +23,14 @@ func (e *explainingAPI) UploadBuildPiece(_ context.Context, _ string, p bus.Buil
 
 func TestFilesOfBuildsArriveInPiecesWithinTheirLimits(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	api := &explainingAPI{}
 	serveAPI(t, h, one, api)
 	a := h.Connect(t, alpha)
 	client := bus.ExplainClient{Conn: a, Rebuilder: "alpha"}
 	text := strings.Repeat("a line of a log\n", bus.MaxPiece/10)
 	file := bus.BuildFile{Release: digestOf("release"), Kind: bus.FileLog, Name: "alpha", File: bus.RepositoryFile{SHA256: digestOf(text), Size: int64(len(text))}}
-	if err := client.UploadBuildFile(within(t), file, strings.NewReader(text)); err != nil {
+	if err := client.UploadBuildFile(timeoutContext(t), file, strings.NewReader(text)); err != nil {
 		t.Fatal(err)
 	}
 	var got strings.Builder
@@ -43,7 +43,7 @@ func TestFilesOfBuildsArriveInPiecesWithinTheirLimits(t *testing.T) {
 	if got.String() != text {
 		t.Errorf("got %d bytes, want %d", got.Len(), len(text))
 	}
-	wantErr := client.UploadBuildFile(within(t), file, strings.NewReader("short"))
+	wantErr := client.UploadBuildFile(timeoutContext(t), file, strings.NewReader("short"))
 	if wantErr == nil || !strings.Contains(wantErr.Error(), "shorter") {
 		t.Errorf("a file that became shorter: %v", wantErr)
 	}
@@ -63,7 +63,7 @@ func TestFilesOfBuildsArriveInPiecesWithinTheirLimits(t *testing.T) {
 		"a text that is larger": {Result: &bus.ComparisonResult{Outcome: bus.Compared, Text: bus.RepositoryFile{Size: bus.MaxComparison + 1}}},
 		"no text":               {Result: &bus.ComparisonResult{Outcome: bus.Compared}},
 	} {
-		if _, err := a.Explain(within(t), "alpha", q); bus.KindOf(err) != bus.KindInvalid {
+		if _, err := a.Explain(timeoutContext(t), "alpha", q); bus.KindOf(err) != bus.KindInvalid {
 			t.Errorf("%s: got %v, want it invalid", name, err)
 		}
 	}
@@ -72,12 +72,12 @@ func TestFilesOfBuildsArriveInPiecesWithinTheirLimits(t *testing.T) {
 // A coordinator of an earlier version does not serve the subject of explanations.
 func TestASubjectThatNobodyServesIsUnavailableAndTheConnectionGoesOn(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	a := h.Connect(t, alpha)
-	_, err := a.Explain(within(t), "alpha", bus.ExplainRequest{Compare: true})
+	_, err := a.Explain(timeoutContext(t), "alpha", bus.ExplainRequest{Compare: true})
 	wantKind(t, err, bus.KindUnavailable)
 	serveAPI(t, h, one, &fakeAPI{})
-	if _, err := a.Policies(within(t), bus.PolicyRequest{}); err != nil {
+	if _, err := a.Policies(timeoutContext(t), bus.PolicyRequest{}); err != nil {
 		t.Errorf("a question after it: %v", err)
 	}
 }

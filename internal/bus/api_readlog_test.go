@@ -40,7 +40,7 @@ func (l fakeLog) ReadLog(_ context.Context, q bus.LogRequest) bus.LogReply {
 
 func TestSignersAndRebuildersReadTheLog(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	log := logOf(t, 3)
 	for _, id := range []bus.Identity{one, two} {
 		c := h.Connect(t, id)
@@ -48,28 +48,28 @@ func TestSignersAndRebuildersReadTheLog(t *testing.T) {
 	}
 	for _, id := range []bus.Identity{hsm, alpha, beta} {
 		r := h.Connect(t, id)
-		got, err := available(t, func() (bus.LogReply, error) { return r.ReadLog(within(t), bus.LogRequest{From: 1}) })
+		got, err := retryUnavailable(t, func() (bus.LogReply, error) { return r.ReadLog(timeoutContext(t), bus.LogRequest{From: 1}) })
 		if err != nil {
 			t.Fatalf("%v: %v", id, err)
 		}
 		if diff := cmp.Diff(bus.LogReply{Checkpoint: []byte("note"), Entries: log.entries[1:]}, got); diff != "" {
 			t.Errorf("%v (-want +got):\n%s", id, diff)
 		}
-		got, err = r.ReadLog(within(t), bus.LogRequest{From: 3, WaitSeconds: bus.MaxLogWait})
+		got, err = r.ReadLog(timeoutContext(t), bus.LogRequest{From: 3, WaitSeconds: bus.MaxLogWait})
 		if err != nil || len(got.Entries) != 0 {
 			t.Errorf("%v at the end of the log: %v, %v", id, got, err)
 		}
-		_, err = r.ReadLog(within(t), bus.LogRequest{From: 4})
+		_, err = r.ReadLog(timeoutContext(t), bus.LogRequest{From: 4})
 		wantKind(t, err, bus.KindNotFound, "ends at 3")
 	}
 }
 
 func TestQuestionsForTheLogAreBounded(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	c, s := h.Connect(t, one), h.Connect(t, hsm)
 	run(t, func(ctx context.Context) error { return c.ServeLog(ctx, logOf(t, 1)) })
-	if _, err := available(t, func() (bus.LogReply, error) { return s.ReadLog(within(t), bus.LogRequest{}) }); err != nil {
+	if _, err := retryUnavailable(t, func() (bus.LogReply, error) { return s.ReadLog(timeoutContext(t), bus.LogRequest{}) }); err != nil {
 		t.Fatal(err)
 	}
 	for _, q := range []bus.LogRequest{
@@ -80,7 +80,7 @@ func TestQuestionsForTheLogAreBounded(t *testing.T) {
 		{From: 1, Newest: true},
 		{WaitSeconds: 1, Newest: true},
 	} {
-		_, err := s.ReadLog(within(t), q)
+		_, err := s.ReadLog(timeoutContext(t), q)
 		wantKind(t, err, bus.KindInvalid)
 	}
 }
@@ -108,11 +108,11 @@ func (l waitingLog) ReadLog(ctx context.Context, q bus.LogRequest) bus.LogReply 
 // signing, with a few hundred small messages a minute.
 func TestQuestionsOfOneRebuilderThatWaitKeepNoSignerWaiting(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	c, s, a := h.Connect(t, one), h.Connect(t, hsm), h.Connect(t, alpha)
 	log := waitingLog{waiting: make(chan struct{}), released: make(chan struct{})}
 	run(t, func(ctx context.Context) error { return c.ServeLog(ctx, log) })
-	if _, err := available(t, func() (bus.LogReply, error) { return s.ReadLog(within(t), bus.LogRequest{}) }); err != nil {
+	if _, err := retryUnavailable(t, func() (bus.LogReply, error) { return s.ReadLog(timeoutContext(t), bus.LogRequest{}) }); err != nil {
 		t.Fatal(err)
 	}
 	answers := make(chan error, bus.MaxLogGuests+1)
@@ -126,7 +126,7 @@ func TestQuestionsOfOneRebuilderThatWaitKeepNoSignerWaiting(t *testing.T) {
 	}
 	ask()
 	wantKind(t, receive(t, answers), bus.KindUnavailable, "too many requests")
-	if _, err := s.ReadLog(within(t), bus.LogRequest{}); err != nil {
+	if _, err := s.ReadLog(timeoutContext(t), bus.LogRequest{}); err != nil {
 		t.Errorf("signer: %v", err)
 	}
 	close(log.released)

@@ -40,7 +40,7 @@ func spanUntil(left int64) indexrecord.Span {
 
 func TestARecordThatChangesBetweenPagesIsReadAgain(t *testing.T) {
 	t.Parallel()
-	h, ctx := startHouse(t), within(t)
+	h, ctx := startTestBus(t), timeoutContext(t)
 	c, p := h.Connect(t, one), h.Connect(t, press)
 	run(t, func(ctx context.Context) error { return c.ServeAPI(ctx, &signingBetweenPages{}) })
 	deadline, _ := ctx.Deadline()
@@ -54,7 +54,7 @@ func TestARecordThatChangesBetweenPagesIsReadAgain(t *testing.T) {
 
 func TestAnAbsentCoordinatorIsNotTakenForOneWithoutARecord(t *testing.T) {
 	t.Parallel()
-	_, err := startHouse(t).Connect(t, press).IndexRecord(within(t), anyRecord)
+	_, err := startTestBus(t).Connect(t, press).IndexRecord(timeoutContext(t), anyRecord)
 	if bus.KindOf(err) != bus.KindUnavailable {
 		t.Errorf("got %v, want it unavailable", err)
 	}

@@ -69,44 +69,44 @@ func (f *fakeAPI) Complain(_ context.Context, rebuilder string, q bus.ComplainRe
 }
 
 // serveAPI serves and returns when the service answers.
-func serveAPI(t *testing.T, h *house, id bus.Identity, api bus.API) {
+func serveAPI(t *testing.T, h *testBus, id bus.Identity, api bus.API) {
 	t.Helper()
 	c := h.Connect(t, id)
 	run(t, func(ctx context.Context) error { return c.ServeAPI(ctx, api) })
 	a := h.Connect(t, alpha)
-	if _, err := available(t, func() (bus.WithdrawReply, error) { return a.Withdraw(within(t), bus.WithdrawRequest{}) }); err != nil {
+	if _, err := retryUnavailable(t, func() (bus.WithdrawReply, error) { return a.Withdraw(timeoutContext(t), bus.WithdrawRequest{}) }); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func TestRequestsReachTheAPIWithTheirSender(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	serveAPI(t, h, one, &fakeAPI{submit: func(publisher string) bus.SubmitReply {
 		return bus.SubmitReply{Release: digestOf(publisher), Attempt: 1}
 	}})
 	for _, id := range []bus.Identity{press, other} {
-		r, err := h.Connect(t, id).Submit(within(t), id.Name, bus.SubmitRequest{Request: envelope(t, "request")})
+		r, err := h.Connect(t, id).Submit(timeoutContext(t), id.Name, bus.SubmitRequest{Request: envelope(t, "request")})
 		if err != nil || r.Release != digestOf(id.Name) {
 			t.Errorf("submit of %v: got %v, %v", id, r, err)
 		}
 	}
-	_, err := h.Connect(t, beta).AskReceipts(within(t), "beta", bus.ReceiptsRequest{})
+	_, err := h.Connect(t, beta).AskReceipts(timeoutContext(t), "beta", bus.ReceiptsRequest{})
 	wantKind(t, err, bus.KindNotFound, "none for beta")
-	_, err = h.Connect(t, beta).Complain(within(t), "beta", bus.ComplainRequest{})
+	_, err = h.Connect(t, beta).Complain(timeoutContext(t), "beta", bus.ComplainRequest{})
 	wantKind(t, err, bus.KindInvalid, "about for beta")
 	complaint := envelope(t, "complaint")
-	if r, err := h.Connect(t, beta).Complain(within(t), "beta", bus.ComplainRequest{Complaint: complaint}); err != nil || r.Complaint != complaint.Digest() {
+	if r, err := h.Connect(t, beta).Complain(timeoutContext(t), "beta", bus.ComplainRequest{Complaint: complaint}); err != nil || r.Complaint != complaint.Digest() {
 		t.Errorf("complaint: got %v, %v", r, err)
 	}
-	if r, err := h.Connect(t, press).Policies(within(t), bus.PolicyRequest{After: 3}); err != nil || r.Policies == nil {
+	if r, err := h.Connect(t, press).Policies(timeoutContext(t), bus.PolicyRequest{After: 3}); err != nil || r.Policies == nil {
 		t.Errorf("policies: got %v, %v", r, err)
 	}
 }
 
 func TestBadRequestsAreAnsweredInvalid(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	serveAPI(t, h, one, &fakeAPI{})
 	p := h.Connect(t, press)
 	digest := digestOf("x").String()
@@ -123,7 +123,7 @@ func TestBadRequestsAreAnsweredInvalid(t *testing.T) {
 		"waits negatively": `{"release":"` + digest + `","waitSeconds":-1}`,
 		"too large":        `{"release":"` + strings.Repeat(" ", bus.MaxRequest) + `"}`,
 	} {
-		m, err := p.Raw().RequestWithContext(within(t), "api.v1.status", []byte(data))
+		m, err := p.Raw().RequestWithContext(timeoutContext(t), "api.v1.status", []byte(data))
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -138,11 +138,11 @@ func TestBadRequestsAreAnsweredInvalid(t *testing.T) {
 
 func TestPanicInAHandlerIsAnInternalErrorAndNoCrash(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	serveAPI(t, h, one, &fakeAPI{submit: func(string) bus.SubmitReply { panic("secret detail") }})
 	p := h.Connect(t, press)
 	for range 2 * 16 { // more than may run at one time: slots are given back
-		_, err := p.Submit(within(t), "press", bus.SubmitRequest{Request: envelope(t, "request")})
+		_, err := p.Submit(timeoutContext(t), "press", bus.SubmitRequest{Request: envelope(t, "request")})
 		wantKind(t, err, bus.KindInternal)
 		if strings.Contains(err.Error(), "secret detail") {
 			t.Fatalf("the panic reached the other side: %v", err)
@@ -153,7 +153,7 @@ func TestPanicInAHandlerIsAnInternalErrorAndNoCrash(t *testing.T) {
 // Room for messages is used again: none may hold anything of another one.
 func TestManyWhoAskAtOnceGetTheAnswersToTheirOwnQuestions(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	answer := func(release attest.Digest) []byte { // of 32 bytes to 64 KiB
 		return bytes.Repeat(release[:], 1<<(release[0]%12))
 	}
@@ -167,11 +167,11 @@ func TestManyWhoAskAtOnceGetTheAnswersToTheirOwnQuestions(t *testing.T) {
 			for n := range 32 {
 				text := fmt.Sprint(asker, n)
 				q := bus.StatusRequest{Release: digestOf(text)}
-				if r, err := c.Status(within(t), q); err != nil || !bytes.Equal(r.Evidence, answer(q.Release)) {
+				if r, err := c.Status(timeoutContext(t), q); err != nil || !bytes.Equal(r.Evidence, answer(q.Release)) {
 					t.Errorf("status: got %d bytes beginning with %.8x, %v", len(r.Evidence), r.Evidence, err)
 				}
 				complaint := &attest.Envelope{Payload: answer(q.Release)}
-				if r, err := c.Complain(within(t), "alpha", bus.ComplainRequest{Complaint: complaint}); err != nil || r.Complaint != complaint.Digest() {
+				if r, err := c.Complain(timeoutContext(t), "alpha", bus.ComplainRequest{Complaint: complaint}); err != nil || r.Complaint != complaint.Digest() {
 					t.Errorf("complaint: got %v, %v", r.Complaint, err)
 				}
 			}
@@ -182,11 +182,11 @@ func TestManyWhoAskAtOnceGetTheAnswersToTheirOwnQuestions(t *testing.T) {
 
 func TestTooLargeAnswerIsAnError(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	serveAPI(t, h, one, &fakeAPI{status: func(context.Context, bus.StatusRequest) bus.StatusReply {
 		return bus.StatusReply{Evidence: make([]byte, bus.MaxMessage)}
 	}})
-	_, err := h.Connect(t, press).Status(within(t), bus.StatusRequest{Release: digestOf("x")})
+	_, err := h.Connect(t, press).Status(timeoutContext(t), bus.StatusRequest{Release: digestOf("x")})
 	wantKind(t, err, bus.KindInternal, "too large")
 }
 
@@ -225,9 +225,9 @@ func TestPoliciesAreAskedForUntilAllAreThere(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h := startHouse(t)
+			h := startTestBus(t)
 			serveAPI(t, h, one, &fakeAPI{policies: test.policies})
-			r, err := h.Connect(t, press).Policies(within(t), bus.PolicyRequest{})
+			r, err := h.Connect(t, press).Policies(timeoutContext(t), bus.PolicyRequest{})
 			if test.refused != "" {
 				if err == nil || !strings.Contains(err.Error(), test.refused) {
 					t.Errorf("got %v, want …%s…", err, test.refused)
@@ -243,7 +243,7 @@ func TestPoliciesAreAskedForUntilAllAreThere(t *testing.T) {
 
 func TestStatusWaitsUntilTheStateOrTheEnd(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	var asked atomic.Int32
 	answers := []bus.StatusReply{
 		{Release: &bus.ReleaseStatus{State: "building"}},
@@ -258,7 +258,7 @@ func TestStatusWaitsUntilTheStateOrTheEnd(t *testing.T) {
 		return answers[min(int(asked.Add(1)), len(answers))-1]
 	}})
 	p := h.Connect(t, press)
-	r, err := p.Status(within(t), bus.StatusRequest{Release: digestOf("x"), WaitFor: "logged"})
+	r, err := p.Status(timeoutContext(t), bus.StatusRequest{Release: digestOf("x"), WaitFor: "logged"})
 	if err != nil || r.Release.State != "signed" || asked.Load() != 4 {
 		t.Errorf("got %+v, %v after %d questions", r.Release, err, asked.Load())
 	}
@@ -266,11 +266,11 @@ func TestStatusWaitsUntilTheStateOrTheEnd(t *testing.T) {
 
 func TestStatusReturnsAFinalRelease(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	serveAPI(t, h, one, &fakeAPI{status: func(context.Context, bus.StatusRequest) bus.StatusReply {
 		return bus.StatusReply{Release: &bus.ReleaseStatus{State: "conflict", Final: true, Votes: []bus.VoteStatus{}}}
 	}})
-	r, err := h.Connect(t, press).Status(within(t), bus.StatusRequest{Release: digestOf("x"), WaitFor: "signed"})
+	r, err := h.Connect(t, press).Status(timeoutContext(t), bus.StatusRequest{Release: digestOf("x"), WaitFor: "signed"})
 	if err != nil || r.Release.State != "conflict" {
 		t.Errorf("got %+v, %v", r.Release, err)
 	}
@@ -322,9 +322,9 @@ func (device) Sign(_ context.Context, q bus.SignRequest) bus.SignReply {
 
 func TestSignersAnswerCoordinators(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	c := h.Connect(t, one)
-	_, err := c.Sign(within(t), bus.SignRequest{})
+	_, err := c.Sign(timeoutContext(t), bus.SignRequest{})
 	wantKind(t, err, bus.KindUnavailable, "service unavailable")
 	if strings.Contains(err.Error(), "responders") {
 		t.Errorf("a release would show the words of NATS: %v", err)
@@ -334,8 +334,8 @@ func TestSignersAnswerCoordinators(t *testing.T) {
 	stop := run(t, func(ctx context.Context) error { return s.ServeSigner(ctx, device{}) })
 	voted := bus.DecideCase{Opening: envelope(t, "opening"), Request: envelope(t, "request"), Votes: []*attest.Envelope{envelope(t, "vote")}}
 	silent := bus.DecideCase{Opening: envelope(t, "<other> \"opening\""), Request: envelope(t, "request")}
-	d, err := available(t, func() (bus.DecideReply, error) {
-		return c.Decide(within(t), bus.DecideRequest{Cases: []bus.DecideCase{voted, silent}})
+	d, err := retryUnavailable(t, func() (bus.DecideReply, error) {
+		return c.Decide(timeoutContext(t), bus.DecideRequest{Cases: []bus.DecideCase{voted, silent}})
 	})
 	want := bus.DecideReply{Results: []bus.DecideResult{
 		{Decision: envelope(t, "vote")}, {Error: bus.Errorf(bus.KindNotReady, `no votes for "<other> \"opening\""`)},
@@ -343,25 +343,25 @@ func TestSignersAnswerCoordinators(t *testing.T) {
 	if diff := cmp.Diff(want, d); err != nil || diff != "" {
 		t.Errorf("decide: %v (-want +got):\n%s", err, diff)
 	}
-	r, err := available(t, func() (bus.SignReply, error) { return c.Sign(within(t), bus.SignRequest{Certificate: "A1"}) })
+	r, err := retryUnavailable(t, func() (bus.SignReply, error) { return c.Sign(timeoutContext(t), bus.SignRequest{Certificate: "A1"}) })
 	if err != nil || len(r.Signatures) != 1 || string(r.Signatures[0]) != "A1" {
 		t.Errorf("sign: got %v, %v", r, err)
 	}
-	_, err = c.Sign(within(t), bus.SignRequest{})
+	_, err = c.Sign(timeoutContext(t), bus.SignRequest{})
 	wantKind(t, err, bus.KindNotReady, "not in the log yet")
-	_, err = c.Sign(within(t), bus.SignRequest{States: make([]attest.State, bus.MaxMessage/2)})
+	_, err = c.Sign(timeoutContext(t), bus.SignRequest{States: make([]attest.State, bus.MaxMessage/2)})
 	wantKind(t, err, bus.KindInvalid, "at most 4194304")
 	stop()
-	_, err = c.Sign(within(t), bus.SignRequest{})
+	_, err = c.Sign(timeoutContext(t), bus.SignRequest{})
 	wantKind(t, err, bus.KindUnavailable)
 }
 
 // After a restart of the server, clients are back before the services.
 func TestQuestionsAreRepeatedWhileNobodyAnswers(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	config := h.ConnConfig(one)
-	config.Patience = patience
+	config.Patience = waitTimeout
 	c, err := bus.Connect(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)
@@ -369,7 +369,7 @@ func TestQuestionsAreRepeatedWhileNobodyAnswers(t *testing.T) {
 	t.Cleanup(c.Close)
 	answered := make(chan error, 1)
 	go func() {
-		_, err := c.Sign(within(t), bus.SignRequest{Certificate: "A1"})
+		_, err := c.Sign(timeoutContext(t), bus.SignRequest{Certificate: "A1"})
 		answered <- err
 	}()
 	for c.Raw().Stats().InMsgs == 0 { // until the server has said that nobody is there
@@ -386,15 +386,15 @@ func TestQuestionsAreRepeatedWhileNobodyAnswers(t *testing.T) {
 
 func TestCodesAreSentOnlyToThoseWhoAskForThem(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	serveAPI(t, h, one, &fakeAPI{status: func(context.Context, bus.StatusRequest) bus.StatusReply {
 		return bus.StatusReply{Differences: &bus.Differences{}, CauseCode: bus.CodeOther}
 	}})
 	p := h.Connect(t, press)
-	if d, err := p.Differences(within(t), digestOf("x")); err != nil || d.CauseCode != bus.CodeOther {
+	if d, err := p.Differences(timeoutContext(t), digestOf("x")); err != nil || d.CauseCode != bus.CodeOther {
 		t.Errorf("got %+v, %v; want a code", d, err)
 	}
-	m, err := p.Raw().RequestWithContext(within(t), "api.v1.status", []byte(`{"release":"`+digestOf("x").String()+`"}`))
+	m, err := p.Raw().RequestWithContext(timeoutContext(t), "api.v1.status", []byte(`{"release":"`+digestOf("x").String()+`"}`))
 	if err != nil || strings.Contains(string(m.Data), "causeCode") {
 		t.Errorf("without the header: got %+v, %v; want no code", m, err)
 	}
@@ -403,16 +403,16 @@ func TestCodesAreSentOnlyToThoseWhoAskForThem(t *testing.T) {
 func TestAProgramThatKnowsOnlyTheFirstCodesGetsNoLaterMembers(t *testing.T) {
 	t.Parallel()
 	code := policy.ReasonCode{Kind: policy.ReasonFileBlocked, Differ: true, WithdrawnFile: "hello.deb", Unclaimed: true}
-	h := startHouse(t)
+	h := startTestBus(t)
 	serveAPI(t, h, one, &fakeAPI{status: func(context.Context, bus.StatusRequest) bus.StatusReply {
 		return bus.StatusReply{Release: &bus.ReleaseStatus{Code: code}}
 	}})
 	p := h.Connect(t, press)
-	reply := testkit.Must(p.Status(within(t), bus.StatusRequest{Release: digestOf("x")}))
+	reply := testkit.Must(p.Status(timeoutContext(t), bus.StatusRequest{Release: digestOf("x")}))
 	if got := reply.Release.Code; got != code {
 		t.Errorf("this version got %+v, want %+v", got, code)
 	}
-	m := testkit.Must(p.Raw().RequestMsgWithContext(within(t), &nats.Msg{
+	m := testkit.Must(p.Raw().RequestMsgWithContext(timeoutContext(t), &nats.Msg{
 		Subject: "api.v1.status", Header: nats.Header{"Reprosign-Codes": {"1"}}, Data: []byte(`{"release":"` + digestOf("x").String() + `"}`),
 	}))
 	if want := `"code":{"kind":"file-blocked","differ":true},`; !strings.Contains(string(m.Data), want) {
@@ -423,17 +423,17 @@ func TestAProgramThatKnowsOnlyTheFirstCodesGetsNoLaterMembers(t *testing.T) {
 func TestOnlyAProgramThatKnowsDiagnosesGetsThem(t *testing.T) {
 	t.Parallel()
 	diagnosis := bus.Diagnosis{Kind: bus.PublisherDiffers, Text: "The publisher differs."}
-	h := startHouse(t)
+	h := startTestBus(t)
 	serveAPI(t, h, one, &fakeAPI{status: func(context.Context, bus.StatusRequest) bus.StatusReply {
 		return bus.StatusReply{Release: &bus.ReleaseStatus{Diagnosis: diagnosis}}
 	}})
 	p := h.Connect(t, press)
-	reply := testkit.Must(p.Status(within(t), bus.StatusRequest{Release: digestOf("x")}))
+	reply := testkit.Must(p.Status(timeoutContext(t), bus.StatusRequest{Release: digestOf("x")}))
 	if got := reply.Release.Diagnosis; got != diagnosis {
 		t.Errorf("this version got %+v, want %+v", got, diagnosis)
 	}
 	for _, known := range []string{"", "1", "2"} {
-		m := testkit.Must(p.Raw().RequestMsgWithContext(within(t), &nats.Msg{
+		m := testkit.Must(p.Raw().RequestMsgWithContext(timeoutContext(t), &nats.Msg{
 			Subject: "api.v1.status", Header: nats.Header{"Reprosign-Codes": {known}}, Data: []byte(`{"release":"` + digestOf("x").String() + `"}`),
 		}))
 		if strings.Contains(string(m.Data), "diagnosis") {

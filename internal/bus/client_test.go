@@ -12,7 +12,7 @@ import (
 
 func TestAQuestionIsRepeatedUntilTheDeadlineWithTheReason(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	var answers atomic.Pointer[[]bus.Kind]
 	serveAPI(t, h, one, &fakeAPI{status: func(context.Context, bus.StatusRequest) bus.StatusReply {
 		left := *answers.Load()
@@ -30,23 +30,23 @@ func TestAQuestionIsRepeatedUntilTheDeadlineWithTheReason(t *testing.T) {
 	ask := func(deadline time.Time) error {
 		answers.Store(&[]bus.Kind{bus.KindUnavailable, bus.KindNotReady, bus.KindDenied})
 		c.RepeatUntil(deadline)
-		_, err := c.Status(within(t), bus.StatusRequest{Release: digestOf("x")})
+		_, err := c.Status(timeoutContext(t), bus.StatusRequest{Release: digestOf("x")})
 		return err
 	}
 	wantKind(t, ask(time.Now()), bus.KindUnavailable)
-	err = ask(time.Now().Add(patience))
+	err = ask(time.Now().Add(waitTimeout))
 	wantKind(t, err, bus.KindDenied)
 	if len(told) != 2 || !bus.Answered(err) {
 		t.Errorf("told %q, answered %v", told, bus.Answered(err))
 	}
-	if _, err := c.Submit(within(t), "somebody-else", bus.SubmitRequest{}); bus.KindOf(err) != bus.KindDenied || bus.Answered(err) {
+	if _, err := c.Submit(timeoutContext(t), "somebody-else", bus.SubmitRequest{}); bus.KindOf(err) != bus.KindDenied || bus.Answered(err) {
 		t.Errorf("a subject that NATS refuses: %v, answered %v", err, bus.Answered(err))
 	}
 }
 
 func TestAQuestionEndsWhenItsConnectionIsLost(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	asked := make(chan struct{}, 1)
 	serveAPI(t, h, one, &fakeAPI{status: func(ctx context.Context, _ bus.StatusRequest) bus.StatusReply {
 		asked <- struct{}{}

@@ -25,7 +25,7 @@ func (l lines) Write(p []byte) (int, error) {
 // the other, each when the coordinator has said that it waits.
 func TestE2EACoordinatorWaitsForAClusterThatIsStarting(t *testing.T) {
 	const servers = 3
-	h := newHouse(t)
+	h := newTestBus(t)
 	routes := make([]string, servers)
 	for i := range routes {
 		routes[i] = boxtest.Address(t)
@@ -50,7 +50,7 @@ func TestE2EACoordinatorWaitsForAClusterThatIsStarting(t *testing.T) {
 	}
 	t.Cleanup(c.Close)
 	made := make(chan error, 1)
-	go func() { made <- c.EnsureStreams(within(t), bus.StreamOptions{Replicas: servers}) }()
+	go func() { made <- c.EnsureStreams(timeoutContext(t), bus.StreamOptions{Replicas: servers}) }()
 	for i := 1; i < servers; i++ {
 		t.Log(receive(t, log))
 		start(i)
@@ -58,7 +58,7 @@ func TestE2EACoordinatorWaitsForAClusterThatIsStarting(t *testing.T) {
 	if err := receive(t, made); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.EnsureRebuilder(within(t), alpha.Name); err != nil {
+	if err := c.EnsureRebuilder(timeoutContext(t), alpha.Name); err != nil {
 		t.Error(err)
 	}
 }

@@ -13,14 +13,14 @@ import (
 
 func TestE2ETasksThatWaitForAnotherTryDoNotStopOthers(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	const waiting = 1500 // more than a consumer leaves unacknowledged if nothing is said
 	tasks := make([]bus.Task, waiting, waiting+1)
 	for i := range tasks {
 		tasks[i] = task(t, fmt.Sprint("faulty ", i))
 	}
 	good := task(t, "good")
-	if err := h.Connect(t, one).PublishTask(within(t), "stable", append(tasks, good)...); err != nil {
+	if err := h.Connect(t, one).PublishTask(timeoutContext(t), "stable", append(tasks, good)...); err != nil {
 		t.Fatal(err)
 	}
 	agent := h.Connect(t, alpha)

@@ -23,16 +23,16 @@ func task(t *testing.T, name string) bus.Task {
 
 func TestTasksReachEveryRebuilder(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	c := h.Connect(t, one)
 	want := []bus.Task{task(t, "first"), task(t, "second")}
-	if err := c.PublishTask(within(t), "stable", want...); err != nil {
+	if err := c.PublishTask(timeoutContext(t), "stable", want...); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.PublishTask(within(t), "stable", want[0]); err != nil { // again, after a crash
+	if err := c.PublishTask(timeoutContext(t), "stable", want[0]); err != nil { // again, after a crash
 		t.Fatal(err)
 	}
-	if err := c.PublishTask(within(t), "stable", task(t, "last")); err != nil {
+	if err := c.PublishTask(timeoutContext(t), "stable", task(t, "last")); err != nil {
 		t.Fatal(err)
 	}
 	for _, id := range []bus.Identity{alpha, beta} {
@@ -58,8 +58,8 @@ func TestTasksReachEveryRebuilder(t *testing.T) {
 
 func TestTaskGivenBackIsDeliveredAgainAndSaysSo(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
-	if err := h.Connect(t, one).PublishTask(within(t), "stable", task(t, "x")); err != nil {
+	h := startTestBus(t)
+	if err := h.Connect(t, one).PublishTask(timeoutContext(t), "stable", task(t, "x")); err != nil {
 		t.Fatal(err)
 	}
 	r := h.Connect(t, alpha)
@@ -81,8 +81,8 @@ func TestTaskGivenBackIsDeliveredAgainAndSaysSo(t *testing.T) {
 
 func TestNoMoreTasksThanSlots(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
-	if err := h.Connect(t, one).PublishTask(within(t), "stable", task(t, "a"), task(t, "b"), task(t, "c")); err != nil {
+	h := startTestBus(t)
+	if err := h.Connect(t, one).PublishTask(timeoutContext(t), "stable", task(t, "a"), task(t, "b"), task(t, "c")); err != nil {
 		t.Fatal(err)
 	}
 	// Two agents of one rebuilder: what the full one may not take, the other gets.
@@ -153,14 +153,14 @@ func encoded(t *testing.T, v bus.Vote) bus.EncodedVote {
 
 func vote(t *testing.T, c *bus.Conn, rebuilder, text string) {
 	t.Helper()
-	if err := c.PublishVote(within(t), rebuilder, encoded(t, bus.Vote{Envelope: envelope(t, text)})); err != nil {
+	if err := c.PublishVote(timeoutContext(t), rebuilder, encoded(t, bus.Vote{Envelope: envelope(t, text)})); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func TestTwoCoordinatorsShareVotesWithoutLossOrRepeat(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	const each = 100
 	b := newBallot(2 * each)
 	done := b.all
@@ -201,7 +201,7 @@ func TestTwoCoordinatorsShareVotesWithoutLossOrRepeat(t *testing.T) {
 
 func TestBatchesAreGreedy(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	r, c := h.Connect(t, alpha), h.Connect(t, one)
 	batches := make(chan []bus.Message)
 	resume := make(chan struct{})
@@ -250,7 +250,7 @@ func TestBatchesAreGreedy(t *testing.T) {
 
 func TestBatchIsKeptWhileItCannotBeStored(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	r, c := h.Connect(t, alpha), h.Connect(t, one)
 	attempts := make(chan []bus.Message, 16)
 	run(t, func(ctx context.Context) error {
@@ -280,7 +280,7 @@ func TestBatchIsKeptWhileItCannotBeStored(t *testing.T) {
 
 func TestOversizedVotesAreRefusedOnBothSides(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	r := h.Connect(t, alpha)
 	v := bus.Vote{Envelope: envelope(t, "v")}
 	for range bus.MaxVote / attest.StateSize {
@@ -289,7 +289,7 @@ func TestOversizedVotesAreRefusedOnBothSides(t *testing.T) {
 	_, err := bus.EncodeVote(v)
 	wantKind(t, err, bus.KindInvalid, "at most 1048576")
 	// A client that does not look is stopped by the stream.
-	answer, err := r.Raw().RequestWithContext(within(t), "vote.alpha", make([]byte, bus.MaxVote+1))
+	answer, err := r.Raw().RequestWithContext(timeoutContext(t), "vote.alpha", make([]byte, bus.MaxVote+1))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -300,29 +300,29 @@ func TestOversizedVotesAreRefusedOnBothSides(t *testing.T) {
 
 func TestFloodOfOneRebuilderLeavesRoomForTheOthers(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	c, flooder, r := h.Connect(t, one), h.Connect(t, alpha), h.Connect(t, beta)
 	const quota = 8
-	if err := c.EnsureStreams(within(t), bus.StreamOptions{Replicas: 1, MaxUnread: quota}); err != nil {
+	if err := c.EnsureStreams(timeoutContext(t), bus.StreamOptions{Replicas: 1, MaxUnread: quota}); err != nil {
 		t.Fatal(err)
 	}
 	for i := range quota {
 		vote(t, flooder, "alpha", fmt.Sprint(i))
 	}
 	over := encoded(t, bus.Vote{Envelope: envelope(t, "one too many")})
-	wantKind(t, flooder.PublishVote(within(t), "alpha", over), bus.KindUnavailable, "too many votes of this rebuilder", "maximum messages per subject")
+	wantKind(t, flooder.PublishVote(timeoutContext(t), "alpha", over), bus.KindUnavailable, "too many votes of this rebuilder", "maximum messages per subject")
 	for range 1000 { // without asking for an acknowledgement
 		if err := flooder.Raw().Publish("vote.alpha", make([]byte, 1000)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	wantKind(t, flooder.PublishVote(within(t), "alpha", over), bus.KindUnavailable)
+	wantKind(t, flooder.PublishVote(timeoutContext(t), "alpha", over), bus.KindUnavailable)
 	vote(t, r, "beta", "as if nothing had happened")
 	js, err := jetstream.New(c.Raw())
 	if err != nil {
 		t.Fatal(err)
 	}
-	stream, err := js.Stream(within(t), bus.StreamVotes)
+	stream, err := js.Stream(timeoutContext(t), bus.StreamVotes)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -334,7 +334,7 @@ func TestFloodOfOneRebuilderLeavesRoomForTheOthers(t *testing.T) {
 	done := b.all
 	run(t, func(ctx context.Context) error { return c.Votes(ctx, 4, b.take) })
 	// What is stored makes room, even when nothing more can come in.
-	if _, err := available(t, func() (struct{}, error) { return struct{}{}, flooder.PublishVote(within(t), "alpha", over) }); err != nil {
+	if _, err := retryUnavailable(t, func() (struct{}, error) { return struct{}{}, flooder.PublishVote(timeoutContext(t), "alpha", over) }); err != nil {
 		t.Fatal(err)
 	}
 	receive(t, done)
@@ -342,7 +342,7 @@ func TestFloodOfOneRebuilderLeavesRoomForTheOthers(t *testing.T) {
 
 func TestLargeVotesPassWithinTheMemoryBound(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	c, r := h.Connect(t, one), h.Connect(t, alpha)
 	b := newBallot(12)
 	done := b.all
@@ -352,7 +352,7 @@ func TestLargeVotesPassWithinTheMemoryBound(t *testing.T) {
 	}
 	for i := range 12 { // more than maxBatchBytes in all
 		v.Envelope = envelope(t, fmt.Sprint(i))
-		if err := r.PublishVote(within(t), "alpha", encoded(t, v)); err != nil {
+		if err := r.PublishVote(timeoutContext(t), "alpha", encoded(t, v)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -362,10 +362,10 @@ func TestLargeVotesPassWithinTheMemoryBound(t *testing.T) {
 
 func TestReceiptsReachTheirRebuilderAlone(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	c := h.Connect(t, one)
 	for _, id := range []bus.Identity{alpha, beta} {
-		if err := c.PublishReceipt(within(t), id.Name, envelope(t, "for "+id.Name), envelope(t, "more for "+id.Name)); err != nil {
+		if err := c.PublishReceipt(timeoutContext(t), id.Name, envelope(t, "for "+id.Name), envelope(t, "more for "+id.Name)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -389,7 +389,7 @@ func TestReceiptsReachTheirRebuilderAlone(t *testing.T) {
 
 func TestEventsReachPublishers(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	c, p := h.Connect(t, one), h.Connect(t, press)
 	got := make(chan bus.Event, 1)
 	var first sync.Once
@@ -398,7 +398,7 @@ func TestEventsReachPublishers(t *testing.T) {
 	})
 	want := bus.Event{Release: digestOf("r"), Suite: "stable", State: "signed", At: 1_700_000_000}
 	for { // an event may come before the subscription has
-		if err := c.PublishEvent(within(t), want); err != nil {
+		if err := c.PublishEvent(timeoutContext(t), want); err != nil {
 			t.Fatal(err)
 		}
 		if err := p.Raw().Flush(); err != nil {
@@ -411,19 +411,19 @@ func TestEventsReachPublishers(t *testing.T) {
 	if diff := cmp.Diff(want, receive(t, got)); diff != "" {
 		t.Errorf("event (-want +got):\n%s", diff)
 	}
-	wantKind(t, h.Connect(t, alpha).Events(within(t), nil), bus.KindDenied, "event.>")
+	wantKind(t, h.Connect(t, alpha).Events(timeoutContext(t), nil), bus.KindDenied, "event.>")
 }
 
 func TestUnreadableTasksAreDroppedNotRepeated(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	c, r := h.Connect(t, one), h.Connect(t, alpha)
 	for _, data := range []string{"", "{}", `{"opening":null,"request":null}`, `{"opening":{},"request":{},"opening":{}}`} {
-		if _, err := c.Raw().RequestMsgWithContext(within(t), &nats.Msg{Subject: "task.all.stable", Data: []byte(data)}); err != nil {
+		if _, err := c.Raw().RequestMsgWithContext(timeoutContext(t), &nats.Msg{Subject: "task.all.stable", Data: []byte(data)}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := c.PublishTask(within(t), "stable", task(t, "good")); err != nil {
+	if err := c.PublishTask(timeoutContext(t), "stable", task(t, "good")); err != nil {
 		t.Fatal(err)
 	}
 	got := make(chan bus.Task, 8)
@@ -439,6 +439,6 @@ func TestUnreadableTasksAreDroppedNotRepeated(t *testing.T) {
 }
 
 func TestReplicasWithoutAClusterAreAnErrorAtOnce(t *testing.T) {
-	err := startHouse(t).Connect(t, one).EnsureStreams(within(t), bus.StreamOptions{Replicas: 3})
+	err := startTestBus(t).Connect(t, one).EnsureStreams(timeoutContext(t), bus.StreamOptions{Replicas: 3})
 	wantKind(t, err, bus.KindUnavailable, "TASKS", "non-clustered")
 }

@@ -196,7 +196,7 @@ func errorOf[R any](_ R, err error) error { return err }
 
 func TestFunctionsThatShareASubjectReachTheirOwnMethods(t *testing.T) {
 	t.Parallel()
-	h, ctx := startHouse(t), within(t)
+	h, ctx := startTestBus(t), timeoutContext(t)
 	known, d, e := digestOf("known"), digestOf("unknown"), envelope(t, "any")
 	c, s, p, a := h.Connect(t, one), h.Connect(t, hsm), h.Connect(t, press), h.Connect(t, alpha)
 	run(t, func(ctx context.Context) error { return c.ServeAPI(ctx, naming{known: known}) })

@@ -45,7 +45,7 @@ func TestOnlySignersAndMonitorsReportAndMonitorsOnlyAlarms(t *testing.T) {
 	} {
 		conn := b.Connect(t, test.from)
 		r := bus.Report{Instance: health.ThisInstance(""), Health: bus.Health{Findings: []health.Finding{test.finding}}}
-		_, err := available(t, func() (any, error) { return nil, conn.Report(t.Context(), r) })
+		_, err := retryUnavailable(t, func() (any, error) { return nil, conn.Report(t.Context(), r) })
 		wantKind(t, err, test.want, string(test.from.Role))
 	}
 	_, err := b.Connect(t, press).Policies(t.Context(), bus.PolicyRequest{Report: &bus.Report{Instance: health.ThisInstance("")}})
@@ -66,7 +66,7 @@ func TestEachServerShowsTheCertificateThatItHasNow(t *testing.T) {
 	config := b.ConnConfig(one)
 	config.URL = strings.Replace(server.ClientURL(), "127.0.0.1", "localhost", 1) + ", tls://" + boxtest.Address(t)
 	config.CAFile = ca.File
-	c := testkit.Must(bus.Connect(within(t), config))
+	c := testkit.Must(bus.Connect(timeoutContext(t), config))
 	defer c.Close()
 	before := c.Servers(t.Context())
 	if before[0].Host != "localhost" || before[0].Certificate == nil || before[1].Works() {

@@ -29,17 +29,17 @@ var (
 	other = bus.Identity{Role: bus.RolePublisher, Name: "other"}
 )
 
-// house is a NATS server with the configuration of a policy.
-type house struct {
+// testBus is a NATS server with the configuration of a policy.
+type testBus struct {
 	bustest.Bus
 
 	conf string
 }
 
-// startHouse starts a server with all parties and with the streams made.
-func startHouse(t *testing.T) *house {
+// startTestBus starts a server with all parties and with the streams made.
+func startTestBus(t *testing.T) *testBus {
 	t.Helper()
-	h := newHouse(t)
+	h := newTestBus(t)
 	h.NATS = bustest.NATS(t, h.conf)
 	h.URL = h.NATS.ClientURL()
 	c := h.Connect(t, one)
@@ -54,10 +54,10 @@ func startHouse(t *testing.T) *house {
 	return h
 }
 
-// newHouse makes the keys of all parties and the configuration for them.
-func newHouse(t *testing.T) *house {
+// newTestBus makes the keys of all parties and the configuration for them.
+func newTestBus(t *testing.T) *testBus {
 	t.Helper()
-	h := &house{}
+	h := &testBus{}
 	p := &policy.Policy{Serial: 7}
 	enrol := func(id bus.Identity) (attest.VerifierKey, string) {
 		return verifierKey(t, id.Name), h.Enrol(t, id.Role, id.Name)
@@ -116,10 +116,10 @@ func run(t *testing.T, serve func(ctx context.Context) error) (stop func()) {
 	})
 }
 
-// within gives a test's own calls an end.
-func within(t *testing.T) context.Context {
+// timeoutContext gives a test's own calls an end.
+func timeoutContext(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -130,16 +130,16 @@ func receive[T any](t *testing.T, from <-chan T) T {
 	select {
 	case v := <-from:
 		return v
-	case <-within(t).Done():
+	case <-timeoutContext(t).Done():
 		t.Fatal("nothing came")
 		panic("unreachable")
 	}
 }
 
-// available repeats a call while the other side is not there yet.
-func available[R any](t *testing.T, call func() (R, error)) (R, error) {
+// retryUnavailable repeats a call while the other side is not there yet.
+func retryUnavailable[R any](t *testing.T, call func() (R, error)) (R, error) {
 	t.Helper()
-	ctx := within(t)
+	ctx := timeoutContext(t)
 	for {
 		r, err := call()
 		if bus.KindOf(err) != bus.KindUnavailable || ctx.Err() != nil {
@@ -162,8 +162,8 @@ func wantKind(t *testing.T, err error, kind bus.Kind, words ...string) {
 	}
 }
 
-// patience outlasts AckWait: what a dying server had in its pipes comes again after it.
-const patience = testkit.Patience
+// waitTimeout outlasts AckWait: what a dying server had in its pipes comes again after it.
+const waitTimeout = testkit.Patience
 
 var errAway = errors.New("database away")
 

@@ -13,7 +13,7 @@ import (
 // TestE2EWhoWaitsAsksAnotherCoordinatorWhenTheFirstIsKilled ends a coordinator's
 // connection while two clients wait for its answers.
 func TestE2EWhoWaitsAsksAnotherCoordinatorWhenTheFirstIsKilled(t *testing.T) {
-	h := startHouse(t)
+	h := startTestBus(t)
 	asked, killed := make(chan bus.StatusRequest, 10), make(chan struct{})
 	first := h.Connect(t, one)
 	served := make(chan error, 1)

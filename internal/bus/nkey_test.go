@@ -41,16 +41,16 @@ func inAgent(t *testing.T, c *bus.Config) ed25519.PrivateKey {
 func TestAnNKeyInSSHAgentIsWaitedForAndSignsOnlyNonces(t *testing.T) {
 	agent := sshagenttest.New(t)
 	t.Setenv(sshagent.SocketVariable, agent.Socket)
-	c := startHouse(t).ConnConfig(alpha)
+	c := startTestBus(t).ConnConfig(alpha)
 	key := inAgent(t, &c)
 
 	c.Once = true
-	if _, err := bus.Connect(within(t), c); !errors.Is(err, sshagent.ErrUnavailable) {
+	if _, err := bus.Connect(timeoutContext(t), c); !errors.Is(err, sshagent.ErrUnavailable) {
 		t.Errorf("error %v, expected that the key is unavailable", err)
 	}
 	add := sync.OnceFunc(func() { agent.Add(key) })
 	c.Once, c.Waiting = false, func(string) { add() }
-	conn, err := bus.Connect(within(t), c)
+	conn, err := bus.Connect(timeoutContext(t), c)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +69,7 @@ func TestAnNKeyInSSHAgentIsWaitedForAndSignsOnlyNonces(t *testing.T) {
 		}
 	}()
 	c.Once, c.URL = true, "nats://"+listener.Addr().String()
-	if _, err := bus.Connect(within(t), c); err == nil || !strings.Contains(err.Error(), "not a nonce") {
+	if _, err := bus.Connect(timeoutContext(t), c); err == nil || !strings.Contains(err.Error(), "not a nonce") {
 		t.Errorf("error %v, expected that the challenge is refused", err)
 	}
 }

@@ -19,7 +19,7 @@ import (
 
 func TestTypedCallsUnderAnothersNameAreDeniedAtOnce(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	// Each call has its own connection: on a shared one it might be told of another's refusal.
 	a := func() *bus.Conn { return h.Connect(t, alpha) }
 	p := func() *bus.Conn { return h.Connect(t, press) }
@@ -83,7 +83,7 @@ func refusals(t *testing.T, c *bus.Conn) <-chan string {
 
 func TestForbiddenSubjectsAreRefused(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	for _, test := range []struct {
 		who       bus.Identity
 		publish   []string
@@ -147,13 +147,13 @@ func TestForbiddenSubjectsAreRefused(t *testing.T) {
 // share one account.
 func TestAnswersCannotBeAimedAtOthersSubjects(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	c, a, p := h.Connect(t, one), h.Connect(t, alpha), h.Connect(t, press)
 	run(t, func(ctx context.Context) error { return c.ServeAPI(ctx, &fakeAPI{}) })
-	if err := a.PublishVote(within(t), "alpha", encoded(t, bus.Vote{Envelope: envelope(t, "mine")})); err != nil {
+	if err := a.PublishVote(timeoutContext(t), "alpha", encoded(t, bus.Vote{Envelope: envelope(t, "mine")})); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := available(t, func() (bus.PolicyReply, error) { return a.Policies(within(t), bus.PolicyRequest{}) }); err != nil {
+	if _, err := retryUnavailable(t, func() (bus.PolicyReply, error) { return a.Policies(timeoutContext(t), bus.PolicyRequest{}) }); err != nil {
 		t.Fatal(err)
 	}
 	for _, target := range []string{
@@ -171,11 +171,11 @@ func TestAnswersCannotBeAimedAtOthersSubjects(t *testing.T) {
 	}
 	// Answers to what came later on the same connections: all of the above is done.
 	for _, conn := range []*bus.Conn{a, p} {
-		if _, err := conn.Policies(within(t), bus.PolicyRequest{}); err != nil {
+		if _, err := conn.Policies(timeoutContext(t), bus.PolicyRequest{}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := a.PublishVote(within(t), "alpha", encoded(t, bus.Vote{Envelope: envelope(t, "mine too")})); err != nil {
+	if err := a.PublishVote(timeoutContext(t), "alpha", encoded(t, bus.Vote{Envelope: envelope(t, "mine too")})); err != nil {
 		t.Fatal(err)
 	}
 	js, err := jetstream.New(c.Raw())
@@ -184,7 +184,7 @@ func TestAnswersCannotBeAimedAtOthersSubjects(t *testing.T) {
 	}
 	got := map[string]uint64{}
 	for _, name := range []string{bus.StreamVotes, bus.StreamTasks, bus.StreamReceipts, bus.StreamEvents} {
-		s, err := js.Stream(within(t), name)
+		s, err := js.Stream(timeoutContext(t), name)
 		if err != nil {
 			t.Fatalf("stream %s: %v", name, err)
 		}
@@ -198,11 +198,11 @@ func TestAnswersCannotBeAimedAtOthersSubjects(t *testing.T) {
 
 func TestSignerAnswersInboxesOnly(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	c, s := h.Connect(t, one), h.Connect(t, hsm)
 	run(t, func(ctx context.Context) error { return s.ServeSigner(ctx, device{}) })
-	sign := func() (bus.SignReply, error) { return c.Sign(within(t), bus.SignRequest{Certificate: "A1"}) }
-	if _, err := available(t, sign); err != nil {
+	sign := func() (bus.SignReply, error) { return c.Sign(timeoutContext(t), bus.SignRequest{Certificate: "A1"}) }
+	if _, err := retryUnavailable(t, sign); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.Raw().PublishRequest("signer.v1.sign", "vote.alpha", []byte(`{}`)); err != nil {
@@ -215,7 +215,7 @@ func TestSignerAnswersInboxesOnly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stream, err := js.Stream(within(t), bus.StreamVotes)
+	stream, err := js.Stream(timeoutContext(t), bus.StreamVotes)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -228,17 +228,17 @@ func TestSignerAnswersInboxesOnly(t *testing.T) {
 // may ask must not let it speak as somebody else.
 func TestReaderOfTheLogCannotSpeakThroughTheAnswers(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	c, d, s, a := h.Connect(t, one), h.Connect(t, two), h.Connect(t, hsm), h.Connect(t, alpha)
 	run(t, func(ctx context.Context) error { return c.ServeLog(ctx, logOf(t, 3)) })
 	run(t, func(ctx context.Context) error { return c.ServeAPI(ctx, &fakeAPI{}) })
-	read := func(r *bus.Conn) (bus.LogReply, error) { return r.ReadLog(within(t), bus.LogRequest{}) }
+	read := func(r *bus.Conn) (bus.LogReply, error) { return r.ReadLog(timeoutContext(t), bus.LogRequest{}) }
 	for _, r := range []*bus.Conn{s, a} {
-		if _, err := available(t, func() (bus.LogReply, error) { return read(r) }); err != nil {
+		if _, err := retryUnavailable(t, func() (bus.LogReply, error) { return read(r) }); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := available(t, func() (bus.PolicyReply, error) { return s.Policies(within(t), bus.PolicyRequest{}) }); err != nil {
+	if _, err := retryUnavailable(t, func() (bus.PolicyReply, error) { return s.Policies(timeoutContext(t), bus.PolicyRequest{}) }); err != nil {
 		t.Fatal(err)
 	}
 	heard, err := d.Raw().SubscribeSync(bus.Inbox(two) + ".victim")
@@ -266,7 +266,7 @@ func TestReaderOfTheLogCannotSpeakThroughTheAnswers(t *testing.T) {
 		if _, err := read(r); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := r.Policies(within(t), bus.PolicyRequest{}); err != nil {
+		if _, err := r.Policies(timeoutContext(t), bus.PolicyRequest{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -281,7 +281,7 @@ func TestReaderOfTheLogCannotSpeakThroughTheAnswers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range []string{bus.StreamVotes, bus.StreamTasks, bus.StreamReceipts, bus.StreamEvents} {
-		stream, err := js.Stream(within(t), name)
+		stream, err := js.Stream(timeoutContext(t), name)
 		if err != nil {
 			t.Fatalf("stream %s: %v", name, err)
 		}
@@ -293,7 +293,7 @@ func TestReaderOfTheLogCannotSpeakThroughTheAnswers(t *testing.T) {
 
 func TestUnknownKeyIsToldWhatToDo(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	seed, public, err := bus.GenerateNKey()
 	if err != nil {
 		t.Fatal(err)
@@ -302,7 +302,7 @@ func TestUnknownKeyIsToldWhatToDo(t *testing.T) {
 	if err := config.WriteSecretFile(path, seed); err != nil {
 		t.Fatal(err)
 	}
-	_, err = bus.Connect(within(t), bus.Config{URL: h.URL, SeedFile: path, Identity: alpha, Logger: quiet})
+	_, err = bus.Connect(timeoutContext(t), bus.Config{URL: h.URL, SeedFile: path, Identity: alpha, Logger: quiet})
 	wantKind(t, err, bus.KindDenied, public, "rebuilder alpha", "replaced", "not added yet")
 	if strings.Contains(err.Error(), string(seed)) {
 		t.Error("the seed is in the error")
@@ -311,13 +311,13 @@ func TestUnknownKeyIsToldWhatToDo(t *testing.T) {
 
 func TestSeedOfAnotherPartyGivesOnlyItsRights(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
-	c, err := bus.Connect(within(t), bus.Config{URL: h.URL, SeedFile: h.Seeds[beta], Identity: alpha})
+	h := startTestBus(t)
+	c, err := bus.Connect(timeoutContext(t), bus.Config{URL: h.URL, SeedFile: h.Seeds[beta], Identity: alpha})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	err = c.PublishVote(within(t), "alpha", encoded(t, bus.Vote{Envelope: envelope(t, "v")}))
+	err = c.PublishVote(timeoutContext(t), "alpha", encoded(t, bus.Vote{Envelope: envelope(t, "v")}))
 	wantKind(t, err, bus.KindDenied, `"vote.alpha"`)
 }
 

@@ -65,7 +65,7 @@ func TestE2EAServiceWaitsUntilItIsAddedAndItsMetricSaysSo(t *testing.T) {
 		}
 		restart()
 	}
-	c, err := bus.Connect(within(t), config)
+	c, err := bus.Connect(timeoutContext(t), config)
 	testkit.Check(t, err)
 	defer c.Close()
 	if got := connected(); got != 1 {

@@ -16,7 +16,7 @@ import (
 )
 
 // rawSigner joins the signers with a handler that knows nothing of replicas.
-func rawSigner(t *testing.T, h *house, handle nats.MsgHandler) {
+func rawSigner(t *testing.T, h *testBus, handle nats.MsgHandler) {
 	t.Helper()
 	nc := h.Connect(t, hsm).Raw()
 	testkit.Must(nc.QueueSubscribe("signer.v1.sign", "signers", handle))
@@ -26,7 +26,7 @@ func rawSigner(t *testing.T, h *house, handle nats.MsgHandler) {
 // signAside asks for a signature, and returns where the result arrives.
 func signAside(t *testing.T, c *bus.Conn) <-chan error {
 	t.Helper()
-	ctx := within(t)
+	ctx := timeoutContext(t)
 	ended := make(chan error, 1)
 	go func() {
 		_, err := c.Sign(ctx, bus.SignRequest{})
@@ -37,7 +37,7 @@ func signAside(t *testing.T, c *bus.Conn) <-chan error {
 
 func TestE2ERequestsPassAFrozenReplica(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	var binding atomic.Int64 // requests that it would handle when it is thawed
 	replies := map[string]bool{}
 	rawSigner(t, h, func(m *nats.Msg) {
@@ -59,7 +59,7 @@ func TestE2ERequestsPassAFrozenReplica(t *testing.T) {
 
 func TestE2EARequestLeavesAReplicaThatBecomesUnable(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	sick := startReplica(t, h, hangs)
 	ended := signAside(t, h.Connect(t, one))
 	testkit.Eventually(t, "the request", func() bool { return sick.handled.Load() == 1 })
@@ -71,7 +71,7 @@ func TestE2EARequestLeavesAReplicaThatBecomesUnable(t *testing.T) {
 func TestE2ESlowAndWaitingRequestsStayWhereTheyAre(t *testing.T) {
 	t.Parallel()
 	const requests = 6 // more than a signer handles at a time
-	h := startHouse(t)
+	h := startTestBus(t)
 	work, finish := context.WithCancel(t.Context())
 	defer finish()
 	slow := startReplica(t, h, func(context.Context) *bus.Error { return hangs(work) })
@@ -93,7 +93,7 @@ func TestE2ESlowAndWaitingRequestsStayWhereTheyAre(t *testing.T) {
 
 func TestE2EAReleasedReplicaThatRefusesProbesIsWaitedFor(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	var request *nats.Msg
 	rawSigner(t, h, func(m *nats.Msg) {
 		if request == nil {

@@ -34,7 +34,7 @@ func (r *replica) wantHandled(t *testing.T, want int64) {
 	}
 }
 
-func startReplica(t *testing.T, h *house, sign func(context.Context) *bus.Error) *replica {
+func startReplica(t *testing.T, h *testBus, sign func(context.Context) *bus.Error) *replica {
 	t.Helper()
 	r := &replica{conn: h.Connect(t, hsm), sign: sign}
 	before := r.conn.Raw().NumSubscriptions()
@@ -66,14 +66,14 @@ func setAbility(t *testing.T, c *bus.Conn, err error) {
 func signMany(t *testing.T, c *bus.Conn) {
 	t.Helper()
 	for range manyRequests {
-		_, err := c.Sign(within(t), bus.SignRequest{})
+		_, err := c.Sign(timeoutContext(t), bus.SignRequest{})
 		testkit.Check(t, err)
 	}
 }
 
 func TestAnUnableReplicaTakesNoRequestWhileAnotherCan(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	sick := startReplica(t, h, signs)
 	well := startReplica(t, h, signs)
 	setAbility(t, sick.conn, errAway)
@@ -84,7 +84,7 @@ func TestAnUnableReplicaTakesNoRequestWhileAnotherCan(t *testing.T) {
 
 func TestWhatIsUnavailableAtOneReplicaIsAskedOfAnother(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	startReplica(t, h, lacksKey)
 	well := startReplica(t, h, signs)
 	signMany(t, h.Connect(t, one))
@@ -93,18 +93,18 @@ func TestWhatIsUnavailableAtOneReplicaIsAskedOfAnother(t *testing.T) {
 
 func TestIfNoReplicaCanWorkOneSaysWhy(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	c := h.Connect(t, one)
 	for _, unable := range []error{errAway, errAway, nil} {
 		setAbility(t, startReplica(t, h, lacksKey).conn, unable)
-		_, err := c.Sign(within(t), bus.SignRequest{})
+		_, err := c.Sign(timeoutContext(t), bus.SignRequest{})
 		wantKind(t, err, bus.KindUnavailable, "no such key")
 	}
 }
 
 func TestATimeoutAtAnUnableReplicaHasItsReason(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	c := h.Connect(t, one)
 	lone := startReplica(t, h, hangs)
 	setAbility(t, lone.conn, errAway)
@@ -119,7 +119,7 @@ func TestATimeoutAtAnUnableReplicaHasItsReason(t *testing.T) {
 
 func TestAnUnableCoordinatorLeavesTheVotesToAnother(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	stored := make(chan bus.Identity, manyRequests)
 	consume := func(c *bus.Conn) {
 		run(t, func(ctx context.Context) error {

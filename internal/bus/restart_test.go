@@ -17,9 +17,9 @@ import (
 
 // startRestartable starts a server without streams. restart starts it again, on the same
 // address and files.
-func startRestartable(t *testing.T) (h *house, restart func()) {
+func startRestartable(t *testing.T) (h *testBus, restart func()) {
 	t.Helper()
-	h = newHouse(t)
+	h = newTestBus(t)
 	options := natsbox.Options{Dir: t.TempDir(), Listen: boxtest.Address(t)}
 	start := func() {
 		var err error
@@ -40,10 +40,10 @@ func TestUnacknowledgedVotesSurviveARestartOfTheServer(t *testing.T) {
 	t.Parallel()
 	h, restart := startRestartable(t)
 	c, r := h.Connect(t, one), h.Connect(t, alpha)
-	if err := c.EnsureStreams(within(t), bus.StreamOptions{Replicas: 1}); err != nil {
+	if err := c.EnsureStreams(timeoutContext(t), bus.StreamOptions{Replicas: 1}); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.EnsureRebuilder(within(t), "alpha"); err != nil {
+	if err := c.EnsureRebuilder(timeoutContext(t), "alpha"); err != nil {
 		t.Fatal(err)
 	}
 	const votes = 40
@@ -55,7 +55,7 @@ func TestUnacknowledgedVotesSurviveARestartOfTheServer(t *testing.T) {
 			restart()
 		}
 		v := encoded(t, bus.Vote{Envelope: envelope(t, fmt.Sprint(i))})
-		if _, err := available(t, func() (struct{}, error) { return struct{}{}, r.PublishVote(within(t), "alpha", v) }); err != nil {
+		if _, err := retryUnavailable(t, func() (struct{}, error) { return struct{}{}, r.PublishVote(timeoutContext(t), "alpha", v) }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -66,12 +66,12 @@ func TestEventsArePublishedAfterARestartOfTheServer(t *testing.T) {
 	t.Parallel()
 	h, restart := startRestartable(t)
 	c := h.Connect(t, one)
-	if err := c.EnsureStreams(within(t), bus.StreamOptions{Replicas: 1}); err != nil {
+	if err := c.EnsureStreams(timeoutContext(t), bus.StreamOptions{Replicas: 1}); err != nil {
 		t.Fatal(err)
 	}
 	restart()
 	event := bus.Event{Release: digestOf("r"), Suite: "stable", State: "signed", At: 1_700_000_000}
-	if _, err := available(t, func() (struct{}, error) { return struct{}{}, c.PublishEvent(within(t), event) }); err != nil {
+	if _, err := retryUnavailable(t, func() (struct{}, error) { return struct{}{}, c.PublishEvent(timeoutContext(t), event) }); err != nil {
 		t.Error(err)
 	}
 }
@@ -97,7 +97,7 @@ func TestAnAnswerToARequestFromBeforeARestartCausesNoRefusal(t *testing.T) {
 		}})
 	})
 	p, ended := h.Connect(t, press), make(chan error, 1)
-	if _, err := available(t, func() (bus.WithdrawReply, error) { return p.Withdraw(within(t), bus.WithdrawRequest{}) }); err != nil {
+	if _, err := retryUnavailable(t, func() (bus.WithdrawReply, error) { return p.Withdraw(timeoutContext(t), bus.WithdrawRequest{}) }); err != nil {
 		t.Fatal(err)
 	}
 	go func() {

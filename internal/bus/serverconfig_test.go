@@ -109,7 +109,7 @@ func TestOptionsAppearInTheConfiguration(t *testing.T) {
 
 func TestReloadedPolicyAdmitsAndRemovesParties(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	c := h.Connect(t, beta)
 	lines := strings.Split(h.conf, "\n")
 	// The same house without beta.
@@ -132,7 +132,7 @@ func TestReloadedPolicyAdmitsAndRemovesParties(t *testing.T) {
 		t.Fatal(err)
 	}
 	receive(t, closed)
-	_, err := bus.Connect(within(t), h.ConnConfig(beta))
+	_, err := bus.Connect(timeoutContext(t), h.ConnConfig(beta))
 	wantKind(t, err, bus.KindDenied)
 	if err := h.NATS.Reload(h.conf); err != nil {
 		t.Fatal(err)

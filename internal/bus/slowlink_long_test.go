@@ -63,14 +63,14 @@ func TestLongASlowUploadKeepsItsConnection(t *testing.T) {
 			run(t, func(ctx context.Context) error { return c.ServeAPI(ctx, new(takingPieces)) })
 			h.AwaitCoordinator(t, press)
 			h.URL = slowLink(t, h.URL)
-			testkit.Check(t, h.Connect(t, press).UploadPiece(within(t), press.Name, fullPiece()))
+			testkit.Check(t, h.Connect(t, press).UploadPiece(timeoutContext(t), press.Name, fullPiece()))
 		})
 	}
 }
 
 func TestLongASlowDownloadEnds(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	c := h.Connect(t, one)
 	k := &keeper{file: make([]byte, 6*bus.MaxPiece), forged: -1} // a minute on this link
 	run(t, func(ctx context.Context) error { return c.ServeLog(ctx, k) })
@@ -87,7 +87,7 @@ func TestLongASlowDownloadEnds(t *testing.T) {
 
 func TestLongUploadsTakeTurnsOnASlowLink(t *testing.T) {
 	t.Parallel()
-	h := startHouse(t)
+	h := startTestBus(t)
 	c := h.Connect(t, one)
 	run(t, func(ctx context.Context) error { return c.ServeAPI(ctx, new(takingPieces)) })
 	h.AwaitCoordinator(t, press)
