@@ -1,5 +1,5 @@
-// Package deploy_test checks what operators copy from this directory against
-// the programs that will read it: systemd, NATS, PostgreSQL and our own.
+// Package deploy_test checks the files that operators copy from this directory against the
+// programs that read them: systemd, NATS, PostgreSQL and reprosign itself.
 package deploy_test
 
 import (

@@ -18,9 +18,10 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// worker is a process that runs the commands of one script, one after the other. To start
-// reprosign takes longer than most commands, and scripts have hundreds. They cannot run in the
-// test's process, because each script has its own working directory and environment.
+// worker is a process that runs the reprosign commands of one script in sequence. Starting
+// reprosign takes longer than most commands, and scripts have hundreds. The commands cannot
+// run in the test's process, because each script has its own working directory and
+// environment.
 type worker struct {
 	dir      string // for the output of a command
 	commands *gob.Encoder
@@ -34,10 +35,11 @@ type workerCall struct {
 	Stdout, Stderr string // files
 }
 
-// workers has the *worker of each *testscript.TestScript.
+// workers maps each *testscript.TestScript to its *worker.
 var workers sync.Map
 
-// workerOf returns the worker of a script, which ends with the script.
+// workerOf returns the worker of ts, and starts it on first use. The worker stops when the
+// script ends.
 func workerOf(ts *testscript.TestScript) *worker {
 	if w, ok := workers.Load(ts); ok {
 		return w.(*worker)
@@ -65,7 +67,7 @@ func workerOf(ts *testscript.TestScript) *worker {
 
 // run runs reprosign without input, and returns its exit status.
 func (w *worker) run(ts *testscript.TestScript, args []string) int {
-	// testscript shows its whole environment only to a program.
+	// testscript has no API for its whole environment, so read it through a child process.
 	environ := filepath.Join(w.dir, "environ")
 	ts.Check(ts.Exec("/bin/cp", "-f", "/proc/self/environ", environ))
 	c := workerCall{

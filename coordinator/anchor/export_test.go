@@ -2,11 +2,11 @@ package anchor
 
 import "net/http"
 
-// SetTransport has the anchorer reach its server another way than over the network.
+// SetTransport makes the anchorer send its HTTP requests through t.
 func (a *Anchorer) SetTransport(t http.RoundTripper) { a.server.http.Transport = t }
 
-// Current returns the log that takes entries at a time.
+// Current returns the log that accepts entries at a given time.
 var Current = currentLog
 
-// ProofOf reads the server's answer to an entry.
+// ProofOf extracts the inclusion proof from the server's response to a new entry.
 var ProofOf = proofOf

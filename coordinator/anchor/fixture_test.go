@@ -31,18 +31,18 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m, testkit.IgnoreFinalizers(
 
 const origin = "rekor.example.org"
 
-// fakeRekor is a Rekor v2 server in memory, for the faults that the real one does
-// not have; cmd tests against the real one.
+// fakeRekor is an in-memory Rekor v2 server into which tests can inject faults. The tests
+// in cmd use a real server.
 type fakeRekor struct {
 	t     testing.TB
 	log   evidencetest.Log
 	world *evidencetest.World
 
 	mu          sync.Mutex
-	known       map[string]*attest.Envelope // decisions that may come, by the PAE's digest
-	index       map[string]int64            // of those that are logged
-	addRequests int                         // entries
-	// tamper may change an answer that is ready.
+	known       map[string]*attest.Envelope // decisions that may be submitted, by the digest of their PAE
+	index       map[string]int64            // log index of each logged decision, by the same digest
+	addRequests int                         // requests to add an entry
+	// tamper, if set, may change a response before it is returned.
 	tamper func(*http.Request, *httptest.ResponseRecorder)
 }
 
@@ -55,7 +55,8 @@ func newRekorOf(t testing.TB, role, origin string) *fakeRekor {
 	}
 }
 
-// decision makes the i-th decision as our log has it.
+// decision returns the decision of the i-th release with its leaf in the installation's own
+// log, and registers it with the server.
 func (r *fakeRekor) decision(i int) coordinator.Unanchored {
 	r.t.Helper()
 	release := r.world.Release(r.t, i)
@@ -68,7 +69,7 @@ func (r *fakeRekor) decision(i int) coordinator.Unanchored {
 	return coordinator.Unanchored{Release: release.ID, Decision: release.Decision, Leaf: leaf}
 }
 
-// fill logs entries of others, so that proofs have something to prove.
+// fill appends n unrelated entries, so that inclusion proofs are not trivial.
 func (r *fakeRekor) fill(n int) {
 	for i := range n {
 		e, err := attest.Seal(attest.StatementType, []byte("entry of others "+strconv.Itoa(i)), r.world.Signer)
@@ -85,15 +86,14 @@ func (r *fakeRekor) setTamper(f func(*http.Request, *httptest.ResponseRecorder))
 	r.tamper = f
 }
 
-// requests tells how many entries were asked to be added.
+// requests returns the number of requests to add an entry.
 func (r *fakeRekor) requests() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.addRequests
 }
 
-// RoundTrip answers a request without a network, so that a test's time can
-// pass as fast as it likes.
+// RoundTrip serves a request without a network, so that tests can use a fake clock.
 func (r *fakeRekor) RoundTrip(q *http.Request) (*http.Response, error) {
 	if err := q.Context().Err(); err != nil {
 		return nil, err
@@ -110,11 +110,11 @@ func (r *fakeRekor) RoundTrip(q *http.Request) (*http.Response, error) {
 		<-q.Context().Done()
 		return nil, q.Context().Err()
 	}
-	// Not w.Result(), which has the header of the unspoiled answer.
+	// w.Result would return the header as it was before tampering.
 	return &http.Response{StatusCode: w.Code, Header: w.Header(), Body: io.NopCloser(w.Body), Request: q}, nil
 }
 
-// ServeHTTP answers over the network.
+// ServeHTTP serves the same responses as RoundTrip over a real connection.
 func (r *fakeRekor) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	a, err := r.RoundTrip(q)
 	if err != nil {
@@ -126,7 +126,8 @@ func (r *fakeRekor) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	_, _ = io.Copy(w, a.Body)
 }
 
-// statusHang is the status of an answer that never comes.
+// statusHang is a fake status code that makes RoundTrip block until the request is
+// canceled.
 const statusHang = 999
 
 func (r *fakeRekor) serve(w *httptest.ResponseRecorder, q *http.Request) {
@@ -151,7 +152,8 @@ func (r *fakeRekor) serve(w *httptest.ResponseRecorder, q *http.Request) {
 	}
 }
 
-// hashes reads the tree from its leaves, slowly.
+// hashes implements [tlog.HashReader] by recomputing the tree from its leaves on every
+// call.
 func (r *fakeRekor) hashes(indexes []int64) ([]tlog.Hash, error) {
 	var stored []tlog.Hash
 	for i, leaf := range r.log.Leaves {
@@ -194,7 +196,7 @@ func (r *fakeRekor) add(w *httptest.ResponseRecorder, q *http.Request) {
 	r.writeEntry(w, r.index[d])
 }
 
-// writeEntry writes the entry at an index as Rekor does.
+// writeEntry writes the entry at index and its inclusion proof in Rekor's response format.
 func (r *fakeRekor) writeEntry(w *httptest.ResponseRecorder, index int64) {
 	proof := r.log.Prove(r.t, index)
 	hashes := [][]byte{}
@@ -211,21 +213,21 @@ func (r *fakeRekor) writeEntry(w *httptest.ResponseRecorder, index int64) {
 	_, _ = w.Write(data)
 }
 
-// fakeQueue is an outbox in memory, whose clock is the test's. What the database
-// does with the same calls is tested in coordinator/store.
+// fakeQueue is an in-memory store of the decisions that wait to be anchored. It follows the
+// test's clock. The database's implementation is tested in coordinator/store.
 type fakeQueue struct {
 	mu      sync.Mutex
 	waiting []*item
 	stored  map[attest.Digest]coordinator.Anchor
 	topics  chan coordinator.Topic
-	changed chan struct{} // has room for one, if somebody waits
+	changed chan struct{} // signals a change to await; capacity 1
 }
 
 type item struct {
 	coordinator.Unanchored
 
-	at         time.Time // claimable from then on
-	reason     string    // why it was put back
+	at         time.Time // earliest time at which it can be claimed
+	reason     string    // reason of the last retry
 	retryDelay time.Duration
 }
 
@@ -282,7 +284,8 @@ func (q *fakeQueue) notify() {
 	}
 }
 
-// recall is what the store does on [store.Writer.RecallAnchors].
+// recall imitates [store.Writer.RecallAnchors]: it makes all waiting items due now and
+// resets their attempts.
 func (q *fakeQueue) recall(context.Context) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -292,7 +295,8 @@ func (q *fakeQueue) recall(context.Context) error {
 	return nil
 }
 
-// await waits for a change of the queue after which a condition holds.
+// await blocks until done returns true, and fails the test after a minute. It calls done
+// with q.mu held, at first and after each stored anchor or retry.
 func (q *fakeQueue) await(t *testing.T, what string, done func() bool) {
 	t.Helper()
 	deadline := time.After(time.Minute)
@@ -337,7 +341,7 @@ func start(t *testing.T, q *fakeQueue, r *fakeRekor) (stop func()) {
 	return func() { cancel(); ended.Wait() }
 }
 
-// replaceBody gives an answer another body.
+// replaceBody replaces the body of the recorded response with the result of change.
 func replaceBody(w *httptest.ResponseRecorder, change func([]byte) []byte) {
 	body := change(bytes.Clone(w.Body.Bytes()))
 	w.Body.Reset()

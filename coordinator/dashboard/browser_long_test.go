@@ -27,14 +27,14 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// browserTimeout ends a step of the browser that hangs, also on a busy machine.
+// browserTimeout limits each browser action. It is long enough for a busy machine.
 const browserTimeout = 3 * time.Minute
 
 // browser is one tab of a headless Chromium.
 type browser struct {
 	t      testing.TB
 	tab    context.Context //nolint:containedctx // chromedp names a tab by a context
-	loaded chan struct{}   // has a value if a page was loaded since the last one was taken
+	loaded chan struct{}   // signals that a page has loaded; capacity 1
 
 	mu      sync.Mutex
 	console []string // since the last call of open
@@ -61,7 +61,7 @@ func startBrowser(t testing.TB) *browser {
 	return b
 }
 
-// handleEvent takes an event of the tab.
+// handleEvent records page loads, console output and failed requests of the tab.
 func (b *browser) handleEvent(event any) {
 	switch e := event.(type) {
 	case *page.EventLoadEventFired:
@@ -80,7 +80,7 @@ func (b *browser) handleEvent(event any) {
 	}
 }
 
-// problems returns what the console said, and which requests failed, since the last call of open.
+// problems returns the console messages and failed requests since the last call of open.
 func (b *browser) problems() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -102,7 +102,8 @@ func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
 	inBrowser(b, chromedp.Steps(steps...))
 }
 
-// command is a command of the DevTools protocol for which chromedp has no action.
+// command returns an action that sends a DevTools protocol command for which chromedp has
+// no action.
 func command[P any](c cdp.Command[P, cdp.Empty], params P) chromedp.Action[chromedp.Void] {
 	return chromedp.Func(func(ctx context.Context, tab *chromedp.Target) error {
 		_, err := cdp.Call(ctx, tab, c, params)
@@ -116,14 +117,14 @@ const (
 	wide   = 1280
 )
 
-// resize gives the window a width and a colour scheme. The page stays loaded.
+// resize sets the window's width and color scheme without reloading the page.
 func (b *browser) resize(width int, scheme string) {
 	b.t.Helper()
 	const height = 800
 	b.do(chromedp.EmulateViewport(int64(width), height), command(emulation.SetEmulatedMedia,
 		emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{
 			{Name: "prefers-color-scheme", Value: scheme},
-			{Name: "prefers-reduced-motion", Value: "reduce"}, // colours are measured at once
+			{Name: "prefers-reduced-motion", Value: "reduce"}, // so that colors can be measured at once
 		}}))
 }
 
@@ -146,7 +147,8 @@ func (b *browser) awaitLoad() {
 	}
 }
 
-// eval runs an expression beside the page, whose own policy permits none.
+// eval evaluates a JavaScript expression through DevTools, which the page's Content
+// Security Policy does not restrict, and returns the result as a string.
 func (b *browser) eval(expression string) string {
 	b.t.Helper()
 	return inBrowser(b, chromedp.Evaluate[string]("String("+expression+")"))
@@ -164,7 +166,7 @@ func (b *browser) await(expression string) {
 	})`, chromedp.EvalAwaitPromise))
 }
 
-// screenshot keeps what the page looks like, for people, where the variable
+// screenshot saves an image of the page for manual review, if the environment variable
 // SCREENSHOTS names a directory.
 func (b *browser) screenshot(name string) {
 	b.t.Helper()
@@ -174,10 +176,11 @@ func (b *browser) screenshot(name string) {
 	}
 }
 
-// node is what a screen reader finds at one place of a page.
+// node is a node of the accessibility tree, which screen readers use.
 type node struct{ role, name string }
 
-// nodes returns what a screen reader finds, in the order in which it reads.
+// nodes returns the nodes of the page's accessibility tree in reading order, without
+// ignored nodes.
 func (b *browser) nodes() []node {
 	b.t.Helper()
 	tree, err := chromedp.Call(b.tab, accessibility.GetFullAXTree, accessibility.GetFullAXTreeParams{})
@@ -208,7 +211,7 @@ func (b *browser) nodes() []node {
 	return out
 }
 
-// outline returns role and name of what a screen reader finds, a line for each.
+// outline returns the role and name of each accessibility node, one per line.
 func (b *browser) outline() string {
 	b.t.Helper()
 	var out strings.Builder

@@ -32,26 +32,26 @@ import (
 
 func TestMain(m *testing.M) { storetest.Main(m) }
 
-// threshold and rebuilders of every world.
+// The default threshold and number of rebuilders in a fixture's policy.
 const (
 	threshold  = 3
 	rebuilders = 4
 )
 
-// fixture is a real database with a policy in it, written as the coordinator
-// writes it, and the dashboard over the read-only role.
+// fixture is a real database that contains a policy, and a dashboard that reads it through
+// the read-only role. Its methods write to the database as the coordinator would.
 type fixture struct {
 	t         testing.TB
 	writer    *store.Writer
 	reader    *store.Reader
-	owner     *pgxpool.Pool // may do what no program does
+	owner     *pgxpool.Pool // has privileges that no program has
 	world     *evidencetest.World
 	sequencer *sequencer.Sequencer
 	server    *httptest.Server
 	logged    *lockedBuffer
 }
 
-// lockedBuffer is a log that a test may read while others write.
+// lockedBuffer is a buffer for log output that is safe for concurrent use.
 type lockedBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -71,12 +71,13 @@ func (l *lockedBuffer) String() string {
 
 func newFixture(t testing.TB) *fixture { return newFixtureWith(t, 0) }
 
-// newFixtureWith is a house whose policy names witnesses.
+// newFixtureWith returns a fixture whose policy has the given number of witnesses.
 func newFixtureWith(t testing.TB, witnesses int) *fixture {
 	return fixtureOn(t, storetest.Borrow(t), witnesses)
 }
 
-// newLargeFixture is a house for so many releases that its database is of no use to other tests.
+// newLargeFixture returns a fixture with its own database, for a test that stores so many
+// releases that the database cannot be reused.
 func newLargeFixture(t testing.TB) *fixture { return fixtureOn(t, storetest.New(t), 0) }
 
 func fixtureOn(t testing.TB, db storetest.Database, witnesses int, changes ...func(*policy.Policy)) *fixture {
@@ -105,7 +106,7 @@ func fixtureOf(t testing.TB, db storetest.Database, o evidencetest.Options, chan
 	return h
 }
 
-// serve serves a reader's board.
+// serve serves the dashboard for r until the test ends.
 func serve(t testing.TB, r dashboard.Reader, logTo io.Writer) *httptest.Server {
 	board, err := dashboard.New(dashboard.Config{Reader: r, Logger: slog.New(slog.NewTextHandler(logTo, nil))})
 	testkit.Check(t, err)
@@ -146,8 +147,8 @@ func (h *fixture) open(source, version string) coordinator.NewRelease {
 	return h.claim(source, version, nil)
 }
 
-// claim opens attempt 1 of a request with a claim, unless that is nil. Claims about some
-// files are about published ones.
+// claim submits a request and opens its first attempt. The argument claim may be nil. If it
+// lists files, the request marks the claim as public.
 func (h *fixture) claim(source, version string, claim *attest.Claim, changes ...func(*attest.Request)) coordinator.NewRelease {
 	h.t.Helper()
 	r := attest.Request{
@@ -195,7 +196,7 @@ func (h *fixture) attempt(request *attest.Envelope, claim *attest.Claim, attempt
 	return n
 }
 
-// built is what a build gave.
+// built is the result of a build.
 type built struct {
 	artifacts attest.Artifacts
 	states    []attest.State
@@ -217,13 +218,13 @@ func build(t testing.TB, content string, names ...string) built {
 	return b
 }
 
-// vote has the i-th rebuilder vote for a build.
+// vote stores a vote of the i-th rebuilder for b.
 func (h *fixture) vote(release attest.Digest, i int, b built) {
 	h.t.Helper()
 	h.ingest(i, attest.Rebuild{Release: release, Outcome: attest.Built, Set: b.set}, b)
 }
 
-// report has the i-th rebuilder report that it built nothing.
+// report stores a failure statement of the i-th rebuilder.
 func (h *fixture) report(release attest.Digest, i int, outcome attest.Outcome) {
 	h.t.Helper()
 	h.ingest(i, attest.Rebuild{Release: release, Outcome: outcome, Source: attest.SHA256([]byte("source"))}, built{})
@@ -248,7 +249,7 @@ func (h *fixture) ingest(i int, r attest.Rebuild, b built) {
 // evaluate judges all releases that are due or soon will be, as the coordinator does.
 func (h *fixture) evaluate() { h.evaluateAt(0) }
 
-// expire judges them as if a release's deadline had passed.
+// expire evaluates all pending releases as if the deadline of release had passed.
 func (h *fixture) expire(release attest.Digest) {
 	h.t.Helper()
 	r, err := h.writer.Release(h.t.Context(), release)
@@ -265,7 +266,7 @@ func (h *fixture) evaluateAt(late attest.Time) {
 	testkit.Check(h.t, err)
 }
 
-// reword tells of what came late.
+// reword updates the explanations of releases that received late statements.
 func (h *fixture) reword() {
 	h.t.Helper()
 	h.makeDue("reword_at")
@@ -275,7 +276,8 @@ func (h *fixture) reword() {
 	testkit.Check(h.t, err)
 }
 
-// makeDue makes work due that waits for others to be done with it.
+// makeDue sets the due time in column to now for all releases that have one, so that
+// delayed work runs at once.
 func (h *fixture) makeDue(column string) {
 	h.t.Helper()
 	_, err := h.owner.Exec(h.t.Context(), "UPDATE reprosign.releases SET "+column+" = now() WHERE "+column+" IS NOT NULL")
@@ -319,7 +321,7 @@ func (h *fixture) decide() {
 	}
 }
 
-// withdraw has the publisher withdraw a release.
+// withdraw stores the publisher's withdrawal of n.
 func (h *fixture) withdraw(n coordinator.NewRelease) {
 	h.t.Helper()
 	w := attest.Withdrawal{Role: attest.RolePublisher, By: h.world.Publisher.Name(), Release: n.ID, Reason: "wrong branch", At: n.Opening.Opened}
@@ -328,7 +330,7 @@ func (h *fixture) withdraw(n coordinator.NewRelease) {
 	testkit.Check(h.t, h.writer.Withdraw(h.t.Context(), e.Digest(), w, e, h.record(e)))
 }
 
-// announce publishes the changes of releases, as the coordinator does.
+// announce marks the pending release events as published, as the coordinator does.
 func (h *fixture) announce() {
 	h.t.Helper()
 	events, err := h.writer.UnpublishedEvents(h.t.Context(), 1000)
@@ -340,7 +342,7 @@ func (h *fixture) announce() {
 	testkit.Check(h.t, h.writer.EventsPublished(h.t.Context(), sequences))
 }
 
-// catalogue makes the files of releases known by name and counts packages, as the coordinator does.
+// catalogue updates the package catalog and its counts, as the coordinator does.
 func (h *fixture) catalogue() {
 	h.t.Helper()
 	_, err := h.writer.Catalogue(h.t.Context(), 100, coordinator.Describe)
@@ -355,7 +357,7 @@ func (h *fixture) publish() {
 	testkit.Check(h.t, h.sequencer.Drain(h.t.Context()))
 }
 
-// unpublished is a log whose checkpoints never reach the database.
+// unpublished is a store that fails to publish any checkpoint.
 type unpublished struct{ *store.Writer }
 
 var errUnpublished = errors.New("checkpoint lost")
@@ -372,8 +374,8 @@ func (h *fixture) integrate() {
 	}
 }
 
-// sign finishes all signing jobs with signatures that a program could parse
-// only as bytes: the dashboard never looks into them.
+// sign finishes the pending signing jobs with dummy signatures, which suffice because the
+// dashboard does not parse them.
 func (h *fixture) sign() {
 	h.t.Helper()
 	jobs, err := h.writer.ClaimJobs(h.t.Context(), 100, time.Minute)
@@ -403,7 +405,9 @@ func (h *fixture) sign() {
 
 func signatureOf(a attest.Artifact) []byte { return []byte("signature of " + a.SHA512.String()) }
 
-// signed brings a release of hello all the way: three agree, the fourth does what last does.
+// signed takes a release of hello from the request to the signature. Three rebuilders vote
+// for b. If last is not nil, it is called before the decision, so that it can add the
+// fourth rebuilder's statement.
 func (h *fixture) signed(version string, b built, last func(attest.Digest)) coordinator.NewRelease {
 	h.t.Helper()
 	n := h.open("hello", version)
@@ -420,14 +424,15 @@ func (h *fixture) signed(version string, b built, last func(attest.Digest)) coor
 	return n
 }
 
-// httpResponse is an HTTP answer, read.
+// httpResponse is an HTTP response whose body has been read.
 type httpResponse struct {
 	status int
 	header http.Header
 	body   string
 }
 
-// get asks the dashboard, without following redirects.
+// get sends a GET request to the dashboard, and does not follow redirects. headers are
+// pairs of name and value.
 func (h *fixture) get(path string, headers ...string) httpResponse {
 	h.t.Helper()
 	return sendRequest(h.t, h.server, http.MethodGet, path, headers...)
@@ -440,7 +445,7 @@ func sendRequest(t testing.TB, server *httptest.Server, method, path string, hea
 	for i := 0; i+1 < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}
-	// Without a transport of its own, which would ask for gzip and hide it.
+	// The default transport would request gzip and decompress it transparently.
 	client := &http.Client{
 		Transport:     &http.Transport{DisableCompression: true, DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -453,7 +458,7 @@ func sendRequest(t testing.TB, server *httptest.Server, method, path string, hea
 	return httpResponse{response.StatusCode, response.Header, string(body)}
 }
 
-// page gets a page that must be there.
+// page returns the body of path, and fails the test unless the status is 200.
 func (h *fixture) page(path string) string {
 	h.t.Helper()
 	a := h.get(path)
@@ -463,7 +468,7 @@ func (h *fixture) page(path string) string {
 	return a.body
 }
 
-// decode gets JSON that must be there.
+// decode is like page, but decodes the body as JSON.
 func decode[T any](h *fixture, path string) T {
 	h.t.Helper()
 	var value T
@@ -471,7 +476,7 @@ func decode[T any](h *fixture, path string) T {
 	return value
 }
 
-// wantText looks for texts as a person reads them.
+// wantText fails the test unless body contains all texts after HTML unescaping.
 func wantText(t testing.TB, body string, texts ...string) {
 	t.Helper()
 	for _, text := range texts {
@@ -482,7 +487,7 @@ func wantText(t testing.TB, body string, texts ...string) {
 	}
 }
 
-// wantNoText looks for texts in the bytes as they are sent.
+// wantNoText fails the test if the raw body contains any of texts.
 func wantNoText(t testing.TB, body string, texts ...string) {
 	t.Helper()
 	for _, text := range texts {

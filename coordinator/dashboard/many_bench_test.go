@@ -19,10 +19,10 @@ import (
 // sources is how many sources the generated releases have.
 const sources = 40_000
 
-// fill writes a history of n releases, each with a vote of seven rebuilders, straight into the
-// tables. Writing it through the coordinator would take an hour. The newest thousand releases are
-// open, and one every 30 seconds was opened before them. One of 50 is a conflict, which a further
-// try follows. Constraints and indexes are as always; only triggers are off.
+// fill inserts n releases, with statements of seven rebuilders, directly into the tables.
+// Writing them through the coordinator would take an hour. The releases were opened 30
+// seconds apart, and the newest thousand are still open. One in 50 is a conflict that is
+// followed by a further try. Indexes stay in place, but triggers are disabled.
 func (h *fixture) fill(n int) {
 	h.t.Helper()
 	ctx := h.t.Context()
@@ -102,7 +102,7 @@ func (h *fixture) fill(n int) {
 		`INSERT INTO packages (release, suite, source, file, kind, package, version, architecture, result, sha256, opened_at, newest)
 		 SELECT a.release, a.suite, a.source, a.name, 'deb', a.source, f.version, f.architecture, 'equal', a.sha256, f.opened_at, f.g > :n - :sources
 		   FROM artifacts a JOIN of f ON f.id = a.release`,
-		`VACUUM ANALYZE`, // which would begin by itself while pages are measured
+		`VACUUM ANALYZE`, // otherwise autovacuum would start during the measurement
 		`CHECKPOINT`,
 	} {
 		started := time.Now()
@@ -120,8 +120,9 @@ func (h *fixture) fill(n int) {
 	testkit.Check(h.t, err)
 }
 
-// formStatements gives the statements of some releases their real form, which their pages parse.
-// For all releases that would take several gigabytes more.
+// formStatements replaces the placeholder statements of releases with valid payloads,
+// because the page of a release parses them. Doing this for all releases would take several
+// more gigabytes.
 func (h *fixture) formStatements(releases []attest.Digest) {
 	h.t.Helper()
 	b := &pgx.Batch{}
@@ -143,7 +144,7 @@ func (h *fixture) formStatements(releases []attest.Digest) {
 	testkit.Check(h.t, pgx.BeginFunc(h.t.Context(), h.owner, func(tx pgx.Tx) error { return tx.SendBatch(h.t.Context(), b).Close() }))
 }
 
-// expandCounts puts the numbers into the text of a statement.
+// expandCounts replaces the placeholders :n and :sources in sql.
 func expandCounts(sql string, n int) string {
 	return strings.NewReplacer(":n", fmt.Sprint(n), ":sources", fmt.Sprint(sources)).Replace(sql)
 }

@@ -22,8 +22,7 @@ import (
 	"github.com/reprosign/reprosign/witness"
 )
 
-// witnessedLog is a log under a policy with real witnesses, each behind a handler
-// that a test may put another before.
+// witnessedLog is a log whose policy names real witnesses, which run behind test servers.
 type witnessedLog struct {
 	*evidencetest.World
 
@@ -35,6 +34,8 @@ type witnessedLog struct {
 	endpoints []sequencer.Endpoint
 }
 
+// testWitness is a real witness with an adjustable clock and an HTTP handler that a test
+// can override.
 type testWitness struct {
 	*witness.Witness
 
@@ -45,7 +46,7 @@ type testWitness struct {
 	requests atomic.Int64
 }
 
-// setFault puts a handler before the witness; nil takes it away.
+// setFault makes h handle requests instead of the witness. A nil h restores the witness.
 func (o *testWitness) setFault(h http.HandlerFunc) {
 	if h == nil {
 		o.override.Store(nil)
@@ -83,7 +84,8 @@ func (w *witnessedLog) pin(t testing.TB) {
 	w.set = translog.WitnessesOf(w.trust.Newest().Witnesses)
 }
 
-// serve starts a witness of the log.
+// serve starts a witness with key, for this log and any further logs, and adds it to
+// w.endpoints.
 func (w *witnessedLog) serve(t testing.TB, key attest.SigningKey, logs ...attest.SigningKey) *testWitness {
 	t.Helper()
 	o := &testWitness{key: key, name: key.Name()}
@@ -109,18 +111,19 @@ func (w *witnessedLog) serve(t testing.TB, key attest.SigningKey, logs ...attest
 	return o
 }
 
-// open returns a sequencer as a process that has just started.
+// open returns a new sequencer on s, as after a restart of the process.
 func (w *witnessedLog) open(t testing.TB, s sequencer.Store) *sequencer.Sequencer {
 	t.Helper()
 	q, err := sequencer.Open(sequencer.Config{
 		Store: s, Key: w.Log.Key, Trust: w.trust, Witnesses: w.endpoints,
-		Timeout: time.Hour, // who waits for a witness that hangs does not come back
+		Timeout: time.Hour, // a sequencer that waits for a hanging witness must hang the test
 	})
 	testkit.Check(t, err)
 	return q
 }
 
-// cosigners opens the newest published checkpoint and returns who cosigned it.
+// cosigners returns the size and the cosignatures of the newest published checkpoint. It
+// fails the test unless the checkpoint is valid and has enough cosignatures.
 func (w *witnessedLog) cosigners(t testing.TB, s sequencer.Store) (int64, []translog.Cosignature) {
 	t.Helper()
 	tree, note, err := s.Checkpoint(t.Context())
@@ -138,7 +141,7 @@ func (w *witnessedLog) cosigners(t testing.TB, s sequencer.Store) (int64, []tran
 	return c.Size, by
 }
 
-// wantUnpublished fails the test if a checkpoint above a size is public.
+// wantUnpublished fails the test if a checkpoint larger than above has been published.
 func wantUnpublished(t testing.TB, s sequencer.Store, above int64) {
 	t.Helper()
 	tree, _, err := s.Checkpoint(t.Context())
@@ -150,17 +153,18 @@ func wantUnpublished(t testing.TB, s sequencer.Store, above int64) {
 	}
 }
 
-// drain drains until it succeeds: a witness that failed is left alone a little.
+// drain retries q.Drain until it succeeds, because the sequencer backs off from a witness
+// that has failed.
 func drain(t testing.TB, q *sequencer.Sequencer) {
 	t.Helper()
 	testkit.Await(t, "a published checkpoint", func() error { return q.Drain(t.Context()) })
 }
 
-// abortConnection is a witness that nobody reaches.
+// abortConnection is a handler that simulates an unreachable witness.
 func abortConnection(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
-// hanging is one that takes a request and never answers.
+// hanging is a handler that reads the request and never responds.
 func hanging(_ http.ResponseWriter, r *http.Request) {
-	_, _ = io.Copy(io.Discard, r.Body) // a server sees the end of a connection only behind the body
+	_, _ = io.Copy(io.Discard, r.Body) // the server detects a closed connection only after the body
 	<-r.Context().Done()
 }

@@ -11,7 +11,7 @@ import (
 
 func newPostgres(t testing.TB) *box.Postgres { return boxtest.Postgres(t) }
 
-// migrated returns the DSN of a migrated database on a cluster of the test's own.
+// migrated creates and migrates a database on p, and returns its DSN.
 func migrated(t testing.TB, p *box.Postgres) string {
 	t.Helper()
 	testkit.Check(t, p.EnsureDatabase(t.Context(), "reprosign"))

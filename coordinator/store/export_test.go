@@ -8,8 +8,8 @@ import (
 	"github.com/pressly/goose/v3"
 )
 
-// Unmigrate takes every migration after a version back; after 0, and with them all
-// that the database holds.
+// Unmigrate rolls back all migrations after version. Version 0 rolls back everything, which
+// deletes all data.
 func Unmigrate(ctx context.Context, dsn string, version int64) error {
 	return withMigrations(ctx, dsn, ownerTimeouts, func(p *goose.Provider) error {
 		_, err := p.DownTo(ctx, version)
@@ -17,14 +17,14 @@ func Unmigrate(ctx context.Context, dsn string, version int64) error {
 	})
 }
 
-// shortTimeouts waits for a server no longer than a test can. With less time to connect, it would pass
-// over a healthy server on a busy machine.
+// shortTimeouts are short enough for a test to wait for them. With a shorter connect
+// timeout, the store would skip a healthy server on a busy machine.
 var shortTimeouts = timeouts{
 	connect: 2 * time.Second, statement: time.Second, listenIdle: 20 * time.Millisecond, lifetime: time.Second,
 	probe: 2 * time.Second, idleTx: 30 * time.Second,
 }
 
-// OpenHastyWriter, OpenHastyReader and MigrateHastily wait for a server no longer than a test can.
+// OpenHastyWriter, OpenHastyReader and MigrateHastily use shortTimeouts.
 func OpenHastyWriter(ctx context.Context, dsn string) (*Writer, error) {
 	return openWriter(ctx, dsn, nil, shortTimeouts)
 }
@@ -40,8 +40,8 @@ func MigrateHastily(ctx context.Context, dsn string) error {
 	})
 }
 
-// MakeReadOnly makes a connection of the pool what all are of a server that is
-// made read-only.
+// MakeReadOnly makes one connection of the pool read-only, to simulate a server that has
+// become read-only.
 func (w *Writer) MakeReadOnly(ctx context.Context) error {
 	_, err := w.pool.Exec(ctx, `SET default_transaction_read_only = on`)
 	return err
@@ -50,26 +50,28 @@ func (w *Writer) MakeReadOnly(ctx context.Context) error {
 // Dial connects as the store does.
 var Dial = dial
 
-// CheckSettings reports whether a connection string is understood, and connects to nobody.
+// CheckSettings parses dsn without connecting, and returns the error.
 func CheckSettings(dsn string) error {
 	_, err := parseDSN(dsn)
 	return err
 }
 
-// The two ways of Changes, each alone.
+// Listen and Compare expose the two mechanisms of Changes, so that each can be tested
+// alone.
 var (
 	Listen  = (*Reader).listen
 	Compare = (*Reader).pollSnapshot
 )
 
-// OpenWatchfulWriter soon notices a silent server or coordinator. No other time limit ends within a test.
+// OpenWatchfulWriter opens a writer with short timeouts for detecting a silent server or
+// coordinator. All other timeouts are longer than any test.
 func OpenWatchfulWriter(ctx context.Context, dsn string) (*Writer, error) {
 	return openWriter(ctx, dsn, nil, timeouts{
 		connect: time.Hour, statement: time.Hour, listenIdle: time.Hour, lifetime: time.Hour, probe: shortTimeouts.probe, idleTx: time.Second,
 	})
 }
 
-// Transaction runs do as the writer runs its own.
+// Transaction runs do in the same way as the writer's own transactions.
 func (w *Writer) Transaction(ctx context.Context, do func(pgx.Tx) error) error {
 	return w.tx(ctx, "testing", do)
 }

@@ -51,7 +51,8 @@ func newFixture(t testing.TB) *fixture { return checkedFixture(t, storetest.Borr
 // newPrivateFixture is for a test that changes the schema or the settings of its database.
 func newPrivateFixture(t testing.TB) *fixture { return checkedFixture(t, storetest.New(t)) }
 
-// checkedFixture also checks, after the test, that the tables for lists are what a full query says.
+// checkedFixture returns a fixture that checks, when the test ends, that the denormalized
+// tables for lists match the tables they are derived from.
 func checkedFixture(t testing.TB, db storetest.Database) *fixture {
 	w := fixtureOf(t, db)
 	t.Cleanup(w.checkLists)
@@ -100,6 +101,7 @@ func ed(t testing.TB, name string) attest.SigningKey {
 	return key
 }
 
+// agent returns the key of the rebuilder name, and generates it on first use.
 func (w *fixture) agent(name string) attest.SigningKey {
 	if _, ok := w.agents[name]; !ok {
 		w.agents[name] = ed(w.t, name)
@@ -131,7 +133,7 @@ func (w *fixture) record(kind attest.RecordKind, envelopes ...*attest.Envelope) 
 	return entry
 }
 
-// addPolicy stores a policy. The store never looks into it.
+// addPolicy stores a dummy policy and returns its digest. The store does not parse it.
 func (w *fixture) addPolicy(serial uint64) attest.Digest {
 	w.t.Helper()
 	e, err := attest.Seal(attest.PolicyType, fmt.Appendf(nil, `{"serial":%d}`, serial), ed(w.t, "admin"))
@@ -157,7 +159,8 @@ func (w *fixture) submission(source, version string, claim *attest.Claim) coordi
 	return coordinator.Submission{Digest: e.Digest(), Envelope: e, Request: r, Claim: claim}
 }
 
-// rules are what tests vary of a release.
+// rules holds the parameters of a release that tests vary. A zero deadline means one hour,
+// and a negative deadline has already passed.
 type rules struct {
 	invited   []coordinator.Invited
 	threshold int
@@ -166,7 +169,7 @@ type rules struct {
 	attempt   int
 }
 
-// operators invites one rebuilder each.
+// operators returns invitations for the named rebuilders, each with its own operator.
 func operators(names ...string) []coordinator.Invited {
 	var out []coordinator.Invited
 	for _, n := range names {
@@ -185,7 +188,7 @@ func (w *fixture) newRelease(s coordinator.Submission, r rules) coordinator.NewR
 		Coordinator: w.coordinator.Name(), Request: s.Digest, Policy: w.policy, PolicySerial: 1, Attempt: max(r.attempt, 1),
 		Opened: now, Deadline: now.Add(r.deadline),
 	}
-	if r.deadline < 0 { // long over
+	if r.deadline < 0 { // already expired
 		o.Opened, o.Deadline = now.Add(2*r.deadline), now.Add(r.deadline)
 	}
 	_, _ = rand.Read(o.Nonce[:])
@@ -219,7 +222,7 @@ func (w *fixture) open(source, version string, r rules) coordinator.NewRelease {
 	return n
 }
 
-// built is what a build gave.
+// built is the result of a build.
 type built struct {
 	artifacts attest.Artifacts
 	states    []attest.State
@@ -268,12 +271,13 @@ func (w *fixture) ingest(batch ...coordinator.Incoming) []coordinator.Dispositio
 	return d
 }
 
-// judge closes at n agreeing operators and ends at the deadline.
+// judge returns a simplified evaluation that closes voting when threshold votes agree, and
+// expires the release after its deadline.
 func judge(threshold int) func(coordinator.Case, attest.Time) coordinator.Transition {
 	return func(c coordinator.Case, at attest.Time) coordinator.Transition {
 		agree := map[attest.Digest]int{}
 		void := map[string]bool{}
-		views := []policy.View{policy.ViewAgrees, policy.ViewAgrees, policy.ViewBuildFailed} // whatever they did
+		views := []policy.View{policy.ViewAgrees, policy.ViewAgrees, policy.ViewBuildFailed} // fixed, regardless of the votes
 		for _, o := range c.Objections {
 			void[o.Rebuilder] = true
 		}
@@ -306,7 +310,7 @@ func (w *fixture) claim(lease time.Duration) []coordinator.Undecided {
 	return u
 }
 
-// decision seals what a signer would answer to u.
+// decision returns the signed decision with which a signer would respond to u.
 func (w *fixture) decision(u coordinator.Undecided, certificates ...string) coordinator.Decision {
 	w.t.Helper()
 	set, err := u.Artifacts.SetDigest()
@@ -344,7 +348,7 @@ func (w *fixture) decide(release attest.Digest, certificates ...string) {
 	w.t.Fatalf("release %s is not undecided", release.Short())
 }
 
-// made is a signer's answer to a job.
+// made returns a signer's response to j, with dummy signatures.
 func (w *fixture) made(j coordinator.Job) coordinator.Made {
 	w.t.Helper()
 	m := coordinator.Made{Job: j, Signatures: map[string][]byte{}, Certificate: []byte("certificate " + j.Certificate), Evidence: []byte("{}")}
@@ -414,7 +418,7 @@ func (w *fixture) connect(role string) *pgx.Conn {
 	return conn
 }
 
-// count runs a query for one number as the owner.
+// count runs sql as the database owner and returns its single integer result.
 func (w *fixture) count(sql string) int {
 	w.t.Helper()
 	var n int

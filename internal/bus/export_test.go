@@ -7,19 +7,20 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// Raw is the connection itself: tests try what the typed calls would not.
+// Raw returns the underlying connection, so that tests can send messages that the typed
+// methods would not.
 func (c *Conn) Raw() *nats.Conn { return c.nc }
 
-// Inbox is the prefix of a party's inboxes, for attacks on them.
+// Inbox returns the prefix of a party's inboxes, for tests of access control.
 var Inbox = Identity.inbox
 
-// MaxLogGuests is how many questions of agents for the log may wait.
+// MaxLogGuests limits the concurrent log requests of rebuilders.
 const MaxLogGuests = maxLogGuests
 
-// QuestionWait is how long one question of a client that waits does so at the coordinator.
+// QuestionWait is how long, in seconds, one long-polling request waits at the coordinator.
 const QuestionWait = pollSeconds
 
-// Collect is how a batch is filled.
+// Collect fills a batch from the messages that are already queued.
 var Collect = collectBatch
 
 // PermissionTable is the table of docs/spec/bus.md, for parties with
@@ -45,12 +46,13 @@ func cell(subjects []string) string {
 	return "`" + strings.Join(subjects, "`<br>`") + "`"
 }
 
-// Answerable reports whether a service that one role of the house may ask, or
-// any if it is empty, answers to a reply subject.
+// Answerable reports whether a service would respond to the reply subject. asker is the
+// only role that may call the service, or empty if there is no such restriction.
 func Answerable(asker Role, reply string) bool {
 	return (&endpoint{callerRole: asker}).mayReplyTo(reply)
 }
 
-// Encode and Decode are how a message comes to its bytes and back, for a party that asks for no codes.
+// Encode and Decode serialize and parse a message, as for a party that does not request
+// codes.
 func Encode(m any) ([]byte, error)    { return encode(m, MaxMessage, withoutCodes) }
 func Decode(data []byte, m any) error { return decode(data, MaxMessage, m) }

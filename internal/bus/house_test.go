@@ -29,14 +29,14 @@ var (
 	other = bus.Identity{Role: bus.RolePublisher, Name: "other"}
 )
 
-// testBus is a NATS server with the configuration of a policy.
+// testBus is a NATS server that is configured from a policy.
 type testBus struct {
 	bustest.Bus
 
 	conf string
 }
 
-// startTestBus starts a server with all parties and with the streams made.
+// startTestBus starts a server that accepts all test parties, and creates the streams.
 func startTestBus(t *testing.T) *testBus {
 	t.Helper()
 	h := newTestBus(t)
@@ -54,7 +54,8 @@ func startTestBus(t *testing.T) *testBus {
 	return h
 }
 
-// newTestBus makes the keys of all parties and the configuration for them.
+// newTestBus generates the keys of all parties and the server configuration, but starts no
+// server.
 func newTestBus(t *testing.T) *testBus {
 	t.Helper()
 	h := &testBus{}
@@ -95,7 +96,7 @@ func signingKey(t *testing.T, name string) attest.SigningKey {
 	return key
 }
 
-// envelope is signed and holds nothing but the text.
+// envelope returns a signed envelope whose payload is text.
 func envelope(t *testing.T, text string) *attest.Envelope {
 	t.Helper()
 	e, err := attest.Seal(attest.StatementType, []byte(text), signingKey(t, "author"))
@@ -105,7 +106,8 @@ func envelope(t *testing.T, text string) *attest.Envelope {
 	return e
 }
 
-// run runs a serving call until the test ends or stop is called. The call must then return nil.
+// run calls serve in the background until the test ends or stop is called. It fails the
+// test if serve returns an error.
 func run(t *testing.T, serve func(ctx context.Context) error) (stop func()) {
 	t.Helper()
 	return testkit.Background(t, func(ctx context.Context) error {
@@ -116,7 +118,7 @@ func run(t *testing.T, serve func(ctx context.Context) error) (stop func()) {
 	})
 }
 
-// timeoutContext gives a test's own calls an end.
+// timeoutContext returns a context that expires after waitTimeout.
 func timeoutContext(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
@@ -136,7 +138,8 @@ func receive[T any](t *testing.T, from <-chan T) T {
 	}
 }
 
-// retryUnavailable repeats a call while the other side is not there yet.
+// retryUnavailable repeats call while it fails with [bus.KindUnavailable], for at most
+// waitTimeout.
 func retryUnavailable[R any](t *testing.T, call func() (R, error)) (R, error) {
 	t.Helper()
 	ctx := timeoutContext(t)
@@ -162,7 +165,8 @@ func wantKind(t *testing.T, err error, kind bus.Kind, words ...string) {
 	}
 }
 
-// waitTimeout outlasts AckWait: what a dying server had in its pipes comes again after it.
+// waitTimeout is longer than AckWait, after which the messages that a dying server had in
+// flight are redelivered.
 const waitTimeout = testkit.Patience
 
 var errAway = errors.New("database away")
