@@ -18,8 +18,8 @@ func DiffFollowers(a, b *Follower) string {
 		return d
 	}
 	sameKey := cmp.Comparer(func(k, l attest.VerifierKey) bool { return k.Fingerprint() == l.Fingerprint() })
-	return cmp.Diff(a.state, b.state, sameKey, cmp.AllowUnexported(losses{}, lostKey{}, lostWithdrawal{}, spellings{}, decidedPackages{}, entryPackage{}),
-		cmp.AllowUnexported(approvals{}, loggedApproval{}, suitePackage{}, followerState{}, attemptOrder{}, releaseState{}, nameOwner{}, withdrawal{}, history{}, removal{}, indexed{}), same)
+	return cmp.Diff(a.state, b.state, sameKey, cmp.AllowUnexported(losses{}, lostKey{}, lostWithdrawal{}, spellings{}, decidedPackages{}, packageState{}),
+		cmp.AllowUnexported(approvals{}, loggedApproval{}, suitePackage{}, followerState{}, attemptOrder{}, releaseState{}, nameOwner{}, withdrawal{}, history{}, removal{}, indexDecisionState{}), same)
 }
 
 // OpenLeaf and MakeLeaf read and write leaves without looking at signatures.

@@ -46,9 +46,9 @@ type followerState struct {
 	refused         map[attest.Digest]string       // by release: why a decision had no effect
 	contradicted    string                         // see [Follower.Contradiction]
 
-	indexes        map[indexName]*history      // repository indexes
-	indexDecisions map[attest.Digest]*indexed  // their decisions, by statement
-	exempt         map[attest.Digest]Exemption // by SHA-256
+	indexes        map[indexName]*history                // repository indexes
+	indexDecisions map[attest.Digest]*indexDecisionState // their decisions, by statement
+	exempt         map[attest.Digest]Exemption           // by SHA-256
 	exemptNames    map[suitePackage]Exemption
 	rollbacks      map[indexName][]loggedRollback
 	exemptions     []loggedApproval // in the order of the log
@@ -122,7 +122,7 @@ func newFollowerState() followerState {
 		complainants:    map[attest.Digest][]string{},
 		refused:         map[attest.Digest]string{},
 		indexes:         map[indexName]*history{},
-		indexDecisions:  map[attest.Digest]*indexed{},
+		indexDecisions:  map[attest.Digest]*indexDecisionState{},
 		exempt:          map[attest.Digest]Exemption{},
 		exemptNames:     map[suitePackage]Exemption{},
 		rollbacks:       map[indexName][]loggedRollback{},

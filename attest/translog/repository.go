@@ -10,8 +10,8 @@ import (
 // indexName is a repository index of a suite.
 type indexName struct{ suite, index string }
 
-// indexed is a decision about a repository index.
-type indexed struct {
+// indexDecisionState is a decision about a repository index.
+type indexDecisionState struct {
 	at       int64 // entry in the log
 	decision attest.IndexDecision
 	history  *history
@@ -132,7 +132,7 @@ func (r *entryReader) readIndexSigned() error {
 // isNextCertificate reports whether the certificates that have signed on a decision, followed by this
 // certificate, are exactly those that the decision's policy names for the index. Any other repeated
 // statement could hide a signature that the device made in secret.
-func (r *entryReader) isNextCertificate(d *indexed, certificate string) bool {
+func (r *entryReader) isNextCertificate(d *indexDecisionState, certificate string) bool {
 	version, known := r.f.Chain().ByDigest(d.decision.Policy)
 	if !known {
 		return false
@@ -186,7 +186,7 @@ func (x *followerState) learnIndexDecision(at int64, fact *Fact) error {
 	// The history now holds both lists, so the index does not keep them a second time.
 	d.Removed = nil
 	d.Barred = nil
-	next := &indexed{at: at, decision: d, history: h, number: h.decisions, repeats: repeats, late: fact.Late != ""}
+	next := &indexDecisionState{at: at, decision: d, history: h, number: h.decisions, repeats: repeats, late: fact.Late != ""}
 	if d.Rule == attest.IndexReport {
 		next.reported = d.Decided
 	} else if before != nil {

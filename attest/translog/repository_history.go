@@ -11,13 +11,13 @@ import (
 // answer for the time of any earlier decision. Neither a new decision nor a question costs more when the
 // history is longer.
 type history struct {
-	newest    attest.Digest // statement of the newest decision
-	decisions int
-	times     []attest.Time                        // when each decision was made, the first at place 0
-	removed   map[attest.Key][]removal             // by package
-	barred    map[attest.Key][]int                 // by file, the decisions that barred it
-	left      map[attest.Key][]int                 // by file, the decisions that removed or barred it
-	signed    map[attest.IndexFile][]attest.Digest // the decisions that were signed
+	newest     attest.Digest // statement of the newest decision
+	decisions  int
+	times      []attest.Time                        // when each decision was made, the first at place 0
+	removed    map[attest.Key][]removal             // by package
+	barred     map[attest.Key][]int                 // by file, the decisions that barred it
+	departures map[attest.Key][]int                 // by file, the decisions that removed or barred it
+	signed     map[attest.IndexFile][]attest.Digest // the decisions that were signed
 }
 
 // removal is a file that a decision lists as removed.
@@ -28,10 +28,10 @@ type removal struct {
 
 func newHistory() *history {
 	return &history{
-		removed: map[attest.Key][]removal{},
-		barred:  map[attest.Key][]int{},
-		left:    map[attest.Key][]int{},
-		signed:  map[attest.IndexFile][]attest.Digest{},
+		removed:    map[attest.Key][]removal{},
+		barred:     map[attest.Key][]int{},
+		departures: map[attest.Key][]int{},
+		signed:     map[attest.IndexFile][]attest.Digest{},
 	}
 }
 
@@ -41,11 +41,11 @@ func (h *history) add(statement attest.Digest, d attest.IndexDecision) {
 	h.decisions++
 	h.times = append(h.times, d.Decided)
 	for _, r := range d.Removed {
-		h.left[r.File] = append(h.left[r.File], h.decisions)
+		h.departures[r.File] = append(h.departures[r.File], h.decisions)
 		h.removed[r.Package] = append(h.removed[r.Package], removal{r.File, h.decisions})
 	}
 	for _, file := range d.Barred {
-		h.left[file] = append(h.left[file], h.decisions)
+		h.departures[file] = append(h.departures[file], h.decisions)
 		h.barred[file] = append(h.barred[file], h.decisions)
 	}
 }
@@ -55,9 +55,9 @@ func (h *history) barredIn(file attest.Key, first, last int) bool {
 	return slices.ContainsFunc(h.barred[file], func(n int) bool { return first <= n && n <= last })
 }
 
-// removedAfter returns the files of a package that were removed up to a decision, and were not barred
+// removedAsOf returns the files of a package that were removed up to a decision, and were not barred
 // between their removal and that decision.
-func (h *history) removedAfter(decision int, pkg attest.Key) (files []attest.Key) {
+func (h *history) removedAsOf(decision int, pkg attest.Key) (files []attest.Key) {
 	for _, r := range h.removed[pkg] {
 		if r.decision <= decision && !h.barredIn(r.file, r.decision, decision) {
 			files = append(files, r.file)
@@ -74,7 +74,7 @@ func (f *Follower) Removed(decision attest.Digest, pkg attest.Key) []attest.Key 
 	if d == nil {
 		return nil
 	}
-	return d.history.removedAfter(d.number, pkg)
+	return d.history.removedAsOf(d.number, pkg)
 }
 
 // EverRemoved is [Follower.Removed], but also returns the files that were barred after their removal.
@@ -99,7 +99,7 @@ func (f *Follower) LeftAt(decision attest.Digest, file attest.Key) attest.Time {
 	if d == nil {
 		return 0
 	}
-	for _, number := range slices.Backward(d.history.left[file]) {
+	for _, number := range slices.Backward(d.history.departures[file]) {
 		if number <= d.number {
 			return d.history.times[number-1]
 		}
@@ -147,7 +147,7 @@ func (f *Follower) Left(suite, index string) (removed map[attest.Removed]struct{
 	removed = map[attest.Removed]struct{}{}
 	barred = map[attest.Key]struct{}{}
 	for pkg := range h.removed {
-		for _, file := range h.removedAfter(h.decisions, pkg) {
+		for _, file := range h.removedAsOf(h.decisions, pkg) {
 			removed[attest.Removed{Package: pkg, File: file}] = struct{}{}
 		}
 	}

@@ -26,14 +26,14 @@ type Package struct {
 
 // decidedPackages finds the decided packages by their bytes and by their names.
 type decidedPackages struct {
-	all    []entryPackage
+	all    []packageState
 	byFile map[attest.Key]uint32 // the place in all of the first decision about these bytes
 	byName map[uint32][]uint32   // the places in all, by the word for the package's name
 }
 
-// entryPackage is a [Package] as the index holds it. file is a place in index.files, and the other
+// packageState is a [Package] as the index holds it. file is a place in index.files, and the other
 // fields are places in index.words.
-type entryPackage struct{ file, suite, kind, name, version, architecture uint32 }
+type packageState struct{ file, suite, kind, name, version, architecture uint32 }
 
 func newDecidedPackages() decidedPackages {
 	return decidedPackages{byFile: map[attest.Key]uint32{}, byName: map[uint32][]uint32{}}
@@ -42,11 +42,11 @@ func newDecidedPackages() decidedPackages {
 // DecidedPackage returns the package as which a file was first decided. It returns false if no decision
 // has the file as a package.
 func (f *Follower) DecidedPackage(file attest.Key) (Package, bool) {
-	place, known := f.state.packages.byFile[file]
+	position, known := f.state.packages.byFile[file]
 	if !known {
 		return Package{}, false
 	}
-	return f.state.packageAt(place), true
+	return f.state.packageAt(position), true
 }
 
 // DecidedPackages returns the decided files of the packages with a name, in all suites. A file that
@@ -57,8 +57,8 @@ func (f *Follower) DecidedPackages(name string) []Package {
 		return nil
 	}
 	var packages []Package
-	for _, place := range f.state.packages.byName[word] {
-		packages = append(packages, f.state.packageAt(place))
+	for _, position := range f.state.packages.byName[word] {
+		packages = append(packages, f.state.packageAt(position))
 	}
 	return packages
 }
@@ -69,8 +69,8 @@ func (f *Follower) DecidedVersion(file attest.Key) string {
 	return p.Version
 }
 
-func (x *followerState) packageAt(place uint32) Package {
-	p := x.packages.all[place]
+func (x *followerState) packageAt(position uint32) Package {
+	p := x.packages.all[position]
 	return Package{
 		SHA256: x.files[p.file], Suite: x.interned[p.suite], Kind: x.interned[p.kind],
 		Name: x.interned[p.name], Version: x.interned[p.version], Architecture: x.interned[p.architecture],
@@ -83,16 +83,16 @@ func (x *followerState) learnPackage(r *releaseState, fileName string, file uint
 	if !isPackage {
 		return
 	}
-	place := uint32(len(x.packages.all))
+	position := uint32(len(x.packages.all))
 	name := x.intern(p.Name)
-	x.packages.all = append(x.packages.all, entryPackage{
+	x.packages.all = append(x.packages.all, packageState{
 		file: file, suite: r.suite, kind: x.intern(p.Kind),
 		name: name, version: x.intern(p.Version), architecture: x.intern(p.Architecture),
 	})
-	x.packages.byName[name] = append(x.packages.byName[name], place)
+	x.packages.byName[name] = append(x.packages.byName[name], position)
 	key := attest.KeyOf(x.files[file])
 	if _, known := x.packages.byFile[key]; !known {
-		x.packages.byFile[key] = place
+		x.packages.byFile[key] = position
 	}
 }
 

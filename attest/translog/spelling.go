@@ -46,9 +46,9 @@ func (f *Follower) CheckSpelling(release attest.Digest, name string, sha256 atte
 		if !taken {
 			continue
 		}
-		for _, holder := range x.holdersOf(suite, otherName) {
+		for _, holder := range x.releasesWithName(suite, otherName) {
 			other := x.fileOf(holder, otherName, x.files[o.file])
-			if file.Contradicts(other) && !x.prevails(suite, file, holder) {
+			if file.Contradicts(other) && !x.maySignDespite(suite, file, holder) {
 				return fmt.Errorf("%v %w, under the name %s (log entry %d); publish it under another name or version", file, ErrNameContent, otherName, holder.decided)
 			}
 		}
@@ -56,10 +56,10 @@ func (f *Follower) CheckSpelling(release attest.Digest, name string, sha256 atte
 	return f.checkLostSpelling(suite, file)
 }
 
-// prevails reports whether a file may be signed although a rival release has decided other content
+// maySignDespite reports whether a file may be signed although a rival release has decided other content
 // for it: the file is signed already, or it was decided first and the rival is not signed.
-func (x *followerState) prevails(suite string, file spelling.File, rival *releaseState) bool {
-	return slices.ContainsFunc(x.holdersOf(suite, file.Name), func(r *releaseState) bool {
+func (x *followerState) maySignDespite(suite string, file spelling.File, rival *releaseState) bool {
+	return slices.ContainsFunc(x.releasesWithName(suite, file.Name), func(r *releaseState) bool {
 		if !file.IsOfSameVersion(x.fileOf(r, file.Name, file.SHA256)) {
 			return false
 		}
@@ -74,8 +74,8 @@ func (x *followerState) fileOf(r *releaseState, name string, sha256 attest.Diges
 	return spelling.File{Source: x.interned[r.source], Version: x.interned[r.sourceVersion], Name: name, SHA256: sha256}
 }
 
-// holdersOf returns the releases that have decided a name.
-func (x *followerState) holdersOf(suite, name string) (holders []*releaseState) {
+// releasesWithName returns the releases that have decided a name.
+func (x *followerState) releasesWithName(suite, name string) (holders []*releaseState) {
 	for _, i := range x.spellings.repeated[suiteName{suite, name}] {
 		holders = append(holders, &x.releases[i])
 	}

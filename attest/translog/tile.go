@@ -22,9 +22,9 @@ const (
 	// maxTilePath is longer than every path that a number can make.
 	maxTilePath = 64
 
-	tilePrefix   = "tile/"
-	entriesLevel = "entries"
-	partial      = ".p/"
+	tilePrefix    = "tile/"
+	entriesLevel  = "entries"
+	partialMarker = ".p/"
 )
 
 // TilePath returns the path of the n-th tile of a level, relative to the log's URL. n counts
@@ -41,7 +41,7 @@ func TilePath(level int, n int64, width int) string {
 	}
 	path = tilePrefix + l + "/" + path
 	if width != TileWidth {
-		path += partial + strconv.Itoa(width)
+		path += partialMarker + strconv.Itoa(width)
 	}
 	return path
 }
@@ -65,7 +65,7 @@ func ParseTilePath(path string) (tlog.Tile, error) {
 			return tlog.Tile{}, bad
 		}
 	}
-	number, width, isPartial := strings.Cut(rest, partial)
+	number, width, isPartial := strings.Cut(rest, partialMarker)
 	if isPartial {
 		t.W, err = strconv.Atoi(width)
 		if err != nil || t.W < 1 || t.W >= TileWidth {

@@ -146,33 +146,33 @@ func (r *tlogPolicyReader) line(line string) error {
 	}
 	switch word, args := items[0], items[1:]; {
 	case word == "log" && (len(args) == 1 || len(args) == 2):
-		return r.key(&r.Logs, args)
+		return r.appendKey(&r.Logs, args)
 	case word == "witness" && (len(args) == 2 || len(args) == 3):
-		if err := r.define(args[0]); err != nil {
+		if err := r.checkNameIsFree(args[0]); err != nil {
 			return err
 		}
-		if err := r.key(&r.all, args[1:]); err != nil {
+		if err := r.appendKey(&r.all, args[1:]); err != nil {
 			return err
 		}
 		r.names[args[0]] = r.all[len(r.all)-1:]
 		return nil
 	case word == "group" && len(args) >= 3:
-		return r.group(args[0], args[1], args[2:])
+		return r.parseGroup(args[0], args[1], args[2:])
 	case word == "quorum" && len(args) == 1:
-		return r.quorum(args[0])
+		return r.parseQuorum(args[0])
 	}
 	return malformed("not a complete log, witness, group or quorum line")
 }
 
-// define refuses a name that is taken.
-func (r *tlogPolicyReader) define(name string) error {
+// checkNameIsFree refuses a name that is taken.
+func (r *tlogPolicyReader) checkNameIsFree(name string) error {
 	if r.names[name] != nil || name == noQuorum {
 		return malformed("name %.80q is taken", name)
 	}
 	return nil
 }
 
-func (r *tlogPolicyReader) key(list *[]TLogPolicyKey, args []string) error {
+func (r *tlogPolicyReader) appendKey(list *[]TLogPolicyKey, args []string) error {
 	k, err := attest.ParseVerifierKey(args[0])
 	if err != nil {
 		return err
@@ -185,8 +185,8 @@ func (r *tlogPolicyReader) key(list *[]TLogPolicyKey, args []string) error {
 	return nil
 }
 
-func (r *tlogPolicyReader) group(name, threshold string, members []string) error {
-	if err := r.define(name); err != nil {
+func (r *tlogPolicyReader) parseGroup(name, threshold string, members []string) error {
+	if err := r.checkNameIsFree(name); err != nil {
 		return err
 	}
 	var keys []TLogPolicyKey
@@ -218,7 +218,7 @@ func (r *tlogPolicyReader) group(name, threshold string, members []string) error
 	return nil
 }
 
-func (r *tlogPolicyReader) quorum(name string) error {
+func (r *tlogPolicyReader) parseQuorum(name string) error {
 	if r.done {
 		return malformed("a second quorum")
 	}

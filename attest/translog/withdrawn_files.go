@@ -31,7 +31,7 @@ func (f *Follower) WithdrawnFile(sha256 attest.Digest) (Withdrawal, bool) {
 func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal {
 	x := &f.state
 	files := map[attest.Digest]Withdrawal{}
-	note := func(file attest.Digest, w Withdrawal) {
+	add := func(file attest.Digest, w Withdrawal) {
 		// The last withdrawal in the log wins, so that the answer does not depend on the order of a map.
 		if w.Index >= files[file].Index {
 			files[file] = w
@@ -40,21 +40,21 @@ func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal
 	for request, withdrawals := range x.withdrawals {
 		for _, file := range x.filesOfRequest(request) {
 			for _, w := range withdrawals {
-				if w.forbidsFilesOf(publisher) || (w.forbidsFiles() && !x.isHeldElsewhere(file)) {
-					note(file, w.Withdrawal)
+				if w.forbidsFilesOf(publisher) || (w.forbidsFiles() && !x.isInUnwithdrawnRelease(file)) {
+					add(file, w.Withdrawal)
 				}
 			}
 		}
 	}
 	for file := range x.fileWithdrawals {
 		if w, withdrawn := f.WithdrawnFile(file); withdrawn {
-			note(file, w)
+			add(file, w)
 		}
 	}
-	x.eachLostFile(note)
+	x.eachLostFile(add)
 	for _, file := range slices.Collect(maps.Keys(files)) {
 		if header, isRPM := x.rpmHeaders[file]; isRPM {
-			note(header, files[file])
+			add(header, files[file])
 		}
 	}
 	return files
@@ -149,9 +149,9 @@ func (x *followerState) filesOfRelease(r *releaseState) []attest.Digest {
 	return x.files[r.firstFile:][:r.artifacts]
 }
 
-// isHeldElsewhere reports whether a withdrawn file was also decided in a release whose files no
+// isInUnwithdrawnRelease reports whether a withdrawn file was also decided in a release whose files no
 // withdrawal covers.
-func (x *followerState) isHeldElsewhere(file attest.Digest) bool {
+func (x *followerState) isInUnwithdrawnRelease(file attest.Digest) bool {
 	sha512, shared := x.sharedSHA512[file]
 	if !shared {
 		return false

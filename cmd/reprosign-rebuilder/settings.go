@@ -147,7 +147,7 @@ func secretPaths(s settings.Rebuilder) (secrets, sockets []string, err error) {
 // files that the coordinators store.
 func enabledBackends(s settings.Rebuilder, open func(context.Context, attest.Source) (io.ReadCloser, error)) ([]backend.Backend, error) {
 	fetcher := backend.Fetcher{FileRoots: s.Sources.FileRoots, Open: open}
-	agent := backends.Agent{Backends: s.Backends, Fetcher: fetcher, Environments: s.Packages.Dir != ""}
+	agent := backends.Config{Backends: s.Backends, Fetcher: fetcher, Environments: s.Packages.Dir != ""}
 	if agent.Environments {
 		agent.GoDir = filepath.Join(s.Packages.Dir, "go")
 	}

@@ -20,20 +20,20 @@ import (
 type entry struct {
 	// build returns the back-end and whether the rebuilder has it. It returns one for the zero
 	// Agent too: a back-end's name and its check of recipes do not depend on settings.
-	build func(Agent) (b backend.Backend, enabled bool)
+	build func(Config) (b backend.Backend, enabled bool)
 	// uncheckedByPublisher is set if only rebuilders check its recipes.
 	uncheckedByPublisher bool
 }
 
 // all lists every back-end, sorted by name.
 var all = []entry{
-	{build: func(a Agent) (backend.Backend, bool) { return backend.ArchlinuxWith(a.downloads()), a.Environments }},
-	{build: func(a Agent) (backend.Backend, bool) {
+	{build: func(a Config) (backend.Backend, bool) { return backend.ArchlinuxWith(a.downloads()), a.Environments }},
+	{build: func(a Config) (backend.Backend, bool) {
 		return backend.Command(a.Fetcher, a.executables()), len(a.Commands) > 0
 	}, uncheckedByPublisher: true},
-	{build: func(a Agent) (backend.Backend, bool) { return backend.Debian(a.Fetcher), a.Debian.Enabled }},
-	{build: func(a Agent) (backend.Backend, bool) { return backend.Git(a.downloads()), a.Environments }},
-	{build: func(a Agent) (backend.Backend, bool) {
+	{build: func(a Config) (backend.Backend, bool) { return backend.Debian(a.Fetcher), a.Debian.Enabled }},
+	{build: func(a Config) (backend.Backend, bool) { return backend.Git(a.downloads()), a.Environments }},
+	{build: func(a Config) (backend.Backend, bool) {
 		g := a.Golang
 		return backend.Golang(backend.GolangConfig{Go: g.Go, Proxy: g.Proxy, SumDB: g.SumDB, Cache: g.Cache}), g.Go != ""
 	}},
@@ -43,7 +43,7 @@ var all = []entry{
 func Names() []string {
 	var names []string
 	for _, e := range all {
-		b, _ := e.build(Agent{})
+		b, _ := e.build(Config{})
 		names = append(names, b.Name())
 	}
 	return names
@@ -57,15 +57,15 @@ func Check(r attest.Request) error {
 	}
 	r.Recipe = derive.Strip(r.Recipe) // as backend.Run does
 	for _, e := range all {
-		if b, _ := e.build(Agent{}); b.Name() == r.Recipe.Backend && !e.uncheckedByPublisher {
+		if b, _ := e.build(Config{}); b.Name() == r.Recipe.Backend && !e.uncheckedByPublisher {
 			return b.Check(backend.JobOf(r))
 		}
 	}
 	return nil
 }
 
-// Agent is what a rebuilder gives its back-ends.
-type Agent struct {
+// Config is what a rebuilder gives its back-ends.
+type Config struct {
 	settings.Backends
 
 	// Fetcher downloads sources.
@@ -78,7 +78,7 @@ type Agent struct {
 
 // Enabled returns the back-ends that the rebuilder builds with. It fails if there is none, or if
 // a setting is invalid.
-func (a Agent) Enabled() ([]backend.Backend, error) {
+func (a Config) Enabled() ([]backend.Backend, error) {
 	if err := a.check(); err != nil {
 		return nil, err
 	}
@@ -103,7 +103,7 @@ func Defaults() settings.Backends {
 }
 
 // check refuses settings that a back-end would notice only at its first build.
-func (a Agent) check() error {
+func (a Config) check() error {
 	if err := lockfile.Mirrors(a.Mirrors).Check(); err != nil {
 		return fmt.Errorf("table mirrors: %w", err)
 	}
@@ -122,12 +122,12 @@ func (a Agent) check() error {
 }
 
 // downloads says where sources and locked files come from.
-func (a Agent) downloads() backend.GitConfig {
+func (a Config) downloads() backend.GitConfig {
 	modules := backend.GoDownloads{Proxy: a.Golang.Proxy, SumDB: a.Golang.SumDB, Dir: a.GoDir}
 	return backend.GitConfig{Fetcher: a.Fetcher, Go: modules, Mirrors: lockfile.Mirrors(a.Mirrors)}
 }
 
-func (a Agent) executables() map[string]backend.Executable {
+func (a Config) executables() map[string]backend.Executable {
 	byName := map[string]backend.Executable{}
 	for _, c := range a.Commands {
 		byName[c.Name] = backend.Executable{Path: c.Path, SHA256: c.SHA256, Network: c.Network}

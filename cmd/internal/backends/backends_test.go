@@ -40,15 +40,15 @@ func TestAPublisherLearnsWhatEveryRebuilderWouldRefuse(t *testing.T) {
 }
 
 func TestEachBackendIsEnabledByItsOwnSetting(t *testing.T) {
-	enable := map[string]func(*backends.Agent){
-		"archlinux": func(a *backends.Agent) { a.Environments = true },
-		"command":   func(a *backends.Agent) { a.Commands = []settings.Command{pinned(t, "build")} },
-		"debian":    func(a *backends.Agent) { a.Debian.Enabled = true },
-		"git":       func(a *backends.Agent) { a.Environments = true },
-		"golang":    func(a *backends.Agent) { a.Golang.Go = "/usr/bin/go" },
+	enable := map[string]func(*backends.Config){
+		"archlinux": func(a *backends.Config) { a.Environments = true },
+		"command":   func(a *backends.Config) { a.Commands = []settings.Command{pinned(t, "build")} },
+		"debian":    func(a *backends.Config) { a.Debian.Enabled = true },
+		"git":       func(a *backends.Config) { a.Environments = true },
+		"golang":    func(a *backends.Config) { a.Golang.Go = "/usr/bin/go" },
 	}
 	for _, name := range backends.Names() {
-		agent := backends.Agent{Backends: backends.Defaults()}
+		agent := backends.Config{Backends: backends.Defaults()}
 		if enable[name] == nil {
 			t.Fatalf("this test does not know the setting that enables %s", name)
 		}
@@ -76,7 +76,7 @@ func TestSettingsThatCouldNotWorkAreRefused(t *testing.T) {
 		{[]settings.Command{pinned(t, "build"), pinned(t, "build")}, "unique name"},
 		{[]settings.Command{changed}, "not the pinned"},
 	} {
-		_, err := backends.Agent{Backends: settings.Backends{Commands: c.commands}}.Enabled()
+		_, err := backends.Config{Backends: settings.Backends{Commands: c.commands}}.Enabled()
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("got %v, want …%s…", err, c.want)
 		}

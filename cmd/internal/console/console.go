@@ -45,7 +45,7 @@ var colors = map[string]string{"error": "31", "warning": "33", "hint": "36", "ok
 
 // Say writes one line for a person to standard error.
 func (c *Console) Say(word, text string) {
-	if word == "hint" && c.hold(text) {
+	if word == "hint" && c.holdHint(text) {
 		return
 	}
 	if word == "hint" && c.RewordHint != nil {
@@ -57,23 +57,23 @@ func (c *Console) Say(word, text string) {
 // HoldHints keeps all hints back until release is called, so that they follow a command's result.
 func (c *Console) HoldHints() (release func()) {
 	var hints []string
-	c.holdIn(&hints)
+	c.setHeld(&hints)
 	return func() {
-		c.holdIn(nil)
+		c.setHeld(nil)
 		for _, text := range hints {
 			c.Say("hint", text)
 		}
 	}
 }
 
-func (c *Console) holdIn(hints *[]string) {
+func (c *Console) setHeld(hints *[]string) {
 	c.holding.Lock()
 	defer c.holding.Unlock()
 	c.held = hints
 }
 
-// hold keeps a hint for later if hints are held, and reports whether they are.
-func (c *Console) hold(text string) bool {
+// holdHint keeps a hint for later if hints are held, and reports whether they are.
+func (c *Console) holdHint(text string) bool {
 	c.holding.Lock()
 	defer c.holding.Unlock()
 	if c.held == nil {

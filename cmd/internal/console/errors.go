@@ -14,21 +14,21 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// withCommands is an error of whose lines some are commands for a shell.
-type withCommands interface {
+// errorWithCommands is an error of whose lines some are commands for a shell.
+type errorWithCommands interface {
 	error
 	IsCommand(line string) bool
 }
 
-// withLines is an error whose last advice is to paste some lines into a file.
-type withLines interface {
+// errorWithLines is an error whose last advice is to paste some lines into a file.
+type errorWithLines interface {
 	error
 	LinesToPaste() []string
 }
 
 // Report tells a person what went wrong and what to do.
 func (c *Console) Report(err error) {
-	repair, repairable := errors.AsType[withCommands](err)
+	repair, repairable := errors.AsType[errorWithCommands](err)
 	for line := range strings.Lines(err.Error()) {
 		if command := strings.TrimSpace(line); repairable && repair.IsCommand(command) {
 			fmt.Fprintln(c.Stderr, "  "+command) // without a label, so that it can be pasted
@@ -39,7 +39,7 @@ func (c *Console) Report(err error) {
 	for _, advice := range failure.Advice(err) {
 		c.Say("hint", advice)
 	}
-	if lacking, ok := errors.AsType[withLines](err); ok {
+	if lacking, ok := errors.AsType[errorWithLines](err); ok {
 		for _, line := range lacking.LinesToPaste() {
 			fmt.Fprintln(c.Stderr, words.Plain(line))
 		}

@@ -51,7 +51,7 @@ func (d *Device) storeBackup(ctx context.Context, o BackupOptions, afterChange b
 		return hsmbackup.Stored{}, err
 	}
 	// Before the backup, so that it names no key that is newer.
-	description, err := d.describe(ctx)
+	description, err := d.describeBackup(ctx)
 	if err != nil {
 		return hsmbackup.Stored{}, err
 	}
@@ -93,9 +93,9 @@ func (d *Device) backupUserWith(file string) (*nethsm.Admin, error) {
 	return d.client(d.Wanted.BackupUser, string(secrettext.Passphrase(passphrase)))
 }
 
-// describe says what a backup of the device has now.
-func (d *Device) describe(ctx context.Context) (hsmbackup.Description, error) {
-	b := hsmbackup.Description{Time: time.Now(), URL: d.Settings.NetHSM.URL, Trust: d.Settings.NetHSM.Trust, Keys: d.certified()}
+// describeBackup says what a backup of the device has now.
+func (d *Device) describeBackup(ctx context.Context) (hsmbackup.Description, error) {
+	b := hsmbackup.Description{Time: time.Now(), URL: d.Settings.NetHSM.URL, Trust: d.Settings.NetHSM.Trust, Keys: d.certifiedKeyIDs()}
 	var err error
 	if b.Device, err = d.Expected(); err != nil {
 		return b, err
@@ -117,8 +117,8 @@ func (d *Device) describe(ctx context.Context) (hsmbackup.Description, error) {
 	return b, nil
 }
 
-// certified returns the ids of the keys that have a certificate. The others are still to be made.
-func (d *Device) certified() []string {
+// certifiedKeyIDs returns the ids of the keys that have a certificate. The others are still to be made.
+func (d *Device) certifiedKeyIDs() []string {
 	var ids []string
 	for _, k := range keysOf(d.Settings) {
 		if exists(k.File) {

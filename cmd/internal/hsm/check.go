@@ -237,7 +237,7 @@ func (c *check) backupFaults(file string) []string {
 		return nil
 	}
 	var faults []string
-	for _, id := range slices.Compact(slices.Sorted(slices.Values(c.certified()))) {
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(c.certifiedKeyIDs()))) {
 		if !slices.Contains(backup.Keys, id) {
 			faults = append(faults, fmt.Sprintf("key %s was added to the configuration after the last backup of the HSM", id))
 		}

@@ -200,7 +200,7 @@ func (d *Device) chooseBackup(p *restoring, file string) (b hsmbackup.Backup, er
 		return b, err
 	}
 	p.Backup, p.SHA256 = b.Description, attest.SHA256(b.Data)
-	for _, id := range d.certified() {
+	for _, id := range d.certifiedKeyIDs() {
 		if !b.Time.IsZero() && !slices.Contains(b.Keys, id) {
 			d.access.Warn("the backup probably lacks key %s: its description does not name it", id)
 		}
