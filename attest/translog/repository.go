@@ -10,7 +10,7 @@ import (
 // indexName is a repository index of a suite.
 type indexName struct{ suite, index string }
 
-// indexDecisionState is a decision about a repository index.
+// indexDecisionState is the follower's record of a decision about a repository index.
 type indexDecisionState struct {
 	at       int64 // entry in the log
 	decision attest.IndexDecision
@@ -22,13 +22,15 @@ type indexDecisionState struct {
 	reported attest.Time // see [Follower.ReportedAt]
 }
 
-// IndexState is a decision about a repository index.
+// IndexState is a logged decision about a repository index, together with its signing
+// status.
 type IndexState struct {
 	Index     int64 // number of the decision's log entry, from 0
 	Statement attest.Digest
 	Decision  attest.IndexDecision
 	Signed    bool // whether the log has signatures on it
-	// Repeats says that the index lists the same files as the one before it, as pacman's
+	// Repeats is true if the decision removes and bars no files, and has the same number of
+	// packages as its predecessor. The index then lists the same files, as pacman's
 	// database with file lists does.
 	Repeats bool
 	Late    bool // its policy had ended, see [Fact].Late
@@ -97,8 +99,8 @@ func (r *entryReader) readIndexDecision() error {
 	return nil
 }
 
-// comesAfter reports whether the times of a decision about an index let it follow the previous decision.
-// Both may be decided at the same time, but an index that has a date must have a later date.
+// comesAfter reports whether the times in d allow it to follow previous. d must not be
+// decided earlier than previous, and if its index has a date, that date must be later.
 func comesAfter(d, previous attest.IndexDecision) bool {
 	if d.Decided < previous.Decided {
 		return false
@@ -129,9 +131,10 @@ func (r *entryReader) readIndexSigned() error {
 	return nil
 }
 
-// isNextCertificate reports whether the certificates that have signed on a decision, followed by this
-// certificate, are exactly those that the decision's policy names for the index. Any other repeated
-// statement could hide a signature that the device made in secret.
+// isNextCertificate reports whether the certificates that have already signed under d,
+// followed by certificate, are exactly those that d's policy lists for the index. This
+// permits the second signature during a key rotation. Any other repeated statement could
+// account for a signature that the HSM made in secret.
 func (r *entryReader) isNextCertificate(d *indexDecisionState, certificate string) bool {
 	version, known := r.f.Chain().ByDigest(d.decision.Policy)
 	if !known {
@@ -183,7 +186,7 @@ func (x *followerState) learnIndexDecision(at int64, fact *Fact) error {
 	before := x.indexDecisions[d.Previous]
 	repeats := before != nil && len(d.Removed)+len(d.Barred) == 0 && d.Counts.Packages == before.decision.Counts.Packages
 	h.add(fact.Statement, d)
-	// The history now holds both lists, so the index does not keep them a second time.
+	// The history now holds both lists, so do not store them a second time.
 	d.Removed = nil
 	d.Barred = nil
 	next := &indexDecisionState{at: at, decision: d, history: h, number: h.decisions, repeats: repeats, late: fact.Late != ""}

@@ -5,8 +5,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// DecidedFile returns the SHA-256 that the log has decided for a file name in a suite, or
-// false if there is no decision. Decisions that came too late and are not signed do not count.
+// DecidedFile returns the SHA-256 of the decided file called name in suite, or false if
+// there is no such decision. It ignores a decision that came too late and was not signed.
 func (f *Follower) DecidedFile(suite, name string) (sha256 attest.Digest, ok bool) {
 	x := &f.state
 	o, known := x.names[suite][name]
@@ -16,14 +16,16 @@ func (f *Follower) DecidedFile(suite, name string) (sha256 attest.Digest, ok boo
 	return x.files[o.file], true
 }
 
-// DecidedWith reports whether the file of [Follower.DecidedFile] was decided with this SHA-512.
+// DecidedWith reports whether the decided file called name in suite has the given SHA-512.
+// Unlike [Follower.DecidedFile], it and the following methods do not ignore a decision that
+// came too late.
 func (f *Follower) DecidedWith(suite, name string, sha512 attest.Digest512) bool {
 	o, known := f.state.names[suite][name]
 	return known && f.state.sha512s[o.file] == contentKeyOf(sha512)
 }
 
-// DecidedSource returns name and version of the source in the request behind
-// [Follower.DecidedFile]. Both are empty if there is no decision.
+// DecidedSource returns the name and version of the source whose release decided the file
+// called name in suite. Both are empty if there is no decision.
 func (f *Follower) DecidedSource(suite, name string) (source, version string) {
 	x := &f.state
 	o, known := x.names[suite][name]
@@ -33,21 +35,23 @@ func (f *Follower) DecidedSource(suite, name string) (source, version string) {
 	return x.interned[o.source], x.interned[x.releases[o.release].sourceVersion]
 }
 
-// DecidedFromTag reports whether the request behind [Follower.DecidedFile] was for a Git tag.
+// DecidedFromTag reports whether the decided file called name in suite was built from a Git
+// tag.
 func (f *Follower) DecidedFromTag(suite, name string) bool {
 	x := &f.state
 	o, known := x.names[suite][name]
 	return known && x.interned[x.releases[o.release].tag] != ""
 }
 
-// DecidedAndSigned reports whether the log has signatures on the decision behind [Follower.DecidedFile].
+// DecidedAndSigned reports whether the log has signatures on the decision about the file
+// called name in suite.
 func (f *Follower) DecidedAndSigned(suite, name string) bool {
 	o, known := f.state.names[suite][name]
 	return known && f.state.releases[o.release].signed
 }
 
-// DecidedPolicy returns the policy of the decision behind [Follower.DecidedFile], or nil if there is
-// no decision.
+// DecidedPolicy returns the policy under which the file called name in suite was decided,
+// or nil if there is no decision.
 func (f *Follower) DecidedPolicy(suite, name string) *policy.Version {
 	x := &f.state
 	o, known := x.names[suite][name]

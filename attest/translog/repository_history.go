@@ -7,17 +7,20 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// history records the decisions about one repository index. It numbers them from 1, so that it can
-// answer for the time of any earlier decision. Neither a new decision nor a question costs more when the
-// history is longer.
+// history records which files the decisions about one repository index have taken out of
+// it. A file is removed if no other version took its place, and barred if one did.
+//
+// The decisions are numbered from 1, so that a query can ask for the state as of any
+// earlier decision. Adding a decision, or querying one file or package, does not scan the
+// earlier decisions.
 type history struct {
 	newest     attest.Digest // statement of the newest decision
 	decisions  int
-	times      []attest.Time                        // when each decision was made, the first at place 0
+	times      []attest.Time                        // the time of each decision; decision n is times[n-1]
 	removed    map[attest.Key][]removal             // by package
 	barred     map[attest.Key][]int                 // by file, the decisions that barred it
 	departures map[attest.Key][]int                 // by file, the decisions that removed or barred it
-	signed     map[attest.IndexFile][]attest.Digest // the decisions that were signed
+	signed     map[attest.IndexFile][]attest.Digest // by index file, the decisions under which it was signed
 }
 
 // removal is a file that a decision lists as removed.
@@ -50,13 +53,15 @@ func (h *history) add(statement attest.Digest, d attest.IndexDecision) {
 	}
 }
 
-// barredIn reports whether a decision from first to last barred a file.
+// barredIn reports whether file was barred by a decision with a number from first to last,
+// inclusive.
 func (h *history) barredIn(file attest.Key, first, last int) bool {
 	return slices.ContainsFunc(h.barred[file], func(n int) bool { return first <= n && n <= last })
 }
 
-// removedAsOf returns the files of a package that were removed up to a decision, and were not barred
-// between their removal and that decision.
+// removedAsOf returns the files of pkg that count as removed after the decision with the
+// given number: they were removed by it or earlier, and not barred between their removal
+// and that decision.
 func (h *history) removedAsOf(decision int, pkg attest.Key) (files []attest.Key) {
 	for _, r := range h.removed[pkg] {
 		if r.decision <= decision && !h.barredIn(r.file, r.decision, decision) {
@@ -66,9 +71,9 @@ func (h *history) removedAsOf(decision int, pkg attest.Key) (files []attest.Key)
 	return files
 }
 
-// Removed returns the files of a package that had left an index after a decision about it,
-// without another version in their place. They may return, and some may be back. See
-// [attest.IndexDecision].
+// Removed returns the files of pkg that had been removed from an index, with no other
+// version in their place, as of the index decision with the given digest. Such files may be
+// listed again, and some may already be. See [attest.IndexDecision].
 func (f *Follower) Removed(decision attest.Digest, pkg attest.Key) []attest.Key {
 	d := f.state.indexDecisions[decision]
 	if d == nil {
@@ -92,8 +97,9 @@ func (f *Follower) EverRemoved(decision attest.Digest, pkg attest.Key) []attest.
 	return files
 }
 
-// LeftAt returns the time of the last decision that lists a file as removed or barred, up to and
-// including a decision about the index. It is zero if the file has never left the index.
+// LeftAt returns the time at which file was last removed or barred from an index, as of the
+// index decision with the given digest. It returns zero if the file had never left the
+// index.
 func (f *Follower) LeftAt(decision attest.Digest, file attest.Key) attest.Time {
 	d := f.state.indexDecisions[decision]
 	if d == nil {
@@ -107,15 +113,15 @@ func (f *Follower) LeftAt(decision attest.Digest, file attest.Key) attest.Time {
 	return 0
 }
 
-// Barred reports whether a decision about an index, or one before it, says that another version
-// replaced a file.
+// Barred reports whether another version had replaced file in an index, as of the index
+// decision with the given digest.
 func (f *Follower) Barred(decision attest.Digest, file attest.Key) bool {
 	d := f.state.indexDecisions[decision]
 	return d != nil && d.history.barredIn(file, 1, d.number)
 }
 
-// Replaced yields the name and the key of each decided file of a suite for which [Follower.Barred] is
-// true, in no order. It goes through all files of the suite.
+// Replaced yields the name and the key of each decided file of suite for which
+// [Follower.Barred] is true, in no particular order. It scans all files of the suite.
 func (f *Follower) Replaced(decision attest.Digest, suite string) iter.Seq2[string, attest.Key] {
 	return func(yield func(string, attest.Key) bool) {
 		for name, o := range f.state.names[suite] {
@@ -127,8 +133,9 @@ func (f *Follower) Replaced(decision attest.Digest, suite string) iter.Seq2[stri
 	}
 }
 
-// ReportedAt returns when an index was last decided under the rule report, up to and including a
-// decision about it. It is zero if that never happened.
+// ReportedAt returns the time at which an index was last decided under the rule
+// [attest.IndexReport], as of the index decision with the given digest. It returns zero if
+// that never happened.
 func (f *Follower) ReportedAt(decision attest.Digest) attest.Time {
 	d := f.state.indexDecisions[decision]
 	if d == nil {
@@ -137,8 +144,9 @@ func (f *Follower) ReportedAt(decision attest.Digest) attest.Time {
 	return d.reported
 }
 
-// Left returns all that [Follower.Removed] and [Follower.Barred] say after the newest decision
-// about an index. The caller may change the maps.
+// Left returns all removed and all barred files of an index as of its newest decision; see
+// [Follower.Removed] and [Follower.Barred]. The caller may modify the maps, which are nil
+// if the index has no decision.
 func (f *Follower) Left(suite, index string) (removed map[attest.Removed]struct{}, barred map[attest.Key]struct{}) {
 	h := f.state.indexes[indexName{suite, index}]
 	if h == nil {
@@ -157,8 +165,8 @@ func (f *Follower) Left(suite, index string) (removed map[attest.Removed]struct{
 	return removed, barred
 }
 
-// SignedIndex reports whether exactly this file was signed before for an index of a suite. It ignores a
-// signature on the decision with the digest except.
+// SignedIndex reports whether the log has a signature on exactly this file for the named
+// index of suite. It ignores a signature under the decision with the digest except.
 func (f *Follower) SignedIndex(suite, index string, file attest.IndexFile, except attest.Digest) bool {
 	h := f.state.indexes[indexName{suite, index}]
 	return h != nil && slices.ContainsFunc(h.signed[file], func(d attest.Digest) bool { return d != except })

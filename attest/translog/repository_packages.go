@@ -17,30 +17,32 @@ type Package struct {
 	Suite  string // in which it was decided
 	Kind   string // [packaging.Deb], [packaging.Pacman] or [packaging.RPM]
 	Name   string // ends with .src for a source rpm
-	// Version has the epoch of the release if the file's name has none, as with Debian. If the name of a
-	// tag's package has an unusual form, Version is the tag's version. The version of an rpm has no epoch.
+	// Version includes the epoch of the release's version if the file name omits it, as
+	// Debian's do. For a package built from a Git tag whose file name has an unusual form,
+	// it is the tag's version. The version of an rpm has no epoch.
 	Version string
-	// Architecture is empty for a tag's package, because its file name may use other words than an index.
+	// Architecture is empty for a package built from a Git tag, because its file name may
+	// spell the architecture differently than an index.
 	Architecture string
 }
 
-// decidedPackages finds the decided packages by their bytes and by their names.
+// decidedPackages holds the decided packages, indexed by content and by name.
 type decidedPackages struct {
 	all    []packageState
-	byFile map[attest.Key]uint32 // the place in all of the first decision about these bytes
-	byName map[uint32][]uint32   // the places in all, by the word for the package's name
+	byFile map[attest.Key]uint32 // the position in all of the first package with this content
+	byName map[uint32][]uint32   // the positions in all, by interned package name
 }
 
-// packageState is a [Package] as the index holds it. file is a place in index.files, and the other
-// fields are places in index.words.
+// packageState is the compact form of a [Package]. file is a position in
+// followerState.files, and the other fields are positions in followerState.interned.
 type packageState struct{ file, suite, kind, name, version, architecture uint32 }
 
 func newDecidedPackages() decidedPackages {
 	return decidedPackages{byFile: map[attest.Key]uint32{}, byName: map[uint32][]uint32{}}
 }
 
-// DecidedPackage returns the package as which a file was first decided. It returns false if no decision
-// has the file as a package.
+// DecidedPackage returns the package from the first decision that contains file as a
+// package, or false if there is none.
 func (f *Follower) DecidedPackage(file attest.Key) (Package, bool) {
 	position, known := f.state.packages.byFile[file]
 	if !known {
@@ -49,8 +51,8 @@ func (f *Follower) DecidedPackage(file attest.Key) (Package, bool) {
 	return f.state.packageAt(position), true
 }
 
-// DecidedPackages returns the decided files of the packages with a name, in all suites. A file that
-// was decided several times is returned as often.
+// DecidedPackages returns the decided files of the packages called name, in all suites. A
+// file appears once for each decision that contains it.
 func (f *Follower) DecidedPackages(name string) []Package {
 	word, known := f.state.internedIndex[name]
 	if !known {
@@ -77,7 +79,8 @@ func (x *followerState) packageAt(position uint32) Package {
 	}
 }
 
-// learnPackage notes a decided file if it is a package that an index can list. file is its place in x.files.
+// learnPackage records a decided file if it is a package that a repository index can list.
+// file is its position in x.files.
 func (x *followerState) learnPackage(r *releaseState, fileName string, file uint32) {
 	p, isPackage := x.describePackage(r, fileName)
 	if !isPackage {
@@ -96,12 +99,14 @@ func (x *followerState) learnPackage(r *releaseState, fileName string, file uint
 	}
 }
 
-// usualVersion matches a package's version, which begins with a digit. It does not match what the names
-// hello_v1.2_amd64.deb and hello-1.2-linux-amd64.pkg.tar.zst have in the place of a version.
+// usualVersion matches a conventional package version, which begins with a digit. It does
+// not match the version fields of names such as hello_v1.2_amd64.deb and
+// hello-1.2-linux-amd64.pkg.tar.zst.
 var usualVersion = regexp.MustCompile(`\A[0-9]([^-]*|.*-[0-9][^-]*)\z`)
 
-// describePackage reads the name of a file in a release. It returns false if the file is no package
-// that an index can list.
+// describePackage derives a package's name, version and architecture from fileName, a file
+// of release r. It returns false if the file is not a package that a repository index can
+// list.
 func (x *followerState) describePackage(r *releaseState, fileName string) (packaging.FileName, bool) {
 	p, hasUsualForm := packaging.ParseFileName(fileName)
 	if p.Kind != packaging.Deb && p.Kind != packaging.Pacman && p.Kind != packaging.RPM {
@@ -130,7 +135,8 @@ func (x *followerState) describePackage(r *releaseState, fileName string) (packa
 	return p, true
 }
 
-// nameOfTagPackage returns the name of a tag's package whose file name lacks the usual form.
+// nameOfTagPackage returns the package name for a file that was built from a Git tag and
+// whose name has an unusual form. tagged is the tag's version. It falls back to source.
 func nameOfTagPackage(fileName, kind, source, tagged string) string {
 	// An index can list a deb with _ in its name only under this name.
 	if name := tagpackage.NameBeforeVersion(fileName); kind == packaging.Deb && strings.Contains(name, "_") {

@@ -5,25 +5,27 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Rollback is a permission to go back that the log holds.
+// Rollback is a logged permission from the admins for an index to offer an earlier version
+// again.
 type Rollback struct {
 	attest.Rollback
 
-	Approval attest.Digest // of its statement
-	// Stolen says that too few admins have signed it, not counting the keys that a later policy
-	// declares stolen. It then permits nothing, even if a further policy drops the declaration.
+	Approval attest.Digest // digest of the statement
+	// Stolen is true if the rollback falls below the admins' threshold without the keys
+	// that a later policy declares stolen. It then permits nothing, even if a further
+	// policy drops the declaration.
 	Stolen bool
 }
 
-// loggedRollback is a [Rollback] as the index holds it.
+// loggedRollback is the follower's record of a [Rollback].
 type loggedRollback struct {
 	statement attest.Rollback
 	approval  loggedApproval
 	stolen    bool
 }
 
-// Rollbacks returns the permissions to go back for an index of a suite, in the order of the log, even if
-// they have ended. The caller must not change their lists.
+// Rollbacks returns the rollbacks for the named index of suite, in log order, including
+// those that have ended. The caller must not modify the slices in them.
 func (f *Follower) Rollbacks(suite, index string) []Rollback {
 	var all []Rollback
 	for _, r := range f.state.rollbacks[indexName{suite, index}] {
@@ -36,7 +38,7 @@ func (f *Follower) Rollbacks(suite, index string) []Rollback {
 	return all
 }
 
-// readRollback reads an approval that lets an index go back.
+// readRollback reads a rollback, which the admins in force must have signed.
 func (r *entryReader) readRollback(body *attest.Envelope) error {
 	inForce := r.f.InForce()
 	rollback, err := attest.OpenRollback(body, inForce.Admins.Keys, inForce.Admins.Threshold)
@@ -51,7 +53,7 @@ func (r *entryReader) readRollback(body *attest.Envelope) error {
 	return nil
 }
 
-// learnRollback notes an approval if it lets an index go back.
+// learnRollback records approval if it is a rollback.
 func (x *followerState) learnRollback(approval loggedApproval) error {
 	if approval.record.Rollback == nil {
 		return nil
@@ -65,7 +67,8 @@ func (x *followerState) learnRollback(approval loggedApproval) error {
 	return nil
 }
 
-// voidStolenRollbacks voids each permission that needed keys which a new policy declares stolen.
+// voidStolenRollbacks marks as stolen each rollback that lacks its quorum without the keys
+// that newest declares stolen.
 func (x *followerState) voidStolenRollbacks(newest *policy.Version) {
 	for _, rollbacks := range x.rollbacks {
 		for i := range rollbacks {

@@ -9,12 +9,14 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/spelling"
 )
 
-// spellings holds what the index needs beside its names to find the spellings of a name.
+// spellings supplements followerState.names for finding the other spellings of a file name.
+// A file can be logged under its short name, or under a name that is qualified with its
+// source, version and architecture.
 type spellings struct {
 	// qualified has the decided names for which [outputname.IsQualified] is true.
 	qualified map[spelling.Key][]string
-	// repeated has all releases of each name that was decided more than once. They can be of
-	// several versions, if the file did not change.
+	// repeated lists all releases of each name that was decided more than once. They can
+	// belong to different versions, if the file did not change.
 	repeated map[suiteName][]uint32
 }
 
@@ -24,13 +26,14 @@ func newSpellings() spellings {
 	return spellings{qualified: map[spelling.Key][]string{}, repeated: map[suiteName][]uint32{}}
 }
 
-// CheckSpelling returns [ErrNameContent] if a file of a release has other content in the log under
-// another spelling of its name (docs/spec/git-backend.md, "Names"). It returns nil for a release
-// that is not in the log.
+// CheckSpelling returns an error that wraps [ErrNameContent] if the file called name in
+// release has different content in the log under another spelling of its name
+// (docs/spec/git-backend.md, "Names"). It returns nil for a release that is not in the log.
 //
-// Call it as well as [Follower.CheckName] before deciding and signing. A decision in the log stays
-// valid even if CheckSpelling refuses its files, because earlier signers did not compare spellings. For
-// the same reason CheckSpelling accepts a name that is signed already in the release's version.
+// Call it in addition to [Follower.CheckName] before deciding and before signing. A logged
+// decision stays valid even if CheckSpelling rejects its files, because earlier signers did
+// not compare spellings. For the same reason, CheckSpelling accepts a name that is already
+// signed for the release's version.
 func (f *Follower) CheckSpelling(release attest.Digest, name string, sha256 attest.Digest) error {
 	x := &f.state
 	i, known := x.byID[release]
@@ -56,8 +59,9 @@ func (f *Follower) CheckSpelling(release attest.Digest, name string, sha256 atte
 	return f.checkLostSpelling(suite, file)
 }
 
-// maySignDespite reports whether a file may be signed although a rival release has decided other content
-// for it: the file is signed already, or it was decided first and the rival is not signed.
+// maySignDespite reports whether file may be signed although the release rival has decided
+// different content for it. It may if it is already signed, or if it was decided first and
+// rival is not signed.
 func (x *followerState) maySignDespite(suite string, file spelling.File, rival *releaseState) bool {
 	return slices.ContainsFunc(x.releasesWithName(suite, file.Name), func(r *releaseState) bool {
 		if !file.IsOfSameVersion(x.fileOf(r, file.Name, file.SHA256)) {
@@ -74,7 +78,8 @@ func (x *followerState) fileOf(r *releaseState, name string, sha256 attest.Diges
 	return spelling.File{Source: x.interned[r.source], Version: x.interned[r.sourceVersion], Name: name, SHA256: sha256}
 }
 
-// releasesWithName returns the releases that have decided a name.
+// releasesWithName returns the releases of suite whose decisions contain a file called
+// name.
 func (x *followerState) releasesWithName(suite, name string) (holders []*releaseState) {
 	for _, i := range x.spellings.repeated[suiteName{suite, name}] {
 		holders = append(holders, &x.releases[i])
@@ -85,7 +90,8 @@ func (x *followerState) releasesWithName(suite, name string) (holders []*release
 	return holders
 }
 
-// learnSpelling notes that a release has decided a name. Call it before the name gets its owner.
+// learnSpelling records that release has decided a file called name. It must be called
+// before x.names is updated for that name.
 func (x *followerState) learnSpelling(release uint32, name string) {
 	r := &x.releases[release]
 	suite := x.interned[r.suite]

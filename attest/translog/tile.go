@@ -19,7 +19,7 @@ const (
 
 	maxTileLevel  = 63
 	maxTileNumber = MaxTreeSize >> TileHeight
-	// maxTilePath is longer than every path that a number can make.
+	// maxTilePath exceeds the length of every valid tile path.
 	maxTilePath = 64
 
 	tilePrefix    = "tile/"
@@ -77,7 +77,8 @@ func ParseTilePath(path string) (tlog.Tile, error) {
 	if err != nil || t.N < 0 || t.N > maxTileNumber {
 		return tlog.Tile{}, bad
 	}
-	// Writing the path again settles leading zeros, signs and the grouping.
+	// Accept only the canonical form: formatting the path again exposes leading zeros,
+	// signs and wrong grouping.
 	if TilePath(t.L, t.N, t.W) != path {
 		return tlog.Tile{}, bad
 	}

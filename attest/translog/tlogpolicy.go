@@ -18,13 +18,14 @@ const (
 	MaxLogs = 32
 )
 
-// noQuorum is the quorum, and so the one name that nothing may have, which
-// asks for no witness.
+// noQuorum is the quorum name that requires no witnesses. No witness or group may have this
+// name.
 const noQuorum = "none"
 
-// TLogPolicy is a C2SP tlog-policy file: it says which logs and which witnesses to trust.
-// Other programs use such files; reprosign has its own policy and trust files. The file format
-// allows nested groups of witnesses. Only one group is supported here: k out of n witnesses.
+// TLogPolicy is a C2SP tlog-policy file, which lists the logs and witnesses to trust.
+// Third-party programs use such files; reprosign has its own policy and trust files. The
+// file format allows nested groups of witnesses, but this type supports only a single
+// group: k out of n witnesses.
 type TLogPolicy struct {
 	Logs      []TLogPolicyKey
 	Witnesses []TLogPolicyKey
@@ -46,7 +47,8 @@ func (p TLogPolicy) Set() Witnesses {
 	return w
 }
 
-// quorumName is the name of the group that the quorum is of.
+// quorumName returns the name that [TLogPolicy.Marshal] gives to the group of witnesses,
+// such as "2-of-3".
 func (p TLogPolicy) quorumName() string { return fmt.Sprintf("%d-of-%d", p.Quorum, len(p.Witnesses)) }
 
 func (p TLogPolicy) check() error {
@@ -123,15 +125,15 @@ func ParseTLogPolicy(data []byte) (TLogPolicy, error) {
 	return r.TLogPolicy, nil
 }
 
-// tlogPolicyReader is what the lines above have defined.
+// tlogPolicyReader is the parser's state: the definitions from the lines read so far.
 type tlogPolicyReader struct {
 	TLogPolicy
 
 	all        []TLogPolicyKey            // every witness
 	names      map[string][]TLogPolicyKey // witnesses by name, and the members of groups
 	thresholds map[string]int             // of groups
-	member     map[string]bool            // names that a group has already
-	done       bool                       // the quorum is known
+	member     map[string]bool            // names that already belong to a group
+	done       bool                       // the quorum line has been read
 }
 
 func (r *tlogPolicyReader) line(line string) error {
@@ -164,7 +166,7 @@ func (r *tlogPolicyReader) line(line string) error {
 	return malformed("not a complete log, witness, group or quorum line")
 }
 
-// checkNameIsFree refuses a name that is taken.
+// checkNameIsFree returns an error if name is reserved or already defined.
 func (r *tlogPolicyReader) checkNameIsFree(name string) error {
 	if r.names[name] != nil || name == noQuorum {
 		return malformed("name %.80q is taken", name)
@@ -172,6 +174,8 @@ func (r *tlogPolicyReader) checkNameIsFree(name string) error {
 	return nil
 }
 
+// appendKey parses args, a verifier key and an optional URL, and appends the result to
+// list.
 func (r *tlogPolicyReader) appendKey(list *[]TLogPolicyKey, args []string) error {
 	k, err := attest.ParseVerifierKey(args[0])
 	if err != nil {

@@ -7,13 +7,13 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// withdrawal is a withdrawal as the index holds it.
+// withdrawal is the follower's record of a [Withdrawal].
 type withdrawal struct {
 	Withdrawal
 
 	statement   attest.Digest
 	admin       attest.VerifierKey // see [adminOf]
-	attempt     int32              // which attempt at its request the withdrawn release is
+	attempt     int32              // the attempt number of the withdrawn release
 	serial      uint64             // the serial number of that release's policy
 	onlyRelease bool
 	lifted      bool
@@ -27,14 +27,15 @@ type Withdrawal struct {
 	By      string
 }
 
-// Covered returns the withdrawal because of which a file, given by its SHA-512, may not be
-// signed if this publisher requests it. It returns false if there is none.
+// Covered returns a release's withdrawal that forbids signing the file with the given
+// SHA-512 for publisher, or false if there is none.
 //
-// A withdrawal covers all files in decisions about the withdrawn request, until the admins
-// lift it. One that a publisher signed applies only to requests of the same publisher.
+// A withdrawal covers all files in the decisions about the withdrawn request, until the
+// admins lift it, unless it is limited to the release itself. A publisher's withdrawal
+// applies only to requests of the same publisher.
 //
-// Use this before signing only. A decision in the log about such a file is still valid, since
-// it can be older than the withdrawal.
+// Use Covered only to decide whether to sign. A logged decision about such a file is still
+// valid, since it can be older than the withdrawal.
 func (f *Follower) Covered(sha512 attest.Digest512, publisher string) (Withdrawal, bool) {
 	x := &f.state
 	if len(x.withdrawals) == 0 {
@@ -50,9 +51,9 @@ func (f *Follower) Covered(sha512 attest.Digest512, publisher string) (Withdrawa
 	return Withdrawal{}, false
 }
 
-// forbidsFilesOf reports whether the withdrawal forbids its files when this publisher requests them. A
-// publisher's withdrawal binds only that publisher. Facts of older programs name no role, and count as
-// an admin's withdrawal.
+// forbidsFilesOf reports whether w forbids signing its files for publisher. A publisher's
+// withdrawal binds only that publisher. Facts that older programs stored have no role, and
+// count as an admin's withdrawal.
 func (w withdrawal) forbidsFilesOf(publisher string) bool {
 	return w.forbidsFiles() && (w.Role != attest.RolePublisher || w.By == publisher)
 }
@@ -60,7 +61,8 @@ func (w withdrawal) forbidsFilesOf(publisher string) bool {
 // forbidsFiles reports whether the withdrawal forbids its files to at least one publisher.
 func (w withdrawal) forbidsFiles() bool { return !w.onlyRelease && !w.lifted }
 
-// releasesWithBytes returns the releases that have decided the bytes with a SHA-512, in the log's order.
+// releasesWithBytes returns the positions of the releases that have decided a file with the
+// given SHA-512, in log order.
 func (x *followerState) releasesWithBytes(sha512 attest.Digest512) []uint32 {
 	key := contentKeyOf(sha512)
 	first, known := x.firstByContent[key]
@@ -70,8 +72,8 @@ func (x *followerState) releasesWithBytes(sha512 attest.Digest512) []uint32 {
 	return append([]uint32{first}, x.laterByContent[key]...)
 }
 
-// learnWithdrawal notes the withdrawal of a release under its request, so that later attempts find it
-// too.
+// learnWithdrawal records the withdrawal of release r. It is stored by request, so that it
+// also applies to later attempts.
 func (x *followerState) learnWithdrawal(at int64, r *releaseState, record *RecordFact, inForce *policy.Version) {
 	x.withdrawals[r.request] = appendIfNew(x.withdrawals[r.request], withdrawal{
 		Withdrawal: Withdrawal{Index: at, Release: r.id, Role: record.Role, By: record.By},
@@ -80,8 +82,8 @@ func (x *followerState) learnWithdrawal(at int64, r *releaseState, record *Recor
 	})
 }
 
-// appendIfNew adds a withdrawal to a list, unless the list has it. Anybody can deliver a signed
-// withdrawal again, and that must not bring back a withdrawal that the admins have lifted.
+// appendIfNew appends w to known, unless known has the same statement. Anyone can replay a
+// signed withdrawal, and that must not reinstate a withdrawal that the admins have lifted.
 func appendIfNew(known []withdrawal, w withdrawal) []withdrawal {
 	if slices.ContainsFunc(known, func(k withdrawal) bool { return k.statement == w.statement }) {
 		return known
@@ -89,7 +91,8 @@ func appendIfNew(known []withdrawal, w withdrawal) []withdrawal {
 	return append(known, w)
 }
 
-// isWithdrawn reports whether a release was withdrawn, or an earlier attempt at its request.
+// isWithdrawn reports whether r, or an earlier attempt at its request, was withdrawn. A
+// lost withdrawal of the request counts too.
 func (x *followerState) isWithdrawn(r *releaseState) bool {
 	if x.losses.stopsRequest(r.request) {
 		return true
@@ -99,8 +102,9 @@ func (x *followerState) isWithdrawn(r *releaseState) bool {
 	})
 }
 
-// findWithdrawal returns a withdrawal by the digest of its statement, or nil if the log has none. It
-// searches all withdrawals, because there are few and only lifting one needs the search.
+// findWithdrawal returns the withdrawal with the given statement digest, or nil if the log
+// has none. A linear search is enough, because withdrawals are few and it is needed only
+// for lifting.
 func (x *followerState) findWithdrawal(statement attest.Digest) *withdrawal {
 	for _, byDigest := range []map[attest.Digest][]withdrawal{x.withdrawals, x.fileWithdrawals} {
 		for _, withdrawals := range byDigest {
@@ -114,7 +118,7 @@ func (x *followerState) findWithdrawal(statement attest.Digest) *withdrawal {
 	return nil
 }
 
-// learnLifts notes that the admins have lifted withdrawals or lost items.
+// learnLifts marks the withdrawals or lost items with the given digests as lifted.
 func (x *followerState) learnLifts(statements []attest.Digest) error {
 	for _, d := range statements {
 		w := x.findWithdrawal(d)

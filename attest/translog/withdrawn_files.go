@@ -8,9 +8,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// WithdrawnFile returns the withdrawal that names a file, given by its SHA-256. It returns
+// WithdrawnFile returns a withdrawal that names the file with the given SHA-256. It returns
 // false if there is none, or if all are lifted. For the files of withdrawn releases see
-// [Follower.Covered]; ask both before signing.
+// [Follower.Covered]; call both before signing.
 func (f *Follower) WithdrawnFile(sha256 attest.Digest) (Withdrawal, bool) {
 	for _, w := range f.state.fileWithdrawals[sha256] {
 		if !w.lifted {
@@ -20,19 +20,23 @@ func (f *Follower) WithdrawnFile(sha256 attest.Digest) (Withdrawal, bool) {
 	return Withdrawal{}, false
 }
 
-// WithdrawnFiles returns the files, by their SHA-256, that no index may list if this publisher
-// requests it. These are the files that [Follower.WithdrawnFile] or [Follower.Covered] reports. The
-// result also includes files that other publishers withdrew, because an index lists their packages
-// too, unless such a file also belongs to a release that is not withdrawn. The result includes the
-// files of all lost withdrawals without that exception. For an rpm package, it also has the SHA-256 of
-// the header, which stays the same if somebody signs the package again.
+// WithdrawnFiles returns the files that an index requested by publisher must not list, as a
+// map from SHA-256 to the withdrawal. The result contains:
+//
+//   - the files that [Follower.WithdrawnFile] or [Follower.Covered] reports;
+//   - the files that other publishers withdrew, because an index lists their packages too,
+//     unless such a file also belongs to a release that is not withdrawn;
+//   - the files of lost withdrawals, without that exception;
+//   - for each rpm package among these, the SHA-256 of its header, which stays the same if
+//     the package is signed again.
 //
 // Its cost depends on what was withdrawn, not on the length of the log.
 func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal {
 	x := &f.state
 	files := map[attest.Digest]Withdrawal{}
 	add := func(file attest.Digest, w Withdrawal) {
-		// The last withdrawal in the log wins, so that the answer does not depend on the order of a map.
+		// The last withdrawal in the log wins, so that the result does not depend on map
+		// iteration order.
 		if w.Index >= files[file].Index {
 			files[file] = w
 		}
@@ -60,7 +64,8 @@ func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal
 	return files
 }
 
-// learnRPMHeaders notes the headers among the artifacts of a decision.
+// learnRPMHeaders records the header digest of each rpm package among a decision's
+// artifacts.
 func (x *followerState) learnRPMHeaders(artifacts []NamedBytes) {
 	headers := map[string]attest.Digest{}
 	for _, a := range artifacts {
@@ -75,9 +80,10 @@ func (x *followerState) learnRPMHeaders(artifacts []NamedBytes) {
 	}
 }
 
-// WithdrawnByAdmins returns the keys of those files of [Follower.WithdrawnFiles] that an admin has
-// withdrawn. Callers permit something on this ground. So it leaves out the withdrawals of former admins,
-// those by stolen keys, and those that a restore has lost.
+// WithdrawnByAdmins returns the subset of [Follower.WithdrawnFiles] that an admin has
+// withdrawn, as [attest.Key] values. Callers use it to grant permissions, so it omits
+// withdrawals whose author was no longer an admin when they were logged, withdrawals by
+// stolen keys, and lost withdrawals.
 func (f *Follower) WithdrawnByAdmins() map[attest.Key]bool {
 	return f.state.filesWithdrawnBy(func(w withdrawal) bool {
 		return !w.admin.IsZero() && w.forbidsFiles() && !f.isByStolenAdmin(w)
@@ -93,7 +99,7 @@ func (f *Follower) isByStolenAdmin(w withdrawal) bool {
 	return stolen
 }
 
-// filesWithdrawnBy returns the keys of the files that have a withdrawal which counts.
+// filesWithdrawnBy returns the files that have a withdrawal for which counts returns true.
 func (x *followerState) filesWithdrawnBy(counts func(withdrawal) bool) map[attest.Key]bool {
 	files := map[attest.Key]bool{}
 	for request, withdrawals := range x.withdrawals {
@@ -112,8 +118,9 @@ func (x *followerState) filesWithdrawnBy(counts func(withdrawal) bool) map[attes
 	return files
 }
 
-// adminOf returns the key with which an admin of the policy in force has signed a withdrawal. It is
-// zero for any other author. Facts of older programs have no signature, so there the name decides.
+// adminOf returns the key that signed the withdrawal in record, if its author is an admin
+// of inForce. Otherwise it returns the zero key. Facts that older programs stored have no
+// signature, so for them it trusts the author's name.
 func adminOf(record *RecordFact, inForce *policy.Version) attest.VerifierKey {
 	if record.Role != attest.RoleAdmin {
 		return attest.VerifierKey{}
@@ -128,7 +135,8 @@ func adminOf(record *RecordFact, inForce *policy.Version) attest.VerifierKey {
 	return key
 }
 
-// filesOfRequest returns the files that were decided in all attempts at a request that is in the log.
+// filesOfRequest returns the files that were decided in any attempt at request. The request
+// must be in the log.
 func (x *followerState) filesOfRequest(request attest.Digest) (files []attest.Digest) {
 	i := x.lastAttempt[request]
 	for {
@@ -149,8 +157,8 @@ func (x *followerState) filesOfRelease(r *releaseState) []attest.Digest {
 	return x.files[r.firstFile:][:r.artifacts]
 }
 
-// isInUnwithdrawnRelease reports whether a withdrawn file was also decided in a release whose files no
-// withdrawal covers.
+// isInUnwithdrawnRelease reports whether the withdrawn file was also decided in a release
+// whose files no withdrawal covers.
 func (x *followerState) isInUnwithdrawnRelease(file attest.Digest) bool {
 	sha512, shared := x.sharedSHA512[file]
 	if !shared {
@@ -162,7 +170,7 @@ func (x *followerState) isInUnwithdrawnRelease(file attest.Digest) bool {
 	})
 }
 
-// learnFileWithdrawal notes a withdrawal that names a file.
+// learnFileWithdrawal records a withdrawal that names a file.
 func (x *followerState) learnFileWithdrawal(at int64, record *RecordFact, inForce *policy.Version) {
 	x.fileWithdrawals[record.File] = appendIfNew(x.fileWithdrawals[record.File], withdrawal{
 		Withdrawal: Withdrawal{Index: at, Role: record.Role, By: record.By}, statement: record.Bodies[0], admin: adminOf(record, inForce),

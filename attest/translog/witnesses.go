@@ -14,18 +14,19 @@ import (
 // files support as many.
 const MaxWitnesses = 32
 
-// ErrNotWitnessed says that too few witnesses have cosigned a checkpoint.
+// ErrNotWitnessed indicates that too few witnesses have cosigned a checkpoint.
 var ErrNotWitnessed = errors.New("not cosigned by enough witnesses")
 
-// Witnesses says which witnesses are trusted, and how many of them must cosign a checkpoint.
-// With a quorum of zero, the zero value, no witnesses are needed.
+// Witnesses lists the trusted witnesses, and how many of them must cosign a checkpoint. The
+// zero value requires no witnesses.
 type Witnesses struct {
 	Keys   []attest.VerifierKey // witness keys, see [attest.Cosignature]
 	Quorum int
 }
 
-// Check returns an error if a key is no witness key, if a name or a key occurs twice, or if the
-// quorum is larger than the number of keys.
+// Check returns an error if there are too many keys, if a key is not a cosigning key, if a
+// name or a key occurs twice, or if the quorum is negative or larger than the number of
+// keys.
 func (w Witnesses) Check() error {
 	if len(w.Keys) > MaxWitnesses {
 		return malformed("%d witnesses, at most %d allowed", len(w.Keys), MaxWitnesses)
@@ -48,10 +49,10 @@ func (w Witnesses) Check() error {
 	return nil
 }
 
-// Cosignatures returns the good cosignatures by trusted witnesses on a checkpoint, sorted by
-// time, at most one for each witness. Signatures by unknown keys are ignored. A bad
-// cosignature by a trusted witness is an error (C2SP signed-note). The log's own signature is
-// not verified here, but in [OpenCheckpoint].
+// Cosignatures returns the valid cosignatures by trusted witnesses on the checkpoint
+// signed, sorted by time, at most one for each witness. It ignores signatures by unknown
+// keys. An invalid cosignature by a trusted witness is an error (C2SP signed-note). It does
+// not verify the log's own signature; use [OpenCheckpoint] for that.
 func (w Witnesses) Cosignatures(signed []byte) ([]Cosignature, error) {
 	if err := w.Check(); err != nil {
 		return nil, fmt.Errorf("opening cosignatures: %w", err)
@@ -70,9 +71,10 @@ func (w Witnesses) Cosignatures(signed []byte) ([]Cosignature, error) {
 	return out, nil
 }
 
-// Time returns when enough witnesses had cosigned a checkpoint, and the cosignatures up to that
-// time. If too few witnesses cosigned, or the quorum is zero, the error wraps
-// [ErrNotWitnessed] and by holds the cosignatures that exist.
+// Time returns the time at which the checkpoint signed reached the witness quorum, and the
+// earliest cosignatures that make up the quorum. If too few witnesses cosigned, or the
+// quorum is zero, the error wraps [ErrNotWitnessed], and by holds the cosignatures that
+// exist.
 func (w Witnesses) Time(signed []byte) (at attest.Time, by []Cosignature, err error) {
 	by, err = w.Cosignatures(signed)
 	if err != nil {

@@ -1,8 +1,8 @@
-// Package backends holds the one list of build back-ends. The rebuilder makes its back-ends from
-// it, and reprosign checks policies and recipes against it. The package also reports what the sandbox of
-// the back-ends lacks.
+// Package backends holds the list of all build back-ends. The rebuilder creates its
+// back-ends from the list, and reprosign checks policies and recipes against it. The
+// package also reports the limitations of a rebuilder's sandbox.
 //
-// It is below cmd because only programs may connect the rebuilder with other parts.
+// It is below cmd because only programs may combine the rebuilder with other components.
 package backends
 
 import (
@@ -18,8 +18,9 @@ import (
 
 // entry describes one back-end.
 type entry struct {
-	// build returns the back-end and whether the rebuilder has it. It returns one for the zero
-	// Agent too: a back-end's name and its check of recipes do not depend on settings.
+	// build returns the back-end, and whether the configuration enables it. It must return
+	// a back-end for the zero Config too, because a back-end's name and its check of
+	// recipes do not depend on settings.
 	build func(Config) (b backend.Backend, enabled bool)
 	// uncheckedByPublisher is set if only rebuilders check its recipes.
 	uncheckedByPublisher bool
@@ -39,7 +40,7 @@ var all = []entry{
 	}},
 }
 
-// Names returns what recipes and policies call the back-ends, sorted.
+// Names returns the sorted names of the back-ends, as recipes and policies spell them.
 func Names() []string {
 	var names []string
 	for _, e := range all {
@@ -49,8 +50,8 @@ func Names() []string {
 	return names
 }
 
-// Check reports what every rebuilder would refuse in a request's recipe. It accepts a back-end
-// that this version does not know, since the rebuilders may be newer.
+// Check returns an error if every rebuilder would reject the recipe of r. It accepts a
+// back-end that this version does not know, since the rebuilders may be newer.
 func Check(r attest.Request) error {
 	if _, err := derive.Asked(r.Recipe); err != nil {
 		return err
@@ -64,15 +65,16 @@ func Check(r attest.Request) error {
 	return nil
 }
 
-// Config is what a rebuilder gives its back-ends.
+// Config holds the settings and dependencies from which a rebuilder creates its back-ends.
 type Config struct {
 	settings.Backends
 
 	// Fetcher downloads sources.
 	Fetcher backend.Fetcher
-	// Environments says that the rebuilder installs build environments.
+	// Environments is true if the rebuilder installs build environments.
 	Environments bool
-	// GoDir stores Go toolchains and all locked files between builds. Empty stores none.
+	// GoDir is the directory that caches Go toolchains and the files from lock files
+	// between builds. If it is empty, nothing is cached.
 	GoDir string
 }
 
@@ -121,7 +123,8 @@ func (a Config) check() error {
 	return nil
 }
 
-// downloads says where sources and locked files come from.
+// downloads returns the configuration for downloading sources and the files from lock
+// files.
 func (a Config) downloads() backend.GitConfig {
 	modules := backend.GoDownloads{Proxy: a.Golang.Proxy, SumDB: a.Golang.SumDB, Dir: a.GoDir}
 	return backend.GitConfig{Fetcher: a.Fetcher, Go: modules, Mirrors: lockfile.Mirrors(a.Mirrors)}

@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// ExamineSandbox says what a rebuilder's sandbox lacks. A rebuilder chooses its sandbox when it starts, so the
-// findings hold until it is restarted.
+// ExamineSandbox reports the limitations of a rebuilder's sandbox, or returns nil if it has
+// none. A rebuilder chooses its sandbox at startup, so the findings hold until it is
+// restarted.
 func ExamineSandbox(ctx context.Context, s settings.Rebuilder, box *sandbox.Sandbox) []health.Finding {
 	f := health.Finding{Level: health.Note, Topic: health.Security, Name: "sandbox/" + s.Name}
 	if !box.Level().AtLeast(attest.IsolationUserns) {

@@ -1,5 +1,5 @@
-// Package console has what the commands of reprosign and reprosign-verify share: how they print
-// results and errors, and their common flags.
+// Package console provides the output of results and errors, and the common flags, for the
+// commands of reprosign and reprosign-verify.
 package console
 
 import (
@@ -26,24 +26,26 @@ type Console struct {
 	NoColor  bool   // the variable NO_COLOR is not empty, see https://no-color.org
 	ShortIDs bool   // messages at a terminal shorten the ids of releases
 
-	// Above, if set, runs each write of a message, to keep it out of a live display.
+	// Above, if set, is called with each write of a message, so that it can print the
+	// message above a live progress display.
 	Above func(write func())
-	// RewordHint, if set, fits each hint to the program.
+	// RewordHint, if set, rewrites each hint for the current program.
 	RewordHint func(string) string
-	// Program, if set, begins each message that does not already begin with it. A hook needs that, because its
-	// messages appear among the messages of another program.
+	// Program, if set, is prefixed to each message that does not already begin with it. A
+	// hook needs this, because its messages appear among those of another program.
 	Program string
 
-	writing sync.Mutex // held for each message: several goroutines report
+	writing sync.Mutex // serializes messages from concurrent goroutines
 
 	holding sync.Mutex // guards held
 	held    *[]string  // the hints since HoldHints; nil if hints are printed at once
 }
 
-// colors of the words that begin a line; without color the words stay.
+// colors maps a message's label to its ANSI color code.
 var colors = map[string]string{"error": "31", "warning": "33", "hint": "36", "ok": "32", "problem": "31", "stopped": "1;31", "LOOSER": "1;33"}
 
-// Say writes one line for a person to standard error.
+// Say writes the message "word: text" to standard error. If word is "hint", the message may
+// be deferred; see [Console.HoldHints].
 func (c *Console) Say(word, text string) {
 	if word == "hint" && c.holdHint(text) {
 		return
@@ -54,7 +56,8 @@ func (c *Console) Say(word, text string) {
 	c.writeLine(c.Stderr, word, text)
 }
 
-// HoldHints keeps all hints back until release is called, so that they follow a command's result.
+// HoldHints defers all hints until release is called, so that they follow a command's
+// result.
 func (c *Console) HoldHints() (release func()) {
 	var hints []string
 	c.setHeld(&hints)
@@ -72,7 +75,7 @@ func (c *Console) setHeld(hints *[]string) {
 	c.held = hints
 }
 
-// holdHint keeps a hint for later if hints are held, and reports whether they are.
+// holdHint queues text and returns true if hints are being deferred.
 func (c *Console) holdHint(text string) bool {
 	c.holding.Lock()
 	defer c.holding.Unlock()
@@ -83,25 +86,25 @@ func (c *Console) holdHint(text string) bool {
 	return true
 }
 
-// Warnf tells of something that does not stop the command.
+// Warnf prints a warning about a problem that does not stop the command.
 func (c *Console) Warnf(format string, args ...any) { c.Say("warning", fmt.Sprintf(format, args...)) }
 
-// Donef tells what the command has achieved.
+// Donef prints a message about a step that succeeded.
 func (c *Console) Donef(format string, args ...any) { c.Say("ok", fmt.Sprintf(format, args...)) }
 
-// Notef gives information that is neither the result nor a next step.
+// Notef prints information that is neither the result nor a next step.
 func (c *Console) Notef(format string, args ...any) { c.Say("note", fmt.Sprintf(format, args...)) }
 
-// Hintf tells what the user may do next.
+// Hintf prints a suggestion for the user's next step.
 func (c *Console) Hintf(format string, args ...any) { c.Say("hint", fmt.Sprintf(format, args...)) }
 
-// Printf writes a line of the result. What it prints came from others:
-// nothing in it may move the cursor.
+// Printf writes a line of the result to standard output. The text may be untrusted, so it
+// is sanitized to keep it from moving the cursor.
 func (c *Console) Printf(format string, args ...any) {
 	fmt.Fprintln(c.Stdout, words.Plain(fmt.Sprintf(format, args...)))
 }
 
-// PrintStep writes a result that begins with a word such as ok.
+// PrintStep writes "word: text" to standard output, with a word such as ok.
 func (c *Console) PrintStep(word, text string) {
 	c.writeLine(c.Stdout, word, text)
 }
@@ -113,7 +116,7 @@ func (c *Console) PrintNotes(caveats []string) {
 	}
 }
 
-// PrintJSON writes a result for programs.
+// PrintJSON writes v to standard output as indented JSON.
 func (c *Console) PrintJSON(v any) error {
 	data, err := json.Marshal(v, json.Deterministic(true), jsontext.WithIndent("  "))
 	if err != nil {
@@ -123,8 +126,9 @@ func (c *Console) PrintJSON(v any) error {
 	return err
 }
 
-// releaseID matches an id where a message names a release, but no digest of a file, path or URL.
-// Its groups are what stays: commands take the first 12 digits too.
+// releaseID matches a release ID in a message, but not a digest in a file name, path or
+// URL. Its groups capture the text to keep, with the first 12 digits of the ID, which
+// commands also accept.
 var releaseID = regexp.MustCompile("((?:^|release |reprosign (?:wait|status|explain|retry) )[0-9a-f]{12})[0-9a-f]{52}($|[ :;,`])")
 
 func (c *Console) writeLine(w io.Writer, word, text string) {

@@ -14,19 +14,20 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// errorWithCommands is an error of whose lines some are commands for a shell.
+// errorWithCommands is an error whose message has lines that are shell commands.
 type errorWithCommands interface {
 	error
 	IsCommand(line string) bool
 }
 
-// errorWithLines is an error whose last advice is to paste some lines into a file.
+// errorWithLines is an error whose last piece of advice is to paste the returned lines into
+// a file.
 type errorWithLines interface {
 	error
 	LinesToPaste() []string
 }
 
-// Report tells a person what went wrong and what to do.
+// Report prints err to standard error, followed by its advice as hints.
 func (c *Console) Report(err error) {
 	repair, repairable := errors.AsType[errorWithCommands](err)
 	for line := range strings.Lines(err.Error()) {
@@ -46,21 +47,22 @@ func (c *Console) Report(err error) {
 	}
 }
 
-// ReportButWorst reports all errors but the worst, which it returns.
+// ReportButWorst prints all failures except the most severe, which it returns; see [Worst].
 func (c *Console) ReportButWorst(failures []error, statusOf func(error) int) error {
 	worst := Worst(failures, statusOf)
 	for _, err := range failures {
-		if !errors.Is(worst, err) { // it may join several
+		if !errors.Is(worst, err) { // worst may join several errors
 			c.Report(err)
 		}
 	}
 	return worst
 }
 
-// severity orders exit statuses: of several results the worst counts.
+// severity lists exit statuses from the most severe to the least.
 var severity = []int{failure.Unverified, failure.Refused, failure.Denied, failure.Failed, failure.Unavailable, failure.Interrupted, failure.Timeout, failure.OK}
 
-// Worst returns the error whose exit status counts.
+// Worst returns the first of failures with the most severe exit status, according to
+// statusOf. If none has a ranked status, it returns all of them joined.
 func Worst(failures []error, statusOf func(error) int) error {
 	for _, code := range severity {
 		if i := slices.IndexFunc(failures, func(err error) bool { return statusOf(err) == code }); i >= 0 {
@@ -70,7 +72,8 @@ func Worst(failures []error, statusOf func(error) int) error {
 	return errors.Join(failures...)
 }
 
-// Main calls run with a context that SIGINT and SIGTERM end, and returns the exit status.
+// Main calls run with a context that SIGINT and SIGTERM cancel, and returns the exit
+// status. If run fails after a signal, the status is [failure.Interrupted].
 func Main(run func(context.Context) int) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -12,11 +12,12 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// ErrUnexpectedArgument says that a command got an argument that it has no use for.
+// ErrUnexpectedArgument indicates that a command received too many arguments.
 var ErrUnexpectedArgument = errors.New("unexpected argument")
 
-// ExplainUsage rewords cobra's errors about arguments and flags, and says how the command is
-// used. It returns other errors as they are. cobra's errors have no types, so their texts are compared.
+// ExplainUsage rewords cobra's errors about arguments and flags, and adds advice on how to
+// use the command. It returns other errors unchanged. cobra's errors have no types, so it
+// matches their texts.
 func ExplainUsage(cmd *cobra.Command, err error) error {
 	if err == nil {
 		return nil
@@ -40,7 +41,8 @@ func adviseUsage(cmd *cobra.Command, err error) error {
 	return failure.Advise(err, "usage: %s", cmd.UseLine())
 }
 
-// wrongArguments says whether a command got too many arguments, or too few.
+// wrongArguments returns an error that names the first surplus argument of cmd, or reports
+// that an argument is missing.
 func wrongArguments(cmd *cobra.Command) error {
 	args := cmd.Flags().Args()
 	for accepted, arg := range slices.Backward(args) {

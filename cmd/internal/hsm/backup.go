@@ -16,22 +16,26 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
-// BackupOptions say what [Device.Backup] does.
+// BackupOptions configures [Device.Backup].
 type BackupOptions struct {
-	// Passphrase is the file of the user who makes backups. Empty means the one that setup wrote.
+	// Passphrase is the file with the backup user's passphrase. If it is empty, the file
+	// that setup wrote is used.
 	Passphrase string
-	// Keep is how many backups stay, besides those that ended a change. Zero keeps all.
+	// Keep is how many backups to retain, in addition to those made after a change of the
+	// device. Zero retains all.
 	Keep int
 }
 
-// Backup stores a backup of the device. It needs no administrator, and no file that only root can
-// read other than the passphrase. If an interrupted change has left a backup due, this is that one.
+// Backup downloads and stores a backup of the device. It needs no administrator login, and
+// no root-only file other than the passphrase. If an interrupted change has left a backup
+// due, this backup counts as the backup after that change.
 func (d *Device) Backup(ctx context.Context, o BackupOptions) (hsmbackup.Stored, error) {
 	if o.Keep < 0 {
 		return hsmbackup.Stored{}, failure.Usagef("--keep is %d, expected 0 or more", o.Keep)
 	}
-	// The timer's user can see neither this file nor the lock. A backup in the middle of a change can
-	// be restored too, because the passphrases of before and after are both stored.
+	// The user that runs the backup timer can access neither the marker file nor the lock,
+	// so it backs up without locking. A backup made during a change can still be restored,
+	// because the old and the new passphrases are both stored.
 	if _, err := os.Stat(d.place.HSMBackupDue()); err != nil {
 		return d.storeBackup(ctx, o, false)
 	}
@@ -45,12 +49,15 @@ func (d *Device) Backup(ctx context.Context, o BackupOptions) (hsmbackup.Stored,
 	return stored, remove(d.place.HSMBackupDue())
 }
 
+// storeBackup downloads a backup as the backup user and stores it. afterChange marks it as
+// the backup that completes a change of the device.
 func (d *Device) storeBackup(ctx context.Context, o BackupOptions, afterChange bool) (hsmbackup.Stored, error) {
 	user, err := d.backupUserWith(o.Passphrase)
 	if err != nil {
 		return hsmbackup.Stored{}, err
 	}
-	// Before the backup, so that it names no key that is newer.
+	// Describe the device first, so that the description lists no key that is newer than
+	// the backup.
 	description, err := d.describeBackup(ctx)
 	if err != nil {
 		return hsmbackup.Stored{}, err
@@ -82,6 +89,8 @@ func (d *Device) storeBackup(ctx context.Context, o BackupOptions, afterChange b
 	return stored, err
 }
 
+// backupUserWith returns a client for the backup user with the passphrase in file, or with
+// the stored passphrase if file is empty.
 func (d *Device) backupUserWith(file string) (*nethsm.Admin, error) {
 	if file == "" {
 		return d.BackupUser()
@@ -93,14 +102,15 @@ func (d *Device) backupUserWith(file string) (*nethsm.Admin, error) {
 	return d.client(d.Wanted.BackupUser, string(secrettext.Passphrase(passphrase)))
 }
 
-// describeBackup says what a backup of the device has now.
+// describeBackup returns the metadata for a backup that is made now.
 func (d *Device) describeBackup(ctx context.Context) (hsmbackup.Description, error) {
 	b := hsmbackup.Description{Time: time.Now(), URL: d.Settings.NetHSM.URL, Trust: d.Settings.NetHSM.Trust, Keys: d.certifiedKeyIDs()}
 	var err error
 	if b.Device, err = d.Expected(); err != nil {
 		return b, err
 	}
-	// Nobody is asked to log in for this, and a backup with fewer details is better than none.
+	// Add details only if an administrator has already logged in, and ignore errors: a
+	// backup with fewer details is better than none.
 	if passphrase, known := d.accepted[administrator]; known {
 		if admin, err := d.client(administrator, passphrase); err == nil {
 			info, _ := admin.SystemInfo(ctx)
@@ -117,7 +127,8 @@ func (d *Device) describeBackup(ctx context.Context) (hsmbackup.Description, err
 	return b, nil
 }
 
-// certifiedKeyIDs returns the ids of the keys that have a certificate. The others are still to be made.
+// certifiedKeyIDs returns the IDs of the configured keys whose certificate files exist. The
+// other keys have yet to be created.
 func (d *Device) certifiedKeyIDs() []string {
 	var ids []string
 	for _, k := range keysOf(d.Settings) {
