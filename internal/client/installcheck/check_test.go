@@ -160,11 +160,11 @@ func TestEachSuiteOfOneLocationIsEnabledByItself(t *testing.T) {
 func TestAFailureOfTheCheckStopsTheTransactionUnlessItOnlyWarns(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
-	f.broken = errors.New("unreadable sources")
+	f.beginErr = errors.New("unreadable sources")
 	for _, warn := range []bool{false, true} {
 		f.settings.Warn = warn
 		testkit.Check(t, f.enable(f.Envelope))
-		if _, err := f.machine.Check(t.Context(), policy.IndexApt, nil); !errors.Is(err, f.broken) || errors.Is(err, installcheck.ErrOnlyWarn) != warn {
+		if _, err := f.machine.Check(t.Context(), policy.IndexApt, nil); !errors.Is(err, f.beginErr) || errors.Is(err, installcheck.ErrOnlyWarn) != warn {
 			t.Errorf("with warn %v: %v", warn, err)
 		}
 	}

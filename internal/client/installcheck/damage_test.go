@@ -69,12 +69,12 @@ func TestWhatAFullDiskHasLostStopsInstallationsUntilItIsStored(t *testing.T) {
 			wantText(t, f.wantRefused("cannot store"), "no space left", "free space")
 
 			free()
-			f.unreached = errors.New("no route")
+			f.fetchErr = errors.New("no route")
 			wantText(t, f.wantRefused("has seen "+lost), "reprosign-verify refresh")
 			wantText(t, fmt.Sprint(f.status().Problems), "has seen "+lost)
 
 			// Neither a server with the older files nor enable makes the machine forget.
-			f.unreached = nil
+			f.fetchErr = nil
 			f.serveTrust(f.Envelope)
 			f.serveNotices(repoevidence.Notices{})
 			testkit.Check(t, f.enable(f.Envelope))
@@ -82,7 +82,7 @@ func TestWhatAFullDiskHasLostStopsInstallationsUntilItIsStored(t *testing.T) {
 
 			serveNews(f)
 			testkit.Check(t, f.machine.Refresh(t.Context())...)
-			f.unreached = errors.New("no route")
+			f.fetchErr = errors.New("no route")
 			f.wantRebuilt()
 		})
 	}
@@ -103,7 +103,7 @@ func TestADownloadWithoutRoomDoesNotPassForAnUnreachableServer(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
 	testkit.Check(t, f.enable(f.Envelope))
-	f.unreached = installcheck.NoRoomIn("/tmp")
+	f.fetchErr = installcheck.NoRoomIn("/tmp")
 	wantText(t, f.wantRefused("cannot store"), "no room", "TMPDIR")
 }
 

@@ -50,11 +50,11 @@ type fixture struct {
 	keyrings map[string][]installcheck.Keyring // by location; the keyrings of other locations are unknown
 
 	// These are faults.
-	broken     error  // of the package manager
-	malformed  error  // of the lists
-	unreached  error  // of the server
-	failing    string // the path of a file for which the server fails
-	isUnlisted bool   // no index lists the pending package
+	beginErr    error  // of the package manager
+	readErr     error  // of the lists
+	fetchErr    error  // of the server
+	failingPath string // the path of a file for which the server fails
+	isUnlisted  bool   // no index lists the pending package
 
 	warnings []error
 }
@@ -239,7 +239,7 @@ func (*fixture) CheckHooks(context.Context, []string) error { return nil }
 func (f *fixture) Open(context.Context) (installcheck.Store, error) { return f, nil }
 
 func (f *fixture) Begin(context.Context, io.Reader) (installcheck.Transaction, error) {
-	return f, f.broken
+	return f, f.beginErr
 }
 
 func (f *fixture) Indexes() (indexes []*installcheck.Index) {
@@ -255,8 +255,8 @@ func (f *fixture) Indexes() (indexes []*installcheck.Index) {
 }
 
 func (f *fixture) Read(_ *installcheck.Index, _ func(string) bool, each func(repoindex.Entry) error) error {
-	if f.malformed != nil {
-		return f.malformed
+	if f.readErr != nil {
+		return f.readErr
 	}
 	return each(f.entry)
 }
@@ -287,9 +287,9 @@ func (f *fixture) Fetch(_ context.Context, paths []string, _ int64, each func(st
 	for _, path := range paths {
 		data, served := f.served[path]
 		switch {
-		case f.unreached != nil:
-			each(path, nil, f.unreached)
-		case path == f.failing:
+		case f.fetchErr != nil:
+			each(path, nil, f.fetchErr)
+		case path == f.failingPath:
 			each(path, nil, errors.New("500 Internal Server Error"))
 		case served:
 			each(path, data, nil)

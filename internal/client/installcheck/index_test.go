@@ -44,7 +44,7 @@ func TestAForgedIndexGivesWayToTheLastVerifiedIndex(t *testing.T) {
 		},
 		"continues on the next line": func(f *fixture) {
 			f.publishNext()
-			f.malformed = errors.New("field sha256 continues on the next line")
+			f.readErr = errors.New("field sha256 continues on the next line")
 		},
 	} {
 		t.Run(reason, func(t *testing.T) {
@@ -73,7 +73,7 @@ func TestAChangedListIsReadAgainAlthoughItsIndexIsTheSame(t *testing.T) {
 	f.store(f.index, "Packages", "honest")
 	testkit.Check(t, f.enable(f.Envelope))
 	f.store(f.index, "Packages", "forged")
-	f.malformed = errors.New("another digest")
+	f.readErr = errors.New("another digest")
 	f.wantIndexRefused("another digest")
 }
 
@@ -144,7 +144,7 @@ func TestAnIndexWithUnavailableEvidenceIsRefusedWithoutTalkOfTheft(t *testing.T)
 	f := newFixture(t, nil)
 	testkit.Check(t, f.enable(f.Envelope))
 	f.publishNext()
-	f.unreached = errors.New("no route")
+	f.fetchErr = errors.New("no route")
 	if refusal := f.wantIndexRefused("unavailable"); strings.Contains(refusal, "stolen") {
 		t.Errorf("the refusal is: %s", refusal)
 	}
@@ -156,7 +156,7 @@ func TestUnavailableWithdrawalsDoNotBlockANewIndex(t *testing.T) {
 	f := newFixture(t, nil)
 	testkit.Check(t, f.enable(f.Envelope))
 	f.publishNext()
-	f.failing = repoevidence.NoticesPath(suite)
+	f.failingPath = repoevidence.NoticesPath(suite)
 	f.wantRebuilt()
 }
 

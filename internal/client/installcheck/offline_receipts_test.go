@@ -39,7 +39,7 @@ func TestARefreshReliesOnAReceiptButAnInstallationDoesNot(t *testing.T) {
 	t.Parallel()
 	f := newFixtureWithFalseReceipt(t)
 	testkit.Check(t, f.machine.Refresh(t.Context())...)
-	f.unreached = errors.New("no route")
+	f.fetchErr = errors.New("no route")
 	f.wantRefused("has not stored its evidence")
 }
 
@@ -60,7 +60,7 @@ func TestARefreshVerifiesEvidenceAgainAfterAChange(t *testing.T) {
 			f := newFixtureWithFalseReceipt(t)
 			change(f)
 			testkit.Check(t, f.machine.Refresh(t.Context())...)
-			f.unreached = errors.New("no route")
+			f.fetchErr = errors.New("no route")
 			f.wantRebuilt()
 		})
 	}

@@ -17,7 +17,7 @@ import (
 func TestStoredEvidenceServesWhileTheRepositoryFails(t *testing.T) {
 	t.Parallel()
 	for reason, spoil := range map[string]func(*fixture){
-		"no route":                       func(f *fixture) { f.unreached = errors.New("no route") },
+		"no route":                       func(f *fixture) { f.fetchErr = errors.New("no route") },
 		"the trust file is missing":      func(f *fixture) { clear(f.served) },
 		"list of withdrawals is invalid": func(f *fixture) { f.served[repoevidence.NoticesPath(suite)] = []byte("<html>") },
 	} {
@@ -39,7 +39,7 @@ func TestAWithdrawalHoldsOfflineAlthoughTheEvidenceIsStored(t *testing.T) {
 	w := attest.Withdrawal{Role: attest.RoleAdmin, By: f.Admins[0].Name(), File: f.pending.SHA256, Reason: "back door", At: evidencetest.Opened}
 	f.serveNotices(repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{{Statement: testkit.Must(w.Seal(f.Admins[0]))}}})
 	testkit.Check(t, f.machine.Refresh(t.Context())...)
-	f.unreached = errors.New("no route")
+	f.fetchErr = errors.New("no route")
 	f.wantRefused("withdrawn")
 }
 
@@ -48,9 +48,9 @@ func TestDamagedStoredEvidenceIsDownloadedAgain(t *testing.T) {
 	f := newFixture(t, nil)
 	testkit.Check(t, f.enable(f.Envelope))
 	testkit.Check(t, os.Truncate(filepath.Join(f.machine.State, name, "evidence", f.pending.SHA256.String()+".json"), 10))
-	f.unreached = errors.New("no route")
+	f.fetchErr = errors.New("no route")
 	wantText(t, f.wantRefused("has not stored its evidence"), "reprosign-verify refresh")
-	f.unreached = nil
+	f.fetchErr = nil
 	f.wantRebuilt()
 }
 
@@ -68,7 +68,7 @@ func TestRefreshDeletesEvidenceThatNoIndexNeeds(t *testing.T) {
 func TestRefreshReportsUnavailableEvidenceOnlyIfThePackageNeedsIt(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(p *policy.Policy) { p.Suites[0].Indexes[0].Rule = attest.IndexAll })
-	f.failing = repoevidence.EvidencePath(suite, f.pending.SHA256)
+	f.failingPath = repoevidence.EvidencePath(suite, f.pending.SHA256)
 	testkit.Check(t, f.enable(f.Envelope))
 	wantText(t, fmt.Sprint(f.machine.Refresh(t.Context())), "cannot be installed offline")
 

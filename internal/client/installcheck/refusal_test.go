@@ -56,9 +56,9 @@ func TestATransactionThatCouldNotBeCheckedCountsAsRefusedUnlessTheCheckOnlyWarns
 		f := newFixture(t, nil)
 		f.settings.Warn = warn
 		testkit.Check(t, f.enable(f.Envelope))
-		f.broken = errors.New("broken")
+		f.beginErr = errors.New("broken")
 		_, err := f.machine.Check(t.Context(), policy.IndexApt, nil)
-		if !errors.Is(err, f.broken) {
+		if !errors.Is(err, f.beginErr) {
 			t.Fatalf("Check = %v", err)
 		}
 		f.wantLastRefusal(want)

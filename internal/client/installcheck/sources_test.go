@@ -70,7 +70,7 @@ func TestASecondMirrorStandsInForAnUnavailableMirror(t *testing.T) {
 	testkit.Check(t, f.enable(f.Envelope))
 	testkit.Check(t, f.machine.Refresh(t.Context())...)
 	testkit.Check(t, os.Remove(filepath.Join(f.machine.State, name, "evidence", f.pending.SHA256.String()+".json")))
-	f.unreached = errors.New("no route")
+	f.fetchErr = errors.New("no route")
 	f.wantRebuilt()
 }
 

@@ -23,7 +23,7 @@ var (
 func aptLists(t *testing.T, files map[string]string) error {
 	t.Helper()
 	files["repo/Packages"], files["lists/partial/.keep"], files["status"] = packages, "", ""
-	dir := trusting(t, files)
+	dir := treeWithKeyring(t, files)
 	source := fmt.Sprintf("deb [signed-by=%[1]s/gpg/pubring.gpg] copy:%[1]s/repo ./\n", dir)
 	settings := fmt.Sprintf(`Dir::Etc "%[1]s"; Dir::State "%[1]s"; Dir::State::status "%[1]s/status"; Dir::Cache "%[1]s"; APT::Sandbox::User "root";`, dir)
 	for name, content := range map[string]string{"sources.list": source, "apt.conf": settings} {
@@ -82,7 +82,7 @@ func TestWhatAptTakesForAReleaseFileIsRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			agree(t, test.file, test.want, aptTakesRelease)
+			wantAgreement(t, test.file, test.want, aptTakesRelease)
 		})
 	}
 }
@@ -90,7 +90,7 @@ func TestWhatAptTakesForAReleaseFileIsRefused(t *testing.T) {
 // apt verifies the text of an InRelease file as a binary file, without its last line feed.
 func TestAFileWhoseSignatureMovesIntoInReleaseIsRefused(t *testing.T) {
 	t.Parallel()
-	agree(t, strings.TrimSuffix(aptRelease, "\n"), "apt would read", func(t *testing.T, file string) error {
+	wantAgreement(t, strings.TrimSuffix(aptRelease, "\n"), "apt would read", func(t *testing.T, file string) error {
 		t.Helper()
 		moved := "-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA512\n\n" + file + "\n" + string(openpgp.Armor(sign(t, file)))
 		return aptLists(t, map[string]string{"repo/InRelease": moved})

@@ -66,8 +66,8 @@ func certificate(t *testing.T) *openpgp.Certificate {
 	return c
 }
 
-// trusting adds a keyring with the certificate for built files.
-func trusting(t *testing.T, files map[string]string) string {
+// treeWithKeyring adds a keyring with the certificate for built files.
+func treeWithKeyring(t *testing.T, files map[string]string) string {
 	t.Helper()
 	files["gpg/pubring.gpg"] = string(certificate(t).Binary())
 	files["gpg/gpg.conf"] = "disable-dirmngr\nno-autostart\ntrust-model always\n"
@@ -94,9 +94,9 @@ func check(t *testing.T, file string) error {
 	return err
 }
 
-// agree checks that a client takes a file exactly if it is refused, for a reason that contains
+// wantAgreement checks that a client takes a file exactly if it is refused, for a reason that contains
 // want. An empty want stands for a file that is harmless.
-func agree(t *testing.T, file, want string, client func(*testing.T, string) error) {
+func wantAgreement(t *testing.T, file, want string, client func(*testing.T, string) error) {
 	t.Helper()
 	if err := client(t, file); (err == nil) != (want != "") {
 		t.Errorf("the client takes it: %v, want %v; %v", err == nil, want != "", err)

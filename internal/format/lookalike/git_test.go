@@ -16,7 +16,7 @@ const (
 // gitVerifies reports why Git takes a signed file neither for a tag nor for a commit.
 func gitVerifies(t *testing.T, file string) error {
 	t.Helper()
-	dir := trusting(t, map[string]string{})
+	dir := treeWithKeyring(t, map[string]string{})
 	must(t, dir, "", "git", "init", "-q")
 	verify := func(kind, object string) error {
 		id := must(t, dir, object, "git", "hash-object", "--literally", "-w", "--stdin", "-t", kind)
@@ -45,7 +45,7 @@ func TestWhatGitVerifiesIsRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			agree(t, test.file, test.want, gitVerifies)
+			wantAgreement(t, test.file, test.want, gitVerifies)
 		})
 	}
 }

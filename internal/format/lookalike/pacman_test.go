@@ -13,7 +13,7 @@ const desc = "%FILENAME%\nevil.pkg.tar.zst\n\n"
 // pacmanFetches reports why pacman would fetch no package from a signed file that is served as a database.
 func pacmanFetches(t *testing.T, file string) error {
 	t.Helper()
-	dir := trusting(t, map[string]string{
+	dir := treeWithKeyring(t, map[string]string{
 		"db/sync/core.db": file, "db/sync/core.db.sig": string(sign(t, file)),
 		"pacman.conf": "[options]\nSigLevel = Required TrustAll\n[core]\nServer = file:///nowhere\n",
 	})
@@ -133,7 +133,7 @@ func TestWhatPacmanTakesForADatabaseIsRefused(t *testing.T) {
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			agree(t, test.file, test.want, pacmanFetches)
+			wantAgreement(t, test.file, test.want, pacmanFetches)
 		})
 	}
 }

@@ -31,9 +31,9 @@ func TestWhatRPMTakesForAHeaderIsRefused(t *testing.T) {
 	}
 	_, start, size := p.Header().Outer()
 	header := string(binary[start:][:size])
-	agree(t, header, "rpm would read", rpmAccepts)
+	wantAgreement(t, header, "rpm would read", rpmAccepts)
 	for _, harmless := range []string{string(binary), string(source), header[len(rpmfile.HeaderMagic):]} {
-		agree(t, harmless, "", rpmAccepts)
+		wantAgreement(t, harmless, "", rpmAccepts)
 	}
 	if check(t, string(binary[start:])) == nil {
 		t.Error("a header with its payload passes")

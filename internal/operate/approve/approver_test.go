@@ -22,7 +22,7 @@ import (
 )
 
 // signedBy returns the approvers whose signatures are in a.json.
-func (d *desk) signedBy() (names []string) {
+func (d *fixture) signedBy() (names []string) {
 	d.t.Helper()
 	a, err := approve.Read(d.path("a.json"))
 	testkit.Check(d.t, err)
@@ -33,7 +33,7 @@ func (d *desk) signedBy() (names []string) {
 }
 
 func TestALaterApproverNeedsOnlyApprovalCopyAndAKeyInTheAgent(t *testing.T) {
-	d := newDesk(t, evidencetest.Options{})
+	d := newFixture(t, evidencetest.Options{})
 	r := d.beginImage()
 	expectText(t, d.shown, "file image.iso", "nobody has rebuilt it", r.SHA256.String(), "suite "+evidencetest.Suite, `"a reason"`, r.Until.String())
 	if missing := r.Tally.String(); missing != "1 more signature from approver-2, approver-3" {
@@ -54,7 +54,7 @@ func TestALaterApproverNeedsOnlyApprovalCopyAndAKeyInTheAgent(t *testing.T) {
 
 func TestARefusedApproverLeavesTheApprovalAsItIs(t *testing.T) {
 	t.Parallel()
-	d := newDesk(t, evidencetest.Options{})
+	d := newFixture(t, evidencetest.Options{})
 	r := d.beginImage()
 	before, image := d.read("a.json"), d.path(evidencetest.ImageName)
 	for _, c := range []struct {
@@ -92,7 +92,7 @@ func TestARefusedApproverLeavesTheApprovalAsItIs(t *testing.T) {
 // The first approver may have used another program.
 func TestALaterApproverChecksAllThatTheFirstShouldHave(t *testing.T) {
 	t.Parallel()
-	d := newDesk(t, evidencetest.Options{})
+	d := newFixture(t, evidencetest.Options{})
 	now := attest.At(time.Now())
 	for text, spoil := range map[string]func(*evidencetest.Approved){
 		"ended":            func(x *evidencetest.Approved) { x.Approval.At, x.Approval.Until = now-2, now-1 },
@@ -112,7 +112,7 @@ func TestALaterApproverChecksAllThatTheFirstShouldHave(t *testing.T) {
 
 func TestTheIndexOfAnRPMRepositoryIsNotSentToIndexSign(t *testing.T) {
 	t.Parallel()
-	d := newDesk(t, evidencetest.Options{})
+	d := newFixture(t, evidencetest.Options{})
 	_, err := d.begin("", approve.Request{File: d.write("repomd.xml", "<repomd></repomd>")})
 	expectError(t, err, failure.Refused, "dnf or zypper would read")
 	advice := strings.Join(failure.Advice(err), "\n")
@@ -123,7 +123,7 @@ func TestTheIndexOfAnRPMRepositoryIsNotSentToIndexSign(t *testing.T) {
 
 func TestASignatureThatIsAddedMeanwhileIsKept(t *testing.T) {
 	t.Parallel()
-	d := newDesk(t, evidencetest.Options{})
+	d := newFixture(t, evidencetest.Options{})
 	r, own := d.beginImage(), approve.Copy{File: d.path(evidencetest.ImageName)}
 	slow := d.approver("2")
 	slow.Confirm = func(ctx context.Context, _ []string) error {
@@ -138,7 +138,7 @@ func TestASignatureThatIsAddedMeanwhileIsKept(t *testing.T) {
 
 func TestAnApprovalThatIsSwappedAfterItWasShownIsNotSigned(t *testing.T) {
 	t.Parallel()
-	d := newDesk(t, evidencetest.Options{})
+	d := newFixture(t, evidencetest.Options{})
 	r, p := d.beginImage(), d.approver("2")
 	p.Confirm = func(context.Context, []string) error {
 		_, err := d.begin("", approve.Request{File: d.write("other.iso", "other")})
@@ -150,7 +150,7 @@ func TestAnApprovalThatIsSwappedAfterItWasShownIsNotSigned(t *testing.T) {
 
 func TestARuleThatOnlyTheTrustFileLacksIsAWarning(t *testing.T) {
 	t.Parallel()
-	d := newDesk(t, evidencetest.Options{Change: func(p *policy.Policy) { p.Suites[0].Approvals = p.Suites[0].Approvals[1:] }})
+	d := newFixture(t, evidencetest.Options{Change: func(p *policy.Policy) { p.Suites[0].Approvals = p.Suites[0].Approvals[1:] }})
 	p := d.approver("1")
 	p.Out = d.path("a.json")
 	q := approve.Request{File: d.path(evidencetest.ImageName), Suite: evidencetest.Suite, Reason: "a reason", ValidFor: time.Hour}
@@ -166,7 +166,7 @@ func TestARuleThatOnlyTheTrustFileLacksIsAWarning(t *testing.T) {
 
 func TestEachApproverOfATagSeesItsTextAndTheCommitInTheirClone(t *testing.T) {
 	t.Parallel()
-	d := newDesk(t, evidencetest.Options{})
+	d := newFixture(t, evidencetest.Options{})
 	repository := gitsourcetest.New(t, map[string]string{"go.mod": "module example.org/greeter\n\ngo 1.26.0\n"})
 	commit := repository.Head()
 	r, err := d.begin(repository.Dir, approve.Request{Tag: approve.Tag{Name: "v1.2", Commit: "HEAD", Message: "One\n\nTwo"}})
@@ -190,7 +190,7 @@ func TestEachApproverOfATagSeesItsTextAndTheCommitInTheirClone(t *testing.T) {
 
 func TestATagNameWithOtherContentIsNotApproved(t *testing.T) {
 	t.Parallel()
-	d := newDesk(t, evidencetest.Options{})
+	d := newFixture(t, evidencetest.Options{})
 	repository := gitsourcetest.New(t, nil)
 	repository.Tag("older")
 	repository.Commit(nil)

@@ -27,9 +27,9 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// desk is a directory with an image, and the keys 1.pem to 3.pem of the approvers, of whom two must
+// fixture is a directory with an image, and the keys 1.pem to 3.pem of the approvers, of whom two must
 // sign. 4.pem is not in the policy.
-type desk struct {
+type fixture struct {
 	*evidencetest.World
 
 	t     *testing.T
@@ -37,10 +37,10 @@ type desk struct {
 	shown string // to the last approver
 }
 
-func newDesk(t *testing.T, o evidencetest.Options) *desk {
+func newFixture(t *testing.T, o evidencetest.Options) *fixture {
 	t.Helper()
 	o.Approvals = true
-	d := &desk{World: evidencetest.New(t, o), t: t, dir: t.TempDir()}
+	d := &fixture{World: evidencetest.New(t, o), t: t, dir: t.TempDir()}
 	for _, n := range []string{"1", "2", "3", "4"} {
 		testkit.Check(t, config.WriteKey(d.path(n+".pem"), evidencetest.Ed25519("approver approver-"+n)))
 	}
@@ -48,21 +48,21 @@ func newDesk(t *testing.T, o evidencetest.Options) *desk {
 	return d
 }
 
-func (d *desk) path(name string) string { return filepath.Join(d.dir, name) }
+func (d *fixture) path(name string) string { return filepath.Join(d.dir, name) }
 
-func (d *desk) write(name, content string) string {
+func (d *fixture) write(name, content string) string {
 	d.t.Helper()
 	testkit.Check(d.t, os.WriteFile(d.path(name), []byte(content), 0o600))
 	return d.path(name)
 }
 
 // read returns the content of a file, and nothing if it does not exist.
-func (d *desk) read(name string) string {
+func (d *fixture) read(name string) string {
 	data, _ := os.ReadFile(d.path(name))
 	return string(data)
 }
 
-func (d *desk) writeApproval(name string, e *attest.Envelope) string {
+func (d *fixture) writeApproval(name string, e *attest.Envelope) string {
 	d.t.Helper()
 	data, err := e.Encode()
 	testkit.Check(d.t, err)
@@ -70,7 +70,7 @@ func (d *desk) writeApproval(name string, e *attest.Envelope) string {
 }
 
 // approver returns the person with the key N.pem, who knows the newest policy.
-func (d *desk) approver(n string) approve.Approver {
+func (d *fixture) approver(n string) approve.Approver {
 	return approve.Approver{
 		Keys: []string{d.path(n + ".pem")}, Dir: d.dir, Policy: d.Version, Newest: true,
 		Confirm: func(_ context.Context, lines []string) error {
@@ -81,14 +81,14 @@ func (d *desk) approver(n string) approve.Approver {
 }
 
 // begin has the first approver write a.json. dir is the repository of a tag.
-func (d *desk) begin(dir string, q approve.Request) (*approve.Result, error) {
+func (d *fixture) begin(dir string, q approve.Request) (*approve.Result, error) {
 	p := d.approver("1")
 	p.Dir, p.Out, p.Force = dir, d.path("a.json"), true
 	q.Suite, q.Reason, q.ValidFor = evidencetest.Suite, "a reason", time.Hour
 	return p.Begin(d.t.Context(), q)
 }
 
-func (d *desk) beginImage() *approve.Result {
+func (d *fixture) beginImage() *approve.Result {
 	d.t.Helper()
 	r, err := d.begin("", approve.Request{File: d.path(evidencetest.ImageName)})
 	testkit.Check(d.t, err)

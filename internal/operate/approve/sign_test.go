@@ -62,7 +62,7 @@ func (c *coordinator) ApprovedEvidence(context.Context, attest.Digest) ([]byte, 
 
 // office is a desk with a coordinator on a real bus.
 type office struct {
-	*desk
+	*fixture
 
 	coordinator coordinator
 	client      *publisher.Client
@@ -73,7 +73,7 @@ func newOffice(t *testing.T) *office {
 	b := bustest.Bus{ConnPatience: testkit.Patience}
 	server := bus.Identity{Role: bus.RoleCoordinator, Name: "coordinator"}
 	client := bus.Identity{Role: bus.RolePublisher, Name: "publisher"}
-	o := &office{desk: newDesk(t, evidencetest.Options{Change: func(p *policy.Policy) {
+	o := &office{fixture: newFixture(t, evidencetest.Options{Change: func(p *policy.Policy) {
 		p.Coordinators[0].NATS = b.Enrol(t, server.Role, server.Name)
 		p.Publishers[0].NATS = b.Enrol(t, client.Role, client.Name)
 	}})}

@@ -10,7 +10,7 @@ import (
 )
 
 func TestE2EWhatAptlyWroteIsPublishedOnlyWhenItIsSigned(t *testing.T) {
-	operate(t, func(o *operator) {
+	withFixture(t, func(o *fixture) {
 		o.startAptly("symlink")
 		// As the first aptly-sign left it.
 		run(o.t, o.dir, "sh", "-ec", `mkdir -p www/debian/dists/.stable; cd www/debian/dists
@@ -19,7 +19,7 @@ func TestE2EWhatAptlyWroteIsPublishedOnlyWhenItIsSigned(t *testing.T) {
 		first := o.offers("stable", "aa")
 		o.stage("add", o.deb("evil"))
 		o.signer.faults = []error{errRefused}
-		o.unchanged(o.path("www"), func() error { return o.aptlySign("stable") }, errRefused)
+		o.wantUnchanged(o.path("www"), func() error { return o.aptlySign("stable") }, errRefused)
 		o.stage("remove", "evil")
 		o.stage("add", o.deb("bb"))
 		write(o.t, o.path("staging/debian/pool/main/e/evil/evil_1_amd64.deb"), []byte("of another distribution"))
@@ -37,7 +37,7 @@ func TestE2EWhatAptlyWroteIsPublishedOnlyWhenItIsSigned(t *testing.T) {
 		o.want(o.aptlySign("testing"), repohook.ErrUsage)
 		o.want(o.aptlySign("../dists/stable"), repohook.ErrUsage)
 		o.want(o.Aptly(o.t.Context(), o.path("staging/debian"), o.path("staging/debian"), "stable"), repohook.ErrUsage)
-		o.unchanged(o.path("staging"), func() error {
+		o.wantUnchanged(o.path("staging"), func() error {
 			return o.Aptly(o.t.Context(), o.path("www/debian"), o.path("staging/debian"), "stable")
 		}, repohook.ErrUsage)
 	})

@@ -13,7 +13,7 @@ import (
 )
 
 // startAptly makes aptly's repository ours with the package aa, and publishes it in staging.
-func (o *operator) startAptly(linkMethod string) {
+func (o *fixture) startAptly(linkMethod string) {
 	o.t.Helper()
 	write(o.t, o.path(".aptly.conf"), fmt.Appendf(nil,
 		`{"rootDir": %q, "FileSystemPublishEndpoints": {"s": {"rootDir": %q, "linkMethod": %q}}}`, o.path("aptly"), o.path("staging"), linkMethod))
@@ -22,7 +22,7 @@ func (o *operator) startAptly(linkMethod string) {
 	run(o.t, o.dir, "aptly", "publish", "repo", "-skip-signing", "-skip-contents", "-acquire-by-hash", "ours", "filesystem:s:debian")
 }
 
-func (o *operator) deb(name string) string {
+func (o *fixture) deb(name string) string {
 	o.t.Helper()
 	write(o.t, o.path(name+"/DEBIAN/control"), fmt.Appendf(nil, "Package: %s\nVersion: 1\nArchitecture: amd64\nMaintainer: A <a@example.org>\nDescription: a package\n", name))
 	run(o.t, o.dir, "dpkg-deb", "--build", name, name+"_1_amd64.deb")
@@ -30,18 +30,18 @@ func (o *operator) deb(name string) string {
 }
 
 // stage runs aptly repo add or aptly repo remove, and publishes the result in staging.
-func (o *operator) stage(action, what string) {
+func (o *fixture) stage(action, what string) {
 	o.t.Helper()
 	run(o.t, o.dir, "aptly", "repo", action, "ours", what)
 	run(o.t, o.dir, "aptly", "publish", "update", "-skip-signing", "stable", "filesystem:s:debian")
 }
 
-func (o *operator) aptlySign(distribution string) error {
+func (o *fixture) aptlySign(distribution string) error {
 	return o.Aptly(o.t.Context(), o.path("staging/debian"), o.path("www/debian"), distribution)
 }
 
 // offers wants a distribution to be signed, to list these packages, and to have their files.
-func (o *operator) offers(distribution string, names ...string) *repoindex.Release {
+func (o *fixture) offers(distribution string, names ...string) *repoindex.Release {
 	o.t.Helper()
 	dir := o.path("www/debian/dists/" + distribution)
 	text := read(o.t, dir+"/Release")
@@ -64,12 +64,12 @@ func (o *operator) offers(distribution string, names ...string) *repoindex.Relea
 }
 
 func TestAnInterruptedAptlySignIsFinishedWithFilesThatAptlyHasDeleted(t *testing.T) {
-	operate(t, func(o *operator) {
+	withFixture(t, func(o *fixture) {
 		o.startAptly("hardlink")
 		o.signer.faults = []error{errTimeout, nil, errRefused}
 		o.want(o.aptlySign("stable"), errTimeout)
-		if !strings.Contains(o.said.String(), "www/debian does not exist; creating it") {
-			o.t.Errorf("a directory is created without a word:\n%s", &o.said)
+		if !strings.Contains(o.output.String(), "www/debian does not exist; creating it") {
+			o.t.Errorf("a directory is created without a word:\n%s", &o.output)
 		}
 		if exists(o.path("www/debian/pool")) || exists(o.path("www/debian/dists/stable")) {
 			o.t.Error("something was published without a signature")
@@ -81,7 +81,7 @@ func TestAnInterruptedAptlySignIsFinishedWithFilesThatAptlyHasDeleted(t *testing
 }
 
 func TestAServedDistributionIsTakenOverWithThoseInsideIt(t *testing.T) {
-	operate(t, func(o *operator) {
+	withFixture(t, func(o *fixture) {
 		o.startAptly("copy")
 		// Older versions of aptly refuse a slash in the name, so the test copies the distribution.
 		run(o.t, o.dir, "sh", "-ec", `cd staging/debian/dists; cp -a stable x; cp -a x stable/updates; mv x stable/old; cd ../../..; cp -a staging www`)
@@ -111,7 +111,7 @@ func TestAServedDistributionIsTakenOverWithThoseInsideIt(t *testing.T) {
 }
 
 func TestSourcesAndOtherPoolsReachAnotherFileSystem(t *testing.T) {
-	operate(t, func(o *operator) {
+	withFixture(t, func(o *fixture) {
 		staging, err := os.MkdirTemp("/dev/shm", "reprosign-") //nolint:usetesting // it must be on another file system
 		o.want(err, nil)
 		defer func() { o.want(os.RemoveAll(staging), nil) }()

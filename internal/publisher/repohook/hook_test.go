@@ -27,13 +27,13 @@ var (
 	errTimeout = publisher.ErrPending
 )
 
-// signer fails when it is told to, and checks what the real one asks of a new index. Its
+// fakeSigner fails when it is told to, and checks what the real one asks of a new index. Its
 // signature is the digest of the file. The tests in cmd use the real signer.
-type signer struct {
+type fakeSigner struct {
 	t        *testing.T
 	validity time.Duration
 	faults   []error // of the next requests
-	lost     error   // of Find
+	findErr  error   // of Find
 	during   func()  // is called during each request
 
 	requested map[string]bool
@@ -42,18 +42,20 @@ type signer struct {
 
 func signature(data []byte) []byte { return fmt.Appendf(nil, "%x", sha256.Sum256(data)) }
 
-func (s *signer) Find(context.Context, string) (time.Duration, error) { return s.validity, s.lost }
+func (s *fakeSigner) Find(context.Context, string) (time.Duration, error) {
+	return s.validity, s.findErr
+}
 
-func (s *signer) UpdatePackages(context.Context, string, string) error { return nil }
+func (s *fakeSigner) UpdatePackages(context.Context, string, string) error { return nil }
 
-func (s *signer) Verify(_ context.Context, database string) error {
+func (s *fakeSigner) Verify(_ context.Context, database string) error {
 	if !bytes.Equal(read(s.t, database+".sig"), signature(read(s.t, database))) {
 		return errors.New("not verified")
 	}
 	return nil
 }
 
-func (s *signer) Sign(ctx context.Context, index, root string) error {
+func (s *fakeSigner) Sign(ctx context.Context, index, root string) error {
 	data := read(s.t, index)
 	if s.requested[string(data)] {
 		s.t.Errorf("the bytes of %s were requested before", index)
@@ -68,7 +70,7 @@ func (s *signer) Sign(ctx context.Context, index, root string) error {
 	return s.Resume(ctx, index, root)
 }
 
-func (s *signer) Resume(_ context.Context, index, _ string) error {
+func (s *fakeSigner) Resume(_ context.Context, index, _ string) error {
 	if s.during != nil {
 		s.during()
 	}
@@ -106,44 +108,44 @@ func (s *signer) Resume(_ context.Context, index, _ string) error {
 	return nil
 }
 
-// operator has a repository in dir, whose name has a blank.
-type operator struct {
+// fixture has a repository in dir, whose name has a blank.
+type fixture struct {
 	*repohook.Hook
 
 	t      *testing.T
-	signer *signer
+	signer *fakeSigner
 	dir    string
-	said   bytes.Buffer
+	output bytes.Buffer
 }
 
-// operate runs a test with a clock that only moves while hooks wait.
-func operate(t *testing.T, test func(o *operator)) {
+// withFixture runs a test with a clock that only moves while hooks wait.
+func withFixture(t *testing.T, test func(o *fixture)) {
 	t.Helper()
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		o := &operator{t: t, signer: &signer{t: t, requested: map[string]bool{}}, dir: filepath.Join(t.TempDir(), "our repository")}
+		o := &fixture{t: t, signer: &fakeSigner{t: t, requested: map[string]bool{}}, dir: filepath.Join(t.TempDir(), "our repository")}
 		if err := os.Mkdir(o.dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		o.Hook = &repohook.Hook{Signer: o.signer, Timeout: time.Minute, Stdout: &o.said, Stderr: &o.said, Warn: func(format string, args ...any) {
-			fmt.Fprintf(&o.said, format+"\n", args...)
+		o.Hook = &repohook.Hook{Signer: o.signer, Timeout: time.Minute, Stdout: &o.output, Stderr: &o.output, Warn: func(format string, args ...any) {
+			fmt.Fprintf(&o.output, format+"\n", args...)
 		}}
 		test(o)
 	})
 }
 
-func (o *operator) path(name string) string { return filepath.Join(o.dir, name) }
+func (o *fixture) path(name string) string { return filepath.Join(o.dir, name) }
 
 // want compares the result of a hook with an error, which may be nil.
-func (o *operator) want(err, want error) {
+func (o *fixture) want(err, want error) {
 	o.t.Helper()
 	if !errors.Is(err, want) {
-		o.t.Fatalf("got %v, want %v:\n%s", err, want, &o.said)
+		o.t.Fatalf("got %v, want %v:\n%s", err, want, &o.output)
 	}
 }
 
-// unchanged wants a hook to fail, and to leave everything below dir as it was.
-func (o *operator) unchanged(dir string, call func() error, want error) {
+// wantUnchanged wants a hook to fail, and to leave everything below dir as it was.
+func (o *fixture) wantUnchanged(dir string, call func() error, want error) {
 	o.t.Helper()
 	before := contents(o.t, dir)
 	o.want(call(), want)

@@ -13,7 +13,7 @@ import (
 )
 
 func TestE2EADatabaseReturnsToEarlierStatesWithNewBytesAndALaterTime(t *testing.T) {
-	operate(t, func(o *operator) {
+	withFixture(t, func(o *fixture) {
 		const core = "core.db.tar" // gzip would add a time of its own
 		var last time.Time
 		for range 2 {
@@ -38,7 +38,7 @@ func TestE2EADatabaseReturnsToEarlierStatesWithNewBytesAndALaterTime(t *testing.
 }
 
 func TestE2EEveryNameOfADatabaseWorks(t *testing.T) {
-	operate(t, func(o *operator) {
+	withFixture(t, func(o *fixture) {
 		for i, ending := range []string{"", ".xz", ".zst", ".bz2", ".lz4"} {
 			name := fmt.Sprintf("my.db.%d", i)
 			o.want(o.repo("repo-add", "-q", o.path(name+".db.tar"+ending), o.pkg("a", "1")), nil)
@@ -53,12 +53,12 @@ func TestE2EEveryNameOfADatabaseWorks(t *testing.T) {
 }
 
 func TestE2ETheOptionsOfRepoAddKeepTheirMeaning(t *testing.T) {
-	operate(t, func(o *operator) {
+	withFixture(t, func(o *fixture) {
 		one, two := o.pkg("a", "1"), o.pkg("a", "2")
 		o.want(o.repo("repo-add", "-s", "-k", "ABCD", "--include-sigs", "-v", "-n", o.path(core), one), nil)
 		upgrade := func() error { return o.repo("repo-add", "-v", o.path(core), two, "-R") }
 		o.signer.faults = []error{errRefused}
-		o.unchanged(o.dir, upgrade, errRefused)
+		o.wantUnchanged(o.dir, upgrade, errRefused)
 		o.want(upgrade(), nil)
 		if exists(one) || exists(one+".sig") || !exists(two) {
 			o.t.Error("-R did not delete exactly the old package")
@@ -73,17 +73,17 @@ func TestE2ETheOptionsOfRepoAddKeepTheirMeaning(t *testing.T) {
 }
 
 func TestE2EAnInterruptedChangeOfADatabaseIsFinishedOrCancelled(t *testing.T) {
-	operate(t, func(o *operator) {
+	withFixture(t, func(o *fixture) {
 		one := o.pkg("a", "1")
 		o.want(o.repo("repo-add", o.path(core), one), nil)
 		o.signer.faults = []error{errTimeout, errTimeout, nil, errRefused}
 		o.want(o.repo("repo-add", "-R", o.path(core), o.pkg("a", "2")), errTimeout)
 		next := func() error { return o.repo("repo-add", o.path(core), o.pkg("b", "1")) }
 		o.want(next(), errTimeout)
-		o.signer.lost = errRefused // wrong settings say nothing about the request
+		o.signer.findErr = errRefused // wrong settings say nothing about the request
 		o.want(next(), errRefused)
 		o.serves("core", "a-1-1")
-		o.signer.lost = nil
+		o.signer.findErr = nil
 		o.want(next(), errRefused)
 		o.serves("core", "a-2-1")
 		if exists(one) {

@@ -18,7 +18,7 @@ import (
 const core = "core.db.tar.gz"
 
 // pkg writes a package and its signature into the repository.
-func (o *operator) pkg(name, version string) string {
+func (o *fixture) pkg(name, version string) string {
 	o.t.Helper()
 	var b bytes.Buffer
 	archive := tar.NewWriter(&b)
@@ -34,10 +34,10 @@ func (o *operator) pkg(name, version string) string {
 	return path
 }
 
-func (o *operator) repo(command ...string) error { return o.Pacman(o.t.Context(), command) }
+func (o *fixture) repo(command ...string) error { return o.Pacman(o.t.Context(), command) }
 
 // serves wants both databases to be signed and to have these entries.
-func (o *operator) serves(name string, entries ...string) {
+func (o *fixture) serves(name string, entries ...string) {
 	o.t.Helper()
 	for kind, member := range map[string]string{".db": "/desc", ".files": "/files"} {
 		file := o.path(name + kind)
@@ -52,20 +52,20 @@ func (o *operator) serves(name string, entries ...string) {
 		}
 		slices.Sort(got)
 		if !slices.Equal(got, entries) {
-			o.t.Errorf("%s has %q, want %q:\n%s", file, got, entries, &o.said)
+			o.t.Errorf("%s has %q, want %q:\n%s", file, got, entries, &o.output)
 		}
 	}
 }
 
 func TestAServedDatabaseIsTakenOverWithoutAGap(t *testing.T) {
-	operate(t, func(o *operator) {
+	withFixture(t, func(o *fixture) {
 		run(o.t, o.dir, "repo-add", core, o.pkg("a", "1"))
 		o.want(os.Remove(o.path("core.files.tar.gz")), nil) // as some operators do
 		for _, name := range []string{core, "core.db"} {
 			write(o.t, o.path(name+".sig"), signature(read(o.t, o.path(core))))
 		}
 		o.signer.faults = []error{errRefused}
-		o.unchanged(o.dir, func() error { return o.repo("repo-add", o.path(core)) }, errRefused)
+		o.wantUnchanged(o.dir, func() error { return o.repo("repo-add", o.path(core)) }, errRefused)
 
 		var done atomic.Bool
 		var client sync.WaitGroup
@@ -91,7 +91,7 @@ func TestAServedDatabaseIsTakenOverWithoutAGap(t *testing.T) {
 }
 
 func TestTheDirectoriesOfTheFirstRepoSignAreTakenOver(t *testing.T) {
-	operate(t, func(o *operator) {
+	withFixture(t, func(o *fixture) {
 		a := o.pkg("a", "1")
 		run(o.t, o.dir, "sh", "-ec", `mkdir -p .core/Ab3dEf7h; : >.core/lock; ln -s Ab3dEf7h .core/current; repo-add .core/current/$0 "$1"
 			for f in .core/current/*; do ln -s "$f" .; done`, core, a)
@@ -101,7 +101,7 @@ func TestTheDirectoriesOfTheFirstRepoSignAreTakenOver(t *testing.T) {
 }
 
 func TestACopyWhoseLinksWereSkippedIsNoNewRepository(t *testing.T) {
-	operate(t, func(o *operator) {
+	withFixture(t, func(o *fixture) {
 		o.want(o.repo("repo-add", o.path(core), o.pkg("a", "1")), nil)
 		run(o.t, o.dir, "find", ".", "-type", "l", "-delete")
 		err := o.repo("repo-add", o.path(core), o.pkg("b", "1"))
@@ -112,17 +112,17 @@ func TestACopyWhoseLinksWereSkippedIsNoNewRepository(t *testing.T) {
 }
 
 func TestHooksOfOneRepositoryWaitForEachOther(t *testing.T) {
-	operate(t, func(o *operator) {
+	withFixture(t, func(o *fixture) {
 		o.signer.during = func() { o.want(o.repo("repo-add", o.path(core)), repohook.ErrBusy) }
 		o.want(o.repo("repo-add", o.path(core)), nil)
-		if !strings.Contains(o.said.String(), "waiting for another hook") {
-			o.t.Errorf("the wait is not explained:\n%s", &o.said)
+		if !strings.Contains(o.output.String(), "waiting for another hook") {
+			o.t.Errorf("the wait is not explained:\n%s", &o.output)
 		}
 	})
 }
 
 func TestAllMayReadADatabaseAndItsGroupMayChangeIt(t *testing.T) {
-	operate(t, func(o *operator) {
+	withFixture(t, func(o *fixture) {
 		o.want(os.Chmod(o.dir, os.ModeSetgid|0o775), nil)
 		o.signer.during = func() { // as bsdtar leaves it with the umask 077
 			o.want(os.Chmod(o.path(".core/pending/"+core), 0o600), nil)

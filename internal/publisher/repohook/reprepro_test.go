@@ -11,7 +11,7 @@ import (
 )
 
 // export calls the hook as reprepro does. The tests in cmd use reprepro itself.
-func (o *operator) export(fields string, environment map[string]string, outputs ...string) (*repoindex.Release, error) {
+func (o *fixture) export(fields string, environment map[string]string, outputs ...string) (*repoindex.Release, error) {
 	o.t.Helper()
 	path := o.path("dists/stable/updates/Release.new")
 	write(o.t, path, []byte("Codename: stable\nDate: Sat, 01 Jan 2000 00:00:00 UTC\n"+fields+"SHA256:\n "+string(signature(nil))+" 0 main/binary-amd64/Packages\n"))
@@ -22,7 +22,7 @@ func (o *operator) export(fields string, environment map[string]string, outputs 
 }
 
 func TestEachExportGetsALaterDateAlsoAfterAnInterruptedOne(t *testing.T) {
-	operate(t, func(o *operator) {
+	withFixture(t, func(o *fixture) {
 		o.signer.faults = []error{nil, errTimeout}
 		for _, want := range []error{nil, errTimeout, nil, nil} { // the signer compares the dates
 			_, err := o.export("", nil)
@@ -34,8 +34,8 @@ func TestEachExportGetsALaterDateAlsoAfterAnInterruptedOne(t *testing.T) {
 		o.want(os.Chtimes(served, ahead, ahead), nil)
 		release, err := o.export("", nil)
 		o.want(err, nil)
-		if !release.Date.After(ahead) || !strings.Contains(o.said.String(), "dated in the future") {
-			o.t.Errorf("dated %v after a file of %v:\n%s", release.Date, ahead, &o.said)
+		if !release.Date.After(ahead) || !strings.Contains(o.output.String(), "dated in the future") {
+			o.t.Errorf("dated %v after a file of %v:\n%s", release.Date, ahead, &o.output)
 		}
 		if at := modified(o.t, o.path("dists/stable/updates/InRelease.new")); !at.Equal(release.Date) {
 			o.t.Errorf("InRelease has the time %v, want %v", at, release.Date)
@@ -44,7 +44,7 @@ func TestEachExportGetsALaterDateAlsoAfterAnInterruptedOne(t *testing.T) {
 }
 
 func TestAReleaseFileStaysValidAsLongAsToolAndPolicyAllow(t *testing.T) {
-	operate(t, func(o *operator) {
+	withFixture(t, func(o *fixture) {
 		const day = "Valid-Until: Sun, 02 Jan 2000 00:00:00 UTC\n"
 		for _, c := range []struct {
 			field        string
@@ -61,7 +61,7 @@ func TestAReleaseFileStaysValidAsLongAsToolAndPolicyAllow(t *testing.T) {
 }
 
 func TestRepreproGetsOnlyTheSignaturesThatItAsksFor(t *testing.T) {
-	operate(t, func(o *operator) {
+	withFixture(t, func(o *fixture) {
 		_, err := o.export("", nil, "", o.path("detached"))
 		o.want(err, nil)
 		dir := o.path("dists/stable/updates/")
@@ -72,7 +72,7 @@ func TestRepreproGetsOnlyTheSignaturesThatItAsksFor(t *testing.T) {
 }
 
 func TestARefusalNamesTheExportThatPublishes(t *testing.T) {
-	operate(t, func(o *operator) {
+	withFixture(t, func(o *fixture) {
 		o.signer.faults = []error{errRefused}
 		_, err := o.export("", map[string]string{
 			"REPREPRO_BASE_DIR": "/srv/base", "REPREPRO_CONF_DIR": "/srv/base/conf", "REPREPRO_OUT_DIR": o.dir, "REPREPRO_DIST_DIR": o.path("dists"),

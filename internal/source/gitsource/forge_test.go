@@ -17,8 +17,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// forge makes packs with objects that git would not write.
-type forge struct {
+// packBuilder makes packs with objects that git would not write.
+type packBuilder struct {
 	entries  [][]byte
 	ids      []string
 	deflater *zlib.Writer
@@ -27,7 +27,7 @@ type forge struct {
 var kinds = map[string]byte{"commit": 1, "tree": 2, "blob": 3, "tag": 4}
 
 // raw adds an entry of a pack, whose header may be false.
-func (f *forge) raw(kind byte, size uint64, content string) {
+func (f *packBuilder) raw(kind byte, size uint64, content string) {
 	entry := bytes.NewBuffer(binary.AppendUvarint([]byte{0x80 | kind<<4 | byte(size&15)}, size>>4))
 	if f.deflater == nil {
 		f.deflater, _ = zlib.NewWriterLevel(entry, zlib.NoCompression)
@@ -38,7 +38,7 @@ func (f *forge) raw(kind byte, size uint64, content string) {
 	f.entries = append(f.entries, entry.Bytes())
 }
 
-func (f *forge) object(kind, content string) string {
+func (f *packBuilder) object(kind, content string) string {
 	id := fmt.Sprintf("%x", sha1.Sum(fmt.Appendf(nil, "%s %d\x00%s", kind, len(content), content)))
 	if !slices.Contains(f.ids, id) {
 		f.ids = append(f.ids, id)
@@ -52,19 +52,19 @@ func treeEntry(mode, name, id string) string {
 	return mode + " " + name + "\x00" + string(raw)
 }
 
-func (f *forge) file(name, content string) string {
+func (f *packBuilder) file(name, content string) string {
 	return treeEntry("100644", name, f.object("blob", content))
 }
 
-func (f *forge) link(name, target string) string {
+func (f *packBuilder) link(name, target string) string {
 	return treeEntry("120000", name, f.object("blob", target))
 }
 
-func (f *forge) dir(name string, entries ...string) string {
+func (f *packBuilder) dir(name string, entries ...string) string {
 	return treeEntry("40000", name, f.object("tree", strings.Join(entries, "")))
 }
 
-func (f *forge) commit(entries ...string) string {
+func (f *packBuilder) commit(entries ...string) string {
 	const person = "D <d@example.org> 1700000000 +0000\n"
 	return f.object("commit", "tree "+f.object("tree", strings.Join(entries, ""))+"\nauthor "+person+"committer "+person+"\nText\n")
 }
@@ -74,11 +74,11 @@ func tagText(object, kind, name string) string {
 }
 
 // body returns the pack without its checksum.
-func (f *forge) body() []byte {
+func (f *packBuilder) body() []byte {
 	return append(binary.BigEndian.AppendUint32([]byte("PACK\x00\x00\x00\x02"), uint32(len(f.entries))), slices.Concat(f.entries...)...)
 }
 
-func sealed(body []byte) []byte {
+func withChecksum(body []byte) []byte {
 	sum := sha1.Sum(body)
 	return slices.Concat(body, sum[:])
 }
@@ -90,9 +90,9 @@ func writePack(t *testing.T, commit string, pack []byte) string {
 	return path
 }
 
-func (f *forge) write(t *testing.T, commit string) string {
+func (f *packBuilder) write(t *testing.T, commit string) string {
 	t.Helper()
-	return writePack(t, commit, sealed(f.body()))
+	return writePack(t, commit, withChecksum(f.body()))
 }
 
 // open opens packs as the packs of the tag v1.

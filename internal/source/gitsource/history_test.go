@@ -23,8 +23,8 @@ var (
 
 // forgedHistory is the history of the third commit of a repository, with the tag v1.
 type forgedHistory struct {
-	forge
-	own                     forge
+	packBuilder
+	own                     packBuilder
 	first, second, released string
 }
 
@@ -45,7 +45,7 @@ func (h *forgedHistory) list(lines ...string) {
 func (h *forgedHistory) open(t *testing.T, body []byte, selector gitsource.Selector) error {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), h.released+".history.pack")
-	writeFile(t, path, string(sealed(body)))
+	writeFile(t, path, string(withChecksum(body)))
 	tree, err := gitsource.Open(t.Context(), h.released, "v1", []string{h.own.write(t, h.released), path}, selector)
 	if err != nil {
 		return err

@@ -47,7 +47,7 @@ func signedTag(r *gitsourcetest.Repository, k *gitsourcetest.Key) string {
 // verify verifies the object of the tag v1 on an empty commit. An empty text is a lightweight tag.
 func verify(t *testing.T, tag string, keys []policy.TagKey) (policy.TagKey, error) {
 	t.Helper()
-	var f forge
+	var f packBuilder
 	commit := f.commit()
 	if tag != "" {
 		f.object("tag", tag)
@@ -110,7 +110,7 @@ func securityKeyPublic() ssh.PublicKey {
 func securityKeyLine() string { return string(ssh.MarshalAuthorizedKey(securityKeyPublic())) }
 
 func securityKeyTag(namespace string) string {
-	text := tagText(new(forge).commit(), "commit", "v1")
+	text := tagText(new(packBuilder).commit(), "commit", "v1")
 	digest := sha512.Sum512([]byte(text))
 	message := sha256.Sum256(append([]byte("SSHSIG"), ssh.Marshal(struct{ Namespace, Reserved, Hash, Digest string }{namespace, "", "sha512", string(digest[:])})...))
 	application, touchedAndCounter := sha256.Sum256([]byte("ssh:")), []byte{1, 0, 0, 0, 7}
@@ -211,7 +211,7 @@ func TestAKeyWithMisplacedSignaturesVerifies(t *testing.T) {
 	testkit.Check(t, err)
 	const unknownSubkey = "\xb8\x06\x04\x00\x00\x00\x00\x63"
 	keys := readKeys(t, slices.Concat(certificates[0], misplaced, []byte(unknownSubkey), misplaced))
-	_, err = verify(t, tagText(new(forge).commit(), "commit", "v1")+sampleSignature, keys)
+	_, err = verify(t, tagText(new(packBuilder).commit(), "commit", "v1")+sampleSignature, keys)
 	testkit.Check(t, err)
 
 	const unreadableRevocation = "\x88\x03\x04\x20\x63"
@@ -221,7 +221,7 @@ func TestAKeyWithMisplacedSignaturesVerifies(t *testing.T) {
 
 // FuzzVerifyTag changes a tag and a file of keys. Whatever verifies has the text that was signed.
 func FuzzVerifyTag(f *testing.F) {
-	text := tagText(new(forge).commit(), "commit", "v1")
+	text := tagText(new(packBuilder).commit(), "commit", "v1")
 	f.Add(securityKeyTag("git"), []byte(securityKeyLine()))
 	certificate, err := openpgp.SplitKeyring([]byte(sampleCertificate))
 	testkit.Check(f, err)

@@ -22,7 +22,7 @@ const (
 )
 
 // doubled returns a directory in which an entry occurs 2^levels times.
-func doubled(f *forge, entry string, levels int) string {
+func doubled(f *packBuilder, entry string, levels int) string {
 	both := entry
 	for range levels {
 		both = f.dir("a", both) + f.dir("b", both)
@@ -33,39 +33,39 @@ func doubled(f *forge, entry string, levels int) string {
 func TestUnsafeTreesAreRefused(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		entries func(*forge) string
+		entries func(*packBuilder) string
 		want    string
 	}{
-		"dot dot":         {func(f *forge) string { return f.dir("..", f.file("x", "")) }, `forbidden name ".."`},
-		"slash":           {func(f *forge) string { return f.file("a/b", "") }, "forbidden name"},
-		"empty name":      {func(f *forge) string { return f.file("", "") }, "forbidden name"},
-		"long name":       {func(f *forge) string { return f.file(strings.Repeat("n", 256), "") }, "too long"},
-		"twice":           {func(f *forge) string { return f.link("a", "b") + f.file("a.c", "") + f.dir("a", f.file("x", "")) }, `"a" occurs twice`},
-		"unsorted":        {func(f *forge) string { return f.file("b", "") + f.file("a", "") }, "not sorted"},
-		"setuid":          {func(f *forge) string { return treeEntry("104755", "a", f.object("blob", "")) }, "unknown mode"},
-		"truncated":       {func(f *forge) string { return f.file("a", "")[:15] }, "truncated"},
-		"linked modules":  {func(f *forge) string { return f.link(".GitModules", "a") }, "forbids for .gitmodules"},
-		"absolute link":   {func(f *forge) string { return f.link("a", "/etc/passwd") }, `link "a" to "/etc/passwd" leaves the tree`},
-		"link up":         {func(f *forge) string { return f.dir("d", f.link("a", "../../x")) }, `link "d/a" to "../../x" leaves the tree`},
-		"link out and in": {func(f *forge) string { return f.link("a", "../source/b") + f.file("b", "") }, "leaves the tree"},
-		"link via link":   {func(f *forge) string { return f.link("a", "d/up/..") + f.dir("d", f.link("up", "..")) }, "leaves the tree"},
+		"dot dot":         {func(f *packBuilder) string { return f.dir("..", f.file("x", "")) }, `forbidden name ".."`},
+		"slash":           {func(f *packBuilder) string { return f.file("a/b", "") }, "forbidden name"},
+		"empty name":      {func(f *packBuilder) string { return f.file("", "") }, "forbidden name"},
+		"long name":       {func(f *packBuilder) string { return f.file(strings.Repeat("n", 256), "") }, "too long"},
+		"twice":           {func(f *packBuilder) string { return f.link("a", "b") + f.file("a.c", "") + f.dir("a", f.file("x", "")) }, `"a" occurs twice`},
+		"unsorted":        {func(f *packBuilder) string { return f.file("b", "") + f.file("a", "") }, "not sorted"},
+		"setuid":          {func(f *packBuilder) string { return treeEntry("104755", "a", f.object("blob", "")) }, "unknown mode"},
+		"truncated":       {func(f *packBuilder) string { return f.file("a", "")[:15] }, "truncated"},
+		"linked modules":  {func(f *packBuilder) string { return f.link(".GitModules", "a") }, "forbids for .gitmodules"},
+		"absolute link":   {func(f *packBuilder) string { return f.link("a", "/etc/passwd") }, `link "a" to "/etc/passwd" leaves the tree`},
+		"link up":         {func(f *packBuilder) string { return f.dir("d", f.link("a", "../../x")) }, `link "d/a" to "../../x" leaves the tree`},
+		"link out and in": {func(f *packBuilder) string { return f.link("a", "../source/b") + f.file("b", "") }, "leaves the tree"},
+		"link via link":   {func(f *packBuilder) string { return f.link("a", "d/up/..") + f.dir("d", f.link("up", "..")) }, "leaves the tree"},
 		"link via a directory of the build": {
-			func(f *forge) string { return f.link("a", "later/../here/..") + f.link("here", ".") }, "leaves the tree",
+			func(f *packBuilder) string { return f.link("a", "later/../here/..") + f.link("here", ".") }, "leaves the tree",
 		},
-		"link into .git": {func(f *forge) string { return f.link("a", ".git/config") }, "leads to a .git path"},
-		"link loop":      {func(f *forge) string { return f.link("a", "b") + f.link("b", "a") }, "is a loop"},
-		"empty link":     {func(f *forge) string { return f.link("a", "") }, "has 0 bytes"},
-		"link with zero": {func(f *forge) string { return f.link("a", "..\x00x") }, "zero byte"},
+		"link into .git": {func(f *packBuilder) string { return f.link("a", ".git/config") }, "leads to a .git path"},
+		"link loop":      {func(f *packBuilder) string { return f.link("a", "b") + f.link("b", "a") }, "is a loop"},
+		"empty link":     {func(f *packBuilder) string { return f.link("a", "") }, "has 0 bytes"},
+		"link with zero": {func(f *packBuilder) string { return f.link("a", "..\x00x") }, "zero byte"},
 		"LFS": {
-			func(f *forge) string {
+			func(f *packBuilder) string {
 				return f.file(".gitattributes", attributes) + f.dir("d", f.file("x.bin", pointer))
 			},
 			`"d/x.bin" is a Git LFS pointer`,
 		},
-		"many entries": {func(f *forge) string { return doubled(f, "", 40) }, "more than 250000 files"},
-		"many bytes":   {func(f *forge) string { return doubled(f, f.file("x", strings.Repeat("0", 1<<20)), 12) }, "bytes in its checkout"},
+		"many entries": {func(f *packBuilder) string { return doubled(f, "", 40) }, "more than 250000 files"},
+		"many bytes":   {func(f *packBuilder) string { return doubled(f, f.file("x", strings.Repeat("0", 1<<20)), 12) }, "bytes in its checkout"},
 		"deep": {
-			func(f *forge) (entry string) {
+			func(f *packBuilder) (entry string) {
 				for range 129 {
 					entry = f.dir("d", entry)
 				}
@@ -76,7 +76,7 @@ func TestUnsafeTreesAreRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			var f forge
+			var f packBuilder
 			commit := f.commit(test.entries(&f))
 			_, err := open(t, commit, f.write(t, commit))
 			wantError(t, err, gitsource.ErrMalformed, test.want)
@@ -87,7 +87,7 @@ func TestUnsafeTreesAreRefused(t *testing.T) {
 func TestEverySpellingOfDotGitIsRefused(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{".git", ".GIT", ".git.", ".git . ", "GIT~1", ".git::$INDEX_ALLOCATION", `a\.git\hooks`, ".g\u200cit", "\ufeff.git"} {
-		var f forge
+		var f packBuilder
 		commit := f.commit(f.dir("d", f.dir(name, f.file("config", ""))))
 		_, err := open(t, commit, f.write(t, commit))
 		wantError(t, err, gitsource.ErrMalformed, "is a .git path")
@@ -96,7 +96,7 @@ func TestEverySpellingOfDotGitIsRefused(t *testing.T) {
 
 func TestUnusualTreesAreAccepted(t *testing.T) {
 	t.Parallel()
-	var f forge
+	var f packBuilder
 	commit := f.commit(
 		f.file(".gitattributes", "# "+attributes), f.dir(".github", f.file("a.git", "")), f.link("dangling", "build/../out/x"),
 		f.dir("empty", f.dir("empty")), f.file("fixture.bin", pointer), f.link("here", "."),
@@ -119,24 +119,24 @@ func TestUnusualTreesAreAccepted(t *testing.T) {
 
 func TestPacksMustHoldExactlyTheCommitAndItsTag(t *testing.T) {
 	t.Parallel()
-	tag := func(texts ...string) func(*forge, string) {
-		return func(f *forge, commit string) {
+	tag := func(texts ...string) func(*packBuilder, string) {
+		return func(f *packBuilder, commit string) {
 			for _, text := range texts {
 				f.object("tag", strings.ReplaceAll(text, "COMMIT", commit))
 			}
 		}
 	}
-	for want, change := range map[string]func(f *forge, commit string){
-		"objects that do not belong to its commit, such as blob": func(f *forge, _ string) { f.object("blob", "hidden") },
-		"such as tree":                    func(f *forge, _ string) { f.commit() },
+	for want, change := range map[string]func(f *packBuilder, commit string){
+		"objects that do not belong to its commit, such as blob": func(f *packBuilder, _ string) { f.object("blob", "hidden") },
+		"such as tree":                    func(f *packBuilder, _ string) { f.commit() },
 		"such as tag":                     tag(tagText("COMMIT", "commit", "v1"), tagText("COMMIT", "commit", "v2")),
-		"lacks blob":                      func(f *forge, _ string) { f.entries = f.entries[1:]; f.object("blob", "replaced") },
-		"lacks commit":                    func(f *forge, _ string) { f.entries = f.entries[:2] },
+		"lacks blob":                      func(f *packBuilder, _ string) { f.entries = f.entries[1:]; f.object("blob", "replaced") },
+		"lacks commit":                    func(f *packBuilder, _ string) { f.entries = f.entries[:2] },
 		`"v1" names commit ` + unknownID:  tag(tagText(unknownID, "commit", "v1")),
 		`"v1" was made for tag "v0.9"`:    tag(tagText("COMMIT", "commit", "v0.9")),
 		`"v1" names a tag, not a commit;`: tag(tagText(unknownID, "tag", "v1")),
 	} {
-		var f forge
+		var f packBuilder
 		commit := f.commit(f.file("a", "text"))
 		change(&f, commit)
 		_, err := open(t, commit, f.write(t, commit))
@@ -146,19 +146,19 @@ func TestPacksMustHoldExactlyTheCommitAndItsTag(t *testing.T) {
 
 func TestDamagedPacksAreRefused(t *testing.T) {
 	t.Parallel()
-	with := func(kind byte, size uint64, content string) func(*forge) []byte {
-		return func(f *forge) []byte { f.raw(kind, size, content); return sealed(f.body()) }
+	with := func(kind byte, size uint64, content string) func(*packBuilder) []byte {
+		return func(f *packBuilder) []byte { f.raw(kind, size, content); return withChecksum(f.body()) }
 	}
 	for _, test := range []struct {
 		want string
-		pack func(*forge) []byte
+		pack func(*packBuilder) []byte
 	}{
-		{"not a Git pack", func(*forge) []byte { return nil }},
-		{"not a Git pack", func(*forge) []byte { return []byte(strings.Repeat("<html>", 20)) }},
-		{"wrong checksum", func(f *forge) []byte { return append(f.body(), make([]byte, 20)...) }},
-		{"unexpected EOF", func(f *forge) []byte { return sealed(f.body()[:60]) }},
-		{"data after the last object", func(f *forge) []byte { return sealed(append(f.body(), 0)) }},
-		{"objects", func(*forge) []byte { return sealed([]byte("PACK\x00\x00\x00\x02\xff\xff\xff\xff")) }},
+		{"not a Git pack", func(*packBuilder) []byte { return nil }},
+		{"not a Git pack", func(*packBuilder) []byte { return []byte(strings.Repeat("<html>", 20)) }},
+		{"wrong checksum", func(f *packBuilder) []byte { return append(f.body(), make([]byte, 20)...) }},
+		{"unexpected EOF", func(f *packBuilder) []byte { return withChecksum(f.body()[:60]) }},
+		{"data after the last object", func(f *packBuilder) []byte { return withChecksum(append(f.body(), 0)) }},
+		{"objects", func(*packBuilder) []byte { return withChecksum([]byte("PACK\x00\x00\x00\x02\xff\xff\xff\xff")) }},
 		{"occurs twice", with(3, 4, "text")},
 		{"is a delta", with(7, 1, "x")},
 		{"stated 1 bytes", with(3, 1, "much more")},
@@ -168,7 +168,7 @@ func TestDamagedPacksAreRefused(t *testing.T) {
 		{"bytes of commits, trees", with(2, 1<<30, "")},
 		{`object of tag "v1" is damaged`, with(4, 1, "x")},
 	} {
-		var f forge
+		var f packBuilder
 		commit := f.commit(f.file("a", "text"))
 		_, err := open(t, commit, writePack(t, commit, test.pack(&f)))
 		wantError(t, err, gitsource.ErrMalformed, test.want)
@@ -177,7 +177,7 @@ func TestDamagedPacksAreRefused(t *testing.T) {
 
 func TestEachSubmoduleNeedsItsPackAndNoOtherIsAllowed(t *testing.T) {
 	t.Parallel()
-	var top, sub, other forge
+	var top, sub, other packBuilder
 	library := sub.commit(sub.link("up", "../z"))
 	commit := top.commit(treeEntry("160000", "a", library), treeEntry("160000", "b", library), top.file("z", "text"))
 	packs := []string{top.write(t, commit), sub.write(t, library), other.write(t, other.commit())}
@@ -206,7 +206,7 @@ func TestSubmodulesAreLimitedInNumberAndDepth(t *testing.T) {
 		var packs, entries []string
 		var commit string
 		for range shape.levels + 1 {
-			var f forge
+			var f packBuilder
 			commit = f.commit(entries...)
 			packs, entries = append(packs, f.write(t, commit)), nil
 			for i := range shape.width {
@@ -220,7 +220,7 @@ func TestSubmodulesAreLimitedInNumberAndDepth(t *testing.T) {
 
 func TestNamesOfTheRequestAreChecked(t *testing.T) {
 	t.Parallel()
-	var f forge
+	var f packBuilder
 	commit := f.commit()
 	packs := []string{f.write(t, commit)}
 	for _, tag := range []string{"../../hooks/x", "/v1", "v1/", "v1.lock", "-v1", "v 1", "v1\n", "v\u202e1", "a@{1}", strings.Repeat("v", 201)} {
@@ -236,7 +236,7 @@ func TestNamesOfTheRequestAreChecked(t *testing.T) {
 
 func TestFaultsOfTheMachineAreNotBlamedOnTheSource(t *testing.T) {
 	t.Parallel()
-	var f forge
+	var f packBuilder
 	commit := f.commit()
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -252,13 +252,13 @@ func TestFaultsOfTheMachineAreNotBlamedOnTheSource(t *testing.T) {
 // FuzzOpen changes a tree, two links and further bytes of a pack. Ids and checksum stay right,
 // since nothing else would be reached otherwise.
 func FuzzOpen(f *testing.F) {
-	var seed forge
+	var seed packBuilder
 	f.Add("name", "100644", "d/up/name", "..", []byte(nil))
 	f.Add("e", "120000", "d/up/..", "../e", seed.body())
 	seed.object("tag", tagText(unknownID, "commit", "v1"))
 	f.Add("x", "40000", "x/../a", "up", seed.entries[0])
 	f.Fuzz(func(t *testing.T, name, mode, first, second string, further []byte) {
-		var f forge
+		var f packBuilder
 		commit := f.commit(f.link("a", first), f.dir("d", f.link("up", second)), treeEntry(mode, name, f.object("blob", first)))
 		if len(further) > 0 {
 			f.entries = append(f.entries, further)

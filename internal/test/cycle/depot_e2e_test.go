@@ -40,17 +40,17 @@ func (o output) writeTo(t *testing.T, path string) {
 	testkit.Check(t, f.Close())
 }
 
-// depot is an installation whose first rebuilder has a spool with outputs, and a publisher's directory.
-type depot struct {
+// fixture is an installation whose first rebuilder has a spool with outputs, and a publisher's directory.
+type fixture struct {
 	*harness.Installation
 
 	outputs *rebuilder.Spool
 	work    string // has the command and the trust file
 }
 
-func newDepot(t *testing.T, o harness.Options) *depot {
+func newFixture(t *testing.T, o harness.Options) *fixture {
 	t.Helper()
-	d := &depot{Installation: harness.Start(t, o), work: t.TempDir()}
+	d := &fixture{Installation: harness.Start(t, o), work: t.TempDir()}
 	var err error
 	d.outputs, err = rebuilder.OpenSpool(filepath.Join(t.TempDir(), "spool"))
 	testkit.Check(t, err)
@@ -63,7 +63,7 @@ func newDepot(t *testing.T, o harness.Options) *depot {
 }
 
 // release has all rebuilders vote for outputs, sorted by name, and returns when they are signed.
-func (d *depot) release(t *testing.T, version string, outputs ...output) attest.Digest {
+func (d *fixture) release(t *testing.T, version string, outputs ...output) attest.Digest {
 	t.Helper()
 	release := d.Submit(t, d.Request(t, version, nil))
 	var b harness.Built
@@ -98,7 +98,7 @@ func (withoutTasks) Tasks(ctx context.Context, _ string, _ int, _ func(context.C
 }
 
 // serveOutputs starts the agent that has the spool.
-func (d *depot) serveOutputs(t *testing.T) {
+func (d *fixture) serveOutputs(t *testing.T) {
 	t.Helper()
 	key := d.Rebuilders[0]
 	agent, err := rebuilder.New(rebuilder.Config{
@@ -110,7 +110,7 @@ func (d *depot) serveOutputs(t *testing.T) {
 }
 
 // command prepares reprosign with the publisher's settings.
-func (d *depot) command(t *testing.T, args ...string) *exec.Cmd {
+func (d *fixture) command(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	c := exec.CommandContext(t.Context(), filepath.Join(d.work, "reprosign"), args...)
 	c.Dir = d.work

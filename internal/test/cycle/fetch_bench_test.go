@@ -30,7 +30,7 @@ func peakMemory(pid int) int64 {
 // The test needs 8 GiB of disk.
 func TestBenchTwoGibibytesReachThePublisherInConstantMemory(t *testing.T) {
 	const allowed = 256 << 20
-	d := newDepot(t, harness.Options{})
+	d := newFixture(t, harness.Options{})
 	release := d.release(t, "1.0", output{"large", 2 << 30})
 	d.serveOutputs(t)
 	debug.FreeOSMemory()

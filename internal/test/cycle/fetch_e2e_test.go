@@ -28,7 +28,7 @@ import (
 )
 
 // run runs reprosign, and wants this exit status.
-func (d *depot) run(t *testing.T, status int, args ...string) string {
+func (d *fixture) run(t *testing.T, status int, args ...string) string {
 	t.Helper()
 	c := d.command(t, args...)
 	out, err := c.CombinedOutput()
@@ -38,13 +38,13 @@ func (d *depot) run(t *testing.T, status int, args ...string) string {
 	return string(out)
 }
 
-func (d *depot) get(t *testing.T, status int, release attest.Digest, dir string, more ...string) string {
+func (d *fixture) get(t *testing.T, status int, release attest.Digest, dir string, more ...string) string {
 	t.Helper()
 	return d.run(t, status, append([]string{"fetch", release.String(), "--out", dir, "--timeout=2m"}, more...)...)
 }
 
 // wantFiles compares the names in a directory.
-func (d *depot) wantFiles(t *testing.T, dir string, want ...string) {
+func (d *fixture) wantFiles(t *testing.T, dir string, want ...string) {
 	t.Helper()
 	entries, err := os.ReadDir(filepath.Join(d.work, dir))
 	testkit.Check(t, err)
@@ -61,7 +61,7 @@ func (d *depot) wantFiles(t *testing.T, dir string, want ...string) {
 func TestE2EReleasesShareADirectoryAndNoOtherFileIsReplaced(t *testing.T) {
 	t.Parallel()
 	second, _ := harness.AnotherCertificate(t)
-	d := newDepot(t, harness.Options{Also: []signer.Certificate{second}, Change: func(p *policy.Policy) {
+	d := newFixture(t, harness.Options{Also: []signer.Certificate{second}, Change: func(p *policy.Policy) {
 		c := p.Suites[0].Certificates[0]
 		c.Fingerprint = second.Certificate.Fingerprint()
 		p.Suites[0].Certificates = append(p.Suites[0].Certificates, c)
@@ -146,7 +146,7 @@ func (s *tampering) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest,
 }
 
 // startFetch starts a download into dist, and returns when it has said something.
-func (d *depot) startFetch(t *testing.T, release attest.Digest, until string) *exec.Cmd {
+func (d *fixture) startFetch(t *testing.T, release attest.Digest, until string) *exec.Cmd {
 	t.Helper()
 	c := d.command(t, "fetch", release.String(), "--out", "dist", "--timeout=2m")
 	stderr, err := c.StderrPipe()
@@ -162,7 +162,7 @@ func (d *depot) startFetch(t *testing.T, release attest.Digest, until string) *e
 }
 
 // startStuckFetch starts a download, and returns when isStuck is set.
-func (d *depot) startStuckFetch(t *testing.T, release attest.Digest, isStuck *atomic.Bool) *exec.Cmd {
+func (d *fixture) startStuckFetch(t *testing.T, release attest.Digest, isStuck *atomic.Bool) *exec.Cmd {
 	t.Helper()
 	isStuck.Store(false)
 	c := d.command(t, "fetch", release.String(), "--out", "dist", "--timeout=2m")
@@ -172,7 +172,7 @@ func (d *depot) startStuckFetch(t *testing.T, release attest.Digest, isStuck *at
 }
 
 // askRebuilder has a rebuilder without a process asked for a file, and returns what uploads it.
-func (d *depot) askRebuilder(t *testing.T, release attest.Digest, o output) (upload func()) {
+func (d *fixture) askRebuilder(t *testing.T, release attest.Digest, o output) (upload func()) {
 	t.Helper()
 	_, err := d.PublisherConn.RequestArtifacts(t.Context(), d.Publisher.Name(), bus.DeliveryRequest{Release: release, Names: []string{o.name}})
 	testkit.Check(t, err)
@@ -192,7 +192,7 @@ func (d *depot) askRebuilder(t *testing.T, release attest.Digest, o output) (upl
 func TestE2EADownloadSurvivesFaultsOrEndsWithTheirCause(t *testing.T) {
 	t.Parallel()
 	var tamper tampering
-	d := newDepot(t, harness.Options{Store: tamper.wrap})
+	d := newFixture(t, harness.Options{Store: tamper.wrap})
 	large := output{"large", 20 << 20}
 	release := d.release(t, "1.0", large)
 
@@ -245,7 +245,7 @@ func TestE2EADownloadSurvivesFaultsOrEndsWithTheirCause(t *testing.T) {
 func TestE2EASlowUploadIsNotCutOff(t *testing.T) {
 	t.Parallel()
 	var tamper tampering
-	d := newDepot(t, harness.Options{Store: tamper.wrap})
+	d := newFixture(t, harness.Options{Store: tamper.wrap})
 	file := output{"file", 10}
 	release := d.release(t, "1.0", file)
 	upload := d.askRebuilder(t, release, file)
@@ -266,7 +266,7 @@ func TestE2EASlowUploadIsNotCutOff(t *testing.T) {
 
 func TestE2EFilesThatNobodyHasEndTheDownload(t *testing.T) {
 	t.Parallel()
-	d := newDepot(t, harness.Options{})
+	d := newFixture(t, harness.Options{})
 	gone := output{"gone", 10}
 	release := d.release(t, "1.0", gone)
 	testkit.Check(t, os.RemoveAll(d.outputs.Outputs(release)))
@@ -298,7 +298,7 @@ func (beforeDeliveries) RequestArtifacts(context.Context, bus.DeliveryRequest, i
 
 func TestE2EAnOlderCoordinatorCompletesOnlyFilesThatAreThere(t *testing.T) {
 	t.Parallel()
-	d := newDepot(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store { return beforeDeliveries{s} }})
+	d := newFixture(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store { return beforeDeliveries{s} }})
 	file := output{"file", 10}
 	release := d.release(t, "1.0", file)
 	harness.Expect(t, d.get(t, failure.Failed, release, "dist"), "too old to deliver files", "upgrade them")

@@ -25,7 +25,7 @@ import (
 // neighbours are what an estate depends on, each on a machine of its own that can
 // stop or hang.
 type neighbours struct {
-	database, bus, hsm, witness, log *valve
+	database, bus, hsm, witness, log *faultProxy
 
 	dsn       string
 	url       string // of the bus
@@ -42,13 +42,13 @@ func newNeighbouredEstate(t *testing.T, programs string, anchored bool) *estate 
 	n := &neighbours{}
 	e.neighbours = n
 	e.startHSM(t)
-	n.hsm = newValve(t, "tcp", boxtest.Address(t), dialer("tcp", strings.TrimPrefix(e.hsmURL, "https://")))
+	n.hsm = newFaultProxy(t, "tcp", boxtest.Address(t), dialer("tcp", strings.TrimPrefix(e.hsmURL, "https://")))
 	e.hsmURL = "https://" + n.hsm.address
 	e.ceremony(t, 2)
 
 	for _, key := range e.Witnesses { // both must cosign; one can be away
 		w := e.StartWitness(t, key)
-		n.witness = newValve(t, "tcp", boxtest.Address(t), dialer("tcp", strings.TrimPrefix(w.URL, "http://")))
+		n.witness = newFaultProxy(t, "tcp", boxtest.Address(t), dialer("tcp", strings.TrimPrefix(w.URL, "http://")))
 		n.witnesses = append(n.witnesses, map[string]any{"name": w.Name, "url": "http://" + n.witness.address})
 	}
 
@@ -63,7 +63,7 @@ func newNeighbouredEstate(t *testing.T, programs string, anchored bool) *estate 
 	host, rest, _ := strings.Cut(strings.TrimPrefix(dsn, "host="), " ")
 	const socket = ".s.PGSQL.5432"
 	sockets := e.mkdir(t, "database", 0o700)
-	n.database = newValve(t, "unix", filepath.Join(sockets, socket), dialer("unix", filepath.Join(host, socket)))
+	n.database = newFaultProxy(t, "unix", filepath.Join(sockets, socket), dialer("unix", filepath.Join(host, socket)))
 	n.dsn = "host=" + sockets + " " + rest
 	var err error
 	if e.Reader, err = store.OpenReader(t.Context(), dsn); err != nil {
@@ -76,7 +76,7 @@ func newNeighbouredEstate(t *testing.T, programs string, anchored bool) *estate 
 	if t.Failed() {
 		t.FailNow()
 	}
-	n.bus = newValve(t, "tcp", boxtest.Address(t), dialer("tcp", strings.TrimPrefix(e.URL, "nats://")))
+	n.bus = newFaultProxy(t, "tcp", boxtest.Address(t), dialer("tcp", strings.TrimPrefix(e.URL, "nats://")))
 	n.url = "nats://" + n.bus.address
 	e.URL = n.url
 	e.startParties(t)
@@ -87,7 +87,7 @@ func newNeighbouredEstate(t *testing.T, programs string, anchored bool) *estate 
 func (n *neighbours) startLog(t *testing.T, e *estate) {
 	t.Helper()
 	rekor := harness.NewRekor(t, harness.RekorDurable)
-	n.log = newValve(t, "tcp", boxtest.Address(t), dialer("tcp", strings.TrimPrefix(rekor.URL, "http://")))
+	n.log = newFaultProxy(t, "tcp", boxtest.Address(t), dialer("tcp", strings.TrimPrefix(rekor.URL, "http://")))
 	der, err := x509.MarshalPKIXPublicKey(rekor.Key.Public())
 	testkit.Check(t, err)
 	key := e.write(t, "rekor.pem", pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), 0o644)
@@ -126,8 +126,8 @@ func outages() (all []outage) {
 	return all
 }
 
-func (n *neighbours) valve(o outage) *valve {
-	return map[string]*valve{"database": n.database, "bus": n.bus, "HSM": n.hsm, "witness": n.witness, "log of others": n.log}[o.neighbour]
+func (n *neighbours) valve(o outage) *faultProxy {
+	return map[string]*faultProxy{"database": n.database, "bus": n.bus, "HSM": n.hsm, "witness": n.witness, "log of others": n.log}[o.neighbour]
 }
 
 // begin submits a release and takes the neighbour away.

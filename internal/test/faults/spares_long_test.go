@@ -28,7 +28,7 @@ type sickness struct {
 
 // startSpare starts a second process with the settings of a unit. It has its own way to each of
 // the neighbours, and startSpare returns what can befall it.
-func (e *estate) startSpare(t *testing.T, of string, neighbours map[string]*valve) []sickness {
+func (e *estate) startSpare(t *testing.T, of string, neighbours map[string]*faultProxy) []sickness {
 	t.Helper()
 	name := "spare-" + of
 	all := []sickness{{
@@ -44,7 +44,7 @@ func (e *estate) startSpare(t *testing.T, of string, neighbours map[string]*valv
 			text = strings.ReplaceAll(text, filepath.Dir(shared.address), filepath.Dir(address))
 		}
 		text = strings.ReplaceAll(text, shared.address, address)
-		own := newValve(t, shared.network, address, shared.to)
+		own := newFaultProxy(t, shared.network, address, shared.to)
 		all = append(all, sickness{of + " without " + neighbour, own.freeze, own.resume})
 	}
 	var settings map[string]any
@@ -59,8 +59,8 @@ func TestLongSigningGoesOnBesideASickReplica(t *testing.T) {
 	e := newNeighbouredEstate(t, programs, false)
 	n := e.neighbours
 	all := append(
-		e.startSpare(t, "coordinator", map[string]*valve{"database": n.database, "bus": n.bus, "witness": n.witness}),
-		e.startSpare(t, "signer", map[string]*valve{"HSM": n.hsm, "bus": n.bus})...)
+		e.startSpare(t, "coordinator", map[string]*faultProxy{"database": n.database, "bus": n.bus, "witness": n.witness}),
+		e.startSpare(t, "signer", map[string]*faultProxy{"HSM": n.hsm, "bus": n.bus})...)
 	repository := &harness.Repository{Installation: e.Installation, IndexCertificate: e.index}
 	first := e.submitPiece(t, 0)
 	e.wantSigned(t, &first)

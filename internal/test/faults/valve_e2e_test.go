@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// valve is the way to a neighbour, which a test can shut.
-type valve struct {
+// faultProxy is the way to a neighbour, which a test can shut.
+type faultProxy struct {
 	network, address string // where it listens
 	to               func() (net.Conn, error)
 
@@ -20,10 +20,10 @@ type valve struct {
 	running  sync.WaitGroup
 }
 
-// newValve listens on an address, for the neighbour that to connects to.
-func newValve(t *testing.T, network, address string, to func() (net.Conn, error)) *valve {
+// newFaultProxy listens on an address, for the neighbour that to connects to.
+func newFaultProxy(t *testing.T, network, address string, to func() (net.Conn, error)) *faultProxy {
 	t.Helper()
-	v := &valve{network: network, address: address, to: to, flows: make(chan struct{}), open: map[net.Conn]bool{}}
+	v := &faultProxy{network: network, address: address, to: to, flows: make(chan struct{}), open: map[net.Conn]bool{}}
 	close(v.flows)
 	v.resume(t)
 	t.Cleanup(func() {
@@ -35,7 +35,7 @@ func newValve(t *testing.T, network, address string, to func() (net.Conn, error)
 }
 
 // stop is what a machine does that ends: connections break, new ones are refused.
-func (v *valve) stop(*testing.T) {
+func (v *faultProxy) stop(*testing.T) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.listener != nil {
@@ -49,14 +49,14 @@ func (v *valve) stop(*testing.T) {
 
 // freeze is what a machine does that hangs: connections stay open and new ones are
 // accepted, but no byte passes.
-func (v *valve) freeze(*testing.T) {
+func (v *faultProxy) freeze(*testing.T) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.flows = make(chan struct{})
 }
 
 // resume ends a stop or a freeze. Bytes that were under way arrive.
-func (v *valve) resume(t *testing.T) {
+func (v *faultProxy) resume(t *testing.T) {
 	t.Helper()
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -77,28 +77,28 @@ func (v *valve) resume(t *testing.T) {
 	v.running.Go(func() { v.accept(listener) })
 }
 
-func (v *valve) accept(listener net.Listener) {
+func (v *faultProxy) accept(listener net.Listener) {
 	for {
 		client, err := listener.Accept()
 		if err != nil {
 			return // stopped
 		}
 		v.running.Go(func() {
-			defer v.keep(client)()
-			v.pass()
+			defer v.track(client)()
+			v.waitUntilFlowing()
 			server, err := v.to()
 			if err != nil {
 				return
 			}
-			defer v.keep(server)()
+			defer v.track(server)()
 			v.running.Go(func() { v.copy(server, client) })
 			v.copy(client, server)
 		})
 	}
 }
 
-// keep has a connection broken by stop, until the returned function closes it.
-func (v *valve) keep(c net.Conn) func() {
+// track has a connection broken by stop, until the returned function closes it.
+func (v *faultProxy) track(c net.Conn) func() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.open[c] = true
@@ -113,20 +113,20 @@ func (v *valve) keep(c net.Conn) func() {
 	}
 }
 
-// pass returns while bytes pass.
-func (v *valve) pass() {
+// waitUntilFlowing returns while bytes pass.
+func (v *faultProxy) waitUntilFlowing() {
 	v.mu.Lock()
 	flows := v.flows
 	v.mu.Unlock()
 	<-flows
 }
 
-func (v *valve) copy(to, from net.Conn) {
+func (v *faultProxy) copy(to, from net.Conn) {
 	defer to.Close()
 	buffer := make([]byte, 32<<10)
 	for {
 		n, err := from.Read(buffer)
-		v.pass()
+		v.waitUntilFlowing()
 		if n > 0 {
 			_, _ = to.Write(buffer[:n])
 		}

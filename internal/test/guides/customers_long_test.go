@@ -61,7 +61,7 @@ func TestLongUnattendedCustomersOfAReleasedVersionGetEveryReleaseForTenYears(t *
 }
 
 // releaseTo releases a version, which all must get with their next upgrade. doctor must then have no warning.
-func (s *shop) releaseTo(t *testing.T, all customers) {
+func (s *testVendor) releaseTo(t *testing.T, all customers) {
 	t.Helper()
 	s.release(t)
 	all.upgrade(t, s.version())
@@ -69,7 +69,7 @@ func (s *shop) releaseTo(t *testing.T, all customers) {
 }
 
 // releaseAfter lets some days pass, follows doctor's advice, and releases a version that all must get.
-func (s *shop) releaseAfter(t *testing.T, days int, all customers) {
+func (s *testVendor) releaseAfter(t *testing.T, days int, all customers) {
 	t.Helper()
 	s.wait(t, days)
 	s.followDoctor(t)
@@ -78,7 +78,7 @@ func (s *shop) releaseAfter(t *testing.T, days int, all customers) {
 
 // liveNineYears releases a version each year, which all must get. It rotates each key twice: first all
 // keys together, and then the key of the packages apart from the keys of the indexes.
-func (s *shop) liveNineYears(t *testing.T, all customers) {
+func (s *testVendor) liveNineYears(t *testing.T, all customers) {
 	t.Helper()
 	s.rotate(t, all, packageKey, aptIndexKey, rpmIndexKey)
 	s.rollBack(t, all)
@@ -91,7 +91,7 @@ func (s *shop) liveNineYears(t *testing.T, all customers) {
 
 // rotate takes two years, each with a release. It adds the new keys for uses in the first year, and removes
 // the old keys in the second year.
-func (s *shop) rotate(t *testing.T, all customers, uses ...string) {
+func (s *testVendor) rotate(t *testing.T, all customers, uses ...string) {
 	t.Helper()
 	s.wait(t, daysBetweenVisits)
 	s.followDoctor(t)
@@ -106,7 +106,7 @@ func (s *shop) rotate(t *testing.T, all customers, uses ...string) {
 
 // rollBack withdraws the newest release, so that new customers get the release before it. Both they and the
 // existing customers must then get the fix.
-func (s *shop) rollBack(t *testing.T, existing customers) {
+func (s *testVendor) rollBack(t *testing.T, existing customers) {
 	t.Helper()
 	s.run(t, "reprosign rollback widget --dir "+shopRepository+" --reason 'crashes at start'")
 	fresh := s.newCustomers(t)

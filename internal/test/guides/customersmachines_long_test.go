@@ -106,7 +106,7 @@ rm -f /etc/dnf/libdnf5-plugins/local.conf
 sed -i /skip_if_unavailable/d /etc/dnf/dnf.conf`
 
 // newCustomer returns a system that does not know the vendor yet.
-func (s *shop) newCustomer(t *testing.T, p packageManager) *customer {
+func (s *testVendor) newCustomer(t *testing.T, p packageManager) *customer {
 	t.Helper()
 	variables := fmt.Sprintf("root=%s clock=%s\nmkdir -p $root\n", customerRoot, s.clock)
 	c := &customer{packageManager: p, machine: &harness.Machine{
@@ -128,7 +128,7 @@ func (s *shop) newCustomer(t *testing.T, p packageManager) *customer {
 }
 
 // newCustomers returns a customer for each package manager that -customers.clients selects.
-func (s *shop) newCustomers(t *testing.T) customers {
+func (s *testVendor) newCustomers(t *testing.T) customers {
 	t.Helper()
 	chosen, err := regexp.Compile(*chosenClients)
 	if err != nil {

@@ -84,7 +84,7 @@ func refuseLoot(c *customer) error {
 
 // whileForged calls visit while the web server has a forged repository in place of the vendor's repository.
 // Before that, a day passes, so that the clients' caches expire.
-func (s *shop) whileForged(t *testing.T, keys forgeryKeys, visit func()) {
+func (s *testVendor) whileForged(t *testing.T, keys forgeryKeys, visit func()) {
 	t.Helper()
 	s.wait(t, 1)
 	variables := fmt.Sprintf("package=%s apt_index=%s rpm_index=%s\n", keys.packages, keys.aptIndex, keys.rpmIndex)
@@ -95,7 +95,7 @@ func (s *shop) whileForged(t *testing.T, keys forgeryKeys, visit func()) {
 }
 
 // copyKeys gives the thief's gpg the current keys from the soft HSM, whose file is not encrypted.
-func (s *shop) copyKeys(t *testing.T) forgeryKeys {
+func (s *testVendor) copyKeys(t *testing.T) forgeryKeys {
 	t.Helper()
 	var hsm struct {
 		Keys map[string]map[string]struct{ Secret []byte } // by namespace and name
@@ -139,7 +139,7 @@ func agentKey(t *testing.T, pkcs8 []byte) []byte {
 
 // replaceStolenKeys revokes and replaces all keys, and releases a version. The repository drops the
 // earlier versions, because their packages have the stolen key's signature.
-func (s *shop) replaceStolenKeys(t *testing.T) {
+func (s *testVendor) replaceStolenKeys(t *testing.T) {
 	t.Helper()
 	s.wait(t, 1)
 	for _, use := range []string{packageKey, aptIndexKey, rpmIndexKey} {

@@ -28,9 +28,9 @@ const (
 // shopOpens is the first day of a new installation.
 var shopOpens = time.Date(2031, time.March, 1, 12, 0, 0, 0, time.UTC)
 
-// A shop is the vendor of the quick start under a simulated clock. Its server also does the work of the
+// A testVendor is the vendor of the quick start under a simulated clock. Its server also does the work of the
 // maintainer's computer and of CI.
-type shop struct {
+type testVendor struct {
 	*harness.Guide
 
 	server, web *harness.Machine
@@ -48,10 +48,10 @@ const (
 )
 
 // newShop returns a vendor who has a web server and a Git checkout, but no installation yet.
-func newShop(t *testing.T, now time.Time) *shop {
+func newShop(t *testing.T, now time.Time) *testVendor {
 	t.Helper()
 	g := harness.NewGuide(t, "one", "web")
-	s := &shop{
+	s := &testVendor{
 		Guide: g, server: g.Machines["one"], web: g.Machines["web"], clock: withClock(t, g), now: now,
 		keys: map[string]string{packageKey: packageKey, aptIndexKey: aptIndexKey, rpmIndexKey: rpmIndexKey},
 	}
@@ -67,12 +67,12 @@ mount -t overlay none -o lowerdir=%[1]s/etc:/etc /etc`, s.clock)
 }
 
 // home returns the path that a file in the vendor's home directory has for the test.
-func (s *shop) home(name ...string) string {
+func (s *testVendor) home(name ...string) string {
 	return filepath.Join(s.Dir, "home", filepath.Join(name...))
 }
 
 // serve serves the directory www. It sends no times, because some files have the real time.
-func (s *shop) serve(w http.ResponseWriter, r *http.Request) {
+func (s *testVendor) serve(w http.ResponseWriter, r *http.Request) {
 	file, err := os.OpenInRoot(s.home("www"), strings.TrimPrefix(r.URL.Path, "/"))
 	if err != nil {
 		http.NotFound(w, r)
@@ -108,7 +108,7 @@ outputs: [out/*]
 END`
 
 // followQuickStart sets up a new installation, and releases the first version.
-func (s *shop) followQuickStart(t *testing.T) {
+func (s *testVendor) followQuickStart(t *testing.T) {
 	t.Helper()
 	s.server.Run(t, "mkdir .ssh\nssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519\ncp .ssh/id_ed25519.pub me.pub")
 	s.Follow(t, quickStartPage+"1-set-up-the-server", func(*harness.Machine, string) {})
@@ -117,7 +117,7 @@ func (s *shop) followQuickStart(t *testing.T) {
 }
 
 // wait lets some days pass. It restarts the installation, whose programs read the clock's offset only once.
-func (s *shop) wait(t *testing.T, days int) {
+func (s *testVendor) wait(t *testing.T, days int) {
 	t.Helper()
 	s.server.Interrupt(t)
 	s.now = s.now.AddDate(0, 0, days)
@@ -125,14 +125,14 @@ func (s *shop) wait(t *testing.T, days int) {
 	s.start(t)
 }
 
-func (s *shop) start(t *testing.T) {
+func (s *testVendor) start(t *testing.T) {
 	t.Helper()
 	s.server.Start(t, "reprosign run ./reprosign")
 	s.server.Ready(t)
 }
 
 // run runs the vendor's commands, and logs their output.
-func (s *shop) run(t *testing.T, commands string) string {
+func (s *testVendor) run(t *testing.T, commands string) string {
 	t.Helper()
 	printed := s.server.Run(t, commands)
 	t.Logf("%s:\n%s\n%s", s.now.Format(time.DateOnly), commands, printed)
@@ -140,10 +140,10 @@ func (s *shop) run(t *testing.T, commands string) string {
 }
 
 // version returns the version of the newest release.
-func (s *shop) version() string { return fmt.Sprintf("1.%d.0", s.releases) }
+func (s *testVendor) version() string { return fmt.Sprintf("1.%d.0", s.releases) }
 
 // release exports the keys, releases the next tag with them, and uploads the installation page.
-func (s *shop) release(t *testing.T, publishFlags ...string) {
+func (s *testVendor) release(t *testing.T, publishFlags ...string) {
 	t.Helper()
 	for _, warning := range warningWithAdvice.FindAllString(s.server.Run(t, "reprosign trust export --dir trust"), -1) {
 		s.followAdvice(t, warning)
@@ -162,7 +162,7 @@ cp -r trust/web/. REPOSITORY`))
 }
 
 // page returns the installation page that the web server has.
-func (s *shop) page(t *testing.T) installationPage {
+func (s *testVendor) page(t *testing.T) installationPage {
 	t.Helper()
 	text, err := os.ReadFile(s.home(shopRepository, "install/index.html"))
 	testkit.Check(t, err)
@@ -177,7 +177,7 @@ var (
 )
 
 // followDoctor does what doctor's warnings advise.
-func (s *shop) followDoctor(t *testing.T) {
+func (s *testVendor) followDoctor(t *testing.T) {
 	t.Helper()
 	for _, warning := range warningWithAdvice.FindAllString(s.server.Run(t, "reprosign doctor || true"), -1) {
 		s.followAdvice(t, warning)
@@ -186,7 +186,7 @@ func (s *shop) followDoctor(t *testing.T) {
 
 // followAdvice changes the setting and runs the commands that a warning names. It fills in the admin's
 // key, and as FILE the certificate that an earlier command has created.
-func (s *shop) followAdvice(t *testing.T, warning string) {
+func (s *testVendor) followAdvice(t *testing.T, warning string) {
 	t.Helper()
 	t.Log(warning)
 	if match := advisedSetting.FindStringSubmatch(warning); match != nil {
@@ -213,7 +213,7 @@ func (s *shop) followAdvice(t *testing.T, warning string) {
 }
 
 // addKey creates a key to follow the current key for use, and returns the certificate files of both keys.
-func (s *shop) addKey(t *testing.T, use string) (old, next string) {
+func (s *testVendor) addKey(t *testing.T, use string) (old, next string) {
 	t.Helper()
 	name := fmt.Sprintf("%s-%d", use, s.releases)
 	command := "reprosign signer add-key " + name + " --user-id 'Example <packages@example.org>'"
@@ -227,12 +227,12 @@ func (s *shop) addKey(t *testing.T, use string) (old, next string) {
 }
 
 // certificate returns the certificate file of the current key for use.
-func (s *shop) certificate(use string) string {
+func (s *testVendor) certificate(use string) string {
 	return "reprosign/certificates/" + s.keys[use] + ".asc"
 }
 
 // beginRotation adds a new key for each of uses to the policy, and returns the old keys' certificate files.
-func (s *shop) beginRotation(t *testing.T, uses ...string) (retiring []string) {
+func (s *testVendor) beginRotation(t *testing.T, uses ...string) (retiring []string) {
 	t.Helper()
 	for _, use := range uses {
 		old, next := s.addKey(t, use)
@@ -247,7 +247,7 @@ reprosign policy edit --add-certificate rotation/new.asc --beside rotation/old.a
 }
 
 // endRotation removes the certificates that [shop.beginRotation] has returned from the policy.
-func (s *shop) endRotation(t *testing.T, retiring []string) {
+func (s *testVendor) endRotation(t *testing.T, retiring []string) {
 	t.Helper()
 	for _, old := range retiring {
 		s.run(t, "reprosign policy edit --remove-certificate "+old+" --key "+firstAdmin+" --yes")

@@ -192,8 +192,8 @@ func (m *machine) sh(status int, script string) string {
 	return m.Run(m.t, status, "bash", "-ec", functions+script)
 }
 
-// installs wants a script to install the package tool of an origin.
-func (m *machine) installs(script, origin string, texts ...string) {
+// wantInstalled wants a script to install the package tool of an origin.
+func (m *machine) wantInstalled(script, origin string, texts ...string) {
 	m.t.Helper()
 	out := m.sh(0, script)
 	if got, err := os.ReadFile(filepath.Join(m.Dir, "from/tool")); string(got) != origin {
@@ -203,8 +203,8 @@ func (m *machine) installs(script, origin string, texts ...string) {
 	m.sh(0, "pacman -Rdd tool")
 }
 
-// refuses wants a script to fail, and not to install the package tool.
-func (m *machine) refuses(script string, texts ...string) {
+// wantRefused wants a script to fail, and not to install the package tool.
+func (m *machine) wantRefused(script string, texts ...string) {
 	m.t.Helper()
 	out := m.sh(1, script)
 	if osfile.Exists(filepath.Join(m.Dir, "from/tool")) {
