@@ -29,8 +29,9 @@ const (
 	suite = evidencetest.Suite
 )
 
-// fixture is a machine that is about to install one package. It is its own package manager and
-// mirror, so that a test can put any fault into them. internal/test/repositories has the real ones.
+// fixture simulates a machine that is about to install one package. It also implements the
+// package manager and the mirror, so that a test can inject faults into them.
+// internal/test/repositories tests with real package managers.
 type fixture struct {
 	*evidencetest.World
 
@@ -49,11 +50,11 @@ type fixture struct {
 
 	keyrings map[string][]installcheck.Keyring // by location; the keyrings of other locations are unknown
 
-	// These are faults.
-	beginErr    error  // of the package manager
-	readErr     error  // of the lists
-	fetchErr    error  // of the server
-	failingPath string // the path of a file for which the server fails
+	// Faults to inject.
+	beginErr    error  // returned by Begin
+	readErr     error  // returned by Read
+	fetchErr    error  // returned by Fetch for every path
+	failingPath string // Fetch reports a server error for this path
 	isUnlisted  bool   // no index lists the pending package
 
 	warnings []error
@@ -132,7 +133,7 @@ func (f *fixture) forgetEvidence() {
 	testkit.Check(f.t, os.RemoveAll(filepath.Join(f.machine.State, name, "evidence")))
 }
 
-// serveTrust serves the trust file of some policies, oldest first.
+// serveTrust serves a trust file that contains policies, which are ordered oldest first.
 func (f *fixture) serveTrust(policies ...*attest.Envelope) {
 	f.served[repoevidence.TrustPath(suite)] = testkit.Must(trustIn(policies...).Encode())
 }
@@ -154,7 +155,7 @@ func (f *fixture) successor(serial uint64) *attest.Envelope {
 	return f.Seal(f.t, p)
 }
 
-// foreign returns a policy of other admins.
+// foreign returns a policy that names, and is signed by, different admins.
 func (f *fixture) foreign(serial uint64) *attest.Envelope {
 	thieves := *f.World
 	thieves.Admins = []attest.SigningKey{evidencetest.Ed25519Key(f.t, "thief", "one"), evidencetest.Ed25519Key(f.t, "thief", "two")}
@@ -188,7 +189,8 @@ func (f *fixture) wantRebuilt() {
 	}
 }
 
-// wantRefused returns the refusal with its advice.
+// wantRefused fails the test unless the package is refused with an error that contains
+// reason. It returns the error's text and advice.
 func (f *fixture) wantRefused(reason string) string {
 	f.t.Helper()
 	v := f.verdict()
@@ -199,7 +201,7 @@ func (f *fixture) wantRefused(reason string) string {
 	return failure.InlineAdvice(v.Err).Error()
 }
 
-// wantIndexRefused returns the refusal with its advice.
+// wantIndexRefused is like wantRefused for a refused index.
 func (f *fixture) wantIndexRefused(reason string) string {
 	f.t.Helper()
 	_, err := f.machine.Check(f.t.Context(), policy.IndexApt, nil)

@@ -66,7 +66,8 @@ func certificate(t *testing.T) *openpgp.Certificate {
 	return c
 }
 
-// treeWithKeyring adds a keyring with the certificate for built files.
+// treeWithKeyring is like tree, but adds a GnuPG home that trusts the certificate for built
+// files.
 func treeWithKeyring(t *testing.T, files map[string]string) string {
 	t.Helper()
 	files["gpg/pubring.gpg"] = string(certificate(t).Binary())
@@ -94,8 +95,10 @@ func check(t *testing.T, file string) error {
 	return err
 }
 
-// wantAgreement checks that a client takes a file exactly if it is refused, for a reason that contains
-// want. An empty want stands for a file that is harmless.
+// wantAgreement checks that lookalike.Check and a real client agree about file. If want is
+// not empty, the client must accept the file, and Check must refuse it with an error that
+// contains want. If want is empty, the file is harmless: the client must reject it, and
+// Check must allow it.
 func wantAgreement(t *testing.T, file, want string, client func(*testing.T, string) error) {
 	t.Helper()
 	if err := client(t, file); (err == nil) != (want != "") {

@@ -27,14 +27,14 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// fixture is a directory with an image, and the keys 1.pem to 3.pem of the approvers, of whom two must
-// sign. 4.pem is not in the policy.
+// fixture is a directory with an image to approve and the approvers' keys 1.pem to 3.pem,
+// of which two must sign. The key 4.pem is not in the policy.
 type fixture struct {
 	*evidencetest.World
 
 	t     *testing.T
 	dir   string
-	shown string // to the last approver
+	shown string // the text of the last confirmation prompt
 }
 
 func newFixture(t *testing.T, o evidencetest.Options) *fixture {
@@ -56,7 +56,7 @@ func (d *fixture) write(name, content string) string {
 	return d.path(name)
 }
 
-// read returns the content of a file, and nothing if it does not exist.
+// read returns the content of a file, or "" if it cannot be read.
 func (d *fixture) read(name string) string {
 	data, _ := os.ReadFile(d.path(name))
 	return string(data)
@@ -80,7 +80,8 @@ func (d *fixture) approver(n string) approve.Approver {
 	}
 }
 
-// begin has the first approver write a.json. dir is the repository of a tag.
+// begin starts an approval as the first approver, and writes it to a.json. If q is about a
+// tag, dir is the Git repository.
 func (d *fixture) begin(dir string, q approve.Request) (*approve.Result, error) {
 	p := d.approver("1")
 	p.Dir, p.Out, p.Force = dir, d.path("a.json"), true

@@ -1,4 +1,4 @@
 package box
 
-// TemporaryRoot is where throw-away clusters are.
+// TemporaryRoot exposes the location of temporary clusters.
 var TemporaryRoot = temporaryRoot

@@ -93,7 +93,8 @@ func wantFiles(t *testing.T, got, want files) {
 	}
 }
 
-// wantError wants an error whose text or advice has each of the parts.
+// wantError fails the test unless err is not nil and each of parts occurs in its message or
+// advice.
 func wantError(t *testing.T, err error, parts ...string) {
 	t.Helper()
 	if err == nil {
@@ -134,7 +135,7 @@ func emptyBranch(t *testing.T) *testHost {
 	return h
 }
 
-// fill uploads the repository published to an empty host.
+// fill uploads the files in published to an empty host, and returns h.
 func (h *testHost) fill() *testHost {
 	h.t.Helper()
 	c := h.download()
@@ -143,7 +144,8 @@ func (h *testHost) fill() *testHost {
 	return h
 }
 
-// onBothHosts runs a test with a bucket and with a branch that have the repository published.
+// onBothHosts runs test once with a bucket and once with a Git branch, each filled with the
+// files in published.
 func onBothHosts(t *testing.T, test func(t *testing.T, h *testHost)) {
 	t.Parallel()
 	for name, empty := range map[string]func(*testing.T) *testHost{"bucket": emptyBucket, "branch": emptyBranch} {
@@ -180,7 +182,8 @@ func (h *testHost) change(script string) {
 		git push -q origin HEAD:pages`)
 }
 
-// served returns the repository's files on the host. It checks a bucket's twins, and leaves them out.
+// served returns the repository's files on the host. In a bucket, each file with "+" in its
+// name must have a twin with spaces instead; served checks the twins and omits them.
 func (h *testHost) served() files {
 	h.t.Helper()
 	if h.address.IsBranch() {
@@ -202,7 +205,7 @@ func (h *testHost) served() files {
 	return found
 }
 
-// download returns a copy without packages.
+// download returns a local copy of the repository without its packages.
 func (h *testHost) download() *remote.Copy {
 	h.t.Helper()
 	c, err := remote.DownloadIndexes(h.t.Context(), h.address, h.t.TempDir())
@@ -230,7 +233,8 @@ func (h *testHost) upload(c *remote.Copy) remote.Summary {
 	return summary
 }
 
-// publish is a whole job, which adds or replaces some files.
+// publish runs a complete job that downloads the repository, adds or replaces the files f,
+// and uploads it.
 func (h *testHost) publish(f files) {
 	h.t.Helper()
 	c := h.download()

@@ -27,13 +27,14 @@ var (
 	errTimeout = publisher.ErrPending
 )
 
-// fakeSigner fails when it is told to, and checks what the real one asks of a new index. Its
-// signature is the digest of the file. The tests in cmd use the real signer.
+// fakeSigner returns injected errors, and checks the conditions that the real signer sets
+// for a new index. Its signature is the digest of the file. The tests in cmd use the real
+// signer.
 type fakeSigner struct {
 	t        *testing.T
 	validity time.Duration
-	faults   []error // of the next requests
-	findErr  error   // of Find
+	faults   []error // results of the next requests; nil means success
+	findErr  error   // returned by Find
 	during   func()  // is called during each request
 
 	requested map[string]bool
@@ -108,7 +109,8 @@ func (s *fakeSigner) Resume(_ context.Context, index, _ string) error {
 	return nil
 }
 
-// fixture has a repository in dir, whose name has a blank.
+// fixture is a hook with a fake signer and a repository in dir, whose name contains a
+// space.
 type fixture struct {
 	*repohook.Hook
 
@@ -118,7 +120,8 @@ type fixture struct {
 	output bytes.Buffer
 }
 
-// withFixture runs a test with a clock that only moves while hooks wait.
+// withFixture runs test with a new fixture in a synctest bubble, where time advances only
+// while the hooks wait.
 func withFixture(t *testing.T, test func(o *fixture)) {
 	t.Helper()
 	t.Parallel()
@@ -136,7 +139,7 @@ func withFixture(t *testing.T, test func(o *fixture)) {
 
 func (o *fixture) path(name string) string { return filepath.Join(o.dir, name) }
 
-// want compares the result of a hook with an error, which may be nil.
+// want fails the test unless err matches want, which may be nil.
 func (o *fixture) want(err, want error) {
 	o.t.Helper()
 	if !errors.Is(err, want) {
@@ -144,7 +147,7 @@ func (o *fixture) want(err, want error) {
 	}
 }
 
-// wantUnchanged wants a hook to fail, and to leave everything below dir as it was.
+// wantUnchanged checks that call returns the error want and changes nothing below dir.
 func (o *fixture) wantUnchanged(dir string, call func() error, want error) {
 	o.t.Helper()
 	before := contents(o.t, dir)
@@ -154,6 +157,8 @@ func (o *fixture) wantUnchanged(dir string, call func() error, want error) {
 	}
 }
 
+// contents returns a snapshot of the tree at dir: digest and modification time of each
+// regular file, and the target of each symlink.
 func contents(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	all := map[string]string{}

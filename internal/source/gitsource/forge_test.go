@@ -17,7 +17,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// packBuilder makes packs with objects that git would not write.
+// packBuilder builds Git packs by hand, so that they can contain objects that git would not
+// write.
 type packBuilder struct {
 	entries  [][]byte
 	ids      []string
@@ -26,7 +27,8 @@ type packBuilder struct {
 
 var kinds = map[string]byte{"commit": 1, "tree": 2, "blob": 3, "tag": 4}
 
-// raw adds an entry of a pack, whose header may be false.
+// raw appends a pack entry. kind and size go into its header unchecked, so they need not
+// match content.
 func (f *packBuilder) raw(kind byte, size uint64, content string) {
 	entry := bytes.NewBuffer(binary.AppendUvarint([]byte{0x80 | kind<<4 | byte(size&15)}, size>>4))
 	if f.deflater == nil {

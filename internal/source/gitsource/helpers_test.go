@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 
 var hello = map[string]string{"README": "hello\n", "bin/run": "#!/bin/sh\n", "bin.txt": "sorted before bin/ by git\n"}
 
-// fetched is a source with the directory of its packs.
+// fetched is a fetched source and the directory that holds its packs.
 type fetched struct {
 	*gitsource.Source
 	dir string
@@ -74,7 +74,8 @@ func bare(t *testing.T, r *gitsourcetest.Repository) string {
 	return "file://" + dir
 }
 
-// wantError requires an error of a class, which may be nil for any, with a text in it.
+// wantError fails the test unless err contains text and matches class. A nil class matches
+// any error.
 func wantError(t *testing.T, err, class error, text string) {
 	t.Helper()
 	if err == nil || class != nil && !errors.Is(err, class) || !strings.Contains(err.Error(), text) {

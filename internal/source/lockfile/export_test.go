@@ -1,4 +1,4 @@
 package lockfile
 
-// For the tests in package lockfile_test.
+// DownloadAtMost exposes Downloader.download to the tests in package lockfile_test.
 var DownloadAtMost = Downloader.download

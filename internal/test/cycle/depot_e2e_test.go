@@ -20,7 +20,7 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
-// output is a file that a build gives. Its name and size decide its content.
+// output is a file that a build produces. Its content is derived from its name and size.
 type output struct {
 	name string
 	size int64
@@ -40,7 +40,8 @@ func (o output) writeTo(t *testing.T, path string) {
 	testkit.Check(t, f.Close())
 }
 
-// fixture is an installation whose first rebuilder has a spool with outputs, and a publisher's directory.
+// fixture is an installation whose first rebuilder keeps build outputs in a spool, together
+// with a publisher's working directory.
 type fixture struct {
 	*harness.Installation
 
@@ -62,7 +63,8 @@ func newFixture(t *testing.T, o harness.Options) *fixture {
 	return d
 }
 
-// release has all rebuilders vote for outputs, sorted by name, and returns when they are signed.
+// release submits a release, stores outputs in the spool, publishes a vote for them from
+// every rebuilder, and waits until the release is signed. outputs must be sorted by name.
 func (d *fixture) release(t *testing.T, version string, outputs ...output) attest.Digest {
 	t.Helper()
 	release := d.Submit(t, d.Request(t, version, nil))
@@ -89,7 +91,8 @@ func (d *fixture) release(t *testing.T, version string, outputs ...output) attes
 	return release
 }
 
-// withoutTasks is the bus of an agent that builds nothing.
+// withoutTasks is a bus connection that delivers no tasks, so that its rebuilder builds
+// nothing.
 type withoutTasks struct{ *bus.Conn }
 
 func (withoutTasks) Tasks(ctx context.Context, _ string, _ int, _ func(context.Context, bus.TaskMessage)) error {
@@ -97,7 +100,7 @@ func (withoutTasks) Tasks(ctx context.Context, _ string, _ int, _ func(context.C
 	return nil
 }
 
-// serveOutputs starts the agent that has the spool.
+// serveOutputs starts the first rebuilder, which serves the outputs in its spool.
 func (d *fixture) serveOutputs(t *testing.T) {
 	t.Helper()
 	key := d.Rebuilders[0]
@@ -109,7 +112,7 @@ func (d *fixture) serveOutputs(t *testing.T) {
 	testkit.Background(t, agent.Run)
 }
 
-// command prepares reprosign with the publisher's settings.
+// command returns a command that runs reprosign with the publisher's settings.
 func (d *fixture) command(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	c := exec.CommandContext(t.Context(), filepath.Join(d.work, "reprosign"), args...)

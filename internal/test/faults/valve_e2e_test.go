@@ -8,33 +8,35 @@ import (
 	"testing"
 )
 
-// faultProxy is the way to a neighbour, which a test can shut.
+// faultProxy forwards connections to a server, and lets a test simulate that the server has
+// stopped or hangs.
 type faultProxy struct {
 	network, address string // where it listens
 	to               func() (net.Conn, error)
 
 	mu       sync.Mutex
-	flows    chan struct{} // closed while bytes pass
-	listener net.Listener  // nil while the neighbour is stopped
+	flows    chan struct{} // closed unless the proxy is frozen
+	listener net.Listener  // nil while the proxy is stopped
 	open     map[net.Conn]bool
 	running  sync.WaitGroup
 }
 
-// newFaultProxy listens on an address, for the neighbour that to connects to.
+// newFaultProxy starts a proxy that listens on address and forwards each connection to one
+// that it opens by calling to.
 func newFaultProxy(t *testing.T, network, address string, to func() (net.Conn, error)) *faultProxy {
 	t.Helper()
 	v := &faultProxy{network: network, address: address, to: to, flows: make(chan struct{}), open: map[net.Conn]bool{}}
 	close(v.flows)
 	v.resume(t)
 	t.Cleanup(func() {
-		v.resume(t) // nobody waits for a frozen neighbour then
+		v.resume(t) // unblock the goroutines that wait for a freeze to end
 		v.stop(t)
 		v.running.Wait()
 	})
 	return v
 }
 
-// stop is what a machine does that ends: connections break, new ones are refused.
+// stop simulates a machine that goes down: it closes open connections and refuses new ones.
 func (v *faultProxy) stop(*testing.T) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -47,15 +49,15 @@ func (v *faultProxy) stop(*testing.T) {
 	}
 }
 
-// freeze is what a machine does that hangs: connections stay open and new ones are
-// accepted, but no byte passes.
+// freeze simulates a machine that hangs: connections stay open and new ones are accepted,
+// but no data is forwarded.
 func (v *faultProxy) freeze(*testing.T) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.flows = make(chan struct{})
 }
 
-// resume ends a stop or a freeze. Bytes that were under way arrive.
+// resume ends a stop or a freeze. Data that a freeze held back is delivered.
 func (v *faultProxy) resume(t *testing.T) {
 	t.Helper()
 	v.mu.Lock()
@@ -97,7 +99,7 @@ func (v *faultProxy) accept(listener net.Listener) {
 	}
 }
 
-// track has a connection broken by stop, until the returned function closes it.
+// track registers c so that stop closes it. The returned function closes and unregisters c.
 func (v *faultProxy) track(c net.Conn) func() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -113,7 +115,7 @@ func (v *faultProxy) track(c net.Conn) func() {
 	}
 }
 
-// waitUntilFlowing returns while bytes pass.
+// waitUntilFlowing blocks while the proxy is frozen.
 func (v *faultProxy) waitUntilFlowing() {
 	v.mu.Lock()
 	flows := v.flows

@@ -55,7 +55,8 @@ type pagesBuild struct {
 const releaseReply = `{"url": "https://api.github.com/release", "upload_url": "https://uploads.github.com/assets{?name,label}",
 	"assets": [{"name": "hello-1.0.txt", "url": "https://api.github.com/asset"}]}`
 
-// newFakeGitHub adds the API to mux, and a Git server that wants [pushPassword] for a push.
+// newFakeGitHub adds the API to mux, and a Git server that requires [pushPassword] for a
+// push.
 func newFakeGitHub(t *testing.T, mux *http.ServeMux, home string) *fakeGitHub {
 	g := &fakeGitHub{t: t, home: home, pagesBranch: "gh-pages", pagesResult: "built"}
 	const project = "/repos/example/{project}/"

@@ -18,7 +18,7 @@ import (
 
 var chosenClients = flag.String("customers.clients", "", "run only the clients that match this regular expression, such as 'dnf|trixie'")
 
-// A packageManager is apt, dnf or zypper as a release of Debian has it.
+// A packageManager is apt, dnf or zypper in the version that a Debian release ships.
 type packageManager struct {
 	program, release string
 	timer            timer
@@ -26,7 +26,7 @@ type packageManager struct {
 
 func (p packageManager) String() string { return p.timer.name + " of " + p.release }
 
-// A timer upgrades a machine that nobody watches.
+// A timer is a way to upgrade a machine unattended, with the commands that do so.
 type timer struct{ name, commands string }
 
 var (
@@ -39,8 +39,9 @@ var (
 		`python3 -c 'import sys, dnf.automatic.main as m; sys.exit(m.main(["--installupdates"]))'`}
 )
 
-// runDropIns returns a line that does what systemd does before it starts a service. Like systemd, it
-// ignores the failure of a command that begins with a hyphen.
+// runDropIns returns a shell line that runs the optional ExecStartPre commands of service's
+// drop-in files, as systemd does before it starts the service. Like systemd, it ignores
+// their failure.
 func runDropIns(service string) string {
 	return "sed -n 's/^ExecStartPre=-//p' /usr/lib/systemd/system/" + service + ".service.d/*.conf | sh || true\n"
 }
@@ -146,7 +147,7 @@ func (s *testVendor) newCustomers(t *testing.T) customers {
 	return all
 }
 
-// answerPrompts adds apt to [asCustomer].
+// answerPrompts extends [asCustomer] so that apt does not prompt either.
 const answerPrompts = asCustomer + `apt() { command apt --yes "$@"; }
 cd
 `
@@ -171,7 +172,7 @@ func (c *customer) try(commands string) (string, error) {
 	return string(printed), err
 }
 
-// run returns an error with the output of commands if they fail.
+// run runs commands. If they fail, it returns an error that includes their output.
 func (c *customer) run(commands string) error {
 	if printed, err := c.try(commands); err != nil {
 		return fmt.Errorf("%w\n%s\n%s", err, commands, printed)
@@ -179,7 +180,8 @@ func (c *customer) run(commands string) error {
 	return nil
 }
 
-// refuse returns an error with the output of commands if they succeed.
+// refuse runs commands that should fail. If they succeed, it returns an error that includes
+// their output.
 func (c *customer) refuse(commands string) error {
 	if printed, err := c.try(commands); err == nil {
 		return fmt.Errorf("these commands should have failed:\n%s\n%s", commands, printed)

@@ -19,13 +19,15 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// machine is the real apt in the working directory, with a web server for the directory www.
+// machine runs the real apt with the working directory as its root, and serves the
+// subdirectory www over HTTP.
 type machine struct {
 	t        *testing.T
 	dir, url string
 }
 
-// recorder stands for reprosign-verify. Its name needs quoting.
+// recorder is the file name of a script that stands in for reprosign-verify. The name needs
+// quoting.
 const recorder = `it's 100%41 ä;#`
 
 func newMachine(t *testing.T) *machine {
@@ -64,7 +66,7 @@ func (m *machine) run(command ...string) {
 	}
 }
 
-// use makes flat repositories the sources.
+// use replaces apt's sources with the flat repositories at urls.
 func (m *machine) use(urls ...string) {
 	var sources strings.Builder
 	for _, url := range urls {
@@ -90,7 +92,8 @@ func (m *machine) publish(dir, name string, entries ...string) {
 	m.write(filepath.Join("www", dir, "Release"), fmt.Sprintf("Date: Wed, 01 Jan 2020 00:00:00 UTC\nSHA256:\n %v %d %s\n", attest.SHA256([]byte(list)), len(list), name))
 }
 
-// enable installs the hooks and gets the lists. The program that the hooks run always fails.
+// enable installs the hooks and runs apt-get update. The hooks run the recorder script,
+// which succeeds for apt-download, and otherwise saves its input and fails.
 func (m *machine) enable() {
 	m.t.Helper()
 	m.write(recorder, "#!/bin/sh\n[ \"$2\" = apt-download ] && exit\ncat >"+m.dir+"/\"$*\"\nexit 1\n")
@@ -100,7 +103,8 @@ func (m *machine) enable() {
 	m.run("apt-get", "update")
 }
 
-// begin runs apt-get as far as the hook.
+// begin runs apt-get until the hook stops it, and returns the transaction that the hook's
+// input describes.
 func (m *machine) begin(args ...string) installcheck.Transaction {
 	m.t.Helper()
 	out, stopped := exec.CommandContext(m.t.Context(), "apt-get", append([]string{"--yes"}, args...)...).CombinedOutput()
@@ -113,7 +117,7 @@ func (m *machine) begin(args ...string) installcheck.Transaction {
 	return testkit.Must(Manager{}.Begin(m.t.Context(), input))
 }
 
-// sourcesOf takes the indexes at a location for verified.
+// sourcesOf groups the stored indexes of s, and treats those at location as verified.
 func sourcesOf(s installcheck.Store, location string) (sources installcheck.Sources) {
 	for _, x := range s.Indexes() {
 		if x.Main == "" {
@@ -131,8 +135,9 @@ func sourcesOf(s installcheck.Store, location string) (sources installcheck.Sour
 // listed is the outcome for a package that needs evidence, because only the checked repository lists it.
 const listed = "has an entry"
 
-// want wants exactly these packages to be left without an account if none has evidence. Each is listed, or
-// has a text in its error.
+// want runs apt-get with args, assumes that no package has evidence, and checks that
+// exactly the packages in want remain refused. Each value of want is a substring of the
+// package's error, or the constant listed.
 func (m *machine) want(location string, want map[string]string, args ...string) {
 	m.t.Helper()
 	t := m.begin(args...)

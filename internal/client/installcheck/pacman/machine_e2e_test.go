@@ -25,10 +25,11 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// oddState needs quotes in the hook.
+// oddState is a state directory whose path must be quoted in the hook.
 const oddState = `/it's a "state" #1`
 
-// TestMain lets the test stand in for the program of the hook, and for its command status.
+// TestMain lets the test binary stand in for reprosign-verify when it is run as the hook or
+// with the command status.
 func TestMain(m *testing.M) {
 	var err error
 	switch strings.Join(os.Args[1:], "|") {
@@ -45,10 +46,11 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// ourSignature stands for a signature by the key of the repository checked.
+// ourSignature stands in for a signature by the key of the repository "checked".
 const ourSignature = "by our key"
 
-// hook accepts a package of the repository checked if that serves a file named after its digest.
+// hook is a simplified install check. It accepts a package of the repository "checked" if
+// the repository serves a file that is named after the package's digest.
 func hook(ctx context.Context) error {
 	t, err := Manager{}.Begin(ctx, os.Stdin)
 	if err != nil || t == nil {
@@ -78,7 +80,8 @@ func hook(ctx context.Context) error {
 	return errors.Join(slices.Collect(maps.Values(refused))...)
 }
 
-// sortSources takes the database of the repository checked for verified if the strict parser reads it.
+// sortSources groups the indexes of s. It treats the database of the repository "checked"
+// as verified, and returns an error if the strict parser rejects it.
 func sortSources(s installcheck.Store) (installcheck.Sources, error) {
 	sources := installcheck.Sources{CheckForeign: func(signature []byte) error {
 		if string(signature) == ourSignature {
@@ -103,7 +106,7 @@ func sortSources(s installcheck.Store) (installcheck.Sources, error) {
 type pkg struct {
 	name, origin string
 	version      string    // 1-1 by default
-	file         string    // has the origin by default
+	file         string    // the default name includes the origin
 	relation     [2]string // as in .PKGINFO
 	built        bool      // the repository serves evidence
 	forge        []string  // pairs of old and new text in the entry
@@ -117,7 +120,7 @@ func (p pkg) archive(files ...string) string {
 	return tarOf(append([]string{".PKGINFO", info, "from/" + p.name, p.origin}, files...)...)
 }
 
-// tarOf takes pairs of a name and a content.
+// tarOf returns a tar archive of files, which are pairs of name and content.
 func tarOf(files ...string) string {
 	var out strings.Builder
 	w := tar.NewWriter(&out)
@@ -128,7 +131,8 @@ func tarOf(files ...string) string {
 	return testkit.Must(&out, w.Close()).String()
 }
 
-// machine has the hook, and the repositories first, checked and last in /srv.
+// machine is a pacman system with the hook installed, and with the repositories "first",
+// "checked" and "last" in /srv.
 type machine struct {
 	*harness.Pacman
 
@@ -155,12 +159,14 @@ func newMachine(t *testing.T, system string) *machine {
 	return m
 }
 
-// configure sets options, and the server of the repository checked.
+// configure writes pacman's configuration with options, and with server as the server of
+// the repository "checked".
 func (m *machine) configure(options, server string) {
 	m.Configure(m.t, options+"\n[first]\nServer = file:///srv/first\n[checked]\nServer = "+server+"\n[last]\nServer = file:///srv/last\n")
 }
 
-// serve replaces a repository's database, also the machine's copy.
+// serve replaces the database of repository with one that lists packages, both on the
+// server and in the machine's copy.
 func (m *machine) serve(repository string, packages ...pkg) {
 	var members []string
 	for _, p := range packages {
@@ -185,14 +191,17 @@ func (m *machine) serve(repository string, packages ...pkg) {
 	}
 }
 
-// sh runs a script in which pacman asks nothing. frontend is another program with libalpm.
+// sh runs script, expects the exit status, and returns the output. In the script, pacman
+// does not prompt, and frontend runs pacman under another name to simulate a different
+// program that uses libalpm.
 func (m *machine) sh(status int, script string) string {
 	m.t.Helper()
 	const functions = `pacman() { command pacman --noconfirm "$@"; }; frontend() (exec -a frontend pacman --noconfirm "$@"); `
 	return m.Run(m.t, status, "bash", "-ec", functions+script)
 }
 
-// wantInstalled wants a script to install the package tool of an origin.
+// wantInstalled checks that script installs the package "tool" from origin and prints
+// texts. It then removes the package.
 func (m *machine) wantInstalled(script, origin string, texts ...string) {
 	m.t.Helper()
 	out := m.sh(0, script)
@@ -203,7 +212,8 @@ func (m *machine) wantInstalled(script, origin string, texts ...string) {
 	m.sh(0, "pacman -Rdd tool")
 }
 
-// wantRefused wants a script to fail, and not to install the package tool.
+// wantRefused checks that script fails, prints texts, and does not install the package
+// "tool".
 func (m *machine) wantRefused(script string, texts ...string) {
 	m.t.Helper()
 	out := m.sh(1, script)

@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
 )
 
-// openFrom opens files by digest, as rebuilders get them.
+// openFrom returns a function that opens one of files by its digest, as a rebuilder does.
 func openFrom(files []archive.File) func(buildenv.File) (io.ReadCloser, error) {
 	return func(wanted buildenv.File) (io.ReadCloser, error) {
 		for _, f := range files {

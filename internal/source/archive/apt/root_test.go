@@ -14,8 +14,9 @@ import (
 	"github.com/reprosign/reprosign/attest/buildenv"
 )
 
-// aptRoot is an apt with lists of its own, and with a machine of its own on which there is what
-// every builder has.
+// aptRoot is an isolated apt configuration with its own package lists. Its dpkg status
+// contains the base system of a builder: the essential packages, build-essential and
+// fakeroot.
 type aptRoot struct{ dir string }
 
 func newAptRoot(t *testing.T, sourcesList string) *aptRoot {
@@ -94,7 +95,8 @@ func (r *aptRoot) run(t *testing.T, name string, args ...string) string {
 	return string(out)
 }
 
-// chooses returns name and version of what apt would install.
+// chooses returns "name version" for each package that apt-get would download if run with
+// args.
 func (r *aptRoot) chooses(t *testing.T, args ...string) []string {
 	t.Helper()
 	var chosen []string
@@ -112,7 +114,8 @@ func (r *aptRoot) buildsWith(t *testing.T, source string, options ...string) []s
 	return r.onBase(t, append(options, "build-dep", source)...)
 }
 
-// onBase returns name and version of what every builder has and apt would install there.
+// onBase returns "name version", sorted, for the packages of the base system and those that
+// apt-get would add if run with args.
 func (r *aptRoot) onBase(t *testing.T, args ...string) []string {
 	t.Helper()
 	base, err := os.ReadFile(filepath.Join(r.dir, "base"))
