@@ -28,10 +28,10 @@ type Needs struct {
 }
 
 var (
-	// ownLibrary matches the libraries that are part of glibc.
-	ownLibrary = regexp.MustCompile(`\A(lib(c|m|mvec|pthread|dl|rt|util|resolv|anl)\.so\.\d|ld(-linux.*|64)?\.so\.\d)\z`)
-	// numbered matches a symbol version that is named after a release of glibc.
-	numbered = regexp.MustCompile(`\AGLIBC_(\d{1,3}(?:\.\d{1,3}){1,2})\z`)
+	// glibcLibrary matches the libraries that are part of glibc.
+	glibcLibrary = regexp.MustCompile(`\A(lib(c|m|mvec|pthread|dl|rt|util|resolv|anl)\.so\.\d|ld(-linux.*|64)?\.so\.\d)\z`)
+	// glibcSymbolVersion matches a symbol version that is named after a release of glibc.
+	glibcSymbolVersion = regexp.MustCompile(`\AGLIBC_(\d{1,3}(?:\.\d{1,3}){1,2})\z`)
 )
 
 // newer reports whether version a is newer than b. An empty version is the oldest.
@@ -55,7 +55,7 @@ func (c *collector) add(l linkage) error {
 		c.provided[l.soname] = true
 	}
 	c.musl = c.musl || l.musl
-	if slices.ContainsFunc(l.requires, func(r requirement) bool { return numbered.MatchString(r.version) }) {
+	if slices.ContainsFunc(l.requires, func(r requirement) bool { return glibcSymbolVersion.MatchString(r.version) }) {
 		for _, r := range l.requires {
 			c.require(r)
 		}
@@ -67,13 +67,13 @@ func (c *collector) add(l linkage) error {
 }
 
 func (c *collector) require(r requirement) {
-	number := numbered.FindStringSubmatch(r.version)
+	number := glibcSymbolVersion.FindStringSubmatch(r.version)
 	switch {
 	case r.library == "libgcc_s.so.1" && !newer(strings.TrimPrefix(r.version, "GCC_"), oldestGCC):
 		// Every system has it, and every Rust program needs it.
 	case r.library == "libgcc_s.so.1" && number != nil:
 		// On some architectures, its oldest symbols have a version of glibc.
-	case !ownLibrary.MatchString(r.library):
+	case !glibcLibrary.MatchString(r.library):
 		c.libraries[r.library] = true
 	case number != nil:
 		c.requireGlibc(number[1])

@@ -81,7 +81,7 @@ func (f *field) readLine(r *bufio.Reader) bool {
 			part = value
 		}
 		for i := 0; f.hash != "" && i < len(part); i++ {
-			f.take(part[i])
+			f.scanValueByte(part[i])
 		}
 		if !errors.Is(err, bufio.ErrBufferFull) {
 			return err == nil
@@ -89,8 +89,8 @@ func (f *field) readLine(r *bufio.Reader) bool {
 	}
 }
 
-// take reads a byte of the value. Within an entry, a line feed separates no words for apt.
-func (f *field) take(c byte) {
+// scanValueByte reads a byte of the value. Within an entry, a line feed separates no words for apt.
+func (f *field) scanValueByte(c byte) {
 	const shortestHash = 64
 	blank := c == ' ' || c == '\t'
 	if f.words == 0 && blank && f.digits >= shortestHash || f.words > 0 && !blank && !f.inWord {

@@ -30,13 +30,13 @@ func compressions(head []byte) (all []unpacker) {
 		fits   bool
 		unpack unpacker
 	}{
-		{at(head, 0, gzipMagic), unpackGzip},
-		{at(head, 0, "BZh") && (at(head, 4, "1AY&SY") || at(head, 4, "\x17rE8P\x90")), unpackBzip2},
-		{at(head, 0, "\xfd7zXZ\x00"), unpackXz},
-		{at(head, 0, "\x28\xb5\x2f\xfd") || at(head, 1, "\x2a\x4d\x18") && head[0]&0xf0 == 0x50, unpackZstd},
-		{at(head, 0, lzipMagic+"\x00") || at(head, 0, lzipMagic+"\x01"), unpackLzip},
+		{hasAt(head, 0, gzipMagic), unpackGzip},
+		{hasAt(head, 0, "BZh") && (hasAt(head, 4, "1AY&SY") || hasAt(head, 4, "\x17rE8P\x90")), unpackBzip2},
+		{hasAt(head, 0, "\xfd7zXZ\x00"), unpackXz},
+		{hasAt(head, 0, "\x28\xb5\x2f\xfd") || hasAt(head, 1, "\x2a\x4d\x18") && head[0]&0xf0 == 0x50, unpackZstd},
+		{hasAt(head, 0, lzipMagic+"\x00") || hasAt(head, 0, lzipMagic+"\x01"), unpackLzip},
 		{isLzma(head), unpackLzma},
-		{at(head, 0, "\xed\xab\xee\xdb"), unpackRPM},
+		{hasAt(head, 0, "\xed\xab\xee\xdb"), unpackRPM},
 	} {
 		if c.fits {
 			all = append(all, c.unpack)
@@ -45,14 +45,14 @@ func compressions(head []byte) (all []unpacker) {
 	return all
 }
 
-// at reports whether data has the text at an offset.
-func at(data []byte, offset int, text string) bool {
+// hasAt reports whether data has the text at an offset.
+func hasAt(data []byte, offset int, text string) bool {
 	return offset <= len(data) && bytes.HasPrefix(data[offset:], []byte(text))
 }
 
-// members joins the compressed streams that follow each other. Other data after them is
+// concatMembers joins the compressed streams that follow each other. Other data after them is
 // ignored, as libarchive does.
-func members(r *bufio.Reader, magic string, next func() (io.Reader, error)) io.Reader {
+func concatMembers(r *bufio.Reader, magic string, next func() (io.Reader, error)) io.Reader {
 	var member io.Reader
 	return readFunc(func(p []byte) (int, error) {
 		for {
@@ -84,7 +84,7 @@ func members(r *bufio.Reader, magic string, next func() (io.Reader, error)) io.R
 
 func unpackGzip(r *bufio.Reader) (io.Reader, error) {
 	var z gzip.Reader
-	return members(r, gzipMagic, func() (io.Reader, error) {
+	return concatMembers(r, gzipMagic, func() (io.Reader, error) {
 		err := z.Reset(r)
 		z.Multistream(false)
 		return &z, err
@@ -123,7 +123,7 @@ func isLzma(head []byte) bool {
 // unpackLzip reads members that each are LZMA with a header and a trailer of their own.
 func unpackLzip(r *bufio.Reader) (io.Reader, error) {
 	trailer := 0
-	return members(r, "", func() (io.Reader, error) {
+	return concatMembers(r, "", func() (io.Reader, error) {
 		var h [6]byte
 		if _, err := r.Discard(trailer); err != nil {
 			return nil, err
@@ -131,7 +131,7 @@ func unpackLzip(r *bufio.Reader) (io.Reader, error) {
 		if _, err := io.ReadFull(r, h[:]); err != nil {
 			return nil, err
 		}
-		if !at(h[:], 0, lzipMagic) {
+		if !hasAt(h[:], 0, lzipMagic) {
 			return nil, io.EOF
 		}
 		trailer = 12 + 8*int(h[4]&1)

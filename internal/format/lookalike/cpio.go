@@ -20,7 +20,7 @@ func checkCpio(r *bufio.Reader) error {
 			return nil
 		}
 		member := &io.LimitedReader{R: r, N: m.length}
-		if isEntry(m.name) {
+		if isDatabaseEntry(m.name) {
 			if err := checkEntry(m.name, member); err != nil {
 				return err
 			}
@@ -50,7 +50,7 @@ func peekCpioMember(r *bufio.Reader) (cpioMember, bool) {
 		link      = 0o120000
 	)
 	h, _ := r.Peek(headerSize + maxName)
-	if len(h) < headerSize || !at(h, 0, magic) {
+	if len(h) < headerSize || !hasAt(h, 0, magic) {
 		return cpioMember{}, false
 	}
 	// libarchive searches on for a header if any field is not a number.

@@ -25,12 +25,12 @@ func (s *search) formats(head []byte) (all []func(layer) error) {
 		check func(layer) error
 	}{
 		{len(head) >= tarBlock && isTarHeader(head[:tarBlock]), once(checkTar)},
-		{at(head, 0, "PK"), s.zip},
-		{at(head, 0, "0707") || at(head, 0, "\x71\xc7") || at(head, 0, "\xc7\x71"), once(checkCpio)},
+		{hasAt(head, 0, "PK"), s.checkZip},
+		{hasAt(head, 0, "0707") || hasAt(head, 0, "\x71\xc7") || hasAt(head, 0, "\xc7\x71"), once(checkCpio)},
 		// The first member of a Debian package names no package for pacman.
-		{at(head, 0, "!<arch>\n") && !at(head, 8, "debian-binary   ") && !at(head, 8, "debian-binary/  "), plain("an ar archive")},
-		{at(head, 0, "WARC/"), plain("a WARC archive")},
-		{at(head, 32<<10+1, "CD001"), plain("an ISO image", zisofsMagic)},
+		{hasAt(head, 0, "!<arch>\n") && !hasAt(head, 8, "debian-binary   ") && !hasAt(head, 8, "debian-binary/  "), plain("an ar archive")},
+		{hasAt(head, 0, "WARC/"), plain("a WARC archive")},
+		{hasAt(head, 32<<10+1, "CD001"), plain("an ISO image", zisofsMagic)},
 	} {
 		if f.fits {
 			all = append(all, f.check)
@@ -45,9 +45,9 @@ func cString(b []byte) string {
 	return string(text)
 }
 
-// unreadFormat returns the name of a format that libarchive would find in the beginning of a
+// unsupportedFormat returns the name of a format that libarchive would find in the beginning of a
 // file, and that this package cannot read.
-func unreadFormat(head []byte) string {
+func unsupportedFormat(head []byte) string {
 	for _, f := range []struct{ name, magic string }{
 		{"compress (.Z)", "\x1f\x9d"},
 		{"lz4", "\x04\x22\x4d\x18"},
@@ -57,14 +57,14 @@ func unreadFormat(head []byte) string {
 		{"grzip", "GRZipII\x00"},
 		{"xar", "xar!\x00\x1c"},
 	} {
-		if at(head, 0, f.magic) {
+		if hasAt(head, 0, f.magic) {
 			return f.name
 		}
 	}
 	// These are also found behind the code of a program that unpacks itself. Other programs have
 	// the magic numbers as constants, so more of the header must fit.
-	windows := at(head, 0, "MZ")
-	program := at(head, 0, "MZ") || at(head, 0, "\x7fELF")
+	windows := hasAt(head, 0, "MZ")
+	program := hasAt(head, 0, "MZ") || hasAt(head, 0, "\x7fELF")
 	for _, f := range []struct {
 		name, magic string
 		offset      int // of the magic in the header
@@ -74,7 +74,7 @@ func unreadFormat(head []byte) string {
 		{"7z", "7z\xbc\xaf\x27\x1c", 0, program, func(h []byte) bool { return crc32.ChecksumIEEE(h[12:32]) == binary.LittleEndian.Uint32(h[8:]) }},
 		{"rar", "Rar!\x1a\x07\x00", 0, program, isRarBlock},
 		{"rar", "Rar!\x1a\x07\x01\x00", 0, program, isRar5Block},
-		{"cab", "MSCF\x00\x00\x00\x00", 0, windows, func(h []byte) bool { return at(h, 12, "\x00\x00\x00\x00") && at(h, 24, "\x03\x01") }},
+		{"cab", "MSCF\x00\x00\x00\x00", 0, windows, func(h []byte) bool { return hasAt(h, 12, "\x00\x00\x00\x00") && hasAt(h, 24, "\x03\x01") }},
 		{"lha", "-l", 2, windows, isLhaHeader},
 	} {
 		for i := 0; i+longestHeader <= len(head); i++ {

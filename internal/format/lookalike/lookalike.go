@@ -32,7 +32,7 @@ func Check(ctx context.Context, r io.ReaderAt, size int64) error {
 
 // check also passes the beginning of the file and of each compressed stream in it to checkHead.
 func check(ctx context.Context, r io.ReaderAt, size int64, checkHead func([]byte) error) error {
-	file := &source{r: r}
+	file := &errorTracker{r: r}
 	open := func() io.Reader { return io.NewSectionReader(file, 0, size) }
 	err := checkGit(bufio.NewReader(open()))
 	if err == nil {
@@ -42,7 +42,7 @@ func check(ctx context.Context, r io.ReaderAt, size int64, checkHead func([]byte
 		err = checkApt(bufio.NewReader(open()))
 	}
 	if err == nil {
-		err = checkPacman(&search{ctx: ctx, left: maxUnpacked, checkHead: checkHead}, file, size)
+		err = checkPacman(&search{ctx: ctx, budget: maxUnpacked, checkHead: checkHead}, file, size)
 	}
 	// A parser cannot tell a broken file from a broken disk.
 	if fault := errors.Join(file.err, ctx.Err()); fault != nil {
@@ -51,14 +51,14 @@ func check(ctx context.Context, r io.ReaderAt, size int64, checkHead func([]byte
 	return err
 }
 
-// source is a file that remembers why it could not be read.
-type source struct {
+// errorTracker is a file that remembers why it could not be read.
+type errorTracker struct {
 	r   io.ReaderAt
 	err error
 }
 
 // ReadAt implements io.ReaderAt.
-func (s *source) ReadAt(p []byte, at int64) (int, error) {
+func (s *errorTracker) ReadAt(p []byte, at int64) (int, error) {
 	n, err := s.r.ReadAt(p, at)
 	if err != nil && !errors.Is(err, io.EOF) {
 		s.err = err

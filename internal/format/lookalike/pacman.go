@@ -30,9 +30,9 @@ func checkPacman(s *search, r io.ReaderAt, size int64) error {
 	file := func(use func(*bufio.Reader) error) error {
 		return use(s.buffer(io.NewSectionReader(r, 0, size)))
 	}
-	err := s.layer(file, 0)
+	err := s.checkLayer(file, 0)
 	if err == nil && endsLikeZip(r, size) {
-		err = s.zip(file)
+		err = s.checkZip(file)
 	}
 	if _, refused := errors.AsType[*Error](err); err == nil || refused {
 		return err
@@ -48,14 +48,14 @@ type layer func(use func(*bufio.Reader) error) error
 
 // search is the work on one file.
 type search struct {
-	ctx  context.Context
-	left int64 // bytes that may still be read
+	ctx    context.Context
+	budget int64 // bytes that may still be read
 
 	checkHead func([]byte) error
 }
 
-// layer looks for a database or a repomd.xml in a layer, and in those within it.
-func (s *search) layer(l layer, depth int) error {
+// checkLayer looks for a database or a repomd.xml in a layer, and in those within it.
+func (s *search) checkLayer(l layer, depth int) error {
 	var head []byte
 	if err := l(func(r *bufio.Reader) error {
 		var err error
@@ -70,7 +70,7 @@ func (s *search) layer(l layer, depth int) error {
 	if err := checkRepomd(l, head); err != nil {
 		return err
 	}
-	if name := unreadFormat(head); name != "" {
+	if name := unsupportedFormat(head); name != "" {
 		return fmt.Errorf("it is in the format %s", name)
 	}
 	for _, read := range s.formats(head) {
@@ -91,7 +91,7 @@ func (s *search) layer(l layer, depth int) error {
 				return use(s.buffer(r))
 			})
 		}
-		if err := s.layer(inner, depth+1); err != nil {
+		if err := s.checkLayer(inner, depth+1); err != nil {
 			return err
 		}
 	}
@@ -110,8 +110,8 @@ func (s *search) buffer(r io.Reader) *bufio.Reader {
 }
 
 func (s *search) spend(n int) error {
-	s.left -= int64(n)
-	if s.left < 0 {
+	s.budget -= int64(n)
+	if s.budget < 0 {
 		return fmt.Errorf("it unpacks to more than %d GiB", maxUnpacked>>30)
 	}
 	return s.ctx.Err()
@@ -129,13 +129,13 @@ func namesPackage(member string) bool {
 	return top == "" || strings.Count(top, "-") >= 2 // with an empty name pacman reads outside it
 }
 
-// isEntry reports whether pacman reads the fields of a package from a member.
-func isEntry(member string) bool {
+// isDatabaseEntry reports whether pacman reads the fields of a package from a member.
+func isDatabaseEntry(member string) bool {
 	dir, base := path.Split(member)
 	return namesPackage(member) && dir != "" && (base == "desc" || base == "depends" || base == "files")
 }
 
-// checkEntry refuses a member of which [isEntry] is true, if it has the field.
+// checkEntry refuses a member of which [isDatabaseEntry] is true, if it has the field.
 func checkEntry(member string, content io.Reader) error {
 	found, err := contains(content, fileNameField)
 	if found {
@@ -170,13 +170,13 @@ func contains(r io.Reader, texts ...string) (bool, error) {
 			}
 		}
 		if err != nil {
-			return false, unlessEOF(err)
+			return false, ignoreEOF(err)
 		}
 		buffer = append(buffer[:0], buffer[max(0, len(buffer)-overlap):]...)
 	}
 }
 
-func unlessEOF(err error) error {
+func ignoreEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return nil
 	}

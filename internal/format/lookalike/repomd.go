@@ -50,9 +50,9 @@ var repomdSigns = [][]string{
 // keys for packages and for the index. libzypp also unpacks the index. head is the layer's beginning.
 func checkRepomd(l layer, head []byte) error {
 	switch {
-	case at(head, 0, zchunkMagic):
+	case hasAt(head, 0, zchunkMagic):
 		return errZchunk
-	case at(head, 0, ebcdicMagic):
+	case hasAt(head, 0, ebcdicMagic):
 		return errEncoding
 	case !mayBeXML(head):
 		return nil
@@ -74,7 +74,7 @@ func checkRepomd(l layer, head []byte) error {
 
 // mayBeXML reports whether markup is the first thing in a file, or could follow after a blank head.
 func mayBeXML(head []byte) bool {
-	if at(head, 0, "\x00\x00\x00\x00") { // Disk images begin like this, and no encoding of XML does.
+	if hasAt(head, 0, "\x00\x00\x00\x00") { // Disk images begin like this, and no encoding of XML does.
 		return false
 	}
 	first, err := xmlText(bufio.NewReader(bytes.NewReader(head))).ReadByte()
@@ -83,10 +83,10 @@ func mayBeXML(head []byte) bool {
 
 func checkDeclaration(r *bufio.Reader) error {
 	start, err := xmlText(r).Peek(maxDeclaration)
-	if at(start, 0, "<?xml ") && !knownDeclaration.Match(start) {
+	if hasAt(start, 0, "<?xml ") && !knownDeclaration.Match(start) {
 		return errEncoding
 	}
-	return unlessEOF(err)
+	return ignoreEOF(err)
 }
 
 func hasAllWords(l layer, words []string) (found bool, err error) {

@@ -30,13 +30,13 @@ func checkTar(r *bufio.Reader) error {
 			return checkRest(r, "a tar archive with unusual headers", solarisHoles)
 		}
 		if err != nil {
-			return unlessEOF(err)
+			return ignoreEOF(err)
 		}
 		if m.file && !slices.ContainsFunc(m.names, namesPackage) {
 			return nil
 		}
 		content := &io.LimitedReader{R: r, N: padded(m.size)}
-		if i := slices.IndexFunc(m.names, isEntry); i >= 0 {
+		if i := slices.IndexFunc(m.names, isDatabaseEntry); i >= 0 {
 			if err := checkEntry(m.names[i], content); err != nil {
 				return err
 			}
@@ -69,7 +69,7 @@ func nextTarMember(r *bufio.Reader) (m tarMember, err error) {
 		}
 		kind := h[156]
 		if strings.IndexByte("xgLK", kind) < 0 {
-			if err := m.header(h, size); err != nil {
+			if err := m.applyHeader(h, size); err != nil {
 				return m, err
 			}
 			_, err := r.Discard(tarBlock)
@@ -83,14 +83,14 @@ func nextTarMember(r *bufio.Reader) (m tarMember, err error) {
 		if _, err := io.ReadFull(r, extension); err != nil {
 			return m, err
 		}
-		if err := m.extend(kind, extension[tarBlock:tarBlock+size]); err != nil {
+		if err := m.applyExtension(kind, extension[tarBlock:tarBlock+size]); err != nil {
 			return m, err
 		}
 	}
 }
 
-// header takes the last header of a member.
-func (m *tarMember) header(h []byte, size int64) error {
+// applyHeader takes the last header of a member.
+func (m *tarMember) applyHeader(h []byte, size int64) error {
 	name := cString(h[:100])
 	kind := h[156]
 	m.names = append(m.names, name)
@@ -108,8 +108,8 @@ func (m *tarMember) header(h []byte, size int64) error {
 	return nil
 }
 
-// extend takes an extended header: a long name or link of GNU tar, or records of pax.
-func (m *tarMember) extend(kind byte, data []byte) error {
+// applyExtension takes an extended header: a long name or link of GNU tar, or records of pax.
+func (m *tarMember) applyExtension(kind byte, data []byte) error {
 	if kind == 'L' {
 		m.names = append(m.names, cString(data))
 	}

@@ -26,16 +26,16 @@ func endsLikeZip(r io.ReaderAt, size int64) bool {
 	return found
 }
 
-// zip refuses a zip archive with an entry of a database. libarchive takes names from the header
+// checkZip refuses a zip archive with an entry of a database. libarchive takes names from the header
 // before each member, not from the directory at the end. So every such header counts, wherever it is.
-func (s *search) zip(l layer) error {
+func (s *search) checkZip(l layer) error {
 	stored := ""
 	err := l(func(small *bufio.Reader) error {
 		r := bufio.NewReaderSize(small, maxZipEntry)
 		for {
 			h, err := nextZipHeader(r)
 			if err != nil {
-				return unlessEOF(err)
+				return ignoreEOF(err)
 			}
 			if err := s.spend(len(h)); err != nil {
 				return err
@@ -43,10 +43,10 @@ func (s *search) zip(l layer) error {
 			names := zipNames(h)
 			method := binary.LittleEndian.Uint16(h[8:])
 			length := len(h)
-			if i := slices.IndexFunc(names, isEntry); i >= 0 && method == 0 {
+			if i := slices.IndexFunc(names, isDatabaseEntry); i >= 0 && method == 0 {
 				stored = names[i]
 			} else if i >= 0 {
-				if err := s.zipEntry(r, names[i], method, length); err != nil {
+				if err := s.checkZipEntry(r, names[i], method, length); err != nil {
 					return err
 				}
 			}
@@ -75,7 +75,7 @@ func nextZipHeader(r *bufio.Reader) ([]byte, error) {
 			continue
 		}
 		h, err := r.Peek(zipHeader + int(binary.LittleEndian.Uint16(window[26:])) + int(binary.LittleEndian.Uint16(window[28:])))
-		if err == nil || unlessEOF(err) != nil {
+		if err == nil || ignoreEOF(err) != nil {
 			return h, err
 		}
 		_, _ = r.Discard(len(zipMagic)) // no header, but a shorter one may follow
@@ -102,8 +102,8 @@ func zipNames(h []byte) []string {
 	return names
 }
 
-// zipEntry checks the packed member whose header comes next, without reading past it.
-func (s *search) zipEntry(r *bufio.Reader, name string, method uint16, headerLength int) error {
+// checkZipEntry checks the packed member whose header comes next, without reading past it.
+func (s *search) checkZipEntry(r *bufio.Reader, name string, method uint16, headerLength int) error {
 	const deflate = 8
 	if method != deflate {
 		return fmt.Errorf("its member %.80q is compressed with method %d of zip", name, method)
