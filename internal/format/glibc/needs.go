@@ -19,7 +19,8 @@ const maxLibraries = 1 << 14
 type Needs struct {
 	// Glibc is the oldest version that can run all programs, such as 2.34. It is empty if none uses glibc.
 	Glibc string
-	// Depends is the version of glibc that a deb asks for, if that is newer than Glibc.
+	// Depends is the version of glibc that a deb declares as a dependency, if that is newer
+	// than Glibc.
 	Depends string
 	// Musl is set if a program is linked dynamically with musl.
 	Musl bool
@@ -49,7 +50,8 @@ func newCollector() *collector {
 	return &collector{libraries: map[string]bool{}, provided: map[string]bool{}}
 }
 
-// add ignores the requirements of a file for another C library, such as that of Android or OpenBSD.
+// add records the libraries that a file provides and requires. It ignores the requirements
+// of a file that uses no glibc symbol version, such as a program for Android or OpenBSD.
 func (c *collector) add(l linkage) error {
 	if l.soname != "" {
 		c.provided[l.soname] = true
@@ -80,7 +82,8 @@ func (c *collector) require(r requirement) {
 	case r.version == "GLIBC_ABI_DT_RELR":
 		c.requireGlibc("2.36")
 	case r.version != "":
-		// Distributions add features such as GLIBC_ABI_GNU2_TLS to old releases, so no number stands for them.
+		// Distributions backport features such as GLIBC_ABI_GNU2_TLS to old releases, so
+		// they imply no version number.
 		c.libraries[r.library+" with "+r.version] = true
 	}
 }

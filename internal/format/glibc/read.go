@@ -27,12 +27,13 @@ const (
 	maxUnpacked = 4 << 30 // bytes of a tarball
 )
 
-// Read returns the needs of the files in dir. It reads ELF files, also inside debs and tarballs. Of an
-// rpm it reads only the requirements that rpmbuild has computed from such files.
+// Read returns the needs of files, which are in dir. It reads ELF files, also inside debs
+// and tarballs. For an rpm it reads only the requirements that rpmbuild has computed from
+// such files.
 //
-// Unpacking takes long, and the programs of a Go release are large and static. So Read first
-// stops at the first ELF file of each archive, and reads all files only if it has seen a dynamic file,
-// or a deb that depends on glibc.
+// Unpacking is slow, and the programs of a Go release are large and static. So a first pass
+// stops at the first ELF file of each archive. A second pass reads all files only if the
+// first has found a file that uses glibc or musl, or a deb that depends on glibc.
 func Read(dir string, files attest.Artifacts) (Needs, error) {
 	first := reader{collector: newCollector(), firstOnly: true}
 	if err := first.readFiles(dir, files); err != nil {

@@ -12,7 +12,8 @@ import (
 // Bookworm is the version of glibc in Debian 12.
 const Bookworm = "2.36"
 
-// oldestGCC is the newest symbol version of libgcc_s that all of the distributions' releases have.
+// oldestGCC is the newest symbol version of libgcc_s that every release in distributions
+// provides.
 const oldestGCC = "7.0.0"
 
 // maxNamed limits the libraries that a sentence names.
@@ -20,7 +21,7 @@ const maxNamed = 6
 
 type release struct{ name, glibc string }
 
-// A distribution has its releases with long-term support, oldest first.
+// A distribution lists its releases with long-term support, oldest first.
 type distribution struct {
 	releases []release
 	// common is the version of glibc in the oldest release that many customers still run.
@@ -59,7 +60,8 @@ func (n Needs) ExcludesCommonSystems() bool {
 // NewerThan reports whether a program or a deb needs a newer glibc than version.
 func (n Needs) NewerThan(version string) bool { return newer(cmp.Or(n.Depends, n.Glibc), version) }
 
-// Sentence says which systems can run the release called name. It is empty for static programs.
+// Sentence describes which systems can run the release called name. It returns "" for
+// static programs.
 func (n Needs) Sentence(name string) string {
 	const musl = "musl's shared library, which Debian, Ubuntu and RHEL do not install by default"
 	switch {

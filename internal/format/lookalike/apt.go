@@ -9,19 +9,19 @@ import (
 
 const blanks = " \t\v\f\r"
 
-// checkApt refuses a file whose first paragraph, as apt reads it, lists files with their SHA256
-// or SHA512. Without such a list apt gets no package from a Release file.
+// checkApt rejects a file whose first paragraph, as apt parses it, lists files with their
+// SHA256 or SHA512. Without such a list, apt accepts no package from a Release file.
 //
-// The signature of a file can also be moved into an InRelease file. apt then verifies and
-// parses the same bytes as here.
+// This also covers a signature that is moved into an InRelease file, because apt then
+// verifies and parses the same bytes.
 func checkApt(r *bufio.Reader) error {
 	// apt unwraps a Release file that is itself a signed message, and does not verify that
 	// signature. Its first paragraph then comes after the armor, so all lines count.
 	wrapped := begins(r, "-----BEGIN PGP SIGNED MESSAGE-----")
-	f := field{inName: true} // empty lines at the beginning end nothing
+	f := field{inName: true} // leading empty lines do not end the paragraph
 	for {
 		if wrapped && begins(r, "- ") {
-			_, _ = r.Discard(len("- ")) // they were seen
+			_, _ = r.Discard(len("- ")) // the bytes are buffered
 		}
 		skipAll(r, "\r")
 		if begins(r, "\n") && !f.inName && !wrapped {
@@ -45,23 +45,24 @@ func checkApt(r *bufio.Reader) error {
 
 const wordsOfEntry = 3 // hash, size and name
 
-// field is the field that is being read.
+// field is the parser's state for the current field of a Release file.
 type field struct {
-	hash string // its name, if that is one of a strong hash
-	// inName says that its colon is still to come. apt looks for it even after empty lines, so
-	// binary data before the fields is just another field.
+	hash string // "SHA256" or "SHA512" if the field has that name, and otherwise ""
+	// inName is true until the field's colon has been read. apt searches for the colon even
+	// across empty lines, so binary data before the fields is just another field.
 	inName bool
-	digits int // of the current word; -1 if it is not hexadecimal
-	words  int // since the first hash in its value, with that hash
+	digits int // hexadecimal digits in the current word; -1 if it has other characters
+	words  int // words in the value, counted from its first hash
 	inWord bool
 }
 
-// beginField reads the name of a field if the field is named after a strong hash.
+// beginField starts a new field. If the next bytes are SHA256 or SHA512 in any case, it
+// consumes them and records the name.
 func beginField(r *bufio.Reader) field {
 	next, _ := r.Peek(len("SHA256"))
 	for _, hash := range []string{"SHA256", "SHA512"} {
 		if bytes.EqualFold(next, []byte(hash)) {
-			_, _ = r.Discard(len(hash)) // they were seen
+			_, _ = r.Discard(len(hash)) // the bytes are buffered
 			return field{hash: hash, inName: true}
 		}
 	}
@@ -89,7 +90,8 @@ func (f *field) readLine(r *bufio.Reader) bool {
 	}
 }
 
-// scanValueByte reads a byte of the value. Within an entry, a line feed separates no words for apt.
+// scanValueByte updates the word counts for the next byte of the field's value. Within an
+// entry, apt does not treat a line feed as a word separator.
 func (f *field) scanValueByte(c byte) {
 	const shortestHash = 64
 	blank := c == ' ' || c == '\t'
@@ -114,6 +116,6 @@ func nextIsOneOf(r *bufio.Reader, set string) bool {
 
 func skipAll(r *bufio.Reader, set string) {
 	for nextIsOneOf(r, set) {
-		_, _ = r.Discard(1) // it was seen
+		_, _ = r.Discard(1) // the byte is buffered
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
-// unpacker returns what a stream unpacks to.
+// unpacker returns a reader for the decompressed content of a stream.
 type unpacker func(*bufio.Reader) (io.Reader, error)
 
 const (
@@ -24,7 +24,8 @@ const (
 	unknownSize = 1<<64 - 1
 )
 
-// compressions returns an unpacker for each of libarchive's filters that accepts the beginning of a file.
+// compressions returns an unpacker for each libarchive filter that would accept head, the
+// beginning of a file.
 func compressions(head []byte) (all []unpacker) {
 	for _, c := range []struct {
 		fits   bool
@@ -45,13 +46,14 @@ func compressions(head []byte) (all []unpacker) {
 	return all
 }
 
-// hasAt reports whether data has the text at an offset.
+// hasAt reports whether data contains text at offset.
 func hasAt(data []byte, offset int, text string) bool {
 	return offset <= len(data) && bytes.HasPrefix(data[offset:], []byte(text))
 }
 
-// concatMembers joins the compressed streams that follow each other. Other data after them is
-// ignored, as libarchive does.
+// concatMembers returns the concatenated content of consecutive compressed streams in r,
+// each of which begins with magic. next opens one stream. Other trailing data is ignored,
+// as in libarchive.
 func concatMembers(r *bufio.Reader, magic string, next func() (io.Reader, error)) io.Reader {
 	var member io.Reader
 	return readFunc(func(p []byte) (int, error) {
@@ -96,8 +98,8 @@ func unpackLzma(r *bufio.Reader) (io.Reader, error)  { return decompress.Files.L
 func unpackXz(r *bufio.Reader) (io.Reader, error)    { return decompress.Files.XZ(r) }
 func unpackZstd(r *bufio.Reader) (io.Reader, error)  { return decompress.Files.Zstd(r) }
 
-// isLzma reports whether data begins with a header that libarchive takes for LZMA. The format has
-// no magic number.
+// isLzma reports whether libarchive would accept head as the beginning of an LZMA stream.
+// The format has no magic number, so this is a heuristic.
 func isLzma(head []byte) bool {
 	const header, mostProperties = 13, 224
 	if len(head) <= header || head[0] > mostProperties || head[header] != 0 {
@@ -120,7 +122,8 @@ func isLzma(head []byte) bool {
 	return err == nil
 }
 
-// unpackLzip reads members that each are LZMA with a header and a trailer of their own.
+// unpackLzip decompresses an lzip file: a series of LZMA streams, each with its own header
+// and trailer.
 func unpackLzip(r *bufio.Reader) (io.Reader, error) {
 	trailer := 0
 	return concatMembers(r, "", func() (io.Reader, error) {

@@ -7,9 +7,10 @@ import (
 	"io"
 )
 
-// checkCpio refuses a cpio archive with an entry of a database. It reads members in the format newc,
-// which rpm packages have. It cannot stop at their first file: nfpm writes absolute paths, which
-// pacman does not reject reliably.
+// checkCpio rejects a cpio archive that contains a pacman database entry. It parses the
+// newc format, which rpm packages use, and falls back to checkRest for other headers. It
+// cannot simply stop at the first regular file: nfpm writes absolute paths, which pacman
+// does not reject reliably.
 func checkCpio(r *bufio.Reader) error {
 	for {
 		m, ok := peekCpioMember(r)
@@ -37,7 +38,8 @@ type cpioMember struct {
 	directory bool
 }
 
-// peekCpioMember returns the next member, unless programs could disagree about its name or its end.
+// peekCpioMember parses the next newc header without consuming it. It returns false if
+// there is none, or if parsers could disagree about the member's name or length.
 func peekCpioMember(r *bufio.Reader) (cpioMember, bool) {
 	const (
 		magic      = "070701"
@@ -53,7 +55,7 @@ func peekCpioMember(r *bufio.Reader) (cpioMember, bool) {
 	if len(h) < headerSize || !hasAt(h, 0, magic) {
 		return cpioMember{}, false
 	}
-	// libarchive searches on for a header if any field is not a number.
+	// If any field is not a number, libarchive skips ahead to search for another header.
 	fields, err := hex.AppendDecode(nil, h[len(magic):headerSize])
 	if err != nil {
 		return cpioMember{}, false

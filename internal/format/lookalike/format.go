@@ -11,8 +11,8 @@ import (
 // zisofsMagic begins a file in an ISO image that libarchive unpacks.
 const zisofsMagic = "\x37\xe4\x53\x96\xc9\xdb\xd6\x07"
 
-// formats returns a check for each of libarchive's formats that the beginning of a file fits.
-// mtree is missing, because its members have no content.
+// formats returns a check for each libarchive archive format that head, the beginning of a
+// file, matches. It omits mtree, whose members have no content.
 func (s *search) formats(head []byte) (all []func(layer) error) {
 	once := func(check func(*bufio.Reader) error) func(layer) error {
 		return func(l layer) error { return l(check) }
@@ -27,7 +27,7 @@ func (s *search) formats(head []byte) (all []func(layer) error) {
 		{len(head) >= tarBlock && isTarHeader(head[:tarBlock]), once(checkTar)},
 		{hasAt(head, 0, "PK"), s.checkZip},
 		{hasAt(head, 0, "0707") || hasAt(head, 0, "\x71\xc7") || hasAt(head, 0, "\xc7\x71"), once(checkCpio)},
-		// The first member of a Debian package names no package for pacman.
+		// pacman rejects a Debian package, because debian-binary is not a package's path.
 		{hasAt(head, 0, "!<arch>\n") && !hasAt(head, 8, "debian-binary   ") && !hasAt(head, 8, "debian-binary/  "), plain("an ar archive")},
 		{hasAt(head, 0, "WARC/"), plain("a WARC archive")},
 		{hasAt(head, 32<<10+1, "CD001"), plain("an ISO image", zisofsMagic)},
@@ -45,8 +45,8 @@ func cString(b []byte) string {
 	return string(text)
 }
 
-// unsupportedFormat returns the name of a format that libarchive would find in the beginning of a
-// file, and that this package cannot read.
+// unsupportedFormat returns the name of a format that libarchive would detect in head but
+// this package cannot read, or "".
 func unsupportedFormat(head []byte) string {
 	for _, f := range []struct{ name, magic string }{
 		{"compress (.Z)", "\x1f\x9d"},
@@ -61,8 +61,9 @@ func unsupportedFormat(head []byte) string {
 			return f.name
 		}
 	}
-	// These are also found behind the code of a program that unpacks itself. Other programs have
-	// the magic numbers as constants, so more of the header must fit.
+	// libarchive also finds these formats inside self-extracting programs. Ordinary
+	// programs may contain the magic numbers as constants, so more of the header must match
+	// there.
 	windows := hasAt(head, 0, "MZ")
 	program := hasAt(head, 0, "MZ") || hasAt(head, 0, "\x7fELF")
 	for _, f := range []struct {
@@ -94,7 +95,7 @@ func unsupportedFormat(head []byte) string {
 	return ""
 }
 
-// longestHeader is how many bytes a function that judges a header may rely on.
+// longestHeader is the number of bytes that a header check in unsupportedFormat may access.
 const longestHeader = 32
 
 // isRarBlock reports whether the type of a block follows the magic number of RAR 4.
@@ -119,7 +120,8 @@ func isLhaHeader(h []byte) bool {
 
 var uuBegin = regexp.MustCompile(`(?:^|[\r\n])begin(?:-base64)? [0-7]{3} `)
 
-// isUuencoded reports whether encoded data begins within ASCII text.
+// isUuencoded reports whether the leading ASCII text of head has the "begin" line of
+// uuencoded data.
 func isUuencoded(head []byte) bool {
 	if end := bytes.IndexFunc(head, func(r rune) bool { return r > '~' || r < ' ' && r != '\r' && r != '\n' }); end >= 0 {
 		head = head[:end]

@@ -10,8 +10,9 @@ import (
 // gitObject matches the first line of a tag, a commit or the certificate of a signed push.
 var gitObject = regexp.MustCompile(`^(?:(?:object|tree) (?:[0-9a-fA-F]{40}|[0-9a-fA-F]{64})|certificate version 0\.1)\n`)
 
-// checkGit refuses what Git signs. git verify-tag does not parse a tag that it is given by its
-// hash. It only looks for the line "tagger", before the first empty line and the first zero byte.
+// checkGit rejects a file that Git could accept as a signed tag, commit or push. git
+// verify-tag does not parse a tag that is given by its hash. It only searches for a
+// "tagger" line before the first empty line and the first zero byte.
 func checkGit(r *bufio.Reader) error {
 	refuse := func(why string) error {
 		return &Error{"Git would read it as a signed object: " + why, "begin the file with an empty line, or compress it"}

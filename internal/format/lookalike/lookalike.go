@@ -1,11 +1,13 @@
-// Package lookalike finds built files that a client would take for something else.
+// Package lookalike detects built files that a client could mistake for signed metadata.
 //
-// An OpenPGP signature does not say what kind of file it is for. So the signature of a built file
-// also serves as the signature of a pacman database, apt's Release file, repomd.xml, an rpm package
-// or a Git tag, if the client can read the file in that format. docs/spec/what-is-built.md lists the rules.
+// An OpenPGP signature does not state what kind of file it is for. So the signature of a
+// built file also serves as the signature of a pacman database, apt's Release file,
+// repomd.xml, an rpm package or a Git tag, if the client can parse the file in that format.
+// docs/spec/what-is-built.md lists the rules.
 //
-// The rules follow the clients' parsers, which are far more lenient than their formats. Files
-// are read as streams. The result depends on their bytes alone, so all agents come to the same.
+// The rules follow the clients' parsers, which are far more lenient than their formats.
+// Files are read as streams. The result depends only on their bytes, so all rebuilders get
+// the same result.
 package lookalike
 
 import (
@@ -15,22 +17,24 @@ import (
 	"io"
 )
 
-// Error says why a file must not be signed.
+// Error explains why a file must not be signed.
 type Error struct {
-	Reason string // what a client would take the file for, and why
+	Reason string // how a client would misread the file, and why
 	Remedy string // what the publisher can change
 }
 
 // Error implements error.
 func (e *Error) Error() string { return e.Reason + "; " + e.Remedy }
 
-// Check returns an *[Error] if apt, pacman, dnf, zypper, rpm or Git would read the file as an index, a header or an object,
-// or if that cannot be ruled out. size is in bytes. Any other error is one of ctx or of r.
+// Check returns an *[Error] if apt, pacman, dnf, zypper, rpm or Git would read the size
+// bytes in r as an index, an rpm header or a Git object, or if that cannot be ruled out.
+// Any other error comes from ctx or r.
 func Check(ctx context.Context, r io.ReaderAt, size int64) error {
 	return check(ctx, r, size, func([]byte) error { return nil })
 }
 
-// check also passes the beginning of the file and of each compressed stream in it to checkHead.
+// check implements [Check]. It also passes the beginning of the file, and of each
+// decompressed layer in it, to checkHead.
 func check(ctx context.Context, r io.ReaderAt, size int64, checkHead func([]byte) error) error {
 	file := &errorTracker{r: r}
 	open := func() io.Reader { return io.NewSectionReader(file, 0, size) }
@@ -44,14 +48,15 @@ func check(ctx context.Context, r io.ReaderAt, size int64, checkHead func([]byte
 	if err == nil {
 		err = checkPacman(&search{ctx: ctx, budget: maxUnpacked, checkHead: checkHead}, file, size)
 	}
-	// A parser cannot tell a broken file from a broken disk.
+	// The parsers treat an I/O error like malformed content, so a read error or
+	// cancellation overrides their result.
 	if fault := errors.Join(file.err, ctx.Err()); fault != nil {
 		return fault
 	}
 	return err
 }
 
-// errorTracker is a file that remembers why it could not be read.
+// errorTracker wraps a file and records the last read error other than io.EOF.
 type errorTracker struct {
 	r   io.ReaderAt
 	err error

@@ -13,19 +13,21 @@ import (
 
 // Limits of the search for a pacman database.
 const (
-	maxLayers   = 3        // compressions within each other; an rpm package has two
+	maxLayers   = 3        // nested compressions; an rpm package has two
 	maxUnpacked = 64 << 30 // bytes, of all layers and attempts together
-	// headSize is how many bytes tell the format. libarchive looks for an archive in the first
-	// 512 KiB of a program.
+	// headSize is the number of bytes used to detect the format. libarchive searches for an
+	// archive in the first 512 KiB of a program.
 	headSize = 1 << 20
 )
 
 // fileNameField is the field without which pacman cannot fetch a package of a database.
 const fileNameField = "%FILENAME%"
 
-// checkPacman refuses a file from which pacman would install a package. pacman opens a database
-// with libarchive, in any format and any number of compressions. A file can have several formats
-// at once, and libarchive chooses one of them. Here all of them are tried.
+// checkPacman rejects a file from which pacman would install a package, or that cannot be
+// checked. pacman opens a database with libarchive, which accepts many archive formats and
+// nested compressions. A file can match several formats at once, so checkPacman tries all
+// of them instead of predicting libarchive's choice. It also applies checkRepomd to each
+// layer.
 func checkPacman(s *search, r io.ReaderAt, size int64) error {
 	file := func(use func(*bufio.Reader) error) error {
 		return use(s.buffer(io.NewSectionReader(r, 0, size)))
@@ -43,10 +45,11 @@ func checkPacman(s *search, r io.ReaderAt, size int64) error {
 	}
 }
 
-// layer is a file, or what a compression in it unpacks to. Each call reads it from its beginning.
+// A layer is the content of a file, or the result of decompressing it one or more times.
+// Each call passes use a new reader that starts at the layer's beginning.
 type layer func(use func(*bufio.Reader) error) error
 
-// search is the work on one file.
+// search holds the state for checking the layers of one file.
 type search struct {
 	ctx    context.Context
 	budget int64 // bytes that may still be read
@@ -54,7 +57,8 @@ type search struct {
 	checkHead func([]byte) error
 }
 
-// checkLayer looks for a database or a repomd.xml in a layer, and in those within it.
+// checkLayer rejects l if it is a pacman database or a repomd.xml, and recurses into its
+// compressed content. depth is the number of compressions already removed.
 func (s *search) checkLayer(l layer, depth int) error {
 	var head []byte
 	if err := l(func(r *bufio.Reader) error {
@@ -98,7 +102,7 @@ func (s *search) checkLayer(l layer, depth int) error {
 	return nil
 }
 
-// buffer returns a reader whose bytes count against the limit.
+// buffer returns a buffered reader for r that charges the bytes it reads to s.budget.
 func (s *search) buffer(r io.Reader) *bufio.Reader {
 	return bufio.NewReaderSize(readFunc(func(p []byte) (int, error) {
 		n, err := r.Read(p)
@@ -109,6 +113,8 @@ func (s *search) buffer(r io.Reader) *bufio.Reader {
 	}), 64<<10)
 }
 
+// spend deducts n bytes from the budget. It fails if the budget is exhausted or the context
+// is done.
 func (s *search) spend(n int) error {
 	s.budget -= int64(n)
 	if s.budget < 0 {
@@ -122,20 +128,23 @@ type readFunc func([]byte) (int, error)
 // Read implements io.Reader.
 func (f readFunc) Read(p []byte) (int, error) { return f(p) }
 
-// namesPackage reports whether a member's path begins with NAME-VERSION-RELEASE. pacman rejects
-// the whole database if one member that is no directory has another path.
+// namesPackage reports whether pacman could parse the first element of a member's path as
+// NAME-VERSION-RELEASE. pacman rejects the whole database if any member other than a
+// directory has another path, so callers can stop at such a member.
 func namesPackage(member string) bool {
 	top, _, _ := strings.Cut(member, "/")
-	return top == "" || strings.Count(top, "-") >= 2 // with an empty name pacman reads outside it
+	return top == "" || strings.Count(top, "-") >= 2 // for an empty name, pacman reads outside the string
 }
 
-// isDatabaseEntry reports whether pacman reads the fields of a package from a member.
+// isDatabaseEntry reports whether pacman would read a package's fields from the member with
+// this path.
 func isDatabaseEntry(member string) bool {
 	dir, base := path.Split(member)
 	return namesPackage(member) && dir != "" && (base == "desc" || base == "depends" || base == "files")
 }
 
-// checkEntry refuses a member of which [isDatabaseEntry] is true, if it has the field.
+// checkEntry rejects a database entry (see [isDatabaseEntry]) whose content contains
+// fileNameField.
 func checkEntry(member string, content io.Reader) error {
 	found, err := contains(content, fileNameField)
 	if found {
@@ -147,8 +156,10 @@ func checkEntry(member string, content io.Reader) error {
 	return err
 }
 
-// checkRest refuses an archive whose members cannot be told apart here, if the field is anywhere in
-// it. Signs are texts which show that libarchive could put the field together from other bytes.
+// checkRest is the fallback for an archive whose members this package cannot delimit. It
+// rejects the archive if the rest of r contains fileNameField or any of signs, which mark
+// features with which libarchive could assemble that field from other bytes. what names the
+// archive type in the error.
 func checkRest(r io.Reader, what string, signs ...string) error {
 	found, err := contains(r, append(signs, fileNameField)...)
 	if found {
@@ -157,7 +168,8 @@ func checkRest(r io.Reader, what string, signs ...string) error {
 	return err
 }
 
-// contains reads r until it finds one of the texts, which are short.
+// contains reads r until it finds one of texts, and reports whether it did. No text may be
+// longer than overlap+1 bytes.
 func contains(r io.Reader, texts ...string) (bool, error) {
 	const overlap = 16
 	buffer := make([]byte, 0, 32<<10)

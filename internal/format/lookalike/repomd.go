@@ -16,7 +16,8 @@ const (
 	maxDeclaration = 128
 )
 
-// ErrRepomd refuses the index of an rpm repository, which only the key of an index may sign.
+// ErrRepomd rejects a file that looks like the index of an rpm repository. Only an index
+// key may sign such a file.
 var ErrRepomd = &Error{"dnf or zypper would read it as the index repomd.xml", repomdRemedy}
 
 var (
@@ -46,8 +47,9 @@ var repomdSigns = [][]string{
 	{"gpg-pubkey", "<content "},
 }
 
-// checkRepomd refuses a layer from which dnf or zypper would take packages or keys. They trust the same
-// keys for packages and for the index. libzypp also unpacks the index. head is the layer's beginning.
+// checkRepomd rejects a layer from which dnf or zypper would accept packages or keys. They
+// trust the same keys for packages and for the index, and libzypp also decompresses the
+// index. head is the beginning of l.
 func checkRepomd(l layer, head []byte) error {
 	switch {
 	case hasAt(head, 0, zchunkMagic):
@@ -72,7 +74,8 @@ func checkRepomd(l layer, head []byte) error {
 	return nil
 }
 
-// mayBeXML reports whether markup is the first thing in a file, or could follow after a blank head.
+// mayBeXML reports whether head begins with markup, or is blank so that markup could
+// follow.
 func mayBeXML(head []byte) bool {
 	if hasAt(head, 0, "\x00\x00\x00\x00") { // Disk images begin like this, and no encoding of XML does.
 		return false

@@ -12,20 +12,22 @@ import (
 // storedObject matches the beginning of an object as Git hashes and stores it.
 var storedObject = regexp.MustCompile(`^(?:blob|commit|tag|tree) \d+\x00`)
 
-// CheckStrictly is [Check] for a file that nobody rebuilds. It also refuses objects as Git stores
-// them, and Release files and objects that are compressed. For these it only reads the beginning
-// of the file.
+// CheckStrictly is a stricter [Check] for a file that nobody rebuilds. It also rejects Git
+// objects in their stored form, and compressed Release files and Git objects. These
+// additional checks read only the beginning of the file.
 func CheckStrictly(ctx context.Context, r io.ReaderAt, size int64) error {
 	return check(ctx, r, size, checkHead)
 }
 
-// checkHead judges the beginning of a file, or of what it unpacks to.
+// checkHead applies the additional checks of [CheckStrictly] to the beginning of a file or
+// of a decompressed layer.
 func checkHead(head []byte) error {
 	const remedy = "approve the file that is published, not an index or an object"
 	if storedObject.Match(head) || storedObject.Match(inflatedStart(head)) {
 		return &Error{"Git would read it as a stored object", remedy}
 	}
-	// The headers of an archive have zero bytes. Its members are not what is signed.
+	// Stop at the first zero byte, which an archive's header contains. The signature does
+	// not apply to the archive's members.
 	text, _, _ := bytes.Cut(head, []byte{0})
 	switch {
 	case checkGit(bufio.NewReader(bytes.NewReader(text))) != nil:
@@ -42,6 +44,6 @@ func inflatedStart(data []byte) []byte {
 	if err != nil {
 		return nil
 	}
-	start, _ := io.ReadAll(io.LimitReader(z, longestHeader)) // what came before an error counts
+	start, _ := io.ReadAll(io.LimitReader(z, longestHeader)) // use the bytes that were decoded before any error
 	return start
 }

@@ -14,15 +14,17 @@ const (
 	tarBlock = 512
 	// maxExtension bounds the extended headers of one member, in bytes.
 	maxExtension = 1 << 20
-	// solarisHoles is the record of pax that makes libarchive leave out parts of a member.
+	// solarisHoles is the PAX record that makes libarchive skip parts of a member.
 	solarisHoles = "SUN.holesdata"
 )
 
-// errUnusual says that programs could disagree about the members of an archive from here on.
+// errUnusual means that tar parsers could disagree about the remaining members of an
+// archive.
 var errUnusual = errors.New("unusual header")
 
-// checkTar refuses a tar archive with an entry of a database. It does not use archive/tar, which
-// chooses among several names and sizes of a member in another way than libarchive.
+// checkTar rejects a tar archive that contains a pacman database entry. It does not use
+// archive/tar, which resolves conflicting names and sizes of a member differently from
+// libarchive.
 func checkTar(r *bufio.Reader) error {
 	for {
 		m, err := nextTarMember(r)
@@ -48,9 +50,9 @@ func checkTar(r *bufio.Reader) error {
 }
 
 type tarMember struct {
-	names []string // all that a program could take for its name
+	names []string // every name that a parser might use for the member
 	size  int64
-	file  bool // no program takes it for a directory
+	file  bool // no parser treats it as a directory
 }
 
 // nextTarMember reads the headers of a member. At the end of the archive the error is io.EOF.
@@ -89,7 +91,8 @@ func nextTarMember(r *bufio.Reader) (m tarMember, err error) {
 	}
 }
 
-// applyHeader takes the last header of a member.
+// applyHeader records the name, size and type from h, the member's main header, which
+// follows any extended headers.
 func (m *tarMember) applyHeader(h []byte, size int64) error {
 	name := cString(h[:100])
 	kind := h[156]
@@ -108,7 +111,8 @@ func (m *tarMember) applyHeader(h []byte, size int64) error {
 	return nil
 }
 
-// applyExtension takes an extended header: a long name or link of GNU tar, or records of pax.
+// applyExtension records the names in an extended header: a GNU long name or link, or PAX
+// records. It returns an error for records that parsers interpret differently.
 func (m *tarMember) applyExtension(kind byte, data []byte) error {
 	if kind == 'L' {
 		m.names = append(m.names, cString(data))

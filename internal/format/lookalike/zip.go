@@ -14,7 +14,8 @@ import (
 const (
 	zipMagic  = "PK\x03\x04"
 	zipHeader = 30
-	// maxZipEntry bounds a member that could be an entry of a database, with its header and packed.
+	// maxZipEntry limits the header and compressed data of a member that could be a
+	// database entry, in bytes.
 	maxZipEntry = 1 << 20
 )
 
@@ -26,8 +27,9 @@ func endsLikeZip(r io.ReaderAt, size int64) bool {
 	return found
 }
 
-// checkZip refuses a zip archive with an entry of a database. libarchive takes names from the header
-// before each member, not from the directory at the end. So every such header counts, wherever it is.
+// checkZip rejects a zip archive that contains a pacman database entry. libarchive takes
+// names from the local file headers, not from the central directory, so every local header
+// is checked, wherever it is.
 func (s *search) checkZip(l layer) error {
 	stored := ""
 	err := l(func(small *bufio.Reader) error {
@@ -50,17 +52,19 @@ func (s *search) checkZip(l layer) error {
 					return err
 				}
 			}
-			_, _ = r.Discard(len(zipMagic)) // they were seen
+			_, _ = r.Discard(len(zipMagic)) // the bytes are buffered
 		}
 	})
 	if err != nil || stored == "" {
 		return err
 	}
-	// Only the directory says where a stored member ends.
+	// Only the central directory records where an uncompressed member ends, so search the
+	// whole layer.
 	return l(func(r *bufio.Reader) error { return checkEntry(stored, r) })
 }
 
-// nextZipHeader goes to the next header of a member, and returns it without reading it.
+// nextZipHeader advances r to the next local file header, and returns that header without
+// consuming it.
 func nextZipHeader(r *bufio.Reader) ([]byte, error) {
 	for {
 		if _, err := r.Peek(zipHeader); err != nil {
@@ -68,7 +72,7 @@ func nextZipHeader(r *bufio.Reader) ([]byte, error) {
 		}
 		window, _ := r.Peek(r.Buffered())
 		if i := bytes.Index(window, []byte(zipMagic)); i < 0 {
-			_, _ = r.Discard(len(window) - len(zipMagic)) // they were seen
+			_, _ = r.Discard(len(window) - len(zipMagic)) // the bytes are buffered
 			continue
 		} else if i > 0 {
 			_, _ = r.Discard(i)
@@ -82,7 +86,8 @@ func nextZipHeader(r *bufio.Reader) ([]byte, error) {
 	}
 }
 
-// zipNames returns the name in a header, and those that its extra fields put in its place.
+// zipNames returns the names that a parser might use for the local header h: its name, any
+// Unicode path in its extra fields, and these with slashes for backslashes.
 func zipNames(h []byte) []string {
 	const unicodePath, beforeName = 0x7075, 5
 	end := zipHeader + int(binary.LittleEndian.Uint16(h[26:]))
@@ -102,7 +107,8 @@ func zipNames(h []byte) []string {
 	return names
 }
 
-// checkZipEntry checks the packed member whose header comes next, without reading past it.
+// checkZipEntry checks the compressed member whose header is next in r. It consumes nothing
+// from r.
 func (s *search) checkZipEntry(r *bufio.Reader, name string, method uint16, headerLength int) error {
 	const deflate = 8
 	if method != deflate {

@@ -17,9 +17,9 @@ import (
 // maxLine bounds a line of a signer's copy of the log, in bytes.
 const maxLine = 64 << 20
 
-// InEndedLog reads a signer's copy of a log. It returns the withdrawals, the names in the entries
-// for which isLost returns true, and what the log had carried over from an earlier restore. It
-// leaves out what the admins have lifted.
+// InEndedLog reads the signer's copy of a log at path. It returns the withdrawals, the
+// names in the entries for which isLost returns true, and the items that the log had
+// carried over from an earlier restore. It omits items that the admins have lifted.
 func InEndedLog(path string, isLost func(index int64, fact *translog.Fact) bool) (attest.Lost, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -89,7 +89,7 @@ func nextFact(lines *bufio.Reader) (*translog.Fact, error) {
 	}
 }
 
-// endedLog collects what the facts that were read so far say.
+// endedLog accumulates names and withdrawals while a log is read.
 type endedLog struct {
 	openings    map[attest.Digest]*translog.OpeningFact // by release
 	files       map[attest.Digest][]attest.Digest       // the decided files, by request
@@ -98,7 +98,7 @@ type endedLog struct {
 	found       attest.Lost
 }
 
-// learnFact takes note of a fact. isLost says that the restored log does not have the fact's entry.
+// learnFact records f. isLost is true if the restored log does not have f's entry.
 func (l *endedLog) learnFact(f *translog.Fact, isLost bool) error {
 	switch {
 	case f.Opening != nil:
@@ -126,8 +126,8 @@ func (l *endedLog) learnFact(f *translog.Fact, isLost bool) error {
 	return nil
 }
 
-// learnDecision takes note of the files of every decision, because a later withdrawal may stop them.
-// It keeps their names only if the decision is lost.
+// learnDecision records the files of d, because a later withdrawal may cover them. It
+// records their names only if isLost is true.
 func (l *endedLog) learnDecision(d *translog.DecisionFact, isLost bool) error {
 	o := l.openings[d.Release]
 	if o == nil {
@@ -166,8 +166,9 @@ func (l *endedLog) withoutLifted() attest.Lost {
 	return Merge(result)
 }
 
-// withdrawalOf returns a withdrawal with the request and the files that it stops. The next log needs
-// both, because that log may have neither the opening of the release nor its decision.
+// withdrawalOf converts record to a LostWithdrawal that includes the request and the files
+// that it covers. The next log needs both, because it may have neither the opening of the
+// release nor its decision.
 func (l *endedLog) withdrawalOf(record *translog.RecordFact) attest.LostWithdrawal {
 	w := attest.LostWithdrawal{Statement: record.Bodies[0], Role: record.Role, By: record.By, OnlyRelease: record.OnlyRelease, Signed: record.Withdrawal}
 	if w.Role == "" { // facts of older programs name no role

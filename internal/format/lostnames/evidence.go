@@ -112,7 +112,8 @@ func namesInIndex(data []byte, policies []*policy.Version, indexFile string) (na
 		}
 		return f, err
 	}
-	// The index does not say in which suite a package was decided, so the name is taken in each of them.
+	// The index does not record in which suite a package was decided, so reserve the name
+	// in each of them.
 	suites := append([]string{d.Suite}, rules.Also...)
 	err = index.Read(open, rules.MayMiss, func(e repoindex.Entry) error {
 		for _, suite := range suites {

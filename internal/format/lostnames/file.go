@@ -21,8 +21,8 @@ const LostFile = "lost.json"
 // pageBytes keeps a page well below the limits of a statement and of a message.
 const pageBytes = 256 << 10
 
-// ReadLost returns what [AddLost] has stored in a directory. Without a restore there is no such file, and
-// the result is empty.
+// ReadLost returns the names and withdrawals that [AddLost] has stored in directory. If
+// there was no restore, the file does not exist and the result is empty.
 func ReadLost(directory string) (attest.Lost, error) {
 	path := filepath.Join(directory, LostFile)
 	var lost attest.Lost
@@ -60,7 +60,7 @@ func AddLost(directory string, lost attest.Lost) error {
 // because an index may list files with such names.
 func Merge(lists ...attest.Lost) (all attest.Lost) {
 	names := map[Name]bool{}
-	withdrawals := map[attest.Digest]int{} // the place of each ID
+	withdrawals := map[attest.Digest]int{} // index in all.Withdrawals, by ID
 	for _, lost := range lists {
 		for _, n := range lost.Names {
 			if !names[n] && n.Check() == nil {
@@ -82,7 +82,8 @@ func Merge(lists ...attest.Lost) (all attest.Lost) {
 	return all
 }
 
-// Pages splits items into parts that each fit into one statement. The withdrawals come first.
+// Pages splits lost into parts that each fit into one statement. The withdrawals come
+// first.
 func Pages(lost attest.Lost) iter.Seq[attest.Lost] {
 	return func(yield func(attest.Lost) bool) {
 		for rest := lost.Withdrawals; len(rest) > 0; {

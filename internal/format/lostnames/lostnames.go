@@ -1,9 +1,11 @@
-// Package lostnames finds and keeps what forbade signatures in the part of a log that a restore has
-// lost: the names of files and Git tags, and withdrawals.
+// Package lostnames recovers and stores the restrictions that were in the part of a log
+// that a restore from backup has lost: the names of signed files and Git tags, and
+// withdrawals.
 //
-// Users have these files, so their names must not get a second content, and what was withdrawn must
-// not be signed. Published evidence and the signers' copies of the ended log still show both. The
-// coordinator adds them to the next log, where every signer reads them.
+// Users already have these files, so their names must not be signed again with different
+// content, and withdrawn files must not be signed. Published evidence and the signers'
+// copies of the ended log still contain both. The coordinator adds them to the next log,
+// where every signer reads them.
 package lostnames
 
 import (
@@ -25,12 +27,13 @@ import (
 const (
 	// FileName is the name of the file in a signer's state directory.
 	FileName = "lost-names.json"
-	// fileMode lets the signer's user read what root has written. The names are public.
+	// fileMode lets the signer's user read a file that root has written. The names are
+	// public.
 	fileMode = 0o644
 	maxFile  = 256 << 20 // bytes; more than a million names
 )
 
-// Name is what the name of a file or a tag stands for.
+// Name binds the name of a file or a tag to its content.
 type Name = attest.LostName
 
 // key identifies a name as the log does. A file name is unique in its suite, and a tag name in its project.
@@ -43,12 +46,13 @@ func keyOf(n Name) key {
 	return key{suite: n.Suite, name: n.Name}
 }
 
-// ofTag returns the name that the approval of a tag takes.
+// ofTag returns the name that the approval of a tag reserves.
 func ofTag(a attest.SigningApproval) Name {
 	return Name{Suite: a.Suite, Source: a.Source, Name: a.Name, Tag: true, SHA256: a.SHA256}
 }
 
-// OfApproval returns the names that an approval takes. A tag takes its name, and a file takes no name.
+// OfApproval returns the names that a reserves: the tag's name for a tag, and none for a
+// file.
 func OfApproval(a attest.SigningApproval) []Name {
 	if a.Kind != attest.ApprovedTag {
 		return nil
@@ -56,8 +60,8 @@ func OfApproval(a attest.SigningApproval) []Name {
 	return []Name{ofTag(a)}
 }
 
-// EndedLog names the signer's copy of a log that has ended, in its state directory. The signer
-// finds further lost names there.
+// EndedLog returns the file name, within the signer's state directory, of its copy of the
+// ended log with this origin. The signer finds further lost names there.
 func EndedLog(origin string) string { return "ended-" + origin + ".jsonl" }
 
 // Set holds lost names. Its zero value has none.
@@ -126,7 +130,8 @@ func (s Set) findLost(log *translog.Follower, n Name) []Name {
 	return slices.DeleteFunc(slices.Concat(log.LostNames(n), s.byKey[keyOf(n)]), lifted)
 }
 
-// CheckName is [translog.Follower.CheckName] for a log and the names that it has lost.
+// CheckName is like [translog.Follower.CheckName], but also checks the lost names in log
+// and in s.
 func (s Set) CheckName(log *translog.Follower, suite, source, name string, sha256 attest.Digest) error {
 	if err := log.CheckName(suite, source, name, sha256); err != nil {
 		return err
@@ -150,7 +155,8 @@ func (s Set) CheckName(log *translog.Follower, suite, source, name string, sha25
 	return nil
 }
 
-// CheckTag is [translog.Follower.CheckTag] for the lost names. The log says which texts are withdrawn.
+// CheckTag is like [translog.Follower.CheckTag], but checks a against the lost names. It
+// ignores lost tags whose text is withdrawn in log.
 func (s Set) CheckTag(log *translog.Follower, a attest.SigningApproval) error {
 	if a.Kind != attest.ApprovedTag {
 		return nil

@@ -87,7 +87,8 @@ func withdrawalInNotice(notice repoevidence.Withdrawal, policies []*policy.Versi
 	return lost, nil
 }
 
-// OpenWithdrawal returns a withdrawal if one of the policies has the key of its author.
+// OpenWithdrawal verifies e with its author's key from each of policies, newest first, and
+// returns the withdrawal as soon as one succeeds.
 func OpenWithdrawal(e *attest.Envelope, policies []*policy.Version) (w attest.Withdrawal, err error) {
 	err = errors.New("no policy is known")
 	for _, v := range slices.Backward(policies) {

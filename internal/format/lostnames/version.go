@@ -2,8 +2,9 @@ package lostnames
 
 import "github.com/reprosign/reprosign/attest"
 
-// VersionKey returns the digest under which a coordinator finds the lost names of a source's version.
-// Only these names show which derived values belong to a file whose decision is lost.
+// VersionKey returns the key under which a coordinator looks up the lost names of a
+// source's version. If a file's decision is lost, these names are the only record of its
+// derived values.
 func VersionKey(suite, source, version string) attest.Digest {
 	return attest.SHA256([]byte("lost names\n" + suite + "\n" + source + "\n" + version))
 }

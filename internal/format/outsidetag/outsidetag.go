@@ -1,5 +1,5 @@
-// Package outsidetag says what a build from Git uses besides the files of its tag. It reads only the
-// recipe, so that a dashboard needs no parser of Git.
+// Package outsidetag describes the inputs that a build from Git uses besides the files of
+// its tag. It reads only the recipe, so that a dashboard needs no Git parser.
 package outsidetag
 
 import (
@@ -14,8 +14,8 @@ import (
 // packName matches the pack of a commit or of its history, as gitsource.IsPackName does. No input may have such a name.
 var packName = regexp.MustCompile(`\A([0-9a-f]{40}|[0-9a-f]{64})(\.history)?\.pack\z`)
 
-// Outside says, for people, what a build uses besides the files of its tag. The texts come from the
-// publisher, and have no control characters.
+// Outside is a human-readable description of the inputs that a build uses besides the files
+// of its tag. The strings come from the publisher, and have no control characters.
 type Outside struct {
 	// Files names the inputs of the build file, such as "1 file that is not in the tag: NAME from URL".
 	// It is empty if there are none. It names all of them, so that none can hide behind the others.
@@ -24,8 +24,9 @@ type Outside struct {
 	Dependencies string `json:"dependencies"`
 }
 
-// Of reads a recipe. The result is nil for a recipe of another back-end. Rebuilders vote only
-// if the recipe has exactly the inputs that the tag's build file names.
+// Of returns the inputs of r that are outside its Git tag, or nil if r does not build from
+// Git. The recipe is enough, because rebuilders vote only if it has exactly the inputs that
+// the tag's build file names.
 func Of(r attest.Recipe) *Outside {
 	from, ok := r.Git()
 	if !ok {
