@@ -86,8 +86,8 @@ func (a Archive) mentions(vendor string) bool {
 	return vendor != "" && slices.ContainsFunc(append([]string{a.Origin, a.Name}, a.URLs...), func(s string) bool { return strings.Contains(joined(s), vendor) })
 }
 
-// moving are names that stand for another release of Debian every few years.
-var moving = []string{"oldoldstable", "oldstable", "stable", "testing", "unstable"}
+// movingAliases are names that stand for another release of Debian every few years.
+var movingAliases = []string{"oldoldstable", "oldstable", "stable", "testing", "unstable"}
 
 // checkDistro takes the name or the number of a release, even after the vendor: SBOM tools write
 // debian-12.5. The archive bookworm-security belongs to the release bookworm.
@@ -108,7 +108,7 @@ func (u URL) checkDistro(a Archive) (doubt string, err error) {
 	case number && a.Version != "" && u.majorVersion(release) == u.majorVersion(a.Version):
 		return "", nil
 	case number && a.Version == "",
-		!number && a.Codename == "" && slices.Contains(moving, release) != slices.Contains(moving, firstWord(a.Release)):
+		!number && a.Codename == "" && slices.Contains(movingAliases, release) != slices.Contains(movingAliases, firstWord(a.Release)):
 		return fmt.Sprintf("distro=%s was not checked: archive %s is known only as %s", u.Distro, a.Name, a.Release), nil
 	}
 	return "", fmt.Errorf("the release of archive %s is %s, not distro=%s", a.Name, cmp.Or(a.Codename, a.Release), u.Distro)

@@ -96,7 +96,7 @@ func Parse(s string) (URL, error) {
 		return URL{}, fmt.Errorf("the subpath %q is not supported: only whole packages are rebuilt; remove it", p.Subpath)
 	}
 	for _, q := range p.Qualifiers {
-		if err := u.qualify(q.Key, q.Value); err != nil {
+		if err := u.setQualifier(q.Key, q.Value); err != nil {
 			return URL{}, err
 		}
 	}
@@ -105,7 +105,7 @@ func Parse(s string) (URL, error) {
 
 var errTooLong = fmt.Errorf("a package URL may have at most %d bytes", MaxLength)
 
-func (u *URL) qualify(key, value string) error {
+func (u *URL) setQualifier(key, value string) error {
 	switch key {
 	case "arch":
 		u.Arch = value

@@ -29,14 +29,14 @@ func (a apt) poolDepth() int { return 0 }
 
 func (a apt) namesIn(dir string) []string { return namesOfEntries(dir) }
 
-func (a apt) index() string { return "Release" }
+func (a apt) indexName() string { return "Release" }
 
 func (a apt) neighbours(dir string) ([]string, error) {
 	entries, err := os.ReadDir(filepath.Join(dir, "dists"))
 	var paths []string
 	for _, e := range entries {
 		if !strings.HasPrefix(e.Name(), ".") && !e.Type().IsRegular() {
-			paths = append(paths, filepath.Join(dir, "dists", e.Name(), a.index()))
+			paths = append(paths, filepath.Join(dir, "dists", e.Name(), a.indexName()))
 		}
 	}
 	return paths, err
@@ -54,12 +54,12 @@ func (a apt) stem(d packaging.Description) string {
 	return d.Name + "_" + version + "_" + d.Architecture
 }
 
-func (a apt) links() map[string]string { return map[string]string{a.served(): ""} }
+func (a apt) links() map[string]string { return map[string]string{a.servedDir(): ""} }
 
-func (a apt) served() string { return "dists/" + a.suite }
+func (a apt) servedDir() string { return "dists/" + a.suite }
 
-// wrote tells the suites of other tools by their further components and files.
-func (a apt) wrote(dir string) bool {
+// isOwnIndex tells the suites of other tools by their further components and files.
+func (a apt) isOwnIndex(dir string) bool {
 	release, err := readRelease(dir)
 	if err != nil || !hasOwnForm(release) {
 		return false
@@ -88,8 +88,8 @@ func hasDigest(file string, want attest.Digest) bool {
 	return err == nil && got == want
 }
 
-// ownFields are what the index says of a file, and the package cannot.
-var ownFields = []string{"filename", "size", "md5sum", "sha1", "sha256", "sha512"}
+// indexOnlyFields are what the index says of a file, and the package cannot.
+var indexOnlyFields = []string{"filename", "size", "md5sum", "sha1", "sha256", "sha512"}
 
 // namingFields identify a package. dpkg reads their names in any case, but not every client does.
 var namingFields = []string{"Package", "Version", "Architecture", "Source"}
@@ -100,7 +100,7 @@ func (a apt) list(content io.Reader, name string, d packaging.Description, field
 		return indexEntry{}, err
 	}
 	p := indexEntry{name: d.Name, architecture: d.Architecture, version: d.Version, file: path.Join(a.pool(), name), size: strconv.FormatInt(size, 10)}
-	entry := slices.DeleteFunc(slices.Clone(fields), func(f deb822.Field) bool { return slices.Contains(ownFields, strings.ToLower(f.Name)) })
+	entry := slices.DeleteFunc(slices.Clone(fields), func(f deb822.Field) bool { return slices.Contains(indexOnlyFields, strings.ToLower(f.Name)) })
 	for i, f := range entry {
 		if j := slices.IndexFunc(namingFields, func(name string) bool { return strings.EqualFold(name, f.Name) }); j >= 0 {
 			entry[i].Name = namingFields[j]

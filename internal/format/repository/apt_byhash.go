@@ -51,7 +51,7 @@ func (a apt) prepare(next string) error {
 	for _, f := range release.Files {
 		isOwn[pathByDigest(f)] = true
 	}
-	published := filepath.Join(indexes, current)
+	published := filepath.Join(indexes, currentLink)
 	if err := keepReplacedLists(published, next, listsByDigest(published), isOwn, keepLists); err != nil {
 		return err
 	}

@@ -124,7 +124,7 @@ func (r *Repository) secondName(fields deb822.Paragraph) string {
 // linkSecondName lets clients reach the published index by both its Suite and its Codename. Several
 // distributions can have the same Suite, so it leaves a name alone that is taken.
 func (r *Repository) linkSecondName() error {
-	fields, _ := r.writer.readFields(r.in(current)) // [Repository.read] reports a damaged index.
+	fields, _ := r.writer.readFields(r.inIndexes(currentLink)) // [Repository.read] reports a damaged index.
 	name := r.secondName(fields)
 	if name == "" {
 		return nil
@@ -132,7 +132,7 @@ func (r *Repository) linkSecondName() error {
 	path := r.distribution(name)
 	if r.isCopiedLink(path) {
 		// A directory that a crash had left half deleted would not be recognised again.
-		if err := os.Rename(path, r.in(draft)); err != nil {
+		if err := os.Rename(path, r.inIndexes(draftDir)); err != nil {
 			return err
 		}
 	}
@@ -142,7 +142,7 @@ func (r *Repository) linkSecondName() error {
 	if err := durable.ReplaceLink(path, r.name()); err != nil {
 		return err
 	}
-	return os.RemoveAll(r.in(draft))
+	return os.RemoveAll(r.inIndexes(draftDir))
 }
 
 // isCopiedLink reports whether a directory is what an object store has made of a link to this index. After
@@ -151,8 +151,8 @@ func (r *Repository) isCopiedLink(dir string) bool {
 	if isLink(dir) {
 		return false
 	}
-	if osfile.Exists(filepath.Join(dir, r.writer.index())) {
-		return r.writer.wrote(dir)
+	if osfile.Exists(filepath.Join(dir, r.writer.indexName())) {
+		return r.writer.isOwnIndex(dir)
 	}
 	return len(listsByDigest(dir)) > 0
 }
@@ -164,7 +164,7 @@ func (r *Repository) warnIfSecondNameIsStale() {
 		return
 	}
 	dir := r.distribution(name)
-	if !sameFile(dir, r.served()) && isSameDistribution(dir, r.served()) {
+	if !sameFile(dir, r.servedDir()) && isSameDistribution(dir, r.servedDir()) {
 		r.warnf("clients that use the name %s get no updates, because %s has another index; move it elsewhere, and publish again", name, dir)
 	}
 }

@@ -40,8 +40,8 @@ const releaseTime = "Mon, 02 Jan 2006 15:04:05 UTC"
 
 // packageList is the text of a list, with the directories in which clients find it.
 type packageList struct {
-	text   []byte
-	places []string
+	text []byte
+	dirs []string
 }
 
 func (a apt) write(dir string, packages []indexEntry, fields deb822.Paragraph, date, until time.Time, _ func(string) string) error {
@@ -49,7 +49,7 @@ func (a apt) write(dir string, packages []indexEntry, fields deb822.Paragraph, d
 	components := componentsFor(fields)
 	var checksums strings.Builder
 	for _, l := range listsOf(packages, architectures) {
-		lines, err := l.in(components).write(dir)
+		lines, err := l.inComponents(components).write(dir)
 		if err != nil {
 			return err
 		}
@@ -66,7 +66,7 @@ func (a apt) write(dir string, packages []indexEntry, fields deb822.Paragraph, d
 	if err := syncDirectories(dir); err != nil {
 		return err
 	}
-	return webfile.File(filepath.Join(dir, a.index()), release.Bytes()).Write()
+	return webfile.File(filepath.Join(dir, a.indexName()), release.Bytes()).Write()
 }
 
 // architecturesOf returns the sorted architectures that get a list.
@@ -113,9 +113,9 @@ func listsBelow(prefix string, packages []indexEntry, architectures []string) []
 	for _, architecture := range architectures {
 		hasOwn := slices.ContainsFunc(packages, func(p indexEntry) bool { return p.architecture == architecture })
 		if hasOwn && architecture != packaging.Independent {
-			lists = append(lists, packageList{text: textFor(architecture, packages), places: []string{prefix + architecture}})
+			lists = append(lists, packageList{text: textFor(architecture, packages), dirs: []string{prefix + architecture}})
 		} else {
-			shared.places = append(shared.places, prefix+architecture)
+			shared.dirs = append(shared.dirs, prefix+architecture)
 		}
 	}
 	return append(lists, shared)
@@ -132,12 +132,12 @@ func textFor(architecture string, packages []indexEntry) []byte {
 	return []byte(strings.Join(entries, ""))
 }
 
-// in returns the list with its places in each of some components.
-func (l packageList) in(components []string) packageList {
+// inComponents returns the list with its places in each of some components.
+func (l packageList) inComponents(components []string) packageList {
 	placed := packageList{text: l.text}
 	for _, component := range components {
-		for _, place := range l.places {
-			placed.places = append(placed.places, path.Join(component, place))
+		for _, place := range l.dirs {
+			placed.dirs = append(placed.dirs, path.Join(component, place))
 		}
 	}
 	return placed
@@ -149,22 +149,22 @@ func (l packageList) write(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := webfile.MakeDirectory(filepath.Join(dir, l.places[0])); err != nil {
+	if err := webfile.MakeDirectory(filepath.Join(dir, l.dirs[0])); err != nil {
 		return "", err
 	}
 	var lines strings.Builder
 	for _, form := range []durable.File{{Path: "Packages", Data: l.text}, {Path: "Packages.gz", Data: packed}} {
-		first := filepath.Join(dir, l.places[0], form.Path)
+		first := filepath.Join(dir, l.dirs[0], form.Path)
 		if err := webfile.File(first, form.Data).Write(); err != nil {
 			return "", err
 		}
-		for _, place := range l.places[1:] {
+		for _, place := range l.dirs[1:] {
 			if err := linkOrCopy(first, filepath.Join(dir, place, form.Path)); err != nil {
 				return "", err
 			}
 		}
 		digest := sha256.Sum256(form.Data)
-		for _, place := range l.places {
+		for _, place := range l.dirs {
 			fmt.Fprintf(&lines, " %x %d %s\n", digest, len(form.Data), path.Join(place, form.Path))
 		}
 	}

@@ -117,7 +117,7 @@ func (r *Repository) findCached(dir string) (*indexfile.Index, []indexEntry) {
 	if r.format.SelfContained {
 		return nil, nil
 	}
-	content, err := userfile.ReadFile(filepath.Join(dir, r.writer.index()), r.format.MaxSize)
+	content, err := userfile.ReadFile(filepath.Join(dir, r.writer.indexName()), r.format.MaxSize)
 	if err != nil {
 		return nil, nil
 	}

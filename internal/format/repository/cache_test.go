@@ -46,7 +46,7 @@ func publishThrough(t *testing.T, c *Cache, dir string, kind policy.IndexFormat,
 // parseCurrent returns the published index of r, and a function that opens its lists.
 func parseCurrent(r *Repository) (*indexfile.Index, OpenList) {
 	x := testkit.Must(indexfile.Parse(r.format, testkit.Must(os.ReadFile(r.Current()))))
-	return x, func(f repoindex.File) (io.ReadCloser, error) { return os.Open(r.in(current, f.Name)) }
+	return x, func(f repoindex.File) (io.ReadCloser, error) { return os.Open(r.inIndexes(currentLink, f.Name)) }
 }
 
 func forFormatsWithLists(t *testing.T, test func(t *testing.T, kind policy.IndexFormat, files []string)) {
@@ -138,7 +138,7 @@ func TestADamagedListIsFoundAlthoughItsIndexIsCached(t *testing.T) {
 		var c Cache
 		r := publishThrough(t, &c, dir, kind, files...)
 		x, _ := parseCurrent(r)
-		testkit.Check(t, os.WriteFile(r.in(current, x.Lists[0].Name), []byte("damaged"), 0o600))
+		testkit.Check(t, os.WriteFile(r.inIndexes(currentLink, x.Lists[0].Name), []byte("damaged"), 0o600))
 		if _, err := c.Open(dir, kind, Repodata); !errors.Is(err, ErrDamaged) {
 			t.Errorf("got %v, want ErrDamaged", err)
 		}

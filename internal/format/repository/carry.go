@@ -13,7 +13,7 @@ import (
 // StoreAdded moves the added packages and signatures into the pool at once, so that they stay there even
 // if no index is published. Call it after [Repository.Write].
 func (r *Repository) StoreAdded() error {
-	if err := r.moveAddedFrom(draft); err != nil {
+	if err := r.moveAddedFrom(draftDir); err != nil {
 		return fmt.Errorf("storing the new packages in %s: %w", r.dir, err)
 	}
 	r.change.Added = nil

@@ -41,13 +41,13 @@ func (r *Repository) Keep(note []byte) error {
 	r.change.Note = note
 	data, err := json.Marshal(r.change)
 	if err == nil {
-		err = webfile.MakeDirectory(r.in(draft))
+		err = webfile.MakeDirectory(r.inIndexes(draftDir))
 	}
 	if err == nil {
-		err = webfile.File(r.in(draft, changeFile), data).Write()
+		err = webfile.File(r.inIndexes(draftDir, changeFile), data).Write()
 	}
 	if err == nil {
-		err = r.rename(draft, pending)
+		err = r.rename(draftDir, pendingDir)
 	}
 	if err != nil {
 		return fmt.Errorf("storing the next index of %s: %w", r.dir, err)
@@ -57,7 +57,7 @@ func (r *Repository) Keep(note []byte) error {
 }
 
 func (r *Repository) rename(from, to string) error {
-	if err := os.Rename(r.in(from), r.in(to)); err != nil {
+	if err := os.Rename(r.inIndexes(from), r.inIndexes(to)); err != nil {
 		return err
 	}
 	return durable.SyncDirectory(r.indexes)
@@ -73,38 +73,38 @@ type Pending struct {
 // Pending returns the index that was kept, or false if there is none. Publish or discard it
 // before you change anything.
 func (r *Repository) Pending() (Pending, bool) {
-	return Pending{filepath.Join(r.number(r.change.Number), r.writer.index()), r.change.Date, r.change.Note}, r.kept
+	return Pending{filepath.Join(r.indexDir(r.change.Number), r.writer.indexName()), r.change.Date, r.change.Note}, r.kept
 }
 
 func (r *Repository) readChange() (c change, err error) {
-	data, err := os.ReadFile(r.in(pending, changeFile))
+	data, err := os.ReadFile(r.inIndexes(pendingDir, changeFile))
 	if err != nil {
 		return c, err
 	}
 	if err := json.Unmarshal(data, &c); err != nil {
-		return c, fmt.Errorf("%s: %w", r.in(pending, changeFile), err)
+		return c, fmt.Errorf("%s: %w", r.inIndexes(pendingDir, changeFile), err)
 	}
 	if slices.ContainsFunc(slices.Concat(c.Added, c.Removed, c.Replaces), func(file string) bool { return !filepath.IsLocal(file) }) {
-		return c, fmt.Errorf("%s names a file outside the repository", r.in(pending, changeFile))
+		return c, fmt.Errorf("%s names a file outside the repository", r.inIndexes(pendingDir, changeFile))
 	}
 	return c, nil
 }
 
 // readPending finds what the process before this one has left.
 func (r *Repository) readPending() error {
-	if err := os.RemoveAll(r.in(draft)); err != nil {
+	if err := os.RemoveAll(r.inIndexes(draftDir)); err != nil {
 		return err
 	}
 	c, err := r.readChange()
 	if errors.Is(err, fs.ErrNotExist) {
-		return os.RemoveAll(r.in(pending))
+		return os.RemoveAll(r.inIndexes(pendingDir))
 	}
 	if err != nil {
 		return err
 	}
 	r.change = c
 	r.kept = true
-	if c.Number <= r.published() { // it was signed, and only the last steps are missing
+	if c.Number <= r.publishedNumber() { // it was signed, and only the last steps are missing
 		return r.publish()
 	}
 	return nil
@@ -114,7 +114,7 @@ func (r *Repository) readPending() error {
 func (r *Repository) Discard() error {
 	var err error
 	if r.kept {
-		err = r.rename(pending, draft)
+		err = r.rename(pendingDir, draftDir)
 	}
 	if err == nil {
 		r.kept = false
@@ -131,10 +131,10 @@ func (r *Repository) Discard() error {
 
 func (r *Repository) removeDraft() error {
 	var err error
-	if r.change.Number > r.published() {
-		err = os.RemoveAll(r.number(r.change.Number))
+	if r.change.Number > r.publishedNumber() {
+		err = os.RemoveAll(r.indexDir(r.change.Number))
 	}
-	return errors.Join(err, os.RemoveAll(r.in(draft)))
+	return errors.Join(err, os.RemoveAll(r.inIndexes(draftDir)))
 }
 
 // maxPreparedAge bounds the time between [Repository.Prepare] and the replacement of the index. Prepare
@@ -145,7 +145,7 @@ const maxPreparedAge = time.Minute
 // pending index is being signed. Clients see no change. If Prepare fails, Publish repeats the work and returns the error.
 func (r *Repository) Prepare() {
 	began := time.Now()
-	if r.writer.prepare(r.number(r.change.Number)) == nil {
+	if r.writer.prepare(r.indexDir(r.change.Number)) == nil {
 		r.prepared = began
 	}
 }
@@ -167,7 +167,7 @@ func (r *Repository) Publish() error {
 
 // steps returns the steps of publishing. Each step can be repeated.
 func (r *Repository) steps() []func() error {
-	return []func() error{r.moveAdded, r.replaceIndex, r.replacePredecessor, r.link, r.removeOld}
+	return []func() error{r.moveAdded, r.replaceIndex, r.replacePredecessor, r.createLinks, r.removeOld}
 }
 
 // publish does the pending change.
@@ -193,12 +193,12 @@ func (r *Repository) publish() error {
 	return r.forgetRelisted()
 }
 
-func (r *Repository) moveAdded() error { return r.moveAddedFrom(pending) }
+func (r *Repository) moveAdded() error { return r.moveAddedFrom(pendingDir) }
 
 // moveAddedFrom moves the added files from the directory draft or pending into the pool.
 func (r *Repository) moveAddedFrom(dir string) error {
 	for _, file := range r.change.Added {
-		from := r.in(dir, addedFiles, path.Base(file))
+		from := r.inIndexes(dir, addedFiles, path.Base(file))
 		to := filepath.Join(r.dir, filepath.FromSlash(file))
 		if err := webfile.MakeDirectory(filepath.Dir(to)); err != nil {
 			return err
@@ -224,22 +224,22 @@ func move(from, to string) error {
 
 func (r *Repository) replaceIndex() error {
 	next := r.change.Number
-	if next <= r.published() {
+	if next <= r.publishedNumber() {
 		return nil
 	}
 	if time.Since(r.prepared) > maxPreparedAge {
-		if err := r.writer.prepare(r.number(next)); err != nil {
+		if err := r.writer.prepare(r.indexDir(next)); err != nil {
 			return err
 		}
 	}
-	if err := r.touch(r.number(next)); err != nil {
+	if err := r.touch(r.indexDir(next)); err != nil {
 		return err
 	}
-	return durable.ReplaceLink(r.in(current), strconv.Itoa(next))
+	return durable.ReplaceLink(r.inIndexes(currentLink), strconv.Itoa(next))
 }
 
-// link makes the links that clients follow, if they are not there.
-func (r *Repository) link() error {
+// createLinks makes the links that clients follow, if they are not there.
+func (r *Repository) createLinks() error {
 	for link, file := range r.writer.links() {
 		path := filepath.Join(r.dir, link)
 		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
@@ -254,8 +254,8 @@ func (r *Repository) link() error {
 // linkTarget returns what the link to a file of the current index says.
 func (r *Repository) linkTarget(file string) string {
 	// Both paths begin with r.dir. The links lie beside the served directory, or in it if that is the top.
-	indexes, _ := filepath.Rel(filepath.Join(r.dir, filepath.Dir(r.writer.served())), r.indexes)
-	return filepath.Join(indexes, current, file)
+	indexes, _ := filepath.Rel(filepath.Join(r.dir, filepath.Dir(r.writer.servedDir())), r.indexes)
+	return filepath.Join(indexes, currentLink, file)
 }
 
 // removeOld deletes removed packages and old indexes. Readers may still be in the index before
@@ -265,10 +265,10 @@ func (r *Repository) removeOld() error {
 	if err != nil {
 		return err
 	}
-	published := r.published()
+	published := r.publishedNumber()
 	for _, e := range entries {
 		if n, err := strconv.Atoi(e.Name()); err == nil && n < published-1 {
-			if err := os.RemoveAll(r.number(n)); err != nil {
+			if err := os.RemoveAll(r.indexDir(n)); err != nil {
 				return err
 			}
 		}

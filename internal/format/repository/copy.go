@@ -31,7 +31,7 @@ func (r *Repository) restoreLinks() error {
 	if err != nil {
 		return err
 	}
-	if len(copied) > 0 && !osfile.Exists(filepath.Join(r.served(), r.writer.index())) {
+	if len(copied) > 0 && !osfile.Exists(filepath.Join(r.servedDir(), r.writer.indexName())) {
 		if err := r.setAsideIncomplete(copied); err != nil {
 			return err
 		}
@@ -40,13 +40,13 @@ func (r *Repository) restoreLinks() error {
 	switch {
 	case len(copied) > 0:
 		err = r.adoptServed(copied)
-	case !isLink(r.in(current)):
+	case !isLink(r.inIndexes(currentLink)):
 		err = r.adoptStored()
 	}
 	if err != nil || !osfile.Exists(r.Current()) {
 		return err
 	}
-	return r.link()
+	return r.createLinks()
 }
 
 func isLink(path string) bool {
@@ -55,13 +55,13 @@ func isLink(path string) bool {
 }
 
 func (r *Repository) checkCanLink() error {
-	if err := os.RemoveAll(r.in(draft)); err != nil {
+	if err := os.RemoveAll(r.inIndexes(draftDir)); err != nil {
 		return err
 	}
-	if err := os.Symlink(current, r.in(draft)); err != nil {
+	if err := os.Symlink(currentLink, r.inIndexes(draftDir)); err != nil {
 		return failure.Advise(err, "publish in a directory that can have symbolic links, and upload it (docs/guides/object-store.md)")
 	}
-	return os.Remove(r.in(draft))
+	return os.Remove(r.inIndexes(draftDir))
 }
 
 // copiedLinks returns the names that clients ask for and that are no links. A link that leads
@@ -76,7 +76,7 @@ func (r *Repository) copiedLinks() ([]string, error) {
 		target, err := os.Readlink(path)
 		if err != nil {
 			copied = append(copied, link)
-		} else if target != r.linkTarget(file) && !sameFile(path, r.in(current, file)) {
+		} else if target != r.linkTarget(file) && !sameFile(path, r.inIndexes(currentLink, file)) {
 			return nil, r.foreign(link)
 		}
 	}
@@ -95,18 +95,18 @@ func (r *Repository) foreign(link string) error {
 	if r.format.SignerReadsPackages {
 		return failure.Advise(err, "to bring the packages of its index along, name them all, and pass --keep all (docs/guides/rpm.md#bring-along-your-packages)")
 	}
-	fields, _ := r.writer.readFields(r.served()) // the advice is optional
+	fields, _ := r.writer.readFields(r.servedDir()) // the advice is optional
 	if len(fields) == 0 {
 		return err
 	}
 	return failure.Advise(err, "so that clients accept the new index, give it the fields of the old index: %s", asFlags(fields))
 }
 
-// served returns the directory in which clients find the index.
-func (r *Repository) served() string { return filepath.Join(r.dir, r.writer.served()) }
+// servedDir returns the directory in which clients find the index.
+func (r *Repository) servedDir() string { return filepath.Join(r.dir, r.writer.servedDir()) }
 
 func (r *Repository) hasEvidence(dir string) bool {
-	return osfile.Exists(r.format.EvidencePath(filepath.Join(dir, r.writer.index())))
+	return osfile.Exists(r.format.EvidencePath(filepath.Join(dir, r.writer.indexName())))
 }
 
 // setAsideIncomplete makes room for a restored index in a copy that has parts of an index, but not
@@ -130,19 +130,19 @@ func (r *Repository) setAsideIncomplete(copied []string) error {
 // adoptServed makes the index that clients get the current one. It counts for more than the
 // directory of indexes, which an upload may have left out.
 func (r *Repository) adoptServed(copied []string) error {
-	if !r.writer.wrote(r.served()) {
+	if !r.writer.isOwnIndex(r.servedDir()) {
 		return r.foreign(copied[0])
 	}
-	if !r.hasEvidence(r.served()) {
+	if !r.hasEvidence(r.servedDir()) {
 		return failure.Advise(r.foreign(copied[0]), "if this is a copy of a published repository, it lacks %s; download it again instead, with all its files",
-			r.format.EvidencePath(filepath.Join(r.served(), r.writer.index())))
+			r.format.EvidencePath(filepath.Join(r.servedDir(), r.writer.indexName())))
 	}
-	if err := r.writer.repair(r.served()); err != nil {
+	if err := r.writer.repair(r.servedDir()); err != nil {
 		return failure.Advise(err, "download the repository again, with all its files")
 	}
-	from := r.served()
-	if r.writer.served() == "." { // the index lies among the packages, and cannot be moved as a whole
-		from = r.in(draft)
+	from := r.servedDir()
+	if r.writer.servedDir() == "." { // the index lies among the packages, and cannot be moved as a whole
+		from = r.inIndexes(draftDir)
 		if err := r.copyServed(from); err != nil {
 			return err
 		}
@@ -182,14 +182,14 @@ func copyFile(from, to string) error {
 
 // adoptStored finds the current index in the directory of indexes, if there is one.
 func (r *Repository) adoptStored() error {
-	dir := r.in(current)
+	dir := r.inIndexes(currentLink)
 	if !osfile.NameExists(dir) {
 		dir = r.newestSigned()
 	}
 	if dir == "" {
 		return nil
 	}
-	if !r.hasEvidence(dir) || !r.writer.wrote(dir) {
+	if !r.hasEvidence(dir) || !r.writer.isOwnIndex(dir) {
 		return fmt.Errorf("%s is not a signed index of this program; download the repository again, or move it elsewhere", dir)
 	}
 	if err := r.writer.repair(dir); err != nil {
@@ -204,11 +204,11 @@ func (r *Repository) newestSigned() string {
 	if c, err := r.readChange(); err == nil {
 		limit = c.Number
 	}
-	n, found := r.highest(func(n int) bool { return n < limit && r.hasEvidence(r.number(n)) })
+	n, found := r.highest(func(n int) bool { return n < limit && r.hasEvidence(r.indexDir(n)) })
 	if !found {
 		return ""
 	}
-	return r.number(n)
+	return r.indexDir(n)
 }
 
 // highest returns the highest number of a stored index that fits.
@@ -229,20 +229,20 @@ func (r *Repository) makeCurrent(dir string) error {
 	if err != nil {
 		return err
 	}
-	if dir != r.number(n) {
-		if err := os.RemoveAll(r.number(n)); err != nil {
+	if dir != r.indexDir(n) {
+		if err := os.RemoveAll(r.indexDir(n)); err != nil {
 			return err
 		}
-		if err := os.Rename(dir, r.number(n)); err != nil {
-			return err
-		}
-	}
-	if !isLink(r.in(current)) {
-		if err := os.RemoveAll(r.in(current)); err != nil {
+		if err := os.Rename(dir, r.indexDir(n)); err != nil {
 			return err
 		}
 	}
-	return durable.ReplaceLink(r.in(current), strconv.Itoa(n))
+	if !isLink(r.inIndexes(currentLink)) {
+		if err := os.RemoveAll(r.inIndexes(currentLink)); err != nil {
+			return err
+		}
+	}
+	return durable.ReplaceLink(r.inIndexes(currentLink), strconv.Itoa(n))
 }
 
 // numberFor returns the number for the index in dir, which is lower than the number of a pending
@@ -260,14 +260,14 @@ func (r *Repository) numberFor(dir string) (int, error) {
 		return c.Number - 1, nil
 	}
 	n, _ := r.highest(func(int) bool { return true })
-	return n + 1, os.RemoveAll(r.in(pending))
+	return n + 1, os.RemoveAll(r.inIndexes(pendingDir))
 }
 
 // findCopy returns the path of the signed index in a copy whose links are not restored yet, or "".
 func (r *Repository) findCopy() string {
-	for _, dir := range []string{r.served(), r.newestSigned()} {
-		if dir != "" && r.hasEvidence(dir) && r.writer.wrote(dir) {
-			return filepath.Join(dir, r.writer.index())
+	for _, dir := range []string{r.servedDir(), r.newestSigned()} {
+		if dir != "" && r.hasEvidence(dir) && r.writer.isOwnIndex(dir) {
+			return filepath.Join(dir, r.writer.indexName())
 		}
 	}
 	return ""

@@ -26,7 +26,7 @@ func (r *Repository) RepairModes(warn webfile.Warn) {
 		added[path.Base(file)] = true
 	}
 	stored := webfile.Find(r.dir, indexes, func(base string) bool {
-		isForRPM := rpmList.MatchString(base) || strings.HasPrefix(base, rpm{}.index())
+		isForRPM := rpmList.MatchString(base) || strings.HasPrefix(base, rpm{}.indexName())
 		return aptFile.MatchString(base) || isForRPM || links[base] != "" || added[base] || base == replacedLists
 	})
 	// An interrupted run may have moved some added files already.

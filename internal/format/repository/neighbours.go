@@ -40,7 +40,7 @@ func (r *Repository) pendingIndexes() []string {
 	for _, found := range Find(r.dir, r.format.Name) {
 		other, _ := locate(r.dir, r.format.Name, found.Name) // The format is known.
 		if c, err := other.readChange(); err == nil && c.Number > 0 {
-			indexes = append(indexes, filepath.Join(other.number(c.Number), other.writer.index()))
+			indexes = append(indexes, filepath.Join(other.indexDir(c.Number), other.writer.indexName()))
 		}
 	}
 	return indexes

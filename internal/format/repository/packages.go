@@ -170,9 +170,9 @@ func (r *Repository) Path(file string) string {
 	case !slices.Contains(r.change.Added, file):
 		return filepath.Join(r.dir, filepath.FromSlash(file))
 	case r.kept:
-		return r.in(pending, addedFiles, path.Base(file))
+		return r.inIndexes(pendingDir, addedFiles, path.Base(file))
 	}
-	return r.in(draft, addedFiles, path.Base(file))
+	return r.inIndexes(draftDir, addedFiles, path.Base(file))
 }
 
 // take copies a package into the draft. Its name in the repository stands for the same bytes for ever.
@@ -224,10 +224,10 @@ func (r *Repository) copyIn(data io.Reader, name string) error {
 	if slices.ContainsFunc(r.change.Added, isNamesake) {
 		return fmt.Errorf("another file with the name %s %w; name only the file that clients are to get", path.Base(name), ErrClash)
 	}
-	if err := webfile.MakeDirectory(r.in(draft, addedFiles)); err != nil {
+	if err := webfile.MakeDirectory(r.inIndexes(draftDir, addedFiles)); err != nil {
 		return err
 	}
-	if err := webfile.Copy(r.in(draft, addedFiles, path.Base(name)), data); err != nil {
+	if err := webfile.Copy(r.inIndexes(draftDir, addedFiles, path.Base(name)), data); err != nil {
 		return err
 	}
 	if !slices.Contains(r.change.Added, name) {

@@ -36,7 +36,7 @@ func (p pacman) poolDepth() int { return 0 }
 
 func (p pacman) namesIn(dir string) []string { return namesOfEntries(dir) }
 
-func (p pacman) index() string { return p.name + ".db" }
+func (p pacman) indexName() string { return p.name + ".db" }
 
 // databaseName matches the names under which this package and repo-add store a database.
 var databaseName = regexp.MustCompile(`^[^.].*\.db(\.tar(\.(gz|bz2|xz|zst|lz4|lz|lzo|lrz|Z))?)?$`)
@@ -112,12 +112,12 @@ func (p pacman) prepare(string) error { return nil }
 
 func (p pacman) repair(string) error { return nil }
 
-func (p pacman) served() string { return "." }
+func (p pacman) servedDir() string { return "." }
 
-// wrote tells a database of repo-add by its other name, such as NAME.db.tar.gz.
-func (p pacman) wrote(dir string) bool {
+// isOwnIndex tells a database of repo-add by its other name, such as NAME.db.tar.gz.
+func (p pacman) isOwnIndex(dir string) bool {
 	entries, err := os.ReadDir(dir)
-	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), p.index()+".tar") })
+	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), p.indexName()+".tar") })
 }
 
 func (p pacman) links() map[string]string {
@@ -221,14 +221,14 @@ func (p pacman) read(dir string) (packages []indexEntry, date, until time.Time, 
 	if err != nil {
 		return nil, date, until, fmt.Errorf("%s.files: %w", p.name, err)
 	}
-	database, err := os.Open(filepath.Join(dir, p.index()))
+	database, err := os.Open(filepath.Join(dir, p.indexName()))
 	if err != nil {
 		return nil, date, until, err
 	}
 	defer database.Close()
 	packages, date, err = readDatabase(database)
 	if err != nil {
-		return nil, date, until, fmt.Errorf("%s: %w", p.index(), err)
+		return nil, date, until, fmt.Errorf("%s: %w", p.indexName(), err)
 	}
 	for i, l := range packages {
 		packages[i].contents = contents[l.directory()+"files"]
@@ -302,7 +302,7 @@ func (p pacman) write(dir string, packages []indexEntry, _ deb822.Paragraph, dat
 	if err != nil {
 		return err
 	}
-	return durable.ReplaceAll(webfile.File(filepath.Join(dir, p.name+".files"), files), webfile.File(filepath.Join(dir, p.index()), database))
+	return durable.ReplaceAll(webfile.File(filepath.Join(dir, p.name+".files"), files), webfile.File(filepath.Join(dir, p.indexName()), database))
 }
 
 // archive returns a database. Its members have the date, because the same bytes are not

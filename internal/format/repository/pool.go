@@ -61,7 +61,7 @@ const unlistedEnding = ".unlisted.json"
 // loses hidden directories and modification times, but keeps hidden files.
 func (r *Repository) unlistedRecord() string {
 	name := strings.TrimPrefix(filepath.Base(r.indexes), ".")
-	return filepath.Join(filepath.Dir(r.writer.served()), "."+name+unlistedEnding)
+	return filepath.Join(filepath.Dir(r.writer.servedDir()), "."+name+unlistedEnding)
 }
 
 // oldUnlistedRecord is where earlier versions store the record of an rpm index.

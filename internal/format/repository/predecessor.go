@@ -34,10 +34,10 @@ func (r *Repository) hasPredecessor() bool {
 	if r.format.Name != policy.IndexApt {
 		return false
 	}
-	if c, _ := r.readChange(); r.published() > 0 && len(c.Replaces) == 0 {
+	if c, _ := r.readChange(); r.publishedNumber() > 0 && len(c.Replaces) == 0 {
 		return false
 	}
-	release, err := readRelease(r.served())
+	release, err := readRelease(r.servedDir())
 	return err == nil && !hasOwnForm(release)
 }
 
@@ -46,9 +46,9 @@ func (r *Repository) Predecessor() (*Predecessor, error) {
 	if !r.hasPredecessor() {
 		return nil, nil
 	}
-	p := &Predecessor{Dir: r.served()}
+	p := &Predecessor{Dir: r.servedDir()}
 	if err := r.readPredecessor(p); err != nil {
-		return nil, fmt.Errorf("reading the index in %s: %w; %w", p.Dir, err, r.foreign(r.writer.served()))
+		return nil, fmt.Errorf("reading the index in %s: %w; %w", p.Dir, err, r.foreign(r.writer.servedDir()))
 	}
 	return p, nil
 }
@@ -70,7 +70,7 @@ func (r *Repository) readPredecessor(p *Predecessor) (err error) {
 		p.Fields = withField(p.Fields, deb822.Field{Name: CodenameField, Value: p.Codename})
 	}
 	seen := map[string]bool{}
-	return r.eachListed(filepath.Join(p.Dir, r.writer.index()), func(e repoindex.Entry) error {
+	return r.eachListed(filepath.Join(p.Dir, r.writer.indexName()), func(e repoindex.Entry) error {
 		if !filepath.IsLocal(e.File) {
 			return fmt.Errorf("the file %.200q is outside the repository", e.File)
 		}
@@ -113,10 +113,10 @@ func (r *Repository) replacePredecessor() error {
 	for _, name := range r.change.Replaces {
 		path := r.distribution(name)
 		if osfile.NameExists(path) && !isLink(path) {
-			if err := webfile.MakeDirectory(r.in(replaced)); err != nil {
+			if err := webfile.MakeDirectory(r.inIndexes(replacedDir)); err != nil {
 				return err
 			}
-			if err := os.Rename(path, r.in(replaced, name)); err != nil {
+			if err := os.Rename(path, r.inIndexes(replacedDir, name)); err != nil {
 				return err
 			}
 		}

@@ -53,7 +53,7 @@ func TestTheNextRunFinishesAnInterruptedMove(t *testing.T) {
 			testkit.Check(t, r.Publish())
 		}
 		for _, name := range []string{"stable", "bookworm"} {
-			if !sameFile(r.distribution(name), r.in(current)) {
+			if !sameFile(r.distribution(name), r.inIndexes(currentLink)) {
 				t.Errorf("after %d steps, clients of %s do not get the new index", done, name)
 			}
 		}

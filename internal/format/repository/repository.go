@@ -41,11 +41,11 @@ var ErrDamaged = errors.New("its index is damaged")
 
 // Names in the directory of indexes, besides their numbers.
 const (
-	current = "current" // link to the newest index
-	draft   = "draft"   // changes that nobody else knows of
-	pending = "pending" // the draft, once its index may be with the signer
+	currentLink = "current" // link to the newest index
+	draftDir    = "draft"   // changes that nobody else knows of
+	pendingDir  = "pending" // the draft, once its index may be with the signer
 
-	replaced = "replaced" // what was left of the [Predecessor]
+	replacedDir = "replaced" // what was left of the [Predecessor]
 )
 
 // Repository is one index of a repository with its packages.
@@ -122,18 +122,18 @@ type writer interface {
 	list(content io.Reader, name string, d packaging.Description, fields deb822.Paragraph) (indexEntry, error)
 	// parse reads an entry as the signer does.
 	parse(p indexEntry) (repoindex.Entry, error)
-	// index is the name of the file that is signed.
-	index() string
+	// indexName is the name of the file that is signed.
+	indexName() string
 	// read returns what the index in a directory lists, and its times.
 	read(dir string) (packages []indexEntry, date, until time.Time, err error)
 	// readSigned reads an index that is in no directory. The error may be [ErrOtherTool].
 	readSigned(content []byte, open OpenList) (indexContent, error)
 	// readFields returns the fields that the publisher chose for the index in a directory.
 	readFields(dir string) (deb822.Paragraph, error)
-	// served is the directory in which clients find the index.
-	served() string
-	// wrote reports whether the index in a directory has the form that write gives it.
-	wrote(dir string) bool
+	// servedDir is the directory in which clients find the index.
+	servedDir() string
+	// isOwnIndex reports whether the index in a directory has the form that write gives it.
+	isOwnIndex(dir string) bool
 	// hasOldLayout reports whether write would give the index in a directory other lists.
 	hasOldLayout(dir string) bool
 	// repair completes an index that was downloaded into a directory, or says what it lacks.
@@ -225,8 +225,8 @@ func locate(dir string, kind policy.IndexFormat, name string) (*Repository, erro
 	return &Repository{dir: dir, indexes: indexes, format: format, writer: w}, nil
 }
 
-// in returns a path in the directory of indexes.
-func (r *Repository) in(names ...string) string {
+// inIndexes returns a path in the directory of indexes.
+func (r *Repository) inIndexes(names ...string) string {
 	return filepath.Join(r.indexes, filepath.Join(names...))
 }
 
@@ -234,7 +234,7 @@ func (r *Repository) in(names ...string) string {
 func (r *Repository) read() error {
 	*r = Repository{dir: r.dir, indexes: r.indexes, format: r.format, writer: r.writer, lock: r.lock, cache: r.cache, toRestore: r.toRestore, warnings: r.warnings}
 	r.base = r.Current()
-	dir := r.in(current)
+	dir := r.inIndexes(currentLink)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		r.changed = true // there is no index yet
 		return nil
@@ -262,7 +262,7 @@ func (r *Repository) readIndex(dir string) (err error) {
 }
 
 // Current returns the path of the published index, which may not exist.
-func (r *Repository) Current() string { return r.in(current, r.writer.index()) }
+func (r *Repository) Current() string { return r.inIndexes(currentLink, r.writer.indexName()) }
 
 // Base returns the path of the index that the next one continues, which may not exist. It differs
 // from [Repository.Current] after [Repository.Continue].
@@ -290,7 +290,7 @@ func (r *Repository) Continue(other *Repository) {
 // validity is for apt only. Zero means that the index never expires.
 func (r *Repository) Write(date time.Time, validity time.Duration) (string, error) {
 	if r.hasPredecessor() && len(r.change.Replaces) == 0 {
-		return "", r.foreign(r.writer.served())
+		return "", r.foreign(r.writer.servedDir())
 	}
 	var until time.Time
 	stale := !r.until.IsZero()
@@ -301,9 +301,9 @@ func (r *Repository) Write(date time.Time, validity time.Duration) (string, erro
 	if !r.changed && !stale && slices.EqualFunc(r.packages, r.listed, indexEntry.hasSameText) {
 		return "", nil
 	}
-	r.change.Number = r.published() + 1
-	dir := r.number(r.change.Number)
-	path := filepath.Join(dir, r.writer.index())
+	r.change.Number = r.publishedNumber() + 1
+	dir := r.indexDir(r.change.Number)
+	path := filepath.Join(dir, r.writer.indexName())
 	err := os.RemoveAll(dir) // what a crash left
 	if err == nil {
 		err = webfile.MakeDirectory(dir)
@@ -321,11 +321,11 @@ func (r *Repository) Write(date time.Time, validity time.Duration) (string, erro
 	return path, nil
 }
 
-func (r *Repository) number(n int) string { return r.in(strconv.Itoa(n)) }
+func (r *Repository) indexDir(n int) string { return r.inIndexes(strconv.Itoa(n)) }
 
-// published returns the number of the published index, 0 if there is none.
-func (r *Repository) published() int {
-	target, _ := os.Readlink(r.in(current))
+// publishedNumber returns the number of the published index, 0 if there is none.
+func (r *Repository) publishedNumber() int {
+	target, _ := os.Readlink(r.inIndexes(currentLink))
 	number, _ := strconv.Atoi(target)
 	return number
 }
@@ -373,7 +373,7 @@ func Find(dir string, kind policy.IndexFormat) []Found {
 		}
 		r, _ := locate(dir, kind, name) // the format is known
 		c, err := r.readChange()
-		if r.published() > 0 {
+		if r.publishedNumber() > 0 {
 			all = append(all, Found{name, r.Current(), c.Note})
 		} else if copied := r.findCopy(); copied != "" || err == nil {
 			all = append(all, Found{name, cmp.Or(copied, r.Current()), c.Note})

@@ -113,7 +113,7 @@ func (r *Repository) PutBack(e repoindex.Entry, from string) error {
 // WithScratch calls use with an empty directory on the repository's disk, and deletes the directory
 // afterwards. If the process is killed, the next [Open] deletes it.
 func (r *Repository) WithScratch(use func(dir string) error) error {
-	dir := r.in(draft, "scratch")
+	dir := r.inIndexes(draftDir, "scratch")
 	if err := webfile.MakeDirectory(dir); err != nil {
 		return err
 	}

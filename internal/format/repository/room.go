@@ -21,7 +21,7 @@ func OpenRoom(dir string, kind policy.IndexFormat, name string) (*Room, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := os.RemoveAll(r.in(draft)); err != nil { // A killed run may have left large packages there.
+	if err := os.RemoveAll(r.inIndexes(draftDir)); err != nil { // A killed run may have left large packages there.
 		return nil, errors.Join(err, r.lock.Close())
 	}
 	return &Room{r}, nil

@@ -43,9 +43,9 @@ func (rpm) pool() string { return rpmname.Pool }
 
 func (rpm) poolDepth() int { return 2 }
 
-func (rpm) index() string { return "repomd.xml" }
+func (rpm) indexName() string { return "repomd.xml" }
 
-func (rpm) served() string { return Repodata }
+func (rpm) servedDir() string { return Repodata }
 
 func (rpm) links() map[string]string { return map[string]string{Repodata: ""} }
 
@@ -54,7 +54,7 @@ func (rpm) hasOldLayout(string) bool { return false }
 func (rpm) namesIn(string) []string { return []string{Repodata} }
 
 func (w rpm) neighbours(dir string) ([]string, error) {
-	index := filepath.Join(dir, Repodata, w.index())
+	index := filepath.Join(dir, Repodata, w.indexName())
 	if !osfile.Exists(index) {
 		return nil, nil
 	}
@@ -104,14 +104,14 @@ func (rpm) linesOf(p indexEntry) (lines rpmindex.Lines) {
 func (rpm) parse(p indexEntry) (repoindex.Entry, error) { return *p.parsed, nil }
 
 func (w rpm) readRepomd(dir string) (*rpmindex.Repomd, error) {
-	content, err := userfile.ReadFile(filepath.Join(dir, w.index()), rpmindex.MaxRepomd)
+	content, err := userfile.ReadFile(filepath.Join(dir, w.indexName()), rpmindex.MaxRepomd)
 	if err != nil {
 		return nil, err
 	}
 	return rpmindex.ParseRepomd(content)
 }
 
-func (w rpm) wrote(dir string) bool {
+func (w rpm) isOwnIndex(dir string) bool {
 	_, err := w.readRepomd(dir)
 	return err == nil
 }
@@ -171,12 +171,12 @@ func (w rpm) write(dir string, packages []indexEntry, fields deb822.Paragraph, d
 		repomd.Lists[i] = l.List
 		files = append(files, webfile.File(filepath.Join(dir, l.Name), l.Content))
 	}
-	return durable.ReplaceAll(append(files, webfile.File(filepath.Join(dir, w.index()), repomd.Encode()))...)
+	return durable.ReplaceAll(append(files, webfile.File(filepath.Join(dir, w.indexName()), repomd.Encode()))...)
 }
 
 // prepare gives the next index the lists that were replaced recently.
 func (w rpm) prepare(next string) error {
-	published := filepath.Join(filepath.Dir(next), current)
+	published := filepath.Join(filepath.Dir(next), currentLink)
 	entries, err := os.ReadDir(published)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -209,7 +209,7 @@ func (w rpm) repair(dir string) error {
 	}
 	for _, f := range repomd.Files() {
 		if list := filepath.Join(dir, f.Name); !hasDigest(list, f.SHA256) {
-			return fmt.Errorf("%s is missing, or does not match its checksum in %s", list, w.index())
+			return fmt.Errorf("%s is missing, or does not match its checksum in %s", list, w.indexName())
 		}
 	}
 	return nil
