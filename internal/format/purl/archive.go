@@ -10,16 +10,17 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Archive is what is known of an archive: its entry in the policy and, if its signed index was
-// read and has them, these fields of the index.
+// Archive is an archive's entry in the policy, together with fields from its signed index.
+// Those fields are empty if the index was not read or lacks them.
 type Archive struct {
 	policy.Archive
 
 	Origin, Suite, Codename, Version string
 }
 
-// Check compares the URL's namespace, distro and repository with an archive. The error says what
-// contradicts the archive. Otherwise doubt says what could not be compared, if anything.
+// Check compares the URL's namespace, distro and repository with a. It returns an error if
+// one of them contradicts the archive. Otherwise doubt is a warning about parts that could
+// not be confirmed, or "".
 func (u URL) Check(a Archive) (doubt string, err error) {
 	if u.Repository != "" && !slices.ContainsFunc(a.URLs, u.isRepository) {
 		return "", fmt.Errorf("repository_url is not an address of archive %s (%s)", a.Name, strings.Join(a.URLs, ", "))
@@ -46,8 +47,9 @@ func (u URL) isRepository(address string) bool {
 	return strings.HasPrefix(plain(address), plain(u.Repository))
 }
 
-// checkVendor is strict only where a well-known distribution is one of the two sides. The Origin
-// of other archives is free text, or missing.
+// checkVendor compares the URL's namespace with the vendor of a. A mismatch is an error
+// only if either is a well-known distribution, because the Origin of other archives is free
+// text, or missing.
 func (u URL) checkVendor(a Archive) (doubt string, err error) {
 	known := kinds[u.Type].vendors
 	vendor := firstWord(cmp.Or(a.Origin, a.Name))
@@ -86,11 +88,12 @@ func (a Archive) mentions(vendor string) bool {
 	return vendor != "" && slices.ContainsFunc(append([]string{a.Origin, a.Name}, a.URLs...), func(s string) bool { return strings.Contains(joined(s), vendor) })
 }
 
-// movingAliases are names that stand for another release of Debian every few years.
+// movingAliases are names that refer to a different Debian release every few years.
 var movingAliases = []string{"oldoldstable", "oldstable", "stable", "testing", "unstable"}
 
-// checkDistro takes the name or the number of a release, even after the vendor: SBOM tools write
-// debian-12.5. The archive bookworm-security belongs to the release bookworm.
+// checkDistro compares the URL's distro with the release of a. It accepts the release's
+// name or number, optionally prefixed with the vendor, since SBOM tools write debian-12.5.
+// The archive bookworm-security belongs to the release bookworm.
 func (u URL) checkDistro(a Archive) (doubt string, err error) {
 	distro := strings.ToLower(u.Distro)
 	release, afterVendor := strings.CutPrefix(distro, u.Namespace+"-")
@@ -114,7 +117,8 @@ func (u URL) checkDistro(a Archive) (doubt string, err error) {
 	return "", fmt.Errorf("the release of archive %s is %s, not distro=%s", a.Name, cmp.Or(a.Codename, a.Release), u.Distro)
 }
 
-// majorVersion leaves out the point release: 12 for 12.5 and 12-updates, but 24.04 for Ubuntu's 24.04.1.
+// majorVersion returns version without its point release: 12 for 12.5 and 12-updates, but
+// 24.04 for Ubuntu's 24.04.1.
 func (u URL) majorVersion(version string) string {
 	parts := strings.FieldsFunc(version, isSeparator)
 	n := 1

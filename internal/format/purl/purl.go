@@ -1,7 +1,8 @@
-// Package purl reads and writes the package URLs of distributions' packages, such as
+// Package purl parses and formats the package URLs of distributions' packages, such as
 // pkg:deb/debian/hello@2.10-5?arch=amd64 (ECMA-427), and compares them with archives.
 //
-// Every part of a URL is either in [URL] or refused. The package does no input or output.
+// Every part of a URL is either represented in [URL] or rejected. The package performs no
+// I/O.
 package purl
 
 import (
@@ -30,12 +31,12 @@ const MaxLength = 1024
 // ArchSource is the architecture of a source package.
 const ArchSource = "source"
 
-// kind is what differs between the types.
+// kind holds the properties of a package URL type.
 type kind struct {
 	format policy.IndexFormat
-	file   string // as attest/packaging calls its packages
-	// vendors are namespaces that are never taken for another vendor's name. The first one is the
-	// distribution that the format comes from.
+	file   string // the package kind in attest/packaging
+	// vendors are the well-known namespaces, which are never accepted as a name for another
+	// vendor. The first is the distribution that the format comes from.
 	vendors []string
 }
 
@@ -44,7 +45,8 @@ var kinds = map[string]kind{
 	Alpm: {policy.IndexPacman, packaging.Pacman, []string{"arch", "arch32", "archarm", "manjaro", "msys"}},
 }
 
-// URL names a package. Type, Namespace and Name are in lower case; the others may be empty.
+// URL identifies a package. Type, Namespace and Name are in lower case; the other fields
+// may be empty.
 type URL struct {
 	Type      string // [Deb] or [Alpm]
 	Namespace string // the vendor, such as debian
@@ -57,16 +59,17 @@ type URL struct {
 	Source     string // name of the source package, from the qualifier upstream
 }
 
-// Is reports whether a text is meant as a package URL.
+// Is reports whether s has the scheme of a package URL.
 func Is(s string) bool {
 	scheme, _, found := strings.Cut(s, ":")
 	return found && strings.EqualFold(scheme, "pkg")
 }
 
-// slashAfterName is allowed by the specification, but not by the library.
+// slashAfterName matches slashes after the package name, which the specification allows but
+// the packageurl library does not.
 var slashAfterName = regexp.MustCompile(`^([^:]*:/*(?:[^@?#/]+/+){2}[^@?#/]+)/+([@?#]|$)`)
 
-// emptyVersion is what a script makes of a variable that is not set.
+// emptyVersion matches an @ without a version, as a script produces from an unset variable.
 var emptyVersion = regexp.MustCompile(`^[^?#]*@([?#]|$)`)
 
 // Parse reads a package URL. Besides the specification's qualifiers arch, distro and
@@ -135,7 +138,8 @@ func (u *URL) setEpoch(epoch string) error {
 	return nil
 }
 
-// check refuses what percent-encoding can hide, so that the parts can be printed and looked up.
+// check rejects spaces and unprintable characters, which percent-encoding can hide, and
+// URLs that are too long. The parts are then safe to print and to look up.
 func (u URL) check() error {
 	for _, part := range []string{u.Namespace, u.Name, u.Version, u.Arch, u.Distro, u.Repository, u.Source} {
 		if !utf8.ValidString(part) || strings.ContainsFunc(part, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }) {
@@ -162,5 +166,5 @@ func (u URL) String() string {
 // Format returns the format of the archives that have packages of the URL's type.
 func (u URL) Format() policy.IndexFormat { return kinds[u.Type].format }
 
-// Kind returns what attest/packaging calls packages of the URL's type.
+// Kind returns the attest/packaging kind of packages of the URL's type.
 func (u URL) Kind() string { return kinds[u.Type].file }

@@ -9,20 +9,21 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// ErrNotExempt says that no exemption of a file is known.
+// ErrNotExempt means that no exemption is known for a file.
 var ErrNotExempt = errors.New("the file has no exemption")
 
-// Known is what a client has learnt from all [Notices] so far. It only grows, so a mirror cannot
-// undo a withdrawal or prolong an exemption by serving an older file. Clients store it as JSON. The
-// zero value knows nothing.
+// Known accumulates the verified content of all [Notices] that a client has seen. It only
+// grows, so a mirror cannot undo a withdrawal or prolong an exemption by serving an older
+// file. Clients store it as JSON. The zero value is empty and ready to use.
 type Known struct {
 	Withdrawals map[attest.Digest][]Withdrawn `json:"withdrawals"` // by the SHA-256 of each covered file
 	Lifted      map[attest.Digest]bool        `json:"lifted"`      // by the digest of the withdrawal
-	// Exemptions, of files and by name, keep their signatures. The signers must be admins at the time of use.
+	// Exemptions, of files and by name, are stored with their signatures, because the
+	// signers must still be admins at the time of use.
 	Exemptions []*attest.Envelope `json:"exemptions"`
 }
 
-// Withdrawn says who withdrew a file, and why.
+// Withdrawn records who withdrew a file, and why.
 type Withdrawn struct {
 	Statement attest.Digest `json:"statement"`
 	Role      attest.Role   `json:"role"`
@@ -30,9 +31,9 @@ type Withdrawn struct {
 	Reason    string        `json:"reason"`
 }
 
-// Learn adds the notices that are signed by those who may, and passes over the others. What stops a
-// file counts with a key of any policy in the chain. What permits one requires the admins of the
-// newest, because earlier keys may be in anybody's hands.
+// Learn adds the notices in n that have authorized signatures, and ignores the others. A
+// withdrawal may be signed with a key of any policy in chain. An exemption or a lift must
+// be signed by the admins of the newest policy, because earlier keys may be compromised.
 func (k *Known) Learn(n Notices, chain *policy.Chain) {
 	if k.Withdrawals == nil {
 		k.Withdrawals = map[attest.Digest][]Withdrawn{}
@@ -138,9 +139,10 @@ func openDecision(e *attest.Envelope, chain *policy.Chain) (attest.Decision, boo
 	return d, err == nil
 }
 
-// Withdrawal returns a withdrawal that covers a file and is not lifted, and prefers an admin's. publisher is who
-// requested the release in the file's evidence: other publishers cannot withdraw that. It is empty if the file
-// has no evidence.
+// Withdrawal returns a withdrawal that covers file and is not lifted, preferring an
+// admin's. publisher is the publisher that requested the release in the file's evidence;
+// withdrawals by other publishers are ignored. If the file has no evidence, pass "", and
+// any publisher's withdrawal counts.
 func (k *Known) Withdrawal(file attest.Digest, publisher string) (first Withdrawn, found bool) {
 	for _, w := range k.Withdrawals[file] {
 		switch {
@@ -160,15 +162,17 @@ type Exemption struct {
 	attest.Approval
 
 	By []attest.VerifierKey
-	// Ended says that the file is only kept, see [Known.KeptExemption].
+	// Ended is true if the exemption has expired, and counts only because of keep_exempted;
+	// see [Known.KeptExemption].
 	Ended bool
-	// ByName says that the admins have signed for the package's name, and not for the file. The
-	// Approval then has only reason and times.
+	// ByName is true if the admins have exempted the package's name instead of the file.
+	// Only the reason and the times of Approval are set then.
 	ByName bool
 }
 
-// Exemption returns the newest exemption of a file, if it lasts now and enough of the admins signed
-// it. Otherwise the error says why not, or is [ErrNotExempt].
+// Exemption returns the newest exemption of file, if it has not expired at the time now and
+// enough of admins signed it. It returns [ErrNotExempt] if the file has no exemption, and
+// another error if the exemption is no longer valid.
 func (k *Known) Exemption(file attest.Digest, admins policy.Admins, now attest.Time) (Exemption, error) {
 	e, err := k.KeptExemption(file, admins, now)
 	if e.Ended {
@@ -177,8 +181,9 @@ func (k *Known) Exemption(file attest.Digest, admins policy.Admins, now attest.T
 	return e, err
 }
 
-// KeptExemption is [Known.Exemption] for an index with keep_exempted, where an exemption also counts
-// after its end. The admins have signed for exactly these bytes, so no thief can choose them.
+// KeptExemption is like [Known.Exemption] for an index with keep_exempted: it also returns
+// an expired exemption, with Ended set. This is safe because the admins have signed for
+// exactly these bytes, so an attacker with a stolen key cannot choose them.
 func (k *Known) KeptExemption(file attest.Digest, admins policy.Admins, now attest.Time) (Exemption, error) {
 	var newest attest.Approval
 	var signed *attest.Envelope

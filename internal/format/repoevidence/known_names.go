@@ -20,7 +20,8 @@ type signedNames struct {
 	envelope *attest.Envelope
 }
 
-// ExemptNames returns the exemptions by name of a suite of the chain's installation.
+// ExemptNames returns the exemptions by name for suite. It ignores exemptions for a log
+// that is not in chain.
 func (k *Known) ExemptNames(suite string, chain *policy.Chain) ExemptNames {
 	all := ExemptNames{newest: map[string]*signedNames{}, admins: chain.Newest().Admins}
 	for _, e := range k.Exemptions {
@@ -39,13 +40,15 @@ func (k *Known) ExemptNames(suite string, chain *policy.Chain) ExemptNames {
 	return all
 }
 
-// hasLog also looks at earlier policies, because an exemption stays in force when the next log begins.
+// hasLog reports whether any policy in chain has the log origin. Earlier policies count,
+// because an exemption stays in force when the next log begins.
 func hasLog(chain *policy.Chain, origin string) bool {
 	return slices.ContainsFunc(chain.Since(0), func(v *policy.Version) bool { return v.Log.Origin == origin })
 }
 
-// Exemption is [Known.Exemption] for the name of a package. It fails after the end under every
-// policy: nobody has signed for the bytes, so a client cannot tell a kept file from a thief's.
+// Exemption is like [Known.Exemption] for the name of a package. An expired exemption fails
+// even with keep_exempted: nobody has signed for the bytes, so a client cannot distinguish
+// a kept file from an attacker's.
 func (n ExemptNames) Exemption(name string, now attest.Time) (Exemption, error) {
 	x := n.newest[name]
 	if x == nil {

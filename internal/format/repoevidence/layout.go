@@ -1,6 +1,7 @@
-// Package repoevidence defines the files that a package repository serves beside its packages, so
-// that users' machines can verify them without asking anybody else. Publishers write them, and
-// reprosign-verify reads them. docs/spec/repository-evidence.md describes them.
+// Package repoevidence defines the files that a package repository serves beside its
+// packages, so that users' machines can verify the packages without contacting another
+// server. Publishers write these files, and reprosign-verify reads them.
+// docs/spec/repository-evidence.md describes them.
 //
 // All paths have slashes, and are relative to the repository's base URL.
 package repoevidence
@@ -11,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Directory returns where the files of a suite are. Each suite has its own, because two suites can
-// share a package and have different evidence for it.
+// Directory returns the directory for the files of suite. Each suite has its own, because
+// two suites can share a package and have different evidence for it.
 func Directory(suite string) string { return path.Join("reprosign", suite) }
 
 // TrustPath returns the path of the newest trust file.
@@ -21,8 +22,8 @@ func TrustPath(suite string) string { return path.Join(Directory(suite), "trust.
 // NoticesPath returns the path of the [Notices].
 func NoticesPath(suite string) string { return path.Join(Directory(suite), "notices.json") }
 
-// EvidencePath returns the path of the evidence of the package or index with a SHA-256. For an
-// InRelease file, it is the digest of the signed text.
+// EvidencePath returns the path of the evidence for the package or index whose SHA-256 is
+// file. For an InRelease file, use the digest of the signed text.
 func EvidencePath(suite string, file attest.Digest) string {
 	name := file.String()
 	return path.Join(Directory(suite), name[:2], name+".json")

@@ -12,8 +12,8 @@ const MaxNotices = 16 << 20
 
 const noticesMediaType = "application/vnd.reprosign.notices.v1+json"
 
-// Notices are what admins and publishers have said about files, which their evidence cannot show.
-// Nothing in them is verified; [Known.Learn] does that.
+// Notices are statements by admins and publishers about files, which the files' evidence
+// cannot show. They are unverified; [Known.Learn] verifies them.
 type Notices struct {
 	Approvals   []*attest.Envelope // exemptions, and lifts of withdrawals
 	Withdrawals []Withdrawal
@@ -33,7 +33,8 @@ type noticesFile struct {
 	Withdrawals []Withdrawal       `json:"withdrawals,omitempty"`
 }
 
-// ParseNotices reads what [Notices.Encode] wrote. Its errors wrap [attest.ErrMalformed].
+// ParseNotices parses the output of [Notices.Encode]. Its errors wrap
+// [attest.ErrMalformed].
 func ParseNotices(data []byte) (Notices, error) {
 	var f noticesFile
 	if err := attest.UnmarshalStrict(data, MaxNotices, &f); err != nil {

@@ -58,7 +58,7 @@ func (a apt) links() map[string]string { return map[string]string{a.servedDir():
 
 func (a apt) servedDir() string { return "dists/" + a.suite }
 
-// isOwnIndex tells the suites of other tools by their further components and files.
+// isOwnIndex recognizes the suites of other tools by their additional components and files.
 func (a apt) isOwnIndex(dir string) bool {
 	release, err := readRelease(dir)
 	if err != nil || !hasOwnForm(release) {
@@ -88,7 +88,8 @@ func hasDigest(file string, want attest.Digest) bool {
 	return err == nil && got == want
 }
 
-// indexOnlyFields are what the index says of a file, and the package cannot.
+// indexOnlyFields describe a package's file. Only the index may set them, so they are
+// dropped from the package's own fields.
 var indexOnlyFields = []string{"filename", "size", "md5sum", "sha1", "sha256", "sha512"}
 
 // namingFields identify a package. dpkg reads their names in any case, but not every client does.
@@ -121,7 +122,7 @@ func (a apt) parse(p indexEntry) (entry repoindex.Entry, err error) {
 	return entry, err
 }
 
-// paragraph writes fields as control files have them, and an empty line.
+// paragraph formats fields in control file syntax, followed by an empty line.
 func paragraph(fields deb822.Paragraph) string {
 	size := len("\n")
 	for _, f := range fields {

@@ -17,22 +17,23 @@ import (
 	"github.com/reprosign/reprosign/internal/base/webfile"
 )
 
-// A client fetches the lists some time after the Release file that names them. So it asks for each list
-// by its digest, and the directory of an index also has the lists of the indexes before it.
+// A client fetches the lists some time after the Release file that names them, and the
+// index may have been replaced meanwhile. So the client requests each list by its digest,
+// and the directory of an index also keeps the lists of earlier indexes.
 
 // keepLists is how long a list can be fetched by its digest after it was replaced.
 const keepLists = 24 * time.Hour
 
 const (
 	byHash = "by-hash"
-	// replacedLists is the file of an index that says when each earlier list was replaced. The lists' own
-	// times do not survive an object store.
+	// replacedLists is the file in an index's directory that records when each earlier list
+	// was replaced. An object store does not preserve the lists' modification times.
 	replacedLists = "replaced-lists.json"
 	// sharedLists is a directory beside the indexes. In the old layout, each by-hash links to it.
 	sharedLists = "lists"
 )
 
-// pathByDigest returns the path below an index at which clients ask for a list.
+// pathByDigest returns the by-hash path of a list, relative to the index's directory.
 func pathByDigest(f repoindex.File) string {
 	return filepath.Join(path.Dir(f.Name), byHash, "SHA256", f.SHA256.String())
 }
@@ -63,7 +64,8 @@ func (a apt) prepare(next string) error {
 	return syncDirectories(next)
 }
 
-// storeByDigest gives each list of the index in dir its second name, if that name is missing.
+// storeByDigest links each list of the index in dir to its by-hash path, unless the list is
+// already there.
 func storeByDigest(dir string, release *repoindex.Release) error {
 	for _, f := range release.Files {
 		stored := filepath.Join(dir, pathByDigest(f))
@@ -82,8 +84,9 @@ func storeByDigest(dir string, release *repoindex.Release) error {
 	return nil
 }
 
-// keepReplacedLists gives the next index the lists in the directory of the published index, except for its own
-// lists and for the lists that were replaced more than keep ago.
+// keepReplacedLists links lists from the directory published into the directory next, and
+// records when each was replaced. It skips the lists in isOwn, which belong to the next
+// index, and the lists that were replaced more than keep ago.
 func keepReplacedLists(published, next string, lists []string, isOwn map[string]bool, keep time.Duration) error {
 	now := time.Now()
 	noted := readTimes(filepath.Join(published, replacedLists))
@@ -138,8 +141,9 @@ func (a apt) repair(dir string) error {
 	return storeByDigest(dir, release)
 }
 
-// linkOrCopy gives a file a second name, and creates its directory. Some file systems have no hard links,
-// and Linux allows none to the files of another user. A crash can undo the link until [syncDirectories] has returned.
+// linkOrCopy hard-links from to the path to, and creates its directory. It falls back to
+// copying, because some file systems have no hard links, and Linux allows none to the files
+// of another user. A crash can undo the link until [syncDirectories] has returned.
 func linkOrCopy(from, to string) error {
 	if err := webfile.MakeDirectory(filepath.Dir(to)); err != nil {
 		return err
@@ -150,7 +154,7 @@ func linkOrCopy(from, to string) error {
 	return copyFile(from, to)
 }
 
-// syncDirectories returns when all names below dir are on the disk.
+// syncDirectories calls fsync on dir and on all directories below it.
 func syncDirectories(dir string) error {
 	const atOnce = 16 // The disk needs about as long for concurrent requests as for one.
 	var syncs errgroup.Group

@@ -21,18 +21,22 @@ const (
 	ComponentsField = "Components"
 )
 
-// directoryField names the index's own directory below dists, if the Codename does not. A copy without
-// links has the index under both of its names, and nothing else would tell which directory was the link.
+// directoryField names the index's own directory below dists, if it differs from the
+// Codename. A copy without symlinks has the index under both of its names, and nothing else
+// would show which directory was the symlink.
 const directoryField = "X-Reprosign-Directory"
 
-// MainComponent is in every index, also beside a chosen component. The policy knows no components, so the
-// lines that reprosign trust export prints for new clients can name no other.
+// MainComponent is in every index, even if the publisher chose an additional component. The
+// policy has no components, so the sources.list lines that reprosign trust export prints
+// can name only this one.
 const MainComponent = "main"
 
-// directoryName matches the components and names of distributions that get a directory.
+// directoryName matches the names of components and distributions that may be used as
+// directory names.
 var directoryName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_+.~-]{0,127}$`)
 
-// isComponent reports whether the directory of an index has room for a component of this name.
+// isComponent reports whether name is valid for a component, and collides with no other
+// entry in an index's directory.
 func isComponent(name string) bool {
 	return directoryName.MatchString(name) && !aptFile.MatchString(name) && name != replacedLists && name != byHash
 }
@@ -73,8 +77,8 @@ func filesOf(release *repoindex.Release, component string) (files []repoindex.Fi
 
 func isNameField(f deb822.Field) bool { return f.Name == SuiteField || f.Name == CodenameField }
 
-// nameIn returns the Suite or the Codename of an index with these fields. It is empty if the publisher has
-// removed that field.
+// nameIn returns the value of field, which is Suite or Codename, in fields. It defaults to
+// a.suite, and is empty if the publisher has removed the field.
 func (a apt) nameIn(fields deb822.Paragraph, field string) string {
 	if fields.Has(field) {
 		return fields.Get(field)
@@ -82,8 +86,9 @@ func (a apt) nameIn(fields deb822.Paragraph, field string) string {
 	return a.suite
 }
 
-// FieldsUnder returns the fields of an earlier index that the next index keeps if the policy calls it name.
-// After the policy has renamed the index, Suite and Codename are not among them.
+// FieldsUnder returns the fields of an earlier index that carry over to the next index,
+// which the policy calls name. If neither Suite nor Codename equals name, the policy has
+// renamed the index, and both are dropped.
 func FieldsUnder(name string, fields deb822.Paragraph) deb822.Paragraph {
 	if fields.Get(SuiteField) == name || fields.Get(CodenameField) == name {
 		return fields
@@ -105,7 +110,7 @@ func (a apt) header(fields deb822.Paragraph) deb822.Paragraph {
 	return header
 }
 
-// name returns the name that [Open] got.
+// name returns the name that was passed to [Open].
 func (r *Repository) name() string { return filepath.Base(r.indexes)[len("."):] }
 
 // distribution returns the directory in which apt looks for a distribution.
@@ -121,8 +126,9 @@ func (r *Repository) secondName(fields deb822.Paragraph) string {
 	return ""
 }
 
-// linkSecondName lets clients reach the published index by both its Suite and its Codename. Several
-// distributions can have the same Suite, so it leaves a name alone that is taken.
+// linkSecondName creates a symlink so that clients can reach the published index by both
+// its Suite and its Codename. Several distributions can have the same Suite, so it leaves a
+// name that is already taken unchanged.
 func (r *Repository) linkSecondName() error {
 	fields, _ := r.writer.readFields(r.inIndexes(currentLink)) // [Repository.read] reports a damaged index.
 	name := r.secondName(fields)
@@ -131,7 +137,8 @@ func (r *Repository) linkSecondName() error {
 	}
 	path := r.distribution(name)
 	if r.isCopiedLink(path) {
-		// A directory that a crash had left half deleted would not be recognised again.
+		// Move the directory away before deleting it. If a crash left it half deleted,
+		// isCopiedLink would not recognize it again.
 		if err := os.Rename(path, r.inIndexes(draftDir)); err != nil {
 			return err
 		}
@@ -145,8 +152,8 @@ func (r *Repository) linkSecondName() error {
 	return os.RemoveAll(r.inIndexes(draftDir))
 }
 
-// isCopiedLink reports whether a directory is what an object store has made of a link to this index. After
-// an interrupted upload, it may have only the lists.
+// isCopiedLink reports whether dir is a copy that an object store has made in place of a
+// symlink to this index. After an interrupted upload, it may have only the lists.
 func (r *Repository) isCopiedLink(dir string) bool {
 	if isLink(dir) {
 		return false

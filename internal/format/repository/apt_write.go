@@ -29,8 +29,8 @@ var knownArchitectures = []string{
 	"m68k", "mips64el", "mipsel", "powerpc", "ppc64", "ppc64el", "riscv64", "s390x", "sh4", "sparc64", "x32",
 }
 
-// The beginnings of the directories of lists in a component. Packages for Debian's installer have lists of their own,
-// because they would damage an installed system.
+// Prefixes of the list directories in a component. Packages for Debian's installer have
+// their own lists, because they would damage an installed system.
 const (
 	usualLists     = "binary-"
 	installerLists = "debian-installer/binary-"
@@ -132,7 +132,7 @@ func textFor(architecture string, packages []indexEntry) []byte {
 	return []byte(strings.Join(entries, ""))
 }
 
-// inComponents returns the list with its places in each of some components.
+// inComponents returns a copy of l whose directories are repeated below each of components.
 func (l packageList) inComponents(components []string) packageList {
 	placed := packageList{text: l.text}
 	for _, component := range components {
@@ -143,7 +143,8 @@ func (l packageList) inComponents(components []string) packageList {
 	return placed
 }
 
-// write writes the list to all its places below dir, and returns its lines for the Release file.
+// write writes the list, plain and gzipped, to each of its directories below dir, and
+// returns its checksum lines for the Release file.
 func (l packageList) write(dir string) (string, error) {
 	packed, err := gzipped(l.text)
 	if err != nil {

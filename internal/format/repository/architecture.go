@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// machineKind has the names of one kind of machines.
+// machineKind lists the names that different tools use for one architecture.
 type machineKind struct {
 	dpkg   string
 	pacman string // empty if the distributions with pacman do not agree on a name
@@ -17,7 +17,8 @@ type machineKind struct {
 	others []string // as Go, goreleaser and uname write it
 }
 
-// machineKinds are the machines that have several names. For an ambiguous name, the likeliest kind comes first.
+// machineKinds are the architectures that have several names. For an ambiguous name, the
+// likeliest architecture comes first.
 var machineKinds = []machineKind{
 	{"all", "any", "noarch", nil},
 	{"amd64", "x86_64", "x86_64", []string{"x86-64", "x64", "64bit", "64-bit", "amd64v1", "amd64v2", "amd64v3", "amd64v4"}},
@@ -50,8 +51,9 @@ func (k machineKind) isCalled(name string) bool {
 	return slices.Contains(k.names(), strings.ToLower(name))
 }
 
-// ClientsArchitecture returns what the clients of a format call an architecture, such as arm64 for aarch64 with
-// apt. It returns "" if no client has the architecture under any name.
+// ClientsArchitecture translates the architecture name to the name that clients of format
+// use, such as aarch64 to arm64 for apt. It returns "" if apt or rpm does not know the
+// architecture. For pacman, an unknown name is returned unchanged.
 func ClientsArchitecture(format policy.IndexFormat, name string) string {
 	switch format {
 	case policy.IndexPacman:
@@ -63,8 +65,8 @@ func ClientsArchitecture(format policy.IndexFormat, name string) string {
 	}
 }
 
-// ArchitectureWarning returns a warning if no usual client of format has the architecture of the package, and
-// otherwise "". name is what the warning calls the file.
+// ArchitectureWarning returns a warning if no usual client of format has the architecture
+// of the package, and otherwise "". The warning refers to the file as name.
 func (p PackageFile) ArchitectureWarning(format policy.IndexFormat, name string) string {
 	right := ClientsArchitecture(format, p.Architecture)
 	if right == p.Architecture {

@@ -24,7 +24,8 @@ const (
 	addedFiles = "added" // directory
 )
 
-// change is what publishing the next index does.
+// change describes the effects of publishing the next index. It is stored in changeFile
+// while the index is pending.
 type change struct {
 	Number  int       `json:"number"` // of the index; 0 if none was written
 	Date    time.Time `json:"date"`
@@ -35,8 +36,9 @@ type change struct {
 	Replaces []string `json:"replaces,omitempty"`
 }
 
-// Keep stores the written index and the added packages until they are published or discarded,
-// also over a crash. Call it before the index is requested. The note is for whoever goes on.
+// Keep durably stores the written index and the added packages until they are published or
+// discarded. Call it before requesting the index's signature. note is opaque data that
+// [Repository.Pending] returns, also to a later process.
 func (r *Repository) Keep(note []byte) error {
 	r.change.Note = note
 	data, err := json.Marshal(r.change)
@@ -90,7 +92,8 @@ func (r *Repository) readChange() (c change, err error) {
 	return c, nil
 }
 
-// readPending finds what the process before this one has left.
+// readPending recovers the state that the previous process left. It deletes any draft,
+// loads a pending change, and finishes publishing it if its index is already current.
 func (r *Repository) readPending() error {
 	if err := os.RemoveAll(r.inIndexes(draftDir)); err != nil {
 		return err
@@ -110,7 +113,8 @@ func (r *Repository) readPending() error {
 	return nil
 }
 
-// Discard forgets all changes, and deletes what was written for them.
+// Discard drops all changes, deletes the files that were written for them, and reloads the
+// published index.
 func (r *Repository) Discard() error {
 	var err error
 	if r.kept {
@@ -170,7 +174,7 @@ func (r *Repository) steps() []func() error {
 	return []func() error{r.moveAdded, r.replaceIndex, r.replacePredecessor, r.createLinks, r.removeOld}
 }
 
-// publish does the pending change.
+// publish applies the pending change, and reloads the repository.
 func (r *Repository) publish() error {
 	before := r.packages
 	for _, step := range r.steps() {
@@ -182,7 +186,8 @@ func (r *Repository) publish() error {
 	if err := r.Discard(); err != nil {
 		return err
 	}
-	// An interrupted command is run again, and must be able to remove the same files.
+	// Record the files that are no longer listed: an interrupted command is run again, and
+	// must be able to remove the same files.
 	for _, p := range before {
 		if _, stays := slices.BinarySearchFunc(r.packages, p, compareEntries); !stays {
 			gone = append(gone, p.file)
@@ -238,7 +243,8 @@ func (r *Repository) replaceIndex() error {
 	return durable.ReplaceLink(r.inIndexes(currentLink), strconv.Itoa(next))
 }
 
-// createLinks makes the links that clients follow, if they are not there.
+// createLinks creates the symlinks through which clients reach the index, if they are
+// missing.
 func (r *Repository) createLinks() error {
 	for link, file := range r.writer.links() {
 		path := filepath.Join(r.dir, link)
@@ -251,15 +257,15 @@ func (r *Repository) createLinks() error {
 	return r.linkSecondName()
 }
 
-// linkTarget returns what the link to a file of the current index says.
+// linkTarget returns the relative target of the symlink to a file of the current index.
 func (r *Repository) linkTarget(file string) string {
 	// Both paths begin with r.dir. The links lie beside the served directory, or in it if that is the top.
 	indexes, _ := filepath.Rel(filepath.Join(r.dir, filepath.Dir(r.writer.servedDir())), r.indexes)
 	return filepath.Join(indexes, currentLink, file)
 }
 
-// removeOld deletes removed packages and old indexes. Readers may still be in the index before
-// the published one, but in none before that.
+// removeOld deletes removed packages and old indexes. It keeps the previous index, because
+// clients may still be reading it.
 func (r *Repository) removeOld() error {
 	entries, err := os.ReadDir(r.indexes)
 	if err != nil {

@@ -1,14 +1,18 @@
-// Package repository writes small package repositories for apt, pacman, dnf and zypper. Call [Open], add
-// and remove packages, write the index, sign it, and publish it.
+// Package repository writes small package repositories for apt, pacman, dnf and zypper.
+// Call [Open], add and remove packages, write the index, sign it, and publish it.
 //
-// Publish replaces the old index, together with its signatures, by a single rename. Clients
-// therefore never see an index with the signature of another one.
+// Each index is written to its own numbered directory, and clients reach the published
+// index through a symlink. Publish replaces the old index, together with its signatures, by
+// a single rename. Clients therefore never see an index with the signature of another
+// index.
 //
-// An index that is given to the signer counts even if this process ends. So [Repository.Keep]
-// stores it with its packages, and whoever opens the repository next publishes or discards it.
+// An index that was sent to the signer may be signed even if this process ends. So
+// [Repository.Keep] stores it with its packages, and the next process that opens the
+// repository must publish or discard it.
 //
-// The same packages and the same date give the same index. It lists the version of each package
-// that was added last. An index for apt or rpm can instead list the newest versions; see [ParseKeep].
+// The same packages and the same date give the same index. It lists the version of each
+// package that was added last. An index for apt or rpm can instead list the newest
+// versions; see [ParseKeep].
 package repository
 
 import (
@@ -33,25 +37,25 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/readable"
 )
 
-// ErrInUse says that another process has opened the repository.
+// ErrInUse means that another process has opened the repository.
 var ErrInUse = errors.New("the repository is being written by another process")
 
-// ErrDamaged says that the published index of a repository cannot be read.
+// ErrDamaged means that the published index of a repository cannot be read.
 var ErrDamaged = errors.New("its index is damaged")
 
-// Names in the directory of indexes, besides their numbers.
+// Entries of the directory of indexes, besides the numbered directories.
 const (
-	currentLink = "current" // link to the newest index
-	draftDir    = "draft"   // changes that nobody else knows of
-	pendingDir  = "pending" // the draft, once its index may be with the signer
+	currentLink = "current" // symlink to the published index
+	draftDir    = "draft"   // changes that have not left this process
+	pendingDir  = "pending" // the draft, once its index may have been sent to the signer
 
-	replacedDir = "replaced" // what was left of the [Predecessor]
+	replacedDir = "replaced" // the remaining files of the [Predecessor]
 )
 
 // Repository is one index of a repository with its packages.
 type Repository struct {
 	dir     string // root of the repository, to which the files in the index refer
-	indexes string // directory of the written indexes, each in one with a number for a name
+	indexes string // parent of the numbered directories, each of which holds one written index
 	format  *indexformat.Format
 	writer  writer
 	lock    *indexLock
@@ -63,16 +67,16 @@ type Repository struct {
 	base       string // path of the index that the next one continues
 	fields     deb822.Paragraph
 	packages   []indexEntry // of the next index, sorted
-	listed     []indexEntry // by the current index
+	listed     []indexEntry // packages of the current index
 	date       time.Time    // of the current index; zero if there is none
 	until      time.Time    // end of its validity, zero if it has none
 	changed    bool         // a new index is needed even for the same packages
-	given      []string     // files that were to be added
-	entered    []string     // those of them that were not listed yet
+	given      []string     // files that the caller asked to add
+	entered    []string     // the files in given that were not listed before
 	replaced   []string     // files that are not listed any more, and may still be removed
 	downgrades []Downgrade
 	change     change
-	kept       bool // the change is pending
+	kept       bool // the change is stored in pendingDir
 
 	prepared time.Time // when [Repository.Prepare] began, if it has succeeded
 }
@@ -87,7 +91,7 @@ type indexEntry struct {
 	text     string // the entry in the index
 	contents string // the entry in pacman's files database; empty if it is not known yet
 
-	parsed *repoindex.Entry // what the signer reads in text; set only for rpm
+	parsed *repoindex.Entry // text as the signer parses it; set only for rpm
 }
 
 // compareEntries puts the newest version of a package last, because debootstrap takes the last entry of a name.
@@ -104,46 +108,56 @@ func (p indexEntry) hasSameText(other indexEntry) bool { return p.text == other.
 
 // writer writes and reads the indexes of one format.
 type writer interface {
-	// pool is the directory of the packages.
+	// pool returns the directory of the packages, relative to the repository.
 	pool() string
-	// poolDepth is how many directories lie between the pool and a package.
+	// poolDepth returns the number of directories between the pool and a package.
 	poolDepth() int
-	// namesIn returns the names that an index may have, if it is stored in a directory of indexes below dir.
+	// namesIn returns candidate index names for the entries of dir, the parent of a
+	// directory of indexes. It may include names that are not indexes.
 	namesIn(dir string) []string
 	// neighbours returns the paths of all indexes of the format that clients can get from a directory.
 	neighbours(dir string) ([]string, error)
-	// describe reads the metadata of a package whose name has one of the format's [Endings].
+	// describe reads the metadata of a package. ending is the one of the format's [Endings]
+	// that its file name has.
 	describe(f io.ReaderAt, size int64, ending string) (packaging.Description, deb822.Paragraph, error)
-	// findFaults returns the fields of a package that clients refuse.
+	// findFaults returns the fields of a package that clients would reject.
 	findFaults(f *os.File) ([]readable.Fault, error)
-	// stem returns the only name under which a decision can cover a package, without the ending.
+	// stem returns the file name, without its ending, that a package must have for a
+	// decision to cover it.
 	stem(d packaging.Description) string
-	// list reads a whole package, and returns its entry. name is the name of its file in the repository.
+	// list reads a whole package from content, and returns its index entry. name is its
+	// file name in the repository.
 	list(content io.Reader, name string, d packaging.Description, fields deb822.Paragraph) (indexEntry, error)
-	// parse reads an entry as the signer does.
+	// parse parses an entry in the same way as the signer.
 	parse(p indexEntry) (repoindex.Entry, error)
-	// indexName is the name of the file that is signed.
+	// indexName returns the name of the file that is signed.
 	indexName() string
-	// read returns what the index in a directory lists, and its times.
+	// read returns the packages, the date and the expiry of the index in dir.
 	read(dir string) (packages []indexEntry, date, until time.Time, err error)
-	// readSigned reads an index that is in no directory. The error may be [ErrOtherTool].
+	// readSigned parses the index in content, and gets its lists through open. The error
+	// may be [ErrOtherTool].
 	readSigned(content []byte, open OpenList) (indexContent, error)
 	// readFields returns the fields that the publisher chose for the index in a directory.
 	readFields(dir string) (deb822.Paragraph, error)
-	// servedDir is the directory in which clients find the index.
+	// servedDir returns the directory in which clients find the index, relative to the
+	// repository.
 	servedDir() string
-	// isOwnIndex reports whether the index in a directory has the form that write gives it.
+	// isOwnIndex reports whether the index in dir has the form that write produces.
 	isOwnIndex(dir string) bool
-	// hasOldLayout reports whether write would give the index in a directory other lists.
+	// hasOldLayout reports whether the index in dir has a different set of lists than write
+	// would produce.
 	hasOldLayout(dir string) bool
-	// repair completes an index that was downloaded into a directory, or says what it lacks.
+	// repair completes an index that was downloaded into dir, or returns an error that
+	// names what is missing.
 	repair(dir string) error
-	// write writes the index with packages, which are sorted, into a directory. find returns
-	// where the file of a package is now.
+	// write writes an index of packages, which must be sorted, into dir. find returns the
+	// current path of a package's file.
 	write(dir string, packages []indexEntry, fields deb822.Paragraph, date, until time.Time, find func(file string) string) error
-	// prepare adds to the directory what clients of earlier indexes still need, before its index is published.
+	// prepare adds to dir the files that clients of earlier indexes still need. It runs
+	// before the index in dir is published.
 	prepare(dir string) error
-	// links are what clients ask for, each with the file in the directory of the index.
+	// links maps each path that clients request to its target within the index's directory.
+	// An empty target is the directory itself.
 	links() map[string]string
 }
 
@@ -155,8 +169,9 @@ func Open(dir string, kind policy.IndexFormat, name string) (*Repository, error)
 	return new(Cache).Open(dir, kind, name)
 }
 
-// OpenToRestore is [Open], but does not fail with [ErrDamaged]. It takes a damaged index for a missing
-// index, so [Repository.Base] is then empty. Call [Repository.Adopt] in that case.
+// OpenToRestore is like [Open], but treats a damaged index as missing instead of failing
+// with [ErrDamaged]. [Repository.Base] is then empty, and the caller should call
+// [Repository.Adopt].
 func OpenToRestore(dir string, kind policy.IndexFormat, name string) (*Repository, error) {
 	return new(Cache).OpenToRestore(dir, kind, name)
 }
@@ -203,7 +218,8 @@ func (r *Repository) load() error {
 	return r.readPending()
 }
 
-// layouts return the directory of indexes and the writer, for each format that can be published.
+// layouts maps each format that can be published to a function that returns its directory
+// of indexes and its writer.
 var layouts = map[policy.IndexFormat]func(dir, name string) (indexes string, w writer){
 	policy.IndexApt: func(dir, name string) (string, writer) {
 		return filepath.Join(dir, "dists", "."+name), apt{name}
@@ -225,12 +241,12 @@ func locate(dir string, kind policy.IndexFormat, name string) (*Repository, erro
 	return &Repository{dir: dir, indexes: indexes, format: format, writer: w}, nil
 }
 
-// inIndexes returns a path in the directory of indexes.
+// inIndexes joins names to the path of the directory of indexes.
 func (r *Repository) inIndexes(names ...string) string {
 	return filepath.Join(r.indexes, filepath.Join(names...))
 }
 
-// read reads the published index, and forgets all changes.
+// read loads the published index, and resets all changes in memory.
 func (r *Repository) read() error {
 	*r = Repository{dir: r.dir, indexes: r.indexes, format: r.format, writer: r.writer, lock: r.lock, cache: r.cache, toRestore: r.toRestore, warnings: r.warnings}
 	r.base = r.Current()
@@ -268,11 +284,11 @@ func (r *Repository) Current() string { return r.inIndexes(currentLink, r.writer
 // from [Repository.Current] after [Repository.Continue].
 func (r *Repository) Base() string { return r.base }
 
-// Renew has [Repository.Write] write an index even if it lists the same packages.
+// Renew forces [Repository.Write] to write an index even if it lists the same packages.
 func (r *Repository) Renew() { r.changed = true }
 
-// Continue takes over the packages of the same index under another name, if that was published
-// later than this one.
+// Continue adopts the packages and fields of other, the same index under another name, if
+// other was published later than r.
 func (r *Repository) Continue(other *Repository) {
 	if other.date.After(r.date) {
 		r.base = other.base
@@ -304,7 +320,7 @@ func (r *Repository) Write(date time.Time, validity time.Duration) (string, erro
 	r.change.Number = r.publishedNumber() + 1
 	dir := r.indexDir(r.change.Number)
 	path := filepath.Join(dir, r.writer.indexName())
-	err := os.RemoveAll(dir) // what a crash left
+	err := os.RemoveAll(dir) // remove leftovers from a crash
 	if err == nil {
 		err = webfile.MakeDirectory(dir)
 	}
@@ -323,7 +339,7 @@ func (r *Repository) Write(date time.Time, validity time.Duration) (string, erro
 
 func (r *Repository) indexDir(n int) string { return r.inIndexes(strconv.Itoa(n)) }
 
-// publishedNumber returns the number of the published index, 0 if there is none.
+// publishedNumber returns the number of the published index, or 0 if there is none.
 func (r *Repository) publishedNumber() int {
 	target, _ := os.Readlink(r.inIndexes(currentLink))
 	number, _ := strconv.Atoi(target)
@@ -343,7 +359,7 @@ func (r *Repository) Close() error {
 type Found struct {
 	Name    string // for [Open]
 	Current string // as from [Repository.Current], or where a downloaded copy has the index
-	Note    []byte // of its pending index; nil if there is none
+	Note    []byte // the note that [Repository.Keep] stored with a pending index, or nil
 }
 
 // namesOfEntries is [writer.namesIn] for the formats whose indexes are named after a file or a directory.
@@ -360,7 +376,7 @@ func namesOfEntries(dir string) []string {
 	return names
 }
 
-// Find returns the indexes of a format in a directory. It takes no lock.
+// Find returns the indexes of the format kind in dir. It takes no lock.
 func Find(dir string, kind policy.IndexFormat) []Found {
 	example, err := locate(dir, kind, "any")
 	if err != nil {
