@@ -127,7 +127,7 @@ func (c *Conn) awaitJetStream(ctx context.Context, do func(context.Context) erro
 		attempt, done := context.WithTimeout(ctx, leaderTimeout)
 		err := do(attempt)
 		done()
-		if ctx.Err() != nil || !notReady(err) {
+		if ctx.Err() != nil || !isJetStreamNotReady(err) {
 			return err
 		}
 		if reason := err.Error(); reason != reported {
@@ -140,9 +140,9 @@ func (c *Conn) awaitJetStream(ctx context.Context, do func(context.Context) erro
 	}
 }
 
-// notReady tells a JetStream that is not able to do something yet from one that
+// isJetStreamNotReady tells a JetStream that is not able to do something yet from one that
 // never will.
-func notReady(err error) bool {
+func isJetStreamNotReady(err error) bool {
 	var api *jetstream.APIError
 	if !errors.As(err, &api) {
 		return KindOf(err) == KindUnavailable

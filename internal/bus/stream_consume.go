@@ -37,7 +37,7 @@ func (c *Conn) consume(ctx context.Context, stream, name string, read func(conte
 	defer done()
 	pauses := newPauses()
 	for {
-		consumer, err := c.lookup(ctx, stream, name)
+		consumer, err := c.lookupConsumer(ctx, stream, name)
 		if err == nil {
 			pauses.Reset()
 			err = read(ctx, consumer)
@@ -68,9 +68,9 @@ func pull(consumer jetstream.Consumer, limits ...jetstream.PullMessagesOpt) (jet
 		jetstream.PullExpiry(pullExpiry), jetstream.PullHeartbeat(pullHeartbeat), jetstream.WithMessagesErrOnMissingHeartbeat(false))...)
 }
 
-// lookup finds a consumer without asking for its stream, which a party outside
+// lookupConsumer finds a consumer without asking for its stream, which a party outside
 // the house may not.
-func (c *Conn) lookup(ctx context.Context, stream, name string) (jetstream.Consumer, error) {
+func (c *Conn) lookupConsumer(ctx context.Context, stream, name string) (jetstream.Consumer, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	return c.js.Consumer(ctx, stream, name)

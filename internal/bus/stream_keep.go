@@ -23,7 +23,7 @@ const keepPause = 2 * time.Second
 func (c *Conn) KeepStreams(ctx context.Context, o StreamOptions, refill func(ctx context.Context, age time.Duration) error) error {
 	k := streamKeeper{conn: c, options: o, refill: refill}
 	for failing := false; ; {
-		err := k.look(ctx)
+		err := k.restoreIfLost(ctx)
 		if err != nil && !failing && ctx.Err() == nil {
 			c.log.WarnContext(ctx, "checking the streams failed, retrying", slog.Any("reason", err))
 		}
@@ -41,7 +41,7 @@ type streamKeeper struct {
 	filled  map[string]time.Time // when the streams of the last refill were created
 }
 
-func (k *streamKeeper) look(ctx context.Context) error {
+func (k *streamKeeper) restoreIfLost(ctx context.Context) error {
 	created, age, err := k.survey(ctx)
 	if errors.Is(err, jetstream.ErrStreamNotFound) || errors.Is(err, jetstream.ErrConsumerNotFound) {
 		k.conn.log.WarnContext(ctx, "the bus has lost data, restoring streams and tasks", slog.Any("reason", err))
@@ -75,7 +75,7 @@ func (k *streamKeeper) survey(ctx context.Context) (created map[string]time.Time
 			age = info.TimeStamp.Sub(info.Created)
 		}
 	}
-	_, err = k.conn.lookup(ctx, StreamVotes, votesConsumer)
+	_, err = k.conn.lookupConsumer(ctx, StreamVotes, votesConsumer)
 	return created, age, err
 }
 

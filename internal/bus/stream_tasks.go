@@ -125,7 +125,7 @@ func withTasks[R any](ctx context.Context, c *Conn, rebuilder string, use func(j
 	ctx, done := c.cancelOnDenial(ctx, publishing, c.id.jetStreamPrefix()+".CONSUMER.")
 	defer done()
 	return withRetries(ctx, c, func() (result R, err error) {
-		consumer, err := c.lookup(ctx, StreamTasks, tasksConsumer(rebuilder))
+		consumer, err := c.lookupConsumer(ctx, StreamTasks, tasksConsumer(rebuilder))
 		if err == nil {
 			result, err = use(consumer)
 		}

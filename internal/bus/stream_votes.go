@@ -94,7 +94,7 @@ func (c *Conn) AwaitVotes(ctx context.Context) error {
 	last := stream.CachedInfo().State.LastSeq
 	pauses := retry.Pauses{First: 10 * time.Millisecond, Longest: time.Second}
 	for {
-		consumer, err := c.lookup(ctx, StreamVotes, votesConsumer)
+		consumer, err := c.lookupConsumer(ctx, StreamVotes, votesConsumer)
 		if err != nil {
 			return c.classify(ctx, err, doing)
 		}

@@ -70,7 +70,7 @@ func Attach(ctx context.Context, o AttachOptions) (*AttachResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	file, chosen, err := o.choose(from, report, PreferredIn(policies, report))
+	file, chosen, err := o.selectForFile(from, report, PreferredIn(policies, report))
 	if err == nil {
 		err = to.write(ctx, file, chosen, report)
 	}
@@ -86,7 +86,7 @@ func Attach(ctx context.Context, o AttachOptions) (*AttachResult, error) {
 	}
 	r.removeDetached(to.given, bundle)
 	r.removeDetached(to.path, bundle)
-	r.noteRefusals(to.path, report)
+	r.addRefusalCaveats(to.path, report)
 	return r, nil
 }
 
@@ -122,8 +122,8 @@ func (o AttachOptions) knownPolicies(bundle *evidence.Bundle) (*policy.Chain, er
 	return newest.Chain()
 }
 
-// choose requires that a file is exactly as it was decided, and returns the signatures that go into it.
-func (o AttachOptions) choose(from *os.File, report *evidence.Report, preferred []string) (*derive.SignedFile, *evidence.Embedded, error) {
+// selectForFile requires that a file is exactly as it was decided, and returns the signatures that go into it.
+func (o AttachOptions) selectForFile(from *os.File, report *evidence.Report, preferred []string) (*derive.SignedFile, *evidence.Embedded, error) {
 	file, err := derive.ReadSigned(from)
 	switch {
 	case errors.Is(err, derive.ErrOtherFormat):
@@ -131,27 +131,27 @@ func (o AttachOptions) choose(from *os.File, report *evidence.Report, preferred 
 	case err != nil:
 		return nil, nil, adviseFetch(failure.New(failure.Usage, err), report)
 	case len(file.Signatures) > 0:
-		return nil, nil, alreadySigned(file, report)
+		return nil, nil, alreadySignedError(file, report)
 	}
 	built, err := report.CheckFile("", from)
 	if errors.Is(err, evidence.ErrNotVerified) && !errors.Is(err, evidence.ErrUnsigned) {
-		err = o.otherFile(report)
+		err = o.otherFileError(report)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	if !derive.HasSignatureFor(report, built.Artifact.Name) {
-		return nil, nil, noSignature(file.Derivation, report)
+		return nil, nil, noSignatureError(file.Derivation, report)
 	}
 	chosen, err := report.CheckDerived(built.Artifact.Name, file.Derivation, file.Value())
 	if err != nil {
 		return nil, nil, verify.AdviseWholeEvidence(err, file.Derivation, report)
 	}
-	chosen.Signatures, err = o.pick(chosen.Signatures, file.Room(), preferred)
+	chosen.Signatures, err = o.selectSignatures(chosen.Signatures, file.Room(), preferred)
 	return file, chosen, err
 }
 
-func (o AttachOptions) pick(all []evidence.EmbeddedSignature, room int, preferred []string) ([]evidence.EmbeddedSignature, error) {
+func (o AttachOptions) selectSignatures(all []evidence.EmbeddedSignature, room int, preferred []string) ([]evidence.EmbeddedSignature, error) {
 	if o.Certificate == "" {
 		return mostPreferred(all, room, preferred), nil
 	}
@@ -183,9 +183,9 @@ func certificatesOf(signatures []evidence.EmbeddedSignature) (fingerprints []str
 	return fingerprints
 }
 
-// otherFile refuses a sound file that the release does not have. It may still be truncated, because an
+// otherFileError refuses a sound file that the release does not have. It may still be truncated, because an
 // EFI program does not say how much follows its last section.
-func (o AttachOptions) otherFile(report *evidence.Report) error {
+func (o AttachOptions) otherFileError(report *evidence.Report) error {
 	of := report.Request
 	err := failure.Newf(failure.Unverified, "the signatures in %s belong to other files, from %s %s %s", o.Evidence, of.Source, of.Version, of.Architecture)
 	if verify.DecidedName(report, filepath.Base(o.File)) != "" {
@@ -194,7 +194,7 @@ func (o AttachOptions) otherFile(report *evidence.Report) error {
 	return failure.Advise(err, "pass the evidence that belongs to this file")
 }
 
-func alreadySigned(file *derive.SignedFile, report *evidence.Report) error {
+func alreadySignedError(file *derive.SignedFile, report *evidence.Report) error {
 	signed, err := file.Check(report, "")
 	if err != nil {
 		return adviseFetch(failure.Usagef("it is already signed, and does not match this evidence"), report)
@@ -207,8 +207,8 @@ func adviseFetch(err error, report *evidence.Report) error {
 	return failure.Advise(err, "start from the file as it was built: reprosign fetch %v --out DIRECTORY", report.Release)
 }
 
-// noSignature refuses a file whose release lacks the signature that would go into it.
-func noSignature(d attest.Derivation, report *evidence.Report) error {
+// noSignatureError refuses a file whose release lacks the signature that would go into it.
+func noSignatureError(d attest.Derivation, report *evidence.Report) error {
 	what := "for Secure Boot"
 	if d == attest.DeriveRPMHeader {
 		what = "over its rpm header"
@@ -296,9 +296,9 @@ func (r *AttachResult) removeDetached(path string, bundle *evidence.Bundle) {
 	}
 }
 
-// noteRefusals says what verify --dir would refuse. That is no error: firmware prescribes names, and
+// addRefusalCaveats says what verify --dir would refuse. That is no error: firmware prescribes names, and
 // other people's signatures are not ours to remove.
-func (r *AttachResult) noteRefusals(path string, report *evidence.Report) {
+func (r *AttachResult) addRefusalCaveats(path string, report *evidence.Report) {
 	here := r.Artifact // a release may have these bytes under two names
 	here.Name = verify.DecidedName(report, filepath.Base(path))
 	if here.Name == "" || report.Covers(here) != nil {

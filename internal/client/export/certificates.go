@@ -47,10 +47,10 @@ func (k *keys) inUse() []*openpgp.Published {
 	return k.certificates.of(k.history.inUse().fingerprints())
 }
 
-// take adds the keys of a certificate that a policy names. All versions of each are merged, so that an
+// importCertificate adds the keys of a certificate that a policy names. All versions of each are merged, so that an
 // outdated file cannot undo an extension or a revocation. Their fingerprints are added to source, unless
 // that is nil.
-func (k *keys) take(raw []byte, source map[string]bool) error {
+func (k *keys) importCertificate(raw []byte, source map[string]bool) error {
 	k.found = append(k.found, raw)
 	listed := openpgp.ListKeys(raw)
 	if listed == nil {
@@ -60,7 +60,7 @@ func (k *keys) take(raw []byte, source map[string]bool) error {
 	var results []error
 	for _, key := range listed {
 		if slices.Contains(k.history.fingerprints(), key.Fingerprint) {
-			results = append(results, k.takeKey(raw, key.Fingerprint, source))
+			results = append(results, k.importKey(raw, key.Fingerprint, source))
 		}
 	}
 	if results == nil {
@@ -69,7 +69,7 @@ func (k *keys) take(raw []byte, source map[string]bool) error {
 	return errors.Join(results...)
 }
 
-func (k *keys) takeKey(raw []byte, fingerprint string, source map[string]bool) (err error) {
+func (k *keys) importKey(raw []byte, fingerprint string, source map[string]bool) (err error) {
 	c := k.certificates[fingerprint]
 	if c == nil {
 		c, err = openpgp.ParsePublishedKey(raw, fingerprint)
@@ -86,9 +86,9 @@ func (k *keys) takeKey(raw []byte, fingerprint string, source map[string]bool) (
 	return nil
 }
 
-// askForRevocations returns the coordinator's revocations, which an admin's copy of the signer's certificates
+// fetchRevocations returns the coordinator's revocations, which an admin's copy of the signer's certificates
 // may lack. It does not ask if there is a dashboard, whose certificates contain the same revocations.
-func askForRevocations(ctx context.Context, o Options) (openpgp.Revocations, error) {
+func fetchRevocations(ctx context.Context, o Options) (openpgp.Revocations, error) {
 	if o.Revocations == nil || o.Dashboard != nil {
 		return nil, nil
 	}
@@ -106,8 +106,8 @@ func askForRevocations(ctx context.Context, o Options) (openpgp.Revocations, err
 	return revocations, nil
 }
 
-// shareRevocations gives each certificate its revocations, from the given list and from all files that were read.
-func (k *keys) shareRevocations(revocations openpgp.Revocations) {
+// applyRevocations gives each certificate its revocations, from the given list and from all files that were read.
+func (k *keys) applyRevocations(revocations openpgp.Revocations) {
 	for _, raw := range k.found {
 		revocations.Collect(raw)
 	}
@@ -138,7 +138,7 @@ func (k *keys) readKeyring(path string, source map[string]bool) error {
 	}
 	var others []error
 	for _, raw := range keyring {
-		if err := k.take(raw, source); err != nil {
+		if err := k.importCertificate(raw, source); err != nil {
 			others = append(others, fmt.Errorf("%s: %w", path, err))
 		}
 	}
@@ -164,7 +164,7 @@ func (k *keys) readGiven(files []string, bundle *verify.Evidence) error {
 		}
 	}
 	for _, raw := range bundle.Certificates {
-		if err := k.take(raw, k.fromEvidence); err != nil {
+		if err := k.importCertificate(raw, k.fromEvidence); err != nil {
 			return failure.Newf(failure.Unverified, "certificate in the evidence: %w", err)
 		}
 	}
@@ -216,14 +216,14 @@ func (k *keys) readOverwritten(dir string) {
 func (k *keys) readCarried(installation string) error {
 	carried, err := revoked.ReadCarried(installation)
 	for _, r := range carried {
-		_ = k.take(r.Certificate.Binary(), k.fromFile) // A certificate that no policy names is not exported.
+		_ = k.importCertificate(r.Certificate.Binary(), k.fromFile) // A certificate that no policy names is not exported.
 		k.found = append(k.found, r.Signature)
 	}
 	return err
 }
 
-// readFound reads files that the user did not name, so none is an error.
-func (k *keys) readFound(warn func(string, ...any), files []string) {
+// readOptional reads files that the user did not name, so none is an error.
+func (k *keys) readOptional(warn func(string, ...any), files []string) {
 	for _, file := range files {
 		if err := k.readKeyring(file, k.fromFile); err != nil && !errors.Is(err, errNotNamed) {
 			warn("%v; the file is ignored", err)
@@ -236,7 +236,7 @@ func (k *keys) download(ctx context.Context, o Options) error {
 	for _, fingerprint := range k.history.fingerprints() {
 		data, err := o.Dashboard.Certificate(ctx, fingerprint)
 		if err == nil {
-			err = k.take(data, k.fromEvidence)
+			err = k.importCertificate(data, k.fromEvidence)
 		}
 		if err != nil && !errors.Is(err, monitor.ErrMissing) {
 			return fmt.Errorf("downloading certificate %s: %w", fingerprint, err)
@@ -245,8 +245,8 @@ func (k *keys) download(ctx context.Context, o Options) error {
 	return nil
 }
 
-// review warns of certificates that are missing or may lack a revocation, and of those in use that clients refuse.
-func (k *keys) review(o Options) {
+// warnOfCertificates warns of certificates that are missing or may lack a revocation, and of those in use that clients refuse.
+func (k *keys) warnOfCertificates(o Options) {
 	for _, r := range k.history.keyrings() {
 		for _, fingerprint := range slices.Concat(r.current, r.retired) {
 			c := k.certificates[fingerprint]

@@ -18,17 +18,17 @@ import (
 // anyVersion matches a [version] in an exported file.
 var anyVersion = regexp.MustCompile(`\d+\.\d{14}\.\d+`)
 
-// previous is the directory of an export, before the next export replaces its files.
-type previous string
+// previousExport is the directory of an export, before the next export replaces its files.
+type previousExport string
 
 // read returns the content of a file. It returns nil if the file cannot be read, which thus counts as new.
-func (dir previous) read(name string) []byte {
+func (dir previousExport) read(name string) []byte {
 	data, _ := userfile.ReadFile(filepath.Join(string(dir), name), maxPageFile)
 	return data
 }
 
 // markChanges sets the fields of r.Web that report what differs from the export in dir.
-func (dir previous) markChanges(r *Exported) {
+func (dir previousExport) markChanges(r *Exported) {
 	r.Web.HasNewLines = !dir.hasLines(r.Web.Offers)
 	for i := range r.Web.Commit {
 		k := &r.Web.Commit[i]
@@ -39,13 +39,13 @@ func (dir previous) markChanges(r *Exported) {
 }
 
 // hasOtherOwner reports whether the directory has a script for k that does not name k.Owner as the owner.
-func (dir previous) hasOtherOwner(k *TagKeyring) bool {
+func (dir previousExport) hasOtherOwner(k *TagKeyring) bool {
 	script := dir.read(k.Dir + "build")
 	return script != nil && !bytes.Contains(script, []byte("\nowner="+k.Owner+"\n"))
 }
 
 // hasLines reports whether the installation page has the usual lines of all offers.
-func (dir previous) hasLines(offers []Offer) bool {
+func (dir previousExport) hasLines(offers []Offer) bool {
 	page := html.UnescapeString(string(dir.read(WebDir + installDir + "index.html")))
 	for _, o := range offers {
 		for _, line := range slices.Concat(o.Install, o.Zypper) {
@@ -59,7 +59,7 @@ func (dir previous) hasLines(offers []Offer) bool {
 
 // hasKeyringFiles reports whether the directory has those of files that are in keyringDir. It ignores
 // the trust file and the version of the keys, because every policy changes them.
-func (dir previous) hasKeyringFiles(keyringDir string, files []File) bool {
+func (dir previousExport) hasKeyringFiles(keyringDir string, files []File) bool {
 	for _, f := range files {
 		if !strings.HasPrefix(f.Name, keyringDir) || f.Name == keyringDir+trustFile {
 			continue
@@ -75,7 +75,7 @@ func withoutVersions(data []byte) []byte { return anyVersion.ReplaceAll(data, ni
 
 // hasArchives reports whether the named trust file gives each suite the same package archives as
 // current does. A build job reads nothing else from that file.
-func (dir previous) hasArchives(name string, current *policy.Policy) bool {
+func (dir previousExport) hasArchives(name string, current *policy.Policy) bool {
 	trust, err := evidence.ParseTrust(dir.read(name))
 	if err != nil {
 		return false

@@ -82,7 +82,7 @@ func (k *keys) findSecureBoot(ctx context.Context, o Options) error {
 	if len(k.boot) == 0 {
 		return nil
 	}
-	k.readFound(o.Warn, slices.Concat(filesIn(filepath.Join(o.Installation, "certificates"), "", signingkey.X509Ending),
+	k.readOptional(o.Warn, slices.Concat(filesIn(filepath.Join(o.Installation, "certificates"), "", signingkey.X509Ending),
 		filesIn(filepath.Join(o.Dir, secureBootKeys), "", ".der"), filesIn(filepath.Join(o.Dir, secureBootRetired), "", ".der")))
 	for _, fingerprint := range k.boot.missing() {
 		if err := k.downloadX509(ctx, o, fingerprint); err != nil && !errors.Is(err, monitor.ErrMissing) {

@@ -98,7 +98,7 @@ func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, err
 		return nil, err
 	}
 	if result.Web != nil {
-		previous(o.Dir).markChanges(result)
+		previousExport(o.Dir).markChanges(result)
 	}
 	if err := update(o, result.Files, now, before); err != nil {
 		return nil, err
@@ -191,7 +191,7 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 	if err := k.readGiven(o.Certificates, bundle); err != nil {
 		return nil, err
 	}
-	k.readFound(o.Warn, filesIn(filepath.Join(o.Installation, "certificates"), "", ".asc"))
+	k.readOptional(o.Warn, filesIn(filepath.Join(o.Installation, "certificates"), "", ".asc"))
 	if err := k.readCarried(o.Installation); err != nil {
 		return nil, err
 	}
@@ -203,16 +203,16 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 	if err := k.findSecureBoot(ctx, o); err != nil {
 		return nil, err
 	}
-	revocations, err := askForRevocations(ctx, o)
+	revocations, err := fetchRevocations(ctx, o)
 	if err != nil {
 		return nil, err
 	}
-	k.shareRevocations(revocations)
+	k.applyRevocations(revocations)
 	k.ownRPMKeys, err = readOwnRPMKeys(o.Dir, k.certificates)
 	if err != nil {
 		return nil, err
 	}
-	k.review(o)
+	k.warnOfCertificates(o)
 	k.reviewApproved(o.Warn)
 	return k, nil
 }
