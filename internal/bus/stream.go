@@ -12,32 +12,32 @@ import (
 )
 
 const (
-	// AckWait is how long a message may be worked on before JetStream delivers
-	// it again; whoever needs longer extends it well before.
-	// A task that is lost with a server is late by as much. It must outlast the
-	// election that follows, or running builds would be handed out again.
+	// AckWait is how long a message may stay unacknowledged before JetStream redelivers it.
+	// A consumer that needs longer must extend it well before it ends. A task that is lost
+	// with a server is delayed by this much. AckWait must outlast the leader election that
+	// follows, or the tasks of running builds would be redelivered.
 	AckWait = 20 * time.Second
-	// voteAckWait replaces it for votes, which may come twice at no cost.
+	// voteAckWait replaces AckWait for votes, whose redelivery does no harm.
 	voteAckWait = 8 * time.Second
 
 	// maxPending bounds the votes that are delivered and not yet acknowledged,
 	// over all coordinators.
 	maxPending = 20_000
 
-	// maxReceipts bounds the receipts that are kept for one rebuilder; whoever
-	// missed older ones asks for them. A flood of bad votes is answered with as
-	// many rejections.
+	// maxReceipts limits the receipts that are kept for one rebuilder, because a flood of
+	// bad votes causes as many rejections. A rebuilder that has missed older receipts
+	// requests them with [Conn.AskReceipts].
 	maxReceipts = 16_384
 
-	// maxEvents bounds the events that are kept, in memory: they are hints, and
-	// whoever missed one asks for the status.
+	// maxEvents limits the events that the server keeps in memory. Events are only hints: a
+	// client that has missed one queries the status.
 	maxEvents = 100_000
 
-	// leaderTimeout bounds one request to make a stream or consumer: servers without
-	// a leader do not answer at all.
+	// leaderTimeout is the timeout of one request about a stream or consumer. Servers
+	// without a leader do not reply at all.
 	leaderTimeout = 5 * time.Second
 
-	// noLimit is JetStream's own sign for it.
+	// noLimit is JetStream's value for an unlimited setting.
 	noLimit = -1
 )
 
@@ -48,10 +48,10 @@ type StreamOptions struct {
 	// MaxAge is how long tasks, votes and receipts are kept; longer than the
 	// longest deadline of a suite. Zero means DefaultMaxAge.
 	MaxAge time.Duration
-	// MaxUnread bounds the votes of one rebuilder that wait for a coordinator:
-	// JetStream refuses further ones with an error that the publisher sees, of
-	// KindUnavailable, and takes others' all the same. With MaxVote it bounds
-	// what one rebuilder can take of the disk. Zero means DefaultMaxUnread.
+	// MaxUnread limits the votes of one rebuilder that wait for a coordinator. JetStream
+	// refuses further votes of that rebuilder, which gets an error of [KindUnavailable],
+	// but still accepts those of other rebuilders. Together with [MaxVote] it limits the
+	// disk space that one rebuilder can use. Zero means [DefaultMaxUnread].
 	MaxUnread int
 }
 
@@ -61,16 +61,15 @@ const DefaultMaxAge = 14 * 24 * time.Hour
 // DefaultMaxUnread is the MaxUnread when none is chosen: at most 2 GiB of each rebuilder.
 const DefaultMaxUnread = 2048
 
-// EnsureStreams makes the streams and the coordinators' consumer, or brings
-// them to these options. Coordinators call it when they start. It waits for a
-// cluster that has just started, and says in the log for what.
+// EnsureStreams creates the streams and the coordinators' consumer, or updates them to
+// match o. Coordinators call it when they start. It waits for a cluster that has just
+// started, and logs the reason for the wait.
 //
-// Messages age out; they are not kept until everybody has read them. A
-// rebuilder that is enrolled late then still finds the open tasks, and one that
-// has died does not fill the disk. Votes are also removed soon after they were
-// stored (Votes), so that what is there is what MaxUnread counts. They are not
-// de-duplicated by a message id: ids are stream-wide, so that one rebuilder
-// could silence another by using its id first.
+// Messages expire by age; they are not kept until every consumer has read them. So a
+// rebuilder that is enrolled late still finds the open tasks, and a dead rebuilder does not
+// fill the disk. [Conn.Votes] also removes votes soon after they are stored, so that
+// MaxUnread counts the unstored ones. Votes are not deduplicated by a message ID: IDs are
+// stream-wide, so one rebuilder could silence another by using its ID first.
 func (c *Conn) EnsureStreams(ctx context.Context, o StreamOptions) error {
 	o.MaxAge = cmp.Or(o.MaxAge, DefaultMaxAge)
 	o.MaxUnread = cmp.Or(o.MaxUnread, DefaultMaxUnread)
@@ -117,9 +116,8 @@ func (c *Conn) ensureStream(ctx context.Context, cfg jetstream.StreamConfig) err
 	return c.classify(guarded, err, "creating stream %s", cfg.Name)
 }
 
-// awaitJetStream repeats do until JetStream is able to do it. The servers of a
-// cluster that has just started have no leader at first, and then not enough
-// members for all replicas.
+// awaitJetStream calls do, and retries it while JetStream is not ready. A cluster that has
+// just started has no leader at first, and then too few members for all replicas.
 func (c *Conn) awaitJetStream(ctx context.Context, do func(context.Context) error) error {
 	pauses := newPauses()
 	reported := ""
@@ -140,26 +138,27 @@ func (c *Conn) awaitJetStream(ctx context.Context, do func(context.Context) erro
 	}
 }
 
-// isJetStreamNotReady tells a JetStream that is not able to do something yet from one that
-// never will.
+// isJetStreamNotReady reports whether err is a temporary error of JetStream.
 func isJetStreamNotReady(err error) bool {
 	var api *jetstream.APIError
 	if !errors.As(err, &api) {
 		return KindOf(err) == KindUnavailable
 	}
-	const noPeers, notInCluster = 10005, 10074 // for as many replicas
+	const noPeers, notInCluster = 10005, 10074 // errors about placing the replicas
 	return api.ErrorCode == noPeers || api.Code >= http.StatusInternalServerError && api.ErrorCode != notInCluster
 }
 
-// EnsureRebuilder makes the consumers through which a rebuilder's agents get
-// tasks and receipts. Coordinators call it for every rebuilder of the policy.
+// EnsureRebuilder creates or updates the consumers from which the named rebuilder's
+// processes read tasks and receipts. Coordinators call it for every rebuilder of the
+// policy.
 func (c *Conn) EnsureRebuilder(ctx context.Context, name string) error {
 	if err := (Identity{RoleRebuilder, name}).Check(); err != nil {
 		return err
 	}
 	err := c.ensureConsumer(ctx, StreamTasks, jetstream.ConsumerConfig{
 		Durable: tasksConsumer(name), FilterSubjects: []string{taskSubject(everyone, "*"), taskSubject(name, "*")},
-		// Tasks that an agent has put off count as delivered. With a limit, many of them would stop all others.
+		// Postponed tasks count as pending. With a limit, enough of them would block all
+		// other tasks.
 		MaxAckPending: noLimit,
 	})
 	if err != nil {

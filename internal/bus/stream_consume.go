@@ -13,25 +13,25 @@ import (
 )
 
 const (
-	// lookupTimeout bounds one question for a consumer.
+	// lookupTimeout is the timeout for looking up a consumer.
 	lookupTimeout = 5 * time.Second
 	// pullExpiry is how long a server sends messages to a reader that has fallen silent.
 	pullExpiry = 5 * time.Second
 	// pullHeartbeat is how often a server confirms that it has a reader's request.
 	pullHeartbeat = time.Second
-	// minBackoff and maxBackoff bound the pause before something is tried again.
-	// It doubles in between and stays well below AckWait.
+	// minBackoff and maxBackoff limit the exponential backoff of retries, which stays well
+	// below AckWait.
 	minBackoff = 100 * time.Millisecond
 	maxBackoff = 5 * time.Second
 )
 
-// newPauses returns those before something is tried again.
+// newPauses returns the backoff for retries.
 func newPauses() retry.Pauses { return retry.Pauses{First: minBackoff, Longest: maxBackoff} }
 
-// consume runs read on a durable consumer until ctx ends, and finds the
-// consumer anew whenever read returns. It waits for a consumer that does not
-// exist yet: an agent may be there before its enrolment. A refusal by the
-// server is the only error it returns.
+// consume calls read with the named durable consumer until ctx ends. Whenever read returns,
+// it looks up the consumer again and retries. It waits for a consumer that does not exist
+// yet, because a rebuilder may start before its enrollment. It returns an error only if the
+// server denies access or the connection is closed.
 func (c *Conn) consume(ctx context.Context, stream, name string, read func(context.Context, jetstream.Consumer) error) error {
 	ctx, done := c.cancelOnDenial(ctx, publishing, c.id.jetStreamPrefix()+".CONSUMER.")
 	defer done()
@@ -60,23 +60,24 @@ func (c *Conn) consume(ctx context.Context, stream, name string, read func(conte
 	return nil
 }
 
-// pull asks for a consumer's messages, and again when two heartbeats are missing: a new leader, a
-// reload or a loss of storage drops the request without a word. That is no error, because on a
-// slow link the heartbeats may only be late, behind the very message that is awaited.
+// pull returns an iterator over the consumer's messages. The iterator renews its pull
+// request when two heartbeats are missing, because a new leader, a reload or a loss of
+// storage drops the request silently. Missing heartbeats are not an error: on a slow link
+// they may only be queued behind the awaited message.
 func pull(consumer jetstream.Consumer, limits ...jetstream.PullMessagesOpt) (jetstream.MessagesContext, error) {
 	return consumer.Messages(append(limits,
 		jetstream.PullExpiry(pullExpiry), jetstream.PullHeartbeat(pullHeartbeat), jetstream.WithMessagesErrOnMissingHeartbeat(false))...)
 }
 
-// lookupConsumer finds a consumer without asking for its stream, which a party outside
-// the house may not.
+// lookupConsumer returns the named consumer. It does not query the stream, which parties
+// outside the account HOUSE may not do.
 func (c *Conn) lookupConsumer(ctx context.Context, stream, name string) (jetstream.Consumer, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	return c.js.Consumer(ctx, stream, name)
 }
 
-// countDelivery counts a delivered message and returns how often it was delivered.
+// countDelivery records m in the metrics, and returns how often it was delivered.
 func (c *Conn) countDelivery(m jetstream.Msg) uint64 {
 	c.metrics.count(received, m.Subject(), len(m.Data()))
 	meta, err := m.Metadata()
@@ -89,8 +90,8 @@ func (c *Conn) countDelivery(m jetstream.Msg) uint64 {
 	return meta.NumDelivered
 }
 
-// logAckError logs an acknowledgement that was not sent. The message then comes
-// again, which every reader must bear anyway.
+// logAckError logs err, if not nil, as a failure to acknowledge m. The message is then
+// redelivered, which every consumer must tolerate anyway.
 func (c *Conn) logAckError(m jetstream.Msg, err error) {
 	if err != nil && !errors.Is(err, nats.ErrConnectionClosed) {
 		c.log.Warn("nats acknowledgement lost", slog.String("subject", m.Subject()), slog.Any("error", err))

@@ -12,14 +12,15 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
-// keepPause is the time between two looks at the streams.
+// keepPause is the interval between two checks of the streams.
 const keepPause = 2 * time.Second
 
-// KeepStreams creates the streams again whenever the bus has lost them, until ctx ends.
+// KeepStreams recreates the streams whenever the bus has lost them, until ctx ends.
 //
-// refill must restore the rebuilders' consumers, and the tasks that are older than their stream,
-// whose age it gets. It is called for streams that this call has not seen before, until it
-// succeeds. That includes the first ones: whoever created them may have crashed just then.
+// refill must restore the rebuilders' consumers, and republish the tasks that are older
+// than age, the age of the task stream. It is called whenever KeepStreams finds streams
+// that it has not seen before, and is retried until it succeeds. That includes the streams
+// found at the start, because their creator may have crashed before it refilled them.
 func (c *Conn) KeepStreams(ctx context.Context, o StreamOptions, refill func(ctx context.Context, age time.Duration) error) error {
 	k := streamKeeper{conn: c, options: o, refill: refill}
 	for failing := false; ; {
@@ -41,6 +42,8 @@ type streamKeeper struct {
 	filled  map[string]time.Time // when the streams of the last refill were created
 }
 
+// restoreIfLost recreates missing streams, and calls refill if any stream was created since
+// the last successful refill.
 func (k *streamKeeper) restoreIfLost(ctx context.Context) error {
 	created, age, err := k.survey(ctx)
 	if errors.Is(err, jetstream.ErrStreamNotFound) || errors.Is(err, jetstream.ErrConsumerNotFound) {

@@ -13,12 +13,12 @@ import (
 // receiptsAhead is how many receipts are fetched ahead.
 const receiptsAhead = 64
 
-// Receipts hands sealed receipts and rejections to handle, one after the other,
-// until ctx ends. Nobody has verified them. An error of handle means that it
-// cannot be noted now: the same one is handed over again after a growing pause.
+// Receipts passes the rebuilder's signed receipts and rejections to handle, one at a time,
+// until ctx ends. They are not verified. If handle returns an error, it is called again
+// with the same envelope after a backoff.
 //
-// The agents of one rebuilder share the receipts, so an agent also sees those
-// for statements of the others, and asks for its own with [Conn.AskReceipts].
+// The processes of one rebuilder share a consumer, so a process may receive the receipts
+// for another process's statements. It can request its own with [Conn.AskReceipts].
 func (c *Conn) Receipts(ctx context.Context, rebuilder string, handle func(*attest.Envelope) error) error {
 	return c.consume(ctx, StreamReceipts, receiptsConsumer(rebuilder), func(ctx context.Context, consumer jetstream.Consumer) error {
 		receipts, err := pull(consumer, jetstream.PullMaxMessages(receiptsAhead))
@@ -59,9 +59,9 @@ func (c *Conn) handleReceipt(ctx context.Context, m jetstream.Msg, handle func(*
 	}
 }
 
-// Events hands events to handle as they come, until ctx ends. Events are hints:
-// those sent while there was no connection are not sent again, so whoever waits
-// for a release asks for its status when this begins, and after a reconnection.
+// Events passes events to handle as they arrive, until ctx ends. Events are only hints:
+// those that are sent while the connection is down are not redelivered. So a caller that
+// waits for a release must also query its status at the start, and after a reconnection.
 func (c *Conn) Events(ctx context.Context, handle func(Event)) error {
 	const all = "event.>"
 	ctx, done := c.cancelOnDenial(ctx, subscribing, all)

@@ -15,33 +15,34 @@ import (
 // takeWait is how long the request of [Conn.TakeTask] stays at the server.
 const takeWait = 250 * time.Millisecond
 
-// TaskMessage is a task with the promises that go with its delivery. Exactly
-// one of Done and Later ends it; without either it is delivered again, maybe to
-// another agent of the rebuilder, AckWait after the last Extend.
+// TaskMessage is a delivered task that has to be acknowledged. Call exactly one of Done and
+// Later. Otherwise the task is redelivered [AckWait] after the last Extend, possibly to
+// another process of the rebuilder.
 type TaskMessage struct {
 	Task
 
-	// Redelivered says that an agent had this task before, maybe this one.
+	// Redelivered is true if the task was delivered before, to this process or another.
 	Redelivered bool
 
 	conn *Conn
 	msg  jetstream.Msg
 }
 
-// Extend says that the task is being worked on. It is to be called more often
-// than AckWait, for instance every third of it.
+// Extend reports that the task is still in progress, which postpones its redelivery. Call
+// it more often than [AckWait], for instance every third of it.
 func (t TaskMessage) Extend() { t.conn.logAckError(t.msg, t.msg.InProgress()) }
 
-// Done ends the task: its outcome is safe in the agent's spool.
+// Done acknowledges the task. Call it when the outcome is durable in the spool.
 func (t TaskMessage) Done() { t.conn.logAckError(t.msg, t.msg.Ack()) }
 
-// Later gives the task back, to be delivered again after d, to whichever agent of the rebuilder has a free slot then.
-// Any number of tasks may wait like this, and none keeps a slot or another task from being delivered.
+// Later returns the task to the bus, which redelivers it after d to any process of the
+// rebuilder that has a free slot. Any number of tasks may be postponed. They occupy no slot
+// and do not block other tasks.
 func (t TaskMessage) Later(d time.Duration) { t.conn.logAckError(t.msg, t.msg.NakWithDelay(d)) }
 
-// Tasks hands tasks to handle, at most slots at a time, until ctx ends; then it
-// waits for the running ones. It asks for a task only when a slot is free, so
-// that none waits here while another agent of the rebuilder is idle.
+// Tasks passes the rebuilder's tasks to handle, with at most slots concurrent calls, until
+// ctx ends. It then waits for the running calls. It fetches a task only when a slot is
+// free, so that no task waits here while another process of the rebuilder is idle.
 func (c *Conn) Tasks(ctx context.Context, rebuilder string, slots int, handle func(context.Context, TaskMessage)) error {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -78,7 +79,7 @@ func nextTask(ctx context.Context, consumer jetstream.Consumer) (jetstream.Msg, 
 	return tasks.Next(jetstream.NextContext(ctx))
 }
 
-// readTask returns nil for a message that holds no task.
+// readTask decodes m. If m is not a valid task, it terminates the message and returns nil.
 func (c *Conn) readTask(ctx context.Context, m jetstream.Msg) *TaskMessage {
 	delivered := c.countDelivery(m)
 	task, err := DecodeTask(m.Data())
@@ -91,10 +92,11 @@ func (c *Conn) readTask(ctx context.Context, m jetstream.Msg) *TaskMessage {
 	return &TaskMessage{Task: task, Redelivered: delivered > 1, conn: c, msg: m}
 }
 
-// Backlog counts the tasks of a rebuilder that none of its agents has ended.
+// Backlog counts the tasks of a rebuilder that are not acknowledged yet.
 type Backlog struct {
 	New int // never delivered
-	// Delivered ones are held by an agent, which may have died, or were given back.
+	// Delivered counts the tasks that were postponed, or are held by a process, which may
+	// have died.
 	Delivered int
 }
 
@@ -120,7 +122,8 @@ func (c *Conn) TakeTask(ctx context.Context, rebuilder string) (*TaskMessage, er
 	})
 }
 
-// withTasks calls use with a rebuilder's consumer of tasks, and again while the bus is unavailable.
+// withTasks calls use with the rebuilder's task consumer, under the connection's retry
+// policy.
 func withTasks[R any](ctx context.Context, c *Conn, rebuilder string, use func(jetstream.Consumer) (R, error)) (R, error) {
 	ctx, done := c.cancelOnDenial(ctx, publishing, c.id.jetStreamPrefix()+".CONSUMER.")
 	defer done()

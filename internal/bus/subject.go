@@ -2,7 +2,7 @@ package bus
 
 import "strings"
 
-// Streams of JetStream, in the account of the house.
+// The JetStream streams, which are in the account HOUSE.
 const (
 	StreamTasks    = "TASKS"    // task.>
 	StreamVotes    = "VOTES"    // vote.*
@@ -46,8 +46,9 @@ func explainSubject(rebuilder string) string     { return "api.v1.explain." + re
 func tasksConsumer(rebuilder string) string    { return "reb-" + rebuilder }
 func receiptsConsumer(rebuilder string) string { return "rcpt-" + rebuilder }
 
-// lastToken returns what follows the last dot: the party that a subject
-// belongs to. The NATS server has checked that it is the sender.
+// lastToken returns the part of subject after the last dot. In a subject that belongs to a
+// party, this is the party's name, and the NATS server has checked that this party is the
+// sender.
 func lastToken(subject string) string { return subject[strings.LastIndexByte(subject, '.')+1:] }
 
 // topic is the first token of a subject, as the label of metrics.

@@ -11,7 +11,8 @@ var (
 	noUnknown     = json.RejectUnknownMembers(true)
 )
 
-// encode writes a message of at most limit bytes.
+// encode marshals v as deterministic JSON. If the result exceeds limit bytes, it is
+// returned together with an error.
 func encode(v any, limit int, options ...json.Options) ([]byte, error) {
 	data, err := json.Marshal(v, append(options, deterministic)...)
 	if err != nil {
@@ -39,8 +40,8 @@ func decode(data []byte, limit int, v any) error {
 	return nil
 }
 
-// EncodedVote is a vote as it travels and as agents keep it. [EncodeVote] alone
-// makes one.
+// EncodedVote is a vote in the form that rebuilders store and send. Use [EncodeVote] to
+// create one.
 type EncodedVote struct {
 	statement attest.Digest
 	data      []byte
@@ -64,7 +65,7 @@ func (v EncodedVote) Data() []byte { return v.data }
 // Statement returns the digest of the statement that the vote carries.
 func (v EncodedVote) Statement() attest.Digest { return v.statement }
 
-// DecodeVote reads the data of a vote message. It verifies nothing beyond the form.
+// DecodeVote decodes the data of a vote message. It does not verify signatures.
 func DecodeVote(data []byte) (Vote, error) {
 	var v Vote
 	if err := decode(data, MaxVote, &v); err != nil {
@@ -76,10 +77,10 @@ func DecodeVote(data []byte) (Vote, error) {
 	return v, nil
 }
 
-// EncodeTask writes a task as agents keep it.
+// EncodeTask encodes a task in the form that rebuilders store.
 func EncodeTask(t Task) ([]byte, error) { return encode(t, MaxMessage) }
 
-// DecodeTask reads a task. It verifies nothing beyond the form.
+// DecodeTask decodes a task. It does not verify signatures.
 func DecodeTask(data []byte) (Task, error) {
 	var t Task
 	if err := decode(data, MaxMessage, &t); err != nil {
@@ -91,8 +92,8 @@ func DecodeTask(data []byte) (Task, error) {
 	return t, nil
 }
 
-// DecodeComplaint reads a complaint with its proof, as an agent keeps it. It
-// verifies nothing beyond the form.
+// DecodeComplaint decodes a complaint with its proof, in the form that rebuilders store. It
+// does not verify signatures.
 func DecodeComplaint(data []byte) (ComplainRequest, error) {
 	var q ComplainRequest
 	if err := decode(data, MaxRequest, &q); err != nil {

@@ -1,5 +1,6 @@
-// Package enrol writes the lines with which users add a repository to their machine, and have
-// reprosign-verify check its packages. reprosign trust export and the dashboard both show them.
+// Package enrol generates the shell commands with which users add a repository to their
+// machine and enable the package check of reprosign-verify. reprosign trust export and the
+// dashboard both show them.
 package enrol
 
 import (
@@ -15,11 +16,12 @@ import (
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
-// repositoryURL stands for the URL, which no policy has. A shell runs no command that needs it while
-// the variable is empty.
+// repositoryURL is the shell expression for the repository's URL, which the policy does not
+// contain. The shell refuses to run a command with this expression while the variable is
+// empty.
 const repositoryURL = `"${repository:?}"`
 
-// Instructions are what the users of a policy's repositories need.
+// Instructions are the setup instructions for all repositories of a policy.
 type Instructions struct {
 	// Checksum is the line that reprosign-verify enable prints for the same trust file.
 	Checksum     string
@@ -35,10 +37,10 @@ func (all Instructions) Checkable() []Repository {
 // Repository has the instructions for one index.
 type Repository struct {
 	Title string // such as "apt, index main of suite stable"
-	// Lines are for a shell of root, in a directory with the files of reprosign trust export. The
-	// variable repository must have the URL. The last line enables the check, so that a script fails if
-	// the machine is left without it. The lines keep any entry that the machine has for the repository.
-	// An index for rpm has no lines.
+	// Lines are shell commands that root runs in a directory with the files of reprosign
+	// trust export. The shell variable repository must contain the URL. The last line
+	// enables the check, so that a script fails if the machine is left without it. The
+	// commands keep an existing entry for the repository. Lines is nil for an rpm index.
 	Lines []string
 	Notes []string // sentences
 	// Keys are the fingerprints of the keys that sign the index. The lines install their certificates.
@@ -156,7 +158,8 @@ func (x index) pacmanLines(database string) []string {
 	}
 }
 
-// enableLine takes the flag that names the repository, as a shell reads it.
+// enableLine returns the command that enables the check. location is the shell-quoted flag
+// that names the repository.
 func (x index) enableLine(location string) string {
 	line := "reprosign-verify enable " + x.localName() + " " + location
 	if x.sharesFormat() {
@@ -193,7 +196,8 @@ func (x index) fingerprints() (all []string) {
 func (x index) localName() string {
 	full := x.origin + "." + x.suite.Name + "." + x.Name
 	name := strings.ReplaceAll(full, ".", "-")
-	// A digest keeps names apart that are cut, or that would be equal: suite a-b with index c, and suite a with index b-c.
+	// Append a digest if the name is too long, or could collide: suite a-b with index c,
+	// and suite a with index b-c.
 	if len(name) <= attest.MaxName && !strings.Contains(x.Name, "-") {
 		return name
 	}

@@ -24,18 +24,19 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// AttachOptions say what to attach, and where the result goes.
+// AttachOptions are the parameters of [Attach].
 type AttachOptions struct {
-	File     string // it may have any name
+	File     string // path of the unsigned file, which may have any name
 	Evidence string
 	// Trust verifies the evidence. If Trust has no policy, the policy in the evidence is used. That
 	// detects damage, but not forgery.
 	Trust evidence.Trust
-	// Certificate is the fingerprint of the one whose signature is wanted. Empty means all or, if
-	// the format takes only one, the first of [PreferredIn].
+	// Certificate is the fingerprint of the certificate whose signature is attached. If it
+	// is empty, all signatures are attached or, if the format has room for only one, that
+	// of the first certificate in [PreferredIn].
 	Certificate string
 	Out         string // empty means that File is replaced
-	Force       bool   // Out may exist
+	Force       bool   // overwrite Out if it exists
 }
 
 // AttachResult describes the signed file.
@@ -47,7 +48,7 @@ type AttachResult struct {
 	Signatures []verify.Signature `json:"signatures"`
 	Trusted    bool               `json:"trusted"` // a trust file verified the evidence
 	Caveats    []string           `json:"caveats"`
-	Removed    []string           `json:"removed"` // detached signatures of the unsigned file
+	Removed    []string           `json:"removed"` // paths of the deleted detached signatures of the unsigned file
 }
 
 // Attach puts signatures from the evidence of a release into an EFI program or an rpm package. It
@@ -116,13 +117,16 @@ func (o AttachOptions) knownPolicies(bundle *evidence.Bundle) (*policy.Chain, er
 		return trust.Chain()
 	}
 	newest, err := verify.Follow(trust, slices.Concat(bundle.Policies, bundle.Proof.Policies))
-	if err != nil { // The evidence has verified without these policies, so they only lose their say.
+	// The evidence has verified without these policies, so ignoring them only affects which
+	// certificate is preferred.
+	if err != nil {
 		return trust.Chain()
 	}
 	return newest.Chain()
 }
 
-// selectForFile requires that a file is exactly as it was decided, and returns the signatures that go into it.
+// selectForFile checks that from is unsigned and is exactly a file of the decision. It
+// returns the parsed file and the signatures to embed in it.
 func (o AttachOptions) selectForFile(from *os.File, report *evidence.Report, preferred []string) (*derive.SignedFile, *evidence.Embedded, error) {
 	file, err := derive.ReadSigned(from)
 	switch {
@@ -151,6 +155,8 @@ func (o AttachOptions) selectForFile(from *os.File, report *evidence.Report, pre
 	return file, chosen, err
 }
 
+// selectSignatures returns the signature by o.Certificate or, if that is empty, up to room
+// signatures in the order of preferred.
 func (o AttachOptions) selectSignatures(all []evidence.EmbeddedSignature, room int, preferred []string) ([]evidence.EmbeddedSignature, error) {
 	if o.Certificate == "" {
 		return mostPreferred(all, room, preferred), nil
@@ -183,8 +189,9 @@ func certificatesOf(signatures []evidence.EmbeddedSignature) (fingerprints []str
 	return fingerprints
 }
 
-// otherFileError refuses a sound file that the release does not have. It may still be truncated, because an
-// EFI program does not say how much follows its last section.
+// otherFileError returns the error for a well-formed file that is not in the release. Such
+// a file may still be truncated, because an EFI program does not record how much data
+// follows its last section.
 func (o AttachOptions) otherFileError(report *evidence.Report) error {
 	of := report.Request
 	err := failure.Newf(failure.Unverified, "the signatures in %s belong to other files, from %s %s %s", o.Evidence, of.Source, of.Version, of.Architecture)
@@ -207,7 +214,8 @@ func adviseFetch(err error, report *evidence.Report) error {
 	return failure.Advise(err, "start from the file as it was built: reprosign fetch %v --out DIRECTORY", report.Release)
 }
 
-// noSignatureError refuses a file whose release lacks the signature that would go into it.
+// noSignatureError returns the error for a file whose release has no signature of the kind
+// d.
 func noSignatureError(d attest.Derivation, report *evidence.Report) error {
 	what := "for Secure Boot"
 	if d == attest.DeriveRPMHeader {
@@ -232,7 +240,7 @@ func SignatureAdvice(d attest.Derivation, report *evidence.Report) string {
 // destination is where the signed file goes.
 type destination struct {
 	given string
-	path  string      // what given leads to, if it is a symbolic link
+	path  string      // given, with symlinks resolved
 	mode  fs.FileMode // of a new file, before the umask
 }
 
@@ -257,7 +265,8 @@ func (o AttachOptions) destination() (destination, error) {
 	return to, err
 }
 
-// write gives the signed file its name only after it has read it back and verified it.
+// write writes the signed file to a temporary name, reads it back and verifies it, and only
+// then renames it to to.path.
 func (to destination) write(ctx context.Context, file *derive.SignedFile, chosen *evidence.Embedded, report *evidence.Report) error {
 	content, err := file.Signed(chosen.Signatures)
 	if err != nil {
@@ -284,8 +293,8 @@ func (to destination) write(ctx context.Context, file *derive.SignedFile, chosen
 	return nil
 }
 
-// removeDetached removes the signatures of the unsigned file from beside the signed one, where gpg
-// would call them bad. Nothing is lost: they are in the evidence.
+// removeDetached deletes the detached signatures of the unsigned file next to path, because
+// gpg would report them as bad for the signed file. They remain available in the evidence.
 func (r *AttachResult) removeDetached(path string, bundle *evidence.Bundle) {
 	for _, stale := range verify.DetachedBeside(path, r.Artifact.Name, bundle) {
 		if err := os.Remove(stale); err != nil {
@@ -296,8 +305,9 @@ func (r *AttachResult) removeDetached(path string, bundle *evidence.Bundle) {
 	}
 }
 
-// addRefusalCaveats says what verify --dir would refuse. That is no error: firmware prescribes names, and
-// other people's signatures are not ours to remove.
+// addRefusalCaveats adds a caveat for each reason why verify --dir would refuse the file at
+// path. These are not errors: firmware prescribes file names, and other people's signatures
+// must not be removed.
 func (r *AttachResult) addRefusalCaveats(path string, report *evidence.Report) {
 	here := r.Artifact // a release may have these bytes under two names
 	here.Name = verify.DecidedName(report, filepath.Base(path))

@@ -9,9 +9,10 @@ import (
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
-// AttachAll does [Attach] for each verified file in and below a directory that lacks its signature.
-// It leaves all other files alone, also those that [verify.Directory] refuses. With an error, it
-// returns the files that were signed before. It warns of each rpm package that must stay unsigned.
+// AttachAll calls [Attach] for each verified file in and below dir that lacks its
+// signature. It skips all other files, including those that [verify.Directory] refuses. On
+// an error, it also returns the results for the files signed so far. It calls warn for each
+// rpm package that must stay unsigned.
 func AttachAll(ctx context.Context, dir string, trust evidence.Trust, warn func(string, ...any)) ([]AttachResult, error) {
 	gate, err := verify.Directory(dir, trust, verify.Expected{}, verify.Approvals{})
 	if err != nil {

@@ -26,7 +26,8 @@ var errNotNamed = errors.New("belongs to no suite")
 // certificates are the certificates that were found, by the fingerprint of the signing key.
 type certificates map[string]*openpgp.Published
 
-// of returns those with the fingerprints, as far as they were found.
+// of returns the certificates with the given fingerprints, and skips those that were not
+// found.
 func (all certificates) of(fingerprints []string) []*openpgp.Published {
 	var found []*openpgp.Published
 	for _, f := range fingerprints {
@@ -42,19 +43,20 @@ func isRevoked(c *openpgp.Published) bool {
 	return found
 }
 
-// inUse returns the certificates of the newest policy, as far as they were found.
+// inUse returns the certificates of the newest policy, and skips those that were not found.
 func (k *keys) inUse() []*openpgp.Published {
 	return k.certificates.of(k.history.inUse().fingerprints())
 }
 
-// importCertificate adds the keys of a certificate that a policy names. All versions of each are merged, so that an
-// outdated file cannot undo an extension or a revocation. Their fingerprints are added to source, unless
-// that is nil.
+// importCertificate imports those keys of the certificate raw that a policy names. It
+// merges all versions of a key, so that an outdated file cannot undo an extension or a
+// revocation. It adds the imported fingerprints to source, unless that is nil. If no policy
+// names any of the keys, the error wraps errNotNamed.
 func (k *keys) importCertificate(raw []byte, source map[string]bool) error {
 	k.found = append(k.found, raw)
 	listed := openpgp.ListKeys(raw)
 	if listed == nil {
-		_, err := openpgp.ParsePublished(raw) // it says what is wrong
+		_, err := openpgp.ParsePublished(raw) // only for its descriptive error
 		return err
 	}
 	var results []error
@@ -86,8 +88,10 @@ func (k *keys) importKey(raw []byte, fingerprint string, source map[string]bool)
 	return nil
 }
 
-// fetchRevocations returns the coordinator's revocations, which an admin's copy of the signer's certificates
-// may lack. It does not ask if there is a dashboard, whose certificates contain the same revocations.
+// fetchRevocations returns the coordinator's revocations, which an admin's copy of the
+// signer's certificates may lack. It returns nil if a dashboard is configured, because the
+// dashboard's certificates contain the same revocations. A failed request is only a
+// warning.
 func fetchRevocations(ctx context.Context, o Options) (openpgp.Revocations, error) {
 	if o.Revocations == nil || o.Dashboard != nil {
 		return nil, nil
@@ -106,7 +110,8 @@ func fetchRevocations(ctx context.Context, o Options) (openpgp.Revocations, erro
 	return revocations, nil
 }
 
-// applyRevocations gives each certificate its revocations, from the given list and from all files that were read.
+// applyRevocations adds to each certificate its revocations, from revocations and from all
+// files that were read.
 func (k *keys) applyRevocations(revocations openpgp.Revocations) {
 	for _, raw := range k.found {
 		revocations.Collect(raw)
@@ -116,7 +121,9 @@ func (k *keys) applyRevocations(revocations openpgp.Revocations) {
 	}
 }
 
-// readKeyring takes the certificates in a file that a policy names, and ignores others beside them.
+// readKeyring imports the certificates in the file at path that a policy names. It ignores
+// the file's other certificates, unless none can be imported. source is as in
+// [keys.importCertificate].
 func (k *keys) readKeyring(path string, source map[string]bool) error {
 	data, err := userfile.ReadSaved(path, openpgp.MaxKeyring)
 	if err != nil {
@@ -151,7 +158,8 @@ func (k *keys) readKeyring(path string, source map[string]bool) error {
 	return errors.Join(others...)
 }
 
-// readGiven takes the certificates that the user named.
+// readGiven imports the certificates from the files and the evidence that the user has
+// passed.
 func (k *keys) readGiven(files []string, bundle *verify.Evidence) error {
 	for _, file := range files {
 		err := k.readKeyring(file, k.fromFile)
@@ -171,11 +179,12 @@ func (k *keys) readGiven(files []string, bundle *verify.Evidence) error {
 	return k.readSignatures(bundle.Signatures)
 }
 
-// readExported takes the certificates of the export before. A damaged file is an error, because
-// it may hold the only copy of a revocation.
+// readExported imports the certificates of the previous export in dir. A damaged file is an
+// error, because it may hold the only copy of a revocation.
 func (k *keys) readExported(dir string) error {
 	var files []string
-	// Both places: the files of a key move when a policy first names it for approvals.
+	// Search both directories, because the files of a key move when a policy first names it
+	// for approvals.
 	for _, place := range []string{dir, filepath.Join(dir, approvedDir)} {
 		for _, file := range filesIn(filepath.Join(place, "keys"), "", ".txt") {
 			if slices.Contains(k.history.fingerprints(), strings.TrimSuffix(filepath.Base(file), ".txt")) {
@@ -192,8 +201,9 @@ func (k *keys) readExported(dir string) error {
 	return nil
 }
 
-// readOverwritten notes the certificates in the keyrings that the export replaces, so that their
-// revocations stay. An admin may have copied a revoked certificate over one of these files.
+// readOverwritten adds the certificates in the keyrings that the export will replace to
+// k.found, so that their revocations are preserved. An admin may have copied a revoked
+// certificate over one of these files.
 func (k *keys) readOverwritten(dir string) {
 	var names []string
 	for _, r := range k.history.keyrings() {
@@ -204,7 +214,8 @@ func (k *keys) readOverwritten(dir string) {
 	}
 	for _, name := range names {
 		for _, ending := range []string{".asc", ".pgp"} {
-			// A file that is missing or damaged shows no client a revocation.
+			// Ignore errors: no client can have seen a revocation in a missing or damaged
+			// file.
 			data, _ := userfile.ReadSaved(filepath.Join(dir, name+ending), openpgp.MaxKeyring)
 			certificates, _ := openpgp.SplitKeyring(data)
 			k.found = append(k.found, certificates...)
@@ -212,7 +223,8 @@ func (k *keys) readOverwritten(dir string) {
 	}
 }
 
-// readCarried takes the revoked certificates that a restore has found.
+// readCarried imports the revoked certificates that a restore has carried over into the
+// installation.
 func (k *keys) readCarried(installation string) error {
 	carried, err := revoked.ReadCarried(installation)
 	for _, r := range carried {
@@ -222,7 +234,8 @@ func (k *keys) readCarried(installation string) error {
 	return err
 }
 
-// readOptional reads files that the user did not name, so none is an error.
+// readOptional imports certificates from files that the user did not name. A file that
+// cannot be read causes only a warning.
 func (k *keys) readOptional(warn func(string, ...any), files []string) {
 	for _, file := range files {
 		if err := k.readKeyring(file, k.fromFile); err != nil && !errors.Is(err, errNotNamed) {
@@ -231,7 +244,8 @@ func (k *keys) readOptional(warn func(string, ...any), files []string) {
 	}
 }
 
-// download takes the certificates that a dashboard has: those that a signer holds or held.
+// download imports the certificates that the dashboard has, which are those that a signer
+// holds or held.
 func (k *keys) download(ctx context.Context, o Options) error {
 	for _, fingerprint := range k.history.fingerprints() {
 		data, err := o.Dashboard.Certificate(ctx, fingerprint)
@@ -245,7 +259,8 @@ func (k *keys) download(ctx context.Context, o Options) error {
 	return nil
 }
 
-// warnOfCertificates warns of certificates that are missing or may lack a revocation, and of those in use that clients refuse.
+// warnOfCertificates warns of certificates that are missing or may lack a revocation, and
+// of current ones that are revoked or expired.
 func (k *keys) warnOfCertificates(o Options) {
 	for _, r := range k.history.keyrings() {
 		for _, fingerprint := range slices.Concat(r.current, r.retired) {

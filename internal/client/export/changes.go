@@ -57,8 +57,9 @@ func (dir previousExport) hasLines(offers []Offer) bool {
 	return true
 }
 
-// hasKeyringFiles reports whether the directory has those of files that are in keyringDir. It ignores
-// the trust file and the version of the keys, because every policy changes them.
+// hasKeyringFiles reports whether the previous export has the same content for each of
+// files that is in keyringDir. It ignores the trust file and the version of the keys,
+// because every policy changes them.
 func (dir previousExport) hasKeyringFiles(keyringDir string, files []File) bool {
 	for _, f := range files {
 		if !strings.HasPrefix(f.Name, keyringDir) || f.Name == keyringDir+trustFile {
