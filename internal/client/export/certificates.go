@@ -130,7 +130,7 @@ func (k *keys) readKeyring(path string, source map[string]bool) error {
 		return err
 	}
 	if signingkey.LooksLikeX509(data) {
-		return k.takeX509(path, data)
+		return k.importX509(path, data)
 	}
 	if bytes.HasPrefix(data, []byte("Signing key ")) { // a file of keys/
 		start := bytes.Index(data, []byte("\n-----BEGIN"))

@@ -12,7 +12,7 @@ var maintainerID = regexp.MustCompile(`^[^\s<>$][^<>$]* <[^\s<>$@]+@[^\s<>$@]+>$
 
 // addDebian adds the source of the keyring package for Debian.
 func (p *packages) addDebian(to *collection, v version) {
-	source := debsource.Package{Name: p.name + "-keyring", Version: v.String(), Maintainer: p.maintainer(), Changed: p.changed()}
+	source := debsource.Package{Name: p.name + "-keyring", Version: v.String(), Maintainer: p.maintainer(), Changed: p.changedAt()}
 	data := struct {
 		debsource.Package
 		Origin, Date string
@@ -28,9 +28,9 @@ func (p *packages) addDebian(to *collection, v version) {
 	p.addTakeover(&c, p.name, "debian/", "usr/share/"+source.Name+"/")
 	for _, r := range p.history.keyrings() {
 		if len(r.current) > 0 {
-			c.add("usr/share/keyrings/"+p.name+"-"+r.name()+".gpg", p.only(r.current).binary())
+			c.add("usr/share/keyrings/"+p.name+"-"+r.name()+".gpg", p.keyringOf(r.current).binary())
 		}
-		if retired := p.only(r.retired).binary(); len(retired) > 0 {
+		if retired := p.keyringOf(r.retired).binary(); len(retired) > 0 {
 			c.add("usr/share/"+source.Name+"/retired/"+r.name()+".pgp", retired)
 		}
 	}

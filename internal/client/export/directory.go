@@ -94,9 +94,9 @@ func update(o Options, files []File, now, before manifest) error {
 	obsolete := slices.DeleteFunc(slices.Clone(before.Files), func(name string) bool { return slices.Contains(now.Files, name) })
 
 	// Until the end, the manifest lists old and new files, so that an interrupted export can be repeated.
-	meanwhile := now
-	meanwhile.Files = slices.Concat(now.Files, obsolete)
-	if err := meanwhile.write(root); err != nil {
+	interim := now
+	interim.Files = slices.Concat(now.Files, obsolete)
+	if err := interim.write(root); err != nil {
 		return err
 	}
 	for _, f := range changed {

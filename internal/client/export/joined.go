@@ -27,15 +27,15 @@ func (j joined) armored() []byte {
 	return blocks
 }
 
-// only returns certificates in which no other subkeys sign than the given ones.
-func (k *keys) only(fingerprints []string) joined {
+// keyringOf returns certificates in which no other subkeys sign than the given ones.
+func (k *keys) keyringOf(fingerprints []string) joined {
 	return openpgp.Join(k.certificates.of(fingerprints)...)
 }
 
-// withUnnamed is [keys.only] with the subkeys that no policy names, such as those that signed before
+// keyringWithUnnamed is [keys.keyringOf] with the subkeys that no policy names, such as those that signed before
 // the key was imported.
-func (k *keys) withUnnamed(fingerprints []string) joined {
-	all := k.only(fingerprints)
+func (k *keys) keyringWithUnnamed(fingerprints []string) joined {
+	all := k.keyringOf(fingerprints)
 	named := historyOf(k.policies).fingerprints() // k.history may lack the keys for approvals
 	for _, c := range all {
 		for _, found := range k.found {
@@ -48,7 +48,7 @@ func (k *keys) withUnnamed(fingerprints []string) joined {
 // addPrimaryKeys adds each primary key with its subkeys. Those for approvals stay apart.
 func (k *keys) addPrimaryKeys(to *collection) {
 	add := func(dir string, h history) {
-		for _, c := range k.withUnnamed(h.fingerprints()) {
+		for _, c := range k.keyringWithUnnamed(h.fingerprints()) {
 			to.addKeyring(dir+c.Fingerprint(), joined{c})
 		}
 	}

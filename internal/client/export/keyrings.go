@@ -158,9 +158,9 @@ func appendOnce(list []string, s string) []string {
 // returns the name of the first keyring for files, if there is one.
 func (k *keys) addKeyrings(to *collection) (first string) {
 	for _, r := range k.history.keyrings() {
-		current := k.only(r.current)
+		current := k.keyringOf(r.current)
 		to.addKeyring(r.dir()+r.name(), current)
-		to.addKeyring(r.dir()+"retired/"+r.name(), k.only(r.retired))
+		to.addKeyring(r.dir()+"retired/"+r.name(), k.keyringOf(r.retired))
 		if len(current) > 0 && r.use == policy.UseArtifacts {
 			first = cmp.Or(first, r.name()+".pgp")
 		}
@@ -210,9 +210,9 @@ func (k *keys) withoutApproved() *keys {
 	return &rest
 }
 
-// reviewApproved warns of keys for approvals that clients cannot tell from other keys. One policy
+// warnOfSharedApprovalKeys warns of keys for approvals that clients cannot tell from other keys. One policy
 // cannot give a key both uses, but two can; and a policy does not know primary keys.
-func (k *keys) reviewApproved(warn func(string, ...any)) {
+func (k *keys) warnOfSharedApprovalKeys(warn func(string, ...any)) {
 	approved, others := k.history.split()
 	for _, c := range k.certificates.of(approved.fingerprints()) {
 		if slices.ContainsFunc(k.certificates.of(others.fingerprints()), func(other *openpgp.Published) bool { return primaryOf(other) == primaryOf(c) }) {

@@ -114,7 +114,7 @@ func allOf(commands ...string) string { return strings.Join(commands, " && ") }
 func downloadCommand(url string) string { return words.Shell("curl", "-fsSLO", url) }
 
 // armoredKeys returns all keys of a repository in one block, which is the form that sources.list(5) describes.
-func (p *packages) armoredKeys(o Offer) []byte { return armorKeys(p.only(o.Keys).binary()) }
+func (p *packages) armoredKeys(o Offer) []byte { return armorKeys(p.keyringOf(o.Keys).binary()) }
 
 // armorKeys returns binary certificates as one armored block.
 func armorKeys(certificates []byte) []byte {

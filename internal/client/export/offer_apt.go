@@ -83,7 +83,7 @@ func (o Offer) originPattern() string {
 // addAptFiles adds the downloads of the lines for apt to dir.
 func (p *packages) addAptFiles(to *collection, dir string, o Offer) {
 	p.addSourcesFile(to, dir, o)
-	to.add(dir+o.binaryKeyFile(), p.only(o.Keys).binary())
+	to.add(dir+o.binaryKeyFile(), p.keyringOf(o.Keys).binary())
 }
 
 // addSourcesFile adds apt's entry for a repository to a directory. The entry contains the keys.

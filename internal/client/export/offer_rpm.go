@@ -40,7 +40,7 @@ func (p *packages) completeForRPM(o Offer, downloads string) Offer {
 	o.Keys = p.keysForRPM(o.Keys, packageKeys)
 	o.OwnKeys = p.ownRPMKeys.fingerprints
 	everUsed := slices.Concat(p.primaryKeys(append(packageKeys, indexKeys)), p.ownRPMKeys.fingerprints, p.ownRPMKeys.revoked)
-	o.ForgetKeys = o.forgetLines(everUsed)
+	o.ForgetKeys = o.removeKeysLines(everUsed)
 
 	download := allOf(downloadCommand(downloads+o.RepoFile()), downloadCommand(downloads+o.KeyFile()))
 	installKeys := "install -D -m644 " + o.KeyFile() + " " + o.InstalledKeyFile()
@@ -101,10 +101,10 @@ func (k *keys) primaryKeys(rings []keyring) []string {
 	return primaries
 }
 
-// forgetLines returns the lines that remove the given primary keys from a machine. A
+// removeKeysLines returns the lines that remove the given primary keys from a machine. A
 // machine has them in three places: the key file, rpm's database, and a keyring in dnf's cache of the
 // repository. The lines also remove the cached index, which a thief may have signed.
-func (o Offer) forgetLines(primaries []string) []string {
+func (o Offer) removeKeysLines(primaries []string) []string {
 	// dnf appends 16 hexadecimal digits to the name of a repository. dnf clean all leaves the keyring there.
 	dnfCache := o.stem + "-" + strings.Repeat("?", 16)
 	files := []string{
@@ -135,7 +135,7 @@ func (p *packages) addRPMFiles(to *collection, dir string, o Offer) {
 // rpmKeyFile returns the content of [Offer.KeyFile]. An armor header in its first block states the version
 // of the keys, so that an older keyring package does not replace the file.
 func (p *packages) rpmKeyFile(o Offer) []byte {
-	blocks := append(p.withUnnamed(o.Keys).armored(), p.ownRPMKeys.armored...)
+	blocks := append(p.keyringWithUnnamed(o.Keys).armored(), p.ownRPMKeys.armored...)
 	header := "\nComment: Keys: " + p.version.String() + "\n"
 	return bytes.Replace(blocks, []byte("\n"), []byte(header), 1)
 }

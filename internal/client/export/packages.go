@@ -64,7 +64,7 @@ type edition struct {
 // add adds the sources. It gives them a higher version than the previous edition had if anything in
 // them differs, for example because a later reprosign writes them differently.
 func (p *packages) add(to *collection, before edition) edition {
-	now := edition{p.name, p.leastVersion(), p.content()}
+	now := edition{p.name, p.leastVersion(), p.contentDigest()}
 	if !now.Version.after(before.Version) {
 		now.Version = before.Version
 		if now.Content != before.Content {
@@ -93,7 +93,7 @@ func (p *packages) leastVersion() version {
 	return v
 }
 
-func (p *packages) content() attest.Digest {
+func (p *packages) contentDigest() attest.Digest {
 	var c collection
 	p.addSources(&c, version{})
 	h := sha256.New()
@@ -105,7 +105,7 @@ func (p *packages) content() attest.Digest {
 	return attest.Digest(h.Sum(nil))
 }
 
-// changed returns the date of the sources.
-func (p *packages) changed() time.Time {
+// changedAt returns the date of the sources.
+func (p *packages) changedAt() time.Time {
 	return max(p.policy.Issued, p.leastVersion().Signed).Time().UTC()
 }

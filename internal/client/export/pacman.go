@@ -29,8 +29,8 @@ func (p *packages) addPacman(to *collection, v version) {
 			Files        []File
 		}{name, p.policy.Log.Origin, v, r.purpose, []File{
 			{name + ".gpg", p.pacmanKeys(r).binary()},
-			{name + "-trusted", lines(trusted, neverIntroduces)},
-			{name + "-revoked", lines(disabled, "")},
+			{name + "-trusted", fingerprintLines(trusted, neverIntroduces)},
+			{name + "-revoked", fingerprintLines(disabled, "")},
 		}}
 		dir := "pacman/" + name + "-keyring/"
 		to.render(dir+"PKGBUILD", "PKGBUILD", data)
@@ -46,9 +46,9 @@ func (p *packages) addPacman(to *collection, v version) {
 func (p *packages) pacmanKeys(r keyring) joined {
 	named := slices.Concat(r.current, r.retired)
 	if r.index == "" {
-		return p.withUnnamed(named)
+		return p.keyringWithUnnamed(named)
 	}
-	return p.only(named)
+	return p.keyringOf(named)
 }
 
 // isForPacman reports whether any policy had pacman's files signed for a purpose. If the purpose
@@ -100,7 +100,7 @@ func (p *packages) subkeysInUse() bool {
 
 func primaryOf(c *openpgp.Published) string { return c.Certificate().PrimaryFingerprint() }
 
-func lines(fingerprints []string, suffix string) []byte {
+func fingerprintLines(fingerprints []string, suffix string) []byte {
 	var b strings.Builder
 	for _, f := range fingerprints {
 		b.WriteString(f + suffix + "\n")

@@ -51,23 +51,23 @@ func (p *policies) all() ([]*policy.Version, error) {
 	return chain.Since(0), nil
 }
 
-// askServer follows the dashboard's policies. Without a dashboard, it follows the coordinator's policies.
-func (p *policies) askServer(ctx context.Context, o Options) error {
-	ask := o.Coordinator
-	whom := "the coordinator"
+// followServer follows the dashboard's policies. Without a dashboard, it follows the coordinator's policies.
+func (p *policies) followServer(ctx context.Context, o Options) error {
+	fetch := o.Coordinator
+	server := "the coordinator"
 	if o.Dashboard != nil {
-		ask = o.Dashboard.Policies
-		whom = o.Dashboard.String()
+		fetch = o.Dashboard.Policies
+		server = o.Dashboard.String()
 	}
-	if ask == nil {
+	if fetch == nil {
 		return nil
 	}
-	envelopes, err := ask(ctx)
+	envelopes, err := fetch(ctx)
 	if err == nil {
 		err = p.follow(envelopes)
 	}
 	if err != nil {
-		return fmt.Errorf("asking %s for newer policies: %w", whom, err)
+		return fmt.Errorf("asking %s for newer policies: %w", server, err)
 	}
 	return nil
 }

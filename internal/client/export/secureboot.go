@@ -46,8 +46,8 @@ func (all bootCertificates) missing() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(fingerprint string) bool { return all[fingerprint] != nil })
 }
 
-// takeX509 adds a certificate that a policy names. from is for errors.
-func (k *keys) takeX509(from string, data []byte) error {
+// importX509 adds a certificate that a policy names. from is for errors.
+func (k *keys) importX509(from string, data []byte) error {
 	c, err := signingkey.ParseX509(from, data)
 	if err != nil {
 		return err
@@ -67,7 +67,7 @@ func (k *keys) readSignatures(signatures []evidence.Signature) error {
 		}
 		opened, err := authenticode.Open(s.Signature)
 		if err == nil {
-			err = k.takeX509("the evidence", opened.Certificate.DER())
+			err = k.importX509("the evidence", opened.Certificate.DER())
 		}
 		if err != nil {
 			return failure.New(failure.Unverified, err)
@@ -103,7 +103,7 @@ func (k *keys) downloadX509(ctx context.Context, o Options, fingerprint string) 
 	if err != nil {
 		return err
 	}
-	return k.takeX509("the dashboard's answer", data)
+	return k.importX509("the dashboard's answer", data)
 }
 
 // addSecureBoot adds each certificate under its fingerprint, and the last one of each suite under

@@ -75,7 +75,7 @@ func (s *site) apply(o Options, p *policy.Version, repositories []enrol.Reposito
 				return err
 			}
 			isRPM := r.Format == policy.IndexRPM
-			s.locate(location{Index: r.ID, URL: address, Source: s.sourceOf(suite, isRPM), IsRPM: isRPM})
+			s.setLocation(location{Index: r.ID, URL: address, Source: s.sourceOf(suite, isRPM), IsRPM: isRPM})
 		}
 	}
 	if o.WebURL == "" {
@@ -135,8 +135,8 @@ func (s *site) warnOfMissingRPMIndex(all []enrol.Repository, warn func(string, .
 	}
 }
 
-// locate adds a location. If the index has a location already, only its URL changes.
-func (s *site) locate(l location) {
+// setLocation adds a location. If the index has a location already, only its URL changes.
+func (s *site) setLocation(l location) {
 	i := slices.IndexFunc(s.Locations, func(known location) bool { return known.Index == l.Index })
 	if i < 0 {
 		s.Locations = append(s.Locations, l)

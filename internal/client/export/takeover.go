@@ -32,7 +32,7 @@ func (p *packages) addTakeover(to *collection, name, scriptDir, dataDir string) 
 		isOffered := slices.ContainsFunc(p.offers, func(o Offer) bool { return o.ID == r.ID && o.Name == name })
 		// A project's package leaves the keys of other projects alone. The installation's package has them all.
 		if r.Format == policy.IndexApt && (isOffered || name == p.name) {
-			to.add(dataDir+r.ID+".pgp", p.only(r.Keys).binary())
+			to.add(dataDir+r.ID+".pgp", p.keyringOf(r.Keys).binary())
 			t.Keyrings = append(t.Keyrings, r)
 		}
 	}

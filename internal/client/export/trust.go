@@ -172,7 +172,7 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 		}
 		bundle = e
 	}
-	if err := p.askServer(ctx, o); err != nil {
+	if err := p.followServer(ctx, o); err != nil {
 		if o.RequireServer || ctx.Err() != nil {
 			return nil, err
 		}
@@ -213,7 +213,7 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 		return nil, err
 	}
 	k.warnOfCertificates(o)
-	k.reviewApproved(o.Warn)
+	k.warnOfSharedApprovalKeys(o.Warn)
 	return k, nil
 }
 

@@ -37,7 +37,7 @@ func (k *keys) addWebKeyDirectory(to *collection) {
 		to.add(domain+"/policy", nil)
 	}
 	for _, path := range slices.Sorted(maps.Keys(files)) {
-		to.add(path, k.withUnnamed(files[path]).binary())
+		to.add(path, k.keyringWithUnnamed(files[path]).binary())
 	}
 }
 
