@@ -24,7 +24,8 @@ const (
 	maxManifest    = 16 << 20 // bytes
 )
 
-// manifest tells the next export into a directory what this one wrote.
+// manifest records the files and settings of an export, for the next export into the same
+// directory.
 type manifest struct {
 	Schema   string   `json:"schema"`
 	Packages edition  `json:"packages,omitzero"`
@@ -32,7 +33,7 @@ type manifest struct {
 	Files    []string `json:"files"` // which the next export replaces or removes
 }
 
-// readManifest returns the zero value if a directory has none.
+// readManifest reads the manifest in dir. It returns the zero value if there is none.
 func readManifest(dir string) (manifest, error) {
 	name := filepath.Join(dir, manifestFile)
 	data, err := userfile.ReadFile(name, maxManifest)
@@ -66,10 +67,13 @@ func (m manifest) write(root *os.Root) error {
 	return File{manifestFile, append(data, '\n')}.write(root, true)
 }
 
-// update replaces the files of the previous export in a directory with these files. It leaves other
-// files alone. If such a file is in the way and o.Force is not set, update changes nothing.
+// update replaces the previous export in o.Dir, which before describes, with files, and
+// writes now as the new manifest. It does not touch files that are in neither export. If a
+// file that is not from an export would be overwritten and o.Force is not set, update fails
+// without changing anything.
 //
-// A web server hands out the export, or at least its Web Key Directory, so the umask does not count.
+// A web server serves the export, or at least its Web Key Directory, so the files are made
+// world-readable regardless of the umask.
 func update(o Options, files []File, now, before manifest) error {
 	if err := webfile.MakeDirectory(o.Dir); err != nil {
 		return fmt.Errorf("creating the directory: %w", err)
@@ -127,7 +131,8 @@ func remove(root *os.Root, name string) error {
 	return nil
 }
 
-// removeEmpty reports whether it has removed a directory. A link to one stays.
+// removeEmpty removes dir if it is an empty directory, and reports whether it did. It does
+// not remove a symlink.
 func removeEmpty(root *os.Root, dir string) bool {
 	info, err := root.Lstat(dir)
 	return err == nil && info.IsDir() && root.Remove(dir) == nil

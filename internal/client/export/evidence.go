@@ -25,7 +25,7 @@ func Evidence(b *evidence.Bundle, report *evidence.Report) ([]File, error) {
 }
 
 func (c *collection) addBundle(b *evidence.Bundle, report *evidence.Report) error {
-	// Names come from the bundle and become files.
+	// Validate the artifact names first, because they become file names.
 	if err := b.Artifacts.Check(); err != nil {
 		return err
 	}
@@ -62,7 +62,8 @@ func (c *collection) addBundle(b *evidence.Bundle, report *evidence.Report) erro
 	return c.err
 }
 
-// addDecision adds a decision with its place in the log. The names begin with prefix.
+// addDecision adds a decision's Sigstore bundle, inclusion proof and log leaf. The file
+// names begin with prefix.
 func (c *collection) addDecision(prefix string, decision *evidence.Sigstore, bundle func() ([]byte, error)) {
 	c.encode(prefix+"decision.sigstore.json", bundle)
 	c.encode(prefix+"decision.tlog-proof", decision.TLogProof)
@@ -127,8 +128,9 @@ func (c *collection) addTrustedRoot(p *policy.Version) {
 	c.encode("trusted_root.json", func() ([]byte, error) { return evidence.TrustedRoot(p.Log.Key, p.Issued) })
 }
 
-// approvedParts begins the names of the parts of an approval's evidence. So a script that checks the
-// parts of a release with gpg finds no signature and no certificate.
+// approvedParts is the directory for the files that are extracted from an approval's
+// evidence. They are kept apart so that a script that checks a release with gpg finds no
+// signature and no certificate.
 const approvedParts = "approved/"
 
 // Approved is [Evidence] for the evidence of an approval.
@@ -161,8 +163,9 @@ func (c *collection) addApprovedBundle(b *evidence.ApprovedBundle) error {
 	return c.err
 }
 
-// Preferred returns the certificates for the files of a suite, those that most clients have first: in
-// the order of the first policy, and then of the next. A policy may be nil, or lack the suite.
+// Preferred returns the fingerprints of the certificates that sign the files of suite, in
+// the order in which policies list them. Pass first the policy whose certificates most
+// clients have. A policy may be nil, or lack the suite.
 func Preferred(suite string, policies ...*policy.Version) []string {
 	var fingerprints []string
 	for _, p := range policies {

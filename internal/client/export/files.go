@@ -45,7 +45,7 @@ func (f File) write(root *os.Root, force bool) error {
 	return userfile.WriteIn(root, f.Name, f.Data, force)
 }
 
-// openDirectory creates a directory if it does not exist.
+// openDirectory opens dir as a root, and creates it first if it does not exist.
 func openDirectory(dir string) (*os.Root, error) {
 	if err := os.MkdirAll(dir, dirMode); err != nil {
 		return nil, fmt.Errorf("creating the directory: %w", err)

@@ -7,7 +7,7 @@ import (
 // primaryDir has one certificate for each primary key, with all its subkeys.
 const primaryDir = "primary-keys/"
 
-// joined has one certificate for each primary key.
+// joined is a keyring with one certificate for each primary key.
 type joined []*openpgp.Joined
 
 func (j joined) binary() []byte {
@@ -27,13 +27,14 @@ func (j joined) armored() []byte {
 	return blocks
 }
 
-// keyringOf returns certificates in which no other subkeys sign than the given ones.
+// keyringOf returns a keyring for the given signing keys. Its certificates contain no other
+// signing subkeys.
 func (k *keys) keyringOf(fingerprints []string) joined {
 	return openpgp.Join(k.certificates.of(fingerprints)...)
 }
 
-// keyringWithUnnamed is [keys.keyringOf] with the subkeys that no policy names, such as those that signed before
-// the key was imported.
+// keyringWithUnnamed is like [keys.keyringOf], but also includes the subkeys that no policy
+// names, such as those that signed before the key was imported.
 func (k *keys) keyringWithUnnamed(fingerprints []string) joined {
 	all := k.keyringOf(fingerprints)
 	named := historyOf(k.policies).fingerprints() // k.history may lack the keys for approvals
@@ -45,7 +46,8 @@ func (k *keys) keyringWithUnnamed(fingerprints []string) joined {
 	return all
 }
 
-// addPrimaryKeys adds each primary key with its subkeys. Those for approvals stay apart.
+// addPrimaryKeys adds a keyring for each primary key, with its subkeys. Keys for approvals
+// go below approvedDir.
 func (k *keys) addPrimaryKeys(to *collection) {
 	add := func(dir string, h history) {
 		for _, c := range k.keyringWithUnnamed(h.fingerprints()) {

@@ -10,17 +10,18 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// approvedDir has all files with keys that sign on an approval. No pattern such as *.pgp or keys/*
-// then adds them to a keyring by accident.
+// approvedDir contains all files with keys that sign on an approval. Keeping them apart
+// prevents a pattern such as *.pgp or keys/* from adding them to a keyring by accident.
 const approvedDir = "approved/"
 
-// purpose is what a key signs in a suite.
+// purpose identifies the objects that a key signs: the files, an index or the approvals of
+// a suite.
 type purpose struct {
 	use          policy.Use
 	suite, index string
 }
 
-// dir returns the start of the paths of its keyrings.
+// dir returns the directory prefix of the purpose's keyrings.
 func (p purpose) dir() string {
 	if p.use == policy.UseApproved {
 		return approvedDir
@@ -28,7 +29,8 @@ func (p purpose) dir() string {
 	return ""
 }
 
-// name is unique in dir, because the names of suites and indexes contain no dots.
+// name returns the base name of the purpose's keyrings. It is unique within dir, because
+// the names of suites and indexes contain no dots.
 func (p purpose) name() string {
 	if p.index == "" {
 		return p.suite
@@ -48,7 +50,7 @@ func (p purpose) String() string {
 	}
 }
 
-// period is a time in which the policies gave a key one purpose.
+// period is a range of consecutive policies that name one key for one purpose.
 type period struct {
 	Fingerprint string
 	Purpose     purpose
@@ -56,10 +58,10 @@ type period struct {
 	Until       *policy.Version // the first later one that does not; nil while the key is in use
 }
 
-// history is all periods, in the order of their beginnings.
+// history lists the periods of all keys, ordered by their start.
 type history []period
 
-// historyOf reads the periods from policies, oldest first.
+// historyOf computes the history from policies, which must be sorted oldest first.
 func historyOf(policies []*policy.Version) history {
 	var h history
 	for _, v := range policies {
@@ -88,7 +90,7 @@ func (h history) uses(fingerprint string, of purpose) bool {
 	return slices.ContainsFunc(h, func(p period) bool { return p.Until == nil && p.Fingerprint == fingerprint && p.Purpose == of })
 }
 
-// fingerprints returns each key once.
+// fingerprints returns the distinct fingerprints in h.
 func (h history) fingerprints() []string {
 	var all []string
 	for _, p := range h {
@@ -123,8 +125,9 @@ func (h history) keyFile(fingerprint string) string {
 	return file
 }
 
-// keyring is the keys of one purpose, by fingerprint. Keys of different purposes are never in
-// one file: a client would accept each of them for everything.
+// keyring lists the fingerprints of the keys of one purpose. Keys of different purposes
+// must not share a keyring, because a client would accept each of them for all those
+// purposes.
 type keyring struct {
 	purpose
 	current, retired []string
@@ -154,8 +157,9 @@ func appendOnce(list []string, s string) []string {
 	return append(list, s)
 }
 
-// addKeyrings adds the keys in use for each purpose, and the retired ones apart from them. It
-// returns the name of the first keyring for files, if there is one.
+// addKeyrings adds, for each purpose, a keyring of the current keys and a separate keyring
+// of the retired keys. It returns the file name of the first keyring for a suite's files,
+// or "" if there is none.
 func (k *keys) addKeyrings(to *collection) (first string) {
 	for _, r := range k.history.keyrings() {
 		current := k.keyringOf(r.current)
@@ -183,7 +187,7 @@ func (k *keys) addKeyFiles(to *collection) {
 	}
 }
 
-// validity describes a certificate, which may be missing.
+// validity describes the validity period of c. It returns "" if c is nil.
 func validity(c *openpgp.Published) string {
 	if c == nil {
 		return ""
@@ -198,8 +202,9 @@ func validity(c *openpgp.Published) string {
 	return fmt.Sprintf("from %v, does not expire", from)
 }
 
-// withoutApproved returns the keys that clients get without choosing them one by one: from a
-// keyring package, or by an address.
+// withoutApproved returns a copy of k without the keys for approvals. It is used where
+// clients get keys without choosing them individually: from a keyring package, or by a
+// lookup of an address.
 func (k *keys) withoutApproved() *keys {
 	rest := *k
 	_, rest.history = k.history.split()
@@ -210,8 +215,10 @@ func (k *keys) withoutApproved() *keys {
 	return &rest
 }
 
-// warnOfSharedApprovalKeys warns of keys for approvals that clients cannot tell from other keys. One policy
-// cannot give a key both uses, but two can; and a policy does not know primary keys.
+// warnOfSharedApprovalKeys warns of each key for approvals whose primary key also has
+// another purpose, because clients cannot tell the two apart. A single policy cannot give a
+// key both uses, but two policies can, and a policy does not know which primary key a
+// subkey has.
 func (k *keys) warnOfSharedApprovalKeys(warn func(string, ...any)) {
 	approved, others := k.history.split()
 	for _, c := range k.certificates.of(approved.fingerprints()) {

@@ -18,8 +18,8 @@ type Offer struct {
 
 	URL      string
 	Source   string   // the product after which Name was chosen; empty if it is the log's name
-	Products []string // the packages that users come for; empty if they are unknown
-	Name     string   // begins the names of the keyring package and of the downloads
+	Products []string // the project's own packages; empty if they are unknown
+	Name     string   // the prefix of the names of the keyring package and the downloads
 	Keyring  string   // the keyring package that the lines install; empty if the suite cannot release it
 	Install  []string // the lines for a shell of root; for an index of rpm packages, they use dnf
 	Zypper   []string // the lines for zypper; nil for other indexes
@@ -41,7 +41,7 @@ func (o Offer) KeyFile() string {
 	return o.stem + ".asc"
 }
 
-// offersAt returns the repositories that have a location.
+// offersAt returns an offer for each location of s whose index is in the policy.
 func (p *packages) offersAt(s *site) (offers []Offer) {
 	// The downloads for rpm have other endings than the downloads of all other formats, so they can have the same name.
 	type download struct {

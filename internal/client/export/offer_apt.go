@@ -16,7 +16,8 @@ const aptSourcesDir = "/etc/apt/sources.list.d/"
 // IsApt reports whether the repository is for apt.
 func (o Offer) IsApt() bool { return o.Format == policy.IndexApt }
 
-// SourcesFile returns the name of the file that tells apt the repository and its keys.
+// SourcesFile returns the name of apt's .sources file, which contains the repository's
+// address and its keys.
 func (o Offer) SourcesFile() string { return o.stem + ".sources" }
 
 // ListFile returns the name of the file that takes the place of [Offer.SourcesFile] for an old apt.

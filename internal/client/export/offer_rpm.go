@@ -26,7 +26,7 @@ func (o Offer) IsForSUSE() bool { return o.IsRPM() && !indexForDNF.MatchString(o
 // RepoID returns the name by which dnf and zypper know the repository.
 func (o Offer) RepoID() string { return o.stem }
 
-// RepoFile returns the name of the file that tells dnf and zypper the repository.
+// RepoFile returns the name of the repository's .repo file for dnf and zypper.
 func (o Offer) RepoFile() string { return o.stem + ".repo" }
 
 // InstalledKeyFile returns the path of the keys on a user's machine. The .repo file names this path and no

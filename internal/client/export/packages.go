@@ -23,11 +23,12 @@ type packages struct {
 	version      version // set by add
 }
 
-// version is the version of the keyring packages. It follows from their content, so that exports on
-// different machines agree: a new policy, an extension, a revocation and a certification each raise it.
+// version is the version of the keyring packages. It is derived from their content, so that
+// exports on different machines agree. A new policy, an extension, a revocation and a
+// certification each raise it.
 type version struct {
 	Serial   int64       `json:"serial"`   // of the policy
-	Signed   attest.Time `json:"signed"`   // the newest signature of a key over its own certificate
+	Signed   attest.Time `json:"signed"`   // time of the newest self-signature or revocation
 	Revision int64       `json:"revision"` // at least the size of the certificates, which only grow
 }
 
@@ -54,15 +55,17 @@ func (v version) after(other version) bool {
 	return slices.Compare([]int64{v.Serial, int64(v.Signed), v.Revision}, []int64{other.Serial, int64(other.Signed), other.Revision}) > 0
 }
 
-// edition is what the next export must know about the keyring packages of this one.
+// edition records the keyring packages of an export, so that the next export can choose
+// their version.
 type edition struct {
 	Name    string        `json:"name"`
 	Version version       `json:"version"`
 	Content attest.Digest `json:"content"` // of the sources without their version, and of the vendor's own keys for rpm
 }
 
-// add adds the sources. It gives them a higher version than the previous edition had if anything in
-// them differs, for example because a later reprosign writes them differently.
+// add adds the sources of the keyring packages, and returns their edition. Their version is
+// higher than that of before if anything in them differs, for example because a newer
+// reprosign writes them differently.
 func (p *packages) add(to *collection, before edition) edition {
 	now := edition{p.name, p.leastVersion(), p.contentDigest()}
 	if !now.Version.after(before.Version) {
@@ -81,6 +84,8 @@ func (p *packages) addSources(to *collection, v version) {
 	p.addPacman(to, v)
 }
 
+// leastVersion returns the version that follows from the policy and the certificates alone,
+// regardless of earlier exports.
 func (p *packages) leastVersion() version {
 	v := version{Serial: int64(p.policy.Serial)}
 	for _, c := range p.certificates {

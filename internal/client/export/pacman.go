@@ -41,8 +41,9 @@ func (p *packages) addPacman(to *collection, v version) {
 	}
 }
 
-// pacmanKeys returns the certificates of a package. Packages from before an import keep the
-// signatures of earlier subkeys; an index is signed again.
+// pacmanKeys returns the certificates for the keyring package of r. For a suite's files it
+// includes subkeys that no policy names, because packages from before a key import keep
+// their old signatures. An index does not need them, because it is signed again.
 func (p *packages) pacmanKeys(r keyring) joined {
 	named := slices.Concat(r.current, r.retired)
 	if r.index == "" {
@@ -51,8 +52,9 @@ func (p *packages) pacmanKeys(r keyring) joined {
 	return p.keyringOf(named)
 }
 
-// isForPacman reports whether any policy had pacman's files signed for a purpose. If the purpose
-// has ended, its package is still needed to disable its keys.
+// isForPacman reports whether any policy has used the purpose for pacman's packages or
+// databases. If the purpose has ended, its keyring package is still needed to disable its
+// keys.
 func (p *packages) isForPacman(of purpose) bool {
 	return slices.ContainsFunc(p.policies, func(v *policy.Version) bool {
 		suite, err := v.Suite(of.suite)
@@ -92,8 +94,8 @@ func (p *packages) hasKeyInUse(primary string) bool {
 	return slices.ContainsFunc(p.inUse(), func(c *openpgp.Published) bool { return primaryOf(c) == primary && !isRevoked(c) })
 }
 
-// subkeysInUse reports whether a key whose certificate is missing could have the same primary
-// key as one that still signs.
+// subkeysInUse reports whether any current signing key is a subkey. If so, a key whose
+// certificate is missing could be the primary key of that subkey.
 func (p *packages) subkeysInUse() bool {
 	return slices.ContainsFunc(p.inUse(), func(c *openpgp.Published) bool { return primaryOf(c) != c.Certificate().Fingerprint() })
 }

@@ -16,10 +16,11 @@ import (
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
-// policies collects policies from sources that are not trusted.
+// policies collects policies from untrusted sources, and follows those that form a valid
+// chain from the trusted policy.
 type policies struct {
-	trust evidence.Trust     // in the newest one so far
-	seen  []*attest.Envelope // kept in case a later one names them
+	trust evidence.Trust     // pins the newest verified policy
+	seen  []*attest.Envelope // candidates for the predecessors of the pinned policy
 }
 
 // policiesOf returns the policies of a trust file, oldest first.
@@ -27,7 +28,8 @@ func policiesOf(t evidence.Trust) []*attest.Envelope {
 	return append(slices.Clone(t.History), t.Policy)
 }
 
-// follow takes policies that were in force, oldest first.
+// follow advances p.trust along envelopes, which are policies that were in force, oldest
+// first.
 func (p *policies) follow(envelopes []*attest.Envelope) error {
 	newest, err := verify.Follow(p.trust, envelopes)
 	if err != nil {
@@ -38,7 +40,8 @@ func (p *policies) follow(envelopes []*attest.Envelope) error {
 	return nil
 }
 
-// all returns the newest policy, and before it as many of its predecessors as were seen.
+// all returns the chain that ends with the newest policy, oldest first. It reaches back as
+// far as the predecessors were seen.
 func (p *policies) all() ([]*policy.Version, error) {
 	var err error
 	if p.trust, err = p.trust.WithHistory(p.seen); err != nil {
@@ -72,8 +75,9 @@ func (p *policies) followServer(ctx context.Context, o Options) error {
 	return nil
 }
 
-// followExport follows the trust file of the export before, so that a directory never goes back
-// to an older policy. It returns an error if that file has another history.
+// followExport follows the trust file of the previous export in dir, so that the directory
+// never goes back to an older policy. It returns an error if that file has a different
+// history.
 func (p *policies) followExport(dir string) error {
 	before, err := verify.ReadTrust(filepath.Join(dir, trustFile))
 	if errors.Is(err, os.ErrNotExist) {
@@ -106,8 +110,9 @@ type savedPolicy struct {
 	chain  []*attest.Envelope
 }
 
-// readSaved remembers the policies that the admins' commands saved in directories, and returns the
-// newest one of this installation. That is not followed: it may never have been submitted.
+// readSaved adds the policies that the admins' commands have saved in dirs to p.seen. It
+// returns the newest one that belongs to this installation, or the zero value. It does not
+// follow that policy, which may never have been submitted.
 func (p *policies) readSaved(dirs ...string) savedPolicy {
 	var all []savedPolicy
 	for _, dir := range dirs {
@@ -122,7 +127,7 @@ func (p *policies) readSaved(dirs ...string) savedPolicy {
 			}
 		}
 	}
-	// The newest comes first, because each try reads the whole history.
+	// Try the newest first, because each attempt verifies the whole history.
 	slices.SortStableFunc(all, func(a, b savedPolicy) int { return cmp.Compare(b.serial, a.serial) })
 	for _, saved := range all {
 		if _, err := verify.Follow(p.trust, saved.chain); err == nil {

@@ -23,7 +23,9 @@ type ownRPMKeys struct {
 	revoked      []string // the fingerprints of the other certificates, which customers must remove
 }
 
-// readOwnRPMKeys refuses a copy of a known certificate that is revoked, because rpm would trust that key again.
+// readOwnRPMKeys reads [ownRPMKeysFile] in dir, and returns the zero value if it does not
+// exist. It fails if the file has an unrevoked copy of a certificate that is revoked in
+// known, because rpm would trust that key again.
 func readOwnRPMKeys(dir string, known certificates) (ownRPMKeys, error) {
 	file := filepath.Join(dir, ownRPMKeysFile)
 	data, err := userfile.ReadSaved(file, openpgp.MaxKeyring)
@@ -47,7 +49,8 @@ func readOwnRPMKeys(dir string, known certificates) (ownRPMKeys, error) {
 	return keys, nil
 }
 
-// parseOwnRPMKeys refuses secret keys and any text other than armored certificates, because the keys become public.
+// parseOwnRPMKeys parses the content of [ownRPMKeysFile]. It refuses secret keys and any
+// text other than armored certificates, because the keys become public.
 func parseOwnRPMKeys(data []byte) (ownRPMKeys, error) {
 	var keys ownRPMKeys
 	certificates, err := openpgp.SplitKeyring(data)

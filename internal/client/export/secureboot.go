@@ -25,8 +25,8 @@ const (
 	secureBootRetired = secureBootDir + "retired/"
 )
 
-// bootCertificates has an entry for each X.509 fingerprint in a policy. It is nil until the
-// certificate is found.
+// bootCertificates has an entry for each X.509 fingerprint in a policy. The value is nil
+// until the certificate is found.
 type bootCertificates map[string]*signingkey.X509
 
 func bootCertificatesOf(policies ...*policy.Version) bootCertificates {
@@ -41,12 +41,13 @@ func bootCertificatesOf(policies ...*policy.Version) bootCertificates {
 	return all
 }
 
-// missing returns the fingerprints of those that were not found, sorted.
+// missing returns the sorted fingerprints of the certificates that were not found.
 func (all bootCertificates) missing() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(fingerprint string) bool { return all[fingerprint] != nil })
 }
 
-// importX509 adds a certificate that a policy names. from is for errors.
+// importX509 parses and imports the certificate in data. If no policy names it, the error
+// wraps errNotNamed. from names the source in error messages.
 func (k *keys) importX509(from string, data []byte) error {
 	c, err := signingkey.ParseX509(from, data)
 	if err != nil {
@@ -59,7 +60,8 @@ func (k *keys) importX509(from string, data []byte) error {
 	return nil
 }
 
-// readSignatures takes the certificates inside the signatures of verified evidence.
+// readSignatures imports the certificates that are embedded in the Authenticode signatures
+// of verified evidence.
 func (k *keys) readSignatures(signatures []evidence.Signature) error {
 	for _, s := range signatures {
 		if s.Kind != attest.Authenticode {
@@ -76,8 +78,9 @@ func (k *keys) readSignatures(signatures []evidence.Signature) error {
 	return nil
 }
 
-// findSecureBoot looks in the installation, in the export before and on the dashboard. Any copy
-// will do, because a fingerprint covers the whole certificate.
+// findSecureBoot imports the Secure Boot certificates from the installation, the previous
+// export and the dashboard, and warns of missing ones. The source need not be trusted,
+// because a fingerprint covers the whole certificate.
 func (k *keys) findSecureBoot(ctx context.Context, o Options) error {
 	if len(k.boot) == 0 {
 		return nil
@@ -106,8 +109,9 @@ func (k *keys) downloadX509(ctx context.Context, o Options, fingerprint string) 
 	return k.importX509("the dashboard's answer", data)
 }
 
-// addSecureBoot adds each certificate under its fingerprint, and the last one of each suite under
-// the suite's name. That is the one for new machines: it stays when a key is replaced.
+// addSecureBoot adds each certificate under its fingerprint, and the last certificate of
+// each suite also under the suite's name. New machines should enroll that last certificate,
+// because it remains when a key is replaced.
 func (k *keys) addSecureBoot(to *collection) {
 	add := func(name, fingerprint string) {
 		if c := k.boot[fingerprint]; c != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// site says where users find the repositories and the installation page. No policy has these
+// site contains the URLs of the repositories and the installation page. No policy has these
 // addresses, so each export passes them on to the next export in its manifest.
 type site struct {
 	Web       string     `json:"web,omitzero"` // where web/ is served; empty means at the first location
@@ -54,7 +54,7 @@ func (s *site) isValid() bool {
 	return s.Web == "" || plainURL.MatchString(s.Web)
 }
 
-// apply takes over the addresses in the options.
+// apply validates o.URLs and o.WebURL, and stores them in s.
 func (s *site) apply(o Options, p *policy.Version, repositories []enrol.Repository) (err error) {
 	for _, given := range o.URLs {
 		index, address := "", given
@@ -88,7 +88,8 @@ func (s *site) apply(o Options, p *policy.Version, repositories []enrol.Reposito
 	return err
 }
 
-// cleanURL removes the final slash. Its error does not quote the URL, which may contain a password.
+// cleanURL validates address and removes trailing slashes. Its error does not quote the
+// URL, which may contain a password.
 func cleanURL(flag, address string) (string, error) {
 	if !plainURL.MatchString(address) {
 		return "", failure.Advise(failure.Usagef("%s is not a plain web address", flag),
@@ -97,7 +98,8 @@ func cleanURL(flag, address string) (string, error) {
 	return strings.TrimRight(address, "/"), nil
 }
 
-// choose returns the indexes that a URL is for. The name may be empty if only one directory can be meant.
+// choose returns the repositories that address applies to. name is the ID of an index. It
+// may be empty if there is only one index, or two that can share a directory.
 func (s *site) choose(name, address string, all []enrol.Repository) ([]enrol.Repository, error) {
 	shareDirectory := len(all) == 2 && all[0].Suite == all[1].Suite && indexformat.CanShareDirectory(all[0].Format, all[1].Format)
 	switch {
@@ -125,7 +127,8 @@ func (s *site) mayShare(address string) bool {
 	return areTogether || !slices.ContainsFunc(s.Locations, func(l location) bool { return l.URL != address })
 }
 
-// warnOfMissingRPMIndex is for admins who have added the index after their first export.
+// warnOfMissingRPMIndex warns if s has locations, but none for the policy's rpm index. This
+// happens if the admins add the index after their first export.
 func (s *site) warnOfMissingRPMIndex(all []enrol.Repository, warn func(string, ...any)) {
 	if len(s.Locations) == 0 || slices.ContainsFunc(s.Locations, func(l location) bool { return l.IsRPM }) {
 		return
@@ -145,8 +148,9 @@ func (s *site) setLocation(l location) {
 	s.Locations[i].URL = l.URL
 }
 
-// sourceOf returns the source that users of a suite come for, or "" if no source has tag keys of its own. A later
-// suite copies the tag keys of the first suite, so a source that no other location offers to the same clients is preferred.
+// sourceOf returns the source after which the suite's downloads are named, or "" if no
+// source has tag keys of its own. A later suite copies the tag keys of the first suite, so
+// a source that no other location offers to the same clients is preferred.
 func (s *site) sourceOf(suite *policy.Suite, isRPM bool) string {
 	first := ""
 	for _, source := range namedSources(suite) {

@@ -7,9 +7,10 @@ import (
 	"github.com/reprosign/reprosign/internal/client/enrol"
 )
 
-// takeover lists the files that users have installed by hand, and that a keyring package for apt
-// keeps up to date. They are no conffiles, because dpkg would ask about them, and unattended-upgrades
-// would then hold the package back. The package's postinst replaces them.
+// takeover lists the files that users have installed by hand, and that a keyring package
+// for apt keeps up to date. They are not conffiles, because dpkg would prompt about them,
+// and unattended-upgrades would then hold the package back. The package's postinst replaces
+// them.
 type takeover struct {
 	Package    string
 	Maintainer string
