@@ -16,7 +16,7 @@ const daysBetweenVisits = 360
 
 func TestLongUnattendedCustomersGetEveryReleaseForTenYears(t *testing.T) {
 	t.Parallel()
-	s := newShop(t, shopOpens)
+	s := newClockedVendor(t, firstDay)
 	s.followQuickStart(t)
 	all := s.newCustomers(t)
 	all.install(t, s.page(t), s.version())
@@ -28,11 +28,11 @@ func TestLongUnattendedCustomersGetEveryReleaseForTenYears(t *testing.T) {
 func TestLongUnattendedCustomersOfAReleasedVersionGetEveryReleaseForTenYears(t *testing.T) {
 	t.Parallel()
 	recording := harness.QuickStartOf("bdad4b2e")
-	s := newShop(t, recording.Stopped(t))
+	s := newClockedVendor(t, recording.Stopped(t))
 	recording.Restore(t, s.server)
 	s.releases = 2 // A rollback has withdrawn 1.2.0.
 	s.start(t)
-	s.run(t, testkit.Path("deploy/hooks/object-store")+" download git+https://github.com/example/widget#gh-pages:packages "+shopRepository)
+	s.run(t, testkit.Path("deploy/hooks/object-store")+" download git+https://github.com/example/widget#gh-pages:packages "+vendorRepository)
 
 	// The recorded page has no lines for Debian 11's apt, and rpm 4.16 cannot read the recorded signatures.
 	all := s.newCustomers(t)
@@ -43,9 +43,9 @@ func TestLongUnattendedCustomersOfAReleasedVersionGetEveryReleaseForTenYears(t *
 	late.using("dnf", "zypper").each(t, func(c *customer) error { return c.refuse(page.usualLines(t, c.program)) })
 
 	// doctor advises short signatures from an hour that has yet to come, and trust export advises the keyring rpm.
-	s.wait(t, daysBetweenVisits)
+	s.advanceDays(t, daysBetweenVisits)
 	s.followDoctor(t)
-	s.wait(t, 1)
+	s.advanceDays(t, 1)
 	s.run(t, `sed -i 's/^  sh keyring.build out$/&\n  sh keyring\/build --rpm out/' widget/.reprosign.yaml`)
 	s.release(t)
 	page = s.page(t)
@@ -61,7 +61,7 @@ func TestLongUnattendedCustomersOfAReleasedVersionGetEveryReleaseForTenYears(t *
 }
 
 // releaseTo releases a version, which all must get with their next upgrade. doctor must then have no warning.
-func (s *testVendor) releaseTo(t *testing.T, all customers) {
+func (s *clockedVendor) releaseTo(t *testing.T, all customers) {
 	t.Helper()
 	s.release(t)
 	all.upgrade(t, s.version())
@@ -69,16 +69,16 @@ func (s *testVendor) releaseTo(t *testing.T, all customers) {
 }
 
 // releaseAfter lets some days pass, follows doctor's advice, and releases a version that all must get.
-func (s *testVendor) releaseAfter(t *testing.T, days int, all customers) {
+func (s *clockedVendor) releaseAfter(t *testing.T, days int, all customers) {
 	t.Helper()
-	s.wait(t, days)
+	s.advanceDays(t, days)
 	s.followDoctor(t)
 	s.releaseTo(t, all)
 }
 
 // liveNineYears releases a version each year, which all must get. It rotates each key twice: first all
 // keys together, and then the key of the packages apart from the keys of the indexes.
-func (s *testVendor) liveNineYears(t *testing.T, all customers) {
+func (s *clockedVendor) liveNineYears(t *testing.T, all customers) {
 	t.Helper()
 	s.rotate(t, all, packageKey, aptIndexKey, rpmIndexKey)
 	s.rollBack(t, all)
@@ -91,14 +91,14 @@ func (s *testVendor) liveNineYears(t *testing.T, all customers) {
 
 // rotate takes two years, each with a release. It adds the new keys for uses in the first year, and removes
 // the old keys in the second year.
-func (s *testVendor) rotate(t *testing.T, all customers, uses ...string) {
+func (s *clockedVendor) rotate(t *testing.T, all customers, uses ...string) {
 	t.Helper()
-	s.wait(t, daysBetweenVisits)
+	s.advanceDays(t, daysBetweenVisits)
 	s.followDoctor(t)
 	retiring := s.beginRotation(t, uses...)
 	s.releaseTo(t, all)
 
-	s.wait(t, daysBetweenVisits)
+	s.advanceDays(t, daysBetweenVisits)
 	s.followDoctor(t)
 	s.endRotation(t, retiring)
 	s.releaseTo(t, all)
@@ -106,18 +106,18 @@ func (s *testVendor) rotate(t *testing.T, all customers, uses ...string) {
 
 // rollBack withdraws the newest release, so that new customers get the release before it. Both they and the
 // existing customers must then get the fix.
-func (s *testVendor) rollBack(t *testing.T, existing customers) {
+func (s *clockedVendor) rollBack(t *testing.T, existing customers) {
 	t.Helper()
-	s.run(t, "reprosign rollback widget --dir "+shopRepository+" --reason 'crashes at start'")
+	s.run(t, "reprosign rollback widget --dir "+vendorRepository+" --reason 'crashes at start'")
 	fresh := s.newCustomers(t)
 	fresh.install(t, s.page(t), fmt.Sprintf("1.%d.0", s.releases-1))
-	s.wait(t, 1)
+	s.advanceDays(t, 1)
 	s.releaseTo(t, slices.Concat(existing, fresh))
 }
 
 func TestLongTheUsualLinesLeaveOldAptWorking(t *testing.T) {
 	t.Parallel()
-	s := newShop(t, shopOpens)
+	s := newClockedVendor(t, firstDay)
 	s.followQuickStart(t)
 	old := customers{s.newCustomer(t, oldApt)}
 	// A user pastes the second line even if the first line has failed.
@@ -128,20 +128,20 @@ func TestLongTheUsualLinesLeaveOldAptWorking(t *testing.T) {
 
 func TestLongDNFInstallsOtherPackagesWhileTheRepositoryIsBroken(t *testing.T) {
 	t.Parallel()
-	s := newShop(t, shopOpens)
+	s := newClockedVendor(t, firstDay)
 	s.followQuickStart(t)
 	all := s.newCustomers(t).using("dnf")
 	all.install(t, s.page(t), s.version())
 	for _, fault := range []string{
-		"rm -r " + shopRepository,
-		"sed -i 's/<revision>/<revision>1/' " + shopRepository + "/repodata/repomd.xml",
+		"rm -r " + vendorRepository,
+		"sed -i 's/<revision>/<revision>1/' " + vendorRepository + "/repodata/repomd.xml",
 	} {
-		s.wait(t, 1)
-		s.run(t, "cp -a "+shopRepository+" intact\n"+fault)
+		s.advanceDays(t, 1)
+		s.run(t, "cp -a "+vendorRepository+" intact\n"+fault)
 		const install = "dnf install editor\nrpm --erase editor\n"
 		all.each(t, func(c *customer) error { return c.run(install + "dnf clean all\n" + install) })
-		s.run(t, "rm -rf "+shopRepository+"\nmv intact "+shopRepository)
+		s.run(t, "rm -rf "+vendorRepository+"\nmv intact "+vendorRepository)
 	}
-	s.wait(t, 1)
+	s.advanceDays(t, 1)
 	s.releaseTo(t, all)
 }

@@ -42,7 +42,7 @@ gpg --armor --export >www/distribution/key.asc`
 // addDistribution returns the commands that give dnf or zypper the repository of [publishDistribution].
 func addDistribution(program string) string {
 	dir := map[string]string{"dnf": "/etc/yum.repos.d", "zypper": "/etc/zypp/repos.d"}[program]
-	return strings.NewReplacer("DIR", dir, "URL", "https://"+shopHost+"/distribution").Replace(`mkdir -p DIR
+	return strings.NewReplacer("DIR", dir, "URL", "https://"+vendorHost+"/distribution").Replace(`mkdir -p DIR
 curl -fsS -o /etc/distribution.asc URL/key.asc
 rpm --import /etc/distribution.asc
 curl -fsSO URL/base-1-1.noarch.rpm
@@ -55,7 +55,7 @@ printf '%s\n' [distribution] name=distribution baseurl=URL gpgkey=file:///etc/di
 // how rpm 6 reports a good signature. When the test fails, add that zypper to the list, and delete the test.
 func TestLongZypperOfUnstableRefusesPackagesFromRpmsignToo(t *testing.T) {
 	t.Parallel()
-	s := newShop(t, shopOpens)
+	s := newClockedVendor(t, firstDay)
 	const install = "zypper install editor"
 	if err := s.newCustomer(t, packageManager{"zypper", "trixie", zypperTimer}).run(install); err != nil {
 		t.Fatalf("zypper of trixie refuses the package: %v", err)

@@ -107,7 +107,7 @@ rm -f /etc/dnf/libdnf5-plugins/local.conf
 sed -i /skip_if_unavailable/d /etc/dnf/dnf.conf`
 
 // newCustomer returns a system that does not know the vendor yet.
-func (s *testVendor) newCustomer(t *testing.T, p packageManager) *customer {
+func (s *clockedVendor) newCustomer(t *testing.T, p packageManager) *customer {
 	t.Helper()
 	variables := fmt.Sprintf("root=%s clock=%s\nmkdir -p $root\n", customerRoot, s.clock)
 	c := &customer{packageManager: p, machine: &harness.Machine{
@@ -116,7 +116,7 @@ func (s *testVendor) newCustomer(t *testing.T, p packageManager) *customer {
 		// Files keep their times when the clock jumps; see [dateCaches].
 		Env: []string{"NO_FAKE_STAT=1", "FAKE_UTIME=0"},
 	}}
-	c.machine.Run(t, trustHost(customerRoot, shopHost))
+	c.machine.Run(t, trustHost(customerRoot, vendorHost))
 	script := []string{prepareCustomer}
 	if p.program != "apt" {
 		script = append(script, asOnRPMDistributions, addDistribution(p.program))
@@ -129,7 +129,7 @@ func (s *testVendor) newCustomer(t *testing.T, p packageManager) *customer {
 }
 
 // newCustomers returns a customer for each package manager that -customers.clients selects.
-func (s *testVendor) newCustomers(t *testing.T) customers {
+func (s *clockedVendor) newCustomers(t *testing.T) customers {
 	t.Helper()
 	chosen, err := regexp.Compile(*chosenClients)
 	if err != nil {

@@ -37,7 +37,7 @@ type forgeryKeys struct{ packages, aptIndex, rpmIndex string }
 
 func TestLongCustomersRefuseAStolenKeyAfterTheStepsOnThePage(t *testing.T) {
 	t.Parallel()
-	s := newShop(t, shopOpens)
+	s := newClockedVendor(t, firstDay)
 	s.followQuickStart(t)
 	all := s.newCustomers(t)
 	all.install(t, s.page(t), s.version())
@@ -59,7 +59,7 @@ func TestLongCustomersRefuseAStolenKeyAfterTheStepsOnThePage(t *testing.T) {
 	s.whileForged(t, forgeryKeys{current.packages, current.aptIndex, stolen.packages}, func() { forRPM.each(t, refuseLoot) })
 	s.whileForged(t, forgeryKeys{stolen.packages, current.aptIndex, current.rpmIndex}, func() { forRPM.each(t, refuseLoot) })
 
-	s.wait(t, 1)
+	s.advanceDays(t, 1)
 	s.releaseTo(t, all)
 }
 
@@ -84,18 +84,18 @@ func refuseLoot(c *customer) error {
 
 // whileForged calls visit while the web server has a forged repository in place of the vendor's repository.
 // Before that, a day passes, so that the clients' caches expire.
-func (s *testVendor) whileForged(t *testing.T, keys forgeryKeys, visit func()) {
+func (s *clockedVendor) whileForged(t *testing.T, keys forgeryKeys, visit func()) {
 	t.Helper()
-	s.wait(t, 1)
+	s.advanceDays(t, 1)
 	variables := fmt.Sprintf("package=%s apt_index=%s rpm_index=%s\n", keys.packages, keys.aptIndex, keys.rpmIndex)
 	s.server.Run(t, asThief+variables+forgeForApt+forgeForRPM)
-	s.server.Run(t, "mv "+shopRepository+" honest\nmv forged "+shopRepository)
+	s.server.Run(t, "mv "+vendorRepository+" honest\nmv forged "+vendorRepository)
 	visit()
-	s.server.Run(t, "rm -r "+shopRepository+"\nmv honest "+shopRepository)
+	s.server.Run(t, "rm -r "+vendorRepository+"\nmv honest "+vendorRepository)
 }
 
 // copyKeys gives the thief's gpg the current keys from the soft HSM, whose file is not encrypted.
-func (s *testVendor) copyKeys(t *testing.T) forgeryKeys {
+func (s *clockedVendor) copyKeys(t *testing.T) forgeryKeys {
 	t.Helper()
 	var hsm struct {
 		Keys map[string]map[string]struct{ Secret []byte } // by namespace and name
@@ -139,9 +139,9 @@ func agentKey(t *testing.T, pkcs8 []byte) []byte {
 
 // replaceStolenKeys revokes and replaces all keys, and releases a version. The repository drops the
 // earlier versions, because their packages have the stolen key's signature.
-func (s *testVendor) replaceStolenKeys(t *testing.T) {
+func (s *clockedVendor) replaceStolenKeys(t *testing.T) {
 	t.Helper()
-	s.wait(t, 1)
+	s.advanceDays(t, 1)
 	for _, use := range []string{packageKey, aptIndexKey, rpmIndexKey} {
 		old, next := s.addKey(t, use)
 		s.run(t, strings.NewReplacer("OLD", old, "NEW", next, "ADMIN", firstAdmin).Replace(`rm -f revoked.asc

@@ -20,17 +20,17 @@ import (
 )
 
 const (
-	shopHost       = "example.github.io"
-	shopURL        = "https://" + shopHost + "/widget/packages"
-	shopRepository = "www/widget/packages" // the directory that shopURL serves
+	vendorHost       = "example.github.io"
+	vendorURL        = "https://" + vendorHost + "/widget/packages"
+	vendorRepository = "www/widget/packages" // the directory that vendorURL serves
 )
 
-// shopOpens is the first day of a new installation.
-var shopOpens = time.Date(2031, time.March, 1, 12, 0, 0, 0, time.UTC)
+// firstDay is the first day of a new installation.
+var firstDay = time.Date(2031, time.March, 1, 12, 0, 0, 0, time.UTC)
 
-// A testVendor is the vendor of the quick start under a simulated clock. Its server also does the work of the
+// A clockedVendor is the vendor of the quick start under a simulated clock. Its server also does the work of the
 // maintainer's computer and of CI.
-type testVendor struct {
+type clockedVendor struct {
 	*harness.Guide
 
 	server, web *harness.Machine
@@ -47,18 +47,18 @@ const (
 	rpmIndexKey = "stable.rpm"
 )
 
-// newShop returns a vendor who has a web server and a Git checkout, but no installation yet.
-func newShop(t *testing.T, now time.Time) *testVendor {
+// newClockedVendor returns a vendor who has a web server and a Git checkout, but no installation yet.
+func newClockedVendor(t *testing.T, now time.Time) *clockedVendor {
 	t.Helper()
 	g := harness.NewGuide(t, "one", "web")
-	s := &testVendor{
+	s := &clockedVendor{
 		Guide: g, server: g.Machines["one"], web: g.Machines["web"], clock: withClock(t, g), now: now,
 		keys: map[string]string{packageKey: packageKey, aptIndexKey: aptIndexKey, rpmIndexKey: rpmIndexKey},
 	}
 	setClock(t, g, now)
 	s.server.Mounts = fmt.Sprintf(`mount -t overlay none -o lowerdir=%[1]s/lib:/usr/local/lib /usr/local/lib
 mount -t overlay none -o lowerdir=%[1]s/etc:/etc /etc`, s.clock)
-	s.server.Run(t, certifyHost(shopHost)+" -days 7300")
+	s.server.Run(t, certifyHost(vendorHost)+" -days 7300")
 	s.server.Run(t, publishDistribution)
 	web := newServerOn(t, s.web, "127.0.0.1:443", s.serve)
 	web.Config.ErrorLog = log.New(io.Discard, "", 0) // dnf-automatic connects only to see whether it is online.
@@ -67,12 +67,12 @@ mount -t overlay none -o lowerdir=%[1]s/etc:/etc /etc`, s.clock)
 }
 
 // home returns the path that a file in the vendor's home directory has for the test.
-func (s *testVendor) home(name ...string) string {
+func (s *clockedVendor) home(name ...string) string {
 	return filepath.Join(s.Dir, "home", filepath.Join(name...))
 }
 
 // serve serves the directory www. It sends no times, because some files have the real time.
-func (s *testVendor) serve(w http.ResponseWriter, r *http.Request) {
+func (s *clockedVendor) serve(w http.ResponseWriter, r *http.Request) {
 	file, err := os.OpenInRoot(s.home("www"), strings.TrimPrefix(r.URL.Path, "/"))
 	if err != nil {
 		http.NotFound(w, r)
@@ -108,7 +108,7 @@ outputs: [out/*]
 END`
 
 // followQuickStart sets up a new installation, and releases the first version.
-func (s *testVendor) followQuickStart(t *testing.T) {
+func (s *clockedVendor) followQuickStart(t *testing.T) {
 	t.Helper()
 	s.server.Run(t, "mkdir .ssh\nssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519\ncp .ssh/id_ed25519.pub me.pub")
 	s.Follow(t, quickStartPage+"1-set-up-the-server", func(*harness.Machine, string) {})
@@ -116,8 +116,8 @@ func (s *testVendor) followQuickStart(t *testing.T) {
 	s.release(t, "--keep=all")
 }
 
-// wait lets some days pass. It restarts the installation, whose programs read the clock's offset only once.
-func (s *testVendor) wait(t *testing.T, days int) {
+// advanceDays lets some days pass. It restarts the installation, whose programs read the clock's offset only once.
+func (s *clockedVendor) advanceDays(t *testing.T, days int) {
 	t.Helper()
 	s.server.Interrupt(t)
 	s.now = s.now.AddDate(0, 0, days)
@@ -125,14 +125,14 @@ func (s *testVendor) wait(t *testing.T, days int) {
 	s.start(t)
 }
 
-func (s *testVendor) start(t *testing.T) {
+func (s *clockedVendor) start(t *testing.T) {
 	t.Helper()
 	s.server.Start(t, "reprosign run ./reprosign")
 	s.server.Ready(t)
 }
 
 // run runs the vendor's commands, and logs their output.
-func (s *testVendor) run(t *testing.T, commands string) string {
+func (s *clockedVendor) run(t *testing.T, commands string) string {
 	t.Helper()
 	printed := s.server.Run(t, commands)
 	t.Logf("%s:\n%s\n%s", s.now.Format(time.DateOnly), commands, printed)
@@ -140,16 +140,16 @@ func (s *testVendor) run(t *testing.T, commands string) string {
 }
 
 // version returns the version of the newest release.
-func (s *testVendor) version() string { return fmt.Sprintf("1.%d.0", s.releases) }
+func (s *clockedVendor) version() string { return fmt.Sprintf("1.%d.0", s.releases) }
 
 // release exports the keys, releases the next tag with them, and uploads the installation page.
-func (s *testVendor) release(t *testing.T, publishFlags ...string) {
+func (s *clockedVendor) release(t *testing.T, publishFlags ...string) {
 	t.Helper()
 	for _, warning := range warningWithAdvice.FindAllString(s.server.Run(t, "reprosign trust export --dir trust"), -1) {
 		s.followAdvice(t, warning)
 	}
 	s.releases++
-	s.run(t, strings.NewReplacer("TAG", "v"+s.version(), "REPOSITORY", shopRepository, "FLAGS", strings.Join(publishFlags, " ")).Replace(`reprosign trust export --dir trust
+	s.run(t, strings.NewReplacer("TAG", "v"+s.version(), "REPOSITORY", vendorRepository, "FLAGS", strings.Join(publishFlags, " ")).Replace(`reprosign trust export --dir trust
 rm -rf widget/keyring built dist
 cp -r trust/keyring widget
 git -C widget add .
@@ -162,9 +162,9 @@ cp -r trust/web/. REPOSITORY`))
 }
 
 // page returns the installation page that the web server has.
-func (s *testVendor) page(t *testing.T) installationPage {
+func (s *clockedVendor) page(t *testing.T) installationPage {
 	t.Helper()
-	text, err := os.ReadFile(s.home(shopRepository, "install/index.html"))
+	text, err := os.ReadFile(s.home(vendorRepository, "install/index.html"))
 	testkit.Check(t, err)
 	return installationPage(text)
 }
@@ -177,7 +177,7 @@ var (
 )
 
 // followDoctor does what doctor's warnings advise.
-func (s *testVendor) followDoctor(t *testing.T) {
+func (s *clockedVendor) followDoctor(t *testing.T) {
 	t.Helper()
 	for _, warning := range warningWithAdvice.FindAllString(s.server.Run(t, "reprosign doctor || true"), -1) {
 		s.followAdvice(t, warning)
@@ -186,7 +186,7 @@ func (s *testVendor) followDoctor(t *testing.T) {
 
 // followAdvice changes the setting and runs the commands that a warning names. It fills in the admin's
 // key, and as FILE the certificate that an earlier command has created.
-func (s *testVendor) followAdvice(t *testing.T, warning string) {
+func (s *clockedVendor) followAdvice(t *testing.T, warning string) {
 	t.Helper()
 	t.Log(warning)
 	if match := advisedSetting.FindStringSubmatch(warning); match != nil {
@@ -213,7 +213,7 @@ func (s *testVendor) followAdvice(t *testing.T, warning string) {
 }
 
 // addKey creates a key to follow the current key for use, and returns the certificate files of both keys.
-func (s *testVendor) addKey(t *testing.T, use string) (old, next string) {
+func (s *clockedVendor) addKey(t *testing.T, use string) (old, next string) {
 	t.Helper()
 	name := fmt.Sprintf("%s-%d", use, s.releases)
 	command := "reprosign signer add-key " + name + " --user-id 'Example <packages@example.org>'"
@@ -227,12 +227,12 @@ func (s *testVendor) addKey(t *testing.T, use string) (old, next string) {
 }
 
 // certificate returns the certificate file of the current key for use.
-func (s *testVendor) certificate(use string) string {
+func (s *clockedVendor) certificate(use string) string {
 	return "reprosign/certificates/" + s.keys[use] + ".asc"
 }
 
 // beginRotation adds a new key for each of uses to the policy, and returns the old keys' certificate files.
-func (s *testVendor) beginRotation(t *testing.T, uses ...string) (retiring []string) {
+func (s *clockedVendor) beginRotation(t *testing.T, uses ...string) (retiring []string) {
 	t.Helper()
 	for _, use := range uses {
 		old, next := s.addKey(t, use)
@@ -247,10 +247,10 @@ reprosign policy edit --add-certificate rotation/new.asc --beside rotation/old.a
 }
 
 // endRotation removes the certificates that [shop.beginRotation] has returned from the policy.
-func (s *testVendor) endRotation(t *testing.T, retiring []string) {
+func (s *clockedVendor) endRotation(t *testing.T, retiring []string) {
 	t.Helper()
 	for _, old := range retiring {
 		s.run(t, "reprosign policy edit --remove-certificate "+old+" --key "+firstAdmin+" --yes")
 	}
-	s.run(t, "reprosign publish "+shopRepository)
+	s.run(t, "reprosign publish "+vendorRepository)
 }

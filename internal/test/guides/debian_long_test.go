@@ -42,11 +42,11 @@ func TestLongRecentDebianPackagesAreRebuiltWithTheSameBytes(t *testing.T) {
 				if plans == nil {
 					continue
 				}
-				var results []rebuilt
+				var results []rebuildResult
 				for _, p := range plans {
-					results = append(results, w.follow(t, p)) // only the first try: a package's tests can take hours
+					results = append(results, w.rebuild(t, p)) // only the first try: a package's tests can take hours
 				}
-				if !slices.ContainsFunc(results, func(r rebuilt) bool { return !r.equal() }) {
+				if !slices.ContainsFunc(results, func(r rebuildResult) bool { return !r.equal() }) {
 					equal = plans[len(plans)-1]
 					return
 				}
@@ -64,7 +64,7 @@ func TestLongRecentDebianPackagesAreRebuiltWithTheSameBytes(t *testing.T) {
 	}
 	const recorded = "/srv/as-recorded/source"
 	equal.Recipe.Parameters["build_path"] = recorded
-	if r := w.follow(t, equal); r.cause != "" || !strings.Contains(r.log, " in "+recorded+"\n") {
+	if r := w.rebuild(t, equal); r.cause != "" || !strings.Contains(r.log, " in "+recorded+"\n") {
 		t.Errorf("not built in %s: %v", recorded, r)
 	}
 }

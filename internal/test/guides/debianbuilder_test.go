@@ -94,8 +94,8 @@ func (w *debianBuilder) updates(t *testing.T, size int64) (recent, earlier []sou
 	return recent, earlier
 }
 
-// rebuilt is how a build ended.
-type rebuilt struct {
+// rebuildResult is how a build ended.
+type rebuildResult struct {
 	source, packages   string // what was built of it: any or all
 	try                sources.Try
 	differing          []string
@@ -106,9 +106,9 @@ type rebuilt struct {
 	log                string // of the build
 }
 
-func (r rebuilt) equal() bool { return r.cause == "" && len(r.differing) == 0 }
+func (r rebuildResult) equal() bool { return r.cause == "" && len(r.differing) == 0 }
 
-func (r rebuilt) String() string {
+func (r rebuildResult) String() string {
 	end := r.log[max(0, len(r.log)-4000):]
 	switch {
 	case r.cause != "":
@@ -144,7 +144,7 @@ func (w *debianBuilder) plans(t *testing.T, source sources.Available) []sources.
 	return plans
 }
 
-func (w *debianBuilder) follow(t *testing.T, p sources.Plan) rebuilt {
+func (w *debianBuilder) rebuild(t *testing.T, p sources.Plan) rebuildResult {
 	t.Helper()
 	for _, f := range p.Files {
 		w.files[f.SHA256] = f.Path
@@ -153,7 +153,7 @@ func (w *debianBuilder) follow(t *testing.T, p sources.Plan) rebuilt {
 	testkit.Check(t, err)
 	defer slot.Close()
 	var log bytes.Buffer
-	r := rebuilt{source: p.Source + " " + p.Version, packages: p.Recipe.Parameters["build"], try: p.Try, files: len(p.Published)}
+	r := rebuildResult{source: p.Source + " " + p.Version, packages: p.Recipe.Parameters["build"], try: p.Try, files: len(p.Published)}
 	began := time.Now()
 	list, err := p.List.Encode()
 	testkit.Check(t, err)

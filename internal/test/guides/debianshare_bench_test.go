@@ -68,9 +68,9 @@ func TestBenchDebianShare(t *testing.T) {
 
 // tryAll follows a plan, and further tries until one is equal, as import does. It returns the
 // last result.
-func (w *debianBuilder) tryAll(t *testing.T, p sources.Plan) rebuilt {
+func (w *debianBuilder) tryAll(t *testing.T, p sources.Plan) rebuildResult {
 	t.Helper()
-	r := w.follow(t, p)
+	r := w.rebuild(t, p)
 	if r.equal() {
 		return r
 	}

@@ -16,9 +16,9 @@ const (
 	decadeTrust     = "/home/www/trust/trust.json"
 )
 
-// decade is an installation with a second rebuilder, a witness, a web server for its repositories,
+// decadeFixture is an installation with a second rebuilder, a witness, a web server for its repositories,
 // and two users' machines.
-type decade struct {
+type decadeFixture struct {
 	*harness.Guide
 
 	one, gamma, witness, web *harness.Machine
@@ -30,10 +30,10 @@ type decade struct {
 	keys, retiring       []string // names of certificates
 }
 
-func newDecade(t *testing.T) *decade {
+func newDecadeFixture(t *testing.T) *decadeFixture {
 	t.Helper()
 	g := harness.NewGuide(t, "one", "gamma", "witness", "web", "user", "sleeper")
-	d := &decade{
+	d := &decadeFixture{
 		Guide: g, one: g.Machines["one"], gamma: g.Machines["gamma"], witness: g.Machines["witness"], web: g.Machines["web"],
 		user: g.Machines["user"], sleeper: g.Machines["sleeper"],
 		now: time.Date(2031, time.March, 1, 12, 0, 0, 0, time.UTC), keys: []string{"stable", "stable.apt", "stable.core"},
@@ -61,7 +61,7 @@ func download(name, file string) string {
 }
 
 // install is the first day. pacman's packages are exempt, because rebuilding them requires Arch Linux's archives.
-func (d *decade) install(t *testing.T) {
+func (d *decadeFixture) install(t *testing.T) {
 	t.Helper()
 	d.one.Run(t, `mkdir /home/www /home/built
 reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm software --repository apt --rule all --dir /srv/one --address 192.0.2.1
@@ -84,19 +84,19 @@ cp /srv/one/invitation.json /home`)
 	d.upgrade(t, d.user)
 }
 
-func (d *decade) startWeb(t *testing.T) {
+func (d *decadeFixture) startWeb(t *testing.T) {
 	t.Helper()
 	d.web.Start(t, "python3 -u -m http.server --bind 192.0.2.4 --directory /home/www 8000")
 	d.web.Ready(t)
 }
 
-func (d *decade) joinGamma(t *testing.T, dir string) {
+func (d *decadeFixture) joinGamma(t *testing.T, dir string) {
 	t.Helper()
 	d.gammaDir = dir
 	d.gamma.Run(t, fmt.Sprintf("reprosign join /home/invitation.json --name gamma --dir %s\ncp %[1]s/request.txt /home/gamma.txt", dir))
 }
 
-func (d *decade) joinWitness(t *testing.T, name string, port int) {
+func (d *decadeFixture) joinWitness(t *testing.T, name string, port int) {
 	t.Helper()
 	d.witnessDir = "/home/" + name
 	d.witness.Run(t, fmt.Sprintf("reprosign join /home/invitation.json --witness --name %s --listen 192.0.2.3:%d --dir %s", name, port, d.witnessDir))
@@ -104,20 +104,20 @@ func (d *decade) joinWitness(t *testing.T, name string, port int) {
 	d.witness.Ready(t)
 }
 
-func (d *decade) edit(t *testing.T, flags string) {
+func (d *decadeFixture) edit(t *testing.T, flags string) {
 	t.Helper()
 	d.one.Run(t, "reprosign policy edit --key /srv/one/private/admin/example.pem "+flags)
 }
 
 // nextYear goes to a few days before the policy ends.
-func (d *decade) nextYear(t *testing.T) {
+func (d *decadeFixture) nextYear(t *testing.T) {
 	t.Helper()
 	d.year++
 	d.restartAt(t, d.now.AddDate(0, 0, 360), true)
 }
 
 // restartAt starts all processes again, because they read the clock's offset only then.
-func (d *decade) restartAt(t *testing.T, now time.Time, ready bool) {
+func (d *decadeFixture) restartAt(t *testing.T, now time.Time, ready bool) {
 	t.Helper()
 	for _, m := range []*harness.Machine{d.gamma, d.one, d.witness, d.web} {
 		m.Interrupt(t)
@@ -133,13 +133,13 @@ func (d *decade) restartAt(t *testing.T, now time.Time, ready bool) {
 	}
 }
 
-func (d *decade) export(t *testing.T) {
+func (d *decadeFixture) export(t *testing.T) {
 	t.Helper()
 	d.one.Run(t, "reprosign trust export --dir /home/www/trust")
 }
 
 // submit has both rebuilders build a source package of /home/www, and copies the result to /home/built.
-func (d *decade) submit(t *testing.T, dir, name string) {
+func (d *decadeFixture) submit(t *testing.T, dir, name string) {
 	t.Helper()
 	d.one.Run(t, fmt.Sprintf(`reprosign submit /home/www/%[1]s/%[2]s_*.dsc --url-base %[3]s/%[1]s --suite stable --wait --timeout 3m
 rm -f /home/built/%[2]s_*
@@ -148,7 +148,7 @@ cp $(ls $built | head -n 1) /home/built`, dir, name, decadeWeb))
 }
 
 // build makes the next version of a package from the sample of init.
-func (d *decade) build(t *testing.T, name string) {
+func (d *decadeFixture) build(t *testing.T, name string) {
 	t.Helper()
 	d.version++
 	d.one.Run(t, fmt.Sprintf(`rm -rf /home/www/source && mkdir -p /home/www/source/tree && cd /home/www/source
@@ -160,7 +160,7 @@ dpkg-source -b tree`, name, d.version))
 }
 
 // release publishes the next version of hello, and the keyring packages, for apt and for pacman.
-func (d *decade) release(t *testing.T) {
+func (d *decadeFixture) release(t *testing.T) {
 	t.Helper()
 	d.export(t)
 	d.submit(t, "trust/debian", "log.example.org-keyring")

@@ -20,8 +20,8 @@ const asOnArch = "mkdir -p /usr/share/pacman/keyrings\nmount --bind /usr/share/p
 
 const aptKeyring = "/usr/share/keyrings/log.example.org-stable.apt.gpg"
 
-// takeKeys gives apt and pacman the certificates of today by hand.
-const takeKeys = `cp /home/www/trust/stable.apt.pgp ` + aptKeyring + `
+// importKeys gives apt and pacman the certificates of today by hand.
+const importKeys = `cp /home/www/trust/stable.apt.pgp ` + aptKeyring + `
 pacman-key --add /home/www/trust/stable.core.pgp
 gpg --homedir /etc/pacman.d/gnupg --with-colons --show-keys /home/www/trust/stable.core.pgp | awk -F: '/^fpr/ { print $10 }' | xargs pacman-key --lsign-key
 `
@@ -35,7 +35,7 @@ echo "deb [signed-by=`+aptKeyring+`] `+decadeWeb+`/apt stable main" >/etc/apt/so
 printf '[options]\nArchitecture = auto\n[core]\nSigLevel = PackageNever DatabaseRequired\nServer = `+decadeWeb+`/pacman\n' >/etc/pacman.conf
 echo disable-dirmngr >/etc/pacman.d/gnupg/gpg.conf
 pacman-key --init
-`+takeKeys+`
+`+importKeys+`
 reprosign-verify enable debs --apt `+decadeWeb+`/apt --suite stable --trust `+decadeTrust+` --operators 2
 reprosign-verify enable core --pacman core --suite stable --trust `+decadeTrust+`
 apt-get --error-on=any update
@@ -45,7 +45,7 @@ apt-get --yes install hello log.example.org-keyring
 
 // upgrade wants the newest hello from apt and pacman, and has apt install a package of the first
 // day. It returns what they printed.
-func (d *decade) upgrade(t *testing.T, m *harness.Machine) string {
+func (d *decadeFixture) upgrade(t *testing.T, m *harness.Machine) string {
 	t.Helper()
 	printed := asUser(t, m, `apt-get --error-on=any update
 apt-get --yes upgrade
@@ -57,15 +57,15 @@ echo "apt has $(cat /usr/bin/hello), pacman has $(cat /usr/share/hello)."`)
 }
 
 // upgradeChecked is upgrade after a release, which both hooks must have checked.
-func (d *decade) upgradeChecked(t *testing.T, m *harness.Machine) {
+func (d *decadeFixture) upgradeChecked(t *testing.T, m *harness.Machine) {
 	t.Helper()
 	harness.Expect(t, d.upgrade(t, m), "2 operators", "not rebuilt")
 }
 
 // wakeSleeper upgrades a machine that has missed all policies since the first day. It has also
 // missed the keyring packages of two rotations, so apt and pacman themselves need new certificates.
-func (d *decade) wakeSleeper(t *testing.T) {
+func (d *decadeFixture) wakeSleeper(t *testing.T) {
 	t.Helper()
-	asUser(t, d.sleeper, takeKeys)
+	asUser(t, d.sleeper, importKeys)
 	d.upgradeChecked(t, d.sleeper)
 }

@@ -11,13 +11,13 @@ import (
 
 func threeOperators(t *testing.T) *harness.Machine {
 	t.Helper()
-	return operators(t, "beta", "gamma")
+	return startOperators(t, "beta", "gamma")
 }
 
-// operators starts an installation that the named operators join, with agents that install real build
+// startOperators starts an installation that the named operators join, with agents that install real build
 // environments, and returns its machine. There the maintainer has an SSH key that signs tags, and the
 // checkout hello of a small Python project, whose origin is https://example.org/hello.git.
-func operators(t *testing.T, joining ...string) *harness.Machine {
+func startOperators(t *testing.T, joining ...string) *harness.Machine {
 	t.Helper()
 	g := harness.NewConnectedGuide(t, "one")
 	one := g.Machines["one"]

@@ -18,7 +18,7 @@ import (
 
 func TestLongReprosignReleasesItselfWithTheBytesOfMakeDist(t *testing.T) {
 	t.Parallel()
-	one := operators(t)
+	one := startOperators(t)
 	one.Run(t, "cd "+words.ShellQuote(harness.SourceWithoutGit(t))+`
 git init -q
 git add --force .

@@ -107,7 +107,7 @@ func (v *rpmVendor) refuseTampering(t *testing.T) {
 	t.Helper()
 	const binary = "/srv/rpms/Packages/*/*/hello-1.2-1.x86_64.rpm"
 	const indexAgain = "\nrm /srv/rpms/repodata\ncreaterepo_c /srv/rpms\ncp /srv/honest/repodata/repomd.xml.asc /srv/rpms/repodata"
-	installAgain := func(c *rpmCustomer) string { return "rpm -e hello || true\n" + c.forget + "\n" + c.install + " hello" }
+	installAgain := func(c *rpmCustomer) string { return "rpm -e hello || true\n" + c.clean + "\n" + c.install + " hello" }
 	for name, change := range map[string]string{
 		"another revision":          "sed -i 's/<revision>/<revision>1/' /srv/rpms/repodata/repomd.xml",
 		"no signature of the index": "rm /srv/rpms/repodata/repomd.xml.asc",
@@ -222,6 +222,6 @@ reprosign policy edit --add-certificate reprosign/certificates/last.asc --beside
 	server.says(t, "reprosign doctor", "!revoked key", "!status 1")
 	for _, c := range v.customers {
 		v.repeatLines(t, c)
-		harness.Expect(t, c.run(t, "rpm -e hello\n"+c.forget+"\n"+c.install+" hello\nrpm -q hello"), "hello-"+version+"-1.x86_64")
+		harness.Expect(t, c.run(t, "rpm -e hello\n"+c.clean+"\n"+c.install+" hello\nrpm -q hello"), "hello-"+version+"-1.x86_64")
 	}
 }

@@ -18,7 +18,7 @@ type rpmCustomer struct {
 	root, release, client string
 
 	// These are commands of the client.
-	install, upgrade, forget string
+	install, upgrade, clean string
 }
 
 func (c *rpmCustomer) String() string { return c.client + " of " + c.release }
@@ -42,14 +42,14 @@ func newRPMCustomer(t *testing.T, m *harness.Machine, release, client, host stri
 	t.Helper()
 	c := &rpmCustomer{
 		machine: m, root: "/srv/" + client + "-" + release, release: release, client: client,
-		install: "dnf install", upgrade: "dnf --refresh upgrade", forget: "dnf clean all",
+		install: "dnf install", upgrade: "dnf --refresh upgrade", clean: "dnf clean all",
 	}
 	packages := "dnf,dnf-plugins-core" // Debian 12 does not install these plugins beside zypper.
 	if client == "zypper" {
 		packages = "zypper"
 		c.install = "zypper install"
 		c.upgrade = "zypper refresh\nzypper update"
-		c.forget = "zypper clean --all"
+		c.clean = "zypper clean --all"
 	}
 	debian := harness.SharedDebian(t, release, "--include=curl,ca-certificates,rpm,gnupg,"+packages)
 	m.Mounts += "mkdir -p " + c.root + "\n" + harness.Overlay(t, c.root, debian)

@@ -16,7 +16,7 @@ import (
 
 func TestLongFirmwareStartsTheSignedLoaderAndRefusesTheUnsignedOne(t *testing.T) {
 	t.Parallel()
-	one := operators(t)
+	one := startOperators(t)
 	testkit.Check(t, os.CopyFS(filepath.Join(one.Guide.Dir, "home", "loader"), os.DirFS("../testdata/loader")))
 	one.Run(t, "cd loader && git init -q && git add .")
 
@@ -61,7 +61,7 @@ func TestLongFirmwareStartsTheSignedLoaderAndRefusesTheUnsignedOne(t *testing.T)
 
 func TestLongAnAuthorityCertifiesTheKeyForSecureBootAsTheGuideSays(t *testing.T) {
 	t.Parallel()
-	one := operators(t)
+	one := startOperators(t)
 	one.Guide.Machines["admin"] = one
 	one.Guide.Follow(t, "guides/secure-boot.md#switch-it-on", func(*harness.Machine, string) {})
 	one.Guide.Follow(t, "guides/secure-boot.md#a-certificate-from-your-authority", func(_ *harness.Machine, text string) {
@@ -74,7 +74,7 @@ func TestLongAnAuthorityCertifiesTheKeyForSecureBootAsTheGuideSays(t *testing.T)
 
 func TestLongAnImportedKeySignsAProgramWithALateHeader(t *testing.T) {
 	t.Parallel()
-	one := operators(t)
+	one := startOperators(t)
 	testkit.Check(t, os.WriteFile(filepath.Join(one.Guide.Dir, "home", "program"), efitest.LateHeader(), 0o644))
 	harness.Expect(t, one.Run(t, `openssl req -x509 -newkey rsa:4096 -nodes -keyout db.key -out db.crt -subj /CN=db
 reprosign suite add boot --git --tag-key '*=maintainer.pub' --key `+firstAdmin+`

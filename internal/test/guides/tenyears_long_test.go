@@ -16,7 +16,7 @@ import (
 // install, which they enable on the first day.
 func TestLongAnInstallationLastsTenYears(t *testing.T) {
 	t.Parallel()
-	d := newDecade(t)
+	d := newDecadeFixture(t)
 	d.install(t)
 	for _, year := range []struct {
 		event string
@@ -50,7 +50,7 @@ func TestLongAnInstallationLastsTenYears(t *testing.T) {
 }
 
 // renew is the yearly duty. The installation warns before it, and not after it.
-func (d *decade) renew(t *testing.T) {
+func (d *decadeFixture) renew(t *testing.T) {
 	t.Helper()
 	const command = "reprosign policy edit --renew"
 	harness.Expect(t, d.one.Run(t, "reprosign publish /home/www/apt --index apt"), command)
@@ -61,7 +61,7 @@ func (d *decade) renew(t *testing.T) {
 }
 
 // expire lets the policy end before it is renewed. Clients notice nothing.
-func (d *decade) expire(t *testing.T) {
+func (d *decadeFixture) expire(t *testing.T) {
 	t.Helper()
 	d.restartAt(t, d.now.AddDate(1, 0, 10), false)
 	d.upgrade(t, d.user)
@@ -71,7 +71,7 @@ func (d *decade) expire(t *testing.T) {
 }
 
 // extend makes the keys in use valid for six more years.
-func (d *decade) extend(t *testing.T) {
+func (d *decadeFixture) extend(t *testing.T) {
 	t.Helper()
 	for _, key := range d.keys {
 		d.one.Run(t, fmt.Sprintf("reprosign-signer key extend %s --until %s --out extended.asc\nmv extended.asc %[1]s",
@@ -79,7 +79,7 @@ func (d *decade) extend(t *testing.T) {
 	}
 }
 
-func (d *decade) beginRotation(t *testing.T) {
+func (d *decadeFixture) beginRotation(t *testing.T) {
 	t.Helper()
 	d.retiring, d.keys = d.keys, nil
 	for i, old := range d.retiring {
@@ -93,7 +93,7 @@ cp rotation-%[1]s/new.asc %[3]s`, next, certificateOf(old), certificateOf(next))
 	}
 }
 
-func (d *decade) endRotation(t *testing.T) {
+func (d *decadeFixture) endRotation(t *testing.T) {
 	t.Helper()
 	for _, old := range d.retiring {
 		d.edit(t, "--remove-certificate "+certificateOf(old))
@@ -101,7 +101,7 @@ func (d *decade) endRotation(t *testing.T) {
 	d.extend(t)
 }
 
-func (d *decade) replaceWitness(t *testing.T) {
+func (d *decadeFixture) replaceWitness(t *testing.T) {
 	t.Helper()
 	old := d.witnessDir
 	d.joinWitness(t, "second.example.net", 8091)
@@ -110,7 +110,7 @@ func (d *decade) replaceWitness(t *testing.T) {
 
 // loseRebuilderKey declares gamma's key stolen since an entry. What needed its vote after that
 // entry no longer verifies.
-func (d *decade) loseRebuilderKey(t *testing.T) {
+func (d *decadeFixture) loseRebuilderKey(t *testing.T) {
 	t.Helper()
 	since := strings.TrimSpace(d.one.Run(t, "curl -fsS "+decadeDashboard+"/checkpoint | sed -n 2p"))
 	d.build(t, "doubtful")
@@ -124,7 +124,7 @@ func (d *decade) loseRebuilderKey(t *testing.T) {
 
 // loseMachine restores a backup that is older than the log. The published repositories are on a
 // web server, and survive.
-func (d *decade) loseMachine(t *testing.T) {
+func (d *decadeFixture) loseMachine(t *testing.T) {
 	t.Helper()
 	d.one.Run(t, `age-keygen -o /home/identity.txt
 reprosign backup /home/backup.age --recipient "$(age-keygen -y /home/identity.txt)"`)
@@ -142,7 +142,7 @@ cp /srv/one/policy-2*.json /home/restored.json`), "lost")
 	d.one.Ready(t)
 }
 
-func (d *decade) pinNewest(t *testing.T) {
+func (d *decadeFixture) pinNewest(t *testing.T) {
 	t.Helper()
 	d.export(t)
 	d.one.Run(t, "cp "+decadeTrust+" /srv/one/policy.json")
@@ -152,7 +152,7 @@ func (d *decade) pinNewest(t *testing.T) {
 
 // verifyFirstFile checks the first file as users do: with the evidence that they kept, to which
 // verify may ask them to add a proof, and with evidence that they download now.
-func (d *decade) verifyFirstFile(t *testing.T, offline bool) {
+func (d *decadeFixture) verifyFirstFile(t *testing.T, offline bool) {
 	t.Helper()
 	verify := func(evidence string) string {
 		return "reprosign verify /home/hello_2_all.deb " + evidence + " --trust " + decadeTrust + "\n"

@@ -29,16 +29,16 @@ type customers struct {
 
 	programs string // directory
 	url      string
-	byIndex  map[string]*audience
+	byIndex  map[string]*indexMachines
 	turn     int // chooses the architecture of the next machine with the check
 }
 
-// audience are the machines of one index. They keep their lists and their state throughout a history.
-type audience struct {
+// indexMachines are the machines of one index. They keep their lists and their state throughout a history.
+type indexMachines struct {
 	plain map[string]*plainMachine // by architecture
 
 	checked   *machine
-	lastAsked string // the state of the repository in which the machines with the check were last asked
+	lastState string // the state of the repository in which the machines with the check were last asked
 }
 
 // plainMachine is a machine without the check.
@@ -52,9 +52,9 @@ type plainMachine struct {
 func newCustomers(s *server, programs string) *customers {
 	web := httptest.NewServer(http.FileServer(http.Dir(s.path(repositoryDir))))
 	s.t.Cleanup(web.Close)
-	c := &customers{server: s, programs: programs, url: web.URL, byIndex: map[string]*audience{}}
+	c := &customers{server: s, programs: programs, url: web.URL, byIndex: map[string]*indexMachines{}}
 	for _, index := range indexes {
-		c.byIndex[index] = &audience{plain: map[string]*plainMachine{}}
+		c.byIndex[index] = &indexMachines{plain: map[string]*plainMachine{}}
 	}
 	s.served = c.readServedPackage
 	return c
@@ -93,13 +93,13 @@ func (c *customers) offers(index string) offers {
 	all := offers{}
 	for _, architecture := range c.format.machines {
 		choice := filter(listed, func(f file) bool { return f.meets(need{f.name, architecture}) })
-		maps.Copy(all, c.askPlainMachine(index, architecture, choice))
+		maps.Copy(all, c.installOnPlainMachine(index, architecture, choice))
 	}
 	return all
 }
 
-// askPlainMachine has a machine install everything, unless the index lists the same files for it as before.
-func (c *customers) askPlainMachine(index, architecture string, choice []file) offers {
+// installOnPlainMachine has a machine install everything, unless the index lists the same files for it as before.
+func (c *customers) installOnPlainMachine(index, architecture string, choice []file) offers {
 	machines := c.byIndex[index].plain
 	if machines[architecture] == nil {
 		machines[architecture] = &plainMachine{machine: clients[c.format](c, index, architecture)}
@@ -147,10 +147,10 @@ func (c *customers) wantCheckedMachinesToAgree(o *oracle, s step, status int) {
 	}
 	a := c.byIndex[s.index]
 	state := fmt.Sprint(c.servedIndex(s.index), c.Policy.Serial, filter(o.indexes[s.index].listed, o.passesCheck))
-	if state == a.lastAsked {
+	if state == a.lastState {
 		return
 	}
-	a.lastAsked = state
+	a.lastState = state
 	if a.checked == nil {
 		a.checked = c.newCheckedMachine(s.index)
 	}

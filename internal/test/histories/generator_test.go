@@ -15,7 +15,7 @@ const unbuiltSource = "blob"
 // generator writes a random history. It follows its own steps with an oracle, to know what is listed.
 type generator struct {
 	history
-	dice
+	randomSource
 
 	oracle *oracle
 	built  []file // in the order of their releases
@@ -25,7 +25,7 @@ type generator struct {
 }
 
 func generate(seed uint64, events int, formats []*format) history {
-	g := &generator{dice: dice{rand.New(rand.NewPCG(seed, 0))}}
+	g := &generator{randomSource: randomSource{rand.New(rand.NewPCG(seed, 0))}}
 	g.settings = settings{format: pick(g, formats...), fromGit: g.oneIn(3), oneSuite: g.oneIn(3), keepExempted: !g.oneIn(4)}
 	g.oracle = newOracle(g.format)
 	for range events {
@@ -50,10 +50,10 @@ func generate(seed uint64, events int, formats []*format) history {
 	return g.history
 }
 
-// dice makes the random choices of a generator.
-type dice struct{ *rand.Rand }
+// randomSource makes the random choices of a generator.
+type randomSource struct{ *rand.Rand }
 
-func (d dice) oneIn(n int) bool { return d.IntN(n) == 0 }
+func (d randomSource) oneIn(n int) bool { return d.IntN(n) == 0 }
 
 func pick[T any](d interface{ IntN(int) int }, from ...T) T { return from[d.IntN(len(from))] }
 

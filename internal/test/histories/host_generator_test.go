@@ -20,7 +20,7 @@ func randomHostHistories(count uint64, events int) map[string]hostHistory {
 // hostGenerator writes a random history of a host. It does not know which of its commands succeed.
 type hostGenerator struct {
 	hostHistory
-	dice
+	randomSource
 
 	projects []string
 	released map[string][]release // by project
@@ -28,7 +28,7 @@ type hostGenerator struct {
 }
 
 func generateForHost(seed uint64, events int) hostHistory {
-	g := &hostGenerator{dice: dice{rand.New(rand.NewPCG(seed, 1))}, released: map[string][]release{}}
+	g := &hostGenerator{randomSource: randomSource{rand.New(rand.NewPCG(seed, 1))}, released: map[string][]release{}}
 	g.kind = pick(g, branch, branch, bucket)
 	if g.kind == bucket {
 		events = events * 2 / 3 // rclone is slow to start.
