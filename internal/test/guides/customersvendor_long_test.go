@@ -25,11 +25,11 @@ const (
 	vendorRepository = "www/widget/packages" // the directory that vendorURL serves
 )
 
-// firstDay is the first day of a new installation.
+// firstDay is the simulated date on which a new installation starts.
 var firstDay = time.Date(2031, time.March, 1, 12, 0, 0, 0, time.UTC)
 
-// A clockedVendor is the vendor of the quick start under a simulated clock. Its server also does the work of the
-// maintainer's computer and of CI.
+// A clockedVendor is the vendor of the quick start, running under a simulated clock. Its
+// server also acts as the maintainer's computer and as CI.
 type clockedVendor struct {
 	*harness.Guide
 
@@ -66,12 +66,14 @@ mount -t overlay none -o lowerdir=%[1]s/etc:/etc /etc`, s.clock)
 	return s
 }
 
-// home returns the path that a file in the vendor's home directory has for the test.
+// home returns the path under which the test can access a file in the vendor's home
+// directory.
 func (s *clockedVendor) home(name ...string) string {
 	return filepath.Join(s.Dir, "home", filepath.Join(name...))
 }
 
-// serve serves the directory www. It sends no times, because some files have the real time.
+// serve serves the directory www. It omits Last-Modified, because some files carry the real
+// time instead of the simulated time.
 func (s *clockedVendor) serve(w http.ResponseWriter, r *http.Request) {
 	file, err := os.OpenInRoot(s.home("www"), strings.TrimPrefix(r.URL.Path, "/"))
 	if err != nil {
@@ -116,7 +118,8 @@ func (s *clockedVendor) followQuickStart(t *testing.T) {
 	s.release(t, "--keep=all")
 }
 
-// advanceDays lets some days pass. It restarts the installation, whose programs read the clock's offset only once.
+// advanceDays moves the simulated clock forward. It restarts the installation, because its
+// programs read the clock's offset only at startup.
 func (s *clockedVendor) advanceDays(t *testing.T, days int) {
 	t.Helper()
 	s.server.Interrupt(t)
@@ -161,7 +164,7 @@ reprosign publish REPOSITORY dist/*.deb dist/*.rpm --suite stable FLAGS
 cp -r trust/web/. REPOSITORY`))
 }
 
-// page returns the installation page that the web server has.
+// page returns the installation page that the web server currently serves.
 func (s *clockedVendor) page(t *testing.T) installationPage {
 	t.Helper()
 	text, err := os.ReadFile(s.home(vendorRepository, "install/index.html"))
@@ -176,7 +179,7 @@ var (
 	addedCertificate  = regexp.MustCompile(`certificates/((stable[.\w]*)-[-\d]+)\.asc`)
 )
 
-// followDoctor does what doctor's warnings advise.
+// followDoctor runs reprosign doctor and follows the advice of each warning.
 func (s *clockedVendor) followDoctor(t *testing.T) {
 	t.Helper()
 	for _, warning := range warningWithAdvice.FindAllString(s.server.Run(t, "reprosign doctor || true"), -1) {
@@ -212,7 +215,8 @@ func (s *clockedVendor) followAdvice(t *testing.T, warning string) {
 	}
 }
 
-// addKey creates a key to follow the current key for use, and returns the certificate files of both keys.
+// addKey creates a successor to the current key for use, and returns the certificate files
+// of both keys.
 func (s *clockedVendor) addKey(t *testing.T, use string) (old, next string) {
 	t.Helper()
 	name := fmt.Sprintf("%s-%d", use, s.releases)
@@ -246,7 +250,8 @@ reprosign policy edit --add-certificate rotation/new.asc --beside rotation/old.a
 	return retiring
 }
 
-// endRotation removes the certificates that [shop.beginRotation] has returned from the policy.
+// endRotation removes the certificates that [clockedVendor.beginRotation] returned from the
+// policy.
 func (s *clockedVendor) endRotation(t *testing.T, retiring []string) {
 	t.Helper()
 	for _, old := range retiring {

@@ -30,15 +30,16 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// debianBuilder builds published Debian packages again, as an agent does, and compares the bytes.
+// debianBuilder rebuilds published Debian packages as a rebuilder does, and compares the
+// results with the published files.
 type debianBuilder struct {
 	archives []policy.Archive
 	apt      *apt.Catalog
-	cache    string // of apt
+	cache    string // apt's cache directory
 	client   *http.Client
 	box      *sandbox.Sandbox
 	store    *roots.Store
-	files    map[attest.Digest]string // that a publisher would give to the coordinators
+	files    map[attest.Digest]string // paths of the files that a publisher would upload
 }
 
 func newDebianBuilder(t *testing.T) *debianBuilder {
@@ -69,9 +70,9 @@ func newDebianBuilder(t *testing.T) *debianBuilder {
 	return w
 }
 
-// updates returns the updates of the stable release whose packages have at most size bytes: those
-// since the last point release, and earlier ones. A point release removes versions that the earlier
-// ones were built with.
+// updates returns the updates to the stable release whose packages have at most size bytes,
+// split into those since the last point release and earlier ones. A point release removes
+// versions that the earlier updates were built with.
 func (w *debianBuilder) updates(t *testing.T, size int64) (recent, earlier []sources.Available) {
 	t.Helper()
 	release, err := apt.Open(t.Context(), sources.Config{Archives: w.archives[:1], Architecture: "amd64", Cache: w.cache})
@@ -94,15 +95,15 @@ func (w *debianBuilder) updates(t *testing.T, size int64) (recent, earlier []sou
 	return recent, earlier
 }
 
-// rebuildResult is how a build ended.
+// rebuildResult is the outcome of one rebuild.
 type rebuildResult struct {
-	source, packages   string // what was built of it: any or all
+	source, packages   string // packages is "any" or "all"
 	try                sources.Try
 	differing          []string
-	difference         string // the first one in these files
+	difference         string // the first difference in the differing files
 	files              int
 	environment, build time.Duration
-	cause              string // why it gave nothing
+	cause              string // the error, if the build failed
 	log                string // of the build
 }
 
@@ -119,12 +120,12 @@ func (r rebuildResult) String() string {
 	return fmt.Sprintf("%s (%s): all %d files equal", r.source, r.packages, r.files)
 }
 
-// plans returns how a source is built again, as Debian's builders did, which may be two
-// builds. There are none if the archive lacks something for it.
+// plans returns the builds that reproduce source the way Debian's builders built it; there
+// may be two. It returns nil if the archive lacks something that they need.
 func (w *debianBuilder) plans(t *testing.T, source sources.Available) []sources.Plan {
 	t.Helper()
 	plans, err := w.apt.Plan(t.Context(), sources.Target{Name: source.Name, Version: source.Version})
-	if err != nil { // such as a rebuild of which nobody has the changelog
+	if err != nil { // such as a binary-only rebuild whose changelog is unavailable
 		t.Logf("not tried: %v", err)
 		return nil
 	}
@@ -144,6 +145,8 @@ func (w *debianBuilder) plans(t *testing.T, source sources.Available) []sources.
 	return plans
 }
 
+// rebuild installs the build environment of p, runs the build, and compares its files with
+// the published files.
 func (w *debianBuilder) rebuild(t *testing.T, p sources.Plan) rebuildResult {
 	t.Helper()
 	for _, f := range p.Files {
@@ -157,7 +160,7 @@ func (w *debianBuilder) rebuild(t *testing.T, p sources.Plan) rebuildResult {
 	began := time.Now()
 	list, err := p.List.Encode()
 	testkit.Check(t, err)
-	// Apart from the build, to know how long each takes.
+	// Install the environment before the build, to time the two separately.
 	root, err := w.store.Root(t.Context(), roots.Wanted{List: list, Archives: w.archives}, &log)
 	if err == nil {
 		defer root.Release()
@@ -198,7 +201,8 @@ var changedLine = regexp.MustCompile(`(?m)^(?:│ )+\+(.*\S.*)$`)
 // firstDifference returns the first line of the built package's content that the published one lacks.
 func firstDifference(t *testing.T, published, built string) string {
 	t.Helper()
-	// Without the lists of files, whose sizes only follow from the difference.
+	// Exclude file listings, whose sizes differ only as a consequence of the real
+	// difference.
 	out, err := exec.CommandContext(t.Context(), "diffoscope", "--exclude-directory-metadata=recursive", published, built).Output()
 	line := changedLine.FindSubmatch(out)
 	if line == nil {

@@ -16,13 +16,13 @@ const (
 	decadeTrust     = "/home/www/trust/trust.json"
 )
 
-// decadeFixture is an installation with a second rebuilder, a witness, a web server for its repositories,
-// and two users' machines.
+// decadeFixture is an installation that a test runs through many simulated years. It has a
+// second rebuilder, a witness, a web server for its repositories, and two users' machines.
 type decadeFixture struct {
 	*harness.Guide
 
 	one, gamma, witness, web *harness.Machine
-	user, sleeper            *harness.Machine // the second is off from the first day to the last
+	user, sleeper            *harness.Machine // sleeper is off between the first day and the last
 
 	now                  time.Time
 	year, version        int
@@ -60,7 +60,8 @@ func download(name, file string) string {
 	return fmt.Sprintf(`curl -fsS --compressed -o %s.json "%s/api/v1/artifacts/$(cat %s | sha256sum | cut -c -64)/evidence"`+"\n", name, decadeDashboard, file)
 }
 
-// install is the first day. pacman's packages are exempt, because rebuilding them requires Arch Linux's archives.
+// install sets up the installation and its clients, and publishes the first release.
+// pacman's packages are exempt, because rebuilding them requires Arch Linux's archives.
 func (d *decadeFixture) install(t *testing.T) {
 	t.Helper()
 	d.one.Run(t, `mkdir /home/www /home/built
@@ -109,14 +110,15 @@ func (d *decadeFixture) edit(t *testing.T, flags string) {
 	d.one.Run(t, "reprosign policy edit --key /srv/one/private/admin/example.pem "+flags)
 }
 
-// nextYear goes to a few days before the policy ends.
+// nextYear advances the clock by 360 days, to shortly before the policy expires.
 func (d *decadeFixture) nextYear(t *testing.T) {
 	t.Helper()
 	d.year++
 	d.restartAt(t, d.now.AddDate(0, 0, 360), true)
 }
 
-// restartAt starts all processes again, because they read the clock's offset only then.
+// restartAt sets the clock to now and restarts all processes, because they read the clock's
+// offset only at startup. If ready is true, it waits until the installation has started.
 func (d *decadeFixture) restartAt(t *testing.T, now time.Time, ready bool) {
 	t.Helper()
 	for _, m := range []*harness.Machine{d.gamma, d.one, d.witness, d.web} {
@@ -138,7 +140,8 @@ func (d *decadeFixture) export(t *testing.T) {
 	d.one.Run(t, "reprosign trust export --dir /home/www/trust")
 }
 
-// submit has both rebuilders build a source package of /home/www, and copies the result to /home/built.
+// submit submits the source package name from /home/www/dir, waits until it is signed, and
+// copies the built package to /home/built.
 func (d *decadeFixture) submit(t *testing.T, dir, name string) {
 	t.Helper()
 	d.one.Run(t, fmt.Sprintf(`reprosign submit /home/www/%[1]s/%[2]s_*.dsc --url-base %[3]s/%[1]s --suite stable --wait --timeout 3m

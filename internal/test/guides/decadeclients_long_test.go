@@ -15,18 +15,22 @@ func asUser(t *testing.T, m *harness.Machine, script string) string {
 	return m.Run(t, "umount /usr/share/keyrings\ntrap 'gpgconf --homedir /etc/pacman.d/gnupg --kill all' EXIT\n"+script)
 }
 
-// asOnArch has pacman-key read the keyrings that packages install. Debian's has another directory.
+// asOnArch makes pacman-key read the keyrings that packages install. Debian's pacman-key
+// uses a different directory than Arch's.
 const asOnArch = "mkdir -p /usr/share/pacman/keyrings\nmount --bind /usr/share/pacman/keyrings /usr/share/keyrings\n"
 
 const aptKeyring = "/usr/share/keyrings/log.example.org-stable.apt.gpg"
 
-// importKeys gives apt and pacman the certificates of today by hand.
+// importKeys is a script that manually imports the current certificates into apt and
+// pacman.
 const importKeys = `cp /home/www/trust/stable.apt.pgp ` + aptKeyring + `
 pacman-key --add /home/www/trust/stable.core.pgp
 gpg --homedir /etc/pacman.d/gnupg --with-colons --show-keys /home/www/trust/stable.core.pgp | awk -F: '/^fpr/ { print $10 }' | xargs pacman-key --lsign-key
 `
 
-// setUpClients is the only time that a user runs reprosign-verify.
+// setUpClients configures apt and pacman on m, enables the install-time checks, and
+// installs the first packages. This is the only time that a user runs reprosign-verify by
+// hand.
 func setUpClients(t *testing.T, m *harness.Machine) {
 	t.Helper()
 	asUser(t, m, `rm -rf /etc/apt /var/lib/apt/lists/* /etc/pacman.d/gnupg /var/lib/pacman
@@ -43,8 +47,8 @@ apt-get --yes install hello log.example.org-keyring
 `+asOnArch+`pacman --noconfirm -Sy hello log.example.org-stable.core-keyring`)
 }
 
-// upgrade wants the newest hello from apt and pacman, and has apt install a package of the first
-// day. It returns what they printed.
+// upgrade upgrades m with apt and pacman, and checks that both install the newest hello. It
+// also reinstalls a package from the first day with apt. It returns their output.
 func (d *decadeFixture) upgrade(t *testing.T, m *harness.Machine) string {
 	t.Helper()
 	printed := asUser(t, m, `apt-get --error-on=any update
@@ -56,7 +60,8 @@ echo "apt has $(cat /usr/bin/hello), pacman has $(cat /usr/share/hello)."`)
 	return printed
 }
 
-// upgradeChecked is upgrade after a release, which both hooks must have checked.
+// upgradeChecked is like upgrade, and also checks that both hooks reported on the new
+// release.
 func (d *decadeFixture) upgradeChecked(t *testing.T, m *harness.Machine) {
 	t.Helper()
 	harness.Expect(t, d.upgrade(t, m), "2 operators", "not rebuilt")

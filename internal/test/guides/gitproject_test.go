@@ -14,9 +14,10 @@ func threeOperators(t *testing.T) *harness.Machine {
 	return startOperators(t, "beta", "gamma")
 }
 
-// startOperators starts an installation that the named operators join, with agents that install real build
-// environments, and returns its machine. There the maintainer has an SSH key that signs tags, and the
-// checkout hello of a small Python project, whose origin is https://example.org/hello.git.
+// startOperators starts an installation, lets the operators in joining join it, and returns
+// its machine. The rebuilders install real build environments. On the machine, the
+// maintainer has an SSH key that signs tags, and the checkout hello of a small Python
+// project, whose origin is https://example.org/hello.git.
 func startOperators(t *testing.T, joining ...string) *harness.Machine {
 	t.Helper()
 	g := harness.NewConnectedGuide(t, "one")
@@ -68,8 +69,8 @@ git commit -q -m 'Greet'`)
 
 const firstAdmin = "reprosign/private/admin/example.pem"
 
-// awaitAllVotes waits until all agents have answered about the release in a directory of --out, and
-// returns its status as JSON.
+// awaitAllVotes waits until every rebuilder has a result for the release whose evidence is
+// in dist, the directory given to --out. It returns the release's status as JSON.
 func awaitAllVotes(t *testing.T, m *harness.Machine, dist string) string {
 	t.Helper()
 	return m.Run(t, `release=$(basename `+dist+`/*.evidence.json .evidence.json)

@@ -27,7 +27,8 @@ type vendor struct {
 	withDNF                                *rpmCustomer
 }
 
-// packagedFiles lays out in $0 the file of our package that the page names. $1 is the directory deploy.
+// packagedFiles is a script that installs, under $0, the example file from reprosign's
+// package that the quick start refers to. $1 is the directory deploy.
 const packagedFiles = `install -D -t "$0/share/doc/reprosign/examples/ci" "$1/ci/github-release.yml"`
 
 func newVendor(t *testing.T) *vendor {
@@ -106,7 +107,8 @@ func certifyHost(host string) string {
 	return "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=pages -addext subjectAltName=DNS:" + host + " -keyout pages.key -out pages.crt"
 }
 
-// trustHost returns the commands after which the system in a directory finds that web server on loopback.
+// trustHost returns commands that make the system in root resolve host to loopback and
+// trust the certificate of [certifyHost].
 func trustHost(root, host string) string {
 	return fmt.Sprintf("cat pages.crt >>%s/etc/ssl/certs/ca-certificates.crt\necho '127.0.0.1 %s' >%[1]s/etc/hosts", root, host)
 }

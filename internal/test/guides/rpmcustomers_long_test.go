@@ -17,13 +17,14 @@ type rpmCustomer struct {
 	machine               *harness.Machine
 	root, release, client string
 
-	// These are commands of the client.
+	// The client's commands to install, to upgrade and to clear its cache.
 	install, upgrade, clean string
 }
 
 func (c *rpmCustomer) String() string { return c.client + " of " + c.release }
 
-// newRPMCustomers returns each client of Debian 12 and 13. They get the files of a directory from [rpmHost].
+// newRPMCustomers returns a dnf and a zypper customer for each of Debian 12 and 13. The
+// directory served is available to them at [rpmHost].
 func newRPMCustomers(t *testing.T, m *harness.Machine, served string) []*rpmCustomer {
 	t.Helper()
 	m.Run(t, certifyHost(rpmHost))
@@ -59,21 +60,24 @@ func newRPMCustomer(t *testing.T, m *harness.Machine, release, client, host stri
 	return c
 }
 
-// asOnRPMDistributions undoes two settings of Debian. There, rpm has another database than zypper, and a plugin
-// of dnf adds each downloaded package to a repository of its own.
+// asOnRPMDistributions is a script that undoes two Debian defaults: rpm uses a different
+// database than zypper, and a dnf plugin adds each downloaded package to a local
+// repository.
 const asOnRPMDistributions = `mkdir -p /etc/rpm /var/lib/rpm /usr/lib/sysimage
 rm -rf /usr/lib/sysimage/rpm
 ln -s /var/lib/rpm /usr/lib/sysimage/rpm
 echo '%_dbpath /var/lib/rpm' >/etc/rpm/macros
 rm -f /usr/lib/python3/dist-packages/dnf-plugins/local.py`
 
-// asCustomer stands in for a user who agrees when dnf asks, and who presses Enter when zypper asks. So that user
-// installs packages, but lets zypper trust no unknown key.
+// asCustomer defines shell functions that simulate a user who answers yes to dnf's prompts
+// and accepts zypper's defaults. This user installs packages, but does not let zypper trust
+// an unknown key.
 const asCustomer = `dnf() { command dnf --assumeyes "$@"; }
 zypper() { command zypper --non-interactive "$@"; }
 `
 
-// script gives the commands their own process ids, so that the gpg-agent which dnf starts ends with them.
+// script returns a script that runs commands in the customer's system. They get their own
+// PID namespace, so that the gpg-agent that dnf starts ends with them.
 func (c *rpmCustomer) script(commands string) string {
 	return "HOME=/root unshare --pid --fork --mount-proc=" + c.root + "/proc chroot " + c.root + " sh -ec " + words.ShellQuote(asCustomer+commands)
 }

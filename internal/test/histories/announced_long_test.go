@@ -20,7 +20,8 @@ func (d *commandDriver) installedVersions(index string) map[need]string {
 	return versions
 }
 
-// wantAnnounced applies the lines of publish to the versions from before, and wants machines to get the result.
+// wantAnnounced applies the changes that publish printed in output to the versions in
+// before, and fails the test unless machines now install exactly the resulting versions.
 func (d *commandDriver) wantAnnounced(index string, before map[need]string, output string) {
 	announced := maps.Clone(before)
 	for _, line := range announcedChange.FindAllStringSubmatch(output, -1) {
@@ -41,7 +42,8 @@ func (d *commandDriver) wantAnnounced(index string, before map[need]string, outp
 	}
 }
 
-// machinesIn reads the architectures of an announced change.
+// machinesIn parses the architecture list of an announced change, and returns the machine
+// architectures that it covers.
 func (d *commandDriver) machinesIn(text string) []string {
 	if d.format == pacman {
 		return d.format.machines

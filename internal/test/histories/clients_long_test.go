@@ -16,7 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// clients set up a machine with the real package manager of each format.
+// clients maps each format to a function that sets up a machine with its real package
+// manager.
 var clients = map[*format]func(c *customers, index, architecture string) *machine{
 	apt: newAptMachine, pacman: newPacmanMachine, dnf: newDNFMachine, zypper: newZypperMachine,
 }
@@ -35,7 +36,8 @@ type machine struct {
 	enableFlags    string // for reprosign-verify enable
 }
 
-// aptConfig gives apt a small cache, because apt would spend much of its time on clearing the usual cache.
+// aptConfig is the template of apt.conf. It sets a small cache, because apt would spend
+// much of its time clearing a cache of the default size.
 const aptConfig = `Dir "%[1]s/";
 Dir::State::status "%[1]s/var/lib/dpkg/status";
 APT::Architecture "%[2]s";

@@ -27,25 +27,26 @@ import (
 type customers struct {
 	*server
 
-	programs string // directory
+	programs string // the directory of the built programs
 	url      string
 	byIndex  map[string]*indexMachines
-	turn     int // chooses the architecture of the next machine with the check
+	turn     int // selects the architecture of the next machine with the install-time check
 }
 
-// indexMachines are the machines of one index. They keep their lists and their state throughout a history.
+// indexMachines holds the machines that use one index. They keep their lists and their
+// state throughout a history.
 type indexMachines struct {
 	plain map[string]*plainMachine // by architecture
 
 	checked   *machine
-	lastState string // the state of the repository in which the machines with the check were last asked
+	lastState string // the repository's state when the machines with the check last ran
 }
 
-// plainMachine is a machine without the check.
+// plainMachine is a machine without the install-time check.
 type plainMachine struct {
 	*machine
 
-	choice []file // from which it has last installed
+	choice []file // the files that were listed for it at its last installation
 	got    offers
 }
 
@@ -66,7 +67,7 @@ func (c *customers) readServedPackage(index string, f file) []byte {
 	return testkit.Must(os.ReadFile(c.path(c.rootOf(index), entries[i].File)))
 }
 
-// servedIndex returns nil if an index was never published.
+// servedIndex returns the content of the served index, or nil if it was never published.
 func (c *customers) servedIndex(index string) []byte {
 	content, err := os.ReadFile(c.path(c.rootOf(index), c.format.indexPath(index)))
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -98,7 +99,9 @@ func (c *customers) offers(index string) offers {
 	return all
 }
 
-// installOnPlainMachine has a machine install everything, unless the index lists the same files for it as before.
+// installOnPlainMachine returns the files that a machine without the check gets when it
+// installs every package. choice is the files that the index lists for it; if they have not
+// changed, the previous result is reused.
 func (c *customers) installOnPlainMachine(index, architecture string, choice []file) offers {
 	machines := c.byIndex[index].plain
 	if machines[architecture] == nil {
@@ -138,8 +141,11 @@ func (c *customers) wantListedFilesToExist(*oracle, step, int) {
 	}
 }
 
-// wantCheckedMachinesToAgree asks the machine that has had the check from the start. After anything but a
-// release or a removal, it also asks a new machine. Machines learn of events only when somebody publishes.
+// wantCheckedMachinesToAgree checks that machines with the install-time check install
+// exactly the offered files that the oracle allows. It tests the machine that has had the
+// check from the start, and also a new machine unless the step published or removed files.
+// It does nothing after steps that publish no index, because machines learn of events only
+// through a publication.
 func (c *customers) wantCheckedMachinesToAgree(o *oracle, s step, status int) {
 	hasPublished := s.verb == "publish" || s.verb == "rollback" && status == failure.OK
 	if !hasPublished || c.format.hasSignedPackages() || c.servedIndex(s.index) == nil {

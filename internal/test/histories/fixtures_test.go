@@ -19,7 +19,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// packages makes the real package files of one history, for both drivers.
+// packages builds and caches the real package files of one history, for both drivers.
 type packages struct {
 	settings
 
@@ -27,7 +27,7 @@ type packages struct {
 	dir      string
 	contents map[file][]byte
 	byDigest map[attest.Digest]file
-	// served returns an rpm with the signature with which an index lists it.
+	// served returns the signed form of an rpm, as index lists it.
 	served func(index string, f file) []byte
 }
 

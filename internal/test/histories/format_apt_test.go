@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Nothing is built for riscv64, so these machines get only the packages for all architectures.
+// apt is the format of apt repositories. Nothing is built for riscv64, so those machines
+// get only the packages for all architectures.
 var apt = &format{
 	name:          policy.IndexApt,
 	kind:          packaging.Deb,

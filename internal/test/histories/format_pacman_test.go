@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// A database of pacman serves only one architecture.
+// pacman is the format of pacman repositories, whose database serves only one architecture.
 var pacman = &format{
 	name:       policy.IndexPacman,
 	kind:       packaging.Pacman,

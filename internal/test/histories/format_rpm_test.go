@@ -15,7 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// dnf and zypper read the same index, and differ only in the machines that ask them.
+// dnf and zypper are the same index format, and differ only in the client that the test
+// machines run.
 var (
 	dnf    = newRPMFormat()
 	zypper = newRPMFormat()
@@ -48,7 +49,8 @@ func rpmOf(f file, source string) rpmtest.Package {
 	return rpmtest.Package{Name: f.name, Version: rpmVersion(f.version), Architecture: rpmArchitectures[f.architecture], Source: source, Files: files}
 }
 
-// packRPM has the vendor sign what nobody can rebuild, because clients install only signed packages.
+// packRPM builds the rpm for f. If nobody can rebuild it, it gets a vendor's signature,
+// because clients install only signed packages.
 func packRPM(t *testing.T, f file, source string) []byte {
 	t.Helper()
 	built := rpmtest.Pack(rpmOf(f, source))
@@ -66,7 +68,8 @@ func signForMemory(p *packages, f file) []byte {
 	return repotest.SignAsReprosign(p.t, p.content(f))
 }
 
-// writeRepomd also returns the packages among the lists, because the signer reads them too.
+// writeRepomd returns repomd.xml and its lists. The map also contains the packages, because
+// the signer reads them too.
 func writeRepomd(p *packages, index string, date time.Time, entries []entry) ([]byte, map[string]string) {
 	files := map[string]string{}
 	var packages []rpmindex.Lines

@@ -12,10 +12,11 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// formats are the formats of random histories. apt comes twice, because more can happen in its indexes.
+// formats are the formats from which random histories choose. apt is listed twice to make
+// it more likely, because its indexes allow more situations.
 var formats = []*format{apt, apt, pacman}
 
-// rpmFormats have random histories of their own.
+// rpmFormats are the formats of a separate set of random histories.
 var rpmFormats = []*format{dnf, zypper}
 
 // format describes what the clients of a repository format read.
@@ -30,7 +31,8 @@ type format struct {
 	fileName func(file) string
 	// pack returns a package that installs a [receipt].
 	pack func(t *testing.T, f file, source string) []byte
-	// indexPath says where a repository has an index. writeIndex returns that file, and the lists beside it.
+	// indexPath returns the path of an index in its repository. writeIndex returns the
+	// content of that file, and the lists beside it.
 	indexPath  func(index string) string
 	writeIndex func(p *packages, index string, date time.Time, entries []entry) (content []byte, lists map[string]string)
 }

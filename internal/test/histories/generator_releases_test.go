@@ -2,7 +2,8 @@ package histories_test
 
 import "slices"
 
-// firstVersion soon gets a further digit, and leaves room below it for the versions after a new epoch.
+// firstVersion is chosen so that the number soon gains a digit, and so that the numbers
+// after a new epoch are lower.
 var firstVersion = version{number: 98}
 
 // buildNext returns the files of a source's next release. Half of the releases change their packages.

@@ -12,7 +12,8 @@ import (
 // unbuiltSource is the source that no rebuilder can build.
 const unbuiltSource = "blob"
 
-// generator writes a random history. It follows its own steps with an oracle, to know what is listed.
+// generator writes a random history. It applies each step to an oracle, to know which files
+// are listed.
 type generator struct {
 	history
 	randomSource
@@ -57,7 +58,8 @@ func (d randomSource) oneIn(n int) bool { return d.IntN(n) == 0 }
 
 func pick[T any](d interface{ IntN(int) int }, from ...T) T { return from[d.IntN(len(from))] }
 
-// write adds a step, and reports whether the step is to succeed.
+// write appends a step to the history, and reports whether the oracle expects it to
+// succeed.
 func (g *generator) write(words ...string) bool {
 	line := strings.Join(strings.Fields(strings.Join(words, " ")), " ")
 	g.script += line + "\n"
@@ -221,7 +223,8 @@ func (g *generator) lift() {
 	}
 }
 
-// clearWithdrawn gets withdrawn files out of both indexes, in one of the ways that the manual offers.
+// clearWithdrawn removes withdrawn files from both indexes, in one of the ways that the
+// manual describes.
 func (g *generator) clearWithdrawn() {
 	for _, g.index = range indexes {
 		withdrawn := filter(g.listed(), g.oracle.isWithdrawn)
@@ -237,8 +240,8 @@ func (g *generator) clearWithdrawn() {
 	}
 }
 
-// tryToGoBack has the publisher alone offer older files. An earlier rollback, in this index or in the
-// other index, may have permitted exactly these files.
+// tryToGoBack adds a step in which the publisher tries to offer older files without the
+// admins. An earlier rollback, in either index, may have permitted exactly these files.
 func (g *generator) tryToGoBack() {
 	if g.source == unbuiltSource {
 		return // docs/design/threats/repositories.md states that the log does not know such versions.
@@ -268,7 +271,8 @@ func (g *generator) changeInstallation() {
 	g.write(pick(g, "replace-admin", "replace-publisher", "publish "+g.index+" --restore"))
 }
 
-// restoreServer loses a release and its index, and repeats them as docs/reference/restore.md says.
+// restoreServer adds steps that lose a release and its index in a restore, and then repeat
+// them as docs/reference/restore.md describes.
 func (g *generator) restoreServer() {
 	g.write("back-up")
 	files := g.buildNext()
