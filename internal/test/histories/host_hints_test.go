@@ -13,8 +13,8 @@ import (
 // maxHints bounds how often people follow hints in one step of a history.
 const maxHints = 4
 
-// pursue runs a command. If it fails, pursue follows its hints and repeats it, until it has had its effect.
-func (p *player) pursue(c *command, s step) {
+// runToCompletion runs a command. If it fails, pursue follows its hints and repeats it, until it has had its effect.
+func (p *player) runToCompletion(c *command, s step) {
 	isFirstTry := !slices.Contains(p.oracle.intents, c.intent)
 	result := p.advance(c, s)
 	if result == nil || result.status == failure.OK && !p.hasDeclined(c) {
@@ -89,15 +89,15 @@ func (p *player) followHints(failed *command, output string) {
 	}
 	for _, c := range advised {
 		if c.args[0] == failed.args[0] && c.intent.includes(failed.intent) {
-			p.pursue(c, step{})
+			p.runToCompletion(c, step{})
 			return
 		}
 		if died := filter(c.intent.bad, p.isUnfinished); len(died) > 0 && strings.Contains(output, "run that job again") {
 			c = p.newJob(step{release: died[0]})
 		}
-		p.pursue(c, step{})
+		p.runToCompletion(c, step{})
 	}
-	p.pursue(failed.again(), step{})
+	p.runToCompletion(failed.again(), step{})
 }
 
 // adviceForEmptyHost returns the command line that the manual gives if the host is the right one, but has no index.

@@ -81,18 +81,18 @@ func (p *player) play(script string, run program) {
 func (p *player) take(s step) {
 	switch s.verb {
 	case "job":
-		p.pursue(p.newJob(s), s)
+		p.runToCompletion(p.newJob(s), s)
 	case "rollback":
 		c := p.newRollback(s)
-		p.pursue(c, s)
+		p.runToCompletion(c, s)
 		if s.has("--twice") {
-			p.pursue(c.again(), step{})
+			p.runToCompletion(c.again(), step{})
 		}
 	case "resume":
 		if len(p.held) > 0 { // Otherwise the command has ended before its moment.
 			c := p.held[0]
 			p.held = p.held[1:]
-			p.pursue(c, s)
+			p.runToCompletion(c, s)
 		}
 	case "refuse":
 		index := aptIndex
@@ -179,7 +179,7 @@ func (p *player) advance(c *command, s step) *outcome {
 	o.isTorn = !hasSucceeded && (o.isTorn || isUploading)
 	o.isOverwritten = !hasSucceeded && (o.isOverwritten || wasUploading)
 	statements, withdrawn := p.readLog()
-	testkit.Check(p.t, o.judge(p.look(), withdrawn))
+	testkit.Check(p.t, o.judge(p.currentView(), withdrawn))
 	if standIns := p.findStandIns(); standIns != nil {
 		p.t.Fatalf("the host has stand-ins: %v", standIns)
 	}
@@ -243,7 +243,7 @@ func (p *player) restoreAsInManual() {
 		}
 	}
 	if p.oracle.isTorn && p.tearing.args[0] == "publish" {
-		p.pursue(p.tearing.again(), step{})
+		p.runToCompletion(p.tearing.again(), step{})
 	}
 	for _, i := range p.oracle.intents[p.atBackup.intents:] {
 		for _, bad := range i.bad {

@@ -52,7 +52,7 @@ func newHost(v *vendor, kind hostKind) *host {
 	h := &host{vendor: v, kind: kind, address: v.path(repositoryDir)}
 	testkit.Check(v.t, os.Mkdir(v.path(repositoryDir), 0o755))
 	testkit.Check(v.t, os.WriteFile(v.path("refused"), nil, 0o644))
-	testkit.Check(v.t, os.WriteFile(v.path("gate"), []byte(listen(v.t, h.answerScript)), 0o644))
+	testkit.Check(v.t, os.WriteFile(v.path("gate"), []byte(listen(v.t, h.serveGate)), 0o644))
 	if kind == branch {
 		h.address = "git+file://" + v.path("pages.git") + "#pages:" + repositoryDir
 		h.git("init", "--quiet", "--bare", "--template=", "--initial-branch=pages")
@@ -66,8 +66,8 @@ func (h *host) git(args ...string) string {
 	return harness.Succeed(h.t, h.dir, []string{"GIT_DIR=pages.git"}, "git", args...)
 }
 
-// answerScript is the other side of testdata/host/gate.sh.
-func (h *host) answerScript(conn net.Conn) {
+// serveGate is the other side of testdata/host/gate.sh.
+func (h *host) serveGate(conn net.Conn) {
 	actions := map[string]action{"read\n": download, "write\n": upload}
 	if access, err := bufio.NewReader(conn).ReadString('\n'); err == nil {
 		fmt.Fprintln(conn, h.running.Load().mayDo(actions[access]))
@@ -107,15 +107,15 @@ func newestOf(project string, releases []release) (newest release) {
 
 var errSignature = errors.New("the signature does not match")
 
-// look reads the host as clients do.
-func (h *host) look() view {
+// currentView reads the host as clients do.
+func (h *host) currentView() view {
 	if h.kind == branch && h.git("branch") != "" {
 		h.git("--work-tree=.", "read-tree", "--reset", "-u", "pages")
 	}
-	return h.lookAt(h.path(repositoryDir))
+	return h.viewOf(h.path(repositoryDir))
 }
 
-func (h *host) lookAt(root string) view {
+func (h *host) viewOf(root string) view {
 	return view{aptIndex: h.readApt(root), rpmIndex: h.readRPM(root)}
 }
 

@@ -28,7 +28,7 @@ func (p *player) publishAsThief(s step) {
 		}
 		args := []string{"publish", dir, "--supersede", "--yes", "--index", index}
 		args = append(args, filter(added, func(path string) bool { return strings.HasSuffix(path, "."+p.formats[index].format.kind) })...)
-		for _, r := range p.lookAt(dir)[index].listed {
+		for _, r := range p.viewOf(dir)[index].listed {
 			if s.has("--empty") || slices.Contains(s.remove, fileOf(r)) {
 				args = append(args, "--remove="+p.formats[index].format.fileName(fileOf(r)))
 				p.oracle.hidden = append(p.oracle.hidden, r)

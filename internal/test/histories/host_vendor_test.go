@@ -81,11 +81,11 @@ func (v *vendor) submit(r release) {
 	}
 	v.VoteAll(v.t, id, built)
 	v.AwaitState(v.t, id, coordinator.Signed)
-	v.handOver(id, contents)
+	v.uploadPackages(id, contents)
 }
 
-// handOver uploads the packages of a release as a rebuilder does, so that a rollback can download them.
-func (v *vendor) handOver(id attest.Digest, contents map[string][]byte) {
+// uploadPackages uploads the packages of a release as a rebuilder does, so that a rollback can download them.
+func (v *vendor) uploadPackages(id attest.Digest, contents map[string][]byte) {
 	name := v.Rebuilders[0].Name()
 	rebuilder := bus.ExplainClient{Conn: v.Agents[name], Rebuilder: name}
 	for {

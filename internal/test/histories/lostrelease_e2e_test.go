@@ -35,7 +35,7 @@ func TestE2ETheJobOfALostReleaseKeepsTheServedRPM(t *testing.T) {
 					t.Fatalf("the job has ended with status %d:\n%s", job.result.status, job.result.output)
 				}
 				p.settle()
-				for index, served := range p.look() {
+				for index, served := range p.currentView() {
 					testkit.Check(t, served.damage)
 					if got := served.offer(r.source); got != r {
 						t.Fatalf("index %s offers %v, want %v", index, got, r)

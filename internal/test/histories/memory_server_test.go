@@ -69,12 +69,12 @@ func newMemoryServer(t *testing.T, s settings) *memoryServer {
 		}
 		return signed[f]
 	}
-	m.forgetLog()
+	m.resetFollower()
 	return m
 }
 
-// forgetLog has the signer read the log again from its beginning.
-func (m *memoryServer) forgetLog() {
+// resetFollower has the signer read the log again from its beginning.
+func (m *memoryServer) resetFollower() {
 	m.log.Follower = translog.NewFollower(testkit.Must(policy.Pin(m.pinned)))
 	m.log.Trust(func(attest.Digest) bool { return true }) // The test has made all signatures itself.
 }

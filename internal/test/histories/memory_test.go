@@ -71,7 +71,7 @@ func (d memoryDriver) take(s step) outcome {
 	case "declare-theft":
 		d.log.theft = errors.New("the rebuilder's key is stolen")
 	case "back-up", "restore-server": // Only the real server loses entries.
-		d.forgetLog()
+		d.resetFollower()
 	default:
 		d.t.Fatalf("unknown step %q", s.verb)
 	}
