@@ -10,10 +10,11 @@ import (
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
-// maxHints bounds how often people follow hints in one step of a history.
+// maxHints limits how often one step of a history may follow the hints of a failed command.
 const maxHints = 4
 
-// runToCompletion runs a command. If it fails, pursue follows its hints and repeats it, until it has had its effect.
+// runToCompletion runs c. If c fails although it should be possible, runToCompletion
+// follows the hints that c printed and repeats it until it has had its effect.
 func (p *player) runToCompletion(c *command, s step) {
 	isFirstTry := !slices.Contains(p.oracle.intents, c.intent)
 	result := p.advance(c, s)
@@ -42,7 +43,7 @@ func (p *player) hasDeclined(c *command) bool {
 	return slices.ContainsFunc(c.intent.bad, p.oracle.isOffered) && strings.Contains(c.process.result.output, "nothing to roll back")
 }
 
-// mayBeRefused reports whether a person asks for something that cannot be done.
+// mayBeRefused reports whether i is impossible to fulfill, so that its command may fail.
 func (p *player) mayBeRefused(i *intent) bool {
 	o := p.oracle
 	switch {
@@ -66,14 +67,15 @@ func (p *player) canPublish(r release) bool {
 
 var advisedCommand = regexp.MustCompile("(?m)^hint: .*`reprosign ([^`]+)`")
 
-// followHints runs the commands that a failed command has printed, and then the failed command again. Like a
-// person, it passes over an alternative that would take a good release away from clients.
+// followHints runs the commands that the failed command advised in output, and then repeats
+// the failed command unless an advised command replaces it. Like a person, it skips advice
+// that would take a good release away from clients.
 func (p *player) followHints(failed *command, output string) {
 	o := p.oracle
 	var advised []*command
 	for _, match := range advisedCommand.FindAllStringSubmatch(output, -1) {
 		if strings.Contains(match[0], "if the signer refuses these files") {
-			continue // These people have submitted the lost releases again.
+			continue // The test has already resubmitted the lost releases.
 		}
 		c := p.parseAdvice(match[1], failed.intent)
 		isHarmful := func(r release) bool { return o.isGood(r) && slices.Contains(o.delivered, r) }
@@ -100,8 +102,9 @@ func (p *player) followHints(failed *command, output string) {
 	p.runToCompletion(failed.again(), step{})
 }
 
-// adviceForEmptyHost returns the command line that the manual gives if the host is the right one, but has no index.
-// A job starts anew, because clients never got the last signed index. A rollback needs that index restored.
+// adviceForEmptyHost returns the command line that the manual gives for a host that is the
+// right one but has no index. A job supersedes the last signed index, because clients never
+// got it. A rollback needs that index restored.
 func adviceForEmptyHost(failed []string) string {
 	if failed[0] == "publish" {
 		return words.Shell(failed...) + " --supersede"
@@ -112,7 +115,8 @@ func adviceForEmptyHost(failed []string) string {
 // isUnfinished reports whether an honest job has begun to publish r, and could be run again.
 func (p *player) isUnfinished(r release) bool { return p.oracle.isHonest(r) && p.canPublish(r) }
 
-// parseAdvice reads a printed command as a shell does. An advised publication repeats the failed publication.
+// parseAdvice splits an advised command line as a shell does, and derives its intent. An
+// advised publish command inherits the release and --keep of the failed command.
 func (p *player) parseAdvice(line string, failed *intent) *command {
 	printed := harness.Succeed(p.t, p.dir, nil, "sh", "-c", `printf '%s\n' `+line)
 	args := strings.Split(strings.TrimSpace(printed), "\n")

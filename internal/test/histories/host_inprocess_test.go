@@ -17,8 +17,9 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// runInProcess is a [program] that saves linking and starting reprosign. Like the real commands, it only parses
-// the flags, calls the product's code, and prints.
+// runInProcess is a [program] that runs in the test's process, which avoids linking and
+// starting reprosign. Like the real commands, it only parses the flags, calls the product's
+// code, and prints.
 func (v *vendor) runInProcess(ctx context.Context, busURL string, args []string) outcome {
 	var out console
 	err := v.execute(ctx, busURL, args, &out)

@@ -8,15 +8,15 @@ import (
 	"strings"
 )
 
-// intent is what an honest person wants from a command.
+// intent describes what an honest user wants a command to achieve.
 type intent struct {
 	publishes release
 	keep      int
 	prunes    bool      // deletes the files that no index lists
-	bad       []release // are to be taken back
-	target    release   // is to return, if a rollback names it by its file
+	bad       []release // the releases to roll back
+	target    release   // the release to return to, if a rollback names its file
 	index     string    // limits the command to one index
-	isAdvised bool      // a hint has printed the command
+	isAdvised bool      // the command comes from a hint
 }
 
 // takesOut reports whether a rollback is meant to take r out of the indexes.
@@ -42,10 +42,10 @@ type hostOracle struct {
 	served view // the last view that was judged
 
 	intents   []*intent // of all honest commands, except the rollbacks that were refused
-	delivered []release // were listed after a successful command
+	delivered []release // listed after a successful command
 	takenBack []release // by a successful rollback
-	stolen    []release // the thief has withdrawn them
-	hidden    []release // the thief has removed them from an index that was never served
+	stolen    []release // withdrawn by the thief
+	hidden    []release // removed by the thief from an index that was never served
 	refused   []release // the host refuses one of their packages
 
 	isTorn, isOverwritten bool // the two faults of a bucket
@@ -88,8 +88,8 @@ func (o *hostOracle) bestOf(project string) release {
 	return newestOf(project, filter(o.delivered, func(r release) bool { return o.isGood(r) && !o.looksRemoved(r) }))
 }
 
-// looksRemoved reports whether the host may have deleted a release that the thief had removed. Nothing then
-// tells the thief's removal from an honest removal.
+// looksRemoved reports whether pruning may have deleted r after the thief removed it. The
+// thief's removal is then indistinguishable from an honest removal.
 func (o *hostOracle) looksRemoved(r release) bool {
 	isListed := slices.Contains(o.served[aptIndex].listed, r)
 	return slices.Contains(o.hidden, r) && !isListed && o.anyIntent(func(i *intent) bool { return i.prunes })

@@ -22,8 +22,9 @@ import (
 // program runs reprosign with args until it ends or ctx is canceled. It reaches the bus at busURL.
 type program func(ctx context.Context, busURL string, args []string) outcome
 
-// process is a running command that the test can stop before any of its actions. It sees requests to the server
-// in a proxy for the bus, and the scripts in testdata/host report each access to the host.
+// process is a running command that the test can pause before any of its actions. A proxy
+// for the bus intercepts its requests to the server, and the scripts in testdata/host
+// report each access to the host.
 type process struct {
 	ctx  context.Context
 	kill context.CancelFunc
@@ -59,7 +60,8 @@ func (p *process) start(t *testing.T, run program, busURL string, args []string)
 	t.Cleanup(func() { <-p.ended })
 }
 
-// wait returns when the command has stopped or ended, and reports whether it has stopped.
+// wait blocks until the command has reached stopAt or has ended. It reports whether the
+// command is paused.
 func (p *process) wait() (isStopped bool) {
 	select {
 	case <-p.stopped:
@@ -69,13 +71,15 @@ func (p *process) wait() (isStopped bool) {
 	}
 }
 
-// resume lets a stopped command go on until next, which counts the actions from the command's start.
+// resume continues a paused command until next, whose number counts from the command's
+// start.
 func (p *process) resume(next moment) {
 	p.stopAt = next
 	p.resumed <- struct{}{}
 }
 
-// mayDo blocks while the command is held before an action. It returns false if the command has died.
+// mayDo counts the action a, and blocks if the command is to pause before it. It returns
+// false if the command has been killed.
 func (p *process) mayDo(a action) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -144,7 +148,8 @@ type request struct {
 	statement attest.Digest
 }
 
-// parseRequest returns the zero value for a message that is no action, such as a query.
+// parseRequest classifies a bus message. It returns the zero value if the message is not an
+// action, such as a query.
 func parseRequest(payload []byte) request {
 	var message struct {
 		Index      *bus.IndexSubmission `json:"index"`

@@ -66,7 +66,8 @@ func (h *host) git(args ...string) string {
 	return harness.Succeed(h.t, h.dir, []string{"GIT_DIR=pages.git"}, "git", args...)
 }
 
-// serveGate is the other side of testdata/host/gate.sh.
+// serveGate handles a connection from testdata/host/gate.sh, which reports an access to the
+// host and waits for permission to proceed.
 func (h *host) serveGate(conn net.Conn) {
 	actions := map[string]action{"read\n": download, "write\n": upload}
 	if access, err := bufio.NewReader(conn).ReadString('\n'); err == nil {
@@ -82,15 +83,16 @@ func (h *host) refuse(index string, f file) {
 	testkit.Check(h.t, os.WriteFile(h.path("refused"), fmt.Appendln(patterns, pattern), 0o644))
 }
 
-// view is what clients get from the host, by index.
+// view maps each index to the state in which clients get it from the host.
 type view map[string]servedIndex
 
-// servedIndex has its zero value as long as the host lacks the index.
+// servedIndex is an index as clients get it. It is the zero value while the host lacks the
+// index.
 type servedIndex struct {
 	listed []release
 	keep   int
 	fields string // of the Release file, except those that change with each index
-	damage error  // stops clients
+	damage error  // a defect that makes clients fail
 }
 
 // offer returns the release of a project that clients install, or the zero value.
@@ -107,7 +109,7 @@ func newestOf(project string, releases []release) (newest release) {
 
 var errSignature = errors.New("the signature does not match")
 
-// currentView reads the host as clients do.
+// currentView reads the host's indexes as clients do.
 func (h *host) currentView() view {
 	if h.kind == branch && h.git("branch") != "" {
 		h.git("--work-tree=.", "read-tree", "--reset", "-u", "pages")

@@ -10,7 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// publishAsThief has an index signed that nobody uploads. The signer may refuse it.
+// publishAsThief simulates a thief with CI's secret, who gets indexes signed in a private
+// copy of the repository that is never uploaded. In a random history, the signer may refuse
+// them.
 func (p *player) publishAsThief(s step) {
 	dir := p.path("thief")
 	if continues := len(p.taken) > 1 && strings.HasPrefix(p.taken[len(p.taken)-2], "thief "); !continues {
@@ -20,7 +22,8 @@ func (p *player) publishAsThief(s step) {
 	if s.release.source != "" {
 		added = p.build(s.release)
 	}
-	// The signer's floor rises by a new version. It stays raised if the thief hides the index of a dead job.
+	// A new version raises the signer's floor. The floor also stays raised if the thief
+	// supersedes the index of a job that died.
 	p.mayBlock = p.mayBlock || added != nil || p.hasStopped
 	for _, index := range []string{aptIndex, rpmIndex} {
 		if only := s.value("--index"); only != "" && only != index {

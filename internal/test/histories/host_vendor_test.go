@@ -64,7 +64,7 @@ func (v *vendor) build(r release) (paths []string) {
 	return paths
 }
 
-// submit has a release rebuilt and signed.
+// submit submits r, casts all votes, waits until it is signed, and uploads its packages.
 func (v *vendor) submit(r release) {
 	request := v.request(r)
 	request.Recipe = request.Recipe.WithDerivations(attest.DeriveRelations, attest.DeriveRPMHeader)

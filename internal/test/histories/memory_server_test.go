@@ -43,7 +43,8 @@ type memoryIndex struct {
 	spans  []offer.Span
 }
 
-// followedLog is a log whose decisions all count until a theft. It saves the test from signing packages.
+// followedLog is a log follower that treats all decisions as valid until theft is set, so
+// that the test need not sign packages.
 type followedLog struct {
 	*translog.Follower
 
@@ -73,7 +74,8 @@ func newMemoryServer(t *testing.T, s settings) *memoryServer {
 	return m
 }
 
-// resetFollower has the signer read the log again from its beginning.
+// resetFollower discards the follower, so that the signer reads the log again from the
+// beginning.
 func (m *memoryServer) resetFollower() {
 	m.log.Follower = translog.NewFollower(testkit.Must(policy.Pin(m.pinned)))
 	m.log.Trust(func(attest.Digest) bool { return true }) // The test has made all signatures itself.
@@ -194,7 +196,8 @@ func (m *memoryServer) sign(x *memoryIndex, entries []entry) outcome {
 	return outcome{}
 }
 
-// serve has an index with some files signed, and records which files have entered and left.
+// serve requests a signature for an index that lists files. If that succeeds, it records
+// which files have entered and left the index.
 func (m *memoryServer) serve(x *memoryIndex, files []file, keep int) outcome {
 	if result := m.sign(x, honestEntries(files)); result.status != failure.OK {
 		return result

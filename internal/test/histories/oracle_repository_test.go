@@ -5,17 +5,18 @@ import (
 	"slices"
 )
 
-// need is a package that the machines of one architecture ask for.
+// need is a package name as requested by the machines of one architecture.
 type need struct{ name, machine string }
 
-// offers says which file each machine would install.
+// offers maps each need to the file that a machine would install for it.
 type offers map[need]file
 
 func (f file) meets(n need) bool {
 	return f.name == n.name && (f.architecture == n.machine || f.architecture == allArchitectures)
 }
 
-// plainRepository is a repository without a signer, which does whatever its publisher says.
+// plainRepository models a repository without a signer, which accepts every command of its
+// publisher.
 type plainRepository struct {
 	machines []string
 	listed   []file
@@ -34,7 +35,7 @@ func (r plainRepository) needsMetBy(files ...file) []need {
 	return needs
 }
 
-// offers lets each machine choose the highest version that it can install.
+// offers returns, for each need, the highest listed version that meets it.
 func (r plainRepository) offers() offers {
 	chosen := offers{}
 	for _, f := range r.listed {
@@ -71,7 +72,7 @@ func (r plainRepository) filesAbove(files ...file) []file {
 	})
 }
 
-// offersLostIn returns the offers for the needs that another repository does not meet.
+// offersLostIn returns the offers of r for the needs that next does not meet.
 func (r plainRepository) offersLostIn(next plainRepository) offers {
 	lost := r.offers()
 	for n := range next.offers() {

@@ -7,15 +7,17 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// oracle says how each step must end, and what machines install afterwards. It has these properties:
+// oracle is a model that predicts each step's exit status, and which files machines install
+// afterwards. It encodes these properties:
 //
 //  1. No machine's offer falls unless the admins have named that package.
-//  2. After a rollback, each machine gets what it gets from a [twin] that never had the bad release.
-//     Repeating or interrupting a command makes no difference.
-//  3. A higher rebuilt version can always be published, with all other good files left in place.
+//  2. After a rollback, each machine gets what it gets from a [twin] that never had the bad
+//     release. Repeating or interrupting a command makes no difference.
+//  3. A higher rebuilt version can always be published, with all other good files left in
+//     place.
 //  4. A command changes nothing in another index, and every listed file exists.
-//  5. Old and new machines with the install-time check install what other machines do, except files that
-//     are withdrawn, rest on a stolen key, or were never rebuilt.
+//  5. Old and new machines with the install-time check install what other machines do,
+//     except files that are withdrawn, rest on a stolen key, or were never rebuilt.
 //
 // It shares no code with the product, not even the order of versions.
 type oracle struct {
@@ -23,13 +25,14 @@ type oracle struct {
 	rebuilt, exempt, withdrawn, stolen map[file]bool
 }
 
+// expectedIndex is the oracle's model of one index.
 type expectedIndex struct {
 	plainRepository
 
 	requiresRebuilds bool
 	publications     []publication
-	published        []file          // all that it has ever listed, in the order of their first listing
-	seen             map[need][]file // what machines were offered, up to their last offer
+	published        []file          // every file ever listed, in the order of first listing
+	seen             map[need][]file // earlier offers, up to the version of the latest offer
 	takenBack        []file          // the files that the admins have named in a rollback
 }
 
@@ -48,7 +51,7 @@ func newOracle(f *format) *oracle {
 	return o
 }
 
-// take follows a step, and returns the exit status that the step must have.
+// take applies s to the model, and returns the exit status that the step must have.
 func (o *oracle) take(s step) int {
 	x := o.indexes[s.index]
 	switch s.verb {
@@ -105,7 +108,8 @@ func (o *oracle) hasForbiddenFile(x *expectedIndex, files []file) bool {
 	})
 }
 
-// goesBack reports whether some machine would be offered less than before, without a word from the admins.
+// goesBack reports whether next would offer some machine a lower version than before,
+// without the admins' permission.
 func (o *oracle) goesBack(x *expectedIndex, next plainRepository) bool {
 	for n, f := range next.offers() {
 		isHigher := func(earlier file) bool { return f.version.isBelow(earlier.version) && !o.withdrawn[earlier] }

@@ -9,7 +9,7 @@ import (
 type publication struct {
 	add, remove []file
 	keep        int
-	ended       offers // what machines were offered before, where they are offered nothing afterwards
+	ended       offers // the previous offers for the needs that are no longer met
 	stayed      []file // the files that were listed afterwards
 	skipped     []file // the files below which a later rollback has gone; no lift brings them back
 	isRollback  bool
@@ -27,7 +27,8 @@ type twin struct {
 	withdrawn    map[file]bool
 }
 
-// replay runs the commands again.
+// replay returns the repository that results from t's publications, without undone commands
+// and without withdrawn or skipped files.
 func (t *twin) replay() plainRepository {
 	r := plainRepository{machines: t.machines}
 	for _, p := range t.publications {
@@ -57,8 +58,9 @@ func (t *twin) discontinues(p publication, n need) bool {
 	return hasEnded && !isHurried
 }
 
-// undo strikes out the publications of some files, and returns the needs that these publications concerned.
-// If machines then pass over a withdrawn file, the publication of that file is undone too.
+// undo marks the publications of the files in bad as undone, and returns the needs that
+// they affected. If machines would then skip a withdrawn file, the publication of that file
+// is undone too.
 func (t *twin) undo(bad []file) []need {
 	concerned := map[need]bool{}
 	for {
@@ -90,8 +92,8 @@ func (t *twin) goBackTo(files []file) {
 	t.publications = append(t.publications, publication{add: files, isRollback: true})
 }
 
-// followRollback notes what a rollback has changed. The twin has to take the bad files out only if a lift
-// brings their publication back.
+// followRollback records the changes of a rollback. The twin has to remove the bad files
+// only if a lift brings their publication back.
 func (t *twin) followRollback(before, after plainRepository, bad []file) {
 	returned := without(after.listed, before.listed)
 	offered := after.offers()

@@ -27,20 +27,21 @@ func randomHistories(count uint64, events int) map[string]history {
 	return all
 }
 
-// driver takes the steps of a history with the product.
+// driver executes the steps of a history against the product.
 type driver interface {
 	take(s step) outcome
 	// offers returns what machines without the install-time check install from an index.
 	offers(index string) offers
 }
 
-// outcome is how a command has ended.
+// outcome is the exit status and output of a command.
 type outcome struct {
 	status int
 	output string
 }
 
-// play compares a driver with the oracle after each step, and then calls the further checks.
+// play runs h on d. After each step, it compares the result with the oracle and calls
+// checks.
 func play(t *testing.T, h history, d driver, checks ...func(o *oracle, s step, status int)) {
 	t.Helper()
 	var taken []string
