@@ -81,11 +81,12 @@ func open(ctx context.Context, c archive.Config, binariesOnly bool) (*Catalog, e
 // Close implements [archive.Catalog].
 func (a *Catalog) Close() { a.cache.client.Close() }
 
-// maxIndexReads is how often an archive is read that changes meanwhile.
+// maxIndexReads limits the attempts to read an archive that changes while it is being read.
 const maxIndexReads = 3
 
-// readIndexAndLists reads the present index of an archive with all its lists. If the archive changes
-// meanwhile, the lists that the index names may be gone; then it begins again.
+// readIndexAndLists reads the current index of repo and its lists. If a list is missing or
+// has the wrong digest, the archive may have been updated meanwhile, so it starts over, up
+// to maxIndexReads attempts in all.
 func (a *Catalog) readIndexAndLists(ctx context.Context, repo policy.Archive) (*index, error) {
 	pauses := retry.Pauses{First: time.Second, Longest: 10 * time.Second}
 	for round := 1; ; round++ {

@@ -217,7 +217,8 @@ func unfold(field string) string {
 	return strings.TrimSpace(text.String())
 }
 
-// customBuildPath returns the path of the unpacked source if rebuilders must be told.
+// customBuildPath returns the recorded build path, or "" if it is the path that rebuilders
+// use by default.
 func (b *BuildInfo) customBuildPath() string {
 	_, upstream, _ := packaging.SplitVersion(b.Version)
 	if b.path == "/build/reproducible-path/"+b.Source+"-"+upstream {

@@ -110,7 +110,7 @@ func (h *history) unpublished() string {
 	return ""
 }
 
-// needsList reports whether a list may have something that is missing.
+// needsList reports whether l may contain something that is still missing.
 func (h *history) needsList(l *list) bool {
 	switch l.contents {
 	case ofSources:
@@ -122,7 +122,9 @@ func (h *history) needsList(l *list) bool {
 	}
 }
 
-// collectFrom takes from the lists of an index, as far as they are read, what is missing.
+// collectFrom searches the loaded lists of x for missing things, and adds them to h. It
+// returns the findings, which it also appends to h.read. It fails if the published packages
+// contradict the .buildinfo.
 func (h *history) collectFrom(x *index) (*findings, error) {
 	f := &findings{release: x.release.SHA256, versions: map[string]int{}}
 	h.read = append(h.read, f)
@@ -159,7 +161,9 @@ func (h *history) collectFrom(x *index) (*findings, error) {
 	return f, nil
 }
 
-// recordOrder keeps how a version compares with the missing one. Of several versions the newest counts.
+// recordOrder records how a listed version compares with the version that is searched for
+// under the key missing. A positive order means newer. If the index has several versions,
+// the newest counts.
 func (f *findings) recordOrder(missing string, order int) {
 	if order > 0 {
 		f.versions[missing] = 1
@@ -191,7 +195,9 @@ func (h *history) collectInstalled(b *binary, f *findings) {
 	}
 }
 
-// collectPublished takes a package of the build's source, if the build has made it.
+// collectPublished adds b, a package of the build's source, to h.published if the
+// .buildinfo lists it. It fails if the .buildinfo has another digest for b, or omits b
+// although b belongs to the build.
 func (h *history) collectPublished(b *binary, f *findings) error {
 	file, ok := h.info.file(b)
 	switch {

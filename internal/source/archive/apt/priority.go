@@ -31,7 +31,8 @@ func demotionOf(r *repoindex.Release) demotion {
 	}
 }
 
-// isPreferredTo reports whether apt prefers one version of a package to another.
+// isPreferredTo reports whether apt prefers b to other, another version of the same
+// package.
 func (b *binary) isPreferredTo(other *binary) bool {
 	if x, y := b.list.index.demotion, other.list.index.demotion; x != y {
 		return x < y

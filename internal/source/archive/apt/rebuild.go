@@ -49,8 +49,9 @@ func (a *Catalog) planRebuild(ctx context.Context, info *BuildInfo, s *source, o
 	return p, p.Recipe.Check()
 }
 
-// addPublishedTo adds the published files to a plan. If a snapshot has them, the sources get its URL
-// too: that tells rebuilders where to download them for a comparison.
+// addPublishedTo adds the published files to p. If they were found in a snapshot, it also
+// adds the snapshot's URL to the recipe's sources, from which rebuilders learn where to
+// download the published files for a comparison.
 func (h *history) addPublishedTo(p *archive.Plan) {
 	for _, b := range h.published {
 		p.Published = append(p.Published, b.published())
