@@ -19,7 +19,7 @@ var errNoService = errors.New("the policy names no service for .buildinfo files"
 
 const addServices = "the admins can add Debian's with reprosign policy edit --snapshots debian"
 
-// buildInfoQuery names the .buildinfo of a build.
+// buildInfoQuery identifies the build whose .buildinfo is wanted.
 type buildInfoQuery struct {
 	source, version string // the version includes the suffix of a binary-only rebuild
 	kind            archive.Packages
@@ -66,7 +66,9 @@ func (a *Catalog) planReplaced(ctx context.Context, name, version string, b arch
 	return plans, nil
 }
 
-// planFromBuildInfo plans a try with a .buildinfo of a service. s is the source, if the archives have it.
+// planFromBuildInfo plans try with info, a .buildinfo from a service. s is the source, or
+// nil if the archives no longer have it. The plan skips the tests, unless try sets options
+// or its way is [archive.Recorded].
 func (a *Catalog) planFromBuildInfo(ctx context.Context, info *BuildInfo, s *source, try archive.Try) (*archive.Plan, error) {
 	options := cmp.Or(try.Options, info.options)
 	if try.Way != archive.Recorded && try.Options == "" && !slices.Contains(strings.Fields(options), "nocheck") {
@@ -86,7 +88,8 @@ func (a *Catalog) planFromBuildInfo(ctx context.Context, info *BuildInfo, s *sou
 	return p, nil
 }
 
-// findBuildInfoAnywhere asks the services of all archives.
+// findBuildInfoAnywhere queries the .buildinfo service of each archive and returns the
+// first match. If all fail, [ErrUnavailable] takes precedence over other errors.
 func (a *Catalog) findBuildInfoAnywhere(ctx context.Context, r buildInfoQuery) (*BuildInfo, error) {
 	var asked []string
 	reason := errNoService
@@ -111,7 +114,8 @@ func (a *Catalog) hasBuildInfoService() bool {
 	return slices.ContainsFunc(a.config.Archives, func(x policy.Archive) bool { return x.Buildinfo != "" })
 }
 
-// findBuildInfo downloads a .buildinfo. The error wraps [fetch.ErrNotFound] if the service has none.
+// findBuildInfo downloads the .buildinfo that matches r from service, and caches it. The
+// error wraps [fetch.ErrNotFound] if the service has no file of that name.
 func (a *Catalog) findBuildInfo(ctx context.Context, service string, r buildInfoQuery) (*BuildInfo, error) {
 	if service == "" {
 		return nil, errNoService

@@ -80,7 +80,8 @@ func (a *Catalog) store(service, path string, data []byte) error {
 	return archive.Store(a.responseFile(service, path), bytes.NewReader(data))
 }
 
-// responseFile is named as a download is, and so is removed as late.
+// responseFile returns the cache file for a response. Its name is a digest, so it is pruned
+// like a download.
 func (a *Catalog) responseFile(service, path string) string {
 	return filepath.Join(a.cache.dir, attest.SHA256([]byte(service+"/"+path)).String())
 }

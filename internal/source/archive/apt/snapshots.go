@@ -38,7 +38,8 @@ type timeline struct {
 	probes  []probe // sorted by time
 }
 
-// probe is a snapshot that was asked for. Its findings are empty if it could not be used.
+// probe is the result of requesting the snapshot for one time. Its findings are empty if
+// the snapshot could not be used.
 type probe struct {
 	*findings
 
@@ -143,7 +144,9 @@ func (t *timeline) next(missing []string, built time.Time, horizon time.Duration
 	return time.Time{}, false
 }
 
-// probeSnapshot reads a snapshot, and takes what it has. One that cannot be used does not end the search.
+// probeSnapshot searches the snapshot of line for the time at, and adds a probe to line. An
+// unusable snapshot does not end the search; the reason is kept in h.skipped. It fails if
+// ctx is done or the snapshot contradicts the .buildinfo.
 func (h *history) probeSnapshot(ctx context.Context, line *timeline, at time.Time) error {
 	h.probeCount++
 	found := &findings{}

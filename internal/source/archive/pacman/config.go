@@ -21,8 +21,9 @@ const (
 	maxConfig = 1 << 20 // bytes, with all its parts
 
 	devtoolsDir = "usr/share/devtools/"
-	// lastUnrecordedDevtools is the last version that did not name itself in packages. Arch's own tools
-	// take its settings for all packages of that time.
+	// lastUnrecordedDevtools is the last version of devtools that did not record itself in
+	// a package's .BUILDINFO. Arch's own tools use its settings for all packages of that
+	// time.
 	lastUnrecordedDevtools = "20210202-3"
 )
 

@@ -152,7 +152,7 @@ func (a *Catalog) locate(ctx context.Context, c candidate) (buildenv.Package, er
 	return p, err
 }
 
-// sharedDir is the directory for packages that many plans need.
+// sharedDir returns the cache directory for packages that many plans need.
 func (a *Catalog) sharedDir() string { return filepath.Join(a.config.Cache, "packages") }
 
 // download saves p in dir unless it is there already, and returns its path. In both cases

@@ -65,7 +65,8 @@ func (p *planner) fileOf(plan *archive.Plan, s source, dir string) string {
 	return filepath.Join(p.downloadsDir(plan), EscapeName(s.name))
 }
 
-// downloadsDir is the directory of the sources that are not beside the PKGBUILD.
+// downloadsDir returns the directory for downloaded sources, which are those not next to
+// the PKGBUILD.
 func (p *planner) downloadsDir(plan *archive.Plan) string {
 	return filepath.Join(p.scratch, "sources", plan.Source+"-"+plan.Version)
 }
