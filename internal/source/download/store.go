@@ -116,15 +116,15 @@ func isWebPage(file *os.File) bool {
 
 // Remember returns the answer to a question that always has the same one. It calls ask unless the
 // cache has that answer undamaged.
-func (s Store) Remember(question string, ask func() (string, error)) (string, error) {
-	if answer, ok := s.Recall(question); ok {
+func (s Store) Remember(key string, compute func() (string, error)) (string, error) {
+	if answer, ok := s.Recall(key); ok {
 		return answer, nil
 	}
-	answer, err := ask()
+	answer, err := compute()
 	if err != nil {
 		return "", err
 	}
-	return answer, s.Record(question, answer)
+	return answer, s.Record(key, answer)
 }
 
 // Record stores text under key, with a checksum that detects accidental damage.

@@ -45,7 +45,7 @@ func (t *Tree) checkout(ctx context.Context, dir, marker string) error {
 		return fmt.Errorf("%s is not empty", dir)
 	}
 	w := writer{tree: t, marker: marker, buffer: make([]byte, 64<<10)}
-	return w.directory(ctx, root, t.top)
+	return w.writeDirectory(ctx, root, t.top)
 }
 
 // writer writes a checkout.
@@ -56,12 +56,12 @@ type writer struct {
 	buffer   []byte
 }
 
-func (w *writer) directory(ctx context.Context, root *os.Root, dir *node) error {
+func (w *writer) writeDirectory(ctx context.Context, root *os.Root, dir *node) error {
 	for _, n := range dir.children {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if err := w.entry(ctx, root, n); err != nil {
+		if err := w.writeEntry(ctx, root, n); err != nil {
 			return err
 		}
 	}
@@ -73,7 +73,7 @@ func (w *writer) directory(ctx context.Context, root *os.Root, dir *node) error 
 	return setModeAndTime(root, ".", modeDir, w.tree.Time)
 }
 
-func (w *writer) entry(ctx context.Context, root *os.Root, n *node) error {
+func (w *writer) writeEntry(ctx context.Context, root *os.Root, n *node) error {
 	switch n.mode {
 	case modeDir:
 		if err := root.Mkdir(n.name, 0o700); err != nil {
@@ -84,19 +84,19 @@ func (w *writer) entry(ctx context.Context, root *os.Root, n *node) error {
 			return err
 		}
 		defer below.Close()
-		return w.directory(ctx, below, n)
+		return w.writeDirectory(ctx, below, n)
 	case modeLink:
-		return w.link(root, n)
+		return w.writeSymlink(root, n)
 	default:
 		content, err := n.blob.open(&w.inflater)
 		if err != nil {
 			return err
 		}
-		return w.file(root, n.name, n.mode, content)
+		return w.writeFile(root, n.name, n.mode, content)
 	}
 }
 
-func (w *writer) file(root *os.Root, name string, mode fs.FileMode, content io.Reader) error {
+func (w *writer) writeFile(root *os.Root, name string, mode fs.FileMode, content io.Reader) error {
 	f, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
@@ -109,7 +109,7 @@ func (w *writer) file(root *os.Root, name string, mode fs.FileMode, content io.R
 	return setModeAndTime(root, name, mode, w.tree.Time)
 }
 
-func (w *writer) link(root *os.Root, n *node) error {
+func (w *writer) writeSymlink(root *os.Root, n *node) error {
 	if err := root.Symlink(string(n.blob.data), n.name); err != nil {
 		return err
 	}

@@ -43,7 +43,7 @@ func (f *fetcher) downloadCommit(ctx context.Context, url, commit string) (*repo
 	if gitFailedWith(err, "unadvertised object", "not our ref") {
 		// This server hands out only branches and tags.
 		err = r.fetch(ctx, "--", url, allBranches, allTags)
-		if err == nil && !r.has(ctx, commit) {
+		if err == nil && !r.hasCommit(ctx, commit) {
 			return nil, failure.Advise(failure.Usagef("%s has no commit %s", redactedURL(url), commit), "Push the commit of the submodule.")
 		}
 	}
@@ -84,8 +84,8 @@ func (r *repository) fetch(ctx context.Context, args ...string) error {
 	return r.run(ctx, nil, nil, r.fetchEnv, slices.Concat([]string{"fetch", "--no-progress", "--no-tags", "--no-recurse-submodules"}, args)...)
 }
 
-// has reports whether the repository has a commit.
-func (r *repository) has(ctx context.Context, commit string) bool {
+// hasCommit reports whether the repository has a commit.
+func (r *repository) hasCommit(ctx context.Context, commit string) bool {
 	_, err := r.commitOf(ctx, commit)
 	return err == nil
 }
@@ -116,13 +116,13 @@ func downloadError(url string, err error) error {
 	return failure.Advise(failure.New(status, err), "Check that git ls-remote works with this URL, and retry.")
 }
 
-// submodule returns a repository with the commit of a submodule: the initialized one in the
+// openSubmodule returns a repository with the commit of a submodule: the initialized one in the
 // parent's checkout, or else a download.
-func (f *fetcher) submodule(ctx context.Context, want packRequest) (*repository, error) {
+func (f *fetcher) openSubmodule(ctx context.Context, want packRequest) (*repository, error) {
 	parent := f.repositories[want.parent]
 	if dir := filepath.Join(parent.dir, want.path); !parent.temporary && isCheckout(dir) {
 		r, err := openCheckout(ctx, dir)
-		if err != nil || r.has(ctx, want.commit) {
+		if err != nil || r.hasCommit(ctx, want.commit) {
 			return r, err
 		}
 	}

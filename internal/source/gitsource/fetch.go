@@ -134,7 +134,7 @@ func (f *fetcher) write(ctx context.Context, want packRequest, release resolvedT
 	case want.parent == "":
 		return f.repositories[want.commit].writeCommit(ctx, f.dir, want.commit, release.tagObject)
 	}
-	r, err := f.submodule(ctx, want)
+	r, err := f.openSubmodule(ctx, want)
 	if err != nil {
 		err = fmt.Errorf("submodule %q: %w", want.path, err)
 		if f.Select != nil {

@@ -84,7 +84,7 @@ func (w *writer) gitDirectory(root *os.Root, top *node) error {
 		if err := root.MkdirAll(path.Dir(".git/"+name), 0o700); err != nil {
 			return err
 		}
-		if err := w.file(root, ".git/"+name, modeFile, files[name]); err != nil {
+		if err := w.writeFile(root, ".git/"+name, modeFile, files[name]); err != nil {
 			return err
 		}
 	}

@@ -56,7 +56,7 @@ func (p *planner) addLocks(ctx context.Context, plan *archive.Plan, installed []
 	return nil
 }
 
-// fileOf returns the path of a source that [planner.source] has verified.
+// fileOf returns the path of a source that [planner.addSource] has verified.
 func (p *planner) fileOf(plan *archive.Plan, s source, dir string) string {
 	beside := filepath.Join(dir, s.name)
 	if _, err := os.Stat(beside); err == nil {

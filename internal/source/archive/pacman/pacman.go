@@ -52,7 +52,7 @@ func Open(ctx context.Context, c archive.Config) (*Catalog, error) {
 			a.places = append(a.places, newPlace(inAllVersions, repo, nil))
 		}
 	}
-	return a, errors.Join(archive.Prune(a.sharedDir(), func(f fs.DirEntry) bool { return f.Type().IsRegular() }), archive.Prune(a.plans(), fs.DirEntry.IsDir))
+	return a, errors.Join(archive.Prune(a.sharedDir(), func(f fs.DirEntry) bool { return f.Type().IsRegular() }), archive.Prune(a.plansDir(), fs.DirEntry.IsDir))
 }
 
 // readKeys reads the packagers' certificates, and sets a.keyring and a.keys.

@@ -33,7 +33,7 @@ func (a *Catalog) Plan(ctx context.Context, t archive.Target) ([]archive.Plan, e
 		plan, err = a.planPublished(ctx, packaging.InstalledPackage{Name: t.Name, Version: t.Version, Architecture: t.Architecture}, t.Unattended)
 	}
 	if errors.Is(err, archive.ErrUnbuildable) && t.Unattended { // no later run requires its downloads
-		return nil, errors.Join(err, os.RemoveAll(a.forSource(t.Name, t.Version).scratch))
+		return nil, errors.Join(err, os.RemoveAll(a.newPlanner(t.Name, t.Version).scratch))
 	}
 	if err != nil {
 		return nil, err
@@ -46,9 +46,9 @@ func (a *Catalog) planPublished(ctx context.Context, wanted packaging.InstalledP
 	if wanted.Name == "" || strings.Contains(wanted.String(), "/") {
 		return archive.Plan{}, fmt.Errorf("%q is not the name of a package", wanted)
 	}
-	own := a.forSource(wanted.Name, wanted.Version)
+	own := a.newPlanner(wanted.Name, wanted.Version)
 	own.unattended = unattended
-	published, err := own.published(ctx, wanted)
+	published, err := own.downloadPublished(ctx, wanted)
 	if err != nil {
 		return archive.Plan{}, err
 	}
@@ -113,7 +113,7 @@ func (a *Catalog) planBuilt(ctx context.Context, dir string) (archive.Plan, erro
 	if err != nil {
 		return archive.Plan{}, err
 	}
-	own := a.forSource(info.base, info.version)
+	own := a.newPlanner(info.base, info.version)
 	if err := own.addSnapshots(ctx, architectureOf(build.Installed), build.Installed, build.Date); err != nil {
 		return archive.Plan{}, err
 	}
@@ -130,11 +130,11 @@ type planner struct {
 	unattended bool // as in [archive.Target]
 }
 
-// plans is the directory that holds the scratch directory of each plan.
-func (a *Catalog) plans() string { return filepath.Join(a.config.Cache, "plans") }
+// plansDir is the directory that holds the scratch directory of each plan.
+func (a *Catalog) plansDir() string { return filepath.Join(a.config.Cache, "plans") }
 
-func (a *Catalog) forSource(name, version string) *planner {
-	return &planner{Catalog: a.clone(), scratch: filepath.Join(a.plans(), url.PathEscape(name+"@"+version))}
+func (a *Catalog) newPlanner(name, version string) *planner {
+	return &planner{Catalog: a.clone(), scratch: filepath.Join(a.plansDir(), url.PathEscape(name+"@"+version))}
 }
 
 // builtIn lists the packages in a directory that makepkg made of the PKGBUILD there.
@@ -159,13 +159,13 @@ func builtIn(dir string, info srcInfo) ([]string, error) {
 	return built, nil
 }
 
-// published downloads the packages of a PKGBUILD that the databases list. For another version it
+// downloadPublished downloads the packages of a PKGBUILD that the databases list. For another version it
 // downloads one package, which says how the others were built.
-func (p *planner) published(ctx context.Context, wanted packaging.InstalledPackage) ([]string, error) {
+func (p *planner) downloadPublished(ctx context.Context, wanted packaging.InstalledPackage) ([]string, error) {
 	listed := p.listed(wanted.Name, wanted.Version)
 	var files []string
 	for _, name := range slices.Sorted(maps.Keys(listed)) {
-		file, err := p.get(ctx, packaging.InstalledPackage{Name: name, Version: listed[name].Version, Architecture: listed[name].Architecture})
+		file, err := p.downloadTarget(ctx, packaging.InstalledPackage{Name: name, Version: listed[name].Version, Architecture: listed[name].Architecture})
 		if err != nil {
 			return nil, err
 		}
@@ -177,11 +177,11 @@ func (p *planner) published(ctx context.Context, wanted packaging.InstalledPacka
 	if wanted.Version == "" {
 		return nil, p.notListed(wanted.Name)
 	}
-	file, err := p.get(ctx, wanted)
+	file, err := p.downloadTarget(ctx, wanted)
 	// The name may belong only to a PKGBUILD, and to no package.
 	for _, name := range slices.Sorted(maps.Keys(p.listed(wanted.Name, ""))) {
 		if source, _ := p.Find(name, ""); errors.Is(err, errNoPackage) && source.Name == wanted.Name && name != wanted.Name {
-			file, err = p.get(ctx, packaging.InstalledPackage{Name: name, Version: wanted.Version})
+			file, err = p.downloadTarget(ctx, packaging.InstalledPackage{Name: name, Version: wanted.Version})
 		}
 	}
 	if errors.Is(err, errNoPackage) {
@@ -206,7 +206,7 @@ func (p *planner) notListed(name string) error {
 // database lists another version of it.
 func (p *planner) withUnlisted(ctx context.Context, files []string, build packaging.BuildInfo, dir string) ([]string, error) {
 	info, err := readSrcInfo(dir, "")
-	if err != nil || info.base != build.Base || info.version != build.Version { // [planner.recipe] refuses the latter
+	if err != nil || info.base != build.Base || info.version != build.Version { // [planner.fillRecipe] refuses the latter
 		return files, err
 	}
 	for _, name := range info.packages {
@@ -220,7 +220,7 @@ func (p *planner) withUnlisted(ctx context.Context, files []string, build packag
 		if err := attest.CheckArtifactName(name); err != nil {
 			return nil, fmt.Errorf("%s: pkgname: %w", srcInfoName, err)
 		}
-		file, err := p.get(ctx, packaging.InstalledPackage{Name: name, Version: build.Version})
+		file, err := p.downloadTarget(ctx, packaging.InstalledPackage{Name: name, Version: build.Version})
 		lists := func(place place) bool { return place.packages[name].Source == build.Base }
 		switch {
 		case errors.Is(err, errNoPackage) && slices.ContainsFunc(p.places, lists):
@@ -237,8 +237,8 @@ func (p *planner) withUnlisted(ctx context.Context, files []string, build packag
 	return files, nil
 }
 
-// get downloads a package that is to be rebuilt.
-func (p *planner) get(ctx context.Context, wanted packaging.InstalledPackage) (string, error) {
+// downloadTarget downloads a package that is to be rebuilt.
+func (p *planner) downloadTarget(ctx context.Context, wanted packaging.InstalledPackage) (string, error) {
 	found, err := p.find(ctx, wanted)
 	if err != nil {
 		return "", err
@@ -285,7 +285,7 @@ func (p *planner) plan(ctx context.Context, published []string, dir string) (arc
 		return fail(errors.New("its .BUILDINFO lists no installed packages; build it on a system whose packages pacman manages"))
 	}
 	plan.Architecture = architectureOf(build.Installed)
-	if err := p.recipe(ctx, &plan, build, dir); err != nil {
+	if err := p.fillRecipe(ctx, &plan, build, dir); err != nil {
 		return fail(err)
 	}
 	return plan, nil
@@ -325,8 +325,8 @@ func architectureOf(installed []packaging.InstalledPackage) string {
 	return "any"
 }
 
-// recipe writes plan.Recipe, plan.List and plan.Files.
-func (p *planner) recipe(ctx context.Context, plan *archive.Plan, build packaging.BuildInfo, dir string) error {
+// fillRecipe writes plan.Recipe, plan.List and plan.Files.
+func (p *planner) fillRecipe(ctx context.Context, plan *archive.Plan, build packaging.BuildInfo, dir string) error {
 	info, err := readSrcInfo(dir, plan.Architecture)
 	if err != nil {
 		return err
@@ -334,7 +334,7 @@ func (p *planner) recipe(ctx context.Context, plan *archive.Plan, build packagin
 	if info.base != build.Base || info.version != build.Version {
 		return fmt.Errorf("%s in %s describes %s %s; regenerate it with makepkg --printsrcinfo > %[1]s", srcInfoName, dir, info.base, info.version)
 	}
-	script, err := source{name: pkgbuildName}.check(dir)
+	script, err := source{name: pkgbuildName}.verifyIn(dir)
 	if err != nil {
 		return err
 	}
@@ -358,7 +358,7 @@ func (p *planner) recipe(ctx context.Context, plan *archive.Plan, build packagin
 		if s.needsPin(dir) {
 			continue
 		}
-		if err := p.source(ctx, plan, s, dir); err != nil {
+		if err := p.addSource(ctx, plan, s, dir); err != nil {
 			return err
 		}
 	}
@@ -401,11 +401,11 @@ func (p *planner) addData(plan *archive.Plan, name string, data []byte) error {
 	return err
 }
 
-// source adds a source of the PKGBUILD. It is downloaded unless it is in dir, where makepkg
+// addSource adds a source of the PKGBUILD. It is downloaded unless it is in dir, where makepkg
 // leaves it too. Only files in dir go to the coordinators: nobody has signed the .SRCINFO, and its
 // URLs could name the publisher's key, or a server that only the publisher reaches.
-func (p *planner) source(ctx context.Context, plan *archive.Plan, s source, dir string) error {
-	found, err := s.check(dir)
+func (p *planner) addSource(ctx context.Context, plan *archive.Plan, s source, dir string) error {
+	found, err := s.verifyIn(dir)
 	missing := errors.Is(err, fs.ErrNotExist)
 	downloadable := !s.git && attest.CheckURL(s.url) == nil && !strings.HasPrefix(s.url, "file:")
 	switch {

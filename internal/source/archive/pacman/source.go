@@ -182,9 +182,9 @@ func parseSource(entry string) (source, error) {
 	return s, nil
 }
 
-// check compares the file in a directory with the digests that the PKGBUILD has for it, and
+// verifyIn compares the file in a directory with the digests that the PKGBUILD has for it, and
 // returns what a recipe says of it.
-func (s source) check(dir string) (attest.Source, error) {
+func (s source) verifyIn(dir string) (attest.Source, error) {
 	// A link out of the directory would hand over a file of somebody else.
 	f, err := os.OpenInRoot(dir, s.name)
 	if err != nil {
@@ -217,15 +217,15 @@ func (s source) verify(r io.Reader) (attest.Source, error) {
 
 // readSmall reads a file of at most so many bytes. It follows no link out of the directory, which
 // may have been downloaded.
-func readSmall(dir, name string, most int64) ([]byte, error) {
+func readSmall(dir, name string, limit int64) ([]byte, error) {
 	f, err := os.OpenInRoot(dir, name)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, most+1))
-	if err == nil && int64(len(data)) > most {
-		err = fmt.Errorf("%s has more than %d bytes", filepath.Join(dir, name), most)
+	data, err := io.ReadAll(io.LimitReader(f, limit+1))
+	if err == nil && int64(len(data)) > limit {
+		err = fmt.Errorf("%s has more than %d bytes", filepath.Join(dir, name), limit)
 	}
 	return data, err
 }

@@ -36,7 +36,7 @@ func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 	if u.Type == "" {
 		return t, nil
 	}
-	t.Name = a.spelling(t.Name)
+	t.Name = a.canonicalName(t.Name)
 	listed := a.listed(t.Name, t.Version)
 	source, found := a.Find(t.Name, t.Version)
 	if found && u.Source != "" && u.Source != source.Name {
@@ -57,8 +57,8 @@ func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 	return t, a.config.Accept(u, fits)
 }
 
-// spelling returns a name as the archives write it: package URLs are in lower case.
-func (a *Catalog) spelling(name string) string {
+// canonicalName returns a name as the archives write it: package URLs are in lower case.
+func (a *Catalog) canonicalName(name string) string {
 	if _, found := a.Find(name, ""); found {
 		return name
 	}

@@ -20,9 +20,9 @@ var programs = []string{
 	"makepkg", "mawk", "pacman-package-manager", "sed", "tar", "util-linux", "xz-utils", "zstd",
 }
 
-// needless are packages that others depend on, but that makepkg does not call for a package of
+// skippedDependencies are packages that others depend on, but that makepkg does not call for a package of
 // text files.
-var needless = []string{
+var skippedDependencies = []string{
 	"debconf", "debugedit", "dpkg", "gcc-12-base", "git-man", "gnupg", "gpg", "liberror-perl", "install-info", "patch", "perl", "perl-base", "pkgconf", "tex-common", "texinfo",
 }
 
@@ -58,7 +58,7 @@ func (r *Repository) System(only ...string) []packaging.InstalledPackage {
 		name := wanted[0]
 		wanted = wanted[1:]
 		p := installed[name]
-		if seen[name] || slices.Contains(needless, name) || p == nil {
+		if seen[name] || slices.Contains(skippedDependencies, name) || p == nil {
 			continue
 		}
 		seen[name] = true
