@@ -18,21 +18,22 @@ import (
 const (
 	// cacheBytes bounds what is kept between builds. The zip file of a Go toolchain takes about 70 MB.
 	cacheBytes = 4 << 30
-	// dirBytes is the size that a cached directory counts as, which saves walking it at each build.
-	// No Go module unpacks to more, and a toolchain takes about half of it.
+	// dirBytes is the size that is assumed for a cached directory, to avoid walking it at
+	// each build. No Go module unpacks to more, and a toolchain takes about half of it.
 	dirBytes = 500 << 20
 )
 
-// cache is a directory of downloaded files and unpacked directories; the empty name keeps nothing.
-// A build gets a copy of a file, and moves a directory out of the cache. So several processes may
-// use the cache at once, and any entry may be evicted at any time.
+// cache is the path of a directory with downloaded files and unpacked directories. The
+// empty path disables caching. A build gets a copy of a file, and moves a directory out of
+// the cache. So several processes may use the cache at once, and any entry may be evicted
+// at any time.
 type cache string
 
 func (c cache) path(key string) string {
 	return filepath.Join(string(c), attest.SHA256([]byte(key)).String())
 }
 
-// open returns a file, which then counts as recently used.
+// open opens the file for key, and marks it as recently used.
 func (c cache) open(key string) (*os.File, error) {
 	if c == "" {
 		return nil, fs.ErrNotExist

@@ -1,5 +1,5 @@
-// Package download gets the dependencies that a source tree fixes by digest, and keeps them for
-// later builds. Neither the servers nor the kept files are trusted.
+// Package download downloads the dependencies that a source tree pins by digest, and caches
+// them for later builds. Neither the servers nor the cached files are trusted.
 package download
 
 import (
@@ -25,7 +25,9 @@ const Parallel = 8
 var (
 	// ErrFailed means that no server gave the expected file.
 	ErrFailed = errors.New("download failed")
-	// ErrNoFile is how proxies and servers under maintenance answer. It tells nothing about a digest.
+	// ErrNoFile means that the response was empty or a web page, as from a proxy or a
+	// server under maintenance. Unlike a mismatch, it does not suggest that the digest is
+	// wrong.
 	ErrNoFile = errors.New("the server sent a web page or nothing in place of the file")
 )
 
@@ -33,8 +35,9 @@ var (
 type File struct {
 	// Name is for messages.
 	Name string
-	// Key identifies the file in the cache. It has the digest, and the origin too: a source that names
-	// a wrong one must fail whatever was built before it.
+	// Key identifies the file in the cache. It must contain both the digest and the origin,
+	// so that a source with a wrong origin fails even if an earlier build has cached that
+	// digest.
 	Key string
 	// Locate returns the URLs to try. It is not called for a file that the cache has.
 	Locate func(context.Context) ([]string, error)
@@ -46,13 +49,14 @@ type File struct {
 
 // Store downloads through a cache. Several goroutines and processes may use one directory.
 type Store struct {
-	// Dir is the cache, which is created if necessary. Empty keeps nothing.
+	// Dir is the cache directory, which is created if necessary. Empty disables caching.
 	Dir    string
 	Client fetch.Client
 }
 
-// Save writes a verified file to path, from the cache or else from a server. After an error, path
-// may have any content. Errors that do not wrap [ErrFailed] are this machine's.
+// Save writes the verified content of f to path, from the cache or else from a server.
+// After an error, path may have any content. An error that does not wrap [ErrFailed] is a
+// local failure.
 func (s Store) Save(ctx context.Context, f File, path string) (saved buildenv.File, err error) {
 	if ctx.Err() != nil {
 		return saved, context.Cause(ctx)
@@ -84,7 +88,8 @@ func (s Store) Save(ctx context.Context, f File, path string) (saved buildenv.Fi
 	return saved, cache(s.Dir).put(f.Key, written)
 }
 
-// write does not wait for the disk, since the file lasts for one build.
+// write copies content to path and verifies it. It does not sync the file, which is needed
+// for only one build.
 func (f File) write(path string, content io.Reader) (written buildenv.File, err error) {
 	file, err := os.Create(path)
 	if err != nil {
@@ -114,8 +119,8 @@ func isWebPage(file *os.File) bool {
 	return strings.HasPrefix(http.DetectContentType(start[:n]), "text/html")
 }
 
-// Remember returns the answer to a question that always has the same one. It calls ask unless the
-// cache has that answer undamaged.
+// Remember returns the text cached under key. If it is missing or damaged, Remember calls
+// compute and caches the result. The result for a key must never change.
 func (s Store) Remember(key string, compute func() (string, error)) (string, error) {
 	if answer, ok := s.Recall(key); ok {
 		return answer, nil

@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// address is where git finds a repository: a URL, or "user@host:path" for ssh. Package url
-// reads only the first form, and would change its spelling.
+// address is the parsed location of a remote repository: a URL, or "user@host:path" for
+// ssh. Package net/url parses only the first form, and would change its spelling.
 type address struct {
 	scheme string // with "://", or empty
 	user   string // with the password and "@", or empty
-	host   string // in the second form with the colon
+	host   string // in the ssh form, including the colon
 	path   string
 }
 
@@ -23,7 +23,8 @@ var (
 	credentials = regexp.MustCompile(`(://)(?:[^/\s]*@)?([^\s?'"]*)(?:\?[^\s'"]*)?`)
 )
 
-// parseAddress returns false for a path on this machine.
+// parseAddress splits text into its parts. It returns false if text is not a remote
+// address, such as a local path.
 func parseAddress(text string) (address, bool) {
 	form := sshAddress
 	if strings.Contains(text, "://") {
@@ -38,9 +39,9 @@ func parseAddress(text string) (address, bool) {
 
 func (a address) String() string { return a.scheme + a.user + a.host + a.path }
 
-// publicAddress returns an address without what could be secret or personal: the user, the
-// password and the query. Only the account "git" of ssh, which everybody shares, stays.
-// It returns false for a path, and for anything else that it cannot take apart.
+// publicAddress returns the address text without the parts that could be secret or
+// personal: the user, the password and the query. It keeps the shared ssh account "git". It
+// returns false for a local path, and for anything else that it cannot parse.
 func publicAddress(text string) (string, bool) {
 	a, ok := parseAddress(text)
 	// A slash in a password makes the rest of it look like a path.
@@ -56,11 +57,11 @@ func publicAddress(text string) (string, bool) {
 	return strings.TrimRight(a.String(), "/"), true
 }
 
-// withoutCredentials prepares a text with URLs for a message.
+// withoutCredentials removes the user, password and query from each URL in text.
 func withoutCredentials(text string) string { return credentials.ReplaceAllString(text, "$1$2") }
 
-// resolveAddress returns the address of a submodule. One that begins with ./ or ../ is relative
-// to the address of its parent, which counts as a directory.
+// resolveAddress returns the address of a submodule. An address that begins with ./ or ../
+// is relative to parent, which is treated as a directory.
 func resolveAddress(parent, submodule string) string {
 	if !strings.HasPrefix(submodule, "./") && !strings.HasPrefix(submodule, "../") {
 		return submodule

@@ -10,19 +10,22 @@ import (
 	"time"
 )
 
-// Checkout writes the files of the tree into dir, which must be empty or not exist. Modes are
-// 0644 and 0755 whatever the umask, and all times are [Tree.Time]. Files are written as they are
-// stored: .gitattributes changes nothing.
+// Checkout writes the files of the tree into dir, which must be empty or not exist. Modes
+// are 0644 and 0755 regardless of the umask, and all times are [Tree.Time]. Files are
+// written as they are stored: .gitattributes has no effect.
 //
-// The top directory and each submodule get a .git directory with their commit and history, and the
-// top one with the tag. Git finds the checkout unmodified, even after `cp -a` by another user.
+// The top directory and each submodule get a .git directory with their commit and history.
+// The top directory's also has the tag. Git reports the checkout as unmodified, even after
+// `cp -a` by another user.
 func (t *Tree) Checkout(ctx context.Context, dir string) error {
 	return t.CheckoutWatched(ctx, dir, "")
 }
 
-// CheckoutWatched is [Tree.Checkout] for a build. A history has no earlier files, so git fails if
-// it needs one, and scripts often ignore that. In this checkout and its copies, git then also
-// creates the file marker, which is an absolute path as the build sees it.
+// CheckoutWatched is like [Tree.Checkout], but lets the caller detect that a build needed a
+// missing Git object. Unless a history is full, it lacks the files of earlier commits. Git
+// fails if it needs such a file, and scripts often ignore that failure. In this checkout
+// and its copies, git then also creates the file marker, which is an absolute path as the
+// build sees it.
 func (t *Tree) CheckoutWatched(ctx context.Context, dir, marker string) error {
 	if err := t.checkout(ctx, dir, marker); err != nil {
 		return fmt.Errorf("checking out commit %s: %w", t.Commit, err)

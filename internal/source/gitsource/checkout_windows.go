@@ -6,5 +6,6 @@ import (
 	"time"
 )
 
-// setLinkTime fails: on Windows the package only reads tags, for reprosign-verify.
+// setLinkTime is not supported on Windows, where the package is only used to read tags for
+// reprosign-verify.
 func setLinkTime(*os.Root, string, time.Time) error { return errors.ErrUnsupported }

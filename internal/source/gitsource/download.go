@@ -23,7 +23,8 @@ func (f *fetcher) downloadTag(ctx context.Context, url, tag string) (*repository
 	f.announce("tag "+tag, url)
 	ref := "refs/tags/" + tag
 	r, err := f.download(ctx, url, formatSHA1, nil, ref+":"+ref)
-	// Asking first would cost every user a second connection, and a second password.
+	// Try SHA-1 first. Querying the object format in advance would cost every user a second
+	// connection and a second password prompt.
 	if gitFailedWith(err, "mismatched algorithms", "object format") {
 		r, err = f.download(ctx, url, formatSHA256, nil, ref+":"+ref)
 	}
@@ -36,12 +37,12 @@ func (f *fetcher) downloadTag(ctx context.Context, url, tag string) (*repository
 // downloadCommit returns a temporary repository with the commit of a submodule.
 func (f *fetcher) downloadCommit(ctx context.Context, url, commit string) (*repository, error) {
 	f.announce("commit "+commit, url)
-	// The URL is the choice of the repository, not of the user. So git allows only the protocols
-	// that it allows for submodules.
+	// The URL comes from the repository, not from the user. This variable restricts git to
+	// the protocols that it allows for submodules.
 	env := []string{"GIT_PROTOCOL_FROM_USER=0"}
 	r, err := f.download(ctx, url, formatOf(commit), env, commit)
 	if gitFailedWith(err, "unadvertised object", "not our ref") {
-		// This server hands out only branches and tags.
+		// This server does not allow fetching a commit by its ID.
 		err = r.fetch(ctx, "--", url, allBranches, allTags)
 		if err == nil && !r.hasCommit(ctx, commit) {
 			return nil, failure.Advise(failure.Usagef("%s has no commit %s", redactedURL(url), commit), "Push the commit of the submodule.")
@@ -54,8 +55,8 @@ func (f *fetcher) downloadCommit(ctx context.Context, url, commit string) (*repo
 	return r, downloadError(url, err)
 }
 
-// download fetches a refspec into a new repository, without history if the server can do that.
-// It returns the repository also if the fetch fails.
+// download fetches refspec into a new repository, without history if the server supports
+// that. It returns the repository even if the fetch fails.
 func (f *fetcher) download(ctx context.Context, url string, hash format, env []string, refspec string) (*repository, error) {
 	r, err := f.newRepository(ctx, url, hash, env)
 	if err != nil {
@@ -80,11 +81,10 @@ func (f *fetcher) newRepository(ctx context.Context, url string, hash format, en
 }
 
 func (r *repository) fetch(ctx context.Context, args ...string) error {
-	// With --quiet, git does not say that the server refuses a commit.
+	// With --quiet, git would not report that the server refuses a commit.
 	return r.run(ctx, nil, nil, r.fetchEnv, slices.Concat([]string{"fetch", "--no-progress", "--no-tags", "--no-recurse-submodules"}, args)...)
 }
 
-// hasCommit reports whether the repository has a commit.
 func (r *repository) hasCommit(ctx context.Context, commit string) bool {
 	_, err := r.commitOf(ctx, commit)
 	return err == nil
@@ -96,10 +96,11 @@ func (f *fetcher) announce(what, url string) {
 	}
 }
 
-// redactedURL prepares an address for a message.
+// redactedURL returns url without credentials, in a form that is safe to print.
 func redactedURL(url string) string { return words.Plain(withoutCredentials(url)) }
 
-// downloadError gives a failure of git fetch its status and advice.
+// downloadError adds an exit status and advice to a failure of git fetch. It returns other
+// errors, and nil, unchanged.
 func downloadError(url string, err error) error {
 	if !gitFailedWith(err, "") {
 		return err
@@ -116,8 +117,9 @@ func downloadError(url string, err error) error {
 	return failure.Advise(failure.New(status, err), "Check that git ls-remote works with this URL, and retry.")
 }
 
-// openSubmodule returns a repository with the commit of a submodule: the initialized one in the
-// parent's checkout, or else a download.
+// openSubmodule returns a repository that contains the commit of a submodule. It uses the
+// initialized submodule in the parent's checkout if that has the commit, and downloads the
+// commit otherwise.
 func (f *fetcher) openSubmodule(ctx context.Context, want packRequest) (*repository, error) {
 	parent := f.repositories[want.parent]
 	if dir := filepath.Join(parent.dir, want.path); !parent.temporary && isCheckout(dir) {

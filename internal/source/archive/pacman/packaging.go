@@ -34,7 +34,8 @@ func (p *planner) fetchPackaging(ctx context.Context, build packaging.BuildInfo)
 	return dir, nil
 }
 
-// unpackPackaging takes the content of the archive's one directory.
+// unpackPackaging extracts the gzip-compressed tar archive r into dir, without the
+// archive's top-level directory.
 func unpackPackaging(r io.Reader, dir string) error {
 	z, err := decompress.Gzip(r)
 	if err != nil {
@@ -46,8 +47,9 @@ func unpackPackaging(r io.Reader, dir string) error {
 	})
 }
 
-// unpackInside writes the files and links of an archive to the paths below dir that choose returns.
-// Nothing is written outside of dir, but links may lead there: read the files through an [os.Root].
+// unpackInside extracts the regular files and links in members into dir. choose returns a
+// member's path below dir, or false to skip the member. Nothing is written outside of dir,
+// but symlinks may point there, so read the files through an [os.Root].
 func unpackInside(members *tar.Reader, dir string, choose func(name string) (string, bool)) error {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return err
@@ -87,13 +89,13 @@ func unpackMember(root *os.Root, name string, h *tar.Header, content io.Reader) 
 	if err := root.MkdirAll(path.Dir(name), 0o750); err != nil {
 		return err
 	}
-	if err := root.RemoveAll(name); err != nil { // of an earlier run
+	if err := root.RemoveAll(name); err != nil { // left by an earlier run
 		return err
 	}
 	switch {
 	case h.Typeflag == tar.TypeLink:
 		return root.Link(h.Linkname, name)
-	case h.Typeflag == tar.TypeSymlink && path.IsAbs(h.Linkname): // a package is installed at the top
+	case h.Typeflag == tar.TypeSymlink && path.IsAbs(h.Linkname): // dir stands for the root directory
 		return root.Symlink(strings.Repeat("../", strings.Count(name, "/"))+h.Linkname[1:], name)
 	case h.Typeflag == tar.TypeSymlink:
 		return root.Symlink(h.Linkname, name)
@@ -106,12 +108,14 @@ func unpackMember(root *os.Root, name string, h *tar.Header, content io.Reader) 
 	return errors.Join(err, f.Close())
 }
 
-// versionTag is how Arch Linux tags a version: git allows no colon and no tilde.
+// versionTag returns Arch Linux's Git tag for version. Git allows no colon and no tilde in
+// a tag.
 func versionTag(version string) string {
 	return strings.NewReplacer(":", "-", "~", ".").Replace(version)
 }
 
-// projectPath is how Arch Linux names the repository of a PKGBUILD in URLs.
+// projectPath returns the name that Arch Linux uses in URLs for the repository of the
+// PKGBUILD called base.
 func projectPath(base string) string {
 	for _, rule := range projectRules {
 		base = rule.from.ReplaceAllString(base, rule.to)

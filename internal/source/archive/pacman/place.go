@@ -16,25 +16,29 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// place is where packages of an archive may be.
+// place is a location at which packages of an archive may be found: its mirrors, one of its
+// snapshots, or the directory with all versions in the Arch Linux Archive.
 type place struct {
 	kind    placeKind
 	archive policy.Archive
-	// index names the place in a list. Rebuilders look at the same URLs; see [archive.Places].
+	// index identifies the place in a [buildenv.List]. Rebuilders derive the same URLs from
+	// it; see [archive.Places].
 	index buildenv.Index
 	urls  []string // none for inAllVersions, where they depend on the package
 	// packages holds the packages in the place's database, by name. Not every place has a database.
 	packages map[string]repoindex.Entry
-	// irregular says why an entry of the database is not among packages, by the names of package and PKGBUILD.
+	// irregular holds the reason why a database entry was left out of packages, by package
+	// name and by PKGBUILD name.
 	irregular map[string]string
 }
 
-// placeKind orders the places for a package that no database lists.
+// placeKind is the kind of a place. A package that no database lists is searched for in the
+// order of these values.
 type placeKind int
 
 const (
-	// inAllVersions is the directory packages of the Arch Linux Archive. It has the packages of
-	// all repositories, also of those for testing.
+	// inAllVersions is the directory "packages" of the Arch Linux Archive. It has the
+	// packages of all repositories, including the testing repositories.
 	inAllVersions placeKind = iota
 	onMirrors
 	inSnapshot
@@ -44,7 +48,7 @@ func newPlace(kind placeKind, repo policy.Archive, urls []string) place {
 	return place{kind: kind, archive: repo, index: buildenv.Index{Archive: repo.Name}, urls: urls}
 }
 
-// directories returns the URLs below which the paths of a package are.
+// directories returns the base URLs for the paths of the package name.
 func (p place) directories(name string) []string {
 	if p.kind == inAllVersions {
 		return []string{archive.PacmanPool(p.archive, name)}
@@ -52,8 +56,9 @@ func (p place) directories(name string) []string {
 	return p.urls
 }
 
-// paths returns where a package may be that no database lists. A mirror's URL may point to a
-// directory with all versions, which has bash in b/bash.
+// paths returns the paths to try for a package that no database lists. A mirror's URL may
+// point to a directory with all versions, which has bash in b/bash, so that layout is tried
+// too.
 func (p place) paths(wanted packaging.InstalledPackage) []string {
 	directories := []string{""}
 	if p.kind == onMirrors {
@@ -68,7 +73,8 @@ func (p place) paths(wanted packaging.InstalledPackage) []string {
 	return paths
 }
 
-// entry returns a package if the database lists it.
+// entry returns the database entry for wanted, and whether the database lists exactly this
+// version and architecture.
 func (p place) entry(wanted packaging.InstalledPackage) (repoindex.Entry, bool) {
 	e, ok := p.packages[wanted.Name]
 	return e, ok && e.Version == wanted.Version && e.Architecture == wanted.Architecture
@@ -82,7 +88,8 @@ func (a *Catalog) isListed(wanted packaging.InstalledPackage) bool {
 	})
 }
 
-// readDatabase reads the database of a place, from the first of its URLs that has one.
+// readDatabase reads the database of p from the first of its URLs that has one. A missing
+// database is not an error.
 func (a *Catalog) readDatabase(ctx context.Context, p *place) error {
 	err := a.client.Get(ctx, fetch.URLs(p.urls, p.archive.Release+".db"), repoindex.MaxDatabase, func(_ string, database io.Reader) error {
 		packages := map[string]repoindex.Entry{}
@@ -108,9 +115,10 @@ func (a *Catalog) readDatabase(ctx context.Context, p *place) error {
 	return nil
 }
 
-// addSnapshots adds the archives as they were around a build, unless the mirrors still list all its
-// packages. Arch Linux takes one snapshot a day, so a build can have packages of the snapshot
-// before or after. addSnapshots reads only one database, because the database of extra has 8 MB.
+// addSnapshots adds places for the snapshots around the build time at, unless the mirrors
+// still list all packages in installed. Arch Linux takes one snapshot a day, so a build can
+// have packages of the day before or after. Only the databases of the build's day are read,
+// because they are large: that of extra has 8 MB.
 func (a *Catalog) addSnapshots(ctx context.Context, architecture string, installed []packaging.InstalledPackage, at time.Time) error {
 	removed := func(wanted packaging.InstalledPackage) bool { return !a.isListed(wanted) }
 	if !slices.ContainsFunc(installed, removed) {

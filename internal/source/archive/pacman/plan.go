@@ -32,7 +32,7 @@ func (a *Catalog) Plan(ctx context.Context, t archive.Target) ([]archive.Plan, e
 	} else {
 		plan, err = a.planPublished(ctx, packaging.InstalledPackage{Name: t.Name, Version: t.Version, Architecture: t.Architecture}, t.Unattended)
 	}
-	if errors.Is(err, archive.ErrUnbuildable) && t.Unattended { // no later run requires its downloads
+	if errors.Is(err, archive.ErrUnbuildable) && t.Unattended { // no later run needs the downloads
 		return nil, errors.Join(err, os.RemoveAll(a.newPlanner(t.Name, t.Version).scratch))
 	}
 	if err != nil {
@@ -41,7 +41,8 @@ func (a *Catalog) Plan(ctx context.Context, t archive.Target) ([]archive.Plan, e
 	return []archive.Plan{plan}, nil
 }
 
-// planPublished plans to rebuild a published package. The caller may also pass the name of its PKGBUILD.
+// planPublished plans to rebuild a published package. wanted.Name may also be the name of
+// its PKGBUILD.
 func (a *Catalog) planPublished(ctx context.Context, wanted packaging.InstalledPackage, unattended bool) (archive.Plan, error) {
 	if wanted.Name == "" || strings.Contains(wanted.String(), "/") {
 		return archive.Plan{}, fmt.Errorf("%q is not the name of a package", wanted)
@@ -83,8 +84,9 @@ func hasTests(dir string) bool {
 	return err == nil && checkFunction.Match(script)
 }
 
-// Next implements [archive.Catalog]. A package says how it was built, but for its tests: the first try
-// skips them, and some of them change files that are packed.
+// Next implements [archive.Catalog]. The first try skips the tests, and some tests change
+// files that are packaged. So the only further try runs them. A package records everything
+// else about its build.
 func (a *Catalog) Next(ctx context.Context, last archive.Try) (*archive.Plan, error) {
 	if last.Packages != archive.OfPKGBUILD || last.Way != archive.Usual {
 		return nil, archive.ErrLastTry
@@ -122,22 +124,25 @@ func (a *Catalog) planBuilt(ctx context.Context, dir string) (archive.Plan, erro
 	return plan, err
 }
 
-// planner makes one plan. It has a copy of the archives, since it adds their snapshots.
+// planner makes one plan. It works on a copy of the catalog, because it adds snapshots to
+// it.
 type planner struct {
 	*Catalog
 
+	// scratch is the directory for the plan's downloads and generated files.
 	scratch    string
 	unattended bool // as in [archive.Target]
 }
 
-// plansDir is the directory that holds the scratch directory of each plan.
+// plansDir returns the directory that holds the scratch directory of each plan.
 func (a *Catalog) plansDir() string { return filepath.Join(a.config.Cache, "plans") }
 
 func (a *Catalog) newPlanner(name, version string) *planner {
 	return &planner{Catalog: a.clone(), scratch: filepath.Join(a.plansDir(), url.PathEscape(name+"@"+version))}
 }
 
-// builtIn lists the packages in a directory that makepkg made of the PKGBUILD there.
+// builtIn returns the paths of the packages in dir that have the PKGBUILD name and version
+// of info. It fails if there are none.
 func builtIn(dir string, info srcInfo) ([]string, error) {
 	all, err := filepath.Glob(filepath.Join(dir, "*"+endings[0]))
 	if err != nil {
@@ -159,8 +164,9 @@ func builtIn(dir string, info srcInfo) ([]string, error) {
 	return built, nil
 }
 
-// downloadPublished downloads the packages of a PKGBUILD that the databases list. For another version it
-// downloads one package, which says how the others were built.
+// downloadPublished downloads the listed packages of the PKGBUILD that wanted identifies,
+// and returns their paths. For a version that no database lists, it downloads a single
+// package, whose .BUILDINFO describes the whole build.
 func (p *planner) downloadPublished(ctx context.Context, wanted packaging.InstalledPackage) ([]string, error) {
 	listed := p.listed(wanted.Name, wanted.Version)
 	var files []string
@@ -201,12 +207,15 @@ func (p *planner) notListed(name string) error {
 	return fmt.Errorf("no archive of the suite lists package %s; if it was removed, also specify its version", name)
 }
 
-// withUnlisted adds the packages of a PKGBUILD that no database lists any more. Without a claim they
-// would be signed and never compared. Some are never published, so one may be missing, unless a
+// withUnlisted downloads the remaining packages of the PKGBUILD in dir, which no database
+// lists any more, and adds their paths to files. Without a claim, they would be signed
+// without being compared with the published files.
+//
+// Some packages are never published, so a missing package only causes a warning, unless a
 // database lists another version of it.
 func (p *planner) withUnlisted(ctx context.Context, files []string, build packaging.BuildInfo, dir string) ([]string, error) {
 	info, err := readSrcInfo(dir, "")
-	if err != nil || info.base != build.Base || info.version != build.Version { // [planner.fillRecipe] refuses the latter
+	if err != nil || info.base != build.Base || info.version != build.Version { // fillRecipe reports a mismatch
 		return files, err
 	}
 	for _, name := range info.packages {
@@ -237,7 +246,7 @@ func (p *planner) withUnlisted(ctx context.Context, files []string, build packag
 	return files, nil
 }
 
-// downloadTarget downloads a package that is to be rebuilt.
+// downloadTarget downloads a package that is to be rebuilt, and returns its path.
 func (p *planner) downloadTarget(ctx context.Context, wanted packaging.InstalledPackage) (string, error) {
 	found, err := p.find(ctx, wanted)
 	if err != nil {
@@ -262,7 +271,8 @@ func readHead(file string) (packaging.PacmanHead, error) {
 	return head, nil
 }
 
-// plan plans to rebuild packages that one call of makepkg made. dir has their PKGBUILD.
+// plan plans to rebuild the package files in published, which one run of makepkg made. dir
+// contains their PKGBUILD.
 func (p *planner) plan(ctx context.Context, published []string, dir string) (archive.Plan, error) {
 	plan := archive.Plan{Scratch: p.scratch}
 	for _, name := range published {
@@ -291,7 +301,8 @@ func (p *planner) plan(ctx context.Context, published []string, dir string) (arc
 	return plan, nil
 }
 
-// buildOf reads how packages were built, by one call of makepkg.
+// buildOf returns the common .BUILDINFO of the package files, without name and
+// architecture. It fails unless they were built together.
 func buildOf(packages []string) (packaging.BuildInfo, error) {
 	var first packaging.BuildInfo
 	for i, file := range packages {
@@ -315,7 +326,8 @@ func buildOf(packages []string) (packaging.BuildInfo, error) {
 	return first, nil
 }
 
-// architectureOf returns the build machine's architecture. Even a package for any is built on some machine.
+// architectureOf infers the build machine's architecture from its installed packages. The
+// built package cannot tell, because it may be for "any".
 func architectureOf(installed []packaging.InstalledPackage) string {
 	for _, p := range installed {
 		if p.Architecture != "any" {
@@ -325,7 +337,8 @@ func architectureOf(installed []packaging.InstalledPackage) string {
 	return "any"
 }
 
-// fillRecipe writes plan.Recipe, plan.List and plan.Files.
+// fillRecipe sets plan.Recipe, plan.List and plan.Files, after checking that dir has the
+// PKGBUILD that build used.
 func (p *planner) fillRecipe(ctx context.Context, plan *archive.Plan, build packaging.BuildInfo, dir string) error {
 	info, err := readSrcInfo(dir, plan.Architecture)
 	if err != nil {
@@ -373,7 +386,7 @@ func (p *planner) fillRecipe(ctx context.Context, plan *archive.Plan, build pack
 	if err := p.addConfig(ctx, plan, build); err != nil {
 		return err
 	}
-	// Last, since it takes a request for each package.
+	// The environment comes last, because it takes a request for each package.
 	if plan.List, err = p.environment(ctx, plan.Architecture, build.Installed); err != nil {
 		return err
 	}
@@ -388,22 +401,25 @@ func (p *planner) fillRecipe(ctx context.Context, plan *archive.Plan, build pack
 	return plan.Recipe.Check()
 }
 
-// addLocal adds a source that rebuilders get from the coordinators.
+// addLocal adds the source s to p, with file as the content that rebuilders get from the
+// coordinators.
 func addLocal(p *archive.Plan, s attest.Source, file string) {
 	p.Recipe.Sources = append(p.Recipe.Sources, s)
 	p.Files = append(p.Files, archive.File{File: buildenv.File{SHA256: s.SHA256, Size: s.Size}, Path: file})
 }
 
-// addData adds a source that is not a file yet.
+// addData stores data in the scratch directory and adds it to plan as a source called name.
 func (p *planner) addData(plan *archive.Plan, name string, data []byte) error {
 	file, err := archive.StoreData(p.scratch, data)
 	addLocal(plan, attest.Source{Name: name, SHA256: file.SHA256, Size: file.Size}, file.Path)
 	return err
 }
 
-// addSource adds a source of the PKGBUILD. It is downloaded unless it is in dir, where makepkg
-// leaves it too. Only files in dir go to the coordinators: nobody has signed the .SRCINFO, and its
-// URLs could name the publisher's key, or a server that only the publisher reaches.
+// addSource verifies the PKGBUILD's source s and adds it to plan. It downloads s unless the
+// file is in dir, where makepkg also leaves its downloads.
+//
+// Only files in dir are uploaded to the coordinators. The .SRCINFO is not signed, and its
+// URLs could name the publisher's key file, or a server that only the publisher can reach.
 func (p *planner) addSource(ctx context.Context, plan *archive.Plan, s source, dir string) error {
 	found, err := s.verifyIn(dir)
 	missing := errors.Is(err, fs.ErrNotExist)

@@ -23,8 +23,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// srcInfo is what a file .SRCINFO says of its PKGBUILD. Reading the PKGBUILD itself would mean
-// running it.
+// srcInfo is the description of a PKGBUILD in its .SRCINFO file. The PKGBUILD itself is a
+// shell script, and would have to be run to get these values.
 type srcInfo struct {
 	base, version string
 	packages      []string // names
@@ -48,15 +48,17 @@ const (
 	maxSrcInfo = 1 << 20 // bytes
 
 	srcInfoName = ".SRCINFO"
-	// gitBundle is added to the name of a repository for the file that holds it.
+	// gitBundle is the suffix that turns a repository's name into the file name of its
+	// bundle.
 	gitBundle = ".git.bundle"
 )
 
-// checksums are the algorithms that are compared here. makepkg compares all that it knows.
+// checksums are the algorithms that the planner verifies. makepkg verifies its other
+// algorithms too.
 var checksums = map[string]func() hash.Hash{
 	"sha224": sha256.New224, "sha256": sha256.New, "sha384": sha512.New384, "sha512": sha512.New,
 	"b2": func() hash.Hash {
-		h, _ := blake2b.New512(nil) // only a key can be wrong
+		h, _ := blake2b.New512(nil) // fails only for an invalid key
 		return h
 	},
 }
@@ -105,7 +107,7 @@ func parseSrcInfo(text, architecture string) (srcInfo, error) {
 		s.version = epoch[0] + ":" + s.version
 	}
 	for _, name := range append(values["install"], values["changelog"]...) {
-		if name == "" { // a package clears the value of its PKGBUILD
+		if name == "" { // a package can clear the PKGBUILD's value
 			continue
 		}
 		if err := checkName(name); err != nil {
@@ -139,7 +141,8 @@ func parseSrcInfo(text, architecture string) (srcInfo, error) {
 	return s, nil
 }
 
-// add keeps one source of a name. The packages of a PKGBUILD can share their install script.
+// add appends file unless a source has the same name. The packages of a PKGBUILD can share
+// their install script.
 func (s *srcInfo) add(file source) {
 	if !slices.ContainsFunc(s.sources, func(other source) bool { return other.name == file.name }) {
 		s.sources = append(s.sources, file)
@@ -175,17 +178,17 @@ func parseSource(entry string) (source, error) {
 		return s, err
 	case "http", "https", "ftp", "file":
 		s.name = cmp.Or(name, last)
-		s.url, _, _ = strings.Cut(from, "#") // as in download#/name.tar.gz; no server gets it
+		s.url, _, _ = strings.Cut(from, "#") // the fragment, as in download#/name.tar.gz, is not sent
 	default:
 		return s, fmt.Errorf("%w: source %.200q: only files, git repositories and URLs with https, http, ftp or file can be used", archive.ErrUnbuildable, entry)
 	}
 	return s, nil
 }
 
-// verifyIn compares the file in a directory with the digests that the PKGBUILD has for it, and
-// returns what a recipe says of it.
+// verifyIn verifies the file of s in dir against the PKGBUILD's checksums, and returns its
+// recipe entry.
 func (s source) verifyIn(dir string) (attest.Source, error) {
-	// A link out of the directory would hand over a file of somebody else.
+	// A symlink out of dir could make the publisher upload an unrelated file.
 	f, err := os.OpenInRoot(dir, s.name)
 	if err != nil {
 		return attest.Source{}, err
@@ -194,7 +197,7 @@ func (s source) verifyIn(dir string) (attest.Source, error) {
 	return s.verify(f)
 }
 
-// verify is check for the content of the file.
+// verify is like verifyIn, but reads the content from r.
 func (s source) verify(r io.Reader) (attest.Source, error) {
 	all := sha256.New()
 	writers := []io.Writer{all}
@@ -215,8 +218,8 @@ func (s source) verify(r io.Reader) (attest.Source, error) {
 	return attest.Source{Name: EscapeName(s.name), SHA256: attest.Digest(all.Sum(nil)), Size: size}, nil
 }
 
-// readSmall reads a file of at most so many bytes. It follows no link out of the directory, which
-// may have been downloaded.
+// readSmall reads the file name in dir, and fails if it has more than limit bytes. It does
+// not follow symlinks out of dir, whose content may have been downloaded.
 func readSmall(dir, name string, limit int64) ([]byte, error) {
 	f, err := os.OpenInRoot(dir, name)
 	if err != nil {

@@ -10,9 +10,9 @@ import (
 	"github.com/reprosign/reprosign/attest/buildenv"
 )
 
-// The files beside a PKGBUILD are sources of a recipe. makepkg accepts any file name. A recipe does
-// not, and it needs two names for itself. So the publisher escapes names, and the rebuilder
-// unescapes them.
+// The files next to a PKGBUILD become sources of a recipe. makepkg accepts any file name,
+// but a recipe restricts the names of its sources and reserves two of them. So the
+// publisher escapes names, and the rebuilder unescapes them.
 
 // ConfigName is the source that makepkg reads instead of /etc/makepkg.conf.
 const ConfigName = "makepkg.conf"
@@ -35,8 +35,9 @@ func EscapeName(file string) string {
 	return escapePrefix + url.PathEscape(file)
 }
 
-// UnescapeName returns the file for the name of a source. It refuses what [EscapeName] does not return for
-// a name that [checkName] accepts, so no two sources give the same file.
+// UnescapeName reverses [EscapeName]. It accepts an escaped name only in the exact form
+// that EscapeName returns for a valid file name, so that no two sources map to the same
+// file.
 func UnescapeName(source string) (string, error) {
 	escaped, ok := strings.CutPrefix(source, escapePrefix)
 	if !ok {

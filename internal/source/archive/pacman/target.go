@@ -19,7 +19,8 @@ const pkgbuildName = "PKGBUILD"
 // HasPKGBUILD reports whether a directory has a PKGBUILD.
 func HasPKGBUILD(dir string) bool { return osfile.Exists(filepath.Join(dir, pkgbuildName)) }
 
-// CompleteTarget leaves the machine open: the packages say how they were built.
+// CompleteTarget sets t.Directory unless arg is a package URL, and rejects Debian's build
+// options. It does not set the machine architecture, which the packages record.
 func CompleteTarget(t *archive.Target, arg string) error {
 	if t.Build != (archive.Build{}) {
 		return failure.Usagef("--build and --build-options are for Debian packages, not for %s", arg)
@@ -30,7 +31,8 @@ func CompleteTarget(t *archive.Target, arg string) error {
 	return nil
 }
 
-// Resolve implements [archive.Catalog]. A database does not name its vendor, so only the policy tells.
+// Resolve implements [archive.Catalog]. A pacman database does not name its vendor, so the
+// package URL is matched against the policy alone.
 func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 	u := t.URL
 	if u.Type == "" {
@@ -57,7 +59,8 @@ func (a *Catalog) Resolve(t archive.Target) (archive.Target, error) {
 	return t, a.config.Accept(u, fits)
 }
 
-// canonicalName returns a name as the archives write it: package URLs are in lower case.
+// canonicalName returns name with the capitalization that the archives use. Package URLs
+// are in lower case.
 func (a *Catalog) canonicalName(name string) string {
 	if _, found := a.Find(name, ""); found {
 		return name
@@ -74,8 +77,10 @@ func (a *Catalog) canonicalName(name string) string {
 	return name
 }
 
-// checkArchitecture compares the architecture in a URL with the architecture of its package, or of any
-// package of its source. For an old version, it compares with the present version, if there is one.
+// checkArchitecture returns a usage error if the architecture in u matches neither the
+// package name nor, if name is a PKGBUILD, any of its packages. listed holds the packages
+// of the requested version. If it is empty, the current version is compared instead, if
+// there is one.
 func (a *Catalog) checkArchitecture(u purl.URL, name string, listed map[string]repoindex.Entry) error {
 	old := len(listed) == 0
 	if old {
@@ -99,7 +104,8 @@ func (a *Catalog) checkArchitecture(u purl.URL, name string, listed map[string]r
 	return failure.Usagef("%v: the archives have this package for %s, not for %s", u, has, u.Arch)
 }
 
-// CheckPackagingURL checks that the PKGBUILD of any package can be downloaded.
+// CheckPackagingURL checks that c.Packaging is a URL template with {base}, which is
+// required to download the PKGBUILDs of arbitrary packages.
 func CheckPackagingURL(c archive.Config) error {
 	const remedy = "pass --packaging URL, with {base} and {tag} for the name and version of a PKGBUILD"
 	switch {

@@ -12,15 +12,15 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// Only running a PKGBUILD would tell for sure what it does. These patterns read it as people
-// usually write it.
+// These patterns are heuristics for the usual style of PKGBUILDs. Only running a PKGBUILD
+// would show for sure what it does.
 var (
 	comment = regexp.MustCompile(`(?m)(?:^|[ \t])#.*$`)
 	// function matches the name and the body of a function whose last brace begins a line.
 	function = regexp.MustCompile(`(?ms)^(?:function\s+)?([\w@.+-]+)\s*\(\s*\)\s*[{(](.*?)^[})]`)
 	// notCode matches arrays, most here-documents, and text in quotes that runs no command.
 	notCode = regexp.MustCompile(`(?s)\w\+?=\([^()]*\)|<<-?\s*['"]?(?:EOF|END)\b.*?\n\s*(?:EOF|END)\b|'[^'\n]*'|"(?:[^"$\n]|\$[^("\n])*"`)
-	// separator matches what ends a command or begins another one.
+	// separator matches the characters that separate commands.
 	separator = regexp.MustCompile(`[\n;&|(]`)
 	// beforeProgram matches keywords, variables, and the directory of a program.
 	beforeProgram = regexp.MustCompile(`^(?:(?:if|then|else|do|!|\{|env|exec|time|\w+=\S*) )*(?:\S*/)?(?:python[\d.]* -m )?`)
@@ -76,9 +76,10 @@ var (
 	initializesSubmodules = regexp.MustCompile(`^` + gitProgram + `submodule (?:-\S+ )*(?:init\b|update.* --init\b)`)
 )
 
-// checkSubmodules returns an error if a PKGBUILD checks out submodules, and none of its repositories
-// has any of their commits. Only its commands say which submodules it needs, so one commit that is
-// found clears it. main is its first repository.
+// checkSubmodules returns an error if the PKGBUILD script checks out submodules, but no
+// repository in all has any submodule's commit. Which submodules the build needs is not
+// known, so a single commit that is found suffices. main is the PKGBUILD's first
+// repository.
 func checkSubmodules(ctx context.Context, script string, main *gitsource.Mirror, all map[string]*gitsource.Mirror) error {
 	commands := commandsOf(script)
 	if !slices.ContainsFunc(commands, updatesSubmodules.MatchString) || !slices.ContainsFunc(commands, initializesSubmodules.MatchString) {
@@ -102,7 +103,8 @@ func checkSubmodules(ctx context.Context, script string, main *gitsource.Mirror,
 		"the packager adds the repository of each submodule to the sources, and sets its submodule.NAME.url to that copy", archive.ErrUnbuildable)
 }
 
-// checkBuildable refuses a PKGBUILD whose commands download.
+// checkBuildable applies [checkDownloads] to the PKGBUILD in dir. See
+// [planner.refuseOrWarn] for the result.
 func (p *planner) checkBuildable(dir string) error {
 	script, err := readSmall(dir, pkgbuildName, maxPackaging)
 	if err != nil {
@@ -111,8 +113,9 @@ func (p *planner) checkBuildable(dir string) error {
 	return p.refuseOrWarn(checkDownloads(string(script)))
 }
 
-// refuseOrWarn returns the result of a check of the PKGBUILD's text. But if a person has asked for the
-// package, that person may know better than the patterns, and only gets a warning.
+// refuseOrWarn returns err, the result of a heuristic check of the PKGBUILD. Unless the run
+// is unattended, it turns [archive.ErrUnbuildable] into a warning, because the user may
+// know better than the heuristics.
 func (p *planner) refuseOrWarn(err error) error {
 	if p.unattended || !errors.Is(err, archive.ErrUnbuildable) {
 		return err

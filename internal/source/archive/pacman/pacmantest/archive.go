@@ -9,8 +9,9 @@ import (
 	"strings"
 )
 
-// ServeArchive serves [ArchiveDir], and returns its URL. Like the Arch Linux Archive, the server never says
-// that a package is missing. It redirects to a second server, on which internetArchive answers.
+// ServeArchive serves [ArchiveDir], and returns its URL. Like the Arch Linux Archive, the
+// server does not respond with 404 for a missing package. It redirects to a second server,
+// whose handler is internetArchive.
 func (r *Repository) ServeArchive(internetArchive http.HandlerFunc) string {
 	second := httptest.NewServer(internetArchive)
 	r.t.Cleanup(second.Close)

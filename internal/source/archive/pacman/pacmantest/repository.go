@@ -29,8 +29,8 @@ type Repository struct {
 	Dir     string
 	Archive policy.Archive // as a policy names it
 	Keyring []byte
-	Base    string   // name of the PKGBUILD of what is packed next; empty means the package's name
-	Depends []string // of what is packed next
+	Base    string   // pkgbase of the next packages; empty means the package's name
+	Depends []string // dependencies of the next packages
 
 	t    testing.TB
 	key  ed25519.PrivateKey
@@ -64,7 +64,7 @@ func (r *Repository) must(err error) {
 	testkit.Check(r.t, err)
 }
 
-// File is a file in a package. One without a header's type is a regular file.
+// File is a file in a package. A zero Typeflag means a regular file.
 type File struct {
 	tar.Header
 
@@ -82,7 +82,8 @@ func Link(name, target string) File {
 	return File{Header: tar.Header{Typeflag: tar.TypeSymlink, Name: name, Linkname: target, Mode: 0o777}}
 }
 
-// Pack writes a package file into the repository's directory and signs it. It does not list it.
+// Pack writes a signed package into the repository's directory, and returns its path. It
+// does not add the package to the database; see [Repository.List].
 func (r *Repository) Pack(name, version, architecture string, files ...File) string {
 	r.t.Helper()
 	path := filepath.Join(r.Dir, name+"-"+version+"-"+architecture+".pkg.tar.zst")
@@ -167,8 +168,9 @@ func (r *Repository) Retire(file string, day time.Time) string {
 	return filepath.Join(snapshot, filepath.Base(file))
 }
 
-// Devtools packs devtools with its settings for x86_64. Those for Rust are behind a link, as in the
-// real package. Further files are added.
+// Devtools packs a devtools package and returns its path. settings is its makepkg.conf for
+// x86_64, and rust is a drop-in file behind a symlink, as in the real package. more are
+// additional files.
 func (r *Repository) Devtools(version, settings, rust string, more ...File) string {
 	r.t.Helper()
 	const dir = "usr/share/devtools/makepkg.conf.d/"

@@ -20,17 +20,18 @@ var programs = []string{
 	"makepkg", "mawk", "pacman-package-manager", "sed", "tar", "util-linux", "xz-utils", "zstd",
 }
 
-// skippedDependencies are packages that others depend on, but that makepkg does not call for a package of
-// text files.
+// skippedDependencies are dependencies that makepkg does not use for a package of text
+// files.
 var skippedDependencies = []string{
 	"debconf", "debugedit", "dpkg", "gcc-12-base", "git-man", "gnupg", "gpg", "liberror-perl", "install-info", "patch", "perl", "perl-base", "pkgconf", "tex-common", "texinfo",
 }
 
 const dpkgInfo = "/var/lib/dpkg/info/"
 
-// System packs the installed files of Debian packages for pacman: all that a root directory
-// needs to run pacman and makepkg. It lists the packages in the database, and returns them.
-// If only names Debian packages, it packs just those and their dependencies, which is faster.
+// System repackages this machine's installed Debian packages for pacman, so that a root
+// directory made from them can run pacman and makepkg. It lists the packages in the
+// database, and returns them. If only is not empty, it packs just those Debian packages and
+// their dependencies, which is faster.
 func (r *Repository) System(only ...string) []packaging.InstalledPackage {
 	r.t.Helper()
 	installed := map[string]deb822.Paragraph{}
@@ -75,7 +76,8 @@ func (r *Repository) System(only ...string) []packaging.InstalledPackage {
 	return system
 }
 
-// filesystem is what no Debian package holds, because its scripts make it.
+// filesystem returns the base files that Debian creates in maintainer scripts instead of
+// shipping them in a package.
 func filesystem() []File {
 	directory := func(name string, mode int64) File {
 		return File{Header: tar.Header{Typeflag: tar.TypeDir, Name: name + "/", Mode: mode}}
@@ -90,7 +92,8 @@ func filesystem() []File {
 	}
 }
 
-// installedFiles returns the files of an installed Debian package, below /usr where the links lead.
+// installedFiles returns the files of an installed Debian package. Paths in /bin, /sbin,
+// /lib and /lib64 are moved below /usr.
 func (r *Repository) installedFiles(name, architecture string) []File {
 	r.t.Helper()
 	list, err := os.ReadFile(dpkgInfo + name + ".list")
@@ -150,7 +153,8 @@ func (r *Repository) SystemWith(more ...string) []packaging.InstalledPackage {
 	return r.System(slices.Concat(programs, more)...)
 }
 
-// Directory returns the files of a directory of this machine, for another place in a package. It leaves out Go's tests.
+// Directory returns the files in dir on this machine as files of a package, below the path
+// inside. It leaves out Go's tests.
 func (r *Repository) Directory(dir, inside string) []File {
 	r.t.Helper()
 	var files []File
