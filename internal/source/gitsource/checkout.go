@@ -69,7 +69,7 @@ func (w *writer) writeDirectory(ctx context.Context, root *os.Root, dir *node) e
 		}
 	}
 	if dir.repository != nil {
-		if err := w.gitDirectory(root, dir); err != nil {
+		if err := w.writeGitDirectory(root, dir); err != nil {
 			return err
 		}
 	}

@@ -105,7 +105,7 @@ func (f *fetcher) fetch(ctx context.Context, t Target) (*Source, error) {
 			return nil, err
 		}
 	}
-	s := &Source{Repository: name, Subdirectory: t.Subdirectory, Name: projectName(name), Dirty: top.dirty(ctx, resolved.commit)}
+	s := &Source{Repository: name, Subdirectory: t.Subdirectory, Name: projectName(name), Dirty: top.isDirty(ctx, resolved.commit)}
 	if t.Subdirectory != "" {
 		s.Name = path.Base(t.Subdirectory)
 	}

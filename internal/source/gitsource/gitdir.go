@@ -70,8 +70,8 @@ func (w *writer) addPack(files map[string]io.Reader, p *pack) error {
 // gitPath returns the path of the pack's files in .git, without their endings.
 func (p *pack) gitPath() string { return fmt.Sprintf("objects/pack/pack-%x", p.checksum) }
 
-// gitDirectory writes the .git directory for the top directory of a repository.
-func (w *writer) gitDirectory(root *os.Root, top *node) error {
+// writeGitDirectory writes the .git directory for the top directory of a repository.
+func (w *writer) writeGitDirectory(root *os.Root, top *node) error {
 	t := w.tree
 	files, err := w.gitFiles(top)
 	if err != nil {

@@ -15,16 +15,16 @@ type history struct {
 	full bool         // it has the trees and files of all ancestors
 }
 
-// withoutHistory is the way out if a history cannot be packed.
-const withoutHistory = "if the build does not read the history, commit history: false in .reprosign.yaml"
+// adviceNoHistory is the way out if a history cannot be packed.
+const adviceNoHistory = "if the build does not read the history, commit history: false in .reprosign.yaml"
 
-// withoutFullHistory is the way out if the files of earlier commits cannot be packed.
-const withoutFullHistory = "remove history: full from .reprosign.yaml, and change the build so that it does not ask git for earlier files, as git log --stat does"
+// adviceNoFullHistory is the way out if the files of earlier commits cannot be packed.
+const adviceNoFullHistory = "remove history: full from .reprosign.yaml, and change the build so that it does not ask git for earlier files, as git log --stat does"
 
 // loadHistories reads and checks the history of the repository and of each submodule.
 func (l *loader) loadHistories(ctx context.Context, full bool) error {
 	if len(l.tree.packs) > maxHistories {
-		return malformed("the source has more than %d repositories with a history; %s", maxHistories, withoutHistory)
+		return malformed("the source has more than %d repositories with a history; %s", maxHistories, adviceNoHistory)
 	}
 	l.tree.hasHistory = true
 	b := newHistoryBudgets(full)
@@ -36,7 +36,7 @@ func (l *loader) loadHistories(ctx context.Context, full bool) error {
 		}
 		if p.history == nil {
 			if err := l.loadHistory(ctx, want, b); err != nil {
-				return fmt.Errorf("history of %s: %w", want.owner(), err)
+				return fmt.Errorf("history of %s: %w", want.describe(), err)
 			}
 		}
 		if err := l.checkout.spend(p.history.pack.size); err != nil {
@@ -103,9 +103,9 @@ func (h *history) useAncestors(own *pack) ([]string, error) {
 // the commit has them too. Every history has the trees of the parents: builds often ask git show --no-patch
 // for the date, and that compares the trees although it prints nothing of them.
 func (h *history) useTrees(own *pack, ancestors []string) error {
-	advice := withoutHistory
+	advice := adviceNoHistory
 	if h.full {
-		advice = withoutFullHistory
+		advice = adviceNoFullHistory
 	}
 	var queue []string
 	for _, ancestor := range ancestors {

@@ -18,7 +18,7 @@ import (
 // writeHistory writes the pack with the history of a commit whose own pack was written.
 func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release resolvedTag) (attest.Source, error) {
 	given := f.repositories[want.commit]
-	r, err := f.complete(ctx, given, want)
+	r, err := f.withHistory(ctx, given, want)
 	if err != nil {
 		return attest.Source{}, err
 	}
@@ -63,9 +63,9 @@ func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release re
 	return r.writePack(ctx, f.dir, content)
 }
 
-// complete returns r if it has all history and tags. Otherwise it downloads them from r's origin
+// withHistory returns r if it has all history and tags. Otherwise it downloads them from r's origin
 // into a temporary repository, which also sees the objects of r.
-func (f *fetcher) complete(ctx context.Context, r *repository, want packRequest) (*repository, error) {
+func (f *fetcher) withHistory(ctx context.Context, r *repository, want packRequest) (*repository, error) {
 	lacksFiles := want.full && r.isPartial(ctx)
 	if !r.temporary && !r.isShallow(ctx) && !r.omitsTags(ctx) && !lacksFiles {
 		return r, nil
@@ -120,7 +120,7 @@ func (r *repository) omitsTags(ctx context.Context) bool {
 
 // adviseOnHistory says how the user can complete r.
 func (r *repository) adviseOnHistory(ctx context.Context, err error) error {
-	err = failure.Advise(err, withoutHistory)
+	err = failure.Advise(err, adviceNoHistory)
 	if r.temporary {
 		return err
 	}
@@ -183,7 +183,7 @@ func (r *repository) listTags(ctx context.Context, tags map[string]earlierTag) e
 			if tag.commit, err = r.output(ctx, "rev-parse", "--verify", fields[1]+"^{}"); err != nil {
 				return err
 			}
-			tag = tag.blank(fields[5])
+			tag = tag.blanked(fields[5])
 		}
 		tags[tag.name] = tag
 	}

@@ -82,7 +82,7 @@ func (l *loader) readTags(h *history, rules *tagRules) error {
 	}
 	list := h.pack.objects[at]
 	list.used = true
-	if err := l.read(list); err != nil {
+	if err := l.readBlob(list); err != nil {
 		return err
 	}
 	if err := newHistoryBudgets(h.full).tags.spend(int64(bytes.Count(list.data, []byte("\n")))); err != nil {
@@ -126,9 +126,9 @@ func (h *history) addTag(line string, rules *tagRules) error {
 // taggerTime finds the seconds in the headers of a tag. The oldest tags have no tagger.
 var taggerTime = regexp.MustCompile(`(?m)^tagger .*> (\d+) `)
 
-// blank returns the tag with a new object that has only its name, its commit and the time in
+// blanked returns the tag with a new object that has only its name, its commit and the time in
 // headers. For git describe it is as good as the original.
-func (t earlierTag) blank(headers string) earlierTag {
+func (t earlierTag) blanked(headers string) earlierTag {
 	var seconds uint64
 	if m := taggerTime.FindStringSubmatch(headers); m != nil {
 		seconds, _ = strconv.ParseUint(m[1], 10, 32) // the largest, if it is too large
@@ -160,7 +160,7 @@ func (t *Tree) RestrictTags(ctx context.Context, keys []policy.TagKey, harmless 
 				continue
 			case tag.object != nil:
 				blanked = append(blanked, tag.name)
-				tag = tag.blank(headers(tag.object.data))
+				tag = tag.blanked(headers(tag.object.data))
 			}
 			kept = append(kept, tag)
 		}

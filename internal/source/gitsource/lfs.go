@@ -67,7 +67,7 @@ func (l *loader) checkLFS(s Selection) error {
 	l.tree.LFS = objects
 	missing := slices.DeleteFunc(slices.Clone(objects), func(o LFSObject) bool { return slices.Contains(s.Inputs, o.SHA256) })
 	if len(missing) > 0 {
-		return classifiedError{&missingLFS{objects: missing, commit: l.tree.Commit, inputs: len(s.Inputs)}, ErrMalformed}
+		return classifiedError{&missingLFSError{objects: missing, commit: l.tree.Commit, inputs: len(s.Inputs)}, ErrMalformed}
 	}
 	return nil
 }
@@ -82,7 +82,7 @@ func (l *loader) findLFSPointers(dir *node, usesLFS bool) ([]*node, error) {
 		usesLFS = false
 	}
 	if own := dir.child(".gitattributes"); own != nil && own.mode.IsRegular() {
-		if err := l.read(own.blob); err != nil {
+		if err := l.readBlob(own.blob); err != nil {
 			return nil, err
 		}
 		usesLFS = usesLFS || lfsFilter.Match(own.blob.data)
@@ -125,7 +125,7 @@ func (l *loader) readLFSPointers(pointers []*node) ([]LFSObject, error) {
 }
 
 func (l *loader) readLFSPointer(n *node) (LFSObject, error) {
-	if err := l.read(n.blob); err != nil {
+	if err := l.readBlob(n.blob); err != nil {
 		return LFSObject{}, err
 	}
 	values := plainLFSPointer.FindStringSubmatch(string(n.blob.data))

@@ -15,11 +15,11 @@ import (
 // MaxInputs is how many inputs a build file may have.
 const MaxInputs = 128
 
-// ownServer stands in the URL of a file that the user has to upload.
-const ownServer = "SERVER"
+// serverPlaceholder stands in the URL of a file that the user has to upload.
+const serverPlaceholder = "SERVER"
 
-// missingLFS says that the build file has no inputs for some Git LFS objects.
-type missingLFS struct {
+// missingLFSError says that the build file has no inputs for some Git LFS objects.
+type missingLFSError struct {
 	objects    []LFSObject
 	commit     string
 	inputs     int    // how many the build file has
@@ -27,7 +27,7 @@ type missingLFS struct {
 }
 
 // Error implements error.
-func (m *missingLFS) Error() string {
+func (m *missingLFSError) Error() string {
 	text := fmt.Sprintf("%q is a Git LFS pointer, and no input of the build file has its SHA-256", m.objects[0].path)
 	if further := len(m.objects) - 1; further > 0 {
 		text += ", nor the SHA-256 of " + words.Count(further, "other pointer")
@@ -35,10 +35,10 @@ func (m *missingLFS) Error() string {
 	return text
 }
 
-func (m *missingLFS) fitsBuildFile() bool { return m.inputs+len(m.objects) <= MaxInputs }
+func (m *missingLFSError) fitsBuildFile() bool { return m.inputs+len(m.objects) <= MaxInputs }
 
 // LinesToPaste returns what the build file lacks.
-func (m *missingLFS) LinesToPaste() []string {
+func (m *missingLFSError) LinesToPaste() []string {
 	if !m.fitsBuildFile() {
 		return nil
 	}
@@ -53,18 +53,18 @@ func (m *missingLFS) LinesToPaste() []string {
 	return lines
 }
 
-// urlOf returns where a forge serves an object, or else a URL with [ownServer].
-func (m *missingLFS) urlOf(o LFSObject) string {
+// urlOf returns where a forge serves an object, or else a URL with [serverPlaceholder].
+func (m *missingLFSError) urlOf(o LFSObject) string {
 	file := (&url.URL{Path: o.path}).EscapedPath()
 	if files := m.filesAtForge(); files != "" && !o.inSubmodule {
 		return files + file
 	}
-	return "https://" + ownServer + "/" + file
+	return "https://" + serverPlaceholder + "/" + file
 }
 
 // filesAtForge returns the URL below which the repository's forge serves the commit's files, with their
 // content in place of pointers. It is empty if the host does not tell which forge that is.
-func (m *missingLFS) filesAtForge() string {
+func (m *missingLFSError) filesAtForge() string {
 	a, _ := parseAddress(m.repository)
 	host, _, _ := strings.Cut(a.host, ":")
 	if a.scheme == "https://" {
@@ -84,7 +84,7 @@ func (m *missingLFS) filesAtForge() string {
 
 // adviseOnLFS adds the next steps to an error about missing inputs. It returns other errors as they are.
 func adviseOnLFS(err error, repository, subdirectory string) error {
-	m, ok := errors.AsType[*missingLFS](err)
+	m, ok := errors.AsType[*missingLFSError](err)
 	if !ok {
 		return err
 	}
@@ -95,7 +95,7 @@ func adviseOnLFS(err error, repository, subdirectory string) error {
 	}
 	before := "push commit " + m.commit + " unchanged, since the URLs name it"
 	if m.filesAtForge() == "" || slices.ContainsFunc(m.objects, func(o LFSObject) bool { return o.inSubmodule }) {
-		before = "put the files on a web server that the rebuilders can reach, and write its name in place of " + ownServer
+		before = "put the files on a web server that the rebuilders can reach, and write its name in place of " + serverPlaceholder
 	}
 	place := path.Join(subdirectory, ".reprosign.yaml")
 	if m.inputs > 0 {

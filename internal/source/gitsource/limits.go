@@ -69,10 +69,10 @@ func newBudgets() *budgets {
 
 // newHistoryBudgets returns what reading the histories of one source may cost.
 func newHistoryBudgets(full bool) *budgets {
-	where := " in its history; " + withoutHistory
+	where := " in its history; " + adviceNoHistory
 	tags := budget{what: "tags" + where, limit: maxEarlierTags}
 	if full {
-		where = " in its history, where every earlier version of a file counts in full; " + withoutFullHistory
+		where = " in its history, where every earlier version of a file counts in full; " + adviceNoFullHistory
 	}
 	size := budget{what: "bytes" + where, limit: maxHistoryBytes}
 	return &budgets{

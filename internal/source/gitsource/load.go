@@ -31,8 +31,8 @@ func (r packRequest) name() string {
 	return PackName(r.commit)
 }
 
-// owner names the commit in a message.
-func (r packRequest) owner() string {
+// describe names the commit in a message.
+func (r packRequest) describe() string {
 	if r.path == "" {
 		return "commit " + r.commit
 	}
@@ -85,7 +85,7 @@ func load(ctx context.Context, commit, tag string, selector Selector, find finde
 
 func (l *loader) load(ctx context.Context, selector Selector) error {
 	t := l.tree
-	p, err := l.pack(ctx, packRequest{commit: t.Commit})
+	p, err := l.loadPack(ctx, packRequest{commit: t.Commit})
 	if err != nil {
 		return err
 	}
@@ -97,7 +97,7 @@ func (l *loader) load(ctx context.Context, selector Selector) error {
 			return err
 		}
 	}
-	if t.Time, err = l.repository(ctx, t.top, position{pack: p}); err != nil {
+	if t.Time, err = l.loadRepository(ctx, t.top, position{pack: p}); err != nil {
 		return err
 	}
 	var selection Selection
@@ -115,8 +115,8 @@ func (l *loader) load(ctx context.Context, selector Selector) error {
 	return l.checkLFS(selection)
 }
 
-// pack reads the pack of a commit, unless another submodule has the same commit.
-func (l *loader) pack(ctx context.Context, want packRequest) (*pack, error) {
+// loadPack reads the pack of a commit, unless another submodule has the same commit.
+func (l *loader) loadPack(ctx context.Context, want packRequest) (*pack, error) {
 	p := l.tree.packs[want.commit]
 	if p == nil {
 		path, err := l.find(ctx, want)
@@ -131,8 +131,8 @@ func (l *loader) pack(ctx context.Context, want packRequest) (*pack, error) {
 	return p, l.checkout.spend(p.size)
 }
 
-// repository fills dir with the tree of a pack's commit, and returns the time of that commit.
-func (l *loader) repository(ctx context.Context, dir *node, at position) (time.Time, error) {
+// loadRepository fills dir with the tree of a pack's commit, and returns the time of that commit.
+func (l *loader) loadRepository(ctx context.Context, dir *node, at position) (time.Time, error) {
 	p := at.pack
 	dir.repository = p
 	l.tree.repositories = append(l.tree.repositories, dir)
@@ -144,7 +144,7 @@ func (l *loader) repository(ctx context.Context, dir *node, at position) (time.T
 	if err != nil {
 		return time.Time{}, fmt.Errorf("reading commit %s: %w", p.commit, err)
 	}
-	if err := l.directory(ctx, dir, tree, at); err != nil {
+	if err := l.loadDirectory(ctx, dir, tree, at); err != nil {
 		return time.Time{}, err
 	}
 	if i := slices.IndexFunc(p.objects, func(o *object) bool { return !o.used }); i >= 0 {
@@ -154,8 +154,8 @@ func (l *loader) repository(ctx context.Context, dir *node, at position) (time.T
 	return committed, nil
 }
 
-// directory fills dir with the entries of a tree.
-func (l *loader) directory(ctx context.Context, dir *node, id string, at position) error {
+// loadDirectory fills dir with the entries of a tree.
+func (l *loader) loadDirectory(ctx context.Context, dir *node, id string, at position) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -174,7 +174,7 @@ func (l *loader) directory(ctx context.Context, dir *node, id string, at positio
 			return malformed("tree %s of %q: %w", id, "./"+at.dir, err)
 		}
 		n := &node{name: e.name, mode: e.mode, parent: dir}
-		if err := l.entry(ctx, n, e, at); err != nil {
+		if err := l.loadEntry(ctx, n, e, at); err != nil {
 			return err
 		}
 		dir.children = append(dir.children, n)
@@ -198,8 +198,8 @@ func (l *loader) directory(ctx context.Context, dir *node, id string, at positio
 	return nil
 }
 
-// entry checks an entry of the directory at a place, and fills its node.
-func (l *loader) entry(ctx context.Context, n *node, e entry, at position) error {
+// loadEntry checks an entry of the directory at a place, and fills its node.
+func (l *loader) loadEntry(ctx context.Context, n *node, e entry, at position) error {
 	path := at.dir + e.name
 	if err := checkName(e.name, path, e.mode == modeLink); err != nil {
 		return err
@@ -215,7 +215,7 @@ func (l *loader) entry(ctx context.Context, n *node, e entry, at position) error
 		l.pending = append(l.pending, pendingSubmodule{n, at})
 		return nil
 	case e.mode.IsDir():
-		return l.directory(ctx, n, e.id, at)
+		return l.loadDirectory(ctx, n, e.id, at)
 	}
 	var err error
 	if n.blob, err = at.pack.use(e.id, kindBlob); err != nil {
@@ -227,7 +227,7 @@ func (l *loader) entry(ctx context.Context, n *node, e entry, at position) error
 	if n.blob.size == 0 || n.blob.size > maxPath {
 		return malformed("the target of symbolic link %q has %d bytes, 1 to %d allowed", path, n.blob.size, maxPath)
 	}
-	if err := l.read(n.blob); err != nil {
+	if err := l.readBlob(n.blob); err != nil {
 		return err
 	}
 	if bytes.IndexByte(n.blob.data, 0) >= 0 {
@@ -245,7 +245,7 @@ func (l *loader) loadSubmodules(ctx context.Context, skip []string) error {
 		if slices.Contains(skip, path) {
 			continue
 		}
-		if err := l.submodule(ctx, s.dir, path, s.at); err != nil {
+		if err := l.loadSubmodule(ctx, s.dir, path, s.at); err != nil {
 			return err
 		}
 		if err := l.loadSubmodules(ctx, skip); err != nil {
@@ -255,7 +255,7 @@ func (l *loader) loadSubmodules(ctx context.Context, skip []string) error {
 	return nil
 }
 
-func (l *loader) submodule(ctx context.Context, dir *node, path string, at position) error {
+func (l *loader) loadSubmodule(ctx context.Context, dir *node, path string, at position) error {
 	at.nesting++
 	if at.nesting > maxNesting {
 		return malformed("submodule %q is nested in more than %d repositories", path, maxNesting)
@@ -263,19 +263,19 @@ func (l *loader) submodule(ctx context.Context, dir *node, path string, at posit
 	if err := l.submodules.spend(1); err != nil {
 		return err
 	}
-	p, err := l.pack(ctx, packRequest{commit: dir.gitlink, parent: at.pack.commit, path: strings.TrimPrefix(path, at.root)})
+	p, err := l.loadPack(ctx, packRequest{commit: dir.gitlink, parent: at.pack.commit, path: strings.TrimPrefix(path, at.root)})
 	if err != nil {
 		return err
 	}
 	l.tree.Submodules = append(l.tree.Submodules, path)
 	at.pack = p
 	at.root = at.dir
-	_, err = l.repository(ctx, dir, at)
+	_, err = l.loadRepository(ctx, dir, at)
 	return err
 }
 
-// read keeps the content of a blob in memory.
-func (l *loader) read(blob *object) error {
+// readBlob keeps the content of a blob in memory.
+func (l *loader) readBlob(blob *object) error {
 	if err := l.metadata.spend(blob.size); err != nil || blob.data != nil {
 		return err
 	}

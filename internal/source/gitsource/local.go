@@ -98,9 +98,9 @@ func (r *repository) commitOf(ctx context.Context, name string) (string, error) 
 	return r.output(ctx, "rev-parse", "--verify", name+"^{commit}")
 }
 
-// dirty reports whether commit is the HEAD of a checkout whose files differ from it. The answer
+// isDirty reports whether commit is the HEAD of a checkout whose files differ from it. The answer
 // only serves for a warning, so a failure of git status, such as of a filter, stops no release.
-func (r *repository) dirty(ctx context.Context, commit string) bool {
+func (r *repository) isDirty(ctx context.Context, commit string) bool {
 	if r.temporary {
 		return false
 	}

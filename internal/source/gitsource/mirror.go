@@ -17,9 +17,9 @@ import (
 // cloneTimeout leaves time for the largest repositories, such as the Linux repository.
 const cloneTimeout = 2 * time.Hour
 
-// anonymous keeps the user's settings and passwords from git. The URL of a mirror is the choice of
+// anonymousEnv keeps the user's settings and passwords from git. The URL of a mirror is the choice of
 // a stranger, and a publisher must not pin what only its own credentials can download.
-var anonymous = []string{
+var anonymousEnv = []string{
 	"HOME=" + os.DevNull, "XDG_CONFIG_HOME=" + os.DevNull, "NETRC=" + os.DevNull,
 	"GIT_CONFIG_GLOBAL=" + os.DevNull, "GIT_CONFIG_NOSYSTEM=1", "GIT_CONFIG_COUNT=0", "GIT_CONFIG_PARAMETERS=", "GIT_ATTR_NOSYSTEM=1",
 	"GIT_ASKPASS=", "SSH_ASKPASS=", "GIT_TERMINAL_PROMPT=0", "GIT_ALLOW_PROTOCOL=https:http:git",
@@ -55,8 +55,8 @@ func Clone(ctx context.Context, url, dir string) (*Mirror, error) {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, cloneTimeout, fmt.Errorf("timeout: the download took more than %v", cloneTimeout))
 	defer cancel()
-	around := &repository{dir: filepath.Dir(m.repository.dir)}
-	err = around.run(ctx, nil, nil, anonymous, "clone", "--quiet", "--mirror", "--template=", "--", url, m.repository.dir)
+	parent := &repository{dir: filepath.Dir(m.repository.dir)}
+	err = parent.run(ctx, nil, nil, anonymousEnv, "clone", "--quiet", "--mirror", "--template=", "--", url, m.repository.dir)
 	if err != nil {
 		return nil, failure.New(failure.Unavailable, fmt.Errorf("downloading from %s: %w", url, err))
 	}
@@ -72,14 +72,14 @@ func (m *Mirror) Commit() string { return m.pin.Commit }
 
 // Export is [Mirror.Archive] with the attributes export-subst and export-ignore in force.
 func (m *Mirror) Export(ctx context.Context, w io.Writer) error {
-	env := append(slices.Clone(anonymous), "GIT_CONFIG_PARAMETERS='core.abbrev=no'")
+	env := append(slices.Clone(anonymousEnv), "GIT_CONFIG_PARAMETERS='core.abbrev=no'")
 	return m.repository.run(ctx, nil, w, env, "archive", "--format=tar", m.pin.Commit)
 }
 
 // git runs git in the mirror, and returns what it prints without the last line feed.
 func (m *Mirror) git(ctx context.Context, input string, args ...string) (string, error) {
 	out := &cappedBuffer{limit: maxOutput}
-	if err := m.repository.run(ctx, strings.NewReader(input), out, anonymous, args...); err != nil {
+	if err := m.repository.run(ctx, strings.NewReader(input), out, anonymousEnv, args...); err != nil {
 		return "", err
 	}
 	if out.overflow {

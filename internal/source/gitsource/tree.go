@@ -54,7 +54,7 @@ func Open(ctx context.Context, commit, tag string, packs []string, selector Sele
 		case want.historyOf != nil:
 			return "", contradiction("the request lacks %s", want.name())
 		default:
-			return "", contradiction("there is no pack for %s", want.owner())
+			return "", contradiction("there is no pack for %s", want.describe())
 		}
 	})
 	if err != nil {
