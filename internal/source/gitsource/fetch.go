@@ -15,13 +15,12 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// Options are the choices of [Fetch].
 type Options struct {
 	// Commit is the full id of the commit that the tag must name. Empty accepts any.
 	Commit string
-	// Untagged accepts a checkout whose HEAD has no tag, if the target names none.
+	// Untagged permits a checkout whose HEAD has no tag, if the target does not name a tag.
 	Untagged bool
-	// Select says which submodules and histories are packed.
+	// Select decides which submodules and histories are packed.
 	Select Selector
 	// Progress gets one line before each download. It may be nil.
 	Progress io.Writer
@@ -30,9 +29,9 @@ type Options struct {
 // Source is a commit that [Fetch] has packed and checked.
 type Source struct {
 	*Tree
-	// Repository says where the commit is from, for the public. It has no credentials. For a
-	// repository on this machine it is the URL of its origin. Without one on a server, it is the
-	// file URL that the user gave, or else the name of the directory.
+	// Repository is the public name of the commit's repository, without credentials. For a
+	// local repository, it is the URL of its origin. If there is no origin on a server, it
+	// is the file URL that the user gave, or else the name of the directory.
 	Repository string
 	// Subdirectory is the path of the project in the tree, or empty for its top.
 	Subdirectory string
@@ -40,10 +39,10 @@ type Source struct {
 	Name string
 	// Packs are sorted by name, and have no URLs.
 	Packs []attest.Source
-	// Dirty says that the commit is the HEAD of a checkout with uncommitted changes or untracked
-	// files. These are not in the packs.
+	// Dirty is true if the commit is the HEAD of a checkout with uncommitted changes or
+	// untracked files. These are not in the packs.
 	Dirty bool
-	// Warnings say how the tag and the history may differ from what the user expects.
+	// Warnings describe how the tag and the history may differ from what the user expects.
 	Warnings []string
 }
 
@@ -126,7 +125,8 @@ func (f *fetcher) fetch(ctx context.Context, t Target) (*Source, error) {
 	return s, nil
 }
 
-// write writes one pack of a release.
+// write writes the pack that want requests: a history, the released commit, or a
+// submodule's commit.
 func (f *fetcher) write(ctx context.Context, want packRequest, release resolvedTag) (attest.Source, error) {
 	switch {
 	case want.historyOf != nil:

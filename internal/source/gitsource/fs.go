@@ -11,8 +11,9 @@ import (
 
 var _ fs.ReadLinkFS = (*Tree)(nil)
 
-// Open implements [fs.FS]. It follows links. For one that leaves the tree, leads into .git or is a
-// loop, the error wraps [ErrMalformed]. As in Git, a name need not be UTF-8.
+// Open implements [fs.FS]. It follows symlinks. If a symlink leaves the tree, leads into
+// .git or forms a loop, the error wraps [ErrMalformed]. As in Git, name need not be valid
+// UTF-8.
 func (t *Tree) Open(name string) (fs.File, error) {
 	n, err := t.lookup("open", name, true)
 	if err != nil {
@@ -60,7 +61,8 @@ func (t *Tree) lookup(op, name string, followLast bool) (*node, error) {
 		next := r.at.child(part)
 		err := r.step(part, followLast || i < len(parts)-1)
 		if err != nil && next != nil && t.anyLinks {
-			// To call it missing would be wrong: the build may find a file there.
+			// Reporting the file as missing would be wrong, because the build may find a
+			// file behind this symlink.
 			return nil, &fs.PathError{Op: op, Path: name, Err: unsafeLink(next, err)}
 		}
 		if err != nil || r.absent {

@@ -18,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Limits of what is kept of git's output, in bytes. The longest output lists all objects.
+// Limits on the captured output of git, in bytes. The longest output lists all objects.
 const (
 	maxOutput = 65 * maxObjects
 	maxStderr = 2 << 10
@@ -30,16 +30,17 @@ var repositoryVariables = []string{
 	"GIT_INDEX_FILE", "GIT_NAMESPACE", "GIT_OBJECT_DIRECTORY", "GIT_PREFIX", "GIT_QUARANTINE_PATH", "GIT_SHALLOW_FILE", "GIT_WORK_TREE",
 }
 
-// repository is a repository on this machine, for the program git.
+// repository is a local repository in which git is run.
 type repository struct {
 	dir string
 	// temporary is true for a bare repository that a download made, and false for the user's checkout.
 	temporary bool
-	// byGitDir says that dir is the user's .git directory, or a bare repository of the user.
+	// byGitDir is true if dir is the user's .git directory or bare repository.
 	byGitDir bool
-	// url is where it came from. Relative URLs of submodules start there.
+	// url is the repository's origin, and the base for relative URLs of submodules. For a
+	// checkout without an origin, it equals dir.
 	url string
-	// fetchEnv has the variables for downloads from url.
+	// fetchEnv holds additional environment variables for downloads from url.
 	fetchEnv []string
 	// alternate is a further directory of objects, or empty.
 	alternate string
@@ -73,8 +74,10 @@ func gitFailedWith(err error, texts ...string) bool {
 	return ok && slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(e.stderr, text) })
 }
 
-// run runs git with the user's settings for the network, but without hooks, replaced objects, grafts and
-// maintenance. Git asks for passwords only if a person is at the terminal.
+// run runs git in r, with env added to the environment. It keeps the user's network
+// settings, but disables hooks, replacement objects, grafts and maintenance. Git prompts
+// for passwords only if standard input is a terminal. A failure is a [gitError], unless ctx
+// is done.
 func (r *repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, env []string, args ...string) error {
 	where := []string{"-C", r.dir}
 	if r.temporary || r.byGitDir {
@@ -111,7 +114,8 @@ func (r *repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer,
 		}
 		text := stderr.kept.String()
 		if stderr.overflow {
-			// A URL that is cut off could keep its password.
+			// Drop the last word, because the password in a truncated URL might not be
+			// recognized and redacted.
 			text = text[:strings.LastIndexAny(text, " \n")+1]
 		}
 		return &gitError{args[0], words.Plain(withoutCredentials(strings.Join(strings.Fields(text), " "))), err}
@@ -131,7 +135,8 @@ func (r *repository) output(ctx context.Context, args ...string) (string, error)
 	return strings.TrimSuffix(out.kept.String(), "\n"), nil
 }
 
-// cappedBuffer keeps the first bytes that are written to it.
+// cappedBuffer keeps the first limit bytes that are written to it. It discards the rest and
+// sets overflow.
 type cappedBuffer struct {
 	kept     bytes.Buffer
 	limit    int

@@ -27,7 +27,8 @@ const gitConfig = `[core]
 	active = .
 `
 
-// gitFiles returns the files of the .git directory for the top directory of a repository.
+// gitFiles returns the contents of the .git directory for the repository at top, by
+// relative path.
 func (w *writer) gitFiles(top *node) (map[string]io.Reader, error) {
 	p := top.repository
 	t := w.tree
@@ -67,7 +68,7 @@ func (w *writer) addPack(files map[string]io.Reader, p *pack) error {
 	return err
 }
 
-// gitPath returns the path of the pack's files in .git, without their endings.
+// gitPath returns the path of the pack's files in .git, without their extensions.
 func (p *pack) gitPath() string { return fmt.Sprintf("objects/pack/pack-%x", p.checksum) }
 
 // writeGitDirectory writes the .git directory for the top directory of a repository.

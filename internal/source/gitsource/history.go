@@ -8,17 +8,20 @@ import (
 	"strings"
 )
 
-// history is what precedes the commit of a pack.
+// history holds the ancestors of a pack's commit and their tags, for commands such as git
+// describe. It is stored in a pack of its own. Unless it is full, it has no files of
+// earlier commits, and only the trees of the parents.
 type history struct {
 	pack *pack
 	tags []earlierTag // sorted by name
 	full bool         // it has the trees and files of all ancestors
 }
 
-// adviceNoHistory is the way out if a history cannot be packed.
+// adviceNoHistory is the advice for the user if a history cannot be packed.
 const adviceNoHistory = "if the build does not read the history, commit history: false in .reprosign.yaml"
 
-// adviceNoFullHistory is the way out if the files of earlier commits cannot be packed.
+// adviceNoFullHistory is the advice for the user if the files of earlier commits cannot be
+// packed.
 const adviceNoFullHistory = "remove history: full from .reprosign.yaml, and change the build so that it does not ask git for earlier files, as git log --stat does"
 
 // loadHistories reads and checks the history of the repository and of each submodule.
@@ -32,7 +35,7 @@ func (l *loader) loadHistories(ctx context.Context, full bool) error {
 		p := dir.repository
 		want := packRequest{commit: p.commit, path: dir.path(), historyOf: p, full: full && dir == l.tree.top}
 		if want.path == "" && len(p.parents()) == 0 {
-			continue // nothing precedes a first commit, but a submodule has tags on its own
+			continue // a root commit has no history, but in a submodule it can have tags
 		}
 		if p.history == nil {
 			if err := l.loadHistory(ctx, want, b); err != nil {
@@ -49,6 +52,9 @@ func (l *loader) loadHistories(ctx context.Context, full bool) error {
 	return nil
 }
 
+// loadHistory reads the history pack that want requests, and attaches it to want.historyOf.
+// The pack must hold exactly the objects that the history requires: each step marks its
+// objects as used, and an unused object is an error.
 func (l *loader) loadHistory(ctx context.Context, want packRequest, b *budgets) error {
 	path, err := l.find(ctx, want)
 	if err != nil {
@@ -81,7 +87,8 @@ func (l *loader) loadHistory(ctx context.Context, want packRequest, b *budgets) 
 	return nil
 }
 
-// useAncestors requires every ancestor of a pack's commit, and returns their ids.
+// useAncestors marks every ancestor of own's commit as used, and returns their IDs. It
+// fails if the history pack lacks an ancestor.
 func (h *history) useAncestors(own *pack) ([]string, error) {
 	var ancestors []string
 	for queue := own.parents(); len(queue) > 0; queue = queue[1:] {
@@ -99,9 +106,11 @@ func (h *history) useAncestors(own *pack) ([]string, error) {
 	return ancestors, nil
 }
 
-// useTrees requires the tree objects of some ancestors, and in a full history also their files, unless
-// the commit has them too. Every history has the trees of the parents: builds often ask git show --no-patch
-// for the date, and that compares the trees although it prints nothing of them.
+// useTrees marks the tree objects of ancestors as used, and in a full history also their
+// files. It skips objects that own has, and fails if the history pack lacks any other.
+//
+// Every history needs the trees of the parents, because builds often get the date from git
+// show --no-patch, which compares the trees although it prints no diff.
 func (h *history) useTrees(own *pack, ancestors []string) error {
 	advice := adviceNoHistory
 	if h.full {
@@ -146,8 +155,9 @@ func (p *pack) parents() []string {
 	return slices.Compact(parents)
 }
 
-// commitLinks returns the ids that a commit begins with. As for git, the rest may be anything: old
-// commits have broken dates, no author, or text in any encoding.
+// commitLinks returns the IDs of the tree and the parents in the commit object data. Like
+// git, it ignores the rest: old commits have broken dates, no author, or text in any
+// encoding.
 func commitLinks(data []byte) (tree string, parents []string) {
 	take := func(key string) string {
 		line, rest, _ := bytes.Cut(data, []byte("\n"))

@@ -15,7 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// writeHistory writes the pack with the history of a commit whose own pack was written.
+// writeHistory writes the history pack that want requests. The commit's own pack must have
+// been written before.
 func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release resolvedTag) (attest.Source, error) {
 	given := f.repositories[want.commit]
 	r, err := f.withHistory(ctx, given, want)
@@ -31,7 +32,7 @@ func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release re
 		return attest.Source{}, given.adviseOnHistory(ctx, err)
 	}
 	all := map[string]earlierTag{}
-	// A tag that was not pushed counts too, but the origin has the last word.
+	// Include local tags that were not pushed. If the names collide, the origin's tag wins.
 	for _, from := range slices.Compact([]*repository{given, r}) {
 		if err := from.listTags(ctx, all); err != nil {
 			return attest.Source{}, err
@@ -39,7 +40,7 @@ func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release re
 	}
 	tags := f.chooseTags(all, newTagRules(want, release.tag, ancestors))
 	if want.path == "" {
-		if release.replaces(all[release.tag]) { // the origin did not answer when it was asked for the tag
+		if release.replaces(all[release.tag]) { // originalTagObject could not reach the origin
 			return attest.Source{}, given.adviseOnReplacedTag(ctx, replacedTagError(release.tag))
 		}
 		f.warnOfTags(r, release, tags)
@@ -63,8 +64,9 @@ func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release re
 	return r.writePack(ctx, f.dir, content)
 }
 
-// withHistory returns r if it has all history and tags. Otherwise it downloads them from r's origin
-// into a temporary repository, which also sees the objects of r.
+// withHistory returns r if it has the complete history and tags. Otherwise it downloads
+// them from r's origin into a temporary repository, which uses the objects of r as an
+// alternate.
 func (f *fetcher) withHistory(ctx context.Context, r *repository, want packRequest) (*repository, error) {
 	lacksFiles := want.full && r.isPartial(ctx)
 	if !r.temporary && !r.isShallow(ctx) && !r.omitsTags(ctx) && !lacksFiles {
@@ -75,7 +77,7 @@ func (f *fetcher) withHistory(ctx context.Context, r *repository, want packReque
 	}
 	url := r.url
 	if filepath.IsAbs(url) {
-		url = fileURL(url) // git filters nothing for a path
+		url = fileURL(url) // git ignores --filter for a plain path
 	}
 	f.announce("the history", url)
 	whole, err := f.newRepository(ctx, url, formatOf(want.commit), r.fetchEnv)
@@ -89,7 +91,8 @@ func (f *fetcher) withHistory(ctx context.Context, r *repository, want packReque
 	if err := whole.fetch(ctx, filter, "--", url, allBranches, allTags); err != nil {
 		return nil, r.adviseOnHistory(ctx, downloadError(url, err))
 	}
-	// Only now, or git would take the commits of r for complete.
+	// Set the alternate only after the fetch. Otherwise git would assume that the commits
+	// of r have their full history.
 	whole.alternate, err = r.output(ctx, "rev-parse", "--git-path", "objects")
 	if !filepath.IsAbs(whole.alternate) {
 		whole.alternate = filepath.Join(r.dir, whole.alternate)
@@ -97,7 +100,8 @@ func (f *fetcher) withHistory(ctx context.Context, r *repository, want packReque
 	return whole, err
 }
 
-// isShallow is false if git fails. Then later commands fail too.
+// isShallow reports whether r is a shallow clone. It returns false if git fails; later
+// commands then report the failure.
 func (r *repository) isShallow(ctx context.Context) bool {
 	answer, _ := r.output(ctx, "rev-parse", "--is-shallow-repository")
 	return answer == "true"
@@ -109,7 +113,7 @@ func (r *repository) isPartial(ctx context.Context) bool {
 	return answer == "true"
 }
 
-// omitsTags reports whether r was cloned with --no-tags, and has not got them since.
+// omitsTags reports whether r was cloned with --no-tags and still has at most one tag.
 func (r *repository) omitsTags(ctx context.Context) bool {
 	if option, _ := r.output(ctx, "config", "--get", "remote.origin.tagOpt"); option != "--no-tags" {
 		return false
@@ -118,7 +122,8 @@ func (r *repository) omitsTags(ctx context.Context) bool {
 	return !strings.Contains(tags, "\n")
 }
 
-// adviseOnHistory says how the user can complete r.
+// adviseOnHistory adds advice to err: how to build without history, and for a checkout how
+// to complete it.
 func (r *repository) adviseOnHistory(ctx context.Context, err error) error {
 	err = failure.Advise(err, adviceNoHistory)
 	if r.temporary {
@@ -142,7 +147,8 @@ func (r *repository) listHistory(ctx context.Context, own *pack, full bool) (anc
 	if len(own.parents()) == 0 {
 		return nil, nil, nil
 	}
-	// With the list of tags, that many are past the limit.
+	// Stopping at maxHistoryObjects cannot truncate an acceptable history: with the list of
+	// tags, so many commits exceed the limit.
 	commits, err := r.output(ctx, "rev-list", "--max-count="+strconv.Itoa(maxHistoryObjects), own.commit+"^@", "--")
 	if err != nil {
 		return nil, nil, err
@@ -161,7 +167,9 @@ func (r *repository) listHistory(ctx context.Context, own *pack, full bool) (anc
 	return ancestors, contents, err
 }
 
-// listTags adds all tags of r to a map. Their objects have only an id, unless r does not store them.
+// listTags adds the tags of r to tags, replacing entries of the same name. A tag object
+// that r stores has only its id set. An unusable tag object is replaced by a generated
+// object, which also has data.
 func (r *repository) listTags(ctx context.Context, tags map[string]earlierTag) error {
 	list, err := r.output(ctx, "for-each-ref", "--format=%(refname:strip=2)%00%(objectname)%00%(type)%00%(object)%00%(tag)%00tagger %(tagger)", "refs/tags")
 	if err != nil {
@@ -179,7 +187,8 @@ func (r *repository) listTags(ctx context.Context, tags map[string]earlierTag) e
 			tag.commit = fields[3]
 			tag.object = &object{id: fields[1]}
 		default:
-			// It was renamed, or is the tag of a tag. Rebuilders refuse both, and nobody can repair an old tag.
+			// The tag was renamed, or points to another tag. Rebuilders reject both, and an
+			// old tag cannot be fixed, so generate a substitute.
 			if tag.commit, err = r.output(ctx, "rev-parse", "--verify", fields[1]+"^{}"); err != nil {
 				return err
 			}

@@ -12,19 +12,22 @@ import (
 // historyConfig keeps git show --no-patch from reading the files of the parents.
 const historyConfig = "[diff]\n\trenames = false\n"
 
-// watchConfig makes the repository a partial clone, so git asks for each object that it lacks. The
-// "remote" is a command that only creates a file; see git-remote-ext(1). It has no section of its
-// own, or git remote and git fetch would find it.
+// watchConfig makes the repository a partial clone, so git tries to fetch each object that
+// it lacks. The "remote" is a command that only creates the marker file; see
+// git-remote-ext(1). It has no remote section, so that git remote and git fetch do not find
+// it.
 const watchConfig = `[extensions]
 	partialclone = "ext::/bin/sh -c :>\"$0\" %s"
 [protocol "ext"]
 	allow = always
 `
 
-// watchEscapes quotes a path for git-remote-ext, and then for the file of settings.
+// watchEscapes escapes a path for git-remote-ext, and then for the syntax of Git's config
+// file.
 var watchEscapes = strings.NewReplacer("%", "%%", " ", "% ", `\`, `\\`, `"`, `\"`, "\n", `\n`)
 
-// addHistory adds a history to the files of a .git directory, and returns the settings that it needs.
+// addHistory adds the pack and tags of h to files, the contents of a .git directory. It
+// returns the text to append to the Git config.
 func (w *writer) addHistory(files map[string]io.Reader, h *history) (config string, err error) {
 	if err := w.addPack(files, h.pack); err != nil {
 		return "", err

@@ -18,7 +18,7 @@ type earlierTag struct {
 	object       *object // nil for a lightweight tag
 }
 
-// id returns what the tag's reference holds.
+// id returns the object ID that the tag's ref points to.
 func (t earlierTag) id() string {
 	if t.object != nil {
 		return t.object.id
@@ -26,19 +26,24 @@ func (t earlierTag) id() string {
 	return t.commit
 }
 
-// plainTagName matches names that stay text in a shell, a Makefile or a string of a program.
-// Git also allows quotes, $, ; and the like.
+// plainTagName matches names without special characters of a shell, a Makefile or a string
+// literal. Git also allows quotes, $, ; and the like.
 var plainTagName = regexp.MustCompile(`^(\w|@\w)[\w.+/@-]*$`)
 
-// tagRules say which tags a history may have.
+// tagRules decides which tags a history may have.
 type tagRules struct {
+	// commits is the set of commits that a tag may point to.
 	commits map[string]bool
+	// release is the name of the released tag. It is empty for a submodule.
 	release string
-	names   map[string]bool
+	// names is the set of tag names that are taken.
+	names map[string]bool
 }
 
-// newTagRules allows no further tag on the released commit. git describe could prefer such a tag,
-// for example the tag of a release candidate, and the build would get another version.
+// newTagRules returns the rules for the history that want requests. Tags may point to
+// ancestors, and in a submodule also to its commit. The released commit may have no other
+// tag, because git describe could prefer it, for example the tag of a release candidate,
+// and the build would get another version.
 func newTagRules(want packRequest, release string, ancestors []string) *tagRules {
 	r := &tagRules{commits: map[string]bool{}, names: map[string]bool{}}
 	for _, id := range ancestors {
@@ -53,7 +58,8 @@ func newTagRules(want packRequest, release string, ancestors []string) *tagRules
 	return r
 }
 
-// addName checks the name of a further tag. Names must come in sorted order.
+// addName checks that name is safe and does not collide with another tag, and records it.
+// Names must be added in sorted order.
 func (r *tagRules) addName(name string) error {
 	if checkTagName(name) != nil || !plainTagName.MatchString(name) || name == "HEAD" || objectID.MatchString(name) {
 		return malformed("%.200q is not allowed as the name of an earlier tag", name)
@@ -70,8 +76,8 @@ func (r *tagRules) addName(name string) error {
 	return nil
 }
 
-// readTags reads the blob that has a line "ID NAME" for each tag. It is the only blob of a history,
-// or the last object of a full history.
+// readTags sets h.tags from the list of tags, a blob with a line "ID NAME" for each tag.
+// The list is the only blob of an ordinary history, and the last object of a full history.
 func (l *loader) readTags(h *history, rules *tagRules) error {
 	at := slices.IndexFunc(h.pack.objects, func(o *object) bool { return o.kind == kindBlob })
 	if h.full {
@@ -123,24 +129,29 @@ func (h *history) addTag(line string, rules *tagRules) error {
 	return nil
 }
 
-// taggerTime finds the seconds in the headers of a tag. The oldest tags have no tagger.
+// taggerTime captures the Unix time in the headers of a tag. Very old tags have no tagger.
 var taggerTime = regexp.MustCompile(`(?m)^tagger .*> (\d+) `)
 
-// blanked returns the tag with a new object that has only its name, its commit and the time in
-// headers. For git describe it is as good as the original.
+// blanked returns t with a generated tag object that keeps only the name, the commit, and
+// the tagger's time from headers. git describe treats it like the original.
 func (t earlierTag) blanked(headers string) earlierTag {
 	var seconds uint64
 	if m := taggerTime.FindStringSubmatch(headers); m != nil {
-		seconds, _ = strconv.ParseUint(m[1], 10, 32) // the largest, if it is too large
+		seconds, _ = strconv.ParseUint(m[1], 10, 32) // saturates on overflow
 	}
 	text := fmt.Appendf(nil, "object %s\ntype commit\ntag %s\ntagger unknown <> %d +0000\n\n", t.commit, t.name, seconds)
 	t.object = newObject(formatOf(t.commit), kindTag, text)
 	return t
 }
 
-// RestrictTags keeps text that nobody has signed out of later checkouts. An earlier tag that none of
-// keys has signed is hidden, unless harmless accepts its name. Then it loses its tagger and message.
-// The results are the names of both kinds. The tree must not be in use meanwhile.
+// RestrictTags keeps the unsigned text in earlier tags out of later checkouts:
+//
+//   - A tag that one of keys has signed is kept, without its signature block.
+//   - Any other tag is hidden, unless harmless accepts its name.
+//   - An accepted tag is blanked if it is annotated: it loses its tagger and message.
+//
+// It returns the sorted names of the hidden and the blanked tags. It must not run
+// concurrently with other uses of t.
 func (t *Tree) RestrictTags(ctx context.Context, keys []policy.TagKey, harmless func(name string) bool) (hidden, blanked []string, err error) {
 	for _, p := range t.packs {
 		if p.history == nil {

@@ -14,12 +14,13 @@ import (
 // secretKeyStart matches the first line of a secret key in PEM, in OpenPGP's armor, or from PuTTY.
 var secretKeyStart = regexp.MustCompile(` PRIVATE KEY( BLOCK)?-----|PuTTY-User-Key-File-`)
 
-// ReadKeys returns the public keys in a file, in the form for a policy. The file is what
-// `gpg --export` writes, with or without armor, or has one SSH key in each line, as in a .pub
-// file or in git's allowed signers. It may have [openpgp.MaxKeyring] bytes.
+// ReadKeys parses the public keys in file, and returns them in the form that a policy
+// stores. file is the output of `gpg --export`, with or without armor, or has one SSH key
+// per line, as in a .pub file or in git's allowed signers file. It may have at most
+// [openpgp.MaxKeyring] bytes.
 //
-// An expired or revoked key is no error; see [CheckKey]. Errors wrap [ErrMalformed], and never
-// quote the file, which could be a secret one.
+// An expired or revoked key is not an error; see [CheckKey]. Errors wrap [ErrMalformed],
+// and never quote the file, which could hold a secret key.
 func ReadKeys(file []byte) ([]policy.TagKey, error) {
 	read := readSSHKeys
 	isArmored := bytes.Contains(file, []byte("-----BEGIN PGP"))
@@ -73,9 +74,9 @@ func readOpenPGPKeys(file []byte) ([]policy.TagKey, error) {
 	return keys, nil
 }
 
-// CheckKey returns the time from which a key of a policy can no longer sign tags, or zero for
-// never. The error, which wraps [ErrMalformed], says why it verifies no tag at all: it is
-// damaged, weak, revoked or not for signatures.
+// CheckKey returns the time from which k can no longer sign tags, or the zero time if it
+// does not expire. It returns an error that wraps [ErrMalformed] if k cannot verify any
+// tag, because it is damaged, weak, revoked or not for signatures.
 func CheckKey(k policy.TagKey) (end time.Time, err error) {
 	if k.SSH != "" {
 		_, err = parseSSHKey(k.SSH)

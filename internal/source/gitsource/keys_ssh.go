@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// minRSABits is the length of the shortest SSH key with RSA whose signatures count.
+// minRSABits is the minimum size of an RSA key for SSH signatures.
 const minRSABits = 2048
 
 // sshKeyTypes are the types of SSH keys that may sign tags.
@@ -52,8 +52,8 @@ func readSSHKeys(file []byte) ([]policy.TagKey, error) {
 	return keys, nil
 }
 
-// findSSHKey returns the type and the base64 of the key in line, without principal and comment. Its
-// errors complete the sentence "line N".
+// findSSHKey returns the type and the base64 of the key in line, without principal and
+// comment. Its errors are phrased to follow the words "line N".
 func findSSHKey(line string) (string, error) {
 	// A second key is never accepted, because ssh and git read it as a part of the comment.
 	if len(sshKeyStart.FindAllString(line, 2)) > 1 {
@@ -71,7 +71,8 @@ func findSSHKey(line string) (string, error) {
 		return "", errors.New("is neither an SSH public key nor the start of what gpg --export writes")
 	}
 	keyType := encoded - 1
-	// The policy would allow more than a line with options does.
+	// Reject options. A policy cannot store them, so it would allow more than the line
+	// does.
 	for i, field := range fields[:keyType] {
 		isOption := strings.Contains(field, "=") || strings.Contains(field, "cert-authority")
 		switch {

@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// maxLFSPointer is the size in bytes from which Git LFS no longer takes a file for a pointer.
+// maxLFSPointer is the size limit of Git LFS pointers in bytes. A pointer must be smaller.
 const maxLFSPointer = 1024
 
 var (
@@ -17,11 +17,11 @@ var (
 	// plainLFSPointer matches a pointer exactly as Git LFS writes it. With an extension, a pointer has further
 	// lines, and its digest is not the digest of the file that developers see.
 	plainLFSPointer = regexp.MustCompile(`\Aversion https://git-lfs\.github\.com/spec/v1\noid sha256:([0-9a-f]{64})\nsize ([1-9][0-9]{0,17})\n\z`)
-	// lfsFilter matches a line of .gitattributes that is no comment and hands files to Git LFS.
+	// lfsFilter matches a line of .gitattributes that sets filter=lfs and is not a comment.
 	lfsFilter = regexp.MustCompile(`(?m)^[ \t]*[^#\s].*[ \t]filter=lfs(\s|$)`)
 )
 
-// LFSRule says what becomes of the Git LFS pointers in a tree.
+// LFSRule selects how the Git LFS pointers in a tree are treated.
 type LFSRule int
 
 // The rules for Git LFS.
@@ -47,8 +47,9 @@ func isLFSPointer(content []byte) bool {
 	return bytes.Contains(content, []byte("\noid sha256:")) && lfsPointer.Match(content)
 }
 
-// checkLFS sets [Tree.LFS]. It refuses a pointer for which the build would not get the file that the
-// developers have.
+// checkLFS applies s.LFS to the Git LFS pointers in the tree, and sets [Tree.LFS]. It
+// returns an error if the build would see a pointer instead of the file that the developers
+// have.
 func (l *loader) checkLFS(s Selection) error {
 	if s.LFS == IgnoreLFS {
 		return nil
@@ -72,11 +73,13 @@ func (l *loader) checkLFS(s Selection) error {
 	return nil
 }
 
-// findLFSPointers returns the pointers below a .gitattributes file that uses Git LFS. Elsewhere a
-// pointer is an ordinary file for git too, such as the data of a test.
+// findLFSPointers returns the pointers in dir that are below a .gitattributes file that
+// uses Git LFS. Elsewhere git too treats a pointer as an ordinary file, such as test data.
+// usesLFS tells whether there is such a .gitattributes above dir; it does not apply inside
+// a submodule.
 //
-// The patterns of that file are not matched, since an error in that would release a wrong file.
-// usesLFS says that there is such a file above dir.
+// The patterns in .gitattributes are deliberately not matched, because a mistake in
+// matching would release a pointer in place of its file.
 func (l *loader) findLFSPointers(dir *node, usesLFS bool) ([]*node, error) {
 	if dir.repository != nil {
 		usesLFS = false

@@ -15,14 +15,15 @@ import (
 // MaxInputs is how many inputs a build file may have.
 const MaxInputs = 128
 
-// serverPlaceholder stands in the URL of a file that the user has to upload.
+// serverPlaceholder stands for the host name in the suggested URL of a file that the user
+// has to upload.
 const serverPlaceholder = "SERVER"
 
-// missingLFSError says that the build file has no inputs for some Git LFS objects.
+// missingLFSError reports that the build file has no inputs for some Git LFS objects.
 type missingLFSError struct {
 	objects    []LFSObject
 	commit     string
-	inputs     int    // how many the build file has
+	inputs     int    // number of inputs that the build file has
 	repository string // its public address; rebuilders leave it empty
 }
 
@@ -37,7 +38,8 @@ func (m *missingLFSError) Error() string {
 
 func (m *missingLFSError) fitsBuildFile() bool { return m.inputs+len(m.objects) <= MaxInputs }
 
-// LinesToPaste returns what the build file lacks.
+// LinesToPaste returns the YAML lines that add the missing inputs to the build file, or nil
+// if they would exceed [MaxInputs].
 func (m *missingLFSError) LinesToPaste() []string {
 	if !m.fitsBuildFile() {
 		return nil
@@ -53,7 +55,8 @@ func (m *missingLFSError) LinesToPaste() []string {
 	return lines
 }
 
-// urlOf returns where a forge serves an object, or else a URL with [serverPlaceholder].
+// urlOf returns the URL at which the repository's forge serves o. For an unknown forge or
+// an object of a submodule, it returns a URL with [serverPlaceholder].
 func (m *missingLFSError) urlOf(o LFSObject) string {
 	file := (&url.URL{Path: o.path}).EscapedPath()
 	if files := m.filesAtForge(); files != "" && !o.inSubmodule {
@@ -62,8 +65,8 @@ func (m *missingLFSError) urlOf(o LFSObject) string {
 	return "https://" + serverPlaceholder + "/" + file
 }
 
-// filesAtForge returns the URL below which the repository's forge serves the commit's files, with their
-// content in place of pointers. It is empty if the host does not tell which forge that is.
+// filesAtForge returns the base URL at which the repository's forge serves the commit's
+// files, with LFS pointers resolved. It returns "" if the host is not a known forge.
 func (m *missingLFSError) filesAtForge() string {
 	a, _ := parseAddress(m.repository)
 	host, _, _ := strings.Cut(a.host, ":")

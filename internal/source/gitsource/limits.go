@@ -21,18 +21,19 @@ const (
 	// maxMetadata limits the bytes of commits, trees, tags, paths and link targets.
 	maxMetadata = 64 << 20
 
-	// These count the histories apart from the rest. Their objects are kept in memory, except for files.
+	// Histories have separate limits. Their objects are kept in memory, except for files.
 	maxHistoryObjects = 250_000
 	maxHistoryBytes   = 256 << 20
 	maxEarlierTags    = 20_000
-	// maxHistories limits the repositories. Each takes two of the 256 sources of a recipe.
+	// maxHistories limits the repositories of a source with history. Each takes two of the
+	// 256 sources of a recipe.
 	maxHistories = 120
 
-	maxLinks     = 40  // links that one path passes, as in Linux
+	maxLinks     = 40  // symlinks followed to resolve one path, as in Linux
 	maxLinkSteps = 256 // path elements in the targets of these links
 )
 
-// budget counts one thing up to its limit.
+// budget tracks the use of one limited resource. what names the resource in the error.
 type budget struct {
 	what        string
 	used, limit int64
@@ -50,8 +51,9 @@ func (b *budget) exceeded() error {
 	return malformed("the source has more than %d %s", b.limit, b.what)
 }
 
-// budgets are what reading one source may cost. Objects are counted before they are
-// decompressed, and entries while the trees are expanded, since a small pack can hold much of both.
+// budgets limits the resources for reading one source. A small pack can expand enormously,
+// so objects are counted before they are decompressed, and entries while the trees are
+// expanded.
 type budgets struct {
 	objects, inflated, metadata, entries, checkout, submodules, tags budget
 }
@@ -67,7 +69,7 @@ func newBudgets() *budgets {
 	}
 }
 
-// newHistoryBudgets returns what reading the histories of one source may cost.
+// newHistoryBudgets returns the limits for reading all histories of one source.
 func newHistoryBudgets(full bool) *budgets {
 	where := " in its history; " + adviceNoHistory
 	tags := budget{what: "tags" + where, limit: maxEarlierTags}

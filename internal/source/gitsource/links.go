@@ -27,11 +27,12 @@ func unsafeLink(link *node, cause error) error {
 	return malformed("symbolic link %q to %.300q %w", link.path(), link.blob.data, cause)
 }
 
-// resolver walks along a path as the kernel does. Where the tree has no directory, it assumes
-// an empty one.
+// resolver resolves a path in the tree as the kernel would. It treats a missing element as
+// an empty directory, so that it can tell where a dangling symlink would lead.
 type resolver struct {
 	at *node
-	// missing counts the assumed directories below at. absent says that there ever was one.
+	// missing is the number of nonexistent elements below at in the current path. absent is
+	// true once the walk has passed a nonexistent element or treated a file as a directory.
 	missing      int
 	absent       bool
 	links, steps int
@@ -39,7 +40,7 @@ type resolver struct {
 
 var errLeaves = errors.New("leaves the tree")
 
-// follow walks to the target of a link in the present directory.
+// follow moves r to the target of link, a symlink in the directory r.at.
 func (r *resolver) follow(link *node) error {
 	target := string(link.blob.data)
 	r.links++
@@ -58,7 +59,8 @@ func (r *resolver) follow(link *node) error {
 	return nil
 }
 
-// step walks to one element of a path.
+// step moves r by the path element name. If that is a symlink, it is followed only if
+// followLink is true.
 func (r *resolver) step(name string, followLink bool) error {
 	r.absent = r.absent || !r.at.mode.IsDir()
 	switch {

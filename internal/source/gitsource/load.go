@@ -13,14 +13,16 @@ import (
 	"time"
 )
 
-// packRequest is a commit whose pack is needed.
+// packRequest identifies a pack that the loader needs.
 type packRequest struct {
 	commit string
-	// A submodule is at path in the tree of the commit parent. Both are empty for the top.
+	// For a submodule, parent is the commit that contains it, and path is its path in that
+	// commit. Both are empty for the top repository.
 	parent, path string
-	// historyOf is the commit's own pack if the request is for its history pack. Then path begins at the top.
+	// historyOf is set to the commit's own pack to request its history pack. path is then
+	// relative to the top repository.
 	historyOf *pack
-	// full asks for a history with the trees and files of all ancestors.
+	// full requests a history with the trees and files of all ancestors.
 	full bool
 }
 
@@ -31,7 +33,7 @@ func (r packRequest) name() string {
 	return PackName(r.commit)
 }
 
-// describe names the commit in a message.
+// describe names the requested commit for a message.
 func (r packRequest) describe() string {
 	if r.path == "" {
 		return "commit " + r.commit
@@ -42,7 +44,8 @@ func (r packRequest) describe() string {
 // finder returns the path of a pack. It is called once for each pack, parents first.
 type finder func(context.Context, packRequest) (string, error)
 
-// loader expands the trees of packs to the nodes of a checkout.
+// loader builds a [Tree] from packs. It validates each object and path on the way, and
+// charges it to the budgets.
 type loader struct {
 	*budgets
 	tree     *Tree
@@ -51,21 +54,23 @@ type loader struct {
 	pending  []pendingSubmodule
 }
 
-// pendingSubmodule is one whose directory is still empty.
+// pendingSubmodule is a submodule that was found in a tree but is not loaded yet.
 type pendingSubmodule struct {
 	dir *node
 	at  position
 }
 
-// position is where in the checkout the loader is.
+// position is the loader's location in the checkout.
 type position struct {
-	pack           *pack
-	root           string // path of the repository, empty or with a slash at the end
-	dir            string // the same for the directory
+	pack *pack
+	root string // path of the repository, empty or with a slash at the end
+	dir  string // path of the directory, in the same form
+	// depth counts the directories above, and nesting the submodules.
 	depth, nesting int
 }
 
-// load makes all checks of [Open] but the one for further packs.
+// load builds the tree of commit from the packs that find returns. It makes the checks of
+// [Open], except that it cannot detect surplus packs.
 func load(ctx context.Context, commit, tag string, selector Selector, find finder) (*Tree, error) {
 	if !objectID.MatchString(commit) {
 		return nil, malformed("%.100q is not the full id of a commit", commit)
@@ -115,7 +120,8 @@ func (l *loader) load(ctx context.Context, selector Selector) error {
 	return l.checkLFS(selection)
 }
 
-// loadPack reads the pack of a commit, unless another submodule has the same commit.
+// loadPack returns the pack that want requests, and charges its size to the checkout.
+// Submodules with the same commit share one pack, which is read once.
 func (l *loader) loadPack(ctx context.Context, want packRequest) (*pack, error) {
 	p := l.tree.packs[want.commit]
 	if p == nil {
@@ -131,7 +137,8 @@ func (l *loader) loadPack(ctx context.Context, want packRequest) (*pack, error) 
 	return p, l.checkout.spend(p.size)
 }
 
-// loadRepository fills dir with the tree of a pack's commit, and returns the time of that commit.
+// loadRepository fills dir with the tree of the commit of at.pack, and returns the
+// committer's time. It fails if the pack has objects that the commit does not use.
 func (l *loader) loadRepository(ctx context.Context, dir *node, at position) (time.Time, error) {
 	p := at.pack
 	dir.repository = p
@@ -154,7 +161,8 @@ func (l *loader) loadRepository(ctx context.Context, dir *node, at position) (ti
 	return committed, nil
 }
 
-// loadDirectory fills dir with the entries of a tree.
+// loadDirectory fills dir with the entries of the tree object id, recursively. Submodules
+// are only added to l.pending.
 func (l *loader) loadDirectory(ctx context.Context, dir *node, id string, at position) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -198,7 +206,7 @@ func (l *loader) loadDirectory(ctx context.Context, dir *node, id string, at pos
 	return nil
 }
 
-// loadEntry checks an entry of the directory at a place, and fills its node.
+// loadEntry validates e, an entry of the directory at.dir, and fills in its node n.
 func (l *loader) loadEntry(ctx context.Context, n *node, e entry, at position) error {
 	path := at.dir + e.name
 	if err := checkName(e.name, path, e.mode == modeLink); err != nil {
@@ -236,7 +244,8 @@ func (l *loader) loadEntry(ctx context.Context, n *node, e entry, at position) e
 	return nil
 }
 
-// loadSubmodules fills the pending submodules and theirs, but for those at the paths in skip.
+// loadSubmodules loads the pending submodules recursively, except those whose paths are in
+// skip.
 func (l *loader) loadSubmodules(ctx context.Context, skip []string) error {
 	pending := l.pending
 	l.pending = nil
@@ -274,7 +283,8 @@ func (l *loader) loadSubmodule(ctx context.Context, dir *node, path string, at p
 	return err
 }
 
-// readBlob keeps the content of a blob in memory.
+// readBlob loads the content of blob into blob.data, and charges its size to the metadata
+// budget.
 func (l *loader) readBlob(blob *object) error {
 	if err := l.metadata.spend(blob.size); err != nil || blob.data != nil {
 		return err
@@ -295,7 +305,8 @@ type entry struct {
 	gitlink  bool // id is the commit of a submodule
 }
 
-// readEntry takes the first entry off a tree: a mode, a blank, a name, a zero byte and an id.
+// readEntry parses the first entry of a tree object: a mode, a space, a name, a zero byte
+// and an ID of idSize bytes.
 func readEntry(data []byte, idSize int) (e entry, rest []byte, err error) {
 	head, rest, _ := bytes.Cut(data, []byte{0})
 	mode, name, ok := bytes.Cut(head, []byte(" "))

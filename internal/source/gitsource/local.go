@@ -22,7 +22,8 @@ func openCheckout(ctx context.Context, dir string) (*repository, error) {
 	return r, nil
 }
 
-// origin returns the URL of the only remote or of origin, and is empty without one.
+// origin returns the URL of the repository's only remote, or else of the remote called
+// origin. It returns "" if there is none.
 func (r *repository) origin(ctx context.Context) (string, error) {
 	// Unlike git config, this fails if git cannot use the repository, and says why.
 	remotes, err := r.output(ctx, "remote")
@@ -44,7 +45,8 @@ type resolvedTag struct{ commit, tag, tagObject string }
 
 func (t resolvedTag) isLightweight() bool { return t.tag != "" && t.tagObject == "" }
 
-// resolve looks up a tag. For an empty one it takes the only tag of HEAD, or with untagged none.
+// resolve looks up tag. If tag is empty, it uses the tag at HEAD and fails if there are
+// several. HEAD may have no tag only if untagged is true.
 func (r *repository) resolve(ctx context.Context, tag string, untagged bool) (resolvedTag, error) {
 	args := []string{"for-each-ref", "--format=%(refname:strip=2) %(objecttype) %(objectname)", "refs/tags/" + tag}
 	var head string
@@ -98,8 +100,9 @@ func (r *repository) commitOf(ctx context.Context, name string) (string, error) 
 	return r.output(ctx, "rev-parse", "--verify", name+"^{commit}")
 }
 
-// isDirty reports whether commit is the HEAD of a checkout whose files differ from it. The answer
-// only serves for a warning, so a failure of git status, such as of a filter, stops no release.
+// isDirty reports whether commit is the HEAD of a checkout with uncommitted changes or
+// untracked files. The result only causes a warning, so it ignores failures of git status,
+// such as a failing filter.
 func (r *repository) isDirty(ctx context.Context, commit string) bool {
 	if r.temporary {
 		return false

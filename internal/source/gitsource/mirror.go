@@ -17,8 +17,9 @@ import (
 // cloneTimeout leaves time for the largest repositories, such as the Linux repository.
 const cloneTimeout = 2 * time.Hour
 
-// anonymousEnv keeps the user's settings and passwords from git. The URL of a mirror is the choice of
-// a stranger, and a publisher must not pin what only its own credentials can download.
+// anonymousEnv is the environment that hides the user's settings and credentials from git.
+// A mirror's URL comes from an untrusted source, and a publisher must not pin a repository
+// that only its own credentials can download.
 var anonymousEnv = []string{
 	"HOME=" + os.DevNull, "XDG_CONFIG_HOME=" + os.DevNull, "NETRC=" + os.DevNull,
 	"GIT_CONFIG_GLOBAL=" + os.DevNull, "GIT_CONFIG_NOSYSTEM=1", "GIT_CONFIG_COUNT=0", "GIT_CONFIG_PARAMETERS=", "GIT_ATTR_NOSYSTEM=1",
@@ -60,7 +61,8 @@ func Clone(ctx context.Context, url, dir string) (*Mirror, error) {
 	if err != nil {
 		return nil, failure.New(failure.Unavailable, fmt.Errorf("downloading from %s: %w", url, err))
 	}
-	// Another server, or the same one later, could cut the history elsewhere.
+	// Reject a shallow repository, because another server, or this server later, could
+	// truncate the history elsewhere.
 	if _, err := os.Stat(filepath.Join(m.repository.dir, "shallow")); !errors.Is(err, os.ErrNotExist) {
 		return nil, contradiction("%s is a shallow repository, which lacks part of its history", url)
 	}
@@ -76,7 +78,8 @@ func (m *Mirror) Export(ctx context.Context, w io.Writer) error {
 	return m.repository.run(ctx, nil, w, env, "archive", "--format=tar", m.pin.Commit)
 }
 
-// git runs git in the mirror, and returns what it prints without the last line feed.
+// git runs git in the mirror with input as its standard input, and returns its output
+// without the last line feed.
 func (m *Mirror) git(ctx context.Context, input string, args ...string) (string, error) {
 	out := &cappedBuffer{limit: maxOutput}
 	if err := m.repository.run(ctx, strings.NewReader(input), out, anonymousEnv, args...); err != nil {
@@ -93,7 +96,7 @@ func (m *Mirror) lookUp(ctx context.Context, names []string) ([]string, error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
-	// Only for the type does git check that it has the object.
+	// Git checks that an object exists only if its type is requested.
 	out, err := m.git(ctx, lines(names), "cat-file", "--batch-check=%(objecttype) %(objectname)", "--buffer")
 	if err != nil {
 		return nil, err

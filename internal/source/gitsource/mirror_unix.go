@@ -2,7 +2,8 @@
 
 package gitsource
 
-// This file is apart because reprosign-verify reads tags on Windows too, where package durable does not compile.
+// Archive has a file of its own because reprosign-verify uses this package on Windows,
+// where package durable does not compile.
 
 import (
 	"context"
