@@ -68,7 +68,7 @@ func (c *check) device(ctx context.Context) error {
 		c.unchecked("everything in the HSM, because it did not prove its identity")
 		return err
 	}
-	err := c.identity(ctx)
+	err := c.identify(ctx)
 	_, isOther := errors.AsType[*otherDeviceError](err)
 	switch {
 	case isOther:
@@ -78,7 +78,7 @@ func (c *check) device(ctx context.Context) error {
 	case errors.Is(err, key.ErrLocked):
 		c.addError(health.Stopped, health.Device, err)
 		c.unchecked("users, keys and firmware, because the HSM is not operational")
-		return c.compare(ctx, c.clock)
+		return c.compare(ctx, c.compareClock)
 	case err != nil:
 		return err
 	}

@@ -48,7 +48,7 @@ func readKeys(ctx context.Context, c *nethsm.Admin) ([]heldKey, error) {
 // rights looks for keys that the signer can use and does not need, and for others who can use its keys.
 func (c *check) rights(ctx context.Context) error {
 	if c.reader == nil {
-		if c.namespace {
+		if c.hasNamespace {
 			c.unchecked("keys and tags, because no login to the signer's namespace worked")
 		}
 		return nil
@@ -86,7 +86,7 @@ func (c *check) mechanisms(k heldKey) {
 
 func (c *check) needlessKeys(ctx context.Context, others []heldKey) error {
 	operator := c.Wanted.Operator
-	if !c.has(operator) {
+	if !c.hasUser(operator) {
 		return nil
 	}
 	tags, err := c.reader.UserTags(ctx, operator)

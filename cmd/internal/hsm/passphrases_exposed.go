@@ -169,15 +169,15 @@ func (d *Device) checkChosenPassphrases(state string) error {
 // in yet, so nobody can tell whether it has a former passphrase.
 func (s *survey) unfinishedNamespace(context.Context) error {
 	user := s.Wanted.NamespaceAdmin
-	if s.exposure.Renewed && !s.namespace && s.has(user) {
-		s.changeAs(s.Admin, "user "+user+" may have a former passphrase", "remove user "+user+", to add it again",
+	if s.exposure.Renewed && !s.hasNamespace && s.hasUser(user) {
+		s.addChangeAs(s.Admin, "user "+user+" may have a former passphrase", "remove user "+user+", to add it again",
 			func(ctx context.Context, c *nethsm.Admin) error { return c.DeleteUser(ctx, user) })
 	}
 	return nil
 }
 
 // formerPassphrases notes what a partly prepared device has from before the passphrases were
-// renewed. [survey.generation] does that for sealed passphrases.
+// renewed. [survey.compareSealedPassphrases] does that for sealed passphrases.
 func (s *survey) formerPassphrases(ctx context.Context) error {
 	if !s.exposure.Renewed || s.isNew {
 		return nil
@@ -190,10 +190,10 @@ func (s *survey) formerPassphrases(ctx context.Context) error {
 	}
 	user := s.Wanted.NamespaceAdmin
 	if slices.Contains(s.exposure.Former[NamespaceAdmin], s.accepted[user]) {
-		s.changeAs(s.NamespaceAdmin, "user "+user+" has a former passphrase", "give user "+user+" a new passphrase", s.renewNamespaceAdmin)
+		s.addChangeAs(s.NamespaceAdmin, "user "+user+" has a former passphrase", "give user "+user+" a new passphrase", s.renewNamespaceAdmin)
 	}
 	if len(s.exposure.Former[Backup]) > 0 && exists(s.place.HSMBackupPassphrase()) {
-		s.changeAs(s.Admin, "the HSM may have a former backup passphrase", "give the HSM the new backup passphrase", s.renewBackupPassphrase)
+		s.addChangeAs(s.Admin, "the HSM may have a former backup passphrase", "give the HSM the new backup passphrase", s.renewBackupPassphrase)
 	}
 	return nil
 }

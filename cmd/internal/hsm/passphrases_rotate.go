@@ -25,10 +25,10 @@ func (d *Device) Rotate(ctx context.Context) error {
 		return err
 	}
 	s := &survey{Device: d, asAdmin: true}
-	if err := s.identity(ctx); err != nil {
+	if err := s.identify(ctx); err != nil {
 		return err
 	}
-	if !s.namespace || !s.has(d.Wanted.Operator) || !s.has(d.Wanted.BackupUser) {
+	if !s.hasNamespace || !s.hasUser(d.Wanted.Operator) || !s.hasUser(d.Wanted.BackupUser) {
 		return failure.Advise(errors.New("the HSM is not completely set up"), "run reprosign hsm setup first")
 	}
 	holders, err := d.nextHolders()
@@ -98,7 +98,7 @@ func (d *Device) rotate(ctx context.Context, holders sealed.Group) error {
 	if err := errors.Join(writePrivate(d.place.HSMRotating(), "A rotation is unfinished. Run reprosign hsm rotate.\n"), d.markBackupDue()); err != nil {
 		return err
 	}
-	if err := d.applyNewest(ctx); err != nil {
+	if err := d.applyNewestPassphrases(ctx); err != nil {
 		return err
 	}
 	d.step("the HSM has new unlock, backup and administrator passphrases")

@@ -109,16 +109,16 @@ func (s *survey) matchesX509(k settings.Certificate, info *nethsm.KeyInfo) bool 
 	c, err := signingkey.ReadX509(k.File)
 	switch {
 	case err != nil:
-		s.report(err.Error(), "restore the published certificate of key "+k.Key+"; for a new key, remove its table [[secure_boot]] and run reprosign secure-boot enable")
+		s.addProblem(err.Error(), "restore the published certificate of key "+k.Key+"; for a new key, remove its table [[secure_boot]] and run reprosign secure-boot enable")
 	case info == nil:
-		s.report(fmt.Sprintf("the HSM does not have key %s of %s", k.Key, k.File),
+		s.addProblem(fmt.Sprintf("the HSM does not have key %s of %s", k.Key, k.File),
 			"reprosign hsm restore puts a backup on a new device; if the key is no longer used, remove its table [[secure_boot]]")
 	case !c.HasKey(info.Public):
-		s.report(fmt.Sprintf("key %s in the HSM is not the key of %s", k.Key, k.File), "correct its table [[secure_boot]], or "+lostAdvice)
+		s.addProblem(fmt.Sprintf("key %s in the HSM is not the key of %s", k.Key, k.File), "correct its table [[secure_boot]], or "+lostAdvice)
 	default:
 		return true
 	}
-	s.stops()
+	s.markLastAsStopping()
 	return false
 }
 

@@ -76,15 +76,15 @@ func (d *Device) apply(ctx context.Context, o SetupOptions) (found []Difference,
 		if found, err = d.Plan(ctx, o); err != nil {
 			return err
 		}
-		return d.fix(ctx, found)
+		return d.applyFixes(ctx, found)
 	})
 	if err != nil {
 		return nil, err
 	}
-	return found, d.record(ctx)
+	return found, d.recordDeviceID(ctx)
 }
 
-func (d *Device) fix(ctx context.Context, list []Difference) error {
+func (d *Device) applyFixes(ctx context.Context, list []Difference) error {
 	for _, difference := range slices.DeleteFunc(slices.Clone(list), func(d Difference) bool { return d.fix == nil }) {
 		err := d.markBackupDue()
 		if err == nil {
@@ -97,8 +97,8 @@ func (d *Device) fix(ctx context.Context, list []Difference) error {
 	return nil
 }
 
-// record records the device as the expected one.
-func (d *Device) record(ctx context.Context) error {
+// recordDeviceID records the device as the expected one.
+func (d *Device) recordDeviceID(ctx context.Context) error {
 	expected, err := d.Expected()
 	if err != nil {
 		return err

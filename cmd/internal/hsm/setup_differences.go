@@ -47,28 +47,28 @@ type survey struct {
 	found     []Difference
 
 	// What the device has. Without the administrator, everything is taken to be there.
-	isNew     bool
-	namespace bool
-	users     []string
-	keyIDs    []string
-	firmware  string // empty without the administrator
+	isNew        bool
+	hasNamespace bool
+	users        []string
+	keyIDs       []string
+	firmware     string // empty without the administrator
 
 	// reader lists keys and tags. It is nil if there are none, or nobody can read them.
 	reader *nethsm.Admin
 	// sealsNow says that a fix writes the sealed file.
 	sealsNow bool
-	// hasHeld says that [survey.hold] has run, which fixes several differences at once.
-	hasHeld bool
+	// isProvisioned says that [survey.provision] has run, which fixes several differences at once.
+	isProvisioned bool
 }
 
 func (s *survey) run(ctx context.Context) error {
 	if err := s.checkSettings(); err != nil {
 		return failure.Usagef("the signer's configuration: %w", err)
 	}
-	if err := s.identity(ctx); err != nil {
+	if err := s.identify(ctx); err != nil {
 		return err
 	}
-	for _, compare := range append(s.comparisons(), s.unretired) {
+	for _, compare := range append(s.comparisons(), s.reportUnneededKeys) {
 		if err := compare(ctx); err != nil {
 			return err
 		}
@@ -82,11 +82,11 @@ func (s *survey) run(ctx context.Context) error {
 	return nil
 }
 
-// comparisons are the steps that follow [survey.identity], in their order.
+// comparisons are the steps that follow [survey.identify], in their order.
 func (s *survey) comparisons() []func(context.Context) error {
 	return []func(context.Context) error{
-		s.sealing, s.removals, s.unfinishedNamespace, s.namespaceAndOperator, s.formerPassphrases,
-		s.clock, s.boot, s.backupUser, s.generation, s.tagsAndKeys, s.retirements,
+		s.planSealing, s.planUserRemovals, s.unfinishedNamespace, s.compareNamespaceAndOperator, s.formerPassphrases,
+		s.compareClock, s.compareBootMode, s.compareBackupUser, s.compareSealedPassphrases, s.compareTagsAndKeys, s.planRetirements,
 	}
 }
 
@@ -125,17 +125,17 @@ func (s *survey) keys() []settings.Certificate {
 	return s.Wanted.Keys
 }
 
-// change notes a difference that setup fixes. The change is announced before it is made.
-func (s *survey) change(problem, change string, fix func(context.Context) error) {
+// addChange notes a difference that setup fixes. The change is announced before it is made.
+func (s *survey) addChange(problem, change string, fix func(context.Context) error) {
 	s.found = append(s.found, Difference{Problem: problem, Change: change, fix: func(ctx context.Context) error {
 		s.step(change)
 		return fix(ctx)
 	}})
 }
 
-// changeAs is [survey.change] for a change that an administrator makes.
-func (s *survey) changeAs(logIn func(context.Context) (*nethsm.Admin, error), problem, change string, fix func(context.Context, *nethsm.Admin) error) {
-	s.change(problem, change, func(ctx context.Context) error {
+// addChangeAs is [survey.addChange] for a change that an administrator makes.
+func (s *survey) addChangeAs(logIn func(context.Context) (*nethsm.Admin, error), problem, change string, fix func(context.Context, *nethsm.Admin) error) {
+	s.addChange(problem, change, func(ctx context.Context) error {
 		c, err := logIn(ctx)
 		if err != nil {
 			return err
@@ -144,13 +144,13 @@ func (s *survey) changeAs(logIn func(context.Context) (*nethsm.Admin, error), pr
 	})
 }
 
-// report notes a difference that only a person can fix.
-func (s *survey) report(problem, advice string) {
+// addProblem notes a difference that only a person can fix.
+func (s *survey) addProblem(problem, advice string) {
 	s.found = append(s.found, Difference{Problem: problem, Advice: advice})
 }
 
-// stops marks the last difference as one that stops signing.
-func (s *survey) stops() { s.found[len(s.found)-1].Stops = true }
+// markLastAsStopping marks the last difference as one that stops signing.
+func (s *survey) markLastAsStopping() { s.found[len(s.found)-1].Stops = true }
 
 // otherDeviceError says that a device is not the one that has the signer's keys.
 type otherDeviceError struct{ url, reason string }
@@ -159,7 +159,7 @@ func (e *otherDeviceError) Error() string {
 	return fmt.Sprintf("the HSM at %s is not the expected device: %s", e.url, e.reason)
 }
 
-func (d *Device) otherDevice(format string, args ...any) error {
+func (d *Device) newOtherDeviceError(format string, args ...any) error {
 	err := &otherDeviceError{d.Settings.NetHSM.URL, fmt.Sprintf(format, args...)}
 	if exists(d.restoringFile()) {
 		return failure.Advise(err, unfinishedAdvice)
@@ -187,13 +187,13 @@ func (d *Device) checkExpected(ctx context.Context) error {
 		return failure.Advise(err, "if the passphrase is right, this is not device %s: check nethsm.url", expected)
 	}
 	if err == nil && id != expected {
-		return d.otherDevice("its id is %q, and %s has %q", id, d.place.HSMDeviceID(), expected)
+		return d.newOtherDeviceError("its id is %q, and %s has %q", id, d.place.HSMDeviceID(), expected)
 	}
 	return err
 }
 
-// identity finds out what the device has, and fails if it is not the expected one.
-func (s *survey) identity(ctx context.Context) error {
+// identify finds out what the device has, and fails if it is not the expected one.
+func (s *survey) identify(ctx context.Context) error {
 	state, err := s.state(ctx)
 	if errors.Is(err, key.ErrUnavailable) && exists(s.place.HSMDeviceID()) {
 		err = failure.Advise(err, lostAdvice)
@@ -206,26 +206,26 @@ func (s *survey) identity(ctx context.Context) error {
 		return s.stateError(state)
 	}
 	if s.asAdmin && !s.isNew {
-		if err := s.listUsers(ctx); err != nil {
+		if err := s.readAsAdmin(ctx); err != nil {
 			return err
 		}
 	} else if !s.isNew {
-		s.namespace, s.users = true, []string{s.Wanted.Operator}
+		s.hasNamespace, s.users = true, []string{s.Wanted.Operator}
 	}
 	if s.NewDevice || s.Restored {
 		return nil
 	}
 	if s.isNew && exists(s.place.HSMDeviceID()) {
-		return s.otherDevice("it is new or was reset, and %s shows that a device was already set up", s.place.HSMDeviceID())
+		return s.newOtherDeviceError("it is new or was reset, and %s shows that a device was already set up", s.place.HSMDeviceID())
 	}
 	// An installation of an earlier version has no record.
-	if i := slices.IndexFunc(s.keys(), func(k settings.Certificate) bool { return exists(k.File) }); i >= 0 && !s.namespace {
-		return s.otherDevice("it does not have the key of %s", s.keys()[i].File)
+	if i := slices.IndexFunc(s.keys(), func(k settings.Certificate) bool { return exists(k.File) }); i >= 0 && !s.hasNamespace {
+		return s.newOtherDeviceError("it does not have the key of %s", s.keys()[i].File)
 	}
 	return nil
 }
 
-func (s *survey) listUsers(ctx context.Context) error {
+func (s *survey) readAsAdmin(ctx context.Context) error {
 	if !s.NewDevice && !s.Restored {
 		if err := s.checkExpected(ctx); err != nil {
 			return err
@@ -244,12 +244,12 @@ func (s *survey) listUsers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.namespace = s.Wanted.Namespace == "" || slices.Contains(namespaces, s.Wanted.Namespace)
+	s.hasNamespace = s.Wanted.Namespace == "" || slices.Contains(namespaces, s.Wanted.Namespace)
 	s.users, err = admin.ListUsers(ctx)
 	return err
 }
 
-func (s *survey) clock(ctx context.Context) error {
+func (s *survey) compareClock(ctx context.Context) error {
 	if s.isNew { // provisioning sets it
 		return nil
 	}
@@ -261,12 +261,12 @@ func (s *survey) clock(ctx context.Context) error {
 	// The answer may have waited behind other work of the device.
 	if shown.Before(before.Add(-maxClockError)) || shown.After(time.Now().Add(maxClockError)) {
 		problem := fmt.Sprintf("the HSM's clock shows %s, and this machine's %s", shown.UTC().Format(time.RFC3339), before.UTC().Format(time.RFC3339))
-		s.changeAs(s.Admin, problem, "set the clock", func(ctx context.Context, c *nethsm.Admin) error { return c.SetClock(ctx, time.Now()) })
+		s.addChangeAs(s.Admin, problem, "set the clock", func(ctx context.Context, c *nethsm.Admin) error { return c.SetClock(ctx, time.Now()) })
 	}
 	return nil
 }
 
-func (s *survey) boot(ctx context.Context) error {
+func (s *survey) compareBootMode(ctx context.Context) error {
 	wanted, has := s.Settings.NetHSM.Boot, "not set"
 	if wanted == "" || !s.asAdmin {
 		return nil
@@ -287,7 +287,7 @@ func (s *survey) boot(ctx context.Context) error {
 	}
 	// What a backup says about unattended boot works only on the device that made it.
 	if has != wanted || s.Restored && wanted == unattended {
-		s.changeAs(s.Admin, "the HSM's boot is "+has, "switch to "+wanted+" boot", func(ctx context.Context, c *nethsm.Admin) error {
+		s.addChangeAs(s.Admin, "the HSM's boot is "+has, "switch to "+wanted+" boot", func(ctx context.Context, c *nethsm.Admin) error {
 			return c.SetUnattendedBoot(ctx, wanted == unattended)
 		})
 	}

@@ -17,27 +17,27 @@ import (
 // retiredTag is the tag of keys that nobody may use.
 const retiredTag = "retired"
 
-// tagsAndKeys adds the wanted tag everywhere before it removes others, so that the signer can use
+// compareTagsAndKeys adds the wanted tag everywhere before it removes others, so that the signer can use
 // its keys at every moment, and no key is ever without a tag. New keys come last, because they get
 // the operator's tags.
-func (s *survey) tagsAndKeys(ctx context.Context) (err error) {
-	if s.namespace && s.reader == nil {
+func (s *survey) compareTagsAndKeys(ctx context.Context) (err error) {
+	if s.hasNamespace && s.reader == nil {
 		return nil // the operator cannot log in
 	}
 	operator, tag := s.Wanted.Operator, s.Wanted.Tag
 	operatorTags := []string{tag}
-	if s.namespace {
+	if s.hasNamespace {
 		if s.keyIDs, err = s.reader.ListKeys(ctx); err != nil {
 			return err
 		}
 	}
-	if s.namespace && s.has(operator) {
+	if s.hasNamespace && s.hasUser(operator) {
 		if operatorTags, err = s.reader.UserTags(ctx, operator); err != nil {
 			return err
 		}
 	}
 	if !slices.Contains(operatorTags, tag) {
-		s.changeAs(s.NamespaceAdmin, "operator "+operator+" lacks the tag "+tag, "give operator "+operator+" the tag "+tag,
+		s.addChangeAs(s.NamespaceAdmin, "operator "+operator+" lacks the tag "+tag, "give operator "+operator+" the tag "+tag,
 			func(ctx context.Context, c *nethsm.Admin) error { return c.AddUserTag(ctx, operator, tag) })
 	}
 	uncertified, err := s.compareKeys(ctx, operatorTags)
@@ -46,18 +46,18 @@ func (s *survey) tagsAndKeys(ctx context.Context) (err error) {
 	}
 	if !s.UsersOnly { // otherwise a key may still need them
 		for _, other := range without(operatorTags, tag) {
-			s.changeAs(s.NamespaceAdmin, "operator "+operator+" has the tag "+other+", which the configuration does not name", "remove the tag "+other+" from operator "+operator,
+			s.addChangeAs(s.NamespaceAdmin, "operator "+operator+" has the tag "+other+", which the configuration does not name", "remove the tag "+other+" from operator "+operator,
 				func(ctx context.Context, c *nethsm.Admin) error { return c.RemoveUserTag(ctx, operator, other) })
 		}
 	}
 	for _, k := range uncertified {
-		s.create(k, slices.Contains(s.keyIDs, k.Key))
+		s.planKeyCreation(k, slices.Contains(s.keyIDs, k.Key))
 	}
 	return nil
 }
 
-// retirements gives the keys that the person named a tag that no operator has.
-func (s *survey) retirements(ctx context.Context) error {
+// planRetirements gives the keys that the person named a tag that no operator has.
+func (s *survey) planRetirements(ctx context.Context) error {
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(s.RetireKeys))) {
 		if s.Wanted.names(id) {
 			return failure.Usagef("the signer's configuration names key %s; remove its table [[certificate]] or [[secure_boot]] first", id)
@@ -75,8 +75,8 @@ func (s *survey) retirements(ctx context.Context) error {
 	return nil
 }
 
-// unretired notes the keys that the settings do not name, and that the operator can use even after setup.
-func (s *survey) unretired(ctx context.Context) error {
+// reportUnneededKeys notes the keys that the settings do not name, and that the operator can use even after setup.
+func (s *survey) reportUnneededKeys(ctx context.Context) error {
 	if s.UsersOnly || s.Restored {
 		return nil
 	}
@@ -89,7 +89,7 @@ func (s *survey) unretired(ctx context.Context) error {
 			return err
 		}
 		if k := (heldKey{info, id}); k.usableWith([]string{s.Wanted.Tag}) {
-			s.report(s.Wanted.needless(k))
+			s.addProblem(s.Wanted.needless(k))
 		}
 	}
 	return nil
@@ -97,7 +97,7 @@ func (s *survey) unretired(ctx context.Context) error {
 
 func (s *survey) addKeyTag(id, tag string, has []string) {
 	if !slices.Contains(has, tag) {
-		s.changeAs(s.NamespaceAdmin, "key "+id+" lacks the tag "+tag, "give key "+id+" the tag "+tag,
+		s.addChangeAs(s.NamespaceAdmin, "key "+id+" lacks the tag "+tag, "give key "+id+" the tag "+tag,
 			func(ctx context.Context, c *nethsm.Admin) error { return c.AddKeyTag(ctx, id, tag) })
 	}
 }
@@ -106,10 +106,10 @@ func (s *survey) removeKeyTags(id, keep string, has []string) {
 	for _, other := range without(has, keep) {
 		problem := "key " + id + " has the tag " + other + ", so operators with that tag can use it"
 		if major, _, _ := strings.Cut(s.firmware, "."); major == "1" || major == "2" {
-			s.report(problem, "update the firmware: before 3.0, removing a tag copies the key out of its namespace")
+			s.addProblem(problem, "update the firmware: before 3.0, removing a tag copies the key out of its namespace")
 			continue
 		}
-		s.changeAs(s.NamespaceAdmin, problem, "remove the tag "+other+" from key "+id,
+		s.addChangeAs(s.NamespaceAdmin, problem, "remove the tag "+other+" from key "+id,
 			func(ctx context.Context, c *nethsm.Admin) error { return c.RemoveKeyTag(ctx, id, other) })
 	}
 }
@@ -165,7 +165,7 @@ func (s *survey) matches(k settings.Certificate, info *nethsm.KeyInfo) bool {
 	}
 	wrongType := info != nil && k.Type != "" && typeOf(*info) != setup.KeyType(k.Type)
 	if wrongType {
-		s.report(fmt.Sprintf("key %s has the type %s, and the configuration says %s", k.Key, typeOf(*info), k.Type),
+		s.addProblem(fmt.Sprintf("key %s has the type %s, and the configuration says %s", k.Key, typeOf(*info), k.Type),
 			"correct the type; for a key of another type, add a table [[certificate]] with a new id")
 	}
 	if !exists(k.File) {
@@ -174,33 +174,33 @@ func (s *survey) matches(k settings.Certificate, info *nethsm.KeyInfo) bool {
 	c, err := signingkey.Read(k.File)
 	switch {
 	case err != nil:
-		s.report(err.Error(), "restore the published certificate of key "+k.Key)
+		s.addProblem(err.Error(), "restore the published certificate of key "+k.Key)
 	case info == nil && c.CheckNotRevoked() != nil: // it may well have been deleted
 		return false
 	case info == nil:
-		s.report(fmt.Sprintf("the HSM does not have key %s of %s", k.Key, k.File),
+		s.addProblem(fmt.Sprintf("the HSM does not have key %s of %s", k.Key, k.File),
 			"reprosign hsm restore puts a backup on a new device; if the key is no longer used, remove its table [[certificate]]")
 	default:
 		if key.SamePublic(info.Public, c.Certificate().SigningKey()) {
 			return true
 		}
-		s.report(fmt.Sprintf("key %s in the HSM is not the key of %s", k.Key, k.File), "correct its table [[certificate]], or "+lostAdvice)
+		s.addProblem(fmt.Sprintf("key %s in the HSM is not the key of %s", k.Key, k.File), "correct its table [[certificate]], or "+lostAdvice)
 	}
-	s.stops()
+	s.markLastAsStopping()
 	return false
 }
 
-// create notes a certificate that is missing.
-func (s *survey) create(k settings.Certificate, hasKey bool) {
+// planKeyCreation notes a certificate that is missing.
+func (s *survey) planKeyCreation(k settings.Certificate, hasKey bool) {
 	problem, change := "key "+k.Key+" is missing", "create key "+k.Key+" and "+k.File
 	if hasKey {
 		problem, change = "certificate "+k.File+" is missing", "write "+k.File+" for key "+k.Key
 	}
 	switch {
 	case !hasKey && (s.Restored || exists(s.place.Revocation(k.Key))):
-		s.report("the HSM does not have key "+k.Key+", and "+k.File+" is missing", "choose another id for a new key; otherwise "+lostAdvice)
+		s.addProblem("the HSM does not have key "+k.Key+", and "+k.File+" is missing", "choose another id for a new key; otherwise "+lostAdvice)
 	case k.UserID == "":
-		s.report(problem, "if it was published, copy it back; otherwise set user_id in its table [[certificate]], or run reprosign signer add-key "+k.Key)
+		s.addProblem(problem, "if it was published, copy it back; otherwise set user_id in its table [[certificate]], or run reprosign signer add-key "+k.Key)
 	default:
 		s.found = append(s.found, Difference{Problem: problem, Change: change, fix: func(ctx context.Context) error {
 			c, err := s.Settings.CreateKey(ctx, s.Device, k, s.access.Hint)

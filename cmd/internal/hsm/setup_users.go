@@ -14,15 +14,15 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
 
-func (s *survey) has(user string) bool { return slices.Contains(s.users, user) }
+func (s *survey) hasUser(user string) bool { return slices.Contains(s.users, user) }
 
-// drop has the rest of the survey take a user to be missing.
-func (s *survey) drop(user string) {
+// assumeMissing has the rest of the survey take a user to be missing.
+func (s *survey) assumeMissing(user string) {
 	s.users = slices.DeleteFunc(s.users, func(u string) bool { return u == user })
 }
 
-// removals notes the users that the person wants removed.
-func (s *survey) removals(context.Context) error {
+// planUserRemovals notes the users that the person wants removed.
+func (s *survey) planUserRemovals(context.Context) error {
 	for _, user := range s.RemoveUsers {
 		logIn := s.Admin
 		switch space := ceremony.Namespace(user); {
@@ -30,30 +30,30 @@ func (s *survey) removals(context.Context) error {
 			return failure.Usagef("reprosign needs user %s; reprosign hsm rotate changes its passphrase", user)
 		case space != "" && space != s.Wanted.Namespace:
 			return failure.Usagef("user %s is in the namespace of another installation", user)
-		case !s.has(user):
+		case !s.hasUser(user):
 			s.access.Note("the HSM has no user %s", user)
 			continue
-		case space != "" && s.namespace:
+		case space != "" && s.hasNamespace:
 			logIn = s.NamespaceAdmin
 		}
-		s.drop(user)
-		s.changeAs(logIn, "the HSM has user "+user, "remove user "+user, func(ctx context.Context, c *nethsm.Admin) error { return c.DeleteUser(ctx, user) })
+		s.assumeMissing(user)
+		s.addChangeAs(logIn, "the HSM has user "+user, "remove user "+user, func(ctx context.Context, c *nethsm.Admin) error { return c.DeleteUser(ctx, user) })
 	}
 	return nil
 }
 
-func (s *survey) namespaceAndOperator(ctx context.Context) (err error) {
+func (s *survey) compareNamespaceAndOperator(ctx context.Context) (err error) {
 	missing := func(problem, change string) {
-		s.found = append(s.found, Difference{Problem: problem, Change: change, Stops: true, fix: s.hold})
+		s.found = append(s.found, Difference{Problem: problem, Change: change, Stops: true, fix: s.provision})
 	}
 	w := s.Wanted
 	if s.isNew {
 		missing("the HSM is not provisioned", "provision the HSM, with the user "+administrator)
 	}
-	if !s.namespace && w.Namespace != "" {
+	if !s.hasNamespace && w.Namespace != "" {
 		missing("namespace "+w.Namespace+" is missing", "add namespace "+w.Namespace+" with its administrator "+w.NamespaceAdmin)
 	}
-	if s.namespace && s.asAdmin {
+	if s.hasNamespace && s.asAdmin {
 		s.reader, err = s.NamespaceAdmin(ctx)
 		if errors.Is(err, key.ErrUnauthorized) {
 			return failure.Advise(err, "name its passphrase with --namespace-passphrase; if the namespace belongs to another installation, choose another namespace")
@@ -62,7 +62,7 @@ func (s *survey) namespaceAndOperator(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if !s.namespace || !s.has(w.Operator) {
+	if !s.hasNamespace || !s.hasUser(w.Operator) {
 		missing("user "+w.Operator+" is missing", "add operator "+w.Operator+" with the tag "+w.Tag)
 		return nil
 	}
@@ -71,7 +71,7 @@ func (s *survey) namespaceAndOperator(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	return s.operatorLogin(ctx)
+	return s.compareOperatorLogin(ctx)
 }
 
 // checkRole fails if a user has another role, which the device cannot change. The rest of the
@@ -87,20 +87,20 @@ func (s *survey) checkRole(ctx context.Context, user string, wanted nethsm.Role)
 	}
 	role, err := c.UserRole(ctx, user)
 	if err == nil && role != wanted {
-		s.drop(user)
+		s.assumeMissing(user)
 		return failure.Advise(fmt.Errorf("the HSM's user %s has the role %.40q, expected %s", user, role, wanted),
 			"reprosign hsm setup --remove-user %s creates the user again", user)
 	}
 	return err
 }
 
-// hold provisions the device, and adds the namespace and its two users, as far as they are missing.
-func (s *survey) hold(ctx context.Context) error {
-	if s.hasHeld {
+// provision provisions the device, and adds the namespace and its two users, as far as they are missing.
+func (s *survey) provision(ctx context.Context) error {
+	if s.isProvisioned {
 		return nil
 	}
 	// A signer that had a user and has no file has an encrypted credential, whose passphrase must be typed.
-	if file := s.Settings.OperatorPassphrase(); !exists(file) && !s.UsersOnly && !s.has(s.Wanted.Operator) && !exists(s.place.HSMDeviceID()) {
+	if file := s.Settings.OperatorPassphrase(); !exists(file) && !s.UsersOnly && !s.hasUser(s.Wanted.Operator) && !exists(s.place.HSMDeviceID()) {
 		if err := writePrivate(file, rand.Text()+"\n"); err != nil {
 			return fmt.Errorf("storing the signer's passphrase: %w", err)
 		}
@@ -135,12 +135,12 @@ func (s *survey) hold(ctx context.Context) error {
 		return err
 	}
 	held.Close()
-	s.hasHeld = true
-	return s.record(ctx) // before a new key ends with a backup
+	s.isProvisioned = true
+	return s.recordDeviceID(ctx) // before a new key ends with a backup
 }
 
-// operatorLogin compares the signer's passphrase with the device's.
-func (s *survey) operatorLogin(ctx context.Context) error {
+// compareOperatorLogin compares the signer's passphrase with the device's.
+func (s *survey) compareOperatorLogin(ctx context.Context) error {
 	if s.access.NewSignerPassphrase && s.asAdmin && !exists(s.Settings.OperatorPassphrase()) {
 		return nil // nobody needs to type the old one
 	}
@@ -149,7 +149,7 @@ func (s *survey) operatorLogin(ctx context.Context) error {
 		return err
 	}
 	if next != "" {
-		s.change("a change of the signer's passphrase was interrupted", "complete the change of the signer's passphrase", func(ctx context.Context) error {
+		s.addChange("a change of the signer's passphrase was interrupted", "complete the change of the signer's passphrase", func(ctx context.Context) error {
 			return s.finishOperator(ctx, next)
 		})
 	} else {
@@ -165,23 +165,23 @@ func (s *survey) operatorLogin(ctx context.Context) error {
 	case !errors.Is(err, key.ErrUnauthorized):
 		return err
 	case s.Restored || s.access.NewSignerPassphrase || s.exposure.Renewed:
-		s.change(refused, "give "+s.Wanted.Operator+" the signer's passphrase", func(ctx context.Context) error { return s.setOperator(ctx, current) })
+		s.addChange(refused, "give "+s.Wanted.Operator+" the signer's passphrase", func(ctx context.Context) error { return s.setOperator(ctx, current) })
 	default:
 		// The file may be outdated, and a running signer have the right one: replacing that would stop it.
-		s.report(refused, "check nethsm.url, nethsm.user and nethsm.passphrase; if another signer has changed the passphrase, join again with a new invitation from that signer; "+
+		s.addProblem(refused, "check nethsm.url, nethsm.user and nethsm.passphrase; if another signer has changed the passphrase, join again with a new invitation from that signer; "+
 			"otherwise reprosign hsm setup --new-signer-passphrase sets a new passphrase")
 	}
-	s.stops()
+	s.markLastAsStopping()
 	return nil
 }
 
-func (s *survey) backupUser(ctx context.Context) error {
+func (s *survey) compareBackupUser(ctx context.Context) error {
 	user, file := s.Wanted.BackupUser, s.place.HSMBackupUser()
 	switch {
 	case s.noBackups:
 		return nil
-	case s.asAdmin && !s.has(user), !s.asAdmin && !exists(file):
-		s.changeAs(s.Admin, "backups are not set up", "set up backups, with the user "+user, s.addBackupUser)
+	case s.asAdmin && !s.hasUser(user), !s.asAdmin && !exists(file):
+		s.addChangeAs(s.Admin, "backups are not set up", "set up backups, with the user "+user, s.addBackupUser)
 		return nil
 	case s.asAdmin:
 		if err := s.checkRole(ctx, user, nethsm.Backup); err != nil {
@@ -197,7 +197,7 @@ func (s *survey) backupUser(ctx context.Context) error {
 		}
 	}
 	if errors.Is(err, ErrNoBackupUser) || errors.Is(err, key.ErrUnauthorized) {
-		s.changeAs(s.Admin, file+" does not have the passphrase of user "+user, "give user "+user+" a new passphrase", s.renewBackupUser)
+		s.addChangeAs(s.Admin, file+" does not have the passphrase of user "+user, "give user "+user+" a new passphrase", s.renewBackupUser)
 		return nil
 	}
 	return err

@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
-// sealing notes that the passphrases are to be sealed, if the person named holders.
-func (s *survey) sealing(context.Context) error {
+// planSealing notes that the passphrases are to be sealed, if the person named holders.
+func (s *survey) planSealing(context.Context) error {
 	if s.access.Holders == nil {
 		return nil
 	}
@@ -25,7 +25,7 @@ func (s *survey) sealing(context.Context) error {
 		return err
 	}
 	s.sealsNow = true
-	s.change("the passphrases are not sealed", fmt.Sprintf("generate the unlock, backup and administrator passphrases, and seal them for %v", holders),
+	s.addChange("the passphrases are not sealed", fmt.Sprintf("generate the unlock, backup and administrator passphrases, and seal them for %v", holders),
 		func(ctx context.Context) error { return s.seal(ctx, holders) })
 	return nil
 }
@@ -77,8 +77,8 @@ func (s *survey) seal(ctx context.Context, holders sealed.Group) error {
 	return s.createVault(content, holders)
 }
 
-// generation compares the device's passphrases with the sealed ones.
-func (s *survey) generation(ctx context.Context) error {
+// compareSealedPassphrases compares the device's passphrases with the sealed ones.
+func (s *survey) compareSealedPassphrases(ctx context.Context) error {
 	if !s.sealsNow && !s.isSealed() {
 		return nil
 	}
@@ -92,22 +92,22 @@ func (s *survey) generation(ctx context.Context) error {
 		outdated = s.accepted[administrator] != v.Generations[0][Admin] || s.Wanted.Namespace != "" && loggedIn && inner != v.Generations[0][NamespaceAdmin]
 	}
 	if exists(s.place.HSMRotating()) || s.vault != nil && s.vault.Next != nil {
-		s.report("a rotation was interrupted, so the old shares still open the passphrases", "run reprosign hsm rotate again")
+		s.addProblem("a rotation was interrupted, so the old shares still open the passphrases", "run reprosign hsm rotate again")
 	}
 	if outdated {
-		s.change("the HSM does not have the newest sealed passphrases", "give the HSM the sealed passphrases", s.applyNewest)
+		s.addChange("the HSM does not have the newest sealed passphrases", "give the HSM the sealed passphrases", s.applyNewestPassphrases)
 	}
 	for _, file := range s.place.HSMAdminFiles() {
 		if osfile.Exists(file) {
-			s.change("a passphrase lies in "+file, "remove "+file, func(context.Context) error { return remove(file) })
+			s.addChange("a passphrase lies in "+file, "remove "+file, func(context.Context) error { return remove(file) })
 		}
 	}
 	return nil
 }
 
-// applyNewest gives the device the newest sealed passphrases. It sets the administrator's
+// applyNewestPassphrases gives the device the newest sealed passphrases. It sets the administrator's
 // passphrase last, so a device that has this passphrase has all the others too.
-func (d *Device) applyNewest(ctx context.Context) error {
+func (d *Device) applyNewestPassphrases(ctx context.Context) error {
 	admin, err := d.Admin(ctx)
 	if err != nil {
 		return err

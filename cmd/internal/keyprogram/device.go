@@ -31,12 +31,12 @@ var ErrNoKey = errors.New("no such key")
 // Device is a key program. It is safe for concurrent use.
 type Device struct {
 	program *program
-	asking  singleflight.Group // runs of public-key, by id
+	fetches singleflight.Group // runs of public-key, by id
 
-	mu       sync.Mutex
-	opened   map[string]crypto.PublicKey // by id
-	answers  map[string]answer           // to public-key, by id
-	failures map[string]answer           // of the last signature, by id or for [wholeService]
+	mu           sync.Mutex
+	opened       map[string]crypto.PublicKey // by id
+	publicKeys   map[string]cacheEntry       // to public-key, by id
+	signFailures map[string]cacheEntry       // of the last signature, by id or for [wholeService]
 }
 
 var _ key.SHA256Device = (*Device)(nil)
@@ -50,10 +50,10 @@ func Open(command string, secret func() ([]byte, error)) (*Device, error) {
 		return nil, fmt.Errorf("%w: %w", key.ErrMisconfigured, err)
 	}
 	return &Device{
-		program:  newProgram(words, secret),
-		opened:   map[string]crypto.PublicKey{},
-		answers:  map[string]answer{},
-		failures: map[string]answer{},
+		program:      newProgram(words, secret),
+		opened:       map[string]crypto.PublicKey{},
+		publicKeys:   map[string]cacheEntry{},
+		signFailures: map[string]cacheEntry{},
 	}, nil
 }
 
@@ -86,8 +86,8 @@ func (d *Device) open(ctx context.Context, id string) (*serviceKey, error) {
 	return &serviceKey{device: d, id: id, public: public}, nil
 }
 
-// publicKey runs the program.
-func (d *Device) publicKey(ctx context.Context, id string) (crypto.PublicKey, error) {
+// fetchPublicKey runs the program.
+func (d *Device) fetchPublicKey(ctx context.Context, id string) (crypto.PublicKey, error) {
 	output, err := d.program.run(ctx, request{operation: "public-key", id: id})
 	if err != nil {
 		return nil, err
@@ -123,7 +123,7 @@ func (d *Device) Create(ctx context.Context, id, keyType string) error {
 
 // Import gives the service a private key. It refuses an id that the service has a key for.
 func (d *Device) Import(ctx context.Context, id string, private crypto.Signer) error {
-	_, err := d.publicKey(ctx, id)
+	_, err := d.fetchPublicKey(ctx, id)
 	if err == nil {
 		return fmt.Errorf("%w: the service has a key %q already; choose another name", key.ErrMisconfigured, id)
 	}
@@ -143,14 +143,14 @@ func (d *Device) Import(ctx context.Context, id string, private crypto.Signer) e
 // addKey runs create or import, and waits until the service shows the key. In a cluster, the server that
 // answers a read may lag behind the server that has stored the key.
 func (d *Device) addKey(ctx context.Context, r request) error {
-	d.forget(r.id)
+	d.dropPublicKey(r.id)
 	if _, err := d.program.run(ctx, r); err != nil {
 		return err
 	}
 	deadline := time.Now().Add(newKeyTimeout)
 	pauses := retry.Pauses{First: 100 * time.Millisecond, Longest: 5 * time.Second}
 	for time.Now().Before(deadline) {
-		latest := d.awaitAnswer(ctx, r.id)
+		latest := d.awaitFetch(ctx, r.id)
 		if !errors.Is(latest.err, ErrNoKey) {
 			return latest.err
 		}

@@ -102,7 +102,7 @@ func signError(t *testing.T, k key.Key) error {
 // health returns the result of a health check that asks the program.
 func health(t *testing.T, d *Device, id string) error {
 	t.Helper()
-	d.forget(id)
+	d.dropPublicKey(id)
 	_, err := d.Signatures(t.Context(), id)
 	return err
 }

@@ -19,17 +19,17 @@ const (
 	minSecretWord = 8
 )
 
-// faults gives the exit statuses of the protocol their meaning. Every other failure is [key.ErrUnavailable].
-var faults = map[int]error{
+// errorsByExitStatus gives the exit statuses of the protocol their meaning. Every other failure is [key.ErrUnavailable].
+var errorsByExitStatus = map[int]error{
 	2:  key.ErrMisconfigured,
 	10: key.ErrLocked,
 	11: key.ErrUnauthorized,
 	12: failure.Mark(key.ErrMisconfigured, ErrNoKey),
 }
 
-// explain turns a failed run into an error of package key. The message is what the program has printed about it.
-func explain(r request, err error, message string) error {
-	kind, found := faults[process.ExitStatus(err)]
+// runError turns a failed run into an error of package key. The message is what the program has printed about it.
+func runError(r request, err error, message string) error {
+	kind, found := errorsByExitStatus[process.ExitStatus(err)]
 	if !found {
 		kind = key.ErrUnavailable
 	}

@@ -15,24 +15,24 @@ import (
 // The signer checks its health every second. But each request to a service starts a program, adds a
 // line to an audit log, and may cost money. So the device reuses the answers to public-key.
 const (
-	// healthyPause is how long the device reuses a public key.
-	healthyPause = 30 * time.Second
-	// faultyPause is how long it reuses a fault. It is short, because releases wait for the fault's end.
-	faultyPause = 5 * time.Second
+	// publicKeyTTL is how long the device reuses a public key.
+	publicKeyTTL = 30 * time.Second
+	// fetchErrorTTL is how long it reuses a fault. It is short, because releases wait for the fault's end.
+	fetchErrorTTL = 5 * time.Second
 
-	// failureLife is how long a failed signature counts as a fault. It is longer than the coordinator's
+	// signFailureTTL is how long a failed signature counts as a fault. It is longer than the coordinator's
 	// longest pause between two attempts, so the reason stays while a release waits.
-	failureLife = time.Minute
+	signFailureTTL = time.Minute
 )
 
-// answer is what the device knows about a key, and until when it need not ask again.
-type answer struct {
+// cacheEntry is what the device knows about a key, and until when it need not ask again.
+type cacheEntry struct {
 	public crypto.PublicKey
 	err    error
 	until  time.Time
 }
 
-func (a answer) isFresh() bool { return time.Now().Before(a.until) }
+func (a cacheEntry) isFresh() bool { return time.Now().Before(a.until) }
 
 // wholeService stands in the place of an id for a fault that concerns all keys.
 const wholeService = ""
@@ -53,12 +53,12 @@ func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 	if err := d.checkUsable(ctx); err != nil {
 		return 0, err
 	}
-	last, found := d.lastAnswer(id)
+	last, found := d.cachedPublicKey(id)
 	if !found {
-		last = d.awaitAnswer(ctx, id)
+		last = d.awaitFetch(ctx, id)
 	} else if !last.isFresh() {
 		// Probes give up sooner than a slow program answers, so they get the last answer meanwhile.
-		d.startAsking(id)
+		d.startFetch(id)
 	}
 	if last.err != nil {
 		return 0, last.err
@@ -68,12 +68,12 @@ func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 	defer d.mu.Unlock()
 	opened, isOpen := d.opened[id]
 	if isOpen && !key.SamePublic(opened, last.public) {
-		delete(d.failures, id) // This check will also see when the old key is back.
+		delete(d.signFailures, id) // This check will also see when the old key is back.
 		return 0, replacedError(id)
 	}
 	for _, scope := range []string{id, wholeService} {
-		if d.failures[scope].isFresh() {
-			return 0, d.failures[scope].err
+		if d.signFailures[scope].isFresh() {
+			return 0, d.signFailures[scope].err
 		}
 	}
 	return 0, key.ErrNoCount
@@ -88,56 +88,56 @@ func (d *Device) recentPublicKey(ctx context.Context, id string) (crypto.PublicK
 	if err := d.checkUsable(ctx); err != nil {
 		return nil, err
 	}
-	last, _ := d.lastAnswer(id)
+	last, _ := d.cachedPublicKey(id)
 	if !last.isFresh() {
-		last = d.awaitAnswer(ctx, id)
+		last = d.awaitFetch(ctx, id)
 	}
 	return last.public, last.err
 }
 
 // checkUsable fails where a run of the program would, even though an old answer is at hand.
 func (d *Device) checkUsable(ctx context.Context) error {
-	if d.program.life.Err() != nil {
+	if d.program.lifetime.Err() != nil {
 		return key.ErrClosed
 	}
 	return ctx.Err()
 }
 
-func (d *Device) lastAnswer(id string) (last answer, found bool) {
+func (d *Device) cachedPublicKey(id string) (last cacheEntry, found bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	last, found = d.answers[id]
+	last, found = d.publicKeys[id]
 	return last, found
 }
 
-// awaitAnswer asks the program for a public key. If ctx ends first, the run goes on without the caller.
-func (d *Device) awaitAnswer(ctx context.Context, id string) answer {
+// awaitFetch asks the program for a public key. If ctx ends first, the run goes on without the caller.
+func (d *Device) awaitFetch(ctx context.Context, id string) cacheEntry {
 	select {
-	case result := <-d.startAsking(id):
-		next, _ := result.Val.(answer)
+	case result := <-d.startFetch(id):
+		next, _ := result.Val.(cacheEntry)
 		return next
 	case <-ctx.Done():
-		return answer{err: ctx.Err()}
+		return cacheEntry{err: ctx.Err()}
 	}
 }
 
-// startAsking runs public-key in the background, unless it is running for this key already.
-func (d *Device) startAsking(id string) <-chan singleflight.Result {
-	return d.asking.DoChan(id, func() (any, error) {
-		public, err := d.publicKey(context.Background(), id) // The run ends at its time limit, or with Close.
-		return d.recordAnswer(id, public, err), nil
+// startFetch runs public-key in the background, unless it is running for this key already.
+func (d *Device) startFetch(id string) <-chan singleflight.Result {
+	return d.fetches.DoChan(id, func() (any, error) {
+		public, err := d.fetchPublicKey(context.Background(), id) // The run ends at its time limit, or with Close.
+		return d.recordFetch(id, public, err), nil
 	})
 }
 
-func (d *Device) recordAnswer(id string, public crypto.PublicKey, err error) answer {
+func (d *Device) recordFetch(id string, public crypto.PublicKey, err error) cacheEntry {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	next := answer{public: public, until: time.Now().Add(healthyPause)}
+	next := cacheEntry{public: public, until: time.Now().Add(publicKeyTTL)}
 	if err != nil {
-		next = answer{err: err, until: time.Now().Add(faultyPause)}
-		delete(d.failures, scopeOf(id, err)) // The health check sees the fault, so it will also see the fault's end.
+		next = cacheEntry{err: err, until: time.Now().Add(fetchErrorTTL)}
+		delete(d.signFailures, scopeOf(id, err)) // The health check sees the fault, so it will also see the fault's end.
 	}
-	d.answers[id] = next
+	d.publicKeys[id] = next
 	return next
 }
 
@@ -146,27 +146,27 @@ func (d *Device) recordSignature(k *serviceKey, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err == nil {
-		delete(d.failures, k.id)
-		delete(d.failures, wholeService)
+		delete(d.signFailures, k.id)
+		delete(d.signFailures, wholeService)
 		// The signature proves that the key works. The next check stays due, because the program may renew its token then.
-		d.answers[k.id] = answer{public: k.public, until: d.answers[k.id].until}
+		d.publicKeys[k.id] = cacheEntry{public: k.public, until: d.publicKeys[k.id].until}
 		return
 	}
-	d.failures[scopeOf(k.id, err)] = answer{err: err, until: time.Now().Add(failureLife)}
-	d.expireAnswers()
+	d.signFailures[scopeOf(k.id, err)] = cacheEntry{err: err, until: time.Now().Add(signFailureTTL)}
+	d.expirePublicKeys()
 }
 
-// expireAnswers makes the next health check ask the program. The caller holds the mutex.
-func (d *Device) expireAnswers() {
-	for id, last := range d.answers {
+// expirePublicKeys makes the next health check ask the program. The caller holds the mutex.
+func (d *Device) expirePublicKeys() {
+	for id, last := range d.publicKeys {
 		last.until = time.Time{}
-		d.answers[id] = last
+		d.publicKeys[id] = last
 	}
 }
 
-// forget drops the answer about a key that the device is about to create or import.
-func (d *Device) forget(id string) {
+// dropPublicKey drops the answer about a key that the device is about to create or import.
+func (d *Device) dropPublicKey(id string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	delete(d.answers, id)
+	delete(d.publicKeys, id)
 }

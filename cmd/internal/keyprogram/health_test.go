@@ -21,7 +21,7 @@ func probe(t *testing.T, d *Device, id string) error {
 func letTimePass(d *Device, passed time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, remembered := range []map[string]answer{d.answers, d.failures} {
+	for _, remembered := range []map[string]cacheEntry{d.publicKeys, d.signFailures} {
 		for id, a := range remembered {
 			a.until = a.until.Add(-passed)
 			remembered[id] = a
@@ -52,10 +52,10 @@ func TestHealthChecksNoticeAFaultAndItsEnd(t *testing.T) {
 	s := newService(t)
 	expect(t, probe(t, s.device, "ed"), key.ErrNoCount)
 	s.runFirst(t, "exit 10")
-	letTimePass(s.device, healthyPause)
+	letTimePass(s.device, publicKeyTTL)
 	awaitHealth(t, s.device, "ed", key.ErrLocked)
 	s.runFirst(t, "")
-	letTimePass(s.device, faultyPause)
+	letTimePass(s.device, fetchErrorTTL)
 	awaitHealth(t, s.device, "ed", key.ErrNoCount)
 }
 
@@ -64,7 +64,7 @@ func TestAHealthCheckDoesNotWaitForASlowProgram(t *testing.T) {
 	s := newService(t)
 	expect(t, probe(t, s.device, "ed"), key.ErrNoCount)
 	s.runFirst(t, startChild)
-	letTimePass(s.device, healthyPause)
+	letTimePass(s.device, publicKeyTTL)
 	expect(t, probe(t, s.device, "ed"), key.ErrNoCount)
 	s.awaitChild(t)
 }
@@ -105,6 +105,6 @@ func TestAFailedSignatureThatNobodyRepeatsIsForgotten(t *testing.T) {
 	k := openKey(t, s.device, "ed")
 	s.runFirst(t, `if [ $2 = sign ]; then exit 1; fi`)
 	expect(t, signError(t, k), key.ErrUnavailable)
-	letTimePass(s.device, failureLife)
+	letTimePass(s.device, signFailureTTL)
 	expect(t, health(t, s.device, "ed"), key.ErrNoCount)
 }

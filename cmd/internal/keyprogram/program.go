@@ -33,9 +33,9 @@ const (
 var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8"}
 
 var (
-	errTooSlow   = errors.New("it did not answer in time")
-	errTooWordy  = fmt.Errorf("it printed more than %d bytes", maxOutput)
-	errNoCommand = errors.New("the key program is not named; give its absolute path, and then its arguments")
+	errTimeout        = errors.New("it did not answer in time")
+	errOutputTooLarge = fmt.Errorf("it printed more than %d bytes", maxOutput)
+	errNoCommand      = errors.New("the key program is not named; give its absolute path, and then its arguments")
 )
 
 // ParseCommand splits a command line into the program and its arguments, and checks that the program
@@ -62,14 +62,14 @@ type program struct {
 	command []string
 	secret  func() ([]byte, error)
 
-	life    context.Context // ends with close
-	close   context.CancelFunc
-	running chan struct{} // has one element for each run
+	lifetime context.Context // ends with close
+	close    context.CancelFunc
+	running  chan struct{} // has one element for each run
 }
 
 func newProgram(command []string, secret func() ([]byte, error)) *program {
 	p := &program{command: command, secret: secret, running: make(chan struct{}, maxRunning)}
-	p.life, p.close = context.WithCancel(context.Background())
+	p.lifetime, p.close = context.WithCancel(context.Background())
 	return p
 }
 
@@ -100,7 +100,7 @@ func (p *program) run(ctx context.Context, r request) ([]byte, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if p.life.Err() != nil {
+	if p.lifetime.Err() != nil {
 		return nil, key.ErrClosed
 	}
 	saved, err := p.secret()
@@ -114,10 +114,10 @@ func (p *program) run(ctx context.Context, r request) ([]byte, error) {
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
-	case p.life.Err() != nil:
+	case p.lifetime.Err() != nil:
 		return nil, key.ErrClosed
 	case err != nil:
-		return nil, explain(r, err, withoutSecrets(stderr, secret, r.input))
+		return nil, runError(r, err, withoutSecrets(stderr, secret, r.input))
 	}
 	return stdout, nil
 }
@@ -126,9 +126,9 @@ func (p *program) run(ctx context.Context, r request) ([]byte, error) {
 func (p *program) execute(ctx context.Context, r request, secret []byte) (stdout, stderr []byte, err error) {
 	ctx, kill := context.WithCancelCause(ctx)
 	defer kill(nil)
-	timer := time.AfterFunc(cmp.Or(r.timeout, requestTimeout), func() { kill(errTooSlow) })
+	timer := time.AfterFunc(cmp.Or(r.timeout, requestTimeout), func() { kill(errTimeout) })
 	defer timer.Stop()
-	stopWatching := context.AfterFunc(p.life, func() { kill(key.ErrClosed) })
+	stopWatching := context.AfterFunc(p.lifetime, func() { kill(key.ErrClosed) })
 	defer stopWatching()
 
 	secretPipe, closePipe, err := pipeWith(secret)
@@ -179,8 +179,8 @@ type limitedBuffer struct {
 // Write implements io.Writer.
 func (b *limitedBuffer) Write(p []byte) (int, error) {
 	if len(b.data)+len(p) > maxOutput {
-		b.kill(errTooWordy)
-		return 0, errTooWordy
+		b.kill(errOutputTooLarge)
+		return 0, errOutputTooLarge
 	}
 	b.data = append(b.data, p...)
 	return len(p), nil

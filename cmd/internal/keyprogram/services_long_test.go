@@ -68,7 +68,7 @@ func TestLongAKeyKeepsItsVersionWhenVaultRotatesIt(t *testing.T) {
 	expect(t, device.Create(t.Context(), "stable.v2", "ed25519"), key.ErrMisconfigured, "/rotate")
 	vault.Admin(t, "vault write -f reprosign/keys/stable/rotate")
 	testkit.Check(t, signError(t, first))
-	device.forget("stable")
+	device.dropPublicKey("stable")
 	if !key.SamePublic(openKey(t, device, "stable").Public(), first.Public()) {
 		t.Error("the id stable means another key after the rotation")
 	}

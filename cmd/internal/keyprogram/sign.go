@@ -25,7 +25,7 @@ type serviceKey struct {
 	id     string
 	public crypto.PublicKey
 
-	repeats atomic.Bool // The key has given the same signature twice.
+	isDeterministic atomic.Bool // The key has given the same signature twice.
 }
 
 // Public implements [key.Key].
@@ -49,7 +49,7 @@ func (k *serviceKey) signSHA256(ctx context.Context, digest []byte) ([]byte, err
 
 // sign returns a signature that has passed all checks, and tells the device's health check about the result.
 func (k *serviceKey) sign(ctx context.Context, scheme string, digest []byte) ([]byte, error) {
-	signature, err := k.askVerified(ctx, scheme, digest)
+	signature, err := k.signAndVerify(ctx, scheme, digest)
 	if err == nil && scheme == schemeEd25519 {
 		err = k.checkDeterministic(ctx, digest, signature)
 	}
@@ -63,8 +63,8 @@ func (k *serviceKey) sign(ctx context.Context, scheme string, digest []byte) ([]
 	return signature, nil
 }
 
-// askVerified runs the program, and verifies its answer.
-func (k *serviceKey) askVerified(ctx context.Context, scheme string, digest []byte) ([]byte, error) {
+// signAndVerify runs the program, and verifies its answer.
+func (k *serviceKey) signAndVerify(ctx context.Context, scheme string, digest []byte) ([]byte, error) {
 	signature, err := k.device.program.run(ctx, request{operation: "sign", id: k.id, detail: scheme, input: digest})
 	if err != nil {
 		return nil, err
@@ -73,7 +73,7 @@ func (k *serviceKey) askVerified(ctx context.Context, scheme string, digest []by
 		return signature, nil
 	}
 	// The likeliest cause is that somebody has replaced the key in the service.
-	public, err := k.device.publicKey(ctx, k.id)
+	public, err := k.device.fetchPublicKey(ctx, k.id)
 	if err == nil && !key.SamePublic(public, k.public) {
 		return nil, replacedError(k.id)
 	}
@@ -95,16 +95,16 @@ func (k *serviceKey) verifies(scheme string, digest, signature []byte) bool {
 // With PKCS #1 v1.5, only one signature of a digest verifies. But an Ed25519 signature also verifies
 // if the service has used a random nonce. A repeated request would then give users a second signature.
 func (k *serviceKey) checkDeterministic(ctx context.Context, digest, signature []byte) error {
-	if k.repeats.Load() {
+	if k.isDeterministic.Load() {
 		return nil
 	}
-	again, err := k.askVerified(ctx, schemeEd25519, digest)
+	again, err := k.signAndVerify(ctx, schemeEd25519, digest)
 	if err != nil {
 		return err
 	}
 	if !bytes.Equal(signature, again) {
 		return fmt.Errorf("%w: key %q signed one digest in two ways, but signatures must be deterministic; use an RSA key with this service", key.ErrMisconfigured, k.id)
 	}
-	k.repeats.Store(true)
+	k.isDeterministic.Store(true)
 	return nil
 }

@@ -194,9 +194,9 @@ func (j *job) buildTwice(ctx context.Context, r *Result, firstDir, dir string) (
 	if err != nil {
 		return first, err
 	}
-	r.Same, r.Different = split(first.Artifacts, second.Artifacts)
+	r.Same, r.Different = partitionArtifacts(first.Artifacts, second.Artifacts)
 	if len(r.Different) > 0 {
-		j.explain(ctx, r.Different, firstDir, secondDir)
+		j.addDiffoscopeReports(ctx, r.Different, firstDir, secondDir)
 		listMembers(ctx, r.Different, firstDir, secondDir, dir)
 		j.adviseNormalize(r.Different)
 	}

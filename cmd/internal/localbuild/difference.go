@@ -34,7 +34,7 @@ type Difference struct {
 	sameMembers bool
 }
 
-func split(first, second attest.Artifacts) (same attest.Artifacts, different []Difference) {
+func partitionArtifacts(first, second attest.Artifacts) (same attest.Artifacts, different []Difference) {
 	others := map[string]attest.Digest{}
 	for _, a := range second {
 		others[a.Name] = a.SHA256
@@ -54,8 +54,8 @@ func split(first, second attest.Artifacts) (same attest.Artifacts, different []D
 	return same, different
 }
 
-// explain adds diffoscope's reports. Without them the result still holds, so it only warns.
-func (m *machine) explain(ctx context.Context, different []Difference, firstDir, secondDir string) {
+// addDiffoscopeReports adds diffoscope's reports. Without them the result still holds, so it only warns.
+func (m *machine) addDiffoscopeReports(ctx context.Context, different []Difference, firstDir, secondDir string) {
 	program := process.Find("diffoscope")
 	if program == "" {
 		m.Progress.Warnf("install diffoscope to see what differs (package diffoscope-minimal on Debian and Ubuntu)")
