@@ -8,30 +8,36 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// SetupOptions say how [Device.Setup] differs from the usual.
+// SetupOptions configures [Device.Setup] and [Device.Plan].
 type SetupOptions struct {
-	// UsersOnly leaves out the keys. It asks for a missing passphrase of the signer instead of generating it.
+	// UsersOnly skips the keys. If the signer's passphrase is not in a file, the user is
+	// prompted for it, and none is generated.
 	UsersOnly bool
-	// NewDevice accepts a device that is not the expected one.
+	// NewDevice accepts a device other than the recorded one.
 	NewDevice bool
-	// Restored accepts it too, and gives it the signer's passphrase. No key is generated.
+	// Restored is for a device that was just restored from a backup. It accepts a device
+	// other than the recorded one, and sets the signer's passphrase on it. No key is
+	// generated.
 	Restored bool
-	// RemoveUsers are deleted. One that the settings need is created anew.
+	// RemoveUsers lists the users to delete. A user that the settings require is created
+	// again.
 	RemoveUsers []string
-	// RetireKeys stay in the device, but the operator can no longer use them. The settings must not name them.
+	// RetireKeys lists keys that stay in the device, but that the operator may no longer
+	// use. The settings must not name them.
 	RetireKeys []string
 }
 
-// Plan returns what [Device.Setup] would do, and the differences that it would leave. It changes nothing.
+// Plan returns the differences between the device and the settings: those that
+// [Device.Setup] would fix, and those that it would leave. It changes nothing.
 func (d *Device) Plan(ctx context.Context, o SetupOptions) ([]Difference, error) {
 	s := &survey{Device: d, SetupOptions: o, asAdmin: true}
 	err := s.run(ctx)
 	return s.found, err
 }
 
-// Setup makes the device match the settings, and ends with [Device.Finish]. It never deletes a key,
-// and never generates one in place of a key that was lost. It does everything that it can, and then
-// returns the differences that are left as an error.
+// Setup makes the device match the settings, and then calls [Device.Finish]. It never
+// deletes a key, and never generates a key in place of one that was lost. It fixes all that
+// it can, and returns the remaining differences as an error.
 func (d *Device) Setup(ctx context.Context, o SetupOptions) error {
 	left, err := d.apply(ctx, o)
 	if err != nil {
@@ -40,8 +46,9 @@ func (d *Device) Setup(ctx context.Context, o SetupOptions) error {
 	return errors.Join(d.Finish(ctx), Unfixed(left))
 }
 
-// Prepare is [Device.Setup] for a caller that adds the keys itself, and then calls [Device.Finish].
-// If another address or TLS key has answered an earlier call, the device gets new passphrases.
+// Prepare is like [Device.Setup], but leaves it to the caller to add the keys and then call
+// [Device.Finish]. If an earlier call reached a different address or TLS key, Prepare
+// replaces the passphrases, because that server may have seen them.
 func (d *Device) Prepare(ctx context.Context) error {
 	if err := d.Lock(ctx); err != nil {
 		return err
@@ -56,7 +63,8 @@ func (d *Device) Prepare(ctx context.Context) error {
 	return Unfixed(left)
 }
 
-// Unfixed returns the differences that only a person can fix as one error, or nil if there are none.
+// Unfixed joins the differences in list that need manual action into one error. It returns
+// nil if there are none.
 func Unfixed(list []Difference) error {
 	var errs []error
 	for _, difference := range list {
@@ -67,7 +75,8 @@ func Unfixed(list []Difference) error {
 	return errors.Join(errs...)
 }
 
-// apply fixes what it can, and returns all differences that it found.
+// apply locks the device, fixes the differences that it can, and records the device's ID.
+// It returns all differences that it found, including the fixed ones.
 func (d *Device) apply(ctx context.Context, o SetupOptions) (found []Difference, err error) {
 	if err := d.Lock(ctx); err != nil {
 		return nil, err
@@ -84,6 +93,8 @@ func (d *Device) apply(ctx context.Context, o SetupOptions) (found []Difference,
 	return found, d.recordDeviceID(ctx)
 }
 
+// applyFixes runs the fixes in list in order, and stops at the first error. It marks a
+// backup as due before each fix.
 func (d *Device) applyFixes(ctx context.Context, list []Difference) error {
 	for _, difference := range slices.DeleteFunc(slices.Clone(list), func(d Difference) bool { return d.fix == nil }) {
 		err := d.markBackupDue()
@@ -97,7 +108,7 @@ func (d *Device) applyFixes(ctx context.Context, list []Difference) error {
 	return nil
 }
 
-// recordDeviceID records the device as the expected one.
+// recordDeviceID stores the device's ID as the expected ID.
 func (d *Device) recordDeviceID(ctx context.Context) error {
 	expected, err := d.Expected()
 	if err != nil {

@@ -26,38 +26,42 @@ const (
 // Difference is one way in which the device does not match the settings.
 type Difference struct {
 	Problem string
-	Change  string // what [Device.Setup] does about it; empty if it cannot do anything
-	Advice  string // what a person can do in that case
-	Stops   bool   // the signer cannot sign, or not with one of its keys
+	Change  string // how [Device.Setup] fixes it; empty if it cannot
+	Advice  string // what the user can do if Change is empty
+	Stops   bool   // the signer cannot sign, at least with one of its keys
 
 	fix func(context.Context) error
 }
 
-// survey compares a device with the settings. It changes nothing. The fixes of its differences are
-// to be called in their order.
+// survey compares a device with the settings, and collects the differences in found. It
+// changes nothing itself. The fixes of the differences must be run in order.
 //
-// As the operator it sees the keys, the tags and the clock. As the administrator, for whom it may
-// ask for shares or passphrases, it also sees the device's id, the users and the boot mode.
+// Logged in as the operator, it can read the keys, the tags and the clock. With asAdmin it
+// may prompt for shares or passphrases, and can also read the device's ID, the users and
+// the boot mode.
 type survey struct {
 	*Device
 	SetupOptions
 
 	asAdmin   bool
-	noBackups bool // another signer makes them
+	noBackups bool // another signer makes the backups
 	found     []Difference
 
-	// What the device has. Without the administrator, everything is taken to be there.
+	// The device's state. isNew means that it is not provisioned. Without asAdmin, the
+	// namespace and the operator are assumed to exist.
 	isNew        bool
 	hasNamespace bool
 	users        []string
 	keyIDs       []string
 	firmware     string // empty without the administrator
 
-	// reader lists keys and tags. It is nil if there are none, or nobody can read them.
+	// reader is the client that lists keys and tags. It is nil if the namespace does not
+	// exist yet, or no login to it worked.
 	reader *nethsm.Admin
-	// sealsNow says that a fix writes the sealed file.
+	// sealsNow is true if one of the fixes creates the sealed file.
 	sealsNow bool
-	// isProvisioned says that [survey.provision] has run, which fixes several differences at once.
+	// isProvisioned is true once [survey.provision] has run. It fixes several differences
+	// at once, and must not run again for each.
 	isProvisioned bool
 }
 
@@ -76,13 +80,14 @@ func (s *survey) run(ctx context.Context) error {
 	if len(s.found) == 0 && exists(s.place.HSMBackupDue()) && s.asAdmin {
 		s.found = append(s.found, Difference{
 			Problem: "the HSM was changed after its last backup", Change: "make a backup",
-			fix: func(context.Context) error { return nil }, // every change ends with one
+			fix: func(context.Context) error { return nil }, // Finish makes the backup
 		})
 	}
 	return nil
 }
 
-// comparisons are the steps that follow [survey.identify], in their order.
+// comparisons returns the steps that follow [survey.identify], in the order in which their
+// fixes must run.
 func (s *survey) comparisons() []func(context.Context) error {
 	return []func(context.Context) error{
 		s.planSealing, s.planUserRemovals, s.unfinishedNamespace, s.compareNamespaceAndOperator, s.formerPassphrases,
@@ -125,7 +130,8 @@ func (s *survey) keys() []settings.Certificate {
 	return s.Wanted.Keys
 }
 
-// addChange notes a difference that setup fixes. The change is announced before it is made.
+// addChange records a difference that setup can fix. The description change is printed
+// before fix runs.
 func (s *survey) addChange(problem, change string, fix func(context.Context) error) {
 	s.found = append(s.found, Difference{Problem: problem, Change: change, fix: func(ctx context.Context) error {
 		s.step(change)
@@ -133,7 +139,7 @@ func (s *survey) addChange(problem, change string, fix func(context.Context) err
 	}})
 }
 
-// addChangeAs is [survey.addChange] for a change that an administrator makes.
+// addChangeAs is like [survey.addChange], but calls fix with the client that logIn returns.
 func (s *survey) addChangeAs(logIn func(context.Context) (*nethsm.Admin, error), problem, change string, fix func(context.Context, *nethsm.Admin) error) {
 	s.addChange(problem, change, func(ctx context.Context) error {
 		c, err := logIn(ctx)
@@ -144,7 +150,7 @@ func (s *survey) addChangeAs(logIn func(context.Context) (*nethsm.Admin, error),
 	})
 }
 
-// addProblem notes a difference that only a person can fix.
+// addProblem records a difference that needs manual action.
 func (s *survey) addProblem(problem, advice string) {
 	s.found = append(s.found, Difference{Problem: problem, Advice: advice})
 }
@@ -152,7 +158,7 @@ func (s *survey) addProblem(problem, advice string) {
 // markLastAsStopping marks the last difference as one that stops signing.
 func (s *survey) markLastAsStopping() { s.found[len(s.found)-1].Stops = true }
 
-// otherDeviceError says that a device is not the one that has the signer's keys.
+// otherDeviceError indicates that a device is not the one that holds the signer's keys.
 type otherDeviceError struct{ url, reason string }
 
 func (e *otherDeviceError) Error() string {
@@ -176,7 +182,8 @@ func (d *Device) deviceID(ctx context.Context) (string, error) {
 	return info.DeviceID, err
 }
 
-// checkExpected fails if another device is recorded.
+// checkExpected returns an error if a device ID is recorded and the device has a different
+// one.
 func (d *Device) checkExpected(ctx context.Context) error {
 	expected, err := d.Expected()
 	if err != nil || expected == "" {
@@ -192,7 +199,8 @@ func (d *Device) checkExpected(ctx context.Context) error {
 	return err
 }
 
-// identify finds out what the device has, and fails if it is not the expected one.
+// identify reads the device's state into s. It returns an error if the device is neither
+// operational nor unprovisioned, or is not the expected device.
 func (s *survey) identify(ctx context.Context) error {
 	state, err := s.state(ctx)
 	if errors.Is(err, key.ErrUnavailable) && exists(s.place.HSMDeviceID()) {
@@ -218,13 +226,16 @@ func (s *survey) identify(ctx context.Context) error {
 	if s.isNew && exists(s.place.HSMDeviceID()) {
 		return s.newOtherDeviceError("it is new or was reset, and %s shows that a device was already set up", s.place.HSMDeviceID())
 	}
-	// An installation of an earlier version has no record.
+	// An installation from an earlier version has no recorded ID. An existing certificate
+	// then shows that a device was set up before.
 	if i := slices.IndexFunc(s.keys(), func(k settings.Certificate) bool { return exists(k.File) }); i >= 0 && !s.hasNamespace {
 		return s.newOtherDeviceError("it does not have the key of %s", s.keys()[i].File)
 	}
 	return nil
 }
 
+// readAsAdmin checks the device's ID, unless another device is accepted, and reads its
+// firmware version, namespaces and users.
 func (s *survey) readAsAdmin(ctx context.Context) error {
 	if !s.NewDevice && !s.Restored {
 		if err := s.checkExpected(ctx); err != nil {
@@ -258,7 +269,8 @@ func (s *survey) compareClock(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The answer may have waited behind other work of the device.
+	// The response may have been delayed, so accept any time between the request and the
+	// response.
 	if shown.Before(before.Add(-maxClockError)) || shown.After(time.Now().Add(maxClockError)) {
 		problem := fmt.Sprintf("the HSM's clock shows %s, and this machine's %s", shown.UTC().Format(time.RFC3339), before.UTC().Format(time.RFC3339))
 		s.addChangeAs(s.Admin, problem, "set the clock", func(ctx context.Context, c *nethsm.Admin) error { return c.SetClock(ctx, time.Now()) })
@@ -285,7 +297,8 @@ func (s *survey) compareBootMode(ctx context.Context) error {
 			has = unattended
 		}
 	}
-	// What a backup says about unattended boot works only on the device that made it.
+	// A backup's setting for unattended boot works only on the device that made the backup,
+	// so set it again after a restore.
 	if has != wanted || s.Restored && wanted == unattended {
 		s.addChangeAs(s.Admin, "the HSM's boot is "+has, "switch to "+wanted+" boot", func(ctx context.Context, c *nethsm.Admin) error {
 			return c.SetUnattendedBoot(ctx, wanted == unattended)

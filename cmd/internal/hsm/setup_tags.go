@@ -17,9 +17,12 @@ import (
 // retiredTag is the tag of keys that nobody may use.
 const retiredTag = "retired"
 
-// compareTagsAndKeys adds the wanted tag everywhere before it removes others, so that the signer can use
-// its keys at every moment, and no key is ever without a tag. New keys come last, because they get
-// the operator's tags.
+// compareTagsAndKeys compares the operator's tags and the keys with the settings. An
+// operator can use a key if they share a tag, or if the key has no tag.
+//
+// The fixes add the wanted tag before they remove other tags, so that the signer can use
+// its keys at every moment, and no key is ever without a tag. New keys are created last,
+// because they get the operator's tags.
 func (s *survey) compareTagsAndKeys(ctx context.Context) (err error) {
 	if s.hasNamespace && s.reader == nil {
 		return nil // the operator cannot log in
@@ -44,7 +47,7 @@ func (s *survey) compareTagsAndKeys(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if !s.UsersOnly { // otherwise a key may still need them
+	if !s.UsersOnly { // otherwise a key that was not compared may still need the other tags
 		for _, other := range without(operatorTags, tag) {
 			s.addChangeAs(s.NamespaceAdmin, "operator "+operator+" has the tag "+other+", which the configuration does not name", "remove the tag "+other+" from operator "+operator,
 				func(ctx context.Context, c *nethsm.Admin) error { return c.RemoveUserTag(ctx, operator, other) })
@@ -56,7 +59,8 @@ func (s *survey) compareTagsAndKeys(ctx context.Context) (err error) {
 	return nil
 }
 
-// planRetirements gives the keys that the person named a tag that no operator has.
+// planRetirements plans to replace the tags of each key in RetireKeys with retiredTag,
+// which no operator has.
 func (s *survey) planRetirements(ctx context.Context) error {
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(s.RetireKeys))) {
 		if s.Wanted.names(id) {
@@ -75,7 +79,8 @@ func (s *survey) planRetirements(ctx context.Context) error {
 	return nil
 }
 
-// reportUnneededKeys notes the keys that the settings do not name, and that the operator can use even after setup.
+// reportUnneededKeys reports the keys that the settings do not name, but that the operator
+// could still use after setup.
 func (s *survey) reportUnneededKeys(ctx context.Context) error {
 	if s.UsersOnly || s.Restored {
 		return nil
@@ -148,7 +153,7 @@ func (s *survey) compareKeys(ctx context.Context, operatorTags []string) (uncert
 	return uncertified, nil
 }
 
-// keyInfo returns nil if the device lacks the key.
+// keyInfo returns the device's information on key id, or nil if the device lacks the key.
 func (s *survey) keyInfo(ctx context.Context, id string) (*nethsm.KeyInfo, error) {
 	if !slices.Contains(s.keyIDs, id) {
 		return nil, nil
@@ -175,7 +180,7 @@ func (s *survey) matches(k settings.Certificate, info *nethsm.KeyInfo) bool {
 	switch {
 	case err != nil:
 		s.addProblem(err.Error(), "restore the published certificate of key "+k.Key)
-	case info == nil && c.CheckNotRevoked() != nil: // it may well have been deleted
+	case info == nil && c.CheckNotRevoked() != nil: // a revoked key may have been deleted on purpose
 		return false
 	case info == nil:
 		s.addProblem(fmt.Sprintf("the HSM does not have key %s of %s", k.Key, k.File),
@@ -190,7 +195,9 @@ func (s *survey) matches(k settings.Certificate, info *nethsm.KeyInfo) bool {
 	return false
 }
 
-// planKeyCreation notes a certificate that is missing.
+// planKeyCreation records the difference for a missing certificate. Its fix creates the
+// certificate, and also the key unless hasKey is true. It plans no fix if the key seems to
+// be lost, or k has no user ID.
 func (s *survey) planKeyCreation(k settings.Certificate, hasKey bool) {
 	problem, change := "key "+k.Key+" is missing", "create key "+k.Key+" and "+k.File
 	if hasKey {

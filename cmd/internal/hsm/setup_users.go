@@ -16,12 +16,12 @@ import (
 
 func (s *survey) hasUser(user string) bool { return slices.Contains(s.users, user) }
 
-// assumeMissing has the rest of the survey take a user to be missing.
+// assumeMissing makes the rest of the survey treat user as missing.
 func (s *survey) assumeMissing(user string) {
 	s.users = slices.DeleteFunc(s.users, func(u string) bool { return u == user })
 }
 
-// planUserRemovals notes the users that the person wants removed.
+// planUserRemovals plans the deletion of the users in RemoveUsers.
 func (s *survey) planUserRemovals(context.Context) error {
 	for _, user := range s.RemoveUsers {
 		logIn := s.Admin
@@ -42,6 +42,8 @@ func (s *survey) planUserRemovals(context.Context) error {
 	return nil
 }
 
+// compareNamespaceAndOperator checks that the device is provisioned, and has the namespace
+// and the operator. It also sets s.reader.
 func (s *survey) compareNamespaceAndOperator(ctx context.Context) (err error) {
 	missing := func(problem, change string) {
 		s.found = append(s.found, Difference{Problem: problem, Change: change, Stops: true, fix: s.provision})
@@ -74,8 +76,8 @@ func (s *survey) compareNamespaceAndOperator(ctx context.Context) (err error) {
 	return s.compareOperatorLogin(ctx)
 }
 
-// checkRole fails if a user has another role, which the device cannot change. The rest of the
-// survey takes that user to be missing.
+// checkRole returns an error if user does not have the role wanted, because the device
+// cannot change a role. The rest of the survey then treats the user as missing.
 func (s *survey) checkRole(ctx context.Context, user string, wanted nethsm.Role) error {
 	logIn := s.Admin
 	if !s.asAdmin {
@@ -94,18 +96,21 @@ func (s *survey) checkRole(ctx context.Context, user string, wanted nethsm.Role)
 	return err
 }
 
-// provision provisions the device, and adds the namespace and its two users, as far as they are missing.
+// provision provisions the device, and adds the namespace, its administrator and the
+// operator. It skips whatever exists already.
 func (s *survey) provision(ctx context.Context) error {
 	if s.isProvisioned {
 		return nil
 	}
-	// A signer that had a user and has no file has an encrypted credential, whose passphrase must be typed.
+	// Generate the signer's passphrase only on the first setup. If the signer had a user
+	// before but has no passphrase file, it uses an encrypted credential, and the
+	// passphrase must be typed.
 	if file := s.Settings.OperatorPassphrase(); !exists(file) && !s.UsersOnly && !s.hasUser(s.Wanted.Operator) && !exists(s.place.HSMDeviceID()) {
 		if err := writePrivate(file, rand.Text()+"\n"); err != nil {
 			return fmt.Errorf("storing the signer's passphrase: %w", err)
 		}
 	}
-	// All now, because a request would time out while a person types.
+	// Collect all passphrases first, because a request would time out while the user types.
 	operator, _, err := s.operatorPassphrases(ctx, true)
 	if err != nil {
 		return err
@@ -136,13 +141,14 @@ func (s *survey) provision(ctx context.Context) error {
 	}
 	held.Close()
 	s.isProvisioned = true
-	return s.recordDeviceID(ctx) // before a new key ends with a backup
+	return s.recordDeviceID(ctx) // creating a key later ends with a backup, which includes this ID
 }
 
-// compareOperatorLogin compares the signer's passphrase with the device's.
+// compareOperatorLogin checks that the device accepts the signer's passphrase, and detects
+// an interrupted change of that passphrase.
 func (s *survey) compareOperatorLogin(ctx context.Context) error {
 	if s.access.NewSignerPassphrase && s.asAdmin && !exists(s.Settings.OperatorPassphrase()) {
-		return nil // nobody needs to type the old one
+		return nil // it will be replaced, so do not prompt for the old passphrase
 	}
 	current, next, err := s.operatorPassphrases(ctx, false)
 	if err != nil {
@@ -167,7 +173,8 @@ func (s *survey) compareOperatorLogin(ctx context.Context) error {
 	case s.Restored || s.access.NewSignerPassphrase || s.exposure.Renewed:
 		s.addChange(refused, "give "+s.Wanted.Operator+" the signer's passphrase", func(ctx context.Context) error { return s.setOperator(ctx, current) })
 	default:
-		// The file may be outdated, and a running signer have the right one: replacing that would stop it.
+		// The file may be outdated while a running signer has the right passphrase.
+		// Replacing it on the device would stop that signer.
 		s.addProblem(refused, "check nethsm.url, nethsm.user and nethsm.passphrase; if another signer has changed the passphrase, join again with a new invitation from that signer; "+
 			"otherwise reprosign hsm setup --new-signer-passphrase sets a new passphrase")
 	}
@@ -175,6 +182,8 @@ func (s *survey) compareOperatorLogin(ctx context.Context) error {
 	return nil
 }
 
+// compareBackupUser checks that the backup user exists with the right role, and that its
+// stored passphrase works.
 func (s *survey) compareBackupUser(ctx context.Context) error {
 	user, file := s.Wanted.BackupUser, s.place.HSMBackupUser()
 	switch {
@@ -190,7 +199,8 @@ func (s *survey) compareBackupUser(ctx context.Context) error {
 	}
 	c, err := s.BackupUser()
 	if err == nil {
-		// The role may ask for nothing but a backup. A refusal because of it shows that the login worked.
+		// The backup role may only request backups. So list the users: a refusal because of
+		// the role shows that the login worked.
 		err = retryThrottled(ctx, func() error { _, err := c.ListUsers(ctx); return err })
 		if errors.Is(err, key.ErrMisconfigured) {
 			return nil
@@ -203,7 +213,8 @@ func (s *survey) compareBackupUser(ctx context.Context) error {
 	return err
 }
 
-// addBackupUser sets the backup passphrase first, so that a device with the user has one.
+// addBackupUser creates the backup user. It sets the backup passphrase first, so that a
+// device with this user always has one.
 func (d *Device) addBackupUser(ctx context.Context, admin *nethsm.Admin) error {
 	if err := d.setBackupPassphrase(ctx, admin); err != nil {
 		return err
@@ -215,6 +226,7 @@ func (d *Device) addBackupUser(ctx context.Context, admin *nethsm.Admin) error {
 	return admin.AddUser(ctx, d.Wanted.BackupUser, "reprosign hsm backup", nethsm.Backup, passphrase)
 }
 
+// renewBackupUser gives the backup user a new passphrase.
 func (d *Device) renewBackupUser(ctx context.Context, admin *nethsm.Admin) error {
 	passphrase, err := d.newBackupUserPassphrase()
 	if err != nil {
@@ -231,7 +243,8 @@ func (d *Device) newBackupUserPassphrase() (string, error) {
 	return passphrase, nil
 }
 
-// setBackupPassphrase makes sure that the device has a passphrase that encrypts its backups.
+// setBackupPassphrase ensures that the device has a passphrase that encrypts its backups.
+// It uses the sealed passphrase or the one in a file, and otherwise generates one.
 func (d *Device) setBackupPassphrase(ctx context.Context, admin *nethsm.Admin) error {
 	if d.isSealed() {
 		return d.replacePassphrase(ctx, Backup, admin.SetBackupPassphrase)

@@ -15,18 +15,24 @@ import (
 // kinds are the passphrases in a sealed file.
 var kinds = []Kind{Unlock, Backup, NamespaceAdmin, Admin}
 
-// secrets is the content of the sealed file.
+// secrets is the content of the sealed file, an encrypted file that can be opened only with
+// enough of the holders' shares.
 type secrets struct {
-	// Generations are the passphrases that the device should have, then those that it had before.
-	// None is ever dropped: a backup has the passphrases of its time.
+	// Generations holds the passphrases that the device should have, followed by its
+	// earlier passphrases. None is ever dropped, because a backup needs the passphrases
+	// from when it was made.
 	Generations []generation `json:"generations"`
-	// Next are the holders who get new shares at the end of an unfinished rotation; nil if there is none.
+	// Next is the group of holders who get new shares at the end of an unfinished rotation,
+	// or nil if no rotation is unfinished.
 	Next *sealed.Group `json:"next,omitzero"`
 }
 
-// generation is a set of passphrases. Only those from before the sealed file may be missing.
+// generation is a set of passphrases, one of each kind. A generation of passphrases that
+// were not generated for the sealed file may be incomplete.
 type generation map[Kind]string
 
+// parseSecrets decodes the content of a sealed file. It returns false if the content is
+// invalid, or its newest generation is incomplete.
 func parseSecrets(data []byte) (secrets, bool) {
 	var s secrets
 	// The decoder's error is dropped, because it may quote a passphrase.
@@ -47,7 +53,7 @@ func (s secrets) all(kind Kind) []string {
 	return list
 }
 
-// vault is the sealed file, opened.
+// vault is an opened sealed file with its decoded secrets.
 type vault struct {
 	*sealed.Opened
 	secrets
@@ -65,7 +71,8 @@ func newGeneration() generation {
 // save writes the secrets to the sealed file, under the same shares.
 func (v *vault) save(path string) error { return v.write(path, v.Update) }
 
-// write encodes the secrets, lets seal put them into the file, and saves that.
+// write encodes the secrets, passes them to seal for encryption, and saves the sealed file
+// at path.
 func (v *vault) write(path string, seal func(content []byte) error) error {
 	content, err := json.Marshal(v.secrets, json.Deterministic(true))
 	if err != nil {
@@ -97,7 +104,8 @@ func (d *Device) createVault(s secrets, holders sealed.Group) error {
 	return nil
 }
 
-// openVault opens the sealed file with the person's shares, once.
+// openVault opens the sealed file with the user's shares. Later calls return the same
+// vault.
 func (d *Device) openVault(ctx context.Context) (*vault, error) {
 	if d.vault != nil {
 		return d.vault, nil

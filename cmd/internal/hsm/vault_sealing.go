@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
-// planSealing notes that the passphrases are to be sealed, if the person named holders.
+// planSealing plans to seal the passphrases if the user named holders and there is no
+// sealed file yet.
 func (s *survey) planSealing(context.Context) error {
 	if s.access.Holders == nil {
 		return nil
@@ -30,7 +31,9 @@ func (s *survey) planSealing(context.Context) error {
 	return nil
 }
 
-// checkSameHolders lets a command be run again with the same flags.
+// checkSameHolders returns an error unless the holders that the user named equal those of
+// the existing sealed file. Accepting equal holders lets a command be repeated with the
+// same flags.
 func (d *Device) checkSameHolders() error {
 	file, err := sealed.Read(d.place.HSMSecrets())
 	if err != nil {
@@ -43,13 +46,14 @@ func (d *Device) checkSameHolders() error {
 	return err
 }
 
-// seal writes the sealed file. People have seen the passphrases that a device has already, so they
-// become an old generation.
+// seal creates the sealed file with newly generated passphrases. The device's existing
+// passphrases have been seen by people, so it stores them only as older generations.
 func (s *survey) seal(ctx context.Context, holders sealed.Group) error {
 	content := secrets{Generations: []generation{newGeneration()}}
-	var old []generation // several if a file can be read in several ways
+	var old []generation // more than one if a file's content has several possible readings
 	for _, kind := range kinds {
-		// Files may also hold what the backups of an earlier device need.
+		// Keep passphrases from files even for a new device, because the backups of an
+		// earlier device may need them.
 		if _, known := s.given[kind]; known || s.sourceOf(kind).file != "" || kind == Unlock && !s.isNew {
 			given, err := s.read(ctx, kind, false)
 			if err != nil {
@@ -64,7 +68,7 @@ func (s *survey) seal(ctx context.Context, holders sealed.Group) error {
 		}
 	}
 	content.Generations = append(content.Generations, old...)
-	if !s.isNew { // a mistake is found now, while correcting it needs no shares
+	if !s.isNew { // test the unlock passphrase now, while correcting it needs no shares
 		admin, err := s.Admin(ctx)
 		if err != nil {
 			return err
@@ -77,7 +81,9 @@ func (s *survey) seal(ctx context.Context, holders sealed.Group) error {
 	return s.createVault(content, holders)
 }
 
-// compareSealedPassphrases compares the device's passphrases with the sealed ones.
+// compareSealedPassphrases plans to give the device the newest sealed passphrases if it
+// lacks them, and to delete passphrase files that sealing makes obsolete. It also reports
+// an interrupted rotation.
 func (s *survey) compareSealedPassphrases(ctx context.Context) error {
 	if !s.sealsNow && !s.isSealed() {
 		return nil
@@ -105,8 +111,9 @@ func (s *survey) compareSealedPassphrases(ctx context.Context) error {
 	return nil
 }
 
-// applyNewestPassphrases gives the device the newest sealed passphrases. It sets the administrator's
-// passphrase last, so a device that has this passphrase has all the others too.
+// applyNewestPassphrases sets the newest sealed passphrases on the device. It sets the
+// administrator's passphrase last, so a device that has this passphrase has all the others
+// too.
 func (d *Device) applyNewestPassphrases(ctx context.Context) error {
 	admin, err := d.Admin(ctx)
 	if err != nil {
@@ -124,7 +131,7 @@ func (d *Device) applyNewestPassphrases(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		delete(d.accepted, user) // if the answer is lost, either may be right
+		delete(d.accepted, user) // if the response is lost, either passphrase may be valid
 		if err := inside.SetUserPassphrase(ctx, user, newest[NamespaceAdmin]); err != nil {
 			return err
 		}
@@ -133,8 +140,10 @@ func (d *Device) applyNewestPassphrases(ctx context.Context) error {
 	return admin.SetUserPassphrase(ctx, administrator, newest[Admin])
 }
 
-// replacePassphrase gives the device the newest sealed unlock or backup passphrase. That requires
-// the current one. If it is not sealed, the person is asked, and it is sealed for older backups.
+// replacePassphrase calls set to give the device the newest sealed unlock or backup
+// passphrase. set needs the current passphrase, so each known passphrase is tried. If none
+// works, the current passphrase is read from a file or the terminal, and added to the
+// sealed file, because older backups need it.
 func (d *Device) replacePassphrase(ctx context.Context, kind Kind, set func(ctx context.Context, current, next string) error) error {
 	v, err := d.openVault(ctx)
 	if err != nil {

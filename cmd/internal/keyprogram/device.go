@@ -1,9 +1,10 @@
-// Package keyprogram implements [key.Device] with a key program: a program that the operator names,
-// and that has a key service such as Vault or AWS KMS sign. docs/spec/key-program.md is the protocol.
+// Package keyprogram implements [key.Device] with a key program: an external program,
+// chosen by the operator, that signs through a key service such as Vault or AWS KMS.
+// docs/spec/key-program.md specifies the protocol.
 //
-// The device starts the program once for each request, so the signer links no service's client and
-// has no connection or login that could go stale. It trusts none of the program's answers: it limits
-// their time and size, and verifies each signature.
+// The device starts the program once for each request, so the signer links no service's
+// client and has no connection or login that could go stale. It does not trust the program:
+// it limits its running time and output, and verifies each signature.
 package keyprogram
 
 import (
@@ -22,28 +23,30 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// newKeyTimeout is how long the device waits for a service to show a key that it has created or imported.
+// newKeyTimeout is how long the device waits for a newly created or imported key to become
+// visible in the service.
 const newKeyTimeout = time.Minute
 
-// ErrNoKey says that the service has no key with an id. An error of this kind is also a [key.ErrMisconfigured].
+// ErrNoKey indicates that the service has no key with the requested ID. The device's errors
+// that match it also match [key.ErrMisconfigured].
 var ErrNoKey = errors.New("no such key")
 
-// Device is a key program. It is safe for concurrent use.
+// Device signs by running a key program. It is safe for concurrent use.
 type Device struct {
 	program *program
-	fetches singleflight.Group // runs of public-key, by id
+	fetches singleflight.Group // running public-key requests, by key ID
 
 	mu           sync.Mutex
-	opened       map[string]crypto.PublicKey // by id
-	publicKeys   map[string]cacheEntry       // to public-key, by id
-	signFailures map[string]cacheEntry       // of the last signature, by id or for [wholeService]
+	opened       map[string]crypto.PublicKey // the public key at the time of the last Open, by key ID
+	publicKeys   map[string]cacheEntry       // cached results of public-key, by key ID
+	signFailures map[string]cacheEntry       // the last signing failure, by key ID or [wholeService]
 }
 
 var _ key.SHA256Device = (*Device)(nil)
 
-// Open checks a command line, and that its program is installed. It does not run the program yet,
-// because the service may be down. The device calls secret for each request, so that the operator can
-// replace a token while the signer runs.
+// Open returns a device for the key program in command. It checks that the program is
+// installed, but does not run it, because the service may be down. The device calls secret
+// for each request, so that the operator can replace a token while the signer runs.
 func Open(command string, secret func() ([]byte, error)) (*Device, error) {
 	words, err := ParseCommand(command)
 	if err != nil {
@@ -86,7 +89,7 @@ func (d *Device) open(ctx context.Context, id string) (*serviceKey, error) {
 	return &serviceKey{device: d, id: id, public: public}, nil
 }
 
-// fetchPublicKey runs the program.
+// fetchPublicKey runs the program to get the public key for id, bypassing the cache.
 func (d *Device) fetchPublicKey(ctx context.Context, id string) (crypto.PublicKey, error) {
 	output, err := d.program.run(ctx, request{operation: "public-key", id: id})
 	if err != nil {
@@ -116,12 +119,13 @@ func parsePublicKey(output []byte) (crypto.PublicKey, error) {
 	return public, nil
 }
 
-// Create has the service create a key of the type ed25519, rsa2048 or rsa4096.
+// Create creates a key in the service. keyType is ed25519, rsa2048 or rsa4096.
 func (d *Device) Create(ctx context.Context, id, keyType string) error {
 	return d.addKey(ctx, request{operation: "create", id: id, detail: keyType, timeout: createTimeout})
 }
 
-// Import gives the service a private key. It refuses an id that the service has a key for.
+// Import uploads a private key to the service. It returns an error if the service already
+// has a key with this ID.
 func (d *Device) Import(ctx context.Context, id string, private crypto.Signer) error {
 	_, err := d.fetchPublicKey(ctx, id)
 	if err == nil {
@@ -140,8 +144,8 @@ func (d *Device) Import(ctx context.Context, id string, private crypto.Signer) e
 	return d.addKey(ctx, request{operation: "import", id: id, input: text, timeout: createTimeout})
 }
 
-// addKey runs create or import, and waits until the service shows the key. In a cluster, the server that
-// answers a read may lag behind the server that has stored the key.
+// addKey runs the create or import request r, and waits until the new key is visible. In a
+// cluster, the server that handles a read may lag behind the server that stored the key.
 func (d *Device) addKey(ctx context.Context, r request) error {
 	d.dropPublicKey(r.id)
 	if _, err := d.program.run(ctx, r); err != nil {

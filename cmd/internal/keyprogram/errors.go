@@ -19,7 +19,8 @@ const (
 	minSecretWord = 8
 )
 
-// errorsByExitStatus gives the exit statuses of the protocol their meaning. Every other failure is [key.ErrUnavailable].
+// errorsByExitStatus maps the protocol's exit statuses to errors. Every other failure is
+// [key.ErrUnavailable].
 var errorsByExitStatus = map[int]error{
 	2:  key.ErrMisconfigured,
 	10: key.ErrLocked,
@@ -27,7 +28,8 @@ var errorsByExitStatus = map[int]error{
 	12: failure.Mark(key.ErrMisconfigured, ErrNoKey),
 }
 
-// runError turns a failed run into an error of package key. The message is what the program has printed about it.
+// runError converts err, the failure of request r, into an error that wraps a sentinel of
+// package key. message is the program's sanitized standard error, and may be empty.
 func runError(r request, err error, message string) error {
 	kind, found := errorsByExitStatus[process.ExitStatus(err)]
 	if !found {
@@ -55,7 +57,8 @@ func withoutSecrets(stderr []byte, secrets ...[]byte) string {
 	return words.Plain(message)
 }
 
-// secretWords returns a secret itself, and the long words in it if it is a file such as JSON or INI.
+// secretWords returns the strings to redact for secret: the whole secret, and its long
+// words, in case it is a file such as JSON or INI.
 func secretWords(secret string) []string {
 	if secret == "" {
 		return nil

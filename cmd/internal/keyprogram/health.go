@@ -12,20 +12,23 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// The signer checks its health every second. But each request to a service starts a program, adds a
-// line to an audit log, and may cost money. So the device reuses the answers to public-key.
+// The signer checks its health every second. But each request to a service starts a
+// program, adds a line to an audit log, and may cost money. So the device caches the
+// results of public-key.
 const (
-	// publicKeyTTL is how long the device reuses a public key.
+	// publicKeyTTL is how long a public key is cached.
 	publicKeyTTL = 30 * time.Second
-	// fetchErrorTTL is how long it reuses a fault. It is short, because releases wait for the fault's end.
+	// fetchErrorTTL is how long a failure of public-key is cached. It is short, because
+	// releases wait until the failure is over.
 	fetchErrorTTL = 5 * time.Second
 
-	// signFailureTTL is how long a failed signature counts as a fault. It is longer than the coordinator's
-	// longest pause between two attempts, so the reason stays while a release waits.
+	// signFailureTTL is how long the health check reports a failed signature. It is longer
+	// than the coordinator's longest backoff, so the reason stays visible while a release
+	// waits.
 	signFailureTTL = time.Minute
 )
 
-// cacheEntry is what the device knows about a key, and until when it need not ask again.
+// cacheEntry is a cached public key or error, with the time at which it expires.
 type cacheEntry struct {
 	public crypto.PublicKey
 	err    error
@@ -34,10 +37,10 @@ type cacheEntry struct {
 
 func (a cacheEntry) isFresh() bool { return time.Now().Before(a.until) }
 
-// wholeService stands in the place of an id for a fault that concerns all keys.
+// wholeService is used in place of a key ID for a failure that affects all keys.
 const wholeService = ""
 
-// scopeOf returns the id if a fault concerns only that key, and otherwise [wholeService].
+// scopeOf returns id if fault affects only that key, and otherwise [wholeService].
 func scopeOf(id string, fault error) string {
 	if errors.Is(fault, key.ErrMisconfigured) || errors.Is(fault, key.ErrWrongSignature) {
 		return id
@@ -45,10 +48,11 @@ func scopeOf(id string, fault error) string {
 	return wholeService
 }
 
-// Signatures implements [key.Device]. For a key that can sign, it returns [key.ErrNoCount].
+// Signatures implements [key.Device]. Key programs have no signature counter, so it serves
+// only as a health check, and returns [key.ErrNoCount] if the key seems usable.
 //
-// It relies on the public key, because a health check must not sign. That does not reveal a token that
-// may read but not sign, so it also reports a signature that has failed recently.
+// A health check must not sign, so it checks the cached public key instead. That cannot
+// detect a token that may read but not sign, so it also reports a recent signing failure.
 func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 	if err := d.checkUsable(ctx); err != nil {
 		return 0, err
@@ -57,7 +61,8 @@ func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 	if !found {
 		last = d.awaitFetch(ctx, id)
 	} else if !last.isFresh() {
-		// Probes give up sooner than a slow program answers, so they get the last answer meanwhile.
+		// A health probe may time out before a slow program finishes, so refresh in the
+		// background and use the stale result.
 		d.startFetch(id)
 	}
 	if last.err != nil {
@@ -83,7 +88,8 @@ func replacedError(id string) error {
 	return fmt.Errorf("%w: the service now has another key with the name %q; give the name back to the old key, and add a new key under a new name", key.ErrMisconfigured, id)
 }
 
-// recentPublicKey returns a public key, and runs the program only if the last answer is too old.
+// recentPublicKey returns the public key for id. It runs the program only if the cached
+// result has expired.
 func (d *Device) recentPublicKey(ctx context.Context, id string) (crypto.PublicKey, error) {
 	if err := d.checkUsable(ctx); err != nil {
 		return nil, err
@@ -95,7 +101,8 @@ func (d *Device) recentPublicKey(ctx context.Context, id string) (crypto.PublicK
 	return last.public, last.err
 }
 
-// checkUsable fails where a run of the program would, even though an old answer is at hand.
+// checkUsable returns an error if the device is closed or ctx is done, so that a cached
+// result does not hide either.
 func (d *Device) checkUsable(ctx context.Context) error {
 	if d.program.lifetime.Err() != nil {
 		return key.ErrClosed
@@ -110,7 +117,8 @@ func (d *Device) cachedPublicKey(id string) (last cacheEntry, found bool) {
 	return last, found
 }
 
-// awaitFetch asks the program for a public key. If ctx ends first, the run goes on without the caller.
+// awaitFetch fetches the public key for id and waits for the result. If ctx ends first, the
+// fetch continues in the background.
 func (d *Device) awaitFetch(ctx context.Context, id string) cacheEntry {
 	select {
 	case result := <-d.startFetch(id):
@@ -121,7 +129,8 @@ func (d *Device) awaitFetch(ctx context.Context, id string) cacheEntry {
 	}
 }
 
-// startFetch runs public-key in the background, unless it is running for this key already.
+// startFetch runs public-key in the background and caches the result. If a fetch for id is
+// already running, it joins that fetch.
 func (d *Device) startFetch(id string) <-chan singleflight.Result {
 	return d.fetches.DoChan(id, func() (any, error) {
 		public, err := d.fetchPublicKey(context.Background(), id) // The run ends at its time limit, or with Close.
@@ -135,20 +144,22 @@ func (d *Device) recordFetch(id string, public crypto.PublicKey, err error) cach
 	next := cacheEntry{public: public, until: time.Now().Add(publicKeyTTL)}
 	if err != nil {
 		next = cacheEntry{err: err, until: time.Now().Add(fetchErrorTTL)}
-		delete(d.signFailures, scopeOf(id, err)) // The health check sees the fault, so it will also see the fault's end.
+		// This check now detects the failure itself, and will also detect its end.
+		delete(d.signFailures, scopeOf(id, err))
 	}
 	d.publicKeys[id] = next
 	return next
 }
 
-// recordSignature lets the health check know how an attempt to sign has ended.
+// recordSignature records the result of an attempt to sign with k, for the health check.
 func (d *Device) recordSignature(k *serviceKey, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err == nil {
 		delete(d.signFailures, k.id)
 		delete(d.signFailures, wholeService)
-		// The signature proves that the key works. The next check stays due, because the program may renew its token then.
+		// The signature proves that the key works. Keep the expiry time, because the
+		// program may renew its token during the next fetch.
 		d.publicKeys[k.id] = cacheEntry{public: k.public, until: d.publicKeys[k.id].until}
 		return
 	}
@@ -156,7 +167,7 @@ func (d *Device) recordSignature(k *serviceKey, err error) {
 	d.expirePublicKeys()
 }
 
-// expirePublicKeys makes the next health check ask the program. The caller holds the mutex.
+// expirePublicKeys makes the next health check run the program. The caller must hold d.mu.
 func (d *Device) expirePublicKeys() {
 	for id, last := range d.publicKeys {
 		last.until = time.Time{}
@@ -164,7 +175,8 @@ func (d *Device) expirePublicKeys() {
 	}
 }
 
-// dropPublicKey drops the answer about a key that the device is about to create or import.
+// dropPublicKey removes the cached result for a key that is about to be created or
+// imported.
 func (d *Device) dropPublicKey(id string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	// requestTimeout limits one run of the program. It ends before the coordinator gives up, so that the reason reaches the release.
+	// requestTimeout limits one run of the program. It is shorter than the coordinator's
+	// timeout, so that the cause of a failure is reported with the release.
 	requestTimeout = 15 * time.Second
 	// createTimeout limits a run that creates or imports a key. A service may take minutes for RSA-4096.
 	createTimeout = 5 * time.Minute
@@ -28,8 +29,9 @@ const (
 	maxRunning = 4
 )
 
-// environment is all that the program gets. It inherits nothing: the signer's environment says where
-// its other secrets are, and a login from a person's shell would make init succeed where the service fails.
+// environment is the program's entire environment. The program inherits nothing, because
+// the signer's environment reveals where its other secrets are, and because a login from
+// the user's shell would make init succeed although the signer's service would fail.
 var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8"}
 
 var (
@@ -62,9 +64,9 @@ type program struct {
 	command []string
 	secret  func() ([]byte, error)
 
-	lifetime context.Context // ends with close
+	lifetime context.Context // canceled by close
 	close    context.CancelFunc
-	running  chan struct{} // has one element for each run
+	running  chan struct{} // semaphore with one element for each running program
 }
 
 func newProgram(command []string, secret func() ([]byte, error)) *program {
@@ -73,7 +75,7 @@ func newProgram(command []string, secret func() ([]byte, error)) *program {
 	return p
 }
 
-// request is what the program is asked in one run.
+// request describes one run of the program.
 type request struct {
 	operation, id string
 	detail        string // the scheme for sign, or the type for create
@@ -88,9 +90,11 @@ func (r request) arguments() []string {
 	return []string{r.operation, r.id, r.detail}
 }
 
-// run returns the program's standard output. Its error is the context's error, or has a kind of package key.
+// run executes r and returns the program's standard output. If the program fails, the error
+// wraps a sentinel of package key. If ctx ends, run returns ctx's error.
 func (p *program) run(ctx context.Context, r request) ([]byte, error) {
-	// An id that passes cannot be taken for a flag, and cannot leave its place in a path or URL.
+	// A valid ID cannot be mistaken for a flag, and cannot escape its segment of a path or
+	// URL.
 	if err := key.CheckID(r.id); err != nil {
 		return nil, err
 	}
@@ -122,7 +126,8 @@ func (p *program) run(ctx context.Context, r request) ([]byte, error) {
 	return stdout, nil
 }
 
-// execute runs the program within its limits. It kills the program's children too when a limit is reached.
+// execute runs the program with the limits on time and output, and passes secret through an
+// extra file descriptor. When a limit is reached, it kills the program's children too.
 func (p *program) execute(ctx context.Context, r request, secret []byte) (stdout, stderr []byte, err error) {
 	ctx, kill := context.WithCancelCause(ctx)
 	defer kill(nil)
@@ -144,7 +149,8 @@ func (p *program) execute(ctx context.Context, r request, secret []byte) (stdout
 		ExtraFiles: []*os.File{secretPipe}, Detached: true, Untrusted: true,
 	}.Run(ctx)
 	if ctx.Err() != nil {
-		// The program was cut off, perhaps in the middle of a secret that could then not be recognized.
+		// Discard the output. It may end in the middle of a secret, which could then not be
+		// redacted.
 		return nil, nil, context.Cause(ctx)
 	}
 	return out.data, messages.data, err

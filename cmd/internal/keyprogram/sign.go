@@ -25,7 +25,7 @@ type serviceKey struct {
 	id     string
 	public crypto.PublicKey
 
-	isDeterministic atomic.Bool // The key has given the same signature twice.
+	isDeterministic atomic.Bool // checkDeterministic has succeeded
 }
 
 // Public implements [key.Key].
@@ -47,7 +47,8 @@ func (k *serviceKey) signSHA256(ctx context.Context, digest []byte) ([]byte, err
 	return k.sign(ctx, schemeRSASHA256, digest)
 }
 
-// sign returns a signature that has passed all checks, and tells the device's health check about the result.
+// sign returns a verified signature over digest, and records the result for the health
+// check.
 func (k *serviceKey) sign(ctx context.Context, scheme string, digest []byte) ([]byte, error) {
 	signature, err := k.signAndVerify(ctx, scheme, digest)
 	if err == nil && scheme == schemeEd25519 {
@@ -63,7 +64,8 @@ func (k *serviceKey) sign(ctx context.Context, scheme string, digest []byte) ([]
 	return signature, nil
 }
 
-// signAndVerify runs the program, and verifies its answer.
+// signAndVerify runs the program to sign digest, and verifies the signature against
+// k.public.
 func (k *serviceKey) signAndVerify(ctx context.Context, scheme string, digest []byte) ([]byte, error) {
 	signature, err := k.device.program.run(ctx, request{operation: "sign", id: k.id, detail: scheme, input: digest})
 	if err != nil {
@@ -90,10 +92,12 @@ func (k *serviceKey) verifies(scheme string, digest, signature []byte) bool {
 	return isRSA && rsa.VerifyPKCS1v15(public, crypto.SHA256, digest, signature) == nil
 }
 
-// checkDeterministic asks for a key's first Ed25519 signature again, and compares the two.
+// checkDeterministic signs digest again with Ed25519, and returns an error unless the
+// result equals signature. After one success it does nothing.
 //
-// With PKCS #1 v1.5, only one signature of a digest verifies. But an Ed25519 signature also verifies
-// if the service has used a random nonce. A repeated request would then give users a second signature.
+// With PKCS #1 v1.5, only one signature of a digest verifies. But an Ed25519 signature also
+// verifies if the service has used a random nonce. A repeated request would then give users
+// a second signature.
 func (k *serviceKey) checkDeterministic(ctx context.Context, digest, signature []byte) error {
 	if k.isDeterministic.Load() {
 		return nil

@@ -1,7 +1,8 @@
-// Package localbuild builds a source from Git or a Debian source package twice on this machine, as
-// the rebuilders would build it, and compares the results. It needs no server, policy or key.
+// Package localbuild builds a source from Git or a Debian source package twice on this
+// machine, as the rebuilders would build it, and compares the results. It needs no server,
+// policy or key.
 //
-// It is below cmd because only programs may connect the rebuilder with other parts.
+// It is below cmd because only programs may combine the rebuilder with other components.
 package localbuild
 
 import (
@@ -23,30 +24,34 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
-// Options say what to build, and how.
+// Options configures [Run].
 type Options struct {
-	// Target is what to build. A checkout without a tag stands for its HEAD, which need not be tagged,
-	// with the build file and its lock files as they are in the checkout.
+	// Target is the Git source to build. For a checkout without a tag, Run builds HEAD,
+	// which need not be tagged, with the build file and its lock files from the working
+	// tree.
 	Target gitsource.Target
 	// DebianSource is the path of a .dsc or a .buildinfo to build in place of Target, or empty.
 	DebianSource string
 	Debian       recipe.DebianOptions
 	// Source and Version may be empty, as for submit.
 	Source, Version string
-	// Rules are the newest if zero. Earlier ones give the files of an earlier release.
+	// Rules is the version of the build rules; zero means the newest. An earlier version
+	// reproduces the files of an earlier release.
 	Rules       project.Rules
 	Environment Environment
 	// GoProxy and GoSumDB are GOPROXY and GOSUMDB. Empty values mean the rebuilders' defaults.
 	GoProxy, GoSumDB string
 	Mirrors          lockfile.Mirrors
-	// Cache is the directory for all that is kept between runs. It is required.
+	// Cache is the directory for data that is kept between runs. It is required.
 	Cache string
-	// Once leaves out the second build. All files are then treated as if both builds agreed.
+	// Once skips the second build. All files are then treated as if both builds agreed.
 	Once bool
-	// Out is a directory for the files if both builds agree. It may be empty.
+	// Out is the directory that receives the built files if both builds agree. If it is
+	// empty, no files are written.
 	Out string
-	// Compare are files, patterns or directories to compare with the built files, if both builds agree.
-	// If a file differs, nothing is written to Out, which may be where that file is.
+	// Compare lists files, patterns or directories to compare with the built files, if both
+	// builds agree. If a file differs, nothing is written to Out, because that might
+	// overwrite the compared file.
 	Compare []string
 
 	// Step is called when a step begins. It is required.
@@ -56,27 +61,33 @@ type Options struct {
 	Log func(line string)
 }
 
-// Result compares two builds.
+// Result is the outcome of [Run].
 type Result struct {
 	// Once is set if there was only one build. Same then has its files, which may not be reproducible.
 	Once bool
-	// Same are the files that both builds made alike, and Different all others, sorted by name.
+	// Same holds the files that are identical in both builds, and Different all others,
+	// sorted by name.
 	Same      attest.Artifacts
 	Different []Difference
-	// Dir has the files and logs of both builds if any file is different, or a shipped file differs.
+	// Dir is the directory with the files and logs of the builds. It is set only if the
+	// builds differ from each other, or from a file in Options.Compare.
 	Dir string
-	// Provisional is set if no tag has what was built. A release may then have other files.
+	// Provisional is set if the built source is not that of a tag. A release may then have
+	// different files.
 	Provisional bool
-	// Findings say what may be wrong with the files, if both builds agree.
+	// Findings lists possible problems with the files. It is set only if both builds agree.
 	Findings []scaffold.Finding
-	// Systems says where the programs of a Git release run, if both builds agree.
+	// Systems describes the systems on which the programs of a Git release run. It is set
+	// only if both builds agree.
 	Systems Systems
-	// Shipped are the files of Options.Compare, if both builds agree.
+	// Shipped holds the results of comparing the files in Options.Compare. It is set only
+	// if both builds agree.
 	Shipped []Shipped
 }
 
-// Run builds twice, unless Options.Once is set. That the files differ is a result and no error. The error
-// of a build that failed is a [*BuildError]. Runs that share a cache wait for one another.
+// Run builds the source twice, or once if Options.Once is set, and compares the results.
+// Differing files are reported in the result, not as an error. If a build fails, the error
+// is a [*BuildError]. Runs that share a cache wait for one another.
 func Run(ctx context.Context, o Options) (_ *Result, err error) {
 	defer o.Progress.Idle()
 	if err := cmp.Or(o.Rules, project.NewestRules).Check(); err != nil {
@@ -103,7 +114,8 @@ func Run(ctx context.Context, o Options) (_ *Result, err error) {
 		return nil, err
 	}
 	result, err := m.buildAndInspect(ctx, src, shipped)
-	// The version is in a file of the project, or only in what it builds.
+	// Without a tag the version is a guess. If the built packages declare another version,
+	// build again with that version.
 	if c, ok := errors.AsType[*packaging.Contradiction](err); ok && c.What == "version" && src.guessedVersion {
 		o.Step("HEAD has no tag, so the project's version " + c.Found + " is used")
 		if err := src.setVersion(ctx, c.Found); err != nil {
@@ -120,6 +132,8 @@ func Run(ctx context.Context, o Options) (_ *Result, err error) {
 	return result, err
 }
 
+// buildAndInspect builds src and compares the builds. If they agree, it inspects the files
+// and compares them with shipped, and if those agree too, it exports the files to Out.
 func (m *machine) buildAndInspect(ctx context.Context, src *source, shipped []Shipped) (r *Result, err error) {
 	b, err := m.prepareJob(ctx, src)
 	if err != nil {
@@ -130,7 +144,7 @@ func (m *machine) buildAndInspect(ctx context.Context, src *source, shipped []Sh
 		return nil, err
 	}
 	defer func() {
-		if ctx.Err() != nil || err == nil && r.Dir == "" { // nothing to look at
+		if ctx.Err() != nil || err == nil && r.Dir == "" { // there is nothing for the user to inspect
 			err = errors.Join(err, os.RemoveAll(dir))
 		}
 	}()

@@ -45,7 +45,7 @@ func (m *machine) prepareDebian(ctx context.Context) (*job, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The back-end gets the local files in the way that a rebuilder gets the uploaded ones.
+	// Serve local files by their digests, as a rebuilder would receive uploaded sources.
 	for i, s := range work.Recipe.Sources {
 		if len(s.URLs) != 1 {
 			continue
@@ -58,7 +58,8 @@ func (m *machine) prepareDebian(ctx context.Context) (*job, error) {
 	return &job{machine: m, work: work}, nil
 }
 
-// planDSC builds with the newest packages that satisfy the build dependencies.
+// planDSC returns the job for a .dsc. Its environment has the newest packages that satisfy
+// the build dependencies, unless Environment.None is set.
 func (m *machine) planDSC(ctx context.Context) (backend.Job, error) {
 	var q attest.Request
 	if err := recipe.Load(&q, m.DebianSource, m.Debian); err != nil {
@@ -91,7 +92,8 @@ func (m *machine) planDSC(ctx context.Context) (backend.Job, error) {
 	return work, nil
 }
 
-// planBuildinfo builds with the packages that the .buildinfo records.
+// planBuildinfo returns the job for a .buildinfo. Its environment has the packages that the
+// file records.
 func (m *machine) planBuildinfo(ctx context.Context) (backend.Job, error) {
 	if m.Environment.None || m.Debian.URLBase != "" {
 		return backend.Job{}, failure.Usagef("--url-base and --no-environment are for a .dsc; %s is rebuilt from the archives", m.DebianSource)
@@ -122,7 +124,8 @@ func (m *machine) planBuildinfo(ctx context.Context) (backend.Job, error) {
 	return work, m.announceDebian(p.Source, p.Version, p.Architecture)
 }
 
-// announceDebian says what is built, or why this machine cannot build it.
+// announceDebian prints what is about to be built. It returns an error if architecture is
+// not that of this machine.
 func (m *machine) announceDebian(source, version, architecture string) error {
 	if here := packaging.Architecture(runtime.GOARCH); architecture != here {
 		return failure.Usagef("%s is for %s, and this machine is %s; build it on a machine of that architecture", m.DebianSource, architecture, here)

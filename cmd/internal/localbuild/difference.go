@@ -16,24 +16,30 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/compare"
 )
 
-// maxCompared bounds the files that diffoscope is run on. Further ones mostly have the same cause.
+// maxCompared limits how many files diffoscope is run on. Further files usually differ for
+// the same reason.
 const maxCompared = 5
 
-// Difference is a file that the two builds did not make alike.
+// Difference describes a file that differs between the two builds.
 type Difference struct {
 	Name string
 	// First and Second are zero if that build did not make the file.
 	First, Second attest.Digest
 	// Report is what diffoscope printed, if it was run.
 	Report string
-	// Cause is what the report shows, and Advice what helps against that. Both may be empty.
+	// Cause is the likely reason for the difference, and Advice suggests a fix. Both may be
+	// empty.
 	Cause, Advice string
-	// Lines list the members that differ. Added members are only in the second build.
+	// Lines lists the archive members that differ. An "added" member exists only in the
+	// second build.
 	Lines []string
 
+	// sameMembers is true if the file is an archive with the same members in both builds.
 	sameMembers bool
 }
 
+// partitionArtifacts returns the files that are identical in both builds, and the others
+// sorted by name.
 func partitionArtifacts(first, second attest.Artifacts) (same attest.Artifacts, different []Difference) {
 	others := map[string]attest.Digest{}
 	for _, a := range second {
@@ -54,7 +60,9 @@ func partitionArtifacts(first, second attest.Artifacts) (same attest.Artifacts, 
 	return same, different
 }
 
-// addDiffoscopeReports adds diffoscope's reports. Without them the result still holds, so it only warns.
+// addDiffoscopeReports runs diffoscope on up to maxCompared of the differing files, and
+// stores its reports in different. The result is valid without them, so a failure is only a
+// warning.
 func (m *machine) addDiffoscopeReports(ctx context.Context, different []Difference, firstDir, secondDir string) {
 	program := process.Find("diffoscope")
 	if program == "" {
@@ -89,8 +97,9 @@ func (m *machine) addDiffoscopeReports(ctx context.Context, different []Differen
 	}
 }
 
-// listMembers compares the members of all files, since diffoscope runs on only a few files, and its
-// reports are cut off. Full lists of members go to the directory results.
+// listMembers compares the archive members of each file that both builds made, and stores
+// the result in different. It complements diffoscope, which runs on only a few files and
+// whose reports are truncated. Full lists of members are written to the directory results.
 func listMembers(ctx context.Context, different []Difference, firstDir, secondDir, results string) {
 	for i := range different {
 		d := &different[i]
@@ -101,7 +110,7 @@ func listMembers(ctx context.Context, different []Difference, firstDir, secondDi
 		switch {
 		case err != nil:
 			d.Lines = archivediff.Describe(nil, err)
-		case found.NoArchives && d.Report != "": // diffoscope has said all that there is to say
+		case found.NoArchives && d.Report != "": // diffoscope's report is enough
 		default:
 			d.Lines = found.Report(results)
 			d.sameMembers = found.SameMembers()
@@ -109,7 +118,8 @@ func listMembers(ctx context.Context, different []Difference, firstDir, secondDi
 	}
 }
 
-// adviseNormalize points out the archives that the setting normalize would make alike.
+// adviseNormalize recommends the setting normalize for the archives that differ only in
+// their metadata.
 func (j *job) adviseNormalize(different []Difference) {
 	if j.plan == nil || j.Rules == project.Rules1 {
 		return

@@ -13,16 +13,19 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// Environment says where packages come from, if the build file names no image. The zero value
-// stands for the archives that the checkout's keyring/ names, or else for this machine's Debian release.
+// Environment selects the source of the build environment's packages, if the build file
+// names no image. The zero value selects the archives from the checkout's
+// keyring/trust.json, or else this machine's Debian release.
 type Environment struct {
 	// None builds with the tools of this machine.
 	None bool
-	// Debian is the code name of another release.
+	// Debian is the code name of a Debian release to use instead of this machine's.
 	Debian string
-	// Suite names the suite whose archives are used, in the policy or trust file Policy.
+	// Suite names the suite whose archives are used. Policy is the path of the policy or
+	// trust file that defines it.
 	Suite, Policy string
-	// Keyring is a file with the archives' certificates. If it is empty, apt's are used.
+	// Keyring is a file with the archives' certificates. If it is empty, apt's certificates
+	// are used.
 	Keyring string
 }
 
@@ -36,7 +39,7 @@ func (e Environment) withKeyringDefault(checkout gitsource.Target) Environment {
 	file := filepath.Join(checkout.ProjectDir(), keyringdir.TrustFile)
 	p, err := policyedit.Read(file)
 	if err != nil {
-		return e // A directory of that name may be the project's own.
+		return e // The project may have an unrelated directory called keyring.
 	}
 	for _, suite := range p.Suites {
 		if slices.Contains(suite.Backends, attest.GitBackend) && len(p.SuiteArchives(&suite)) > 0 {
@@ -48,7 +51,7 @@ func (e Environment) withKeyringDefault(checkout gitsource.Target) Environment {
 	return e
 }
 
-// archives returns at least one archive.
+// archives returns the package archives that e selects. On success there is at least one.
 func (e Environment) archives() ([]policy.Archive, error) {
 	if e.Suite != "" {
 		return e.suiteArchives()
