@@ -60,7 +60,7 @@ func (t *Tree) lookup(op, name string, followLast bool) (*node, error) {
 	for i, part := range parts {
 		next := r.at.child(part)
 		err := r.step(part, followLast || i < len(parts)-1)
-		if err != nil && next != nil && t.anyLinks {
+		if err != nil && next != nil && t.lazyLinkChecks {
 			// Reporting the file as missing would be wrong, because the build may find a
 			// file behind this symlink.
 			return nil, &fs.PathError{Op: op, Path: name, Err: unsafeLink(next, err)}

@@ -54,11 +54,11 @@ func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release re
 		case tag.object.data == nil:
 			content.stored = append(content.stored, tag.object.id)
 		default:
-			content.made = append(content.made, tag.object)
+			content.generated = append(content.generated, tag.object)
 		}
 	}
 	listed := newObject(content.format, kindBlob, list)
-	content.made = append(content.made, listed)
+	content.generated = append(content.generated, listed)
 	// An earlier file can be the same object as the list, for example if both are empty.
 	content.stored = slices.DeleteFunc(content.stored, func(id string) bool { return id == listed.id })
 	return r.writePack(ctx, f.dir, content)

@@ -80,7 +80,7 @@ func load(ctx context.Context, commit, tag string, selector Selector, find finde
 			return nil, err
 		}
 	}
-	t := &Tree{Commit: commit, Tag: tag, top: &node{name: ".", mode: modeDir}, packs: map[string]*pack{}, anyLinks: selector != nil}
+	t := &Tree{Commit: commit, Tag: tag, top: &node{name: ".", mode: modeDir}, packs: map[string]*pack{}, lazyLinkChecks: selector != nil}
 	l := loader{budgets: newBudgets(), tree: t, find: find}
 	if err := l.load(ctx, selector); err != nil {
 		return nil, errors.Join(err, t.Close())
@@ -107,7 +107,7 @@ func (l *loader) load(ctx context.Context, selector Selector) error {
 	}
 	var selection Selection
 	if selector != nil {
-		selection, err = l.selected(ctx, selector)
+		selection, err = l.loadSelection(ctx, selector)
 	} else {
 		err = l.loadSubmodules(ctx, nil)
 		if err == nil {

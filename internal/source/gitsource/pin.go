@@ -99,7 +99,7 @@ func (p Pin) Fetch(ctx context.Context, dir string) (*Mirror, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := whole.compare(ctx, p); err != nil {
+	if err := whole.checkPin(ctx, p); err != nil {
 		return nil, err
 	}
 	m, err := newMirror(dir, p)
@@ -123,8 +123,8 @@ func (p Pin) Fetch(ctx context.Context, dir string) (*Mirror, error) {
 	return m, nil
 }
 
-// compare checks that a fresh download still has what an earlier one has pinned.
-func (m *Mirror) compare(ctx context.Context, p Pin) error {
+// checkPin checks that a fresh download still has what an earlier one has pinned.
+func (m *Mirror) checkPin(ctx context.Context, p Pin) error {
 	if p.Tag != "" {
 		ref := "refs/tags/" + p.Tag
 		now, err := m.lookUp(ctx, []string{ref, ref + "^{commit}"})

@@ -28,9 +28,9 @@ type Selection struct {
 // link that leaves the tree, even if nothing follows it.
 type Selector func(tree fs.FS) (Selection, error)
 
-// selected loads what the commit asks for, once its own files are known. It returns the selection of
+// loadSelection loads what the commit asks for, once its own files are known. It returns the selection of
 // the complete tree, whose build file may be in a submodule.
-func (l *loader) selected(ctx context.Context, selector Selector) (Selection, error) {
+func (l *loader) loadSelection(ctx context.Context, selector Selector) (Selection, error) {
 	s, err := selector(l.tree)
 	if err != nil {
 		return s, malformed("%w", err)

@@ -26,12 +26,12 @@ type Tree struct {
 	// LFS are the objects of its Git LFS pointers. A checkout has the pointers, and the build replaces them.
 	LFS []LFSObject
 
-	top          *node
-	tagObject    *object
-	packs        map[string]*pack // by commit
-	repositories []*node          // the top and the submodules
-	hasHistory   bool
-	anyLinks     bool // links are checked only when they are followed
+	top            *node
+	tagObject      *object
+	packs          map[string]*pack // by commit
+	repositories   []*node          // the top and the submodules
+	hasHistory     bool
+	lazyLinkChecks bool // links are checked only when they are followed
 }
 
 // Open checks that packs hold exactly a commit, at most the object of its tag, and the submodules

@@ -82,18 +82,18 @@ func (d Downloader) download(ctx context.Context, m *Module, toolchain, goroot, 
 	if toolchain != "" {
 		stored = append(stored, Stored{})
 		g.Go(func() (err error) {
-			stored[len(stored)-1], err = d.toolchain(ctx, toolchain, goroot, proxy)
+			stored[len(stored)-1], err = d.installToolchain(ctx, toolchain, goroot, proxy)
 			return err
 		})
 	}
 	var total atomic.Int64
 	for i, f := range m.dependencies {
 		g.Go(func() (err error) {
-			if stored[i], err = d.dependency(ctx, f, proxy); err != nil {
+			if stored[i], err = d.saveDependency(ctx, f, proxy); err != nil {
 				return err
 			}
 			if total.Add(stored[i].Size) > limit {
-				return fmt.Errorf("%s: %w", f.place(), ErrTooLarge)
+				return fmt.Errorf("%s: %w", f.location(), ErrTooLarge)
 			}
 			return nil
 		})
@@ -119,14 +119,14 @@ func (d Downloader) proxies() []string {
 	return urls
 }
 
-func (d Downloader) dependency(ctx context.Context, f File, proxy string) (Stored, error) {
+func (d Downloader) saveDependency(ctx context.Context, f File, proxy string) (Stored, error) {
 	path := filepath.Join(proxy, f.Name())
 	stored, err := d.save(ctx, f, path)
 	switch {
 	case fetch.All(err, fetch.ErrNotFound):
-		return Stored{}, &MissingError{fmt.Sprintf("%s: the module proxy does not have %.120s: if it is private, run go mod vendor and commit the directory vendor", f.place(), f.Module), err}
+		return Stored{}, &MissingError{fmt.Sprintf("%s: the module proxy does not have %.120s: if it is private, run go mod vendor and commit the directory vendor", f.location(), f.Module), err}
 	case errors.Is(err, fetch.ErrMismatch):
-		return Stored{}, &MissingError{fmt.Sprintf("%s: the module proxy's %.120s has a different sum: find out whether its tag was moved, and fix that line", f.place(), f.Module), err}
+		return Stored{}, &MissingError{fmt.Sprintf("%s: the module proxy's %.120s has a different sum: find out whether its tag was moved, and fix that line", f.location(), f.Module), err}
 	case err != nil || f.Zip:
 		return stored, err
 	}

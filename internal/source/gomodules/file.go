@@ -21,12 +21,12 @@ type File struct {
 	Zip    bool
 	Sum    string // as in go.sum: h1:…
 
-	// sums is the file that has Sum, in this line.
-	sums string
-	line int
+	// sumFile is the file that has Sum, in this line.
+	sumFile string
+	line    int
 }
 
-func (f File) place() string { return fmt.Sprintf("%s: line %d", f.sums, f.line) }
+func (f File) location() string { return fmt.Sprintf("%s: line %d", f.sumFile, f.line) }
 
 // Sums yields the files that the text of a go.sum pins. It skips lines that it does not
 // understand, so these pin nothing.

@@ -44,8 +44,8 @@ func gorootKey(m module.Version) string { return "unpacked " + m.String() }
 // zipDigestKey is the cache key of the SHA-256 and size of the verified zip file f.
 func zipDigestKey(f File) string { return "digest " + f.Name() + " " + f.Sum }
 
-// toolchain creates goroot with the verified files of the toolchain name.
-func (d Downloader) toolchain(ctx context.Context, name, goroot, proxy string) (stored Stored, err error) {
+// installToolchain creates goroot with the verified files of the toolchain name.
+func (d Downloader) installToolchain(ctx context.Context, name, goroot, proxy string) (stored Stored, err error) {
 	f := File{Module: toolchainModule(name), Zip: true}
 	f.Sum, err = d.sumOf(ctx, f.Module)
 	if err == nil {
@@ -76,7 +76,7 @@ func (d Downloader) reuseOrUnpack(ctx context.Context, f File, goroot, zipPath s
 	if err := modzip.Unzip(goroot, f.Module, zipPath); err != nil {
 		return Stored{}, fmt.Errorf("unpacking the Go toolchain: %w", err)
 	}
-	if err := errors.Join(os.Remove(zipPath), restore(goroot)); err != nil {
+	if err := errors.Join(os.Remove(zipPath), fixUpToolchain(goroot)); err != nil {
 		return Stored{}, err
 	}
 	return stored, d.store().Record(zipDigestKey(f), fmt.Sprintf("%s %d", stored.SHA256, stored.Size))
@@ -107,9 +107,9 @@ func (d Downloader) recallZip(f File) (_ Stored, ok bool) {
 	return Stored{f, digest, size}, err == nil
 }
 
-// restore gives a toolchain what the zip file of a module cannot contain: executable files,
+// fixUpToolchain gives a toolchain what the zip file of a module cannot contain: executable files,
 // and go.mod files in its directories. The go command does the same.
-func restore(goroot string) error {
+func fixUpToolchain(goroot string) error {
 	root, err := os.OpenRoot(goroot)
 	if err != nil {
 		return err
@@ -132,7 +132,7 @@ func isToolchainProgram(name string) bool {
 	return strings.HasPrefix(name, "bin/") || strings.HasPrefix(name, "pkg/tool/")
 }
 
-// verifyUnpacked returns an error unless goroot has exactly the files that unpacking f and [restore] create.
+// verifyUnpacked returns an error unless goroot has exactly the files that unpacking f and [fixUpToolchain] create.
 func verifyUnpacked(goroot string, f File) error {
 	names, err := listUnpacked(goroot, ".")
 	if err != nil {

@@ -119,10 +119,10 @@ func union(a, b []File) ([]File, error) {
 	for _, f := range slices.Concat(a, b) {
 		switch other, known := byName[f.Name()]; {
 		case known && other.Sum != f.Sum:
-			return nil, fmt.Errorf("%s: %v has a different sum than in %s; remove both lines, and run go mod tidy", f.place(), f.Module, other.place())
+			return nil, fmt.Errorf("%s: %v has a different sum than in %s; remove both lines, and run go mod tidy", f.location(), f.Module, other.location())
 		case known:
 		case len(byName) == MaxFiles:
-			return nil, fmt.Errorf("%s: more than %d files of Go modules are locked; run go mod tidy", f.place(), MaxFiles)
+			return nil, fmt.Errorf("%s: more than %d files of Go modules are locked; run go mod tidy", f.location(), MaxFiles)
 		default:
 			byName[f.Name()] = f
 		}

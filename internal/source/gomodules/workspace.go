@@ -170,7 +170,7 @@ func (w *workspace) dependencies(tree fs.FS) ([]File, error) {
 		}
 	}
 	if len(files) > MaxFiles {
-		return nil, fmt.Errorf("%s lists more than %d files: run go mod tidy", files[MaxFiles].sums, MaxFiles)
+		return nil, fmt.Errorf("%s lists more than %d files: run go mod tidy", files[MaxFiles].sumFile, MaxFiles)
 	}
 	slices.SortFunc(files, func(a, b File) int { return cmp.Compare(a.Name(), b.Name()) })
 	return files, nil
@@ -205,10 +205,10 @@ func (w *workspace) sums(tree fs.FS) (map[File]File, error) {
 			}
 		}
 		for f := range Sums(data) {
-			f.sums = name
+			f.sumFile = name
 			key := File{Module: f.Module, Zip: f.Zip}
 			if other := sums[key].Sum; other != "" && other != f.Sum {
-				return nil, fmt.Errorf("%s has a second sum for %v: remove both lines, and run go mod tidy", f.place(), f.Module)
+				return nil, fmt.Errorf("%s has a second sum for %v: remove both lines, and run go mod tidy", f.location(), f.Module)
 			}
 			sums[key] = f
 		}

@@ -118,16 +118,16 @@ func (r *Repository) GitInput(input string, args ...string) string {
 
 func run(t testing.TB, env []string, input, program string, args ...string) []byte {
 	t.Helper()
-	var out, complaint bytes.Buffer
+	var out, stderr bytes.Buffer
 	tool := process.Tool{
 		Program: program, Args: args,
 		// In a hook, variables such as GIT_DIR would lead git to the developer's repository.
 		Env:     append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "GIT_") }), env...),
-		Streams: process.Streams{Stdin: strings.NewReader(input), Stdout: &out, Stderr: &complaint},
+		Streams: process.Streams{Stdin: strings.NewReader(input), Stdout: &out, Stderr: &stderr},
 	}
 	// The context of a test ends before its cleanup.
 	if err := tool.Run(context.WithoutCancel(t.Context())); err != nil {
-		t.Fatalf("%s %s: %v\n%s%s", program, strings.Join(args, " "), err, &out, &complaint)
+		t.Fatalf("%s %s: %v\n%s%s", program, strings.Join(args, " "), err, &out, &stderr)
 	}
 	return out.Bytes()
 }
