@@ -6,7 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// checkName checks the name of an entry of a tree. path is for the message.
+// checkName returns an error if name is unsafe or too long for a tree entry. path is the
+// entry's full path, and link tells whether it is a symlink.
 func checkName(name, path string, link bool) error {
 	switch {
 	case name == "" || name == "." || name == ".." || strings.Contains(name, "/"):
@@ -21,8 +22,8 @@ func checkName(name, path string, link bool) error {
 	return nil
 }
 
-// isAliasOf reports whether Linux, macOS or Windows takes a name for the long one, or for its
-// short form on NTFS. Released tarballs are unpacked on all of them.
+// isAliasOf reports whether Linux, macOS or Windows could treat name as the file name long,
+// or as short, its 8.3 name on NTFS. Released tarballs are unpacked on all these systems.
 func isAliasOf(name, long, short string) bool {
 	// HFS+ ignores certain invisible characters.
 	visible := strings.Map(func(r rune) rune {
@@ -32,7 +33,7 @@ func isAliasOf(name, long, short string) bool {
 		return r
 	}, name)
 	for part := range strings.SplitSeq(visible, `\`) {
-		// NTFS ignores dots and blanks at the end, and a colon begins the name of a stream.
+		// NTFS ignores trailing dots and spaces, and a colon begins the name of a stream.
 		part, _, _ = strings.Cut(part, ":")
 		part = strings.TrimRight(part, ". ")
 		if strings.EqualFold(part, long) || strings.EqualFold(part, short) {

@@ -55,7 +55,8 @@ func (f format) hash() hash.Hash {
 	return sha1cd.New()
 }
 
-// sumID returns the id of the object that was written to h.
+// sumID returns the ID of the object that was written to h. For SHA-1, it fails if it
+// detects a collision attack.
 func sumID(h hash.Hash) (string, error) {
 	if h.Size() != sha1cd.Size {
 		return hex.EncodeToString(h.Sum(nil)), nil
@@ -71,14 +72,14 @@ func sumID(h hash.Hash) (string, error) {
 	return hex.EncodeToString(sum), nil
 }
 
-// newObject returns an object that no pack holds.
+// newObject returns an in-memory object that belongs to no pack.
 func newObject(f format, k kind, data []byte) *object {
 	h := f.hash()
 	fmt.Fprintf(h, "%s %d\x00%s", k, len(data), data)
 	return &object{id: hex.EncodeToString(h.Sum(nil)), kind: k, size: int64(len(data)), data: data}
 }
 
-// rawID returns the bytes of an id that was checked or computed before.
+// rawID decodes id, which must be valid hexadecimal.
 func rawID(id string) []byte {
 	raw, _ := hex.DecodeString(id)
 	return raw
@@ -116,7 +117,8 @@ func parseCommit(data []byte) (tree string, at time.Time, err error) {
 // tagHeader matches the lines that git requires at the start of a tag object.
 var tagHeader = regexp.MustCompile(`^object ([0-9a-f]{40}|[0-9a-f]{64})\ntype (commit|tree|blob|tag)\ntag ([^\n]+)\n`)
 
-// checkTagObject checks that a tag object gives this name to this commit.
+// checkTagObject checks that the tag object data is called name and points directly to
+// commit.
 func checkTagObject(data []byte, name, commit string) error {
 	m := tagHeader.FindSubmatch(data)
 	switch {

@@ -33,7 +33,7 @@ func IsPackName(name string) bool {
 	return ok && objectID.MatchString(strings.TrimSuffix(commit, historySuffix))
 }
 
-// pack is an open pack file, of which every object id has been computed.
+// pack is an open pack file. The IDs of its objects were computed from their contents.
 type pack struct {
 	name     string
 	commit   string
@@ -53,13 +53,14 @@ type object struct {
 	// The header is at offset in the file, and the compressed content from start to end.
 	offset, start, end int64
 	pack               *pack
-	// data is the content. A blob has it only once it was needed for a check.
+	// data is the content. For a blob, it is nil until [loader.readBlob] loads it.
 	data       []byte
 	lfsPointer bool
-	used       bool // the commit refers to it
+	used       bool // reachable from the commit or its tags; see [pack.use]
 }
 
-// readPack reads a whole pack once, and keeps the file open.
+// readPack scans the pack file at path, computes its object IDs and verifies its checksum.
+// It charges the objects to b. The file stays open, and the caller must close it.
 func readPack(ctx context.Context, path, commit string, b *budgets) (*pack, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -131,7 +132,8 @@ func (p *pack) scanObjects(s *scanner, b *budgets) error {
 	return nil
 }
 
-// packInput counts what is read, and tells faults of the machine from faults in the data.
+// packInput counts the bytes read. It records an I/O error or cancellation in fault, so
+// that these are not mistaken for a malformed pack.
 type packInput struct {
 	ctx   context.Context
 	r     io.Reader
@@ -225,12 +227,12 @@ func readObjectHeader(in io.ByteReader) (kind, int64, error) {
 			return 0, 0, err
 		}
 	}
-	// Any larger size is past the limit too, and could overflow.
+	// Clamp the size to prevent an overflow. The clamped size still exceeds the limit.
 	return k, int64(min(high, MaxBytes)<<4) | int64(first&0x0F), nil
 }
 
-// inflater decompresses one object after the other. Making its tables takes longer than
-// reading a small object.
+// inflater reuses one zlib reader for successive objects, because creating a reader takes
+// longer than reading a small object.
 type inflater struct{ zlib io.Reader }
 
 func (f *inflater) open(r io.Reader) (io.Reader, error) {
@@ -251,7 +253,8 @@ func (o *object) open(f *inflater) (io.Reader, error) {
 	return io.LimitReader(content, o.size), nil
 }
 
-// use returns an object that the commit refers to.
+// use returns the object id of kind k and marks it as used, or fails if the pack lacks it.
+// The loader rejects a pack that has unused objects in the end.
 func (p *pack) use(id string, k kind) (*object, error) {
 	o := p.byID[id]
 	if o == nil || o.kind != k {

@@ -18,14 +18,16 @@ import (
 // MaxPin limits an encoded [Pin], in bytes. That is room for about 50,000 tags.
 const MaxPin = 4 << 20
 
-// Pin fixes all that a build sees of a public repository: some commits with their whole history,
-// one branch, and tags. Unlike the packs of [Fetch], it leaves the download to the rebuilders.
+// Pin fixes the parts of a public repository that a build sees: some commits with their
+// whole history, one branch, and tags. Unlike the packs of [Fetch], it holds only IDs, and
+// rebuilders download the objects themselves.
 type Pin struct {
 	URL string `json:"url"`
 	// Commit is what the build checks out. HEAD and Branch name it.
 	Commit string `json:"commit"`
 	Branch string `json:"branch"`
-	// Tag is the tag by which the build asks for Commit, or empty. It must not move on the server.
+	// Tag is the tag by which the build refers to Commit, or empty. It must not move on the
+	// server.
 	Tag string `json:"tag"`
 	// Tags has the id of each tag, by its name.
 	Tags map[string]string `json:"tags"`
@@ -33,13 +35,15 @@ type Pin struct {
 	Objects []string `json:"objects"`
 }
 
-// publicURL matches URLs without credentials, whose protocols start no other program. It is compiled at its
-// first use, because it would take a third of the time in which a program starts.
+// publicURL matches URLs without credentials, whose protocols start no other program. It is
+// compiled on first use, because that would otherwise take a third of a program's startup
+// time.
 var publicURL = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(https?|git)://[\w\[][\w.:\[\]-]*/[\w.~%+/@:=,-]{0,1000}$`)
 })
 
-// IsPublicURL reports whether a [Pin] can have a URL.
+// IsPublicURL reports whether url is allowed in a [Pin]: a plain https, http or git URL
+// without credentials.
 func IsPublicURL(url string) bool { return publicURL().MatchString(url) }
 
 // ParsePin reads what [Pin.Encode] writes. Its errors wrap [ErrMalformed].
@@ -84,14 +88,15 @@ func (p Pin) check() error {
 	return nil
 }
 
-// ids returns the objects from which the build can reach all that it sees.
+// ids returns the IDs of the pinned commits and tags. Every object that the build sees is
+// reachable from them.
 func (p Pin) ids() []string {
 	return slices.Concat([]string{p.Commit}, p.Objects, slices.Sorted(maps.Values(p.Tags)))
 }
 
-// Fetch downloads the repository, and makes a bare one in dir that has the pinned objects and
-// references and nothing else. Whatever the server has gained since is left out. If it has lost a
-// pinned object, or Tag has moved, the error wraps [ErrContradiction].
+// Fetch downloads the repository, and creates a bare repository in dir with only the pinned
+// objects and references. Anything that was added on the server since is left out. If the
+// server has lost a pinned object, or Tag has moved, the error wraps [ErrContradiction].
 func (p Pin) Fetch(ctx context.Context, dir string) (*Mirror, error) {
 	download := dir + ".download"
 	defer os.RemoveAll(download) //nolint:errcheck // the caller removes the directory around it
@@ -123,7 +128,8 @@ func (p Pin) Fetch(ctx context.Context, dir string) (*Mirror, error) {
 	return m, nil
 }
 
-// checkPin checks that a fresh download still has what an earlier one has pinned.
+// checkPin checks that m, a fresh clone, has all objects of p, and that p.Tag has not
+// moved.
 func (m *Mirror) checkPin(ctx context.Context, p Pin) error {
 	if p.Tag != "" {
 		ref := "refs/tags/" + p.Tag
@@ -182,7 +188,7 @@ func (m *Mirror) Choose(ctx context.Context, revision string) error {
 	return err
 }
 
-// abbreviatedID matches what people write for a commit.
+// abbreviatedID matches a full or abbreviated commit ID.
 var abbreviatedID = regexp.MustCompile(`^[0-9a-f]{7,64}$`)
 
 // Include pins further commits, one for each word that is a tag or an id in this repository. It
@@ -234,7 +240,8 @@ func (m *Mirror) Submodules(ctx context.Context, commit string) ([]string, error
 	return commits, nil
 }
 
-// Pin returns what was chosen and included, with all tags in its history, which git describe reads.
+// Pin returns the pin for the commits selected by [Mirror.Choose] and [Mirror.Include]. It
+// adds the tags in their history, because git describe reads them.
 func (m *Mirror) Pin(ctx context.Context) (Pin, error) {
 	p := m.pin
 	p.Objects = slices.Sorted(slices.Values(p.Objects))

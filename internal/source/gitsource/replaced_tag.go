@@ -45,16 +45,18 @@ func (f *fetcher) originalTagObject(ctx context.Context, r *repository, local re
 	return original.id(), nil
 }
 
-// replaces reports whether t is a lightweight tag in the place of an annotated tag that could be
-// released. The object of a renamed tag or of the tag of a tag cannot; listTags gives such a tag new data.
+// replaces reports whether t is a lightweight tag that stands in for other, a releasable
+// annotated tag of the same commit. A renamed tag and a tag of a tag are not releasable.
+// They are recognized by the data that listTags generates for them.
 func (t resolvedTag) replaces(other earlierTag) bool {
 	isReleasable := other.object != nil && other.object.data == nil
 	return t.isLightweight() && isReleasable && other.commit == t.commit
 }
 
-// checkTagOffline refuses a lightweight tag if the checkout still has the object of the annotated
-// tag, as it does if it fetched all tags first. Otherwise it only warns, because a real lightweight tag
-// must work offline.
+// checkTagOffline handles a lightweight tag when the origin is unreachable. It returns an
+// error if the checkout still has the object of an annotated tag with this name and commit,
+// as it does if it fetched all tags first. Otherwise it only warns, because a real
+// lightweight tag must work offline.
 func (f *fetcher) checkTagOffline(ctx context.Context, r *repository, local resolvedTag) error {
 	if id := r.findTagObject(ctx, local); id != "" {
 		// The user decides, because the object may also be left from a tag that was deleted on purpose.

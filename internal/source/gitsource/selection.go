@@ -8,28 +8,32 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Selection is what a commit asks for besides its own files.
+// Selection describes what a commit's build requires besides the commit's own files.
 type Selection struct {
-	// History asks for the ancestors and earlier tags of the commit and of its submodules.
+	// History requests the ancestors and earlier tags of the commit and of its submodules.
 	History bool
 	// Full adds the trees and files of all ancestors to the history of the commit, but not of its submodules.
 	Full bool
-	// SkipSubmodules are paths from the top. They stay empty directories, and have no packs.
+	// SkipSubmodules are the paths of submodules to leave out, relative to the top. They
+	// stay empty directories, and have no packs.
 	SkipSubmodules []string
-	// LFS says what becomes of Git LFS pointers. Inputs are the digests of the inputs of the build file.
+	// LFS is the rule for Git LFS pointers. Inputs are the digests of the build file's
+	// inputs.
 	LFS    LFSRule
 	Inputs []attest.Digest
 }
 
-// Selector reads the selection from a tree, whose submodules may still be empty. So the commit
-// decides which packs there are, and the publisher does not.
+// Selector reads the selection from tree, so that the commit and not the publisher
+// determines which packs a source has. It is called twice: before and after the submodules
+// are loaded.
 //
-// A nil Selector stands for version 1 of the built-in rules: all submodules, no history, and no
-// link that leaves the tree, even if nothing follows it.
+// A nil Selector stands for version 1 of the built-in rules: all submodules, no history,
+// and no symlink that leaves the tree, even if it is never followed.
 type Selector func(tree fs.FS) (Selection, error)
 
-// loadSelection loads what the commit asks for, once its own files are known. It returns the selection of
-// the complete tree, whose build file may be in a submodule.
+// loadSelection loads the submodules and histories that selector requests. The commit's own
+// files must be loaded already. It returns the selection of the complete tree, because the
+// build file may be in a submodule.
 func (l *loader) loadSelection(ctx context.Context, selector Selector) (Selection, error) {
 	s, err := selector(l.tree)
 	if err != nil {

@@ -13,14 +13,15 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// signatureStart matches the lines at which git takes the rest of a tag for its signature.
+// signatureStart matches the lines that git recognizes as the start of a tag's signature.
 var signatureStart = regexp.MustCompile(`(?m)^-----BEGIN (PGP SIGNATURE|PGP MESSAGE|SSH SIGNATURE|SIGNED MESSAGE)-----`)
 
 // sshNamespace keeps git's signatures apart from others by the same key.
 const sshNamespace = "git"
 
-// VerifyTag returns the one of keys that has signed the tag. All errors wrap [ErrUntrusted], also
-// if there are no keys. The result does not depend on the clock.
+// VerifyTag verifies the tag's signature, and returns the key in keys that made it. All
+// errors wrap [ErrUntrusted], including the error for an empty keys. The result does not
+// depend on the clock.
 func (t *Tree) VerifyTag(keys []policy.TagKey) (policy.TagKey, error) {
 	if t.tagObject == nil {
 		// actions/checkout does this: https://github.com/actions/checkout/issues/290
@@ -34,7 +35,8 @@ func (t *Tree) VerifyTag(keys []policy.TagKey) (policy.TagKey, error) {
 	return key, nil
 }
 
-// verifyTagObject returns errors that continue a sentence about the tag.
+// verifyTagObject verifies the signature in the tag object data, and returns the key in
+// keys that made it. Its errors are phrased to follow the words "tag NAME".
 func verifyTagObject(data []byte, keys []policy.TagKey) (policy.TagKey, error) {
 	starts := signatureStart.FindAllSubmatchIndex(data, 2)
 	if len(starts) == 0 {

@@ -7,7 +7,8 @@ import (
 	"unicode"
 )
 
-// CheckSubdirectory accepts the one spelling of a path below the top of a tree.
+// CheckSubdirectory returns an error unless dir is a clean, printable, relative path of a
+// subdirectory.
 func CheckSubdirectory(dir string) error {
 	if !fs.ValidPath(dir) || dir == "." || len(dir) > maxPath || strings.ContainsFunc(dir, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		return malformed("%.300q is not the path of a subdirectory, such as tools/hello", dir)
@@ -15,8 +16,9 @@ func CheckSubdirectory(dir string) error {
 	return nil
 }
 
-// CheckProject returns an error unless dir is empty, for the top, or a directory of the commit
-// itself. The path passes no link, so a project has only one.
+// CheckProject returns an error unless dir is empty, meaning the top, or is a directory of
+// the commit outside its submodules. dir must not pass through a symlink, so that each
+// project has exactly one path.
 func (t *Tree) CheckProject(dir string) error {
 	if dir == "" {
 		return nil

@@ -27,8 +27,8 @@ type Local struct {
 	git repository
 }
 
-// OpenLocal finds the repository that git would use in a directory. So it may be further up, bare,
-// a linked worktree, or named by GIT_DIR.
+// OpenLocal opens the repository that git would use in dir. It may be in a parent
+// directory, bare, a linked worktree, or named by GIT_DIR.
 func OpenLocal(ctx context.Context, dir string) (*Local, error) {
 	if err := requireGit(); err != nil {
 		return nil, err
@@ -57,7 +57,8 @@ func OpenLocal(ctx context.Context, dir string) (*Local, error) {
 	return l, context.Cause(ctx)
 }
 
-// Name returns what [Source.Name] would be. For a linked worktree, it returns the main worktree's name.
+// Name returns the project name that [Fetch] would put in [Source.Name]. For a linked
+// worktree, it returns the main worktree's name.
 func (l *Local) Name(ctx context.Context) (string, error) {
 	origin, err := l.git.origin(ctx)
 	if err != nil {
@@ -84,8 +85,9 @@ func (l *Local) Commit(ctx context.Context, revision string) (id, subject string
 	return id, subject, err
 }
 
-// TagText returns a tag object without a signature. The user is its tagger, now. As in git tag,
-// white space at the end of lines and repeated empty lines are removed from the message.
+// TagText returns an unsigned tag object for commit, with the user as tagger and the
+// current time. As in git tag, trailing white space and repeated empty lines are removed
+// from message.
 func (l *Local) TagText(ctx context.Context, name, commit, message string) (string, error) {
 	tagger, err := l.git.output(ctx, "var", "GIT_COMMITTER_IDENT")
 	if err != nil {
@@ -124,8 +126,8 @@ func (l *Local) ReadTag(ctx context.Context, name string) ([]byte, error) {
 	return object.kept.Bytes(), nil
 }
 
-// ReadTag is [Local.ReadTag] in the repository that [OpenLocal] finds, for a tag that is to be
-// verified. A lightweight one is [failure.Unverified].
+// ReadTag reads the tag name for verification from the repository that [OpenLocal] finds in
+// dir. The error for a lightweight tag has the status [failure.Unverified].
 func ReadTag(ctx context.Context, dir, name string) ([]byte, error) {
 	l, err := OpenLocal(ctx, dir)
 	if err != nil {
@@ -138,7 +140,8 @@ func ReadTag(ctx context.Context, dir, name string) ([]byte, error) {
 	return object, err
 }
 
-// CreateTag stores a tag object and gives it its name. It fails if the name exists.
+// CreateTag stores the tag object and creates refs/tags/name for it. It fails if that tag
+// exists.
 func (l *Local) CreateTag(ctx context.Context, name string, object []byte) error {
 	var id strings.Builder
 	if err := l.git.run(ctx, bytes.NewReader(object), &id, nil, "mktag"); err != nil {

@@ -12,13 +12,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// The parts of a target, as pip has them.
+// The syntax of a target follows pip's.
 const (
 	targetPrefix     = "git+"
 	subdirectoryMark = "#subdirectory="
 )
 
-// ErrNoRepository says that a directory belongs to no checkout.
+// ErrNoRepository means that a directory is not inside a Git repository.
 var ErrNoRepository = errors.New("not in a Git repository")
 
 // Target is a tag in a repository.
@@ -142,7 +142,8 @@ func targetAbove(dir string) Target {
 
 func fileURL(dir string) string { return (&url.URL{Scheme: "file", Path: dir}).String() }
 
-// splitDirectory cuts a text at the last "@" that follows a directory. A directory needs none.
+// splitDirectory splits text into the longest prefix that is an existing directory, and the
+// tag after the "@" that follows it. If all of text is a directory, tag is empty.
 func splitDirectory(text string) (dir, tag string, found bool) {
 	for end := len(text); end > 0; end = strings.LastIndexByte(text[:end], '@') {
 		if info, err := os.Stat(text[:end]); err == nil && info.IsDir() {
@@ -152,8 +153,8 @@ func splitDirectory(text string) (dir, tag string, found bool) {
 	return "", "", false
 }
 
-// splitRemote cuts the path of an address after ".git@", or else at the first "@" that does
-// not begin one of its elements.
+// splitRemote splits a into a URL and a tag. The separator is the "@" of ".git@", or else
+// the first "@" that does not begin a path element.
 func splitRemote(a address) Target {
 	end := strings.Index(a.path, ".git@")
 	if end >= 0 {
@@ -169,5 +170,6 @@ func splitRemote(a address) Target {
 	return Target{URL: a.String(), Tag: tag}
 }
 
-// isCheckout is also true for a worktree or a submodule, in which .git is a file.
+// isCheckout reports whether dir contains .git, which is a file in a linked worktree or a
+// submodule.
 func isCheckout(dir string) bool { return osfile.Exists(filepath.Join(dir, ".git")) }

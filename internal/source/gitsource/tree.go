@@ -19,9 +19,9 @@ type Tree struct {
 	Commit, Tag string
 	// Time is the committer's time, in whole seconds.
 	Time time.Time
-	// Annotated says that the tag has an object. A lightweight tag has none.
+	// Annotated is true if the tag has a tag object, and false for a lightweight tag.
 	Annotated bool
-	// Submodules are their paths, parents first, without those that are skipped.
+	// Submodules are the paths of the submodules that were not skipped, parents first.
 	Submodules []string
 	// LFS are the objects of its Git LFS pointers. A checkout has the pointers, and the build replaces them.
 	LFS []LFSObject
@@ -34,12 +34,13 @@ type Tree struct {
 	lazyLinkChecks bool // links are checked only when they are followed
 }
 
-// Open checks that packs hold exactly a commit, at most the object of its tag, and the submodules
-// and histories that it selects, and that the tree is safe to check out. packs are the paths of
-// files with the names that [Fetch] gives. They must not change until [Tree.Close].
+// Open verifies packs and returns their tree. The packs must hold exactly commit,
+// optionally the object of tag, and the submodules and histories that selector requests.
+// The tree must be safe to check out. packs are the paths of files named as by [Fetch],
+// which must not change until [Tree.Close].
 //
-// Without a tag object, the tag counts as a lightweight one. tag may be empty for a commit that
-// has none. Errors about the source wrap [ErrMalformed] or [ErrContradiction].
+// Without a tag object, tag counts as a lightweight tag. tag is empty for an untagged
+// commit. Errors about the source wrap [ErrMalformed] or [ErrContradiction].
 func Open(ctx context.Context, commit, tag string, packs []string, selector Selector) (*Tree, error) {
 	unread := make(map[string]string, len(packs))
 	for _, path := range packs {
@@ -99,7 +100,7 @@ type node struct {
 	gitlink    string // the commit of a submodule
 }
 
-// path returns the path below the top directory, or "" for that one.
+// path returns the path of n relative to the top directory, or "" for the top directory.
 func (n *node) path() string {
 	if n.parent == nil {
 		return ""
@@ -107,7 +108,7 @@ func (n *node) path() string {
 	return path.Join(n.parent.path(), n.name)
 }
 
-// child returns nil if there is no entry of this name.
+// child returns the entry of n called name, or nil.
 func (n *node) child(name string) *node {
 	i, found := slices.BinarySearchFunc(n.children, name, func(c *node, name string) int { return strings.Compare(c.name, name) })
 	if !found {

@@ -8,8 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/pep440"
 )
 
-// versionStarts find the version in an element of a tag. The first one that matches counts, so
-// that digits in a project's name are not taken for it: 389-ds-2.4, iso-8859-v1.2, go1.22.
+// versionStarts are the patterns that find the version in a path element of a tag. They are
+// tried in order, so that digits in a project's name are not mistaken for the version:
+// 389-ds-2.4, iso-8859-v1.2, go1.22.
 var versionStarts = []*regexp.Regexp{
 	regexp.MustCompile(`^[vV]?\.?(\d+\.\d.*)`),
 	regexp.MustCompile(`[-_@][vV]?(\d+\.\d.*)`),
@@ -22,8 +23,9 @@ var versionStarts = []*regexp.Regexp{
 // underscored matches a version in the style of CVS, such as 8_5_0.
 var underscored = regexp.MustCompile(`^\d+(_\d+)+`)
 
-// TagVersion returns the one version that a tag names. That is 1.2 for the tags 1.2, v1.2,
-// hello-1.2, hello/v1.2, hello@1.2 and HELLO_1_2. A tag without digits names its last element.
+// TagVersion returns the version in tag. That is 1.2 for the tags 1.2, v1.2, hello-1.2,
+// hello/v1.2, hello@1.2 and HELLO_1_2. For a tag without digits, it returns the last path
+// element.
 func TagVersion(tag string) string {
 	elements := strings.Split(tag, "/")
 	for _, element := range slices.Backward(elements) {
@@ -36,8 +38,8 @@ func TagVersion(tag string) string {
 	return elements[len(elements)-1]
 }
 
-// CheckVersion returns an error that wraps [ErrContradiction] unless a tag names a version, in
-// the sense of [TagVersion] and [pep440.Equal].
+// CheckVersion returns an error that wraps [ErrContradiction] unless the [TagVersion] of
+// tag equals version according to [pep440.Equal].
 func CheckVersion(tag, version string) error {
 	if named := TagVersion(tag); !pep440.Equal(named, version) {
 		return contradiction("tag %q names version %q, not %q", tag, named, version)

@@ -25,8 +25,9 @@ var (
 	ErrSettings = errors.New("invalid settings for Go")
 )
 
-// MissingError says that the proxies answer, and do not have what the source pins. Probably the
-// source is wrong, but a proxy may also lag or lie. It wraps [ErrDownload].
+// MissingError means that the proxies are reachable, but lack a module or toolchain that
+// the source pins, or serve it with another checksum. Probably the source is wrong, but a
+// proxy may also lag or lie. It wraps [ErrDownload].
 type MissingError struct {
 	// Remedy tells a publisher what is missing and what to do. It names no proxy, so it may be published.
 	Remedy string
@@ -40,16 +41,18 @@ func (e *MissingError) Error() string { return e.err.Error() + "; " + e.Remedy }
 // Unwrap returns the error of the download.
 func (e *MissingError) Unwrap() error { return e.err }
 
-// client may open files, since only the operator's settings give it URLs.
+// client may open file URLs, which is safe because its URLs come only from the operator's
+// settings.
 var client = fetch.Client{OpenFile: os.Open}
 
 // Downloader downloads toolchains and modules. It is safe for concurrent use.
 type Downloader struct {
-	// Proxy is a value of GOPROXY. Version control systems are never asked, so direct has no effect.
+	// Proxy is a value of GOPROXY. Version control systems are never used: "direct", like
+	// "off", just ends the list.
 	Proxy string
-	// SumDB is a value of GOSUMDB. With off, there is no toolchain.
+	// SumDB is a value of GOSUMDB. If it is "off", no toolchain can be downloaded.
 	SumDB string
-	// Dir keeps downloads for later builds, and is created if necessary. Empty keeps none.
+	// Dir is the cache directory, which is created if necessary. Empty disables caching.
 	Dir string
 	// Downloading is called before a module is downloaded, from several goroutines. It may be nil.
 	Downloading func(module string)
@@ -63,11 +66,13 @@ type Stored struct {
 	Size   int64 // in bytes
 }
 
-// Download unpacks a toolchain for this machine into the new directory goroot, and writes the
-// dependencies of m into the directory proxy, which then serves as GOPROXY. It returns all that
-// it used. The toolchain may be empty for none. Errors that wrap none of this package are this machine's.
+// Download unpacks toolchain for this machine into the new directory goroot, and writes the
+// dependencies of m into the directory proxy, which can then serve as GOPROXY. It returns
+// the files that it used. If toolchain is empty, only the dependencies are downloaded. An
+// error that wraps none of this package's errors is a local failure.
 //
-// If [Downloader.KeepToolchain] has cached the toolchain, Download verifies and uses that directory instead of unpacking one.
+// If [Downloader.KeepToolchain] has cached the toolchain, Download verifies and uses that
+// directory instead of unpacking the toolchain again.
 func (d Downloader) Download(ctx context.Context, m *Module, toolchain, goroot, proxy string) ([]Stored, error) {
 	return d.download(ctx, m, toolchain, goroot, proxy, MaxBytes)
 }
@@ -104,7 +109,8 @@ func (d Downloader) download(ctx context.Context, m *Module, toolchain, goroot, 
 	return stored, nil
 }
 
-// proxies returns the URLs of the setting. Every file is verified, so after any error the next one is asked.
+// proxies returns the URLs in d.Proxy. Unlike the go command, it treats "," like "|": every
+// file is verified, so it is safe to try the next proxy after any error.
 func (d Downloader) proxies() []string {
 	var urls []string
 	for url := range strings.FieldsFuncSeq(d.Proxy, func(r rune) bool { return r == ',' || r == '|' || r == ' ' }) {
@@ -130,7 +136,8 @@ func (d Downloader) saveDependency(ctx context.Context, f File, proxy string) (S
 	case err != nil || f.Zip:
 		return stored, err
 	}
-	// go mod download requires this file. No sum pins a proxy's, so it is not downloaded.
+	// go mod download requires an .info file. No checksum covers the proxy's, so it is
+	// generated here.
 	info := fmt.Appendf(nil, `{"Version":%q}`, f.Module.Version)
 	return stored, os.WriteFile(strings.TrimSuffix(path, ".mod")+".info", info, 0o600)
 }

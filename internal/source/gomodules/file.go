@@ -21,7 +21,7 @@ type File struct {
 	Zip    bool
 	Sum    string // as in go.sum: h1:…
 
-	// sumFile is the file that has Sum, in this line.
+	// sumFile and line locate Sum in the source tree, for messages.
 	sumFile string
 	line    int
 }
@@ -62,7 +62,7 @@ func (f File) Name() string {
 	return path + "/@v/" + version + ".mod"
 }
 
-// limit is the size in bytes above which go refuses the file.
+// limit returns the go command's size limit for the file, in bytes.
 func (f File) limit() int64 {
 	if f.Zip {
 		return modzip.MaxZipFile
@@ -86,7 +86,7 @@ func (f File) hash(content *os.File) (string, error) {
 	if !f.Zip {
 		return dirhash.Hash1([]string{"go.mod"}, func(string) (io.ReadCloser, error) { return io.NopCloser(content), nil })
 	}
-	// This bounds what is unpacked to compute the sum.
+	// CheckZip limits how much data is decompressed to compute the sum.
 	if _, err := modzip.CheckZip(f.Module, content.Name()); err != nil {
 		return "", err
 	}

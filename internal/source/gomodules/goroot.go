@@ -107,8 +107,8 @@ func (d Downloader) recallZip(f File) (_ Stored, ok bool) {
 	return Stored{f, digest, size}, err == nil
 }
 
-// fixUpToolchain gives a toolchain what the zip file of a module cannot contain: executable files,
-// and go.mod files in its directories. The go command does the same.
+// fixUpToolchain restores what a module's zip file cannot represent: executable bits, and
+// go.mod files in subdirectories. The go command does the same.
 func fixUpToolchain(goroot string) error {
 	root, err := os.OpenRoot(goroot)
 	if err != nil {

@@ -65,7 +65,8 @@ func NewOpenPGPKey(t testing.TB, args ...string) *Key {
 	return k
 }
 
-// Configure replaces the further lines in the gpg.conf of an OpenPGP key.
+// Configure rewrites the gpg.conf of an OpenPGP key with the default settings followed by
+// lines.
 func (k *Key) Configure(lines ...string) {
 	k.t.Helper()
 	text := "disable-dirmngr\nno-auto-check-trustdb\nno-tty\npinentry-mode loopback\n" + strings.Join(lines, "\n") + "\n"

@@ -92,8 +92,8 @@ func (r *Repository) Submodule(path string, other *Repository) {
 	r.Commit(nil)
 }
 
-// Pack has git write the pack of a tag or a commit, with further objects, and returns its path.
-// Nothing is checked.
+// Pack runs git pack-objects for revision, a tag or a commit, and the object IDs in
+// further. It returns the path of the pack, which it does not validate.
 func (r *Repository) Pack(revision string, further ...string) string {
 	r.t.Helper()
 	ids := r.Git("rev-list", "--objects", "--no-object-names", "--no-walk", revision)

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 )
 
-// Serve returns an http URL on loopback at which everybody can download the repository.
+// Serve serves the repository without authentication on loopback, and returns its http URL.
 func (r *Repository) Serve() string {
 	r.t.Helper()
 	server := httptest.NewServer(&cgi.Handler{
