@@ -104,7 +104,7 @@ func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, err
 		return nil, err
 	}
 	if result.Web != nil {
-		result.Web.tellDashboard(o)
+		result.Web.writeURLForDashboard(o)
 	}
 	return result, nil
 }
@@ -323,7 +323,7 @@ func (k *keys) addReadme(to *collection, signer, keyring string, users enrol.Ins
 		Origin: k.policy.Log.Origin, Serial: k.policy.Serial, Digest: k.policy.Digest, Expires: k.policy.Expires,
 		Witnesses: k.witnesses.Names(), Quorum: k.witnesses.Quorum,
 		Independent: k.witnesses.Independent(k.policy.Log.Operator),
-		OneKey:      k.oneKey(),
+		OneKey:      k.hasSharedKey(),
 		Approved:    len(approved) > 0,
 		SecureBoot:  len(k.boot) > 0,
 		Signer:      cmp.Or(signer, "statement-SIGNER.pub"), Keyring: cmp.Or(keyring, "SUITE.pgp"),
@@ -331,8 +331,8 @@ func (k *keys) addReadme(to *collection, signer, keyring string, users enrol.Ins
 	})
 }
 
-// oneKey reports whether a certificate signs both files and an index.
-func (k *keys) oneKey() bool {
+// hasSharedKey reports whether a certificate signs both files and an index.
+func (k *keys) hasSharedKey() bool {
 	for i := range k.policy.Suites {
 		for _, c := range k.policy.Suites[i].Certificates {
 			if suites, indexes := k.policy.Uses(c.Fingerprint); suites > 0 && indexes > 0 {

@@ -108,9 +108,9 @@ func (c *collection) renderPage(name, file string, data any) {
 	})
 }
 
-// tellDashboard leaves the page's URL where the installation's dashboard reads it. The URL never
+// writeURLForDashboard leaves the page's URL where the installation's dashboard reads it. The URL never
 // travels over the bus, so a publisher cannot send the dashboard's visitors to other keys.
-func (w *Web) tellDashboard(o Options) {
+func (w *Web) writeURLForDashboard(o Options) {
 	if !osfile.NameExists(filepath.Join(o.Installation, "dashboard.toml")) {
 		return
 	}

@@ -61,7 +61,7 @@ func (m *Machine) Enable(ctx context.Context, name string, s Settings, trust evi
 	if survey.clearAlarmsOf(r) {
 		warnings = append(warnings, "an index was refused earlier; update the package lists, so that it is checked with these settings")
 	}
-	warnings = append(warnings, r.warnOfEntries(store)...)
+	warnings = append(warnings, r.entryWarnings(store)...)
 	warnings = append(warnings, survey.keepStoredIndexes(ctx, r)...)
 	status := r.status(ctx, all)
 	status.Warnings = append(warnings, status.Warnings...)
@@ -110,9 +110,9 @@ func suitesWithIndex(p *policy.Version, manager policy.IndexFormat) (suites []st
 	return suites
 }
 
-// warnOfEntries tells the user what to change in the package manager's entries for the repository. The commands
+// entryWarnings tells the user what to change in the package manager's entries for the repository. The commands
 // that admins give to users keep the entries that a machine has, even if they are of no use.
-func (r *repository) warnOfEntries(store Store) (warnings []string) {
+func (r *repository) entryWarnings(store Store) (warnings []string) {
 	for _, x := range store.Indexes() {
 		if x.Misconfigured != "" && x.IsAt(r.Location) {
 			warnings = append(warnings, x.Title+": "+x.Misconfigured)
@@ -131,7 +131,7 @@ func (s *survey) keepStoredIndexes(ctx context.Context, r *repository) (warnings
 		}
 		err := s.verifyIndex(ctx, x)
 		if err != nil {
-			warnings = append(warnings, x.warnBeforeRefusal(err))
+			warnings = append(warnings, x.refusalWarning(err))
 		}
 	}
 	s.prepareNewIndexes(ctx)
@@ -154,8 +154,8 @@ func (r *repository) withNeighbours(enabled []*repository) []*repository {
 	return all
 }
 
-// warnBeforeRefusal describes a stored index that the hook is going to refuse.
-func (x *source) warnBeforeRefusal(reason error) string {
+// refusalWarning describes a stored index that the hook is going to refuse.
+func (x *source) refusalWarning(reason error) string {
 	err := fmt.Errorf("the stored index of %s does not verify: %w", x.Title, reason)
 	if isSuspicious(reason) {
 		err = x.adviseOnHarmlessCauses(err, reason)

@@ -17,8 +17,8 @@ import (
 // For each index, the machine keeps a copy of the last version that verified. With the copy, the hook need not
 // check unchanged lists again, and it can roll back a later version that does not verify.
 const (
-	copiesDir  = "indexes"
-	unfinished = ".unfinished" // the copy that is being made; no index has this ID
+	copiesDir      = "indexes"
+	unfinishedCopy = ".unfinished" // the copy that is being made; no index has this ID
 )
 
 var errChanged = failure.Newf(failure.Unavailable, "the package manager replaced it during the check")
@@ -33,8 +33,8 @@ func (x *Index) Files() []string {
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == "" })
 }
 
-// in returns the same index in another directory.
-func (x *Index) in(dir string) *Index {
+// inDir returns the same index in another directory.
+func (x *Index) inDir(dir string) *Index {
 	moved := *x
 	moved.Dir = dir
 	return &moved
@@ -42,12 +42,12 @@ func (x *Index) in(dir string) *Index {
 
 // storedCopy returns the machine's copy of an index. Its files may not exist yet.
 func (r *repository) storedCopy(x *Index) *Index {
-	return x.in(r.path(filepath.Join(copiesDir, x.ID)))
+	return x.inDir(r.path(filepath.Join(copiesDir, x.ID)))
 }
 
 // storeCopy copies an index. The new copy replaces the earlier copy only if check accepts it.
 func (r *repository) storeCopy(x *Index, check func(copied *Index) error) error {
-	copied := x.in(r.path(filepath.Join(copiesDir, unfinished)))
+	copied := x.inDir(r.path(filepath.Join(copiesDir, unfinishedCopy)))
 	defer os.RemoveAll(copied.Dir) //nolint:errcheck // the next call deletes it first
 	if err := copyIndex(x, copied.Dir); err != nil {
 		return asLocal(err)
