@@ -21,9 +21,9 @@ import (
 
 const trustFile = "trust.json"
 
-// Options say where [Trust] writes, and where it finds what a trust file lacks: other policies,
-// and the certificates, of which a policy has only the fingerprints. No source is
-// trusted. All but Dir, Now and Warn may be empty.
+// Options configure [Trust]: where it writes, and where it finds the data that a trust file
+// lacks. That data is the other policies, and the certificates, of which a policy has only
+// the fingerprints. None of these sources is trusted. Dir, Now and Warn are required.
 type Options struct {
 	Dir   string
 	Force bool // replace files that no earlier export wrote
@@ -34,13 +34,15 @@ type Options struct {
 	Bundle string
 	// Certificates are keyrings or X.509 certificates. Each must contain a certificate that a policy names.
 	Certificates []string
-	// Dashboard is asked for policies and certificates.
+	// Dashboard, if not nil, is queried for policies and certificates.
 	Dashboard *query.Dashboard
 	// Coordinator returns all policies, oldest first. It is called if there is no dashboard.
 	Coordinator func(context.Context) ([]*attest.Envelope, error)
-	// RequireServer makes a failure of either an error. Otherwise it is a warning.
+	// RequireServer makes it an error if the policies cannot be fetched from Dashboard or
+	// Coordinator. Otherwise that is a warning.
 	RequireServer bool
-	// Revocations returns the coordinator's revocations. It is called after Coordinator has answered.
+	// Revocations returns the coordinator's revocations. It is called only if there is no
+	// dashboard and Coordinator has not failed.
 	Revocations func(context.Context) ([][]byte, error)
 
 	// Keyring is the prefix of the names of the keyring packages and their files. The default is the
@@ -109,7 +111,7 @@ func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, err
 	return result, nil
 }
 
-// render makes all files. It updates what the manifest says about the packages and the site.
+// render generates all files of the export in memory. It updates m.Packages and m.Site.
 func (k *keys) render(o Options, m *manifest) (*Exported, error) {
 	users, err := enrol.For(k.trust, &k.policies[0].Policy)
 	if err != nil {
@@ -141,7 +143,7 @@ func (k *keys) render(o Options, m *manifest) (*Exported, error) {
 	return result, nil
 }
 
-// keys are the keys to export.
+// keys holds the policies and certificates of an export.
 type keys struct {
 	trust        evidence.Trust
 	policies     []*policy.Version // oldest first
@@ -152,8 +154,9 @@ type keys struct {
 	found        [][]byte // all certificates that were read, not verified
 	boot         bootCertificates
 	ownRPMKeys   ownRPMKeys
-	// fromFile and fromEvidence say, by fingerprint, where certificates were found. A certificate from
-	// a dashboard counts as found in evidence. The previous export counts as neither.
+	// fromFile and fromEvidence record, by fingerprint, where certificates were found. A
+	// certificate from a dashboard counts as found in evidence. The previous export counts
+	// as neither.
 	fromFile, fromEvidence map[string]bool
 	foreign                bool // the directory holds the export of another installation
 }
@@ -258,7 +261,7 @@ func (k *keys) installable(all []enrol.Repository, warn func(string, ...any)) (c
 	return complete
 }
 
-// addFiles adds all but the keyring packages.
+// addFiles adds the trust file, the policies, the keys and the README.
 func (k *keys) addFiles(c *collection, logURL string, users enrol.Instructions) {
 	c.encode(trustFile, k.trust.Encode)
 	for _, v := range k.policies {
@@ -279,7 +282,9 @@ func (k *keys) addFiles(c *collection, logURL string, users enrol.Instructions) 
 	k.withoutApproved().addWebKeyDirectory(c)
 }
 
-// packages returns the keyring packages, or nil if they would break their clients.
+// packages returns the keyring packages whose names begin with name. It warns and returns
+// nil if a current certificate is missing or the name cannot be determined, because such
+// packages would break their clients.
 func (k *keys) packages(name string, warn func(string, ...any)) *packages {
 	switch first := k.policies[0]; {
 	case slices.ContainsFunc(k.history.inUse(), func(p period) bool { return k.certificates[p.Fingerprint] == nil }):
@@ -303,7 +308,8 @@ func (k *keys) tlogPolicy(logURL string) translog.TLogPolicy {
 	return p
 }
 
-// addReadme uses the names of a signer's file and of a keyring in its examples, if there are any.
+// addReadme adds the README. signer and keyring are the file names for its examples; if
+// they are empty, it uses placeholders.
 func (k *keys) addReadme(to *collection, signer, keyring string, users enrol.Instructions) {
 	approved, _ := k.history.split()
 	to.render("README", "README", struct {

@@ -108,8 +108,9 @@ func (c *collection) renderPage(name, file string, data any) {
 	})
 }
 
-// writeURLForDashboard leaves the page's URL where the installation's dashboard reads it. The URL never
-// travels over the bus, so a publisher cannot send the dashboard's visitors to other keys.
+// writeURLForDashboard writes the page's URL to the file from which the installation's
+// dashboard reads it, if the installation has a dashboard. The URL never travels over the
+// bus, so a publisher cannot send the dashboard's visitors to other keys.
 func (w *Web) writeURLForDashboard(o Options) {
 	if !osfile.NameExists(filepath.Join(o.Installation, "dashboard.toml")) {
 		return

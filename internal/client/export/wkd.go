@@ -15,9 +15,9 @@ var zBase32 = base32.NewEncoding("ybndrfg8ejkmcpqxot1uwisza345h769").WithPadding
 // the name of a directory, so it must be a host name.
 var mailbox = regexp.MustCompile(`(?:^|<)([^\s<>@]+)@((?:[A-Za-z0-9][A-Za-z0-9-]*\.)*[A-Za-z0-9][A-Za-z0-9-]*)(?:>|$)`)
 
-// addWebKeyDirectory adds all certificates under the addresses in their user ids, in the layout of
-// gpg-wks-client (draft-koch-openpgp-webkey-service). Retired ones stay, so that clients still
-// get their revocations.
+// addWebKeyDirectory adds all certificates under the addresses in their user ids, in the
+// layout of gpg-wks-client (draft-koch-openpgp-webkey-service). It includes retired
+// certificates, so that clients still get their revocations.
 func (k *keys) addWebKeyDirectory(to *collection) {
 	var domains []string
 	files := map[string][]string{} // fingerprints by path

@@ -32,7 +32,7 @@ type Verdict struct {
 // Refused reports whether the package must not be installed.
 func (v *Verdict) Refused() bool { return v.Err != nil && !v.Warn }
 
-// Rebuilt is what the evidence of a package has shown.
+// Rebuilt summarizes the verified evidence of a package.
 type Rebuilt struct {
 	Operators             int  // how many operators built exactly this file
 	Reproduced            bool // two builds agree on it
@@ -77,6 +77,8 @@ func (m *Machine) checkIfEnabled(ctx context.Context, manager policy.IndexFormat
 	return verdicts, err
 }
 
+// check implements [Machine.Check] for enabled, the repositories of one package manager.
+// enabled must not be empty.
 func (m *Machine) check(ctx context.Context, enabled []*repository, input io.Reader) ([]Verdict, error) {
 	t, err := m.begin(ctx, enabled[0].Manager, input)
 	if err != nil {
@@ -149,7 +151,8 @@ type listingVerdict struct {
 	Verdict
 }
 
-// judge returns one verdict for each package.
+// judge returns one verdict for each package: the worst verdict among its listings in the
+// verified indexes.
 func (s *survey) judge(ctx context.Context, packages []*Package) []Verdict {
 	byIndex := map[*Index][]*listingVerdict{}
 	byPackage := map[*Package][]*listingVerdict{}

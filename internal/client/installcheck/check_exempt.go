@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// RefuseExempt says which exemptions of the admins a user does not accept. The zero value accepts all.
+// RefuseExempt selects the admins' exemptions that a user does not accept. The zero value
+// accepts all.
 type RefuseExempt string
 
 // The exemptions that a user can refuse.
@@ -43,7 +44,8 @@ func (x *source) checkExempt(c *listingVerdict, e repoevidence.Exemption) error 
 	r := x.owner
 	var err error
 	if e.ByName {
-		// The admins have signed only the name. So the package itself must have it, under every package manager.
+		// The admins have signed only the name. So the package file itself must have that
+		// name, whichever package manager is used.
 		err = c.compareWithPackage(x.rules.Format, false)
 	} else {
 		err = c.compareEntry(x.rules.Format, false)

@@ -128,7 +128,8 @@ func (x *source) needsServer(file attest.Digest) bool {
 	return err != nil
 }
 
-// exemption returns the admins' exemption for a file, which lets the file pass without evidence.
+// exemption returns the admins' exemption for a file, which lets the file pass without
+// evidence.
 func (x *source) exemption(file attest.Digest) (repoevidence.Exemption, error) {
 	r := x.owner
 	if x.rules.KeepExempted {
@@ -239,7 +240,8 @@ func (r *repository) checkNotWithdrawn(file attest.Digest, publisher string) err
 	return failure.Advise(fmt.Errorf("it was withdrawn by %s %s: %q", w.Role, w.By, w.Reason), "update the package lists: the repository may have a replacement")
 }
 
-// judgeUnverified returns the exemption of a package without valid evidence, or else the reason to refuse it.
+// judgeUnverified returns the exemption of a package without valid evidence, or else the
+// reason to refuse it. unverified is the error from obtaining the evidence.
 func (x *source) judgeUnverified(c *listingVerdict, unverified error) (*repoevidence.Exemption, error) {
 	r := x.owner
 	file := c.Package.SHA256
@@ -287,7 +289,8 @@ func (c *listingVerdict) compareEntry(manager policy.IndexFormat, relations bool
 	return c.compareWithPackage(manager, relations)
 }
 
-// compareWithPackage reads the package, and compares its name, version and architecture with the entry.
+// compareWithPackage reads the package, and compares its name, version and architecture
+// with the entry. If relations is true, its relations must match too.
 func (c *listingVerdict) compareWithPackage(manager policy.IndexFormat, relations bool) error {
 	format, err := indexformat.Lookup(manager)
 	if err != nil {

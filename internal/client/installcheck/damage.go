@@ -19,7 +19,8 @@ func isDiskFull(err error) bool {
 	return errors.Is(err, ErrNoRoom) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// adviseOnDisk says how to repair the state directory, if that is the cause of an error.
+// adviseOnDisk adds advice on repairing the state directory if err is a fault of that disk.
+// Otherwise it returns err unchanged.
 func (m *Machine) adviseOnDisk(err error) error {
 	if !IsDiskFault(err) || errors.Is(err, ErrNoRoom) {
 		return err
@@ -42,15 +43,16 @@ func (m *Machine) checkStateHasRoom() error {
 	return nil
 }
 
-// Plan is what the input of a hook says about a transaction.
+// Plan describes a transaction, based on the input of a hook.
 type Plan interface {
 	// IsRemoval reports whether the user wants to remove packages, and the transaction unpacks nothing.
 	IsRemoval() bool
 }
 
-// ExcuseRemoval returns the error of a check that a disk fault or a damaged state directory has prevented. For a
-// removal, the error wraps [ErrOnlyWarn], because users remove packages in order to repair such a machine. The
-// damage must not be something that a server can feign. A nil plan has nothing to check.
+// ExcuseRemoval returns the error for a check that could not run because of damage, which
+// is a disk fault or a damaged state directory. If p is a removal or nil, the error wraps
+// [ErrOnlyWarn], because users remove packages in order to repair such a machine. Callers
+// must not pass an error that a server can provoke.
 func ExcuseRemoval(p Plan, damage error) error {
 	if p == nil || p.IsRemoval() {
 		return fmt.Errorf("%w: %w", ErrOnlyWarn, damage)
@@ -58,7 +60,9 @@ func ExcuseRemoval(p Plan, damage error) error {
 	return damage
 }
 
-// checkWithoutSettings refuses every transaction but a removal. damage says why the settings are unknown.
+// checkWithoutSettings handles a hook whose settings are unavailable for the reason damage.
+// The returned error stops the transaction, unless that is a removal or has nothing to
+// check.
 func (m *Machine) checkWithoutSettings(ctx context.Context, manager policy.IndexFormat, input io.Reader, damage error) error {
 	t, err := m.begin(ctx, manager, input)
 	if errors.Is(err, ErrOnlyWarn) {
@@ -70,8 +74,8 @@ func (m *Machine) checkWithoutSettings(ctx context.Context, manager policy.Index
 	return ExcuseRemoval(t, damage)
 }
 
-// errOfRefusals returns the error of a transaction whose indexes have not all verified. An index that is at fault
-// itself stops even a removal.
+// errOfRefusals returns the error for a transaction whose indexes have not all verified. A
+// removal may continue only if all refusals are disk faults.
 func errOfRefusals(t Transaction, refusals []error) error {
 	for _, refusal := range refusals {
 		if !IsDiskFault(refusal) {

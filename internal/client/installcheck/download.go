@@ -14,7 +14,8 @@ import (
 // maxDownload limits the size of a downloaded file, in bytes. Each parser also has its own limit.
 const maxDownload = max(evidence.MaxBundle, evidence.MaxTrust, repoevidence.MaxNotices)
 
-// download is a file of the repository, with its content or the reason why there is none.
+// download is a file to fetch from the repository, and the result of fetching it. what
+// describes the file in error messages.
 type download struct {
 	what, path string
 
@@ -22,7 +23,8 @@ type download struct {
 	err  error
 }
 
-// download gets a few files at once, because each call of a mirror starts programs.
+// download fetches files and sets their data and err. It uses a single call of the mirror,
+// because each call starts programs.
 func (r *repository) download(ctx context.Context, mirror Mirror, files ...*download) {
 	var paths []string
 	byPath := map[string]*download{}

@@ -110,8 +110,9 @@ func suitesWithIndex(p *policy.Version, manager policy.IndexFormat) (suites []st
 	return suites
 }
 
-// entryWarnings tells the user what to change in the package manager's entries for the repository. The commands
-// that admins give to users keep the entries that a machine has, even if they are of no use.
+// entryWarnings returns a warning for each misconfigured entry that the package manager has
+// for the repository. The admins' setup commands keep a machine's existing entries, even if
+// they are unusable.
 func (r *repository) entryWarnings(store Store) (warnings []string) {
 	for _, x := range store.Indexes() {
 		if x.Misconfigured != "" && x.IsAt(r.Location) {
@@ -154,7 +155,7 @@ func (r *repository) withNeighbours(enabled []*repository) []*repository {
 	return all
 }
 
-// refusalWarning describes a stored index that the hook is going to refuse.
+// refusalWarning returns the warning about a stored index that the hook is going to refuse.
 func (x *source) refusalWarning(reason error) string {
 	err := fmt.Errorf("the stored index of %s does not verify: %w", x.Title, reason)
 	if isSuspicious(reason) {

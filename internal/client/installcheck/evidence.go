@@ -73,9 +73,10 @@ func (r *repository) obtainEvidence(ctx context.Context, x *Index, files []attes
 	return failures
 }
 
-// downloadEvidence downloads the evidence of some files of an index, and stores what verifies. It returns the
-// reason for each other file. It asks the source of the index first. A mirror may have no evidence or
-// outdated evidence, so it then asks the enabled location for the rest.
+// downloadEvidence downloads the evidence of files, and stores the evidence that verifies.
+// It returns the error for each remaining file. It tries the source of x first. A mirror
+// may have no evidence or outdated evidence, so it then tries the enabled location for the
+// remaining files.
 func (r *repository) downloadEvidence(ctx context.Context, x *Index, files []attest.Digest, verify evidenceCheck) map[attest.Digest]error {
 	failures := r.downloadEvidenceFrom(ctx, x, files, verify)
 	if r.home == nil || x.IsAt(r.Location) {

@@ -11,8 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// An alarm says why the last index of a source was refused, until a later index of that source verifies. The
-// status shows the alarms, because nobody reads what an unattended update prints.
+// An alarm records why the last index of a source was refused, until a later index of that
+// source verifies. The status shows the alarms, because nobody reads the output of an
+// unattended update.
 const (
 	alarmsDir = "alarms" // has a file for each source, named by the ID of its index
 	// oldAlarmFile is where earlier versions of this program kept one alarm for all sources.

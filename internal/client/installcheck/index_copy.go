@@ -33,7 +33,7 @@ func (x *Index) Files() []string {
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == "" })
 }
 
-// inDir returns the same index in another directory.
+// inDir returns a copy of x whose Dir is dir.
 func (x *Index) inDir(dir string) *Index {
 	moved := *x
 	moved.Dir = dir

@@ -9,11 +9,12 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// A stray list is a stored list that the stored Release file does not vouch for. apt leaves such a list behind
-// when a repository drops an architecture, and keeps using it.
+// A stray list is a stored list that the stored Release file does not vouch for. apt leaves
+// such a list behind when a repository drops an architecture, and keeps using it.
 //
-// A thief can exploit that. It gets a forged list stored during an update that ends before the hook runs, and
-// then serves another vendor's genuine Release file. The list would then pass as that vendor's.
+// An attacker with a stolen key can exploit that. They get a forged list stored during an
+// update that ends before the hook runs, and then serve another vendor's genuine Release
+// file. The list would then pass as that vendor's.
 
 // removeStrayListsOfOthers removes the stray lists of each other source that accepts an enabled repository's key.
 // It has to hash their lists, so it skips the sources that have their own keyring.
