@@ -46,7 +46,7 @@ func (d *Device) Backup(ctx context.Context, o BackupOptions) (hsmbackup.Stored,
 	if err != nil {
 		return stored, err
 	}
-	return stored, remove(d.place.HSMBackupDue())
+	return stored, removeDurably(d.place.HSMBackupDue())
 }
 
 // storeBackup downloads a backup as the backup user and stores it. afterChange marks it as
@@ -106,7 +106,7 @@ func (d *Device) backupUserWith(file string) (*nethsm.Admin, error) {
 func (d *Device) describeBackup(ctx context.Context) (hsmbackup.Description, error) {
 	b := hsmbackup.Description{Time: time.Now(), URL: d.Settings.NetHSM.URL, Trust: d.Settings.NetHSM.Trust, Keys: d.certifiedKeyIDs()}
 	var err error
-	if b.Device, err = d.Expected(); err != nil {
+	if b.Device, err = d.ExpectedID(); err != nil {
 		return b, err
 	}
 	// Add details only if an administrator has already logged in, and ignore errors: a

@@ -27,8 +27,8 @@ type Report struct {
 	Unchecked []string `json:"unchecked"`
 }
 
-// check adds to a survey what setup does not compare: rights, firmware, the TLS key and backups.
-type check struct {
+// checker adds to a survey what setup does not compare: rights, firmware, the TLS key and backups.
+type checker struct {
 	*survey
 
 	report Report
@@ -40,32 +40,32 @@ type check struct {
 //
 // An error means that the device could not be examined, as when it is unavailable or a share is wrong.
 func (d *Device) Check(ctx context.Context, asAdmin bool) (Report, error) {
-	c := &check{survey: &survey{Device: d, asAdmin: asAdmin, noBackups: !d.Settings.Administers()}}
+	c := &checker{survey: &survey{Device: d, asAdmin: asAdmin, noBackups: !d.Settings.Administers()}}
 	if err := c.checkSettings(); err != nil {
 		return Report{}, failure.Usagef("the signer's configuration: %w", err)
 	}
-	if err := c.device(ctx); err != nil {
+	if err := c.examineDevice(ctx); err != nil {
 		return Report{}, err
 	}
 	if !c.noBackups {
-		c.backups()
+		c.examineBackups()
 	}
 	return c.report, nil
 }
 
-func (c *check) add(level health.Level, topic health.Topic, text, advice string) {
+func (c *checker) add(level health.Level, topic health.Topic, text, advice string) {
 	c.report.Findings = append(c.report.Findings, health.Finding{Level: level, Topic: topic, Text: text, Advice: advice})
 }
 
-func (c *check) addError(level health.Level, topic health.Topic, err error) {
+func (c *checker) addError(level health.Level, topic health.Topic, err error) {
 	c.add(level, topic, err.Error(), strings.Join(failure.Advice(err), "; "))
 }
 
-func (c *check) unchecked(what string) { c.report.Unchecked = append(c.report.Unchecked, what) }
+func (c *checker) addUnchecked(what string) { c.report.Unchecked = append(c.report.Unchecked, what) }
 
-func (c *check) device(ctx context.Context) error {
-	if trusted, err := c.tlsKey(ctx); !trusted {
-		c.unchecked("everything in the HSM, because it did not prove its identity")
+func (c *checker) examineDevice(ctx context.Context) error {
+	if trusted, err := c.examineTLSKey(ctx); !trusted {
+		c.addUnchecked("everything in the HSM, because it did not prove its identity")
 		return err
 	}
 	err := c.identify(ctx)
@@ -73,20 +73,20 @@ func (c *check) device(ctx context.Context) error {
 	switch {
 	case isOther:
 		c.addError(health.Stopped, health.Device, err)
-		c.unchecked("everything in the HSM, because it is not the expected device")
+		c.addUnchecked("everything in the HSM, because it is not the expected device")
 		return nil
 	case errors.Is(err, key.ErrLocked):
 		c.addError(health.Stopped, health.Device, err)
-		c.unchecked("users, keys and firmware, because the HSM is not operational")
-		return c.compare(ctx, c.compareClock)
+		c.addUnchecked("users, keys and firmware, because the HSM is not operational")
+		return c.runSteps(ctx, c.compareClock)
 	case err != nil:
 		return err
 	}
-	if err := c.compare(ctx, append(c.comparisons(), c.rights, c.firmwareFaults)...); err != nil {
+	if err := c.runSteps(ctx, append(c.comparisons(), c.examineKeyAccess, c.examineFirmware)...); err != nil {
 		return err
 	}
 	if !c.asAdmin && !c.isNew {
-		c.unchecked("the device's id, firmware and boot mode, because they require its administrator; use --share or --as-admin")
+		c.addUnchecked("the device's id, firmware and boot mode, because they require its administrator; use --share or --as-admin")
 	}
 	if !health.Worst(c.report.Findings).AtLeast(health.Problem) {
 		text := "the HSM at " + c.Settings.NetHSM.URL + c.about + " matches the configuration"
@@ -98,12 +98,12 @@ func (c *check) device(ctx context.Context) error {
 	return nil
 }
 
-// compare records a step's error as a finding, so that the error does not hide the findings of other steps.
+// runSteps records a step's error as a finding, so that the error does not hide the findings of other steps.
 // It gives up only if the device cannot be asked any more, or the person must correct the command.
-func (c *check) compare(ctx context.Context, list ...func(context.Context) error) error {
+func (c *checker) runSteps(ctx context.Context, list ...func(context.Context) error) error {
 	for _, step := range list {
 		err := step(ctx)
-		c.takeDifferences()
+		c.flushDifferences()
 		switch {
 		case err == nil:
 		case ctx.Err() != nil, errors.Is(err, key.ErrUnavailable), errors.Is(err, key.ErrLocked), failure.StatusOf(err) == failure.Usage:
@@ -115,7 +115,7 @@ func (c *check) compare(ctx context.Context, list ...func(context.Context) error
 	return nil
 }
 
-func (c *check) takeDifferences() {
+func (c *checker) flushDifferences() {
 	for _, difference := range c.found {
 		level, advice := health.Problem, difference.Advice
 		if difference.Stops {
@@ -129,8 +129,8 @@ func (c *check) takeDifferences() {
 	c.found = nil
 }
 
-// tlsKey compares the certificate that the device presents with the pins. It sends no passphrase.
-func (c *check) tlsKey(ctx context.Context) (trusted bool, err error) {
+// examineTLSKey compares the certificate that the device presents with the pins. It sends no passphrase.
+func (c *checker) examineTLSKey(ctx context.Context) (trusted bool, err error) {
 	address, trust := c.Settings.NetHSM.URL, c.trust.String()
 	if u, err := url.Parse(address); err == nil && u.Scheme == "http" {
 		if !httpclient.IsLoopback(u) {
@@ -140,7 +140,7 @@ func (c *check) tlsKey(ctx context.Context) (trusted bool, err error) {
 		return true, nil
 	}
 	if !isPinned(trust) {
-		c.unchecked("whether the TLS key has changed, because nethsm.trust accepts any key that a certificate authority has certified")
+		c.addUnchecked("whether the TLS key has changed, because nethsm.trust accepts any key that a certificate authority has certified")
 		return true, nil
 	}
 	shown, err := nethsm.Identify(ctx, address)
@@ -160,31 +160,33 @@ func (c *check) tlsKey(ctx context.Context) (trusted bool, err error) {
 	return true, nil
 }
 
-// release is the major and the minor number of a firmware version.
-type release [2]int
+// firmwareVersion is the major and the minor number of a firmware version.
+type firmwareVersion [2]int
 
-func (r release) before(other release) bool { return slices.Compare(r[:], other[:]) < 0 }
+func (r firmwareVersion) before(other firmwareVersion) bool {
+	return slices.Compare(r[:], other[:]) < 0
+}
 
-func (r release) String() string { return fmt.Sprintf("%d.%d", r[0], r[1]) }
+func (r firmwareVersion) String() string { return fmt.Sprintf("%d.%d", r[0], r[1]) }
 
 // newestKnown is the last version that [knownFaults] was compared with.
-var newestKnown = release{5, 0}
+var newestKnown = firmwareVersion{5, 0}
 
 // knownFaults are those in the maker's CHANGES.md that concern a signer.
 var knownFaults = []struct {
-	since, fixed release
+	since, fixed firmwareVersion
 	text         string
 }{
-	{release{0, 0}, release{2, 0}, "it has no namespaces, and loses memory with each backup"},
+	{firmwareVersion{0, 0}, firmwareVersion{2, 0}, "it has no namespaces, and loses memory with each backup"},
 	// https://github.com/Nitrokey/nethsm/issues/13
-	{release{2, 0}, release{3, 0}, "removing a tag from a key copies that key out of its namespace"},
+	{firmwareVersion{2, 0}, firmwareVersion{3, 0}, "removing a tag from a key copies that key out of its namespace"},
 	// https://github.com/Nitrokey/nethsm-pkcs11/issues/288
-	{release{3, 0}, release{3, 1}, "its RSA signatures are invalid, so the signer refuses them"},
-	{release{2, 1}, release{4, 0}, "on NetHSM 2 hardware, restarts can lock the TPM that holds the device's key"},
+	{firmwareVersion{3, 0}, firmwareVersion{3, 1}, "its RSA signatures are invalid, so the signer refuses them"},
+	{firmwareVersion{2, 1}, firmwareVersion{4, 0}, "on NetHSM 2 hardware, restarts can lock the TPM that holds the device's key"},
 }
 
-// firmwareFaults reports the known faults of the device's version, which only an administrator can read.
-func (c *check) firmwareFaults(ctx context.Context) error {
+// examineFirmware reports the known faults of the device's version, which only an administrator can read.
+func (c *checker) examineFirmware(ctx context.Context) error {
 	if !c.asAdmin || c.isNew {
 		return nil
 	}
@@ -200,9 +202,9 @@ func (c *check) firmwareFaults(ctx context.Context) error {
 	if info.HardwareVersion == "N/A" {
 		c.add(health.Note, health.Security, "the HSM is software, so whoever controls its machine can copy the keys", "")
 	}
-	var version release
+	var version firmwareVersion
 	if _, err := fmt.Sscanf(info.SoftwareVersion, "%d.%d", &version[0], &version[1]); err != nil || newestKnown.before(version) {
-		c.unchecked(fmt.Sprintf("faults of firmware %.40q, because reprosign knows only the faults of versions up to %v", info.SoftwareVersion, newestKnown))
+		c.addUnchecked(fmt.Sprintf("faults of firmware %.40q, because reprosign knows only the faults of versions up to %v", info.SoftwareVersion, newestKnown))
 		return nil //nolint:nilerr // an unknown version is no fault
 	}
 	for _, fault := range knownFaults {
@@ -214,8 +216,8 @@ func (c *check) firmwareFaults(ctx context.Context) error {
 	return nil
 }
 
-// backups judges the age of the newest backup as doctor does, and then reads it as a restore would.
-func (c *check) backups() {
+// examineBackups judges the age of the newest backup as doctor does, and then reads it as a restore would.
+func (c *checker) examineBackups() {
 	findings := []health.Finding{doctor.ExamineHSMBackup(c.Settings, time.Now())}
 	if newest, err := c.Settings.HSMBackups().Newest(); err == nil {
 		for _, fault := range c.backupFaults(newest.File) {
@@ -228,7 +230,7 @@ func (c *check) backups() {
 	c.report.Findings = append(c.report.Findings, findings...)
 }
 
-func (c *check) backupFaults(file string) []string {
+func (c *checker) backupFaults(file string) []string {
 	backup, err := hsmbackup.Read(file)
 	if err != nil {
 		return []string{"the last backup of the HSM cannot be used: " + err.Error()}

@@ -13,29 +13,29 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
 
-// heldKey is a key in the device.
-type heldKey struct {
+// deviceKey is a key in the device.
+type deviceKey struct {
 	nethsm.KeyInfo
 
 	id string
 }
 
 // usableWith is the device's rule for an operator with these tags.
-func (k heldKey) usableWith(tags []string) bool {
+func (k deviceKey) usableWith(tags []string) bool {
 	return len(k.Tags) == 0 || slices.ContainsFunc(k.Tags, func(tag string) bool { return slices.Contains(tags, tag) })
 }
 
-func (k heldKey) isCopyOf(other heldKey) bool {
+func (k deviceKey) isCopyOf(other deviceKey) bool {
 	return key.SamePublic(k.Public, other.Public)
 }
 
-func readKeys(ctx context.Context, c *nethsm.Admin) ([]heldKey, error) {
+func readKeys(ctx context.Context, c *nethsm.Admin) ([]deviceKey, error) {
 	ids, err := c.ListKeys(ctx)
 	if err != nil {
 		return nil, err
 	}
 	slices.Sort(ids)
-	keys := make([]heldKey, len(ids))
+	keys := make([]deviceKey, len(ids))
 	for i, id := range ids {
 		keys[i].id = id
 		if keys[i].KeyInfo, err = c.Key(ctx, id); err != nil {
@@ -45,11 +45,11 @@ func readKeys(ctx context.Context, c *nethsm.Admin) ([]heldKey, error) {
 	return keys, nil
 }
 
-// rights looks for keys that the signer can use and does not need, and for others who can use its keys.
-func (c *check) rights(ctx context.Context) error {
+// examineKeyAccess looks for keys that the signer can use and does not need, and for others who can use its keys.
+func (c *checker) examineKeyAccess(ctx context.Context) error {
 	if c.reader == nil {
 		if c.hasNamespace {
-			c.unchecked("keys and tags, because no login to the signer's namespace worked")
+			c.addUnchecked("keys and tags, because no login to the signer's namespace worked")
 		}
 		return nil
 	}
@@ -57,20 +57,20 @@ func (c *check) rights(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var own, others []heldKey
+	var own, others []deviceKey
 	for _, k := range keys {
-		if c.Wanted.names(k.id) {
+		if c.Wanted.hasKey(k.id) {
 			own = append(own, k)
-			c.mechanisms(k)
+			c.examineMechanisms(k)
 		} else {
 			others = append(others, k)
 		}
 	}
-	c.copies(own, others, "")
-	return errors.Join(c.needlessKeys(ctx, others), c.otherUsers(ctx, own), c.copiesOutside(ctx, own))
+	c.reportCopies(own, others, "")
+	return errors.Join(c.reportNeedlessKeys(ctx, others), c.examineOtherUsers(ctx, own), c.reportCopiesOutsideNamespace(ctx, own))
 }
 
-func (c *check) mechanisms(k heldKey) {
+func (c *checker) examineMechanisms(k deviceKey) {
 	needed := k.Type.Mechanism()
 	if needed == "" { // its comparison with the certificate has failed
 		return
@@ -84,7 +84,7 @@ func (c *check) mechanisms(k heldKey) {
 	}
 }
 
-func (c *check) needlessKeys(ctx context.Context, others []heldKey) error {
+func (c *checker) reportNeedlessKeys(ctx context.Context, others []deviceKey) error {
 	operator := c.Wanted.Operator
 	if !c.hasUser(operator) {
 		return nil
@@ -95,15 +95,15 @@ func (c *check) needlessKeys(ctx context.Context, others []heldKey) error {
 	}
 	for _, k := range others {
 		if k.usableWith(tags) {
-			text, advice := c.Wanted.needless(k)
+			text, advice := c.Wanted.describeNeedlessKey(k)
 			c.add(health.Problem, health.Security, text, advice)
 		}
 	}
 	return nil
 }
 
-// needless describes a key that the operator can use, although the settings do not name it.
-func (w Wanted) needless(k heldKey) (problem, advice string) {
+// describeNeedlessKey describes a key that the operator can use, although the settings do not name it.
+func (w Wanted) describeNeedlessKey(k deviceKey) (problem, advice string) {
 	problem = fmt.Sprintf("operator %s can use key %s, which the configuration does not name", w.Operator, k.id)
 	advice = "if nobody signs with it, run reprosign hsm setup --retire-key " + k.id + "; otherwise give the signer a namespace of its own"
 	switch {
@@ -115,8 +115,8 @@ func (w Wanted) needless(k heldKey) (problem, advice string) {
 	return problem, advice
 }
 
-// copies reports keys that sign like the signer's, but have other tags and another count.
-func (c *check) copies(own, others []heldKey, where string) {
+// reportCopies reports keys that sign like the signer's, but have other tags and another count.
+func (c *checker) reportCopies(own, others []deviceKey, where string) {
 	for _, other := range others {
 		if i := slices.IndexFunc(own, other.isCopyOf); i >= 0 {
 			c.add(health.Problem, health.Security, fmt.Sprintf("key %s%s is a copy of key %s, and the monitor does not count its signatures", other.id, where, own[i].id),
@@ -125,8 +125,8 @@ func (c *check) copies(own, others []heldKey, where string) {
 	}
 }
 
-// copiesOutside finds what firmware before 3.0 leaves when a tag is removed from a key.
-func (c *check) copiesOutside(ctx context.Context, own []heldKey) error {
+// reportCopiesOutsideNamespace finds what firmware before 3.0 leaves when a tag is removed from a key.
+func (c *checker) reportCopiesOutsideNamespace(ctx context.Context, own []deviceKey) error {
 	if !c.asAdmin || c.Wanted.Namespace == "" {
 		return nil
 	}
@@ -135,16 +135,16 @@ func (c *check) copiesOutside(ctx context.Context, own []heldKey) error {
 		return err
 	}
 	outside, err := readKeys(ctx, admin)
-	c.copies(own, outside, " outside of the namespace")
+	c.reportCopies(own, outside, " outside of the namespace")
 	return err
 }
 
-// otherUsers makes do with the administrator of the namespace if only that passphrase is in a file.
-func (c *check) otherUsers(ctx context.Context, own []heldKey) error {
+// examineOtherUsers makes do with the administrator of the namespace if only that passphrase is in a file.
+func (c *checker) examineOtherUsers(ctx context.Context, own []deviceKey) error {
 	logIn := c.Admin
 	if !c.asAdmin {
 		if c.isSealed() || c.Wanted.Namespace == "" || c.sourceOf(NamespaceAdmin).file == "" {
-			c.unchecked("who else can use the keys, because that requires an administrator")
+			c.addUnchecked("who else can use the keys, because that requires an administrator")
 			return nil
 		}
 		logIn = c.NamespaceAdmin
@@ -164,15 +164,15 @@ func (c *check) otherUsers(ctx context.Context, own []heldKey) error {
 		if ours || namespace != "" && namespace != c.Wanted.Namespace {
 			continue
 		}
-		if err := c.otherUser(ctx, admin, user, own); err != nil {
+		if err := c.examineOtherUser(ctx, admin, user, own); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// otherUser examines a user in the signer's namespace, or in none.
-func (c *check) otherUser(ctx context.Context, admin *nethsm.Admin, user string, own []heldKey) error {
+// examineOtherUser examines a user in the signer's namespace, or in none.
+func (c *checker) examineOtherUser(ctx context.Context, admin *nethsm.Admin, user string, own []deviceKey) error {
 	role, err := admin.UserRole(ctx, user)
 	if err != nil {
 		return err

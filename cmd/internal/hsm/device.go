@@ -49,7 +49,7 @@ type Wanted struct {
 	Keys           []settings.Certificate
 }
 
-func (w Wanted) names(id string) bool {
+func (w Wanted) hasKey(id string) bool {
 	return slices.ContainsFunc(w.Keys, func(k settings.Certificate) bool { return k.Key == id })
 }
 
@@ -147,8 +147,8 @@ func (d *Device) Close() {
 	}
 }
 
-// Expected returns the id of the device that was set up or restored, or "" if none is recorded.
-func (d *Device) Expected() (string, error) {
+// ExpectedID returns the id of the device that was set up or restored, or "" if none is recorded.
+func (d *Device) ExpectedID() (string, error) {
 	const maxID = 1 << 10
 	data, err := userfile.ReadFile(d.place.HSMDeviceID(), maxID)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -157,8 +157,8 @@ func (d *Device) Expected() (string, error) {
 	return strings.TrimSpace(string(data)), nil
 }
 
-// Expect records the id of the device.
-func (d *Device) Expect(id string) error {
+// SetExpectedID records the id of the device.
+func (d *Device) SetExpectedID(id string) error {
 	if err := durable.Install(d.place.HSMDeviceID(), []byte(id+"\n"), publicMode); err != nil {
 		return fmt.Errorf("recording the id of the HSM: %w", err)
 	}
@@ -179,8 +179,8 @@ func writePrivate(file, text string) error {
 	return setup.Rewrite(durable.File{Path: file, Data: []byte(text), Mode: privateMode})
 }
 
-// remove removes a file for good, if it exists.
-func remove(file string) error {
+// removeDurably removes a file for good, if it exists.
+func removeDurably(file string) error {
 	if err := os.Remove(file); err != nil {
 		return osfile.IgnoreMissing(err)
 	}

@@ -74,5 +74,5 @@ func (d *Device) Finish(ctx context.Context) error {
 		return failure.Advise(fmt.Errorf("the HSM was changed, but has no backup of this change: %w", err), "run reprosign hsm setup when this is fixed")
 	}
 	d.access.Step("backed up to %s", stored.File)
-	return remove(d.place.HSMBackupDue())
+	return removeDurably(d.place.HSMBackupDue())
 }

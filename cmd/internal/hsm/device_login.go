@@ -20,10 +20,10 @@ import (
 var ErrNoBackupUser = errors.New("the HSM has no user for backups yet")
 
 func (d *Device) config(user, passphrase string) nethsm.Config {
-	return nethsm.Config{URL: d.Settings.NetHSM.URL, Trust: d.trust, User: user, Passphrase: fixed(passphrase)}
+	return nethsm.Config{URL: d.Settings.NetHSM.URL, Trust: d.trust, User: user, Passphrase: fixedPassphrase(passphrase)}
 }
 
-func fixed(passphrase string) func() (string, error) {
+func fixedPassphrase(passphrase string) func() (string, error) {
 	return func() (string, error) { return passphrase, nil }
 }
 

@@ -23,14 +23,14 @@ var _ setup.HSM = (*Device)(nil)
 // the signer has never run, and a monitor's first look at the count explains them.
 func Recorder(state signingkey.State) func(id, purpose string) error {
 	return func(id, purpose string) error {
-		return unlessNoState(state.Record(id, purpose, time.Now()))
+		return ignoreNoState(state.Record(id, purpose, time.Now()))
 	}
 }
 
 func (d *Device) step(what string) { d.access.Step("%s", what) }
 
-// enter opens the namespace to add the key with an id to it.
-func (d *Device) enter(ctx context.Context, id string) (*ceremony.Held, error) {
+// enterNamespace opens the namespace to add the key with an id to it.
+func (d *Device) enterNamespace(ctx context.Context, id string) (*ceremony.Held, error) {
 	if err := d.Lock(ctx); err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func (d *Device) enter(ctx context.Context, id string) (*ceremony.Held, error) {
 	}
 	held, err := ceremony.Enter(ceremony.Users{
 		Operator:        d.config(d.Wanted.Operator, operator),
-		AdminPassphrase: fixed(d.accepted[d.Wanted.NamespaceAdmin]),
+		AdminPassphrase: fixedPassphrase(d.accepted[d.Wanted.NamespaceAdmin]),
 		Step:            d.step, Record: Recorder(d.Settings.KeyState()),
 	})
 	if err != nil {
@@ -74,7 +74,7 @@ func (d *Device) enter(ctx context.Context, id string) (*ceremony.Held, error) {
 
 // Certify implements [setup.HSM].
 func (d *Device) Certify(ctx context.Context, k setup.SigningKey, lifetime time.Duration) (*openpgp.Certificate, error) {
-	held, err := d.enter(ctx, k.ID)
+	held, err := d.enterNamespace(ctx, k.ID)
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +128,7 @@ func typeOf(info nethsm.KeyInfo) setup.KeyType {
 
 // Import implements [setup.HSM].
 func (d *Device) Import(ctx context.Context, id string, old *signingkey.Existing) error {
-	held, err := d.enter(ctx, id)
+	held, err := d.enterNamespace(ctx, id)
 	if err != nil {
 		return err
 	}

@@ -19,14 +19,14 @@ const (
 	NamespaceAdmin Kind = "namespace_admin" // of the user NAMESPACE~admin
 )
 
-// source says where a passphrase comes from if there is no sealed file.
-type source struct {
+// passphraseSource says where a passphrase comes from if there is no sealed file.
+type passphraseSource struct {
 	file           string // named by the person, or written by reprosign; empty means that the person is asked
 	flag, question string
 }
 
-func (d *Device) sourceOf(kind Kind) source {
-	s, stored := source{}, d.place.HSMAdmin() // only the software HSM has this file; it is its unlock passphrase too
+func (d *Device) sourceOf(kind Kind) passphraseSource {
+	s, stored := passphraseSource{}, d.place.HSMAdmin() // only the software HSM has this file; it is its unlock passphrase too
 	switch kind {
 	case Unlock:
 		s.flag, s.question = "--hsm-unlock-passphrase", "Unlock passphrase of the NetHSM"
@@ -79,7 +79,7 @@ func (d *Device) passphrases(ctx context.Context, kind Kind, isNew bool) ([]stri
 			return list, nil
 		}
 	}
-	given, err := d.read(ctx, kind, isNew)
+	given, err := d.readPassphrase(ctx, kind, isNew)
 	if err != nil {
 		return nil, err
 	}
@@ -91,8 +91,8 @@ func (d *Device) passphrases(ctx context.Context, kind Kind, isNew bool) ([]stri
 	return list, nil
 }
 
-// read returns the passphrases that a file or a typed line may mean. A pipe can be read only once.
-func (d *Device) read(ctx context.Context, kind Kind, isNew bool) ([]string, error) {
+// readPassphrase returns the passphrases that a file or a typed line may mean. A pipe can be read only once.
+func (d *Device) readPassphrase(ctx context.Context, kind Kind, isNew bool) ([]string, error) {
 	if _, known := d.given[kind]; !known {
 		s := d.sourceOf(kind)
 		if isNew && kind == Unlock {

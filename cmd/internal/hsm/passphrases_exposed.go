@@ -122,7 +122,7 @@ func (d *Device) renewExposed(ctx context.Context) error {
 		}
 	}
 	d.access.Warn("generated new passphrases, because another address or TLS key may have seen the earlier ones")
-	return d.forgetDevice()
+	return d.clearExpectedID()
 }
 
 // keepFormer notes the passphrase in a file that is about to be replaced.
@@ -138,13 +138,13 @@ func (d *Device) keepFormer(kind Kind, file string) error {
 	return nil
 }
 
-// forgetDevice drops the id that the earlier address has reported, unless that device has a key of ours.
-func (d *Device) forgetDevice() error {
+// clearExpectedID drops the id that the earlier address has reported, unless that device has a key of ours.
+func (d *Device) clearExpectedID() error {
 	certificates, err := os.ReadDir(d.place.Public("certificates"))
 	if osfile.IgnoreMissing(err) != nil || len(certificates) > 0 {
 		return err
 	}
-	return remove(d.place.HSMDeviceID())
+	return removeDurably(d.place.HSMDeviceID())
 }
 
 // checkChosenPassphrases is about the passphrases that a person has chosen, which only that person can
@@ -165,9 +165,9 @@ func (d *Device) checkChosenPassphrases(state string) error {
 	return nil
 }
 
-// unfinishedNamespace notes an administrator whose namespace was never added. That user cannot log
+// planUnfinishedNamespace notes an administrator whose namespace was never added. That user cannot log
 // in yet, so nobody can tell whether it has a former passphrase.
-func (s *survey) unfinishedNamespace(context.Context) error {
+func (s *survey) planUnfinishedNamespace(context.Context) error {
 	user := s.Wanted.NamespaceAdmin
 	if s.exposure.Renewed && !s.hasNamespace && s.hasUser(user) {
 		s.addChangeAs(s.Admin, "user "+user+" may have a former passphrase", "remove user "+user+", to add it again",
@@ -176,9 +176,9 @@ func (s *survey) unfinishedNamespace(context.Context) error {
 	return nil
 }
 
-// formerPassphrases notes what a partly prepared device has from before the passphrases were
+// planFormerPassphrases notes what a partly prepared device has from before the passphrases were
 // renewed. [survey.compareSealedPassphrases] does that for sealed passphrases.
-func (s *survey) formerPassphrases(ctx context.Context) error {
+func (s *survey) planFormerPassphrases(ctx context.Context) error {
 	if !s.exposure.Renewed || s.isNew {
 		return nil
 	}
@@ -199,7 +199,7 @@ func (s *survey) formerPassphrases(ctx context.Context) error {
 }
 
 func (d *Device) renewNamespaceAdmin(ctx context.Context, inside *nethsm.Admin) error {
-	given, err := d.read(ctx, NamespaceAdmin, false)
+	given, err := d.readPassphrase(ctx, NamespaceAdmin, false)
 	if err != nil {
 		return err
 	}
@@ -208,7 +208,7 @@ func (d *Device) renewNamespaceAdmin(ctx context.Context, inside *nethsm.Admin) 
 }
 
 func (d *Device) renewBackupPassphrase(ctx context.Context, admin *nethsm.Admin) error {
-	given, err := d.read(ctx, Backup, false)
+	given, err := d.readPassphrase(ctx, Backup, false)
 	if err != nil {
 		return err
 	}
@@ -219,5 +219,5 @@ func (d *Device) renewBackupPassphrase(ctx context.Context, admin *nethsm.Admin)
 	}
 	// The device has its owner's backup passphrase, so the file was of use only for the earlier address.
 	delete(d.given, Backup)
-	return remove(d.place.HSMBackupPassphrase())
+	return removeDurably(d.place.HSMBackupPassphrase())
 }

@@ -95,9 +95,9 @@ func (d *Device) readOperatorFile(ctx context.Context, file string) (current, ne
 	return possible[0], "", nil // the user may not exist yet
 }
 
-// acceptedOperator returns the passphrase in the signer's file. It fails if the device refuses it:
+// verifiedOperatorPassphrase returns the passphrase in the signer's file. It fails if the device refuses it:
 // the signer may then read another file, and would stop if its passphrase were replaced.
-func (d *Device) acceptedOperator(ctx context.Context) (string, error) {
+func (d *Device) verifiedOperatorPassphrase(ctx context.Context) (string, error) {
 	current, err := d.operatorPassphrase(ctx)
 	if err == nil {
 		err = retryThrottled(ctx, func() error { return d.tryOperator(ctx, current) })
@@ -111,7 +111,7 @@ func (d *Device) acceptedOperator(ctx context.Context) (string, error) {
 // prepareRenewal finds what would stop [Device.renewOperator], and asks for what that needs. It changes nothing.
 func (d *Device) prepareRenewal(ctx context.Context) error {
 	if exists(d.Settings.OperatorPassphrase()) {
-		_, err := d.acceptedOperator(ctx)
+		_, err := d.verifiedOperatorPassphrase(ctx)
 		return err
 	}
 	if d.typedNext != "" {
@@ -141,7 +141,7 @@ func (d *Device) renewOperator(ctx context.Context) error {
 	if !exists(file) {
 		return d.renewTypedOperator(ctx)
 	}
-	current, err := d.acceptedOperator(ctx)
+	current, err := d.verifiedOperatorPassphrase(ctx)
 	if err != nil {
 		return err
 	}
@@ -149,11 +149,11 @@ func (d *Device) renewOperator(ctx context.Context) error {
 	if err := writePrivate(file, nethsm.Changing(current, next)+"\n"); err != nil {
 		return fmt.Errorf("storing the signer's new passphrase: %w", err)
 	}
-	return d.finishOperator(ctx, next)
+	return d.finishOperatorRenewal(ctx, next)
 }
 
-// finishOperator does the rest when the signer's file holds both passphrases.
-func (d *Device) finishOperator(ctx context.Context, next string) error {
+// finishOperatorRenewal does the rest when the signer's file holds both passphrases.
+func (d *Device) finishOperatorRenewal(ctx context.Context, next string) error {
 	if strings.HasPrefix(d.Settings.NetHSM.Passphrase, "credential:") {
 		d.access.Hint("if the signer's credential is encrypted, it cannot sign until you have encrypted %s again and restarted it", d.Settings.OperatorPassphrase())
 		switch err := d.Settings.Restart(ctx); {
@@ -165,7 +165,7 @@ func (d *Device) finishOperator(ctx context.Context, next string) error {
 			d.access.Note("a running signer restarts, because it reads its credentials only when it starts")
 		}
 	}
-	if err := d.setOperator(ctx, next); err != nil {
+	if err := d.setOperatorPassphrase(ctx, next); err != nil {
 		return err
 	}
 	if err := writePrivate(d.Settings.OperatorPassphrase(), next+"\n"); err != nil {
@@ -181,7 +181,7 @@ func (d *Device) renewTypedOperator(ctx context.Context) error {
 	if err := d.prepareRenewal(ctx); err != nil {
 		return err
 	}
-	if err := d.setOperator(ctx, d.typedNext); err != nil {
+	if err := d.setOperatorPassphrase(ctx, d.typedNext); err != nil {
 		return failure.Advise(err, "the device may have taken the new passphrase; if the signer no longer signs, put the new passphrase into its credential")
 	}
 	d.typed = d.typedNext
@@ -189,7 +189,7 @@ func (d *Device) renewTypedOperator(ctx context.Context) error {
 	return nil
 }
 
-func (d *Device) setOperator(ctx context.Context, passphrase string) error {
+func (d *Device) setOperatorPassphrase(ctx context.Context, passphrase string) error {
 	inside, err := d.NamespaceAdmin(ctx)
 	if err != nil {
 		return err

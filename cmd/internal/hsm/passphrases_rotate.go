@@ -47,7 +47,7 @@ func (d *Device) Rotate(ctx context.Context) error {
 	d.access.Sealed(d.place.HSMSecrets(), d.vault.File)
 	d.access.Warn("the old passphrases still open the earlier backups, which contain the keys; when every holder has tested the new share, "+
 		"delete the earlier backups in %s, and all copies of them", d.Settings.HSMBackups())
-	return remove(d.place.HSMRotating())
+	return removeDurably(d.place.HSMRotating())
 }
 
 // warnOfOtherUsers names the users that the settings do not describe, except in other namespaces.

@@ -83,7 +83,7 @@ func (d *Device) restore(ctx context.Context, o RestoreOptions) (Restored, error
 			return Restored{}, err
 		}
 	}
-	keys, found, err := d.adopt(ctx)
+	keys, found, err := d.adoptRestored(ctx)
 	if err != nil {
 		return Restored{}, failure.Advise(err, unfinishedAdvice)
 	}
@@ -109,8 +109,8 @@ func (d *Device) readPassphrases(ctx context.Context) error {
 }
 
 // planRestore turns to the new device, and returns the backup unless the device has it already.
-func (d *Device) planRestore(ctx context.Context, o RestoreOptions) (p restoring, backup []byte, err error) {
-	begun, err := d.readRestoring()
+func (d *Device) planRestore(ctx context.Context, o RestoreOptions) (p restoreProgress, backup []byte, err error) {
+	begun, err := d.readRestoreProgress()
 	if err != nil {
 		return p, nil, err
 	}
@@ -127,7 +127,7 @@ func (d *Device) planRestore(ctx context.Context, o RestoreOptions) (p restoring
 	case err != nil:
 		return p, nil, failure.Advise(err, "name the new device with --url and --hsm-trust; reprosign hsm pin URL shows its TLS certificate")
 	case state != unprovisioned && begun.File == "":
-		return p, nil, inUse(p.URL, state)
+		return p, nil, inUseError(p.URL, state)
 	case state != unprovisioned && o.File == "":
 		return p, nil, nil
 	}
@@ -144,7 +144,7 @@ func (d *Device) planRestore(ctx context.Context, o RestoreOptions) (p restoring
 	return p, nil, nil
 }
 
-func inUse(address, state string) error {
+func inUseError(address, state string) error {
 	return failure.Advise(
 		failure.Usagef("the NetHSM at %s is in use (state %.40q), and a restore would delete its keys; nothing was changed", address, state),
 		"name a new device with --url, or reset this one to its factory state; if it is the signer's own, run reprosign hsm check")
@@ -182,7 +182,7 @@ func (d *Device) useDevice(address, trust string) (err error) {
 }
 
 // chooseBackup reads a backup, or the newest one, and notes it in p.
-func (d *Device) chooseBackup(p *restoring, file string) (b hsmbackup.Backup, err error) {
+func (d *Device) chooseBackup(p *restoreProgress, file string) (b hsmbackup.Backup, err error) {
 	if file == "" {
 		newest, err := d.Settings.HSMBackups().Newest()
 		if errors.Is(err, fs.ErrNotExist) {
@@ -209,8 +209,8 @@ func (d *Device) chooseBackup(p *restoring, file string) (b hsmbackup.Backup, er
 }
 
 // upload notes the start of a restore, and gives the backup to the device.
-func (d *Device) upload(ctx context.Context, p restoring, backup []byte) error {
-	if err := d.writeRestoring(p); err != nil {
+func (d *Device) upload(ctx context.Context, p restoreProgress, backup []byte) error {
+	if err := d.writeRestoreProgress(p); err != nil {
 		return err
 	}
 	state := d.Settings.KeyState()
@@ -218,21 +218,21 @@ func (d *Device) upload(ctx context.Context, p restoring, backup []byte) error {
 	if err := state.BeginRestore(time.Now(), entries, leaf); errors.Is(err, signingkey.ErrNoState) {
 		d.access.Warn("the signer has no state in %s to record the restore in; a monitor may report that the count of signatures went back", state)
 	} else if err != nil {
-		return errors.Join(err, remove(d.restoringFile()))
+		return errors.Join(err, removeDurably(d.restoringFile()))
 	}
-	switch err := d.send(ctx, p, backup); {
+	switch err := d.sendBackup(ctx, p, backup); {
 	case err == nil:
 		return nil
 	case failure.StatusOf(err) == failure.Usage:
-		return errors.Join(err, unlessNoState(state.AbandonRestore(time.Now())), remove(d.restoringFile()))
+		return errors.Join(err, ignoreNoState(state.AbandonRestore(time.Now())), removeDurably(d.restoringFile()))
 	default:
 		return failure.Advise(err, unfinishedAdvice)
 	}
 }
 
-// send gives the backup to a device that was new a moment ago. It sends no login, so a device that
+// sendBackup gives the backup to a device that was new a moment ago. It sends no login, so a device that
 // is in use by now refuses it. A refusal is a [failure.Usage]; after other errors the device may have the backup.
-func (d *Device) send(ctx context.Context, p restoring, backup []byte) error {
+func (d *Device) sendBackup(ctx context.Context, p restoreProgress, backup []byte) error {
 	passphrases, err := d.Passphrases(ctx, Backup)
 	if err != nil {
 		return err
@@ -271,16 +271,16 @@ func (d *Device) send(ctx context.Context, p restoring, backup []byte) error {
 	return failure.New(failure.Usage, err)
 }
 
-func unlessNoState(err error) error {
+func ignoreNoState(err error) error {
 	if errors.Is(err, signingkey.ErrNoState) {
 		return nil
 	}
 	return err
 }
 
-// adopt makes a device that has the backup the signer's. It returns the ids of the keys that the
+// adoptRestored makes a device that has the backup the signer's. It returns the ids of the keys that the
 // settings name and the device has, and the differences that it found. Each step can be repeated.
-func (d *Device) adopt(ctx context.Context) (keys []string, found []Difference, err error) {
+func (d *Device) adoptRestored(ctx context.Context) (keys []string, found []Difference, err error) {
 	if err := d.Unlock(ctx); err != nil {
 		return nil, nil, err
 	}
@@ -293,7 +293,7 @@ func (d *Device) adopt(ctx context.Context) (keys []string, found []Difference, 
 	if err := errors.Join(d.Settings.SaveDevice(), d.markBackupDue()); err != nil {
 		return nil, nil, err
 	}
-	if err := unlessNoState(d.Settings.KeyState().FinishRestore(counts, asked)); err != nil {
+	if err := ignoreNoState(d.Settings.KeyState().FinishRestore(counts, asked)); err != nil {
 		return nil, nil, err
 	}
 	if found, err = d.apply(ctx, SetupOptions{Restored: true}); err != nil {
@@ -306,7 +306,7 @@ func (d *Device) adopt(ctx context.Context) (keys []string, found []Difference, 
 	if err := d.warnOfOtherUsers(ctx); err != nil {
 		return nil, nil, err
 	}
-	return slices.Sorted(maps.Keys(counts)), found, remove(d.restoringFile())
+	return slices.Sorted(maps.Keys(counts)), found, removeDurably(d.restoringFile())
 }
 
 // restoredCounts returns the counts of signatures, by key. It asks as the administrator, because the

@@ -12,9 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
 )
 
-// restoring is on disk from just before a device gets a backup until the restore is finished. Only
+// restoreProgress is on disk from just before a device gets a backup until the restore is finished. Only
 // with it does a restore go on with a device that is not new.
-type restoring struct {
+type restoreProgress struct {
 	URL    string                `json:"url"`
 	Trust  string                `json:"trust"`
 	Moved  bool                  `json:"moved"` // the settings had another URL or trust
@@ -25,8 +25,8 @@ type restoring struct {
 
 func (d *Device) restoringFile() string { return d.place.Private("hsm", "restoring.json") }
 
-// readRestoring returns the zero value if no restore is unfinished.
-func (d *Device) readRestoring() (p restoring, err error) {
+// readRestoreProgress returns the zero value if no restore is unfinished.
+func (d *Device) readRestoreProgress() (p restoreProgress, err error) {
 	const maxSize = 2 << 20
 	data, err := userfile.ReadFile(d.restoringFile(), maxSize)
 	if err == nil {
@@ -38,7 +38,7 @@ func (d *Device) readRestoring() (p restoring, err error) {
 	return p, nil
 }
 
-func (d *Device) writeRestoring(p restoring) error {
+func (d *Device) writeRestoreProgress(p restoreProgress) error {
 	data, err := json.Marshal(p)
 	if err == nil {
 		err = writePrivate(d.restoringFile(), string(data)+"\n")

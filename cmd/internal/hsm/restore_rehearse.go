@@ -25,9 +25,9 @@ func (d *Device) Rehearse(ctx context.Context, o RestoreOptions) (Restored, erro
 		return Restored{}, err
 	}
 	if state != unprovisioned {
-		return Restored{}, inUse(o.URL, state)
+		return Restored{}, inUseError(o.URL, state)
 	}
-	var p restoring
+	var p restoreProgress
 	b, err := d.chooseBackup(&p, o.File)
 	if err != nil {
 		return Restored{}, err
@@ -35,7 +35,7 @@ func (d *Device) Rehearse(ctx context.Context, o RestoreOptions) (Restored, erro
 	if err := d.readPassphrases(ctx); err != nil {
 		return Restored{}, err
 	}
-	err = d.send(ctx, p, b.Data)
+	err = d.sendBackup(ctx, p, b.Data)
 	if failure.StatusOf(err) == failure.Usage {
 		return Restored{}, err
 	}

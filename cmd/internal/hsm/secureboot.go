@@ -18,7 +18,7 @@ import (
 // CertifyX509 implements [setup.HSM]. The device keeps a copy of the certificate. So a command that
 // was interrupted continues with the same one, and the key gets none for OpenPGP.
 func (d *Device) CertifyX509(ctx context.Context, id string, selfSign setup.SelfSign) (_ string, c signingkey.X509, err error) {
-	held, err := d.enter(ctx, id)
+	held, err := d.enterNamespace(ctx, id)
 	if err != nil {
 		return "", c, err
 	}
@@ -54,7 +54,7 @@ func (d *Device) storeX509(ctx context.Context, id string, selfSign setup.SelfSi
 	if err != nil {
 		return c, err
 	}
-	device, err := d.asSigner(ctx)
+	device, err := d.openAsSigner(ctx)
 	if err != nil {
 		return c, err
 	}
@@ -68,7 +68,7 @@ func (d *Device) storeX509(ctx context.Context, id string, selfSign setup.SelfSi
 
 // FindX509 implements [setup.HSM]. It needs no administrator.
 func (d *Device) FindX509(ctx context.Context, id string, c signingkey.X509) (string, error) {
-	device, err := d.asSigner(ctx)
+	device, err := d.openAsSigner(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -76,8 +76,8 @@ func (d *Device) FindX509(ctx context.Context, id string, c signingkey.X509) (st
 	return id, CheckX509(ctx, device, id, c)
 }
 
-// asSigner opens the device with the signer's login.
-func (d *Device) asSigner(ctx context.Context) (*nethsm.Device, error) {
+// openAsSigner opens the device with the signer's login.
+func (d *Device) openAsSigner(ctx context.Context) (*nethsm.Device, error) {
 	passphrase, err := d.operatorPassphrase(ctx)
 	if err != nil {
 		return nil, err
@@ -127,11 +127,11 @@ const x509Test = "This is a test signature by a key that reprosign is going to u
 
 // ImportX509 implements [setup.HSM].
 func (d *Device) ImportX509(ctx context.Context, id string, c signingkey.X509, private crypto.Signer) (string, error) {
-	held, err := d.enter(ctx, id)
+	held, err := d.enterNamespace(ctx, id)
 	if err != nil {
 		return "", err
 	}
-	device, err := d.asSigner(ctx)
+	device, err := d.openAsSigner(ctx)
 	if err != nil {
 		return "", err
 	}

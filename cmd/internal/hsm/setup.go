@@ -110,7 +110,7 @@ func (d *Device) applyFixes(ctx context.Context, list []Difference) error {
 
 // recordDeviceID stores the device's ID as the expected ID.
 func (d *Device) recordDeviceID(ctx context.Context) error {
-	expected, err := d.Expected()
+	expected, err := d.ExpectedID()
 	if err != nil {
 		return err
 	}
@@ -118,5 +118,5 @@ func (d *Device) recordDeviceID(ctx context.Context) error {
 	if err != nil || id == expected {
 		return err
 	}
-	return d.Expect(id)
+	return d.SetExpectedID(id)
 }

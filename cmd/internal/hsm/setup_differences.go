@@ -90,7 +90,7 @@ func (s *survey) run(ctx context.Context) error {
 // fixes must run.
 func (s *survey) comparisons() []func(context.Context) error {
 	return []func(context.Context) error{
-		s.planSealing, s.planUserRemovals, s.unfinishedNamespace, s.compareNamespaceAndOperator, s.formerPassphrases,
+		s.planSealing, s.planUserRemovals, s.planUnfinishedNamespace, s.compareNamespaceAndOperator, s.planFormerPassphrases,
 		s.compareClock, s.compareBootMode, s.compareBackupUser, s.compareSealedPassphrases, s.compareTagsAndKeys, s.planRetirements,
 	}
 }
@@ -185,7 +185,7 @@ func (d *Device) deviceID(ctx context.Context) (string, error) {
 // checkExpected returns an error if a device ID is recorded and the device has a different
 // one.
 func (d *Device) checkExpected(ctx context.Context) error {
-	expected, err := d.Expected()
+	expected, err := d.ExpectedID()
 	if err != nil || expected == "" {
 		return err
 	}

@@ -63,7 +63,7 @@ func (s *survey) compareTagsAndKeys(ctx context.Context) (err error) {
 // which no operator has.
 func (s *survey) planRetirements(ctx context.Context) error {
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(s.RetireKeys))) {
-		if s.Wanted.names(id) {
+		if s.Wanted.hasKey(id) {
 			return failure.Usagef("the signer's configuration names key %s; remove its table [[certificate]] or [[secure_boot]] first", id)
 		}
 		if !slices.Contains(s.keyIDs, id) {
@@ -86,15 +86,15 @@ func (s *survey) reportUnneededKeys(ctx context.Context) error {
 		return nil
 	}
 	for _, id := range s.keyIDs {
-		if s.Wanted.names(id) || slices.Contains(s.RetireKeys, id) {
+		if s.Wanted.hasKey(id) || slices.Contains(s.RetireKeys, id) {
 			continue
 		}
 		info, err := s.reader.Key(ctx, id)
 		if err != nil {
 			return err
 		}
-		if k := (heldKey{info, id}); k.usableWith([]string{s.Wanted.Tag}) {
-			s.addProblem(s.Wanted.needless(k))
+		if k := (deviceKey{info, id}); k.usableWith([]string{s.Wanted.Tag}) {
+			s.addProblem(s.Wanted.describeNeedlessKey(k))
 		}
 	}
 	return nil
@@ -144,7 +144,7 @@ func (s *survey) compareKeys(ctx context.Context, operatorTags []string) (uncert
 		tagged[k.Key] = true
 		s.addKeyTag(k.Key, s.Wanted.Tag, info.Tags)
 		s.removeKeyTags(k.Key, s.Wanted.Tag, info.Tags)
-		if !(heldKey{*info, k.Key}).usableWith(operatorTags) {
+		if !(deviceKey{*info, k.Key}).usableWith(operatorTags) {
 			s.found = append(s.found, Difference{
 				Problem: "the signer cannot use key " + k.Key + ", because it has none of its tags", Change: "let the signer use key " + k.Key, Stops: true,
 			})

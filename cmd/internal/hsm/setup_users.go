@@ -134,7 +134,7 @@ func (s *survey) provision(ctx context.Context) error {
 	}
 	held, err := ceremony.Hold(ctx, ceremony.Device{
 		URL: s.Settings.NetHSM.URL, Trust: s.trust, Namespace: s.Wanted.Namespace, User: s.Wanted.Operator, Tag: s.Wanted.Tag, Step: s.step,
-		Unlock: fixed(use[Unlock]), Administrator: fixed(use[Admin]), NamespaceAdmin: fixed(use[inner]), Operator: fixed(operator),
+		Unlock: fixedPassphrase(use[Unlock]), Administrator: fixedPassphrase(use[Admin]), NamespaceAdmin: fixedPassphrase(use[inner]), Operator: fixedPassphrase(operator),
 	})
 	if err != nil {
 		return err
@@ -156,7 +156,7 @@ func (s *survey) compareOperatorLogin(ctx context.Context) error {
 	}
 	if next != "" {
 		s.addChange("a change of the signer's passphrase was interrupted", "complete the change of the signer's passphrase", func(ctx context.Context) error {
-			return s.finishOperator(ctx, next)
+			return s.finishOperatorRenewal(ctx, next)
 		})
 	} else {
 		err = retryThrottled(ctx, func() error { return s.tryOperator(ctx, current) })
@@ -171,7 +171,7 @@ func (s *survey) compareOperatorLogin(ctx context.Context) error {
 	case !errors.Is(err, key.ErrUnauthorized):
 		return err
 	case s.Restored || s.access.NewSignerPassphrase || s.exposure.Renewed:
-		s.addChange(refused, "give "+s.Wanted.Operator+" the signer's passphrase", func(ctx context.Context) error { return s.setOperator(ctx, current) })
+		s.addChange(refused, "give "+s.Wanted.Operator+" the signer's passphrase", func(ctx context.Context) error { return s.setOperatorPassphrase(ctx, current) })
 	default:
 		// The file may be outdated while a running signer has the right passphrase.
 		// Replacing it on the device would stop that signer.
@@ -255,7 +255,7 @@ func (d *Device) setBackupPassphrase(ctx context.Context, admin *nethsm.Admin) e
 			return fmt.Errorf("storing the backup passphrase: %w", err)
 		}
 	}
-	given, err := d.read(ctx, Backup, false)
+	given, err := d.readPassphrase(ctx, Backup, false)
 	if err != nil {
 		return err
 	}
@@ -266,7 +266,7 @@ func (d *Device) setBackupPassphrase(ctx context.Context, admin *nethsm.Admin) e
 	case wrong && generated:
 		d.access.Warn("the HSM has a backup passphrase already, which stays; make sure that you know it, because a restore requires it")
 		delete(d.given, Backup)
-		return remove(file)
+		return removeDurably(file)
 	case wrong:
 		return failure.Advise(err, "name its current backup passphrase with --hsm-backup-passphrase")
 	case err == nil && d.access.Files[Backup] == "":

@@ -55,7 +55,7 @@ func (s *survey) seal(ctx context.Context, holders sealed.Group) error {
 		// Keep passphrases from files even for a new device, because the backups of an
 		// earlier device may need them.
 		if _, known := s.given[kind]; known || s.sourceOf(kind).file != "" || kind == Unlock && !s.isNew {
-			given, err := s.read(ctx, kind, false)
+			given, err := s.readPassphrase(ctx, kind, false)
 			if err != nil {
 				return err
 			}
@@ -105,7 +105,7 @@ func (s *survey) compareSealedPassphrases(ctx context.Context) error {
 	}
 	for _, file := range s.place.HSMAdminFiles() {
 		if osfile.Exists(file) {
-			s.addChange("a passphrase lies in "+file, "remove "+file, func(context.Context) error { return remove(file) })
+			s.addChange("a passphrase lies in "+file, "remove "+file, func(context.Context) error { return removeDurably(file) })
 		}
 	}
 	return nil
@@ -158,7 +158,7 @@ func (d *Device) replacePassphrase(ctx context.Context, kind Kind, set func(ctx 
 		return err
 	}
 	var current string
-	given, err := d.read(ctx, kind, false)
+	given, err := d.readPassphrase(ctx, kind, false)
 	if err == nil {
 		current, err = tryEach(ctx, given, nethsm.ErrWrongPassphrase, func(passphrase string) error { return set(ctx, passphrase, passphrase) })
 	}
