@@ -20,25 +20,28 @@ import (
 
 // Report is the result of [Device.Check].
 type Report struct {
-	// Findings are never empty. A difference from the settings and a needless right are at least
-	// a [health.Problem].
+	// Findings is never empty. A difference from the settings, or an unnecessary
+	// permission, is at least a [health.Problem].
 	Findings []health.Finding `json:"findings"`
-	// Unchecked says what could not be seen, and why.
+	// Unchecked lists what could not be checked, and why.
 	Unchecked []string `json:"unchecked"`
 }
 
-// checker adds to a survey what setup does not compare: rights, firmware, the TLS key and backups.
+// checker extends a [survey] with the checks that setup does not make: key permissions,
+// firmware, the TLS key and backups.
 type checker struct {
 	*survey
 
 	report Report
-	about  string // the device's id and version, if they were seen
+	about  string // the device's ID and firmware version for messages; empty if unknown
 }
 
-// Check examines the device and its backups. It changes nothing and makes no signature. As the
-// administrator, for whom it may ask for shares or passphrases, it sees more.
+// Check examines the device and its backups. It changes nothing and makes no signature. If
+// asAdmin is true, it logs in as the administrator and checks more, for which it may prompt
+// for shares or passphrases.
 //
-// An error means that the device could not be examined, as when it is unavailable or a share is wrong.
+// Problems are returned as findings. An error means that the device could not be examined,
+// for example because it is unavailable or a share is wrong.
 func (d *Device) Check(ctx context.Context, asAdmin bool) (Report, error) {
 	c := &checker{survey: &survey{Device: d, asAdmin: asAdmin, noBackups: !d.Settings.Administers()}}
 	if err := c.checkSettings(); err != nil {
@@ -98,8 +101,10 @@ func (c *checker) examineDevice(ctx context.Context) error {
 	return nil
 }
 
-// runSteps records a step's error as a finding, so that the error does not hide the findings of other steps.
-// It gives up only if the device cannot be asked any more, or the person must correct the command.
+// runSteps runs each step in list, and converts its differences and its error into
+// findings, so that one failure does not hide the findings of other steps. It returns an
+// error only if ctx is done, the device is unavailable or locked, or the user must correct
+// the command.
 func (c *checker) runSteps(ctx context.Context, list ...func(context.Context) error) error {
 	for _, step := range list {
 		err := step(ctx)
@@ -115,6 +120,7 @@ func (c *checker) runSteps(ctx context.Context, list ...func(context.Context) er
 	return nil
 }
 
+// flushDifferences moves the survey's differences into the report as findings.
 func (c *checker) flushDifferences() {
 	for _, difference := range c.found {
 		level, advice := health.Problem, difference.Advice
@@ -129,7 +135,9 @@ func (c *checker) flushDifferences() {
 	c.found = nil
 }
 
-// examineTLSKey compares the certificate that the device presents with the pins. It sends no passphrase.
+// examineTLSKey compares the device's TLS certificate with the pinned fingerprints, and
+// sends no passphrase. trusted is false if it does not match or cannot be fetched. Without
+// TLS or pins there is nothing to compare, and trusted is true.
 func (c *checker) examineTLSKey(ctx context.Context) (trusted bool, err error) {
 	address, trust := c.Settings.NetHSM.URL, c.trust.String()
 	if u, err := url.Parse(address); err == nil && u.Scheme == "http" {
@@ -160,7 +168,7 @@ func (c *checker) examineTLSKey(ctx context.Context) (trusted bool, err error) {
 	return true, nil
 }
 
-// firmwareVersion is the major and the minor number of a firmware version.
+// firmwareVersion is the major and minor number of a firmware version.
 type firmwareVersion [2]int
 
 func (r firmwareVersion) before(other firmwareVersion) bool {
@@ -172,7 +180,7 @@ func (r firmwareVersion) String() string { return fmt.Sprintf("%d.%d", r[0], r[1
 // newestKnown is the last version that [knownFaults] was compared with.
 var newestKnown = firmwareVersion{5, 0}
 
-// knownFaults are those in the maker's CHANGES.md that concern a signer.
+// knownFaults lists the firmware bugs from the vendor's CHANGES.md that affect a signer.
 var knownFaults = []struct {
 	since, fixed firmwareVersion
 	text         string
@@ -185,7 +193,8 @@ var knownFaults = []struct {
 	{firmwareVersion{2, 1}, firmwareVersion{4, 0}, "on NetHSM 2 hardware, restarts can lock the TPM that holds the device's key"},
 }
 
-// examineFirmware reports the known faults of the device's version, which only an administrator can read.
+// examineFirmware reports the known bugs of the device's firmware version. It does nothing
+// without asAdmin, because only an administrator can read the version.
 func (c *checker) examineFirmware(ctx context.Context) error {
 	if !c.asAdmin || c.isNew {
 		return nil
@@ -216,7 +225,8 @@ func (c *checker) examineFirmware(ctx context.Context) error {
 	return nil
 }
 
-// examineBackups judges the age of the newest backup as doctor does, and then reads it as a restore would.
+// examineBackups checks the age of the newest backup, as doctor does, and that the backup
+// is readable and lists the configured keys.
 func (c *checker) examineBackups() {
 	findings := []health.Finding{doctor.ExamineHSMBackup(c.Settings, time.Now())}
 	if newest, err := c.Settings.HSMBackups().Newest(); err == nil {

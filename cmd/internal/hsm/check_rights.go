@@ -13,14 +13,15 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
 
-// deviceKey is a key in the device.
+// deviceKey is a key that is stored in the device.
 type deviceKey struct {
 	nethsm.KeyInfo
 
 	id string
 }
 
-// usableWith is the device's rule for an operator with these tags.
+// usableWith reports whether the device lets an operator with these tags use k: the key has
+// no tags, or shares one with the operator.
 func (k deviceKey) usableWith(tags []string) bool {
 	return len(k.Tags) == 0 || slices.ContainsFunc(k.Tags, func(tag string) bool { return slices.Contains(tags, tag) })
 }
@@ -45,7 +46,8 @@ func readKeys(ctx context.Context, c *nethsm.Admin) ([]deviceKey, error) {
 	return keys, nil
 }
 
-// examineKeyAccess looks for keys that the signer can use and does not need, and for others who can use its keys.
+// examineKeyAccess reports keys that the signer can use but does not need, copies of its
+// keys, and other users who can use its keys.
 func (c *checker) examineKeyAccess(ctx context.Context) error {
 	if c.reader == nil {
 		if c.hasNamespace {
@@ -70,9 +72,11 @@ func (c *checker) examineKeyAccess(ctx context.Context) error {
 	return errors.Join(c.reportNeedlessKeys(ctx, others), c.examineOtherUsers(ctx, own), c.reportCopiesOutsideNamespace(ctx, own))
 }
 
+// examineMechanisms reports if k lacks the signing mechanism for its type, or allows
+// further mechanisms.
 func (c *checker) examineMechanisms(k deviceKey) {
 	needed := k.Type.Mechanism()
-	if needed == "" { // its comparison with the certificate has failed
+	if needed == "" { // unsupported type; the comparison with its certificate reports that
 		return
 	}
 	const advice = "the HSM cannot change the mechanisms of a key; a key from reprosign signer add-key has only the required mechanism"
@@ -102,7 +106,8 @@ func (c *checker) reportNeedlessKeys(ctx context.Context, others []deviceKey) er
 	return nil
 }
 
-// describeNeedlessKey describes a key that the operator can use, although the settings do not name it.
+// describeNeedlessKey returns the problem and the advice for a key that the operator can
+// use, although the settings do not name it.
 func (w Wanted) describeNeedlessKey(k deviceKey) (problem, advice string) {
 	problem = fmt.Sprintf("operator %s can use key %s, which the configuration does not name", w.Operator, k.id)
 	advice = "if nobody signs with it, run reprosign hsm setup --retire-key " + k.id + "; otherwise give the signer a namespace of its own"
@@ -115,7 +120,9 @@ func (w Wanted) describeNeedlessKey(k deviceKey) (problem, advice string) {
 	return problem, advice
 }
 
-// reportCopies reports keys that sign like the signer's, but have other tags and another count.
+// reportCopies reports each key in others that has the same public key as a key in own.
+// Such a copy makes the same signatures, but has its own tags and signature counter. where
+// is appended to the copy's name in the message.
 func (c *checker) reportCopies(own, others []deviceKey, where string) {
 	for _, other := range others {
 		if i := slices.IndexFunc(own, other.isCopyOf); i >= 0 {
@@ -125,7 +132,8 @@ func (c *checker) reportCopies(own, others []deviceKey, where string) {
 	}
 }
 
-// reportCopiesOutsideNamespace finds what firmware before 3.0 leaves when a tag is removed from a key.
+// reportCopiesOutsideNamespace looks for copies of own outside the namespace. Firmware
+// before 3.0 creates such a copy when a tag is removed from a key.
 func (c *checker) reportCopiesOutsideNamespace(ctx context.Context, own []deviceKey) error {
 	if !c.asAdmin || c.Wanted.Namespace == "" {
 		return nil
@@ -139,7 +147,9 @@ func (c *checker) reportCopiesOutsideNamespace(ctx context.Context, own []device
 	return err
 }
 
-// examineOtherUsers makes do with the administrator of the namespace if only that passphrase is in a file.
+// examineOtherUsers reports other users who can use or delete the keys in own. Without
+// asAdmin, it logs in as the namespace's administrator if that passphrase is in a file, and
+// otherwise skips the check.
 func (c *checker) examineOtherUsers(ctx context.Context, own []deviceKey) error {
 	logIn := c.Admin
 	if !c.asAdmin {
@@ -171,7 +181,8 @@ func (c *checker) examineOtherUsers(ctx context.Context, own []deviceKey) error 
 	return nil
 }
 
-// examineOtherUser examines a user in the signer's namespace, or in none.
+// examineOtherUser reports the access that user has to the keys in own. user is in the
+// signer's namespace, or in none.
 func (c *checker) examineOtherUser(ctx context.Context, admin *nethsm.Admin, user string, own []deviceKey) error {
 	role, err := admin.UserRole(ctx, user)
 	if err != nil {

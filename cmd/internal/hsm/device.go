@@ -1,10 +1,11 @@
-// Package hsm does what the commands reprosign hsm do: it compares a NetHSM with the signer's
+// Package hsm implements the reprosign hsm commands: it compares a NetHSM with the signer's
 // settings, makes it match them, changes its passphrases, backs it up and restores it.
 //
 // Call [Open] first, and [Device.Close] at the end.
 //
-// Every change first looks at the device, and every passphrase is on disk before the device gets
-// it. So a command that was interrupted can be run again.
+// An interrupted command can be run again, because each change begins by reading the
+// device's state, and a generated passphrase is stored on disk before it is set on the
+// device.
 package hsm
 
 import (
@@ -36,16 +37,16 @@ const (
 	privateDirMode fs.FileMode = 0o700
 )
 
-// administrator is the user that a device has when it is provisioned.
+// administrator is the user that provisioning creates on a device.
 const administrator = "admin"
 
-// Wanted is what the signer's settings say about the device.
+// Wanted is the state of the device that the signer's settings require.
 type Wanted struct {
-	Namespace      string // empty if the operator is in none
+	Namespace      string // empty if the operator is not in a namespace
 	Operator       string // the signer's user
-	NamespaceAdmin string // who adds keys; without a namespace, the device's administrator
+	NamespaceAdmin string // the user who adds keys; without a namespace, the device's administrator
 	BackupUser     string
-	Tag            string // of the operator and its keys
+	Tag            string // the tag of the operator and its keys
 	Keys           []settings.Certificate
 }
 
@@ -53,24 +54,28 @@ func (w Wanted) hasKey(id string) bool {
 	return slices.ContainsFunc(w.Keys, func(k settings.Certificate) bool { return k.Key == id })
 }
 
-// Access connects a [Device] with the person who runs the command. All functions but Holders are required.
+// Access holds the input and the callbacks through which a [Device] interacts with the user
+// of the command. All functions except Holders are required.
 type Access struct {
-	// Files are those that the person named. They hold the passphrases that the device has now.
+	// Files are the passphrase files that the user named. They hold the passphrases that
+	// the device has now.
 	Files map[Kind]string
 	// Shares open the sealed file.
 	Shares sealed.Shares
-	// Holders returns who is to hold shares, given who does now. It is nil if the person named nobody.
+	// Holders returns the new holders of shares, given the current holders. It is nil if
+	// the user named no holders.
 	Holders func(old sealed.Group) (sealed.Group, error)
 	// NewSignerPassphrase lets [Device.Finish] give the signer a new passphrase.
 	NewSignerPassphrase bool
-	// Read reads a passphrase from a file, or asks for it if file is empty. Flag is the one that
-	// names the file. A new passphrase is typed twice.
+	// Read reads a passphrase from file, or prompts for it with question if file is empty.
+	// flag is the command-line flag that would name the file. If isNew is true, the user
+	// must type the passphrase twice.
 	Read func(ctx context.Context, file, flag, question string, isNew bool) ([]byte, error)
 
-	// Sealed is called when a file has new shares.
+	// Sealed is called after the sealed file at path was written with new shares.
 	Sealed func(path string, f *sealed.File)
-	// Step is told each change of the device. Note gets other information, Hint what the person may do
-	// next, and Warn what is wrong.
+	// Step reports each change of the device. Note reports other information, Hint suggests
+	// a next step, and Warn reports a problem.
 	Step, Note, Hint, Warn func(format string, args ...any)
 }
 
@@ -88,9 +93,9 @@ type Device struct {
 	lock    *durable.Locked  // nil until Lock
 
 	vault     *vault            // nil until the sealed file is opened
-	given     map[Kind][]string // passphrases from files or the terminal
-	typed     string            // the operator's passphrase, if it is in no file
-	typedNext string            // the one that it is to get then
+	given     map[Kind][]string // passphrases read from files or the terminal
+	typed     string            // the operator's passphrase as typed, if it has no file
+	typedNext string            // the operator's next passphrase as typed, during a renewal
 	accepted  map[string]string // by user: the passphrase with which an administrator has logged in
 	exposure  exposure          // zero unless Prepare was called
 }
@@ -113,8 +118,9 @@ func wantedBy(s *setup.Signer) Wanted {
 		Namespace: ceremony.Namespace(s.NetHSM.User), Operator: s.NetHSM.User, NamespaceAdmin: administrator,
 		Tag: cmp.Or(s.NetHSM.Tag, ceremony.DefaultTag), Keys: keysOf(s),
 	}
-	// Only users outside of namespaces can make backups. Installations that share a device have one each.
-	// Before firmware 3.0, names have only letters and digits.
+	// Only users outside of namespaces can make backups, so installations that share a
+	// device each get their own backup user. Before firmware 3.0, user names may have only
+	// letters and digits.
 	w.BackupUser = cmp.Or(w.Namespace, w.Operator) + "Backup"
 	if w.Namespace != "" {
 		w.NamespaceAdmin = w.Namespace + "~" + administrator
@@ -122,7 +128,7 @@ func wantedBy(s *setup.Signer) Wanted {
 	return w
 }
 
-// keysOf returns the tables [[certificate]] and [[secure_boot]].
+// keysOf returns the keys from the settings' tables [[certificate]] and [[secure_boot]].
 func keysOf(s *setup.Signer) []settings.Certificate {
 	keys := slices.Clone(s.Certificates)
 	for _, k := range s.SecureBoot {
@@ -131,10 +137,10 @@ func keysOf(s *setup.Signer) []settings.Certificate {
 	return keys
 }
 
-// Close gives up the connections and the lock, and forgets the key of the sealed file.
+// Close closes the connections, releases the lock, and discards the key of the sealed file.
 func (d *Device) Close() {
 	for _, c := range d.clients {
-		_ = c.Close() // it only gives up connections
+		_ = c.Close() // it only closes connections
 	}
 	for _, h := range d.held {
 		h.Close()
@@ -157,7 +163,7 @@ func (d *Device) ExpectedID() (string, error) {
 	return strings.TrimSpace(string(data)), nil
 }
 
-// SetExpectedID records the id of the device.
+// SetExpectedID records id as the ID of the signer's device.
 func (d *Device) SetExpectedID(id string) error {
 	if err := durable.Install(d.place.HSMDeviceID(), []byte(id+"\n"), publicMode); err != nil {
 		return fmt.Errorf("recording the id of the HSM: %w", err)
@@ -165,13 +171,15 @@ func (d *Device) SetExpectedID(id string) error {
 	return nil
 }
 
-// exists is false only if the file is known to be missing, so that reading it reports other errors.
+// exists reports false only if file is known to be missing. After any other error it
+// reports true, so that the error surfaces when the caller reads the file.
 func exists(file string) bool {
 	_, err := os.Stat(file)
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// writePrivate replaces a file that only its owner can read. It creates the directories.
+// writePrivate replaces file with text, readable only by its owner. It creates missing
+// directories.
 func writePrivate(file, text string) error {
 	if err := os.MkdirAll(filepath.Dir(file), privateDirMode); err != nil {
 		return err
@@ -179,7 +187,7 @@ func writePrivate(file, text string) error {
 	return setup.Rewrite(durable.File{Path: file, Data: []byte(text), Mode: privateMode})
 }
 
-// removeDurably removes a file for good, if it exists.
+// removeDurably removes file, if it exists, and syncs its directory.
 func removeDurably(file string) error {
 	if err := os.Remove(file); err != nil {
 		return osfile.IgnoreMissing(err)

@@ -12,8 +12,10 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
 )
 
-// Lock keeps other commands from changing the device or its passphrases until [Device.Close].
-// It waits for one that does, and says so. It fails if that one has replaced the device.
+// Lock prevents other commands from changing the device or its passphrases until
+// [Device.Close]. If another command holds the lock, Lock prints a note and waits. It
+// returns an error if that command has replaced the device. Calling Lock again does
+// nothing.
 func (d *Device) Lock(ctx context.Context) error {
 	if d.lock != nil {
 		return nil
@@ -43,8 +45,8 @@ func (d *Device) awaitLock(ctx context.Context, file string) error {
 	return nil
 }
 
-// markBackupDue is called before the device is changed. If the command is then interrupted, the next
-// one knows that a backup is due.
+// markBackupDue creates a marker file, and must be called before the device is changed. If
+// the command is then interrupted, the next command sees that a backup is due.
 func (d *Device) markBackupDue() error {
 	if err := writePrivate(d.place.HSMBackupDue(), "A change of the HSM was begun and has no backup yet. Run reprosign hsm setup.\n"); err != nil {
 		return fmt.Errorf("noting that the HSM needs a backup: %w", err)
@@ -52,8 +54,9 @@ func (d *Device) markBackupDue() error {
 	return nil
 }
 
-// Finish ends a change. It gives the signer a new passphrase if the person asked for that, or if
-// this machine does so after each change. Then it makes a backup, unless nothing has changed since the last one.
+// Finish completes a change of the device. It renews the signer's passphrase if the user
+// requested that, or if this machine is set up to do so after each change. Then it makes a
+// backup, if one is due.
 func (d *Device) Finish(ctx context.Context) error {
 	always := exists(d.place.Private("hsm", "renew-signer-passphrase")) // the signer's image creates this file
 	if d.access.NewSignerPassphrase || always && exists(d.place.HSMBackupDue()) {

@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
-// ErrNoBackupUser says that the device was never set up for backups.
+// ErrNoBackupUser indicates that the device was never set up for backups.
 var ErrNoBackupUser = errors.New("the HSM has no user for backups yet")
 
 func (d *Device) config(user, passphrase string) nethsm.Config {
@@ -54,7 +54,8 @@ func (d *Device) Admin(ctx context.Context) (*nethsm.Admin, error) {
 	return d.logIn(ctx, administrator, Admin)
 }
 
-// NamespaceAdmin returns a client that has logged in as the one who manages the signer's keys.
+// NamespaceAdmin returns a client that is logged in as the administrator of the signer's
+// namespace, or as the device's administrator if there is no namespace.
 func (d *Device) NamespaceAdmin(ctx context.Context) (*nethsm.Admin, error) {
 	if d.Wanted.Namespace == "" {
 		return d.Admin(ctx)
@@ -62,8 +63,9 @@ func (d *Device) NamespaceAdmin(ctx context.Context) (*nethsm.Admin, error) {
 	return d.logIn(ctx, d.Wanted.NamespaceAdmin, NamespaceAdmin)
 }
 
-// logIn tries the passphrases of an administrator, the newest first. The device has an older one
-// after an interrupted rotation, or if it was restored from an old backup.
+// logIn returns a client that is logged in as the administrator user. It tries the known
+// passphrases of kind, newest first, and caches the one that works. The device can have an
+// older passphrase after an interrupted rotation, or after a restore from an old backup.
 func (d *Device) logIn(ctx context.Context, user string, kind Kind) (*nethsm.Admin, error) {
 	if passphrase, known := d.accepted[user]; known {
 		return d.client(user, passphrase)
@@ -91,7 +93,8 @@ func (d *Device) logIn(ctx context.Context, user string, kind Kind) (*nethsm.Adm
 	return c, nil
 }
 
-// tryEach returns the first passphrase for which try does not fail with the error wrong.
+// tryEach calls try with each passphrase in list until the result is not the error wrong.
+// It returns the last passphrase that it tried, and that call's error.
 func tryEach(ctx context.Context, list []string, wrong error, try func(passphrase string) error) (passphrase string, err error) {
 	for _, passphrase = range list {
 		err = retryThrottled(ctx, func() error { return try(passphrase) })
@@ -102,8 +105,8 @@ func tryEach(ctx context.Context, list []string, wrong error, try func(passphras
 	return passphrase, err
 }
 
-// retryThrottled calls try again while the device refuses it because of a failed login. That lasts a
-// second, unless another client keeps failing.
+// retryThrottled calls try up to three times, a second apart, while the device throttles it
+// after a failed login. Throttling lasts a second, unless another client keeps failing.
 func retryThrottled(ctx context.Context, try func() error) error {
 	const tries = 3
 	for n := 1; ; n++ {
@@ -123,7 +126,7 @@ const (
 	unprovisioned = "Unprovisioned"
 )
 
-// lostAdvice is for a device that does not have the signer's keys.
+// lostAdvice is the advice for a device that does not have the signer's keys.
 const lostAdvice = "check nethsm.url; if the HSM was lost or reset, `reprosign hsm restore` puts its backup on a new device"
 
 func (d *Device) state(ctx context.Context) (string, error) {
@@ -134,7 +137,8 @@ func (d *Device) state(ctx context.Context) (string, error) {
 	return state, err
 }
 
-// stateError says why a device that is not operational cannot be used.
+// stateError returns an error that wraps [key.ErrLocked], with advice for a device in a
+// state other than operational.
 func (d *Device) stateError(state string) error {
 	err := fmt.Errorf("%w: the HSM at %s is in the state %.40q", key.ErrLocked, d.Settings.NetHSM.URL, state)
 	switch state {
@@ -147,7 +151,8 @@ func (d *Device) stateError(state string) error {
 	}
 }
 
-// Unlock makes a locked device operational. It asks for nothing if the device is operational.
+// Unlock makes a locked device operational. If the device is already operational, it does
+// nothing and prompts for no passphrase.
 func (d *Device) Unlock(ctx context.Context) error {
 	state, err := d.state(ctx)
 	if err != nil || state == operational {

@@ -19,8 +19,9 @@ import (
 
 var _ setup.HSM = (*Device)(nil)
 
-// Recorder returns the function that records the signatures of a new key. Without a state directory
-// the signer has never run, and a monitor's first look at the count explains them.
+// Recorder returns a function that records in state a signature made while setting up a
+// key. The function ignores a missing state directory: the signer has then never run, and a
+// monitor's first reading of the signature counter accounts for these signatures.
 func Recorder(state signingkey.State) func(id, purpose string) error {
 	return func(id, purpose string) error {
 		return ignoreNoState(state.Record(id, purpose, time.Now()))
@@ -29,12 +30,13 @@ func Recorder(state signingkey.State) func(id, purpose string) error {
 
 func (d *Device) step(what string) { d.access.Step("%s", what) }
 
-// enterNamespace opens the namespace to add the key with an id to it.
+// enterNamespace locks the device and logs in as the operator and the namespace's
+// administrator, in preparation for adding the key id. [Device.Close] closes the result.
 func (d *Device) enterNamespace(ctx context.Context, id string) (*ceremony.Held, error) {
 	if err := d.Lock(ctx); err != nil {
 		return nil, err
 	}
-	// Before anybody is asked for a share or a passphrase.
+	// Check the state before prompting for a share or a passphrase.
 	state, err := d.state(ctx)
 	if err != nil {
 		return nil, err
@@ -42,7 +44,7 @@ func (d *Device) enterNamespace(ctx context.Context, id string) (*ceremony.Held,
 	if state != operational {
 		return nil, d.stateError(state)
 	}
-	if d.isSealed() { // otherwise the person need not have the passphrase of the device's administrator
+	if d.isSealed() { // otherwise the user may lack the passphrase of the device's administrator
 		if err := d.checkExpected(ctx); err != nil {
 			return nil, err
 		}
@@ -55,7 +57,8 @@ func (d *Device) enterNamespace(ctx context.Context, id string) (*ceremony.Held,
 	if err != nil {
 		return nil, err
 	}
-	// The device is asked about the id, because this user may not read its version.
+	// Detect old firmware by requesting the key, because this user may not read the
+	// firmware version.
 	if _, err := inside.Key(ctx, id); errors.Is(err, nethsm.ErrOldFirmware) {
 		return nil, failure.Advise(fmt.Errorf("the HSM cannot have a key %s: %w", id, nethsm.ErrOldFirmware),
 			"this key was not created; run reprosign hsm backup before the update, and this command again after it")
@@ -91,7 +94,8 @@ func (d *Device) Certify(ctx context.Context, k setup.SigningKey, lifetime time.
 	return held.CertifyKey(ctx, spec, k.UserID, lifetime)
 }
 
-// checkCreatable refuses to replace a key that was lost, and to take one of another type.
+// checkCreatable returns an error if creating k would replace a key that was lost, or if
+// the device already has a key with k's ID and another type.
 func (d *Device) checkCreatable(ctx context.Context, k setup.SigningKey) error {
 	inside, err := d.NamespaceAdmin(ctx)
 	if err != nil {
@@ -115,7 +119,7 @@ func (d *Device) checkCreatable(ctx context.Context, k setup.SigningKey) error {
 	return err
 }
 
-// typeOf names the type of a key as the settings do.
+// typeOf returns the type of a key in the spelling of the settings.
 func typeOf(info nethsm.KeyInfo) setup.KeyType {
 	if public, ok := info.Public.(*rsa.PublicKey); ok {
 		return setup.KeyType(fmt.Sprintf("rsa%d", public.N.BitLen()))
@@ -138,7 +142,8 @@ func (d *Device) Import(ctx context.Context, id string, old *signingkey.Existing
 	return held.Import(ctx, id, old, false)
 }
 
-// Signer implements [setup.HSM], for a key that [Device.Certify] has just returned.
+// Signer implements [setup.HSM]. Call it only after [Device.Certify] has succeeded for the
+// key, because it reuses that login.
 func (d *Device) Signer(ctx context.Context, id, purpose string) (crypto.Signer, error) {
 	return d.held[len(d.held)-1].Signer(ctx, id, purpose)
 }

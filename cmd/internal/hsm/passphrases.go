@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/secrettext"
 )
 
-// Kind is one of the passphrases that the signer does not need. Its value is its name in the sealed file.
+// Kind identifies an administrative passphrase, which the signer does not need. Its value
+// is the passphrase's name in the sealed file.
 type Kind string
 
 // The passphrases of a device and its administrators.
@@ -19,9 +20,9 @@ const (
 	NamespaceAdmin Kind = "namespace_admin" // of the user NAMESPACE~admin
 )
 
-// passphraseSource says where a passphrase comes from if there is no sealed file.
+// passphraseSource describes where to read a passphrase that is not in the sealed file.
 type passphraseSource struct {
-	file           string // named by the person, or written by reprosign; empty means that the person is asked
+	file           string // named by the user or written by reprosign; if empty, the user is prompted
 	flag, question string
 }
 
@@ -51,7 +52,8 @@ func (d *Device) sourceOf(kind Kind) passphraseSource {
 // isSealed reports whether the installation has a sealed file.
 func (d *Device) isSealed() bool { return exists(d.place.HSMSecrets()) }
 
-// HasAdmin reports whether the person has named shares, or the administrator's passphrase is in a file.
+// HasAdmin reports whether the administrator's credentials were provided: shares if the
+// passphrases are sealed, and otherwise a passphrase file.
 func (d *Device) HasAdmin() bool {
 	if d.isSealed() {
 		return len(d.access.Shares.Files) > 0
@@ -59,14 +61,15 @@ func (d *Device) HasAdmin() bool {
 	return d.sourceOf(Admin).file != ""
 }
 
-// Passphrases returns the passphrases of a kind that the device or one of its backups may have,
-// at least one. The first is the one that the device should have. It may ask the person for shares
-// or for the passphrase, once.
+// Passphrases returns the passphrases of the given kind that the device or one of its
+// backups may have. There is at least one, and the first is the one that the device should
+// have. It may prompt for shares or for the passphrase, but only once.
 func (d *Device) Passphrases(ctx context.Context, kind Kind) ([]string, error) {
 	return d.passphrases(ctx, kind, false)
 }
 
-// passphrases has a person type the passphrase twice if the device is about to get it.
+// passphrases implements [Device.Passphrases]. If isNew is true, the passphrase is about to
+// be set on the device, so a prompt asks for it twice.
 func (d *Device) passphrases(ctx context.Context, kind Kind, isNew bool) ([]string, error) {
 	var list []string
 	if d.isSealed() {
@@ -91,7 +94,9 @@ func (d *Device) passphrases(ctx context.Context, kind Kind, isNew bool) ([]stri
 	return list, nil
 }
 
-// readPassphrase returns the passphrases that a file or a typed line may mean. A pipe can be read only once.
+// readPassphrase reads the passphrase of the given kind from its file or the terminal, and
+// returns its possible readings; see [secrettext.ForNetHSM]. It caches the result, because
+// a pipe can be read only once.
 func (d *Device) readPassphrase(ctx context.Context, kind Kind, isNew bool) ([]string, error) {
 	if _, known := d.given[kind]; !known {
 		s := d.sourceOf(kind)

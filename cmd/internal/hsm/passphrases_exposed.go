@@ -17,15 +17,17 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
-// exposure says who has seen the passphrases of a new installation. A person may correct the address
-// or the TLS fingerprint of the device until there is a key. Whoever has answered before then knows
-// the passphrases, so the corrected device must get others. But it may be the same device, partly set
-// up, so the old passphrases must still log in.
+// exposure records which server has seen the passphrases of a new installation. Until the
+// first key exists, the user may correct the device's address or TLS fingerprint. The
+// server that responded before the correction knows the passphrases, so the corrected
+// device must get new ones. But it may be the same device, partly set up, so the old
+// passphrases are kept for logging in.
 type exposure struct {
 	// URL and Trust name the only device that has seen the newest passphrases.
 	URL   string `json:"url"`
 	Trust string `json:"trust"`
-	// Renewed says that the passphrases were replaced, and that the device may still have old ones.
+	// Renewed is true if the passphrases were replaced. The device may still have the old
+	// ones.
 	Renewed bool `json:"renewed,omitzero"`
 	// Former are the replaced passphrases that were in plain files, the newest first. A sealed file keeps its own.
 	Former map[Kind][]string `json:"former,omitempty"`
@@ -56,8 +58,8 @@ func (d *Device) saveExposure() error {
 	return writePrivate(d.exposureFile(), string(data)+"\n")
 }
 
-// renewIfExposed is called before the device of a new installation gets any passphrase. It replaces
-// the passphrases if another address or TLS key has seen them.
+// renewIfExposed replaces the passphrases if a server with another address or TLS key has
+// seen them. Call it before sending any passphrase to the device of a new installation.
 func (d *Device) renewIfExposed(ctx context.Context) error {
 	if err := d.loadExposure(); err != nil {
 		return err
@@ -66,14 +68,16 @@ func (d *Device) renewIfExposed(ctx context.Context) error {
 	if d.exposure.URL == now.URL && d.exposure.Trust == now.Trust {
 		return nil
 	}
-	// An address that does not answer sees nothing, so correcting it must not replace anything.
+	// A server that does not respond sees no passphrase, so do not record its address:
+	// correcting it must not replace anything.
 	state, err := d.state(ctx)
 	if err != nil {
 		return err
 	}
-	// Earlier versions have not recorded the address.
+	// Earlier versions did not record the address, so also check the files that a previous
+	// setup leaves.
 	exposed := d.exposure.URL != "" || exists(d.place.HSMBackupDue()) || exists(d.place.HSMDeviceID())
-	if exists(d.place.HSMAdmin()) { // The software HSM cannot be corrected.
+	if exists(d.place.HSMAdmin()) { // the software HSM's address cannot be corrected
 		exposed = false
 	}
 	if exposed {
@@ -89,7 +93,8 @@ func (d *Device) renewIfExposed(ctx context.Context) error {
 	return d.checkChosenPassphrases(state)
 }
 
-// renewExposed replaces the generated passphrases on this machine. The survey then gives them to the device.
+// renewExposed replaces the generated passphrases that are stored on this machine. The
+// following survey sets them on the device.
 func (d *Device) renewExposed(ctx context.Context) error {
 	if d.isSealed() {
 		v, err := d.openVault(ctx)
@@ -112,7 +117,8 @@ func (d *Device) renewExposed(ctx context.Context) error {
 	if err := d.saveExposure(); err != nil {
 		return err
 	}
-	// Administrators can set the passphrases of the signer and the backup user without the old ones.
+	// The old passphrases of the signer and the backup user need not be kept, because
+	// administrators can set new ones without them.
 	for _, file := range []string{d.place.HSMNamespaceAdmin(), d.place.HSMBackupPassphrase(), d.Settings.OperatorPassphrase(), d.place.HSMBackupUser()} {
 		if !exists(file) {
 			continue
@@ -125,7 +131,8 @@ func (d *Device) renewExposed(ctx context.Context) error {
 	return d.clearExpectedID()
 }
 
-// keepFormer notes the passphrase in a file that is about to be replaced.
+// keepFormer adds the passphrase in file, which is about to be replaced, to the former
+// passphrases of kind.
 func (d *Device) keepFormer(kind Kind, file string) error {
 	if !exists(file) {
 		return nil
@@ -138,7 +145,8 @@ func (d *Device) keepFormer(kind Kind, file string) error {
 	return nil
 }
 
-// clearExpectedID drops the id that the earlier address has reported, unless that device has a key of ours.
+// clearExpectedID deletes the device ID that the earlier address reported, unless a
+// certificate shows that a key was already created.
 func (d *Device) clearExpectedID() error {
 	certificates, err := os.ReadDir(d.place.Public("certificates"))
 	if osfile.IgnoreMissing(err) != nil || len(certificates) > 0 {
@@ -147,8 +155,10 @@ func (d *Device) clearExpectedID() error {
 	return removeDurably(d.place.HSMDeviceID())
 }
 
-// checkChosenPassphrases is about the passphrases that a person has chosen, which only that person can
-// replace. It stops the command once if a new device would be provisioned with the content of a file.
+// checkChosenPassphrases warns that the passphrases that the user chose may be exposed,
+// since only the user can replace them. If an unprovisioned device would get passphrases
+// from files, it returns an error instead. The new address is already recorded by then, so
+// the next run continues.
 func (d *Device) checkChosenPassphrases(state string) error {
 	if d.isSealed() || d.access.Holders != nil {
 		return nil
@@ -165,8 +175,9 @@ func (d *Device) checkChosenPassphrases(state string) error {
 	return nil
 }
 
-// planUnfinishedNamespace notes an administrator whose namespace was never added. That user cannot log
-// in yet, so nobody can tell whether it has a former passphrase.
+// planUnfinishedNamespace plans to delete and recreate the namespace's administrator, if
+// the passphrases were renewed and the namespace was never added. That user cannot log in
+// yet, so there is no way to test whether it has a former passphrase.
 func (s *survey) planUnfinishedNamespace(context.Context) error {
 	user := s.Wanted.NamespaceAdmin
 	if s.exposure.Renewed && !s.hasNamespace && s.hasUser(user) {
@@ -176,13 +187,14 @@ func (s *survey) planUnfinishedNamespace(context.Context) error {
 	return nil
 }
 
-// planFormerPassphrases notes what a partly prepared device has from before the passphrases were
-// renewed. [survey.compareSealedPassphrases] does that for sealed passphrases.
+// planFormerPassphrases plans to replace the exposed passphrases that a partly prepared
+// device may still have. [survey.compareSealedPassphrases] does that for sealed
+// passphrases.
 func (s *survey) planFormerPassphrases(ctx context.Context) error {
 	if !s.exposure.Renewed || s.isNew {
 		return nil
 	}
-	if err := s.warnOfOtherUsers(ctx); err != nil { // Whoever knew the passphrases may have added one.
+	if err := s.warnOfOtherUsers(ctx); err != nil { // anyone who knew the passphrases may have added a user
 		return err
 	}
 	if s.sealsNow || s.isSealed() {
@@ -203,7 +215,7 @@ func (d *Device) renewNamespaceAdmin(ctx context.Context, inside *nethsm.Admin) 
 	if err != nil {
 		return err
 	}
-	delete(d.accepted, d.Wanted.NamespaceAdmin) // If the answer is lost, either passphrase may be right.
+	delete(d.accepted, d.Wanted.NamespaceAdmin) // if the response is lost, either passphrase may be valid
 	return inside.SetUserPassphrase(ctx, d.Wanted.NamespaceAdmin, given[0])
 }
 
@@ -217,7 +229,8 @@ func (d *Device) renewBackupPassphrase(ctx context.Context, admin *nethsm.Admin)
 	if !errors.Is(err, nethsm.ErrWrongPassphrase) {
 		return err
 	}
-	// The device has its owner's backup passphrase, so the file was of use only for the earlier address.
+	// The device already has a backup passphrase that its owner set, so the generated file
+	// applied only to the earlier address.
 	delete(d.given, Backup)
 	return removeDurably(d.place.HSMBackupPassphrase())
 }

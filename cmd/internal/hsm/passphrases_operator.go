@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
-// Operator returns a client for the signer's user. It may ask for the passphrase.
+// Operator returns a client for the signer's user. It may prompt for the passphrase.
 func (d *Device) Operator(ctx context.Context) (*nethsm.Admin, error) {
 	passphrase, err := d.operatorPassphrase(ctx)
 	if err != nil {
@@ -24,7 +24,8 @@ func (d *Device) Operator(ctx context.Context) (*nethsm.Admin, error) {
 	return d.client(d.Wanted.Operator, passphrase)
 }
 
-// operatorPassphrase returns the signer's passphrase; during a change, the one that the device has.
+// operatorPassphrase returns the signer's passphrase. During a renewal the file holds two,
+// and it returns the one that the device accepts.
 func (d *Device) operatorPassphrase(ctx context.Context) (string, error) {
 	current, next, err := d.operatorPassphrases(ctx, false)
 	if err != nil || next == "" {
@@ -33,8 +34,9 @@ func (d *Device) operatorPassphrase(ctx context.Context) (string, error) {
 	return tryEach(ctx, []string{current, next}, key.ErrUnauthorized, func(passphrase string) error { return d.tryOperator(ctx, passphrase) })
 }
 
-// operatorPassphrases returns what the signer has, see [nethsm.Changing]. It asks if there is no
-// file: the signer may have an encrypted credential.
+// operatorPassphrases returns the signer's current passphrase and, during a renewal, the
+// next one; see [nethsm.Changing]. If there is no passphrase file, as with an encrypted
+// credential, it prompts for the current passphrase.
 func (d *Device) operatorPassphrases(ctx context.Context, isNew bool) (current, next string, err error) {
 	if file := d.Settings.OperatorPassphrase(); exists(file) {
 		return d.readOperatorFile(ctx, file)
@@ -57,8 +59,10 @@ func (d *Device) tryOperator(ctx context.Context, passphrase string) error {
 	return err
 }
 
-// CheckLogin fails if the device refuses what the signer's file is to contain, or has another TLS
-// key. If it cannot tell now, that is only a warning: the signer waits for it.
+// CheckLogin tests saved, the content for the signer's passphrase file, by logging in. It
+// returns an error if the device rejects the passphrase or has another TLS key. If the
+// device is unavailable or locked, it only prints a warning, because the signer waits for
+// the device.
 func (d *Device) CheckLogin(ctx context.Context, saved []byte) error {
 	possible := secrettext.ForNetHSM(saved)
 	if current, next := nethsm.SplitChanging(string(secrettext.Whole(saved))); next != "" {
@@ -75,7 +79,8 @@ func (d *Device) CheckLogin(ctx context.Context, saved []byte) error {
 	return nil
 }
 
-// readOperatorFile asks the device if the file can be read in several ways. Like the signer, it tries two.
+// readOperatorFile reads the signer's passphrase file. If the content has several possible
+// readings, it tries the first two on the device, as the signer does.
 func (d *Device) readOperatorFile(ctx context.Context, file string) (current, next string, err error) {
 	saved, err := config.ReadPassphraseFile(file)
 	if err != nil {
@@ -95,8 +100,9 @@ func (d *Device) readOperatorFile(ctx context.Context, file string) (current, ne
 	return possible[0], "", nil // the user may not exist yet
 }
 
-// verifiedOperatorPassphrase returns the passphrase in the signer's file. It fails if the device refuses it:
-// the signer may then read another file, and would stop if its passphrase were replaced.
+// verifiedOperatorPassphrase returns the passphrase in the signer's file, and an error if
+// the device rejects it. In that case the running signer may be using another file, and
+// replacing its passphrase would stop it.
 func (d *Device) verifiedOperatorPassphrase(ctx context.Context) (string, error) {
 	current, err := d.operatorPassphrase(ctx)
 	if err == nil {
@@ -108,7 +114,9 @@ func (d *Device) verifiedOperatorPassphrase(ctx context.Context) (string, error)
 	return current, err
 }
 
-// prepareRenewal finds what would stop [Device.renewOperator], and asks for what that needs. It changes nothing.
+// prepareRenewal checks the preconditions of [Device.renewOperator], and prompts for the
+// new passphrase if the signer has no passphrase file. It changes nothing on the device or
+// on disk.
 func (d *Device) prepareRenewal(ctx context.Context) error {
 	if exists(d.Settings.OperatorPassphrase()) {
 		_, err := d.verifiedOperatorPassphrase(ctx)
@@ -134,7 +142,7 @@ func (d *Device) prepareRenewal(ctx context.Context) error {
 // renewOperator gives the signer a new passphrase. Its file holds both the old and the new one
 // until the device has the new one, so an interruption at any point does not stop the signer.
 func (d *Device) renewOperator(ctx context.Context) error {
-	if _, err := d.NamespaceAdmin(ctx); err != nil { // before the signer is disturbed
+	if _, err := d.NamespaceAdmin(ctx); err != nil { // fail before the signer's file is changed
 		return err
 	}
 	file := d.Settings.OperatorPassphrase()
@@ -152,7 +160,9 @@ func (d *Device) renewOperator(ctx context.Context) error {
 	return d.finishOperatorRenewal(ctx, next)
 }
 
-// finishOperatorRenewal does the rest when the signer's file holds both passphrases.
+// finishOperatorRenewal completes a renewal once the signer's file holds both passphrases.
+// It restarts a signer that reads the file as a credential, sets next on the device, and
+// then removes the old passphrase from the file.
 func (d *Device) finishOperatorRenewal(ctx context.Context, next string) error {
 	if strings.HasPrefix(d.Settings.NetHSM.Passphrase, "credential:") {
 		d.access.Hint("if the signer's credential is encrypted, it cannot sign until you have encrypted %s again and restarted it", d.Settings.OperatorPassphrase())
@@ -176,7 +186,8 @@ func (d *Device) finishOperatorRenewal(ctx context.Context, next string) error {
 	return nil
 }
 
-// renewTypedOperator is for a signer whose passphrase only the person can store.
+// renewTypedOperator renews the passphrase of a signer that has no passphrase file. The
+// user types the new passphrase, and must store it in the signer's credential.
 func (d *Device) renewTypedOperator(ctx context.Context) error {
 	if err := d.prepareRenewal(ctx); err != nil {
 		return err

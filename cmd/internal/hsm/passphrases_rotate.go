@@ -11,11 +11,12 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
 
-// Rotate replaces everything that an administrator who has left may know: the sealed passphrases,
-// the passphrases of the signer and of the backup user, and the shares.
+// Rotate replaces every secret that a departed administrator may know: the sealed
+// passphrases, the passphrases of the signer and of the backup user, and the shares.
 //
-// The shares are replaced last. Until then the old ones open the file, with the old and the new
-// passphrases, so the same people can run an interrupted rotation again. It remembers the new holders.
+// The shares are replaced last. Until then the old shares open the sealed file, which holds
+// the old and the new passphrases and the new holders. So the same people can run an
+// interrupted rotation again.
 func (d *Device) Rotate(ctx context.Context) error {
 	if !d.isSealed() {
 		return failure.Advise(errors.New("the HSM's passphrases are not sealed"),
@@ -50,7 +51,8 @@ func (d *Device) Rotate(ctx context.Context) error {
 	return removeDurably(d.place.HSMRotating())
 }
 
-// warnOfOtherUsers names the users that the settings do not describe, except in other namespaces.
+// warnOfOtherUsers prints a warning that lists the device's users that the settings do not
+// account for. It ignores users in other namespaces.
 func (d *Device) warnOfOtherUsers(ctx context.Context) error {
 	admin, err := d.Admin(ctx)
 	if err != nil {
@@ -72,7 +74,9 @@ func (d *Device) warnOfOtherUsers(ctx context.Context) error {
 	return nil
 }
 
-// nextHolders requires the opened file, because only shares authenticate its holders.
+// nextHolders returns the holders of the new shares: those that the user named, or else
+// those of an interrupted rotation, or else the current holders. d.vault must be open,
+// because the file's list of holders is authenticated only by opening it.
 func (d *Device) nextHolders() (sealed.Group, error) {
 	holders := d.vault.File.Group
 	if next := d.vault.Next; next != nil {
@@ -86,7 +90,8 @@ func (d *Device) nextHolders() (sealed.Group, error) {
 }
 
 func (d *Device) rotate(ctx context.Context, holders sealed.Group) error {
-	// Now, while its newest passphrase is the device's: a failed login costs a second.
+	// Log in before adding the new generation, while the newest passphrase is still the
+	// device's, because a failed login costs a second.
 	if _, err := d.NamespaceAdmin(ctx); err != nil {
 		return err
 	}

@@ -22,8 +22,8 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
-// RestoreOptions say what [Device.Restore] does. What is empty is as in an interrupted restore, or
-// else as in the settings.
+// RestoreOptions configures [Device.Restore]. An empty field takes its value from an
+// interrupted restore, or else from the settings.
 type RestoreOptions struct {
 	File       string // by default the newest backup
 	URL, Trust string // of the new device
@@ -37,15 +37,18 @@ type Restored struct {
 	Backup hsmbackup.Description
 	// Keys are the ids of the keys that match their certificates; empty after a dry run or an error.
 	Keys []string
-	// Moved says that the settings have another URL or trust now, so the signer needs a restart.
+	// Moved is true if the restore changed the URL or the trust in the settings, so the
+	// signer needs a restart.
 	Moved bool
 }
 
-// Restore gives a backup to a new device, and makes that the signer's. It refuses a device that is
-// in use, where a restore would delete keys. After an interruption the same call continues.
+// Restore uploads a backup to an unprovisioned device, and makes that the signer's device.
+// It rejects a device that is in use, because a restore would delete its keys. After an
+// interruption, the same call continues the restore.
 //
-// The device ends with the newest passphrases, however old the backup is. If it lacks keys of the
-// settings, all else is done, and the error names them; the result is then valid too.
+// The device ends up with the newest passphrases, however old the backup is. If it lacks
+// keys that the settings name, Restore completes all other steps, and returns both a result
+// and an error that names these keys.
 func (d *Device) Restore(ctx context.Context, o RestoreOptions) (Restored, error) {
 	r, err := d.restore(ctx, o)
 	switch {
@@ -68,7 +71,7 @@ func (d *Device) restore(ctx context.Context, o RestoreOptions) (Restored, error
 	if err != nil {
 		return Restored{}, err
 	}
-	// All questions come before the first change.
+	// Prompt for all secrets before the first change.
 	if err := d.readPassphrases(ctx); err != nil {
 		return Restored{}, err
 	}
@@ -96,7 +99,8 @@ func (d *Device) restore(ctx context.Context, o RestoreOptions) (Restored, error
 	return r, nil
 }
 
-// readPassphrases makes sure that nobody is asked for a share, or a passphrase of any [Kind], later.
+// readPassphrases loads the passphrases of every [Kind] that the device uses, so that no
+// later step prompts for them or for shares.
 func (d *Device) readPassphrases(ctx context.Context) error {
 	for _, kind := range kinds {
 		if kind != NamespaceAdmin || d.Wanted.Namespace != "" {
@@ -108,7 +112,9 @@ func (d *Device) readPassphrases(ctx context.Context) error {
 	return nil
 }
 
-// planRestore turns to the new device, and returns the backup unless the device has it already.
+// planRestore switches d to the target device and chooses the backup. It returns the
+// restore's progress record and the backup's content. backup is nil if an interrupted
+// restore has already uploaded it.
 func (d *Device) planRestore(ctx context.Context, o RestoreOptions) (p restoreProgress, backup []byte, err error) {
 	begun, err := d.readRestoreProgress()
 	if err != nil {
@@ -150,8 +156,10 @@ func inUseError(address, state string) error {
 		"name a new device with --url, or reset this one to its factory state; if it is the signer's own, run reprosign hsm check")
 }
 
-// joinPins returns the first trust with the pins of the others. A restored device presents its own
-// TLS certificate until its next restart, and then the one from the backup.
+// joinPins returns the trust setting first, extended with the TLS pins in others. If first
+// is not a list of pins, it is returned unchanged. Several pins are needed because a
+// restored device presents its own TLS certificate until its next restart, and then the one
+// from the backup.
 func joinPins(first string, others ...string) string {
 	if !isPinned(first) {
 		return first
@@ -169,7 +177,8 @@ func joinPins(first string, others ...string) string {
 
 func isPinned(trust string) bool { return strings.HasPrefix(trust, "sha256:") }
 
-// useDevice makes all further requests go to another device. The file of the settings stays.
+// useDevice directs all further requests to the device at address. It changes the settings
+// in memory, but not their file.
 func (d *Device) useDevice(address, trust string) (err error) {
 	if d.trust, err = nethsm.ParseTrust(trust); err != nil {
 		return failure.Usagef("--hsm-trust: %w", err)
@@ -181,7 +190,8 @@ func (d *Device) useDevice(address, trust string) (err error) {
 	return nil
 }
 
-// chooseBackup reads a backup, or the newest one, and notes it in p.
+// chooseBackup reads the backup in file, or the newest backup if file is empty, and records
+// it in p.
 func (d *Device) chooseBackup(p *restoreProgress, file string) (b hsmbackup.Backup, err error) {
 	if file == "" {
 		newest, err := d.Settings.HSMBackups().Newest()
@@ -208,13 +218,14 @@ func (d *Device) chooseBackup(p *restoreProgress, file string) (b hsmbackup.Back
 	return b, nil
 }
 
-// upload notes the start of a restore, and gives the backup to the device.
+// upload records the start of a restore on disk, and sends the backup to the device. If the
+// device definitely rejects the backup, upload abandons the restore.
 func (d *Device) upload(ctx context.Context, p restoreProgress, backup []byte) error {
 	if err := d.writeRestoreProgress(p); err != nil {
 		return err
 	}
 	state := d.Settings.KeyState()
-	entries, leaf, _ := ledger.End(string(state)) // without them, monitors are only less exact for a while
+	entries, leaf, _ := ledger.End(string(state)) // on error, monitors are only less exact for a while
 	if err := state.BeginRestore(time.Now(), entries, leaf); errors.Is(err, signingkey.ErrNoState) {
 		d.access.Warn("the signer has no state in %s to record the restore in; a monitor may report that the count of signatures went back", state)
 	} else if err != nil {
@@ -230,15 +241,18 @@ func (d *Device) upload(ctx context.Context, p restoreProgress, backup []byte) e
 	}
 }
 
-// sendBackup gives the backup to a device that was new a moment ago. It sends no login, so a device that
-// is in use by now refuses it. A refusal is a [failure.Usage]; after other errors the device may have the backup.
+// sendBackup uploads the backup to a device that was just seen to be unprovisioned. It
+// sends no credentials, so a device that has been provisioned since then rejects the
+// backup. A rejection is a [failure.Usage]; after any other error the device may have
+// restored the backup.
 func (d *Device) sendBackup(ctx context.Context, p restoreProgress, backup []byte) error {
 	passphrases, err := d.Passphrases(ctx, Backup)
 	if err != nil {
 		return err
 	}
-	// Only the device's words tell a wrong passphrase from a damaged backup, and a firmware may change
-	// them. So every passphrase is tried in both cases. With a wrong one the device stores nothing.
+	// Only the device's error text distinguishes a wrong passphrase from a damaged backup,
+	// and a firmware update may change that text. So try every passphrase in both cases.
+	// With a wrong passphrase the device stores nothing.
 	var damaged error
 	_, err = tryEach(ctx, passphrases, nethsm.ErrWrongPassphrase, func(passphrase string) error {
 		err := d.public.Restore(ctx, backup, passphrase, time.Now())
@@ -278,8 +292,9 @@ func ignoreNoState(err error) error {
 	return err
 }
 
-// adoptRestored makes a device that has the backup the signer's. It returns the ids of the keys that the
-// settings name and the device has, and the differences that it found. Each step can be repeated.
+// adoptRestored makes a restored device the signer's device. It returns the IDs of the
+// configured keys that the device has, and the differences that it found. Each step is safe
+// to repeat.
 func (d *Device) adoptRestored(ctx context.Context) (keys []string, found []Difference, err error) {
 	if err := d.Unlock(ctx); err != nil {
 		return nil, nil, err
@@ -289,7 +304,8 @@ func (d *Device) adoptRestored(ctx context.Context) (keys []string, found []Diff
 	if err != nil {
 		return nil, nil, err
 	}
-	// The settings first: by them a running signer knows that the recorded counts are not its device's.
+	// Save the settings first: from them a running signer can tell that the recorded
+	// signature counts belong to another device.
 	if err := errors.Join(d.Settings.SaveDevice(), d.markBackupDue()); err != nil {
 		return nil, nil, err
 	}
@@ -309,9 +325,10 @@ func (d *Device) adoptRestored(ctx context.Context) (keys []string, found []Diff
 	return slices.Sorted(maps.Keys(counts)), found, removeDurably(d.restoringFile())
 }
 
-// restoredCounts returns the counts of signatures, by key. It asks as the administrator, because the
-// operator may still have an old passphrase. The device stores its counts only once an hour, so they
-// can be lower than they were when the backup was made.
+// restoredCounts returns the device's signature counter for each configured key that it
+// has. It logs in as the namespace's administrator, because the operator may still have an
+// old passphrase. The device persists its counters only once an hour, so they can be lower
+// than they were when the backup was made.
 func (d *Device) restoredCounts(ctx context.Context) (map[string]uint64, error) {
 	admin, err := d.NamespaceAdmin(ctx)
 	if err != nil {
@@ -337,7 +354,8 @@ func (d *Device) restoredCounts(ctx context.Context) (map[string]uint64, error) 
 	return counts, nil
 }
 
-// warnOfRestart says what would keep the signer from reaching the device after its next restart,
+// warnOfRestart warns if the address or the TLS certificate in backup b would make the
+// device unreachable for the signer. They take effect only at the device's next restart,
 // which may be months away.
 func (d *Device) warnOfRestart(b hsmbackup.Description) {
 	now := d.Settings.NetHSM

@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
 )
 
-// restoreProgress is on disk from just before a device gets a backup until the restore is finished. Only
-// with it does a restore go on with a device that is not new.
+// restoreProgress is stored on disk from just before a backup is uploaded until the restore
+// is finished. A restore accepts an already provisioned device only if this record exists.
 type restoreProgress struct {
 	URL    string                `json:"url"`
 	Trust  string                `json:"trust"`
@@ -25,7 +25,8 @@ type restoreProgress struct {
 
 func (d *Device) restoringFile() string { return d.place.Private("hsm", "restoring.json") }
 
-// readRestoreProgress returns the zero value if no restore is unfinished.
+// readRestoreProgress returns the record of an unfinished restore, or the zero value if
+// there is none.
 func (d *Device) readRestoreProgress() (p restoreProgress, err error) {
 	const maxSize = 2 << 20
 	data, err := userfile.ReadFile(d.restoringFile(), maxSize)

@@ -10,9 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// Rehearse restores a backup to a spare device, unlocks it, compares its keys with the certificates,
-// and locks it. It makes no signature and writes no file, so the signer stays with its device. It
-// ignores o.DryRun.
+// Rehearse tests a backup: it restores the backup to a spare device, unlocks that device,
+// compares its keys with the certificates, and locks it again. It makes no signature and
+// writes no file, so the signer keeps using its own device. It ignores o.DryRun.
 func (d *Device) Rehearse(ctx context.Context, o RestoreOptions) (Restored, error) {
 	if o.URL == "" {
 		return Restored{}, failure.Usagef("a rehearsal requires --url with the address of a spare device")
@@ -51,8 +51,9 @@ func (d *Device) Rehearse(ctx context.Context, o RestoreOptions) (Restored, erro
 	return Restored{File: p.File, Backup: p.Backup, Keys: keys}, nil
 }
 
-// examineSpare uses every passphrase that a restore needs, and returns the ids of the keys that
-// match their certificates.
+// examineSpare unlocks the restored spare device and logs in as its administrators, which
+// tests those passphrases. It returns the IDs of the keys that match their certificates.
+// After the administrator's login has succeeded, it locks the device before it returns.
 func (d *Device) examineSpare(ctx context.Context) (keys []string, err error) {
 	if err := d.Unlock(ctx); err != nil {
 		return nil, err
@@ -78,7 +79,7 @@ func (d *Device) examineSpare(ctx context.Context) (keys []string, err error) {
 			keys = append(keys, k.Key)
 		}
 	}
-	for _, difference := range s.found { // their advice is for the signer's device
+	for _, difference := range s.found { // omit their advice, which applies to the signer's device
 		err = errors.Join(err, errors.New(difference.Problem))
 	}
 	if err != nil {

@@ -15,8 +15,9 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
-// CertifyX509 implements [setup.HSM]. The device keeps a copy of the certificate. So a command that
-// was interrupted continues with the same one, and the key gets none for OpenPGP.
+// CertifyX509 implements [setup.HSM]. It stores a copy of the certificate in the device, so
+// that an interrupted command continues with the same certificate, and so that the key
+// cannot get an OpenPGP certificate later.
 func (d *Device) CertifyX509(ctx context.Context, id string, selfSign setup.SelfSign) (_ string, c signingkey.X509, err error) {
 	held, err := d.enterNamespace(ctx, id)
 	if err != nil {
@@ -48,7 +49,7 @@ func errOpenPGPKey(id string) error {
 	return failure.Usagef("key %s has an OpenPGP certificate in the HSM; Secure Boot requires a key that signs nothing else", id)
 }
 
-// storeX509 has a key sign its certificate, and stores that in the device.
+// storeX509 creates a self-signed certificate for key id, and stores it in the device.
 func (d *Device) storeX509(ctx context.Context, id string, selfSign setup.SelfSign) (c signingkey.X509, err error) {
 	admin, err := d.NamespaceAdmin(ctx)
 	if err != nil {
@@ -85,7 +86,8 @@ func (d *Device) openAsSigner(ctx context.Context) (*nethsm.Device, error) {
 	return nethsm.Open(d.config(d.Wanted.Operator, passphrase))
 }
 
-// SignX509 calls selfSign with a key of any kind of device. Its signature is recorded first.
+// SignX509 calls selfSign with the key id of device, which need not be a NetHSM. It records
+// the signature in state before making it.
 func SignX509(ctx context.Context, device key.Device, state signingkey.State, id string, selfSign setup.SelfSign) (signingkey.X509, error) {
 	k, err := key.OpenSHA256(ctx, device, id)
 	if err != nil {
@@ -103,8 +105,8 @@ func CheckX509(ctx context.Context, device key.Device, id string, c signingkey.X
 	return c.CheckKey(id, k.Public())
 }
 
-// matchesX509 is [survey.matches] for a table [[secure_boot]]. Setup creates neither such a key
-// nor its certificate: firmware would not trust new ones.
+// matchesX509 is [survey.matches] for a key in a [[secure_boot]] table. Setup creates
+// neither such a key nor its certificate, because firmware would not trust new ones.
 func (s *survey) matchesX509(k settings.Certificate, info *nethsm.KeyInfo) bool {
 	c, err := signingkey.ReadX509(k.File)
 	switch {
@@ -122,7 +124,8 @@ func (s *survey) matchesX509(k settings.Certificate, info *nethsm.KeyInfo) bool 
 	return false
 }
 
-// x509Test is what an imported key signs first. It is not DER, so firmware accepts that signature for nothing.
+// x509Test is the message that an imported key signs as a test. It is not DER, so firmware
+// cannot mistake the signature for that of a program.
 const x509Test = "This is a test signature by a key that reprosign is going to use for Secure Boot.\n"
 
 // ImportX509 implements [setup.HSM].
@@ -149,7 +152,9 @@ func (d *Device) ImportX509(ctx context.Context, id string, c signingkey.X509, p
 	return id, d.keepX509(ctx, id, c)
 }
 
-// keepX509 stores a certificate with a key that has none, so that the key gets none for OpenPGP.
+// keepX509 stores c in the device if key id has no certificate yet, so that the key cannot
+// get an OpenPGP certificate later. It returns an error if the key already has one for
+// OpenPGP.
 func (d *Device) keepX509(ctx context.Context, id string, c signingkey.X509) error {
 	admin, err := d.NamespaceAdmin(ctx)
 	if err != nil {
@@ -157,7 +162,7 @@ func (d *Device) keepX509(ctx context.Context, id string, c signingkey.X509) err
 	}
 	stored, err := admin.GetCertificate(ctx, id)
 	switch {
-	case errors.Is(err, key.ErrMisconfigured): // which says that there is none
+	case errors.Is(err, key.ErrMisconfigured): // the key has no certificate
 		return admin.PutCertificate(ctx, id, c.DER())
 	case err == nil && !signingkey.LooksLikeX509(stored):
 		return errOpenPGPKey(id)
@@ -165,8 +170,9 @@ func (d *Device) keepX509(ctx context.Context, id string, c signingkey.X509) err
 	return err
 }
 
-// ImportX509 calls store unless a device of any kind has a key with the id. That must then be the key
-// of the certificate, and sign a test text. The signature is recorded first.
+// ImportX509 calls store to import the key, unless device already has a key with this id.
+// It then checks that the key matches c, and makes a test signature, which it first records
+// in state. device need not be a NetHSM.
 func ImportX509(ctx context.Context, device key.Device, state signingkey.State, id string, c signingkey.X509, store func() error) error {
 	held, err := device.Open(ctx, id)
 	if errors.Is(err, key.ErrMisconfigured) {
@@ -190,7 +196,7 @@ func ImportX509(ctx context.Context, device key.Device, state signingkey.State, 
 		return err
 	}
 	digest := sha256.Sum256([]byte(x509Test))
-	if _, err := key.SHA256Signer(ctx, k).Sign(nil, digest[:], crypto.SHA256); err != nil { // it verifies the answer
+	if _, err := key.SHA256Signer(ctx, k).Sign(nil, digest[:], crypto.SHA256); err != nil { // Sign verifies the signature
 		return fmt.Errorf("testing the imported key, which stays in the device; run the command again when this is fixed: %w", err)
 	}
 	return nil
