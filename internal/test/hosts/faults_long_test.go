@@ -74,7 +74,7 @@ func TestLongSigningGoesOnWhileAnyOneHostFails(t *testing.T) {
 	_, printed := in.Follow(t, page+"#check-it", func(*harness.Machine, string) {})
 	t.Log(printed)
 	in.enableApprovals(t)
-	w := startWork(t, in.Machines["publisher"])
+	w := startWorkload(t, in.Machines["publisher"])
 	t.Logf("longest waits without a fault: %v", w.longestWaits(t, time.Now()))
 	for _, s := range steps(rand.New(rand.NewPCG(*seed, 0))) {
 		t.Run(s.part+"-"+s.fault.name, func(t *testing.T) { in.endure(t, s, w) })
@@ -86,7 +86,7 @@ func TestLongSigningGoesOnWhileAnyOneHostFails(t *testing.T) {
 }
 
 // endure lets a host fail until doctor has named it, and everything was signed without it.
-func (in installation) endure(t *testing.T, s step, w *work) {
+func (in installation) endure(t *testing.T, s step, w *workload) {
 	t.Helper()
 	m := in.hostOf(s)
 	isDatabase := slices.Contains(in.Each("db"), m)
@@ -105,7 +105,7 @@ func (in installation) endure(t *testing.T, s step, w *work) {
 	if isDatabase {
 		// As a cluster manager does, take a server for dead that has not answered for ten seconds.
 		in.Machines["monitor"].Run(t, "! "+postgresPrograms+"/pg_isready --timeout=10 --host="+m.Address)
-		in.database.goOnWithout(t, m)
+		in.database.failOver(t, m)
 	}
 	in.awaitBlame(t, m.Name)
 	named := time.Since(begun).Round(time.Second)
@@ -172,7 +172,7 @@ done | uniq -c`, attest.SHA256([]byte("log.example.org")))
 }
 
 // wantAllVotes checks that the database has each statement for which a rebuilder holds a receipt.
-func (in installation) wantAllVotes(t *testing.T, w *work) {
+func (in installation) wantAllVotes(t *testing.T, w *workload) {
 	t.Helper()
 	stored := query(t, in.database.primary, "reprosign", "SELECT encode(digest, 'hex') FROM reprosign.statements")
 	files := testkit.Must(filepath.Glob(in.Dir + "/rebuilder?/var/lib/reprosign-rebuilder/1/spool/*/receipt.json"))
@@ -191,7 +191,7 @@ func (in installation) wantAllVotes(t *testing.T, w *work) {
 }
 
 // wantOneSignatureEach compares the log's decisions and signatures with what was asked for.
-func (in installation) wantOneSignatureEach(t *testing.T, w *work) {
+func (in installation) wantOneSignatureEach(t *testing.T, w *workload) {
 	t.Helper()
 	releases := 1 + len(w.of(release)) // with the manual's sample
 	for table, want := range map[string]int{

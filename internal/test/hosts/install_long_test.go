@@ -39,7 +39,7 @@ func install(t *testing.T) installation {
 	var last *harness.Machine
 	commands, printed := g.Follow(t, page+"#set-up", func(m *harness.Machine, _ string) {
 		if last != nil {
-			last.Run(t, carry)
+			last.Run(t, shareFiles)
 		}
 		last = m
 	})
@@ -50,8 +50,8 @@ func install(t *testing.T) installation {
 	return in
 }
 
-// carry copies what people send to one another into the directory that all hosts share.
-const carry = `cd /etc/reprosign
+// shareFiles copies what people send to one another into the directory that all hosts share.
+const shareFiles = `cd /etc/reprosign
 if [ $NAME = coordinator1 ]; then cp -r invitation* ~; fi
 for request in *request.txt; do
 	if [ -e $request ]; then cp $request ~/$NAME.txt; fi

@@ -103,24 +103,24 @@ rm -rf /srv/data
 install -d -o postgres -m 700 /srv/data
 runuser -u postgres -- `+postgresPrograms+`/pg_basebackup --no-sync -c fast -R -D /srv/data -h `+d.primary.Address)
 	startPostgres(t, d.standby)
-	d.waitFor(t, "*")
+	d.setSynchronousStandbys(t, "*")
 	testkit.Eventually(t, "a synchronous standby", func() bool {
 		return query(t, d.primary, "postgres", "SELECT sync_state FROM pg_stat_replication") == "sync"
 	})
 }
 
-// goOnWithout leaves a failed server out. If it was the primary, the standby is promoted.
-func (d *database) goOnWithout(t *testing.T, failed *harness.Machine) {
+// failOver leaves a failed server out. If it was the primary, the standby is promoted.
+func (d *database) failOver(t *testing.T, failed *harness.Machine) {
 	t.Helper()
 	if failed == d.primary {
 		d.primary, d.standby = d.standby, d.primary
 		query(t, d.primary, "postgres", "SELECT pg_promote()")
 	}
-	d.waitFor(t, "")
+	d.setSynchronousStandbys(t, "")
 	query(t, d.primary, "postgres", "SELECT pg_terminate_backend(pid) FROM pg_stat_replication")
 }
 
-func (d *database) waitFor(t *testing.T, standbys string) {
+func (d *database) setSynchronousStandbys(t *testing.T, standbys string) {
 	t.Helper()
 	query(t, d.primary, "postgres", "ALTER SYSTEM SET synchronous_standby_names = '"+standbys+"'; SELECT pg_reload_conf()")
 }

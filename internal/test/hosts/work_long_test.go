@@ -30,8 +30,8 @@ reprosign approve /srv/$N.iso --suite stable --reason test --trust trust/trust.j
 reprosign sign /srv/$N.json /srv/$N.iso --timeout 150s`}
 )
 
-// pace is the least time between two runs of a job. It leaves the processors to the installation.
-const pace = 4 * time.Second
+// jobInterval is the least time between two runs of a job. It leaves the processors to the installation.
+const jobInterval = 4 * time.Second
 
 // run is one run of a job.
 type run struct {
@@ -39,26 +39,26 @@ type run struct {
 	begun, ended time.Time
 }
 
-// work keeps a publisher busy. Each command must succeed at its first attempt.
-type work struct {
+// workload keeps a publisher busy. Each command must succeed at its first attempt.
+type workload struct {
 	stop func() // waits for the commands that run
 
 	mu   sync.Mutex
 	runs []run
 }
 
-func startWork(t *testing.T, publisher *harness.Machine) *work {
+func startWorkload(t *testing.T, publisher *harness.Machine) *workload {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	w := &work{stop: func() {
+	w := &workload{stop: func() {
 		cancel()
 		running.Wait()
 	}}
 	t.Cleanup(w.stop)
 	for _, jobs := range [][]job{{release, index}, {approval}} {
 		running.Go(func() {
-			next := time.Tick(pace)
+			next := time.Tick(jobInterval)
 			for n := 1; ctx.Err() == nil; n++ {
 				for _, j := range jobs {
 					w.do(t, publisher, j, n)
@@ -70,7 +70,7 @@ func startWork(t *testing.T, publisher *harness.Machine) *work {
 	return w
 }
 
-func (w *work) do(t *testing.T, m *harness.Machine, j job, n int) {
+func (w *workload) do(t *testing.T, m *harness.Machine, j job, n int) {
 	t.Helper()
 	begun := time.Now()
 	if out, err := m.Command(fmt.Sprintf("N=%d\n%s", n, j.script)).CombinedOutput(); err != nil {
@@ -83,7 +83,7 @@ func (w *work) do(t *testing.T, m *harness.Machine, j job, n int) {
 }
 
 // of returns the runs of a job that have succeeded.
-func (w *work) of(j job) []run {
+func (w *workload) of(j job) []run {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(w.runs), func(r run) bool { return r.job != j.name })
@@ -91,7 +91,7 @@ func (w *work) of(j job) []run {
 
 // longestWaits waits until each job has begun and succeeded since a time. It returns the longest
 // run of each that has ended since then.
-func (w *work) longestWaits(t *testing.T, since time.Time) map[string]time.Duration {
+func (w *workload) longestWaits(t *testing.T, since time.Time) map[string]time.Duration {
 	t.Helper()
 	longest := map[string]time.Duration{}
 	for _, j := range []job{release, index, approval} {

@@ -19,9 +19,9 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// patience is how long one step of the guest may take. Without KVM, a boot takes minutes, and an update
+// stepTimeout is how long one step of the guest may take. Without KVM, a boot takes minutes, and an update
 // is on trial for ten.
-const patience = 15 * time.Minute
+const stepTimeout = 15 * time.Minute
 
 // bridge connects the guest to the test's machines, and to nothing else.
 const bridge = `ip link add bridge type bridge
@@ -97,7 +97,7 @@ var controls = regexp.MustCompile(`\x1b\[[0-9:;?=!]*[A-Za-z]|\r`)
 func (g *guest) expect(pattern string) string {
 	g.t.Helper()
 	wanted := regexp.MustCompile(pattern)
-	testkit.Check(g.t, g.screen.SetReadDeadline(time.Now().Add(patience)))
+	testkit.Check(g.t, g.screen.SetReadDeadline(time.Now().Add(stepTimeout)))
 	chunk := make([]byte, 4096)
 	for {
 		if found := wanted.FindIndex(g.unread); found != nil {

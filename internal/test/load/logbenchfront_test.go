@@ -27,30 +27,30 @@ import (
 	"github.com/reprosign/reprosign/coordinator/store"
 )
 
-// front answers requests of the Rekor v2 API with our log. It stands for all
+// rekorFrontend answers requests of the Rekor v2 API with our log. It stands for all
 // who wait until their entry is under a checkpoint; the coordinator waits by
 // the same notifications.
-type front struct {
+type rekorFrontend struct {
 	*store.Writer
 
 	pool     *pgxpool.Pool
 	seq      *sequencer.Sequencer
-	appended chan appending
+	appended chan pendingLeaf
 
 	mu      sync.Mutex
 	size    int64 // published
-	waiting map[int64]chan place
-	early   map[int64]place // published before their client waited
+	waiting map[int64]chan logPosition
+	early   map[int64]logPosition // published before their client waited
 }
 
-// place is where an entry came to stand.
-type place struct {
+// logPosition is where an entry came to stand.
+type logPosition struct {
 	index, size int64
 	note        []byte
 }
 
-// appending is a leaf on its way into the outbox.
-type appending struct {
+// pendingLeaf is a leaf on its way into the outbox.
+type pendingLeaf struct {
 	leaf []byte
 	id   chan int64 // closed without one if that failed
 }
@@ -67,7 +67,7 @@ func benchFront(ctx context.Context, t *testing.T, dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &front{waiting: map[int64]chan place{}, early: map[int64]place{}, appended: make(chan appending, frontBatch)}
+	f := &rekorFrontend{waiting: map[int64]chan logPosition{}, early: map[int64]logPosition{}, appended: make(chan pendingLeaf, frontBatch)}
 	if f.Writer, err = store.OpenWriter(ctx, string(dsn), benchLog()); err != nil {
 		t.Fatal(err)
 	}
@@ -104,9 +104,9 @@ func benchFront(ctx context.Context, t *testing.T, dir string) {
 }
 
 // write appends what waits, until ctx ends.
-func (f *front) write(ctx context.Context, t *testing.T) {
+func (f *rekorFrontend) write(ctx context.Context, t *testing.T) {
 	for {
-		var batch []appending
+		var batch []pendingLeaf
 		select {
 		case a := <-f.appended:
 			batch = append(batch, a)
@@ -130,9 +130,9 @@ func (f *front) write(ctx context.Context, t *testing.T) {
 	}
 }
 
-func (f *front) append(ctx context.Context, batch []appending) error {
+func (f *rekorFrontend) append(ctx context.Context, batch []pendingLeaf) error {
 	leaves, hashes := make([][]byte, len(batch)), make([][]byte, len(batch))
-	byHash := make(map[tlog.Hash]appending, len(batch))
+	byHash := make(map[tlog.Hash]pendingLeaf, len(batch))
 	for i, a := range batch {
 		hash := tlog.RecordHash(a.leaf)
 		leaves[i], hashes[i], byHash[hash] = a.leaf, hash[:], a
@@ -161,7 +161,7 @@ func (f *front) append(ctx context.Context, batch []appending) error {
 }
 
 // Publish tells those who wait where their entries came to stand.
-func (f *front) Publish(ctx context.Context, tree coordinator.Tree, note []byte) error {
+func (f *rekorFrontend) Publish(ctx context.Context, tree coordinator.Tree, note []byte) error {
 	if err := f.Writer.Publish(ctx, tree, note); err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func (f *front) Publish(ctx context.Context, tree coordinator.Tree, note []byte)
 	defer rows.Close()
 	for rows.Next() {
 		var leaf int64
-		at := place{size: tree.Size, note: note}
+		at := logPosition{size: tree.Size, note: note}
 		if err := rows.Scan(&leaf, &at.index); err != nil {
 			return err
 		}
@@ -190,8 +190,8 @@ func (f *front) Publish(ctx context.Context, tree coordinator.Tree, note []byte)
 }
 
 // await returns where a leaf came to stand, once that is published.
-func (f *front) await(ctx context.Context, leaf int64) (place, error) {
-	c := make(chan place, 1)
+func (f *rekorFrontend) await(ctx context.Context, leaf int64) (logPosition, error) {
+	c := make(chan logPosition, 1)
 	f.mu.Lock()
 	if at, ok := f.early[leaf]; ok {
 		delete(f.early, leaf)
@@ -204,11 +204,11 @@ func (f *front) await(ctx context.Context, leaf int64) (place, error) {
 	case at := <-c:
 		return at, nil
 	case <-ctx.Done():
-		return place{}, ctx.Err()
+		return logPosition{}, ctx.Err()
 	}
 }
 
-func (f *front) add(w http.ResponseWriter, r *http.Request) {
+func (f *rekorFrontend) add(w http.ResponseWriter, r *http.Request) {
 	answer, status, err := f.log(r)
 	if err != nil {
 		http.Error(w, err.Error(), status)
@@ -219,7 +219,7 @@ func (f *front) add(w http.ResponseWriter, r *http.Request) {
 }
 
 // log verifies an entry as the Rekor server does, appends it, waits and proves it.
-func (f *front) log(r *http.Request) (any, int, error) {
+func (f *rekorFrontend) log(r *http.Request) (any, int, error) {
 	var q struct {
 		Entry struct {
 			Digest    []byte `json:"digest"`
@@ -253,7 +253,7 @@ func (f *front) log(r *http.Request) (any, int, error) {
 	if err != nil {
 		return nil, http.StatusBadRequest, err
 	}
-	mine := appending{leaf, make(chan int64, 1)}
+	mine := pendingLeaf{leaf, make(chan int64, 1)}
 	f.appended <- mine
 	id, ok := <-mine.id
 	if !ok {
