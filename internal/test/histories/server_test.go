@@ -29,7 +29,8 @@ import (
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
-// The files in the working directory with the current keys, and with the newest policy.
+// The names of the files in the working directory that hold the current keys and the newest
+// policy.
 const (
 	firstAdmin   = "first-admin.pem"
 	secondAdmin  = "second-admin.pem"
@@ -37,7 +38,7 @@ const (
 	trustFile    = "trust.json"
 )
 
-// repositoryDir has the files that customers can download.
+// repositoryDir is the directory from which customers download.
 const repositoryDir = "www"
 
 // server is a real coordinator and a real signer in the test's process. Unlike the parties that the harness
@@ -53,7 +54,8 @@ type server struct {
 	stops        []func()
 }
 
-// watchedKey lets the test act at the moment when the signer uses its device.
+// watchedKey is a signing device that calls beforeSign, if it is set, once before the next
+// signature.
 type watchedKey struct {
 	*harness.Device
 
@@ -113,7 +115,8 @@ func (s *server) certify(holder string) (fingerprint string) {
 // path returns a path in the directory in which the commands run.
 func (s *server) path(names ...string) string { return filepath.Join(s.dir, filepath.Join(names...)) }
 
-// writeKey replaces a file by the key that follows from a word and a name.
+// writeKey replaces file with the key that is derived from word and name, and returns that
+// key.
 func (s *server) writeKey(file, word, name string) attest.SigningKey {
 	testkit.Check(s.t, os.RemoveAll(s.path(file)))
 	testkit.Check(s.t, config.WriteKey(s.path(file), evidencetest.Ed25519(word+" "+name)))
@@ -164,7 +167,8 @@ func (s *server) startCoordinator() {
 	s.AwaitCoordinator(s.t, bus.Identity{Role: bus.RolePublisher, Name: s.Publisher.Name()})
 }
 
-// startSigner starts a signer that knows only what the log says.
+// startSigner starts a signer with an empty state directory, so that it learns everything
+// from the log.
 func (s *server) startSigner() {
 	log, state := harness.Logger(s.t), s.t.TempDir()
 	trust := testkit.Must(config.LoadPolicy(s.path(trustFile)))
@@ -180,7 +184,7 @@ func (s *server) startSigner() {
 	s.inBackground(func(ctx context.Context) error { return conn.ServeSigner(ctx, service) })
 }
 
-// settle waits until the signer has read all that the coordinator has stored.
+// settle waits until the signer has read all log entries that the coordinator has stored.
 func (s *server) settle() {
 	harness.Settle(s.t, s.DSN)
 	isReady := func(ledger.View) bool { return true }

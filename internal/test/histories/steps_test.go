@@ -138,7 +138,8 @@ func parseVersion(text string) version {
 
 func (v version) String() string { return v.spell("", "rc") }
 
-// spell writes a version with some text after its number, and with the mark of a release candidate.
+// spell formats v with afterNumber appended to its number, followed by candidate if v is a
+// release candidate.
 func (v version) spell(afterNumber, candidate string) string {
 	text := strconv.Itoa(v.number) + afterNumber
 	if v.epoch > 0 {

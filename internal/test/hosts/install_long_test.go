@@ -18,7 +18,8 @@ type installation struct {
 	database *database
 }
 
-// install prepares the site, and follows the manual.
+// install sets up the hosts, the database and the HSM, and then follows the manual's
+// installation steps.
 func install(t *testing.T) installation {
 	t.Helper()
 	g := harness.NewHosts(t, strings.Fields(`db1 db2 hsm bus1 bus2 bus3 coordinator1 coordinator2 signer1 signer2
@@ -50,14 +51,15 @@ func install(t *testing.T) installation {
 	return in
 }
 
-// shareFiles copies what people send to one another into the directory that all hosts share.
+// shareFiles is a script that copies the invitations and join requests, which people would
+// send to each other, into the directory that all hosts share.
 const shareFiles = `cd /etc/reprosign
 if [ $NAME = coordinator1 ]; then cp -r invitation* ~; fi
 for request in *request.txt; do
 	if [ -e $request ]; then cp $request ~/$NAME.txt; fi
 done`
 
-// adminKeys is enough keys for a policy or an approval.
+// adminKeys are the flags that pass enough admin keys to sign a policy or an approval.
 const adminKeys = " --key rebuilder1.pem --key rebuilder2.pem"
 
 // enableApprovals adds a key to both signers, as the manual describes it.

@@ -31,7 +31,8 @@ ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key
 cp /etc/ssh/ssh_host_ed25519_key.pub $(uname -n).pub`)
 }
 
-// enable starts a service, now and at each boot.
+// enable installs a systemd service with the given [Service] settings, and starts it now
+// and at each boot.
 func enable(t *testing.T, m *harness.Machine, name, settings string) {
 	t.Helper()
 	m.Run(t, fmt.Sprintf(`cat >/etc/systemd/system/%[1]s.service <<EOF
@@ -60,7 +61,8 @@ const postgresPrograms = "$(ls -d /usr/lib/postgresql/*/bin | tail -n 1)"
 // database is PostgreSQL with a synchronous standby. Its methods do what a cluster manager does.
 type database struct{ primary, standby *harness.Machine }
 
-// startDatabase also writes the superuser's connection string to admin.dsn.
+// startDatabase starts PostgreSQL on primary and standby, and writes the superuser's
+// connection string to admin.dsn.
 func startDatabase(t *testing.T, primary, standby *harness.Machine) *database {
 	t.Helper()
 	primary.Run(t, fmt.Sprintf(`install -d -o postgres /srv/data
@@ -89,13 +91,15 @@ echo 'host=%s.example.org,%s.example.org user=postgres password=test sslmode=ver
 	return d
 }
 
-// startPostgres starts a server that does not come back after a boot: it may no longer be the primary.
+// startPostgres starts PostgreSQL as a transient unit. It must not restart after a reboot,
+// because it may no longer be the primary.
 func startPostgres(t *testing.T, m *harness.Machine) {
 	t.Helper()
 	m.Run(t, "systemd-run --collect --unit=database --uid=postgres --service-type=notify -p KillSignal=SIGQUIT "+postgresPrograms+"/postgres -D /srv/data")
 }
 
-// rebuildStandby copies the primary, and lets commits wait for the copy.
+// rebuildStandby recreates the standby from a base backup of the primary, and turns
+// synchronous replication on.
 func (d *database) rebuildStandby(t *testing.T) {
 	t.Helper()
 	d.standby.Run(t, `! systemctl is-active database || systemctl stop database
@@ -109,7 +113,8 @@ runuser -u postgres -- `+postgresPrograms+`/pg_basebackup --no-sync -c fast -R -
 	})
 }
 
-// failOver leaves a failed server out. If it was the primary, the standby is promoted.
+// failOver continues without the failed server, and turns synchronous replication off. If
+// the primary has failed, it promotes the standby.
 func (d *database) failOver(t *testing.T, failed *harness.Machine) {
 	t.Helper()
 	if failed == d.primary {

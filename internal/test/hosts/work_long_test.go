@@ -30,7 +30,7 @@ reprosign approve /srv/$N.iso --suite stable --reason test --trust trust/trust.j
 reprosign sign /srv/$N.json /srv/$N.iso --timeout 150s`}
 )
 
-// jobInterval is the least time between two runs of a job. It leaves the processors to the installation.
+// jobInterval paces the runs of a job, to leave CPU time for the installation.
 const jobInterval = 4 * time.Second
 
 // run is one run of a job.
@@ -39,9 +39,10 @@ type run struct {
 	begun, ended time.Time
 }
 
-// workload keeps a publisher busy. Each command must succeed at its first attempt.
+// workload runs a publisher's jobs continuously. Each command must succeed at its first
+// attempt.
 type workload struct {
-	stop func() // waits for the commands that run
+	stop func() // stops the jobs and waits for running commands
 
 	mu   sync.Mutex
 	runs []run
@@ -89,8 +90,8 @@ func (w *workload) of(j job) []run {
 	return slices.DeleteFunc(slices.Clone(w.runs), func(r run) bool { return r.job != j.name })
 }
 
-// longestWaits waits until each job has begun and succeeded since a time. It returns the longest
-// run of each that has ended since then.
+// longestWaits waits until each job has a successful run that began after since. It
+// returns, by job, the duration of the longest run that ended after since.
 func (w *workload) longestWaits(t *testing.T, since time.Time) map[string]time.Duration {
 	t.Helper()
 	longest := map[string]time.Duration{}

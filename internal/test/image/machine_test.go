@@ -19,8 +19,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// stepTimeout is how long one step of the guest may take. Without KVM, a boot takes minutes, and an update
-// is on trial for ten.
+// stepTimeout limits one step of the guest. Without KVM a boot takes minutes, and the trial
+// period of an update lasts ten minutes.
 const stepTimeout = 15 * time.Minute
 
 // bridge connects the guest to the test's machines, and to nothing else.
@@ -29,8 +29,9 @@ ip tuntap add tap mode tap
 for link in eth0 tap; do ip link set $link master bridge up; done
 ip link set bridge up`
 
-// qemu starts the computer in the directory $board. swtpm ends with it. Secure Boot requires system
-// management mode, which not every KVM offers.
+// qemu is a script that starts the virtual machine whose firmware and TPM state are in the
+// directory $board. swtpm exits with it. Secure Boot requires system management mode, which
+// not every KVM offers.
 const qemu = `mkdir -p $board
 cp -n /usr/share/OVMF/OVMF_VARS_4M.fd $board/firmware
 swtpm_setup --tpm2 --tpmstate $board --not-overwrite --pcr-banks sha256 >/dev/null
@@ -63,11 +64,12 @@ type guest struct {
 	keyboard io.Writer
 	screen   *os.File
 	shown    []byte
-	unread   []byte // what expect has not returned yet
+	unread   []byte // console output that expect has not returned yet
 }
 
-// powerOn boots a disk on a board, which has its own TPM and firmware settings. The medium gets the
-// files of the directory medium.
+// powerOn boots disk with the given devices. board names the directory with the machine's
+// TPM and firmware settings. The files in the directory "medium" are attached as a second
+// drive.
 func powerOn(t *testing.T, host *harness.Machine, board, disk, devices string) *guest {
 	t.Helper()
 	host.Run(t, "rm -f medium.raw\nmformat -C -F -T 2097152 -v REPROSIGN -i medium.raw\nmcopy -s -i medium.raw medium/* ::")
@@ -93,7 +95,8 @@ func (g *guest) powerOff() {
 
 var controls = regexp.MustCompile(`\x1b\[[0-9:;?=!]*[A-Za-z]|\r`)
 
-// expect waits for a pattern, and returns all that the console has shown up to its end.
+// expect waits until the console output matches pattern, and returns the unread output up
+// to the end of the match.
 func (g *guest) expect(pattern string) string {
 	g.t.Helper()
 	wanted := regexp.MustCompile(pattern)
@@ -121,14 +124,14 @@ func (g *guest) expect(pattern string) string {
 	}
 }
 
-// stopped is the last that the entry sign says after an error.
+// stopped is the last message that the boot entry "sign" prints after an error.
 const stopped = "The signer is not running."
 
 func (g *guest) press(keys string) {
 	testkit.Must(io.WriteString(g.keyboard, keys))
 }
 
-// administer chooses an entry by its place in the boot menu.
+// administer waits for the boot menu, and selects the entry with the number place.
 func (g *guest) administer(place string) {
 	g.t.Helper()
 	g.expect(`Boot in \d`)
@@ -149,7 +152,8 @@ func (g *guest) confirmFingerprint() {
 	g.press("yes\n")
 }
 
-// run types each line of a script at the prompt, and wants it to succeed.
+// run types each line of script at the prompt, fails the test if one fails, and returns
+// their output.
 func (g *guest) run(script string) string {
 	g.t.Helper()
 	var all strings.Builder

@@ -23,7 +23,8 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
 )
 
-// benchWorld is the policy of the measurements, with every party's seed in dir.
+// benchWorld returns the policy and keys for the benchmarks, and writes each party's NATS
+// seed into dir.
 func benchWorld(t *testing.T, dir string, format policy.IndexFormat, rebuilders int, certificate, archive *openpgp.Certificate) *evidencetest.World {
 	t.Helper()
 	enrol := func(role bus.Role, name string) string {
@@ -44,7 +45,7 @@ func benchWorld(t *testing.T, dir string, format policy.IndexFormat, rebuilders 
 		testkit.Check(t, policyedit.DeclareIndex(&p.Suites[0], index))
 		p.Suites[0].Certificates = append(p.Suites[0].Certificates, policy.Certificate{Fingerprint: archive.Fingerprint(), Use: policy.UseIndex, Index: "main"})
 		p.Publishers[0].Quota = policy.MaxQuota
-		p.Suites[0].Settle = p.Suites[0].Deadline / 2 // every rebuilder is waited for: the last vote decides
+		p.Suites[0].Settle = p.Suites[0].Deadline / 2 // wait for every rebuilder, so that the last vote decides
 		p.Coordinators[0].NATS = enrol(bus.RoleCoordinator, p.Coordinators[0].Key.Name())
 		p.Signers[0].NATS = enrol(bus.RoleSigner, p.Signers[0].Key.Name())
 		p.Publishers[0].NATS = enrol(bus.RolePublisher, p.Publishers[0].Key.Name())

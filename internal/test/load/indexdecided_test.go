@@ -15,11 +15,13 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// packagesOfRelease is far more than in Debian, to shorten the preparation. Only the first index
-// reads the evidence of these releases.
+// packagesOfRelease is the number of packages in each release. It is far higher than in
+// Debian, to shorten the preparation. Only the first index reads the evidence of these
+// releases.
 const packagesOfRelease = 100
 
-// decideAll has a file signed for each paragraph of a list, and returns the list of these files.
+// decideAll gets one file signed for each paragraph of a Packages file, and returns a
+// Packages file that lists the signed files.
 func (h *benchHouse) decideAll(t *testing.T, paragraphs []string) string {
 	t.Helper()
 	var lists []string
@@ -36,8 +38,8 @@ func (h *benchHouse) awaitSigned(t *testing.T) {
 	harness.Settle(t, h.DSN)
 }
 
-// decidePackages has all rebuilders vote on the packages of one release and their relations, and
-// returns their list.
+// decidePackages lets all rebuilders vote on the packages of one release and on their
+// relations. It returns a Packages file that lists them.
 func (h *benchHouse) decidePackages(t *testing.T, source, version string, paragraphs []string) string {
 	t.Helper()
 	list := madeUpList(source, version, paragraphs)
@@ -56,7 +58,8 @@ func (h *benchHouse) decidePackages(t *testing.T, source, version string, paragr
 	return list
 }
 
-// madeUpList gives paragraphs one source, no epochs, and files whose content is their path.
+// madeUpList rewrites paragraphs into a Packages file in which all packages have the given
+// source, versions have no epoch, and each file's content is its path.
 func madeUpList(source, version string, paragraphs []string) string {
 	var list strings.Builder
 	for _, paragraph := range paragraphs {

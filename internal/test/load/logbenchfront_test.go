@@ -27,9 +27,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator/store"
 )
 
-// rekorFrontend answers requests of the Rekor v2 API with our log. It stands for all
-// who wait until their entry is under a checkpoint; the coordinator waits by
-// the same notifications.
+// rekorFrontend serves the Rekor v2 API on top of reprosign's log. Its requests wait until
+// a checkpoint covers their entry, using the same notifications as the coordinator.
 type rekorFrontend struct {
 	*store.Writer
 
@@ -38,26 +37,27 @@ type rekorFrontend struct {
 	appended chan pendingLeaf
 
 	mu      sync.Mutex
-	size    int64 // published
+	size    int64 // size of the published tree
 	waiting map[int64]chan logPosition
-	early   map[int64]logPosition // published before their client waited
+	early   map[int64]logPosition // entries published before their client began to wait
 }
 
-// logPosition is where an entry came to stand.
+// logPosition is the index of an entry, with the size and note of the checkpoint that
+// covers it.
 type logPosition struct {
 	index, size int64
 	note        []byte
 }
 
-// pendingLeaf is a leaf on its way into the outbox.
+// pendingLeaf is a leaf that waits to be inserted into the outbox.
 type pendingLeaf struct {
 	leaf []byte
-	id   chan int64 // closed without one if that failed
+	id   chan int64 // receives the leaf's id; closed without a value on failure
 }
 
 const (
-	// frontWriters append entries, each as many as wait in one transaction, as
-	// the coordinator appends the decisions that wait.
+	// frontWriters goroutines append entries. Each appends up to frontBatch waiting entries
+	// in one transaction, as the coordinator does with decisions.
 	frontWriters = 2
 	frontBatch   = 500
 )
@@ -103,7 +103,7 @@ func benchFront(ctx context.Context, t *testing.T, dir string) {
 	running.Wait()
 }
 
-// write appends what waits, until ctx ends.
+// write appends pending leaves in batches until ctx ends.
 func (f *rekorFrontend) write(ctx context.Context, t *testing.T) {
 	for {
 		var batch []pendingLeaf
@@ -154,13 +154,14 @@ func (f *rekorFrontend) append(ctx context.Context, batch []pendingLeaf) error {
 	}); err != nil {
 		return err
 	}
-	for hash, id := range ids { // durable only now
+	for hash, id := range ids { // the ids are reported only after the commit
 		byHash[hash].id <- id
 	}
 	return nil
 }
 
-// Publish tells those who wait where their entries came to stand.
+// Publish stores the checkpoint, and sends the waiting requests the positions of their
+// entries.
 func (f *rekorFrontend) Publish(ctx context.Context, tree coordinator.Tree, note []byte) error {
 	if err := f.Writer.Publish(ctx, tree, note); err != nil {
 		return err
@@ -189,7 +190,7 @@ func (f *rekorFrontend) Publish(ctx context.Context, tree coordinator.Tree, note
 	return rows.Err()
 }
 
-// await returns where a leaf came to stand, once that is published.
+// await blocks until a published checkpoint covers leaf, and returns its position.
 func (f *rekorFrontend) await(ctx context.Context, leaf int64) (logPosition, error) {
 	c := make(chan logPosition, 1)
 	f.mu.Lock()
@@ -218,7 +219,8 @@ func (f *rekorFrontend) add(w http.ResponseWriter, r *http.Request) {
 	_ = json.MarshalWrite(w, answer)
 }
 
-// log verifies an entry as the Rekor server does, appends it, waits and proves it.
+// log verifies an entry as a Rekor server does, appends it, and waits for its checkpoint.
+// It returns the response with the inclusion proof, and the HTTP status.
 func (f *rekorFrontend) log(r *http.Request) (any, int, error) {
 	var q struct {
 		Entry struct {

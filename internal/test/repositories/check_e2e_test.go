@@ -9,17 +9,18 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// scenario is something that happens to a new machine with the check enabled.
+// scenario is a test case that runs on a new machine with the install-time check enabled.
 type scenario struct {
 	name  string             // without commas: it is part of the path in Signed-By, where they separate values
 	only  policy.IndexFormat // empty for all package managers
-	flags []string           // of enable
+	flags []string           // for reprosign-verify enable
 	// second prepares a further source of the machine, which comes first. It may be nil.
 	second func(*trial) *thief
 	run    func(*trial)
 }
 
-// checkInstalls takes a package manager through all forgeries and all uses of the check.
+// checkInstalls runs the scenarios for manager's format in parallel subtests: both
+// forgeries and normal uses of the check.
 func checkInstalls(t *testing.T, manager packageManager) {
 	t.Helper()
 	h := newHistory(t, manager.format)

@@ -13,11 +13,13 @@ import (
 // packageManager is a program with which users upgrade their machines.
 type packageManager struct {
 	format policy.IndexFormat
-	// start sets up a new machine. It is called for each case, by several at a time.
+	// start sets up a new machine. It is called once for each test case, and must be safe
+	// for concurrent use.
 	start func(t *testing.T, s machineSetup) userMachine
 }
 
-// machineSetup is what a user's machine has at first. It must see all paths as they are.
+// machineSetup is the initial state of a user's machine. The machine must see all these
+// paths at the same locations as the test.
 type machineSetup struct {
 	programs  string   // directory with reprosign-verify
 	workspace string   // directory with the trust file and the packages
@@ -42,7 +44,7 @@ type source struct {
 	snapshot  string // apt's option of that name, or empty
 }
 
-// signedPart is what a package manager requires a signature on.
+// signedPart is the part of a repository on which a package manager requires a signature.
 type signedPart string
 
 const (

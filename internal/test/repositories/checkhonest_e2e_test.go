@@ -16,14 +16,14 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// stage is a copy of the repository as reprosign publish left it.
+// stage names a snapshot of the repository after one run of reprosign publish.
 type stage string
 
-// The stages, in their order. All but the last list world.
+// The stages, in the order of their publication. All but the last list the package world.
 const (
 	released   stage = "released"    // lists hello
 	withdrawn  stage = "withdrawn"   // an admin has withdrawn hello
-	lifted     stage = "lifted"      // the admins have lifted that, and it lists hello again
+	lifted     stage = "lifted"      // the admins have lifted the withdrawal, and hello is listed again
 	exempted   stage = "exempted"    // lists firmware
 	builtAlone stage = "built-alone" // lists solo in place of world
 )
@@ -31,8 +31,9 @@ const (
 // otherSuite is a suite of the policy whose decisions do not count for the repository.
 const otherSuite = "testing"
 
-// history is what an honest installation has published, and the packages that all cases share.
-// Users have its first policy. The second replaced the keys of the rebuilders, and raised the threshold from one.
+// history holds the repository stages that an honest installation has published, and the
+// packages that all test cases share. Users pin its first policy. The second policy
+// replaced the rebuilders' keys, and raised the threshold from one.
 type history struct {
 	*life
 
@@ -98,7 +99,8 @@ func addOtherSuite(p *policy.Policy) {
 	p.Publishers[0].Suites = append(p.Publishers[0].Suites, otherSuite)
 }
 
-// replaceRebuilderKeys gives all rebuilders of a policy the keys that follow from a word.
+// replaceRebuilderKeys gives each rebuilder in p a key that is derived from word, and
+// returns these keys.
 func replaceRebuilderKeys(t *testing.T, p *policy.Policy, word string) (keys []attest.SigningKey) {
 	t.Helper()
 	for i, r := range p.Rebuilders {
