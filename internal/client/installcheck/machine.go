@@ -69,7 +69,7 @@ func (m *Machine) stateFlag() []string {
 // other users cannot hold up the package manager.
 func (m *Machine) lock(ctx context.Context) (*durable.Locked, error) {
 	const activity = "waiting for another " + OwnPackage
-	ctx, done := m.limit(ctx, activity)
+	ctx, done := m.withStepTimeout(ctx, activity)
 	defer done()
 	locked, err := durable.Lock(ctx, filepath.Join(m.State, ".lock"), 0o600, func() { m.Waiting(activity) })
 	if errors.Is(err, durable.ErrInUse) {

@@ -38,13 +38,13 @@ func (s *survey) prepareNewIndexes(ctx context.Context) {
 func (s *survey) prepareOffline(ctx context.Context, x *source) error {
 	// If the index is from an additional mirror, that mirror has not been asked yet. A failure is reported
 	// only when the hook needs the mirror.
-	answered := x.owner.update(ctx, x.Location, x.Mirror) == nil
+	updated := x.owner.update(ctx, x.Location, x.Mirror) == nil
 	entries, err := s.likelyEntries(ctx, x.verified)
 	if err != nil {
 		return err
 	}
 	failures := x.obtainEvidenceInAdvance(ctx, slices.Collect(maps.Keys(entries)))
-	if !answered {
+	if !updated {
 		return nil
 	}
 	for file, reason := range failures {

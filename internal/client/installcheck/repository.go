@@ -65,7 +65,7 @@ type repository struct {
 
 	policyKeys, keyringKeys keySet // see policyKeysFile
 
-	mark     mark
+	mark     highWaterMark
 	markFile string // empty if no mark is stored
 
 	// These last for one command.

@@ -11,26 +11,26 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// mark says how much the machine has seen of a repository. Both numbers only grow.
+// highWaterMark says how much the machine has seen of a repository. Both numbers only grow.
 //
 // If a full disk keeps a command from storing a withdrawal or a policy, later commands must know that they lack
 // something, because the server may be unreachable by then, or serve older files. So the mark is stored as the name
 // of an empty file. Renaming that file needs neither a free block nor a free inode.
-type mark struct {
+type highWaterMark struct {
 	policy      uint64 // the newest serial
 	withdrawals int    // including the lifted withdrawals
 }
 
 const markFormat = "seen-policy-%d-withdrawals-%d"
 
-func (m mark) fileName() string { return fmt.Sprintf(markFormat, m.policy, m.withdrawals) }
+func (m highWaterMark) fileName() string { return fmt.Sprintf(markFormat, m.policy, m.withdrawals) }
 
-func (m mark) join(other mark) mark {
-	return mark{max(m.policy, other.policy), max(m.withdrawals, other.withdrawals)}
+func (m highWaterMark) merge(other highWaterMark) highWaterMark {
+	return highWaterMark{max(m.policy, other.policy), max(m.withdrawals, other.withdrawals)}
 }
 
 // knownMark returns the mark of the trust file and the notices that are in memory.
-func (r *repository) knownMark() mark {
+func (r *repository) knownMark() highWaterMark {
 	statements := map[attest.Digest]bool{}
 	// A lift counts in place of its withdrawal, because the repository then stops serving the withdrawal.
 	maps.Copy(statements, r.seen.Notices.Lifted)
@@ -39,7 +39,7 @@ func (r *repository) knownMark() mark {
 			statements[w.Statement] = true
 		}
 	}
-	return mark{r.chain.Newest().Serial, len(statements)}
+	return highWaterMark{r.chain.Newest().Serial, len(statements)}
 }
 
 // loadMark reads the stored mark. Earlier versions of this program stored none, and a backup that was restored
@@ -47,9 +47,9 @@ func (r *repository) knownMark() mark {
 func (r *repository) loadMark() error {
 	names, err := namesIn(r.path(""))
 	for _, name := range names {
-		var found mark
+		var found highWaterMark
 		if _, err := fmt.Sscanf(name, markFormat, &found.policy, &found.withdrawals); err == nil {
-			r.mark = r.mark.join(found)
+			r.mark = r.mark.merge(found)
 			r.markFile = name
 		}
 	}
@@ -58,7 +58,7 @@ func (r *repository) loadMark() error {
 
 // raiseMark records how much the machine now knows.
 func (r *repository) raiseMark() (err error) {
-	r.mark = r.mark.join(r.knownMark())
+	r.mark = r.mark.merge(r.knownMark())
 	name := r.mark.fileName()
 	switch r.markFile {
 	case name:

@@ -17,8 +17,8 @@ const (
 	maxWait = 5 * time.Minute
 )
 
-// limit returns the context for a step that depends on another program. The caller calls done after the step.
-func (m *Machine) limit(ctx context.Context, activity string) (_ context.Context, done func()) {
+// withStepTimeout returns the context for a step that depends on another program. The caller calls done after the step.
+func (m *Machine) withStepTimeout(ctx context.Context, activity string) (_ context.Context, done func()) {
 	timeout := failure.Newf(failure.Unavailable, "gave up after %v of %s", maxWait, activity)
 	ctx, cancel := context.WithTimeoutCause(ctx, maxWait, failure.Advise(timeout, "run ps -ef to find the process that hangs, end it, and retry"))
 	announcement := time.AfterFunc(longWait, func() { m.Waiting("still " + activity) })
@@ -28,9 +28,9 @@ func (m *Machine) limit(ctx context.Context, activity string) (_ context.Context
 	}
 }
 
-// waitForManager is [Machine.limit] for a step that runs programs of a package manager.
+// waitForManager is [Machine.withStepTimeout] for a step that runs programs of a package manager.
 func (m *Machine) waitForManager(ctx context.Context, manager policy.IndexFormat) (_ context.Context, done func()) {
-	return m.limit(ctx, "reading the settings and files of "+string(manager))
+	return m.withStepTimeout(ctx, "reading the settings and files of "+string(manager))
 }
 
 func (s *survey) waitForManager(ctx context.Context) (_ context.Context, done func()) {

@@ -90,16 +90,16 @@ func (c caller) isApt() bool { return c.program == "apt" || c.program == "apt-ge
 
 // settings returns the configuration of the caller.
 func (c caller) settings(ctx context.Context, scratch installcheck.Scratch) ([]setting, error) {
-	out, err := c.askConfig(ctx, scratch, "dump", "--no-empty", "--format", "%F=%V%n")
+	out, err := c.runAptConfig(ctx, scratch, "dump", "--no-empty", "--format", "%F=%V%n")
 	if err != nil {
 		return nil, err
 	}
 	return readSettings(strings.TrimSuffix(out, "\n")), nil
 }
 
-// askConfig runs apt-config with the caller's options and under the caller's name. apt chooses the settings
+// runAptConfig runs apt-config with the caller's options and under the caller's name. apt chooses the settings
 // below Binary:: by that name.
-func (c caller) askConfig(ctx context.Context, scratch installcheck.Scratch, args ...string) (string, error) {
+func (c caller) runAptConfig(ctx context.Context, scratch installcheck.Scratch, args ...string) (string, error) {
 	dir, err := scratch.MakeDir()
 	if err != nil {
 		return "", err
@@ -112,9 +112,9 @@ func (c caller) askConfig(ctx context.Context, scratch installcheck.Scratch, arg
 	}
 	tool := process.Tool{Program: link, Args: append(c.options(), args...), Dir: c.dir, Detached: true}
 	tool.Stdin = installcheck.NoInput()
-	out, complaint, err := tool.Output(ctx)
+	out, stderr, err := tool.Output(ctx)
 	if err != nil {
-		return "", fmt.Errorf("reading the settings of %s: %w: %s", c.program, err, sanitize(complaint))
+		return "", fmt.Errorf("reading the settings of %s: %w: %s", c.program, err, sanitize(stderr))
 	}
 	return out, nil
 }

@@ -52,7 +52,7 @@ func (c caller) onlyDownloads(ctx context.Context, scratch installcheck.Scratch)
 	if !c.isApt() {
 		return false, nil
 	}
-	answer, err := c.askConfig(ctx, scratch, "shell", "value", "APT::Get::Download-Only/b")
+	answer, err := c.runAptConfig(ctx, scratch, "shell", "value", "APT::Get::Download-Only/b")
 	if installcheck.IsDiskFault(err) {
 		return false, nil // this hook also runs after a removal, and could store no evidence anyway
 	}
