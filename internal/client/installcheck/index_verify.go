@@ -151,8 +151,8 @@ func (r *repository) downloadIndexEvidence(ctx context.Context, x *Index, signed
 	return rules, err
 }
 
-// verifyIndexEvidence returns what the newest policy says about an index, if the evidence verifies for a
-// suite.
+// verifyIndexEvidence verifies data as the evidence of signed in the named suite, and
+// returns the newest policy's rules for that index.
 func (r *repository) verifyIndexEvidence(data []byte, signed *signedIndex, suiteName string) (*policy.Index, error) {
 	bundle, err := evidence.ParseIndex(data)
 	if err != nil {

@@ -22,7 +22,8 @@ const (
 // file.
 type Keyring struct {
 	Certificates []issuer.Certificate
-	// Chosen says that the configuration of a source names this keyring, as apt's Signed-By does.
+	// Chosen is true if the configuration of a source names this keyring, as apt's
+	// Signed-By does.
 	Chosen bool
 }
 

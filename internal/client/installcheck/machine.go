@@ -65,8 +65,9 @@ func (m *Machine) stateFlag() []string {
 	return []string{"--state", m.State}
 }
 
-// lock keeps other processes from changing the state. Only its owner can open the file, so that
-// other users cannot hold up the package manager.
+// lock takes the exclusive lock on the state directory, and waits up to maxWait for it.
+// Only the owner can open the lock file, so that other users cannot block the package
+// manager.
 func (m *Machine) lock(ctx context.Context) (*durable.Locked, error) {
 	const activity = "waiting for another " + OwnPackage
 	ctx, done := m.withStepTimeout(ctx, activity)

@@ -17,7 +17,8 @@ const OwnPackage = "reprosign-verify"
 var (
 	ErrNotConfigured = errors.New("the package manager does not use this repository")
 	ErrTooLarge      = errors.New("the file is larger than allowed")
-	// ErrMissing has two causes, because servers such as Amazon S3 answer 403 for a missing file.
+	// ErrMissing also covers denied access, because servers such as Amazon S3 respond with
+	// 403 for a missing file.
 	ErrMissing = errors.New("missing from the repository, or the server denies access to it")
 )
 
@@ -35,7 +36,7 @@ type Manager interface {
 	// CheckHooks returns an error if the package manager's configuration keeps it from running the hooks of a
 	// command, although their files are in place.
 	CheckHooks(ctx context.Context, command []string) error
-	// Open returns what the package manager has downloaded, outside a transaction.
+	// Open returns the package manager's stored indexes, for use outside a transaction.
 	Open(ctx context.Context) (Store, error)
 	// Begin reads the input of the hook. It returns nil if there is nothing to check. An error stops
 	// the whole transaction, unless it wraps [ErrOnlyWarn].
@@ -46,27 +47,31 @@ type Manager interface {
 type Hook struct {
 	Path    string
 	Content []byte
-	// Optional says that packages are checked even without this file.
+	// Optional is true if packages are checked even without this file.
 	Optional bool
 }
 
 // Mirror downloads files of a repository, with the package manager's proxy and credentials.
 type Mirror interface {
-	// Fetch calls each once for every path, in any order and never concurrently. The paths are below
-	// the base URL. The error of a file wraps [ErrMissing], or [ErrTooLarge] above limit bytes, or says
-	// why the repository is unavailable. Memory does not grow with the number of files.
+	// Fetch downloads paths, which are relative to the base URL. It calls the function each
+	// exactly once for every path, in any order and never concurrently. The error for a
+	// file wraps [ErrMissing], or [ErrTooLarge] if the file exceeds limit bytes, or else
+	// reports why the repository is unavailable. Memory use must not grow with the number
+	// of files.
 	Fetch(ctx context.Context, paths []string, limit int64, each func(path string, data []byte, err error))
 }
 
-// Store is what a package manager has downloaded from its sources.
+// Store gives access to the indexes that a package manager has downloaded from its sources.
 type Store interface {
-	// Mirror returns the mirror that downloads files from a location. The error wraps [ErrNotConfigured].
+	// Mirror returns the mirror that downloads files from location. If the package manager
+	// does not use the location, the error wraps [ErrNotConfigured].
 	Mirror(location string) (Mirror, error)
 	// Indexes returns the index of every source, whether it is enabled or not, and even if nothing of it is stored.
 	Indexes() []*Index
-	// Read calls each for the entries of an index whose name is wanted. It compares the digests of the
-	// lists, and reads them as the signer does. With a nil wanted, it checks every field of every entry.
-	// If the index is already Checked, it may read only the wanted entries.
+	// Read calls the function each for the entries of x whose name satisfies wanted. It
+	// verifies the digests of the lists, and parses them as the signer does. If wanted is
+	// nil, it checks every field of every entry. If x.Checked is set, it may read only the
+	// wanted entries.
 	Read(x *Index, wanted func(name string) bool, each func(repoindex.Entry) error) error
 	// StrayLists returns the lists of an index whose digests are not in the signed text of its Release file.
 	StrayLists(x *Index) []List
@@ -92,8 +97,8 @@ type Index struct {
 	// Keyrings returns the keys that the package manager accepts for this source. If complete is false, it may
 	// accept further keys.
 	Keyrings func() (keyrings []Keyring, complete bool)
-	// Misconfigured says why the source's entry lets the user install no package, and what to change. It is
-	// usually empty.
+	// Misconfigured explains why the source's entry prevents installing any package, and
+	// how to fix it. It is usually empty.
 	Misconfigured string
 
 	Dir string
@@ -106,7 +111,8 @@ type Index struct {
 	Lists     []List
 	Extras    []string // all other stored files of the source, such as translations
 
-	// Checked says that Dir has the machine's own copy, which [Store.Read] has accepted as a whole.
+	// Checked is true if Dir holds the machine's own copy, which [Store.Read] has accepted
+	// as a whole.
 	Checked bool
 }
 
@@ -121,7 +127,7 @@ type List struct {
 // Version names a version of a package.
 type Version struct{ Name, Version string }
 
-// Transaction is what a package manager is about to do.
+// Transaction is a pending transaction of a package manager.
 type Transaction interface {
 	Store
 	Plan
@@ -134,7 +140,7 @@ type Transaction interface {
 	Reconsider(ctx context.Context, s Sources, refused map[*Package]error)
 }
 
-// Sources are the indexes of a [Store], sorted by who can have written them.
+// Sources are the indexes of a [Store], grouped by who may have written them.
 type Sources struct {
 	// Verified are the indexes of the enabled repositories.
 	Verified []*Index
@@ -148,7 +154,7 @@ type Sources struct {
 
 // Package is a file that is about to be installed.
 type Package struct {
-	Name, Version string        // as the package manager says; any text
+	Name, Version string        // as the package manager reports them; untrusted text
 	Path          string        // of the downloaded file
 	SHA256        attest.Digest // of that file; zero only with Err
 

@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// Limits of the evidence that is downloaded before anybody needs it. A file has about 15 KB.
+// Limits on the evidence that is downloaded in advance. The evidence of one file has about
+// 15 KB.
 const (
 	// smallIndex is the number of entries up to which the machine gets the evidence of all packages.
 	smallIndex = 256
@@ -36,8 +37,8 @@ func (s *survey) prepareNewIndexes(ctx context.Context) {
 // prepareOffline stores the evidence of the packages that the machine is likely to install from a verified
 // index. A package without valid evidence is no error here, because the hook explains its refusal.
 func (s *survey) prepareOffline(ctx context.Context, x *source) error {
-	// If the index is from an additional mirror, that mirror has not been asked yet. A failure is reported
-	// only when the hook needs the mirror.
+	// If the index is from an additional mirror, the trust file has not been fetched from
+	// there yet. A failure is reported only when the hook needs the mirror.
 	updated := x.owner.update(ctx, x.Location, x.Mirror) == nil
 	entries, err := s.likelyEntries(ctx, x.verified)
 	if err != nil {

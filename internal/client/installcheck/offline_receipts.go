@@ -16,15 +16,18 @@ import (
 // receiptsDir has the receipts of each source, in a file that is named by the ID of its index.
 const receiptsDir = "receipts"
 
-// receipts say which stored evidence has verified, so that a refresh need not verify all of it again to find out
-// what to download. No package passes because of a receipt: an installation always verifies the evidence itself.
+// receipts is a cache that records which stored evidence has verified, so that a refresh
+// need not verify all of it again to decide what to download. It is unrelated to the
+// coordinator's receipts. No package passes because of a receipt: an installation always
+// verifies the evidence itself.
 type receipts struct {
 	Conditions attest.Digest                   `json:"conditions"` // see [source.conditions]
 	Evidence   map[attest.Digest]attest.Digest `json:"evidence"`   // the SHA-256 of each file's evidence
 }
 
-// conditions returns a digest of everything but the evidence on which [source.verifyPackageEvidence] depends. It
-// also covers the keys that this method learns, so that the machine learns them again if it has lost them.
+// conditions returns a digest of the inputs of [source.verifyPackageEvidence] other than
+// the evidence. It also covers the keys that verification adds to policyKeys, so that the
+// machine learns them again if it has lost them.
 func (x *source) conditions() (attest.Digest, error) {
 	r := x.owner
 	trust, err := r.trust.Encode()
@@ -42,7 +45,8 @@ func (x *source) conditions() (attest.Digest, error) {
 
 func (x *source) receiptsPath() string { return x.owner.path(filepath.Join(receiptsDir, x.ID)) }
 
-// readReceipts returns nothing if the receipts are unreadable, or were made under other conditions.
+// readReceipts returns the stored receipts. It returns nil if they are unreadable, or were
+// made under other conditions.
 func (x *source) readReceipts() map[attest.Digest]attest.Digest {
 	var stored receipts
 	if err := readJSON(x.receiptsPath(), &stored); err != nil {
@@ -55,7 +59,8 @@ func (x *source) readReceipts() map[attest.Digest]attest.Digest {
 	return stored.Evidence
 }
 
-// storeReceipts does not sync the file to disk, because damaged receipts only cost time.
+// storeReceipts stores verified as the receipts of x. It does not sync the file to disk,
+// because damaged receipts only cost time.
 func (x *source) storeReceipts(verified map[attest.Digest]attest.Digest) error {
 	conditions, err := x.conditions()
 	if err != nil {

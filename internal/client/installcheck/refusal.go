@@ -77,7 +77,8 @@ func (m *Machine) recordPassed() error {
 	return writeJSON(m.refusalPath(), last)
 }
 
-// describeRefusal returns nil if the transaction may continue.
+// describeRefusal converts the result of [Machine.Check] into a [Refusal]. It returns nil
+// if the transaction may continue.
 func describeRefusal(verdicts []Verdict, checkErr error) *Refusal {
 	if errors.Is(checkErr, ErrOnlyWarn) {
 		return nil

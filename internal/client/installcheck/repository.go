@@ -69,12 +69,12 @@ type repository struct {
 	markFile string // empty if no mark is stored
 
 	// These last for one command.
-	updated      map[string]error // the result of update for each location that was asked
+	updated      map[string]error // the result of update for each location that was tried
 	unresponsive map[string]bool  // the locations that were unavailable after update had waited long for them
 	home         *Index           // an index at Location, if the package manager has such a source
 	needed       map[string]bool  // names of the evidence files that were looked for
-	unstored     error            // why update could not store what a server has
-	warned       bool             // the user knows that the trust file may be old
+	unstored     error            // why update could not store the server's data
+	warned       bool             // warnOfStaleTrust has already warned
 }
 
 func (m *Machine) newRepository(name string) *repository {

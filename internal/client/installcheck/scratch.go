@@ -21,11 +21,12 @@ const (
 	probeBytes = 16 << 10
 )
 
-// ErrNoRoom says that the check, or a program that it has started, could not write its temporary files.
+// ErrNoRoom means that the check, or a program that it has started, could not write its
+// temporary files.
 var ErrNoRoom = errors.New("there is no room for temporary files")
 
-// Scratch makes temporary directories. apt and pacman can install packages while /tmp is full or read-only, so
-// the check has further places.
+// Scratch creates temporary directories. apt and pacman can install packages while /tmp is
+// full or read-only, so Scratch also tries other locations.
 type Scratch struct {
 	State string // see [Machine]; it may be empty
 }
@@ -69,8 +70,9 @@ func roomIn(dir string) uint64 {
 // HasAmpleRoom reports whether a directory has so much room that a failure there must have had another cause.
 func HasAmpleRoom(dir string) bool { return roomIn(dir) == ampleBytes }
 
-// CheckRoom returns an error that wraps [ErrNoRoom] if a directory of [Scratch.MakeDir] is full. In doubt it
-// writes a file, because root may use blocks that do not count as free.
+// CheckRoom returns an error that wraps [ErrNoRoom] if dir, a directory from
+// [Scratch.MakeDir], is full. If little space is reported, it tests by writing a file,
+// because root may use blocks that do not count as free.
 func CheckRoom(dir string) error {
 	if HasAmpleRoom(dir) {
 		return nil

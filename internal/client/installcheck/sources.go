@@ -13,7 +13,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/issuer"
 )
 
-// survey has the stored indexes of one package manager, sorted by who can have written them.
+// survey classifies the stored indexes of one package manager. checked has the indexes that
+// the holder of an enabled repository's key may have written, which must verify. others has
+// the remaining stored indexes.
 type survey struct {
 	store   Store
 	enabled []*repository // of this package manager
@@ -23,7 +25,7 @@ type survey struct {
 	configured []*Index // of all sources, even if nothing is stored
 
 	strays   []error             // one for each stray list that was found
-	upcoming map[string][]string // the versions of each name in [Store.Upcoming], once that was asked
+	upcoming map[string][]string // caches [Store.Upcoming], as versions by name; nil until needed
 }
 
 // source is a stored index that may have been written with the keys of an enabled repository.
@@ -40,7 +42,7 @@ type source struct {
 	signed   *signedIndex
 	owner    *repository
 	pinned   attest.Digest // the policy that the owner trusted at that time
-	rules    *policy.Index // what the newest policy says about the index
+	rules    *policy.Index // the newest policy's rules for the index
 	verified *Index        // the machine's own copy
 	isNew    bool          // the copy was made just now
 }
@@ -133,7 +135,8 @@ func (s *survey) checkForeign(signature []byte) error {
 	return r.adviseOfTheft(failure.Advise(err, "if that source belongs to the same admins, enable it too"))
 }
 
-// sources returns the survey for a [Transaction], after the indexes were verified.
+// sources returns the survey's indexes in the form that a [Transaction] takes. Call it
+// after the indexes were verified.
 func (s *survey) sources() Sources {
 	all := Sources{Others: s.others, CheckForeign: s.checkForeign}
 	for _, x := range s.checked {

@@ -23,7 +23,8 @@ type Status struct {
 	Log       string        `json:"log"`       // the origin of that policy's log
 	Checksum  attest.Digest `json:"checksum"`  // of the trust file with that policy; see [verify.TrustChecksum]
 	Threshold int           `json:"threshold"` // operators that this policy requires
-	// Problems say why packages are not checked, why all are refused, or why the last index was refused.
+	// Problems explain why packages are not checked, why all are refused, or why the last
+	// index was refused.
 	Problems []string `json:"problems,omitzero"`
 	Warnings []string `json:"warnings,omitzero"`
 }

@@ -33,8 +33,8 @@ func isConflict(err error) bool {
 	return found
 }
 
-// update downloads the trust file and the notices from a location, and stores what is new. It asks each
-// location only once per command. Later calls return the first result.
+// update downloads the trust file and the notices from location, and stores any changes. It
+// contacts each location only once per command; later calls return the first result.
 func (r *repository) update(ctx context.Context, location string, mirror Mirror) error {
 	if err, asked := r.updated[location]; asked {
 		return err

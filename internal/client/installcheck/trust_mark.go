@@ -11,11 +11,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// highWaterMark says how much the machine has seen of a repository. Both numbers only grow.
+// highWaterMark records the newest policy and the number of withdrawals that the machine
+// has seen of a repository. Both numbers only grow.
 //
-// If a full disk keeps a command from storing a withdrawal or a policy, later commands must know that they lack
-// something, because the server may be unreachable by then, or serve older files. So the mark is stored as the name
-// of an empty file. Renaming that file needs neither a free block nor a free inode.
+// If a full disk prevents a command from storing a withdrawal or a policy, later commands
+// must detect the loss, because the server may be unreachable by then, or serve older
+// files. So the mark is stored as the name of an empty file. Renaming that file needs
+// neither a free block nor a free inode.
 type highWaterMark struct {
 	policy      uint64 // the newest serial
 	withdrawals int    // including the lifted withdrawals
@@ -56,7 +58,8 @@ func (r *repository) loadMark() error {
 	return err
 }
 
-// raiseMark records how much the machine now knows.
+// raiseMark raises the stored mark to cover the trust file and the notices that are in
+// memory.
 func (r *repository) raiseMark() (err error) {
 	r.mark = r.mark.merge(r.knownMark())
 	name := r.mark.fileName()

@@ -17,7 +17,9 @@ const (
 	maxWait = 5 * time.Minute
 )
 
-// withStepTimeout returns the context for a step that depends on another program. The caller calls done after the step.
+// withStepTimeout returns a context that ends after maxWait, for a step that depends on
+// another program. After longWait, it reports activity through m.Waiting. The caller must
+// call done after the step.
 func (m *Machine) withStepTimeout(ctx context.Context, activity string) (_ context.Context, done func()) {
 	timeout := failure.Newf(failure.Unavailable, "gave up after %v of %s", maxWait, activity)
 	ctx, cancel := context.WithTimeoutCause(ctx, maxWait, failure.Advise(timeout, "run ps -ef to find the process that hangs, end it, and retry"))
@@ -28,7 +30,8 @@ func (m *Machine) withStepTimeout(ctx context.Context, activity string) (_ conte
 	}
 }
 
-// waitForManager is [Machine.withStepTimeout] for a step that runs programs of a package manager.
+// waitForManager is [Machine.withStepTimeout] for a step that runs programs of a package
+// manager. It does not block.
 func (m *Machine) waitForManager(ctx context.Context, manager policy.IndexFormat) (_ context.Context, done func()) {
 	return m.withStepTimeout(ctx, "reading the settings and files of "+string(manager))
 }

@@ -30,7 +30,7 @@ func parseAddress(text string) address {
 	return a
 }
 
-// String leaves out the credentials.
+// String returns the URL without the credentials.
 func (a address) String() string {
 	if a.host == "" {
 		return a.scheme + ":" + a.path

@@ -40,8 +40,8 @@ func (m Manager) Locate(ctx context.Context, given string) (string, error) {
 	return "", err
 }
 
-// Open implements [installcheck.Manager]. If a hook of apt or apt-get runs this program, the settings of
-// that command count, such as the proxy on its command line.
+// Open implements [installcheck.Manager]. If a hook of apt or apt-get runs this program, it
+// uses the settings of that command, such as the proxy on its command line.
 func (m Manager) Open(ctx context.Context) (installcheck.Store, error) {
 	c := findCaller()
 	if !c.isApt() {
