@@ -17,8 +17,7 @@ func (f *Follower) DecidedFile(suite, name string) (sha256 attest.Digest, ok boo
 }
 
 // DecidedWith reports whether the decided file called name in suite has the given SHA-512.
-// Unlike [Follower.DecidedFile], it and the following methods do not ignore a decision that
-// came too late.
+// Unlike [Follower.DecidedFile], it does not ignore a decision that came too late.
 func (f *Follower) DecidedWith(suite, name string, sha512 attest.Digest512) bool {
 	o, known := f.state.names[suite][name]
 	return known && f.state.sha512s[o.file] == contentKeyOf(sha512)

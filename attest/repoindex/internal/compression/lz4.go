@@ -11,7 +11,7 @@ import (
 
 // Flags of an lz4 frame.
 const (
-	lz4Fixed         = 0xe3 // the version, independent blocks, a reserved bit, a dictionary
+	lz4Fixed         = 0xe3 // mask of the version, block independence, reserved and dictionary bits
 	lz4Independent   = 0x60 // the value that the bits of lz4Fixed must have
 	lz4BlockChecksum = 0x10
 	lz4ContentSize   = 0x08
