@@ -95,7 +95,7 @@ var indexOnlyFields = []string{"filename", "size", "md5sum", "sha1", "sha256", "
 // namingFields identify a package. dpkg reads their names in any case, but not every client does.
 var namingFields = []string{"Package", "Version", "Architecture", "Source"}
 
-func (a apt) list(content io.Reader, name string, d packaging.Description, fields deb822.Paragraph) (indexEntry, error) {
+func (a apt) newEntry(content io.Reader, name string, d packaging.Description, fields deb822.Paragraph) (indexEntry, error) {
 	sha256, size, err := osfile.ReadDigest(content)
 	if err != nil {
 		return indexEntry{}, err

@@ -51,7 +51,7 @@ func (r *Repository) CarryOver(file string, isRenewal bool) (bool, error) {
 	for _, l := range old {
 		r.replaced = append(r.replaced, l.file)
 	}
-	r.list(p, old)
+	r.insertEntry(p, old)
 	return true, nil
 }
 

@@ -195,7 +195,7 @@ func (r *Repository) publish() error {
 	}
 	r.replaced = gone
 	r.warnIfSecondNameIsStale()
-	return r.forgetRelisted()
+	return r.resetRelisted()
 }
 
 func (r *Repository) moveAdded() error { return r.moveAddedFrom(pendingDir) }

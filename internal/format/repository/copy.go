@@ -77,7 +77,7 @@ func (r *Repository) copiedLinks() ([]string, error) {
 		if err != nil {
 			copied = append(copied, link)
 		} else if target != r.linkTarget(file) && !sameFile(path, r.inIndexes(currentLink, file)) {
-			return nil, r.foreign(link)
+			return nil, r.foreignPathError(link)
 		}
 	}
 	return copied, nil
@@ -89,8 +89,8 @@ func sameFile(a, b string) bool {
 	return errA == nil && errB == nil && os.SameFile(first, second)
 }
 
-// foreign returns the error for a name that another tool has taken.
-func (r *Repository) foreign(link string) error {
+// foreignPathError returns the error for a name that another tool has taken.
+func (r *Repository) foreignPathError(link string) error {
 	err := fmt.Errorf("%s was not created by this program; move it elsewhere, or choose another directory for the repository", link)
 	if r.format.SignerReadsPackages {
 		return failure.Advise(err, "to bring the packages of its index along, name them all, and pass --keep all (docs/guides/rpm.md#bring-along-your-packages)")
@@ -113,7 +113,7 @@ func (r *Repository) hasEvidence(dir string) bool {
 // the index itself. The first upload of a repository leaves such parts if it is interrupted.
 func (r *Repository) setAsideIncomplete(copied []string) error {
 	if !r.toRestore {
-		return failure.Advise(r.foreign(copied[0]), "if it is left from an interrupted upload, pass --restore instead")
+		return failure.Advise(r.foreignPathError(copied[0]), "if it is left from an interrupted upload, pass --restore instead")
 	}
 	aside, err := os.MkdirTemp(r.indexes, "incomplete-")
 	if err != nil {
@@ -131,10 +131,10 @@ func (r *Repository) setAsideIncomplete(copied []string) error {
 // directory of indexes, which an upload may have left out.
 func (r *Repository) adoptServed(copied []string) error {
 	if !r.writer.isOwnIndex(r.servedDir()) {
-		return r.foreign(copied[0])
+		return r.foreignPathError(copied[0])
 	}
 	if !r.hasEvidence(r.servedDir()) {
-		return failure.Advise(r.foreign(copied[0]), "if this is a copy of a published repository, it lacks %s; download it again instead, with all its files",
+		return failure.Advise(r.foreignPathError(copied[0]), "if this is a copy of a published repository, it lacks %s; download it again instead, with all its files",
 			r.format.EvidencePath(filepath.Join(r.servedDir(), r.writer.indexName())))
 	}
 	if err := r.writer.repair(r.servedDir()); err != nil {
@@ -204,15 +204,15 @@ func (r *Repository) newestSigned() string {
 	if c, err := r.readChange(); err == nil {
 		limit = c.Number
 	}
-	n, found := r.highest(func(n int) bool { return n < limit && r.hasEvidence(r.indexDir(n)) })
+	n, found := r.highestIndexNumber(func(n int) bool { return n < limit && r.hasEvidence(r.indexDir(n)) })
 	if !found {
 		return ""
 	}
 	return r.indexDir(n)
 }
 
-// highest returns the highest number of a stored index that fits.
-func (r *Repository) highest(fits func(n int) bool) (highest int, found bool) {
+// highestIndexNumber returns the highest number of a stored index that fits.
+func (r *Repository) highestIndexNumber(fits func(n int) bool) (highest int, found bool) {
 	entries, _ := os.ReadDir(r.indexes) // a copy may lack the directory
 	for _, e := range entries {
 		if n, err := strconv.Atoi(e.Name()); err == nil && n >= highest && fits(n) {
@@ -259,7 +259,7 @@ func (r *Repository) numberFor(dir string) (int, error) {
 	if c.Number > 0 && !c.Date.Before(date) {
 		return c.Number - 1, nil
 	}
-	n, _ := r.highest(func(int) bool { return true })
+	n, _ := r.highestIndexNumber(func(int) bool { return true })
 	return n + 1, os.RemoveAll(r.inIndexes(pendingDir))
 }
 

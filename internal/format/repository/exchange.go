@@ -34,7 +34,7 @@ func (r *Repository) addBesideOthers(from string) error {
 	if err != nil {
 		return err
 	}
-	others := r.named(p.name)
+	others := r.entriesNamed(p.name)
 	if slices.ContainsFunc(others, p.hasSameText) {
 		return r.add(from, p, []indexEntry{p}) // This repairs the file if it is missing or damaged.
 	}

@@ -27,7 +27,7 @@ func (r *Repository) ListedByAll() (map[string]bool, error) {
 	indexes = append(indexes, published...)
 	listed := map[string]bool{}
 	for _, index := range indexes {
-		if err := r.noteListed(index, listed); err != nil {
+		if err := r.collectListed(index, listed); err != nil {
 			return nil, fmt.Errorf("%s: %w", index, err)
 		}
 	}
@@ -46,8 +46,8 @@ func (r *Repository) pendingIndexes() []string {
 	return indexes
 }
 
-// noteListed adds the files of the index at a path to listed.
-func (r *Repository) noteListed(index string, listed map[string]bool) error {
+// collectListed adds the files of the index at a path to listed.
+func (r *Repository) collectListed(index string, listed map[string]bool) error {
 	return r.eachListed(index, func(e repoindex.Entry) error {
 		listed[path.Clean(e.File)] = true
 		return nil

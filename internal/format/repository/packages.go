@@ -80,7 +80,7 @@ func (r *Repository) readFile(from string) (indexEntry, packaging.Description, e
 	if err != nil {
 		return indexEntry{}, packaging.Description{}, err
 	}
-	p, err := r.writer.list(f, name, d, fields)
+	p, err := r.writer.newEntry(f, name, d, fields)
 	return p, d, err
 }
 
@@ -113,13 +113,13 @@ func (r *Repository) add(from string, p indexEntry, old []indexEntry) error {
 	// stays may have the same file name, because that name has no epoch.
 	hasSameFile := func(l indexEntry) bool { return l.file == p.file }
 	mayReplaceFile := !r.toRestore && slices.ContainsFunc(old, hasSameFile)
-	if !isListed && !mayReplaceFile && slices.ContainsFunc(r.named(p.name), hasSameFile) {
+	if !isListed && !mayReplaceFile && slices.ContainsFunc(r.entriesNamed(p.name), hasSameFile) {
 		return otherContentError(p.file)
 	}
-	if err := r.take(from, p.file, isListed); err != nil {
+	if err := r.stagePackage(from, p.file, isListed); err != nil {
 		return err
 	}
-	if err := r.takeSignature(from+".sig", p.file+".sig"); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := r.stageSignature(from+".sig", p.file+".sig"); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	r.given = append(r.given, p.file)
@@ -134,7 +134,7 @@ func (r *Repository) add(from string, p indexEntry, old []indexEntry) error {
 			r.downgrades = append(r.downgrades, Downgrade{path.Base(p.file), path.Base(l.file)})
 		}
 	}
-	r.list(p, old)
+	r.insertEntry(p, old)
 	r.entered = append(r.entered, p.file)
 	return nil
 }
@@ -175,9 +175,9 @@ func (r *Repository) Path(file string) string {
 	return r.inIndexes(draftDir, addedFiles, path.Base(file))
 }
 
-// take copies a package into the draft. Its name in the repository stands for the same bytes for ever.
+// stagePackage copies a package into the draft. Its name in the repository stands for the same bytes for ever.
 // isListed says that the index lists exactly this package, so a file with other content is damaged.
-func (r *Repository) take(from, name string, isListed bool) error {
+func (r *Repository) stagePackage(from, name string, isListed bool) error {
 	data, err := os.Open(from)
 	if err != nil {
 		return err
@@ -185,13 +185,13 @@ func (r *Repository) take(from, name string, isListed bool) error {
 	defer data.Close()
 	old, err := os.Open(r.Path(name))
 	if errors.Is(err, fs.ErrNotExist) {
-		return r.copyIn(data, name)
+		return r.stageFile(data, name)
 	}
 	if err != nil {
 		return err
 	}
 	defer old.Close()
-	if equal(data, old) {
+	if sameContent(data, old) {
 		return nil
 	}
 	if !isListed {
@@ -200,25 +200,25 @@ func (r *Repository) take(from, name string, isListed bool) error {
 	if _, err := data.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	return r.copyIn(data, name)
+	return r.stageFile(data, name)
 }
 
 func otherContentError(file string) error {
 	return fmt.Errorf("%s is in the repository with other content; build the new content with a new version, which must differ in more than its epoch", file)
 }
 
-// takeSignature copies a signature into the draft. It replaces the one that is there: a package
+// stageSignature copies a signature into the draft. It replaces the one that is there: a package
 // outlives the key that signed it first.
-func (r *Repository) takeSignature(from, name string) error {
+func (r *Repository) stageSignature(from, name string) error {
 	data, err := os.Open(from)
 	if err != nil {
 		return err
 	}
 	defer data.Close()
-	return r.copyIn(data, name)
+	return r.stageFile(data, name)
 }
 
-func (r *Repository) copyIn(data io.Reader, name string) error {
+func (r *Repository) stageFile(data io.Reader, name string) error {
 	// The draft has no directories, and the name of an rpm leaves out its epoch.
 	isNamesake := func(added string) bool { return added != name && path.Base(added) == path.Base(name) }
 	if slices.ContainsFunc(r.change.Added, isNamesake) {
@@ -236,8 +236,8 @@ func (r *Repository) copyIn(data io.Reader, name string) error {
 	return nil
 }
 
-// equal reports whether two files have the same content.
-func equal(a, b io.Reader) bool {
+// sameContent reports whether two files have the same content.
+func sameContent(a, b io.Reader) bool {
 	first, _, errA := osfile.ReadDigest(a)
 	second, _, errB := osfile.ReadDigest(b)
 	return errA == nil && errB == nil && first == second

@@ -132,7 +132,7 @@ func (p pacman) links() map[string]string {
 
 // databaseFields are the fields of an entry in the order of repo-add, and what a package
 // calls them. Those without a name there come from the file itself.
-var databaseFields = []struct{ field, own string }{
+var databaseFields = []struct{ field, pkginfoKey string }{
 	{"FILENAME", ""},
 	{"NAME", "pkgname"},
 	{"BASE", "pkgbase"},
@@ -162,10 +162,12 @@ var singleFields = []string{"DESC", "ISIZE", "URL", "BUILDDATE", "PACKAGER"}
 // blanks become one space in a list, as with repo-add and in the relations that rebuilders vote on.
 var blanks = regexp.MustCompile(`[[:space:]]+`)
 
-// likeField reports whether a line looks like the name of a field. The signer refuses it as a value.
-func likeField(line string) bool { return strings.HasPrefix(line, "%") && strings.HasSuffix(line, "%") }
+// looksLikeFieldName reports whether a line looks like the name of a field. The signer refuses it as a value.
+func looksLikeFieldName(line string) bool {
+	return strings.HasPrefix(line, "%") && strings.HasSuffix(line, "%")
+}
 
-func (p pacman) list(content io.Reader, file string, d packaging.Description, fields deb822.Paragraph) (indexEntry, error) {
+func (p pacman) newEntry(content io.Reader, file string, d packaging.Description, fields deb822.Paragraph) (indexEntry, error) {
 	sha256, size, err := osfile.ReadDigest(content)
 	if err != nil {
 		return indexEntry{}, err
@@ -173,19 +175,19 @@ func (p pacman) list(content io.Reader, file string, d packaging.Description, fi
 	values := map[string][]string{"FILENAME": {file}, "CSIZE": {strconv.FormatInt(size, 10)}, "SHA256SUM": {sha256.String()}}
 	var text strings.Builder
 	for _, f := range databaseFields {
-		for _, said := range fields {
-			if f.own == "" || said.Name != f.own || said.Value == "" {
+		for _, given := range fields {
+			if f.pkginfoKey == "" || given.Name != f.pkginfoKey || given.Value == "" {
 				continue
 			}
-			if likeField(said.Value) {
-				said.Value = `"` + said.Value + `"`
+			if looksLikeFieldName(given.Value) {
+				given.Value = `"` + given.Value + `"`
 			}
 			if slices.Contains(singleFields, f.field) {
 				values[f.field] = nil // the last one counts, as for repo-add
 			} else {
-				said.Value = blanks.ReplaceAllString(said.Value, " ")
+				given.Value = blanks.ReplaceAllString(given.Value, " ")
 			}
-			values[f.field] = append(values[f.field], said.Value)
+			values[f.field] = append(values[f.field], given.Value)
 		}
 		if len(values[f.field]) > 0 {
 			fmt.Fprintf(&text, "%%%s%%\n%s\n\n", f.field, strings.Join(values[f.field], "\n"))
@@ -195,7 +197,7 @@ func (p pacman) list(content io.Reader, file string, d packaging.Description, fi
 }
 
 func (p pacman) parse(l indexEntry) (entry repoindex.Entry, err error) {
-	database, err := archive([]indexEntry{l}, time.Time{}, false)
+	database, err := encodeDatabase([]indexEntry{l}, time.Time{}, false)
 	if err != nil {
 		return entry, err
 	}
@@ -291,11 +293,11 @@ func (p pacman) write(dir string, packages []indexEntry, _ deb822.Paragraph, dat
 			return fmt.Errorf("listing the files in %s: %w", l.file, err)
 		}
 	}
-	database, err := archive(packages, date, false)
+	database, err := encodeDatabase(packages, date, false)
 	if err != nil {
 		return err
 	}
-	files, err := archive(packages, date, true)
+	files, err := encodeDatabase(packages, date, true)
 	if err == nil {
 		files, err = gzipped(files)
 	}
@@ -305,9 +307,9 @@ func (p pacman) write(dir string, packages []indexEntry, _ deb822.Paragraph, dat
 	return durable.ReplaceAll(webfile.File(filepath.Join(dir, p.name+".files"), files), webfile.File(filepath.Join(dir, p.indexName()), database))
 }
 
-// archive returns a database. Its members have the date, because the same bytes are not
+// encodeDatabase returns a database. Its members have the date, because the same bytes are not
 // signed twice, and a repository may return to the packages that it had before.
-func archive(packages []indexEntry, date time.Time, withFiles bool) ([]byte, error) {
+func encodeDatabase(packages []indexEntry, date time.Time, withFiles bool) ([]byte, error) {
 	const directoryMode, fileMode = 0o755, 0o644
 	var database bytes.Buffer
 	members := tar.NewWriter(&database)
@@ -359,7 +361,7 @@ func contentsOf(file string) (string, error) {
 	}
 	var lines []string
 	err = eachMember(unpacked, func(h *tar.Header, _ io.Reader) error {
-		if name := h.Name; name != "" && name[0] != '.' && !likeField(name) && !strings.ContainsFunc(name, unicode.IsControl) {
+		if name := h.Name; name != "" && name[0] != '.' && !looksLikeFieldName(name) && !strings.ContainsFunc(name, unicode.IsControl) {
 			lines = append(lines, name+"\n")
 		}
 		return nil

@@ -109,8 +109,8 @@ func writeTimes(file string, since map[string]time.Time) error {
 	return webfile.File(file, data).Write()
 }
 
-// forgetRelisted lets a file that returns to the index wait anew when it leaves again.
-func (r *Repository) forgetRelisted() error {
+// resetRelisted lets a file that returns to the index wait anew when it leaves again.
+func (r *Repository) resetRelisted() error {
 	since := r.readUnlisted()
 	before := len(since)
 	for _, p := range r.packages {
@@ -125,7 +125,7 @@ func (r *Repository) forgetRelisted() error {
 // Prune deletes the packages of the pool, with their signatures, that a call found unlisted at least age
 // ago. It counts the other unlisted packages as waiting. listed is from [Repository.ListedByAll].
 func (r *Repository) Prune(listed map[string]bool, now time.Time, age time.Duration) (deleted []string, waiting int, err error) {
-	due, stay, err := r.unlisted(listed, now, age)
+	due, stay, err := r.findUnlisted(listed, now, age)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -136,8 +136,8 @@ func (r *Repository) Prune(listed map[string]bool, now time.Time, age time.Durat
 	return deleted, len(stay), r.writeUnlisted(stay)
 }
 
-// unlisted returns the packages of the pool that are due for deletion, and since when the others are unlisted.
-func (r *Repository) unlisted(listed map[string]bool, now time.Time, age time.Duration) (due []string, stay map[string]time.Time, _ error) {
+// findUnlisted returns the packages of the pool that are due for deletion, and since when the others are unlisted.
+func (r *Repository) findUnlisted(listed map[string]bool, now time.Time, age time.Duration) (due []string, stay map[string]time.Time, _ error) {
 	needed := map[string]bool{}
 	for file := range listed {
 		needed[path.Clean(file)] = true

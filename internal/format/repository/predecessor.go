@@ -48,7 +48,7 @@ func (r *Repository) Predecessor() (*Predecessor, error) {
 	}
 	p := &Predecessor{Dir: r.servedDir()}
 	if err := r.readPredecessor(p); err != nil {
-		return nil, fmt.Errorf("reading the index in %s: %w; %w", p.Dir, err, r.foreign(r.writer.servedDir()))
+		return nil, fmt.Errorf("reading the index in %s: %w; %w", p.Dir, err, r.foreignPathError(r.writer.servedDir()))
 	}
 	return p, nil
 }

@@ -69,8 +69,8 @@ func PreviewPackages(files []PackageFile, isFromTag bool) Preview {
 }
 
 const (
-	uncoverable = "an index for %s with the rule all would refuse the package %.80q: %v"
-	clash       = "publish would refuse %s together with %s, because both are %s for the same machines; build only one of them, or give each its own package name"
+	uncoverableWarning = "an index for %s with the rule all would refuse the package %.80q: %v"
+	clashWarning       = "publish would refuse %s together with %s, because both are %s for the same machines; build only one of them, or give each its own package name"
 )
 
 // compareRPMs is [Preview.tryToList] for all rpms of a release. Their entries depend on their signatures, so it
@@ -80,10 +80,10 @@ func (p *Preview) compareRPMs(files []PackageFile) {
 	for i, file := range files {
 		descriptions = append(descriptions, file.Description)
 		if err := file.checkVersionInName(); err != nil {
-			p.warnf(uncoverable, policy.IndexRPM, file.Name, err)
+			p.warnf(uncoverableWarning, policy.IndexRPM, file.Name, err)
 		}
 		if rival := slices.IndexFunc(files[:i], file.clashesWith); rival >= 0 {
-			p.warnf(clash, filepath.Base(file.Path), filepath.Base(files[rival].Path), file.Name)
+			p.warnf(clashWarning, filepath.Base(file.Path), filepath.Base(files[rival].Path), file.Name)
 		}
 	}
 	p.Warnings = append(p.Warnings, WarnOfDistributions(descriptions, nil)...)
@@ -116,21 +116,21 @@ func (p *Preview) tryToList(r *Repository, file PackageFile, isFromTag bool) {
 		p.warnf("publish would refuse a package: %v", err)
 		return
 	}
-	entry, _ := r.writer.list(strings.NewReader("any content"), name, file.Description, namingFieldsOf(file.Description)) // Only reading could fail.
+	entry, _ := r.writer.newEntry(strings.NewReader("any content"), name, file.Description, namingFieldsOf(file.Description)) // Only reading could fail.
 	if err := r.checkCoverable(entry, file, isFromTag); err != nil {
-		p.warnf(uncoverable, r.format.Name, file.Name, err)
+		p.warnf(uncoverableWarning, r.format.Name, file.Name, err)
 	}
 	old := r.replacedBy(entry)
 	if rival, found := r.findGiven(entry, old); found {
-		p.warnf(clash, name, path.Base(rival.file), file.Name)
+		p.warnf(clashWarning, name, path.Base(rival.file), file.Name)
 		return
 	}
-	r.list(entry, old)
+	r.insertEntry(entry, old)
 	r.given = append(r.given, entry.file)
 	r.entered = []string{entry.file}
 	for _, o := range r.Overlaps() {
 		if o.IsSameVersion {
-			p.warnf(clash, o.ForOne, o.ForAll, file.Name)
+			p.warnf(clashWarning, o.ForOne, o.ForAll, file.Name)
 		}
 	}
 }

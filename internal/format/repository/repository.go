@@ -125,9 +125,9 @@ type writer interface {
 	// stem returns the file name, without its ending, that a package must have for a
 	// decision to cover it.
 	stem(d packaging.Description) string
-	// list reads a whole package from content, and returns its index entry. name is its
+	// newEntry reads a whole package from content, and returns its index entry. name is its
 	// file name in the repository.
-	list(content io.Reader, name string, d packaging.Description, fields deb822.Paragraph) (indexEntry, error)
+	newEntry(content io.Reader, name string, d packaging.Description, fields deb822.Paragraph) (indexEntry, error)
 	// parse parses an entry in the same way as the signer.
 	parse(p indexEntry) (repoindex.Entry, error)
 	// indexName returns the name of the file that is signed.
@@ -306,7 +306,7 @@ func (r *Repository) Continue(other *Repository) {
 // validity is for apt only. Zero means that the index never expires.
 func (r *Repository) Write(date time.Time, validity time.Duration) (string, error) {
 	if r.hasPredecessor() && len(r.change.Replaces) == 0 {
-		return "", r.foreign(r.writer.servedDir())
+		return "", r.foreignPathError(r.writer.servedDir())
 	}
 	var until time.Time
 	stale := !r.until.IsZero()

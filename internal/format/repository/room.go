@@ -33,7 +33,7 @@ func (room *Room) Due(now time.Time, age time.Duration) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	due, _, err := room.repo.unlisted(listed, now, age)
+	due, _, err := room.repo.findUnlisted(listed, now, age)
 	return due, err
 }
 

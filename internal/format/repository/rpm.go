@@ -76,7 +76,7 @@ func (rpm) stem(d packaging.Description) string {
 	return d.Name + "-" + version + "-" + release + "." + d.Architecture
 }
 
-func (w rpm) list(content io.Reader, name string, _ packaging.Description, _ deb822.Paragraph) (indexEntry, error) {
+func (w rpm) newEntry(content io.Reader, name string, _ packaging.Description, _ deb822.Paragraph) (indexEntry, error) {
 	scanned, err := rpmfile.Scan(content)
 	if err != nil {
 		return indexEntry{}, err

@@ -40,8 +40,8 @@ func (r *Repository) isSameVersion(a, b indexEntry) bool {
 	return r.format.CompareVersions(a.version, b.version) == 0
 }
 
-// named returns the part of r.packages that has a name.
-func (r *Repository) named(name string) []indexEntry {
+// entriesNamed returns the part of r.packages that has a name.
+func (r *Repository) entriesNamed(name string) []indexEntry {
 	first, _ := slices.BinarySearchFunc(r.packages, name, func(p indexEntry, name string) int { return cmp.Compare(p.name, name) })
 	end := first
 	for end < len(r.packages) && r.packages[end].name == name {
@@ -54,7 +54,7 @@ func (r *Repository) named(name string) []indexEntry {
 func (r *Repository) replacedBy(p indexEntry) []indexEntry {
 	keepsOne := r.VersionsKept() == 1
 	var old []indexEntry
-	for _, l := range r.named(p.name) {
+	for _, l := range r.entriesNamed(p.name) {
 		// If the number has just been lowered to one, no older version may come out from under a replaced file.
 		// A new file is judged later, because the same run may remove the higher version.
 		isSurplus := keepsOne && r.isTooOld(l) && !r.isNew(l)
@@ -89,7 +89,7 @@ type Overlap struct {
 func (r *Repository) Overlaps() []Overlap {
 	var overlaps []Overlap
 	for _, all := range r.packages {
-		for _, one := range r.named(all.name) {
+		for _, one := range r.entriesNamed(all.name) {
 			if one.architecture == all.architecture || !r.format.ServesAllOf(all.architecture, one.architecture) {
 				continue
 			}
@@ -107,8 +107,8 @@ func (r *Repository) Overlaps() []Overlap {
 // isNew reports whether [Repository.Add] has brought a package into the index.
 func (r *Repository) isNew(p indexEntry) bool { return slices.Contains(r.entered, p.file) }
 
-// list has the next index list a package in place of some others.
-func (r *Repository) list(p indexEntry, old []indexEntry) {
+// insertEntry has the next index list a package in place of some others.
+func (r *Repository) insertEntry(p indexEntry, old []indexEntry) {
 	for _, l := range old {
 		i, _ := slices.BinarySearchFunc(r.packages, l, compareEntries)
 		r.packages = slices.Delete(r.packages, i, i+1)
@@ -149,7 +149,7 @@ func (r *Repository) isTooOld(p indexEntry) bool {
 // countNewer returns how many higher versions of a package the next index offers to all machines that can install p.
 func (r *Repository) countNewer(p indexEntry) int {
 	newer := map[string]bool{}
-	for _, other := range r.named(p.name) {
+	for _, other := range r.entriesNamed(p.name) {
 		if r.format.ServesAllOf(other.architecture, p.architecture) && r.format.CompareVersions(other.version, p.version) > 0 {
 			newer[other.version] = true
 		}
@@ -182,7 +182,7 @@ func NotReplacedBy(kind policy.IndexFormat, listed []repoindex.Entry, fields []d
 		if err != nil {
 			return nil, fmt.Errorf("adding %s: %w", file, err)
 		}
-		r.list(added, r.replacedBy(added))
+		r.insertEntry(added, r.replacedBy(added))
 	}
 	r.DropOldVersions()
 	var left []repoindex.Entry
