@@ -15,11 +15,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/webfile"
 )
 
-// An object store has no symbolic links. So a downloaded copy of a repository has files and
-// directories in place of its links, or lacks them, and it may lack the whole directory of indexes.
+// An object store has no symlinks. So a downloaded copy of a repository has files and
+// directories in place of its symlinks, or lacks them, and it may lack the whole directory
+// of indexes.
 
-// restoreLinks turns such a copy into a repository that can be published. It also finds the
-// faults that would let [Repository.Publish] fail when the index is signed already.
+// restoreLinks turns a downloaded copy into a repository that can be published. It also
+// detects problems early that would otherwise make [Repository.Publish] fail after the
+// index is signed.
 func (r *Repository) restoreLinks() error {
 	if err := r.checkCanLink(); err != nil {
 		return err
@@ -64,8 +66,8 @@ func (r *Repository) checkCanLink() error {
 	return os.Remove(r.inIndexes(draftDir))
 }
 
-// copiedLinks returns the names that clients ask for and that are no links. A link that leads
-// elsewhere is an error, because clients would never get the signed index.
+// copiedLinks returns the client-facing paths that exist but are not symlinks. A symlink
+// that points elsewhere is an error, because clients would never get the signed index.
 func (r *Repository) copiedLinks() ([]string, error) {
 	var copied []string
 	for link, file := range r.writer.links() {
@@ -89,7 +91,8 @@ func sameFile(a, b string) bool {
 	return errA == nil && errB == nil && os.SameFile(first, second)
 }
 
-// foreignPathError returns the error for a name that another tool has taken.
+// foreignPathError returns the error for the path link, which this program needs but did
+// not create.
 func (r *Repository) foreignPathError(link string) error {
 	err := fmt.Errorf("%s was not created by this program; move it elsewhere, or choose another directory for the repository", link)
 	if r.format.SignerReadsPackages {
@@ -109,8 +112,9 @@ func (r *Repository) hasEvidence(dir string) bool {
 	return osfile.Exists(r.format.EvidencePath(filepath.Join(dir, r.writer.indexName())))
 }
 
-// setAsideIncomplete makes room for a restored index in a copy that has parts of an index, but not
-// the index itself. The first upload of a repository leaves such parts if it is interrupted.
+// setAsideIncomplete moves the paths in copied away, to make room for a restored index. It
+// is for a copy that has parts of an index, but not the index itself, as an interrupted
+// first upload leaves it. It fails unless the repository was opened with [OpenToRestore].
 func (r *Repository) setAsideIncomplete(copied []string) error {
 	if !r.toRestore {
 		return failure.Advise(r.foreignPathError(copied[0]), "if it is left from an interrupted upload, pass --restore instead")
@@ -127,8 +131,9 @@ func (r *Repository) setAsideIncomplete(copied []string) error {
 	return nil
 }
 
-// adoptServed makes the index that clients get the current one. It counts for more than the
-// directory of indexes, which an upload may have left out.
+// adoptServed makes the index that clients download the current index, and replaces the
+// paths in copied with symlinks. That index takes precedence over the directory of indexes,
+// which an upload may have omitted.
 func (r *Repository) adoptServed(copied []string) error {
 	if !r.writer.isOwnIndex(r.servedDir()) {
 		return r.foreignPathError(copied[0])
@@ -180,7 +185,8 @@ func copyFile(from, to string) error {
 	return webfile.Copy(to, f)
 }
 
-// adoptStored finds the current index in the directory of indexes, if there is one.
+// adoptStored restores the symlink to the current index from the content of the directory
+// of indexes. It does nothing if there is no index.
 func (r *Repository) adoptStored() error {
 	dir := r.inIndexes(currentLink)
 	if !osfile.NameExists(dir) {
@@ -211,7 +217,8 @@ func (r *Repository) newestSigned() string {
 	return r.indexDir(n)
 }
 
-// highestIndexNumber returns the highest number of a stored index that fits.
+// highestIndexNumber returns the highest number of a stored index for which fits returns
+// true.
 func (r *Repository) highestIndexNumber(fits func(n int) bool) (highest int, found bool) {
 	entries, _ := os.ReadDir(r.indexes) // a copy may lack the directory
 	for _, e := range entries {
@@ -223,7 +230,8 @@ func (r *Repository) highestIndexNumber(fits func(n int) bool) (highest int, fou
 	return highest, found
 }
 
-// makeCurrent moves the directory of a signed index among the numbered ones, and links to it.
+// makeCurrent renames dir, which holds a signed index, to a numbered directory, and points
+// currentLink to it.
 func (r *Repository) makeCurrent(dir string) error {
 	n, err := r.numberFor(dir)
 	if err != nil {

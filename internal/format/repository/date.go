@@ -8,27 +8,31 @@ import (
 	"time"
 )
 
-// NextDate returns the date for the next index. The date is now, or one second after the last index,
+// NextDate returns the date for the next index: now, or one second after the last index,
 // whichever is later.
 //
-// The files of an index get its date as their time. HTTP compares times in whole seconds, so a server
-// would tell a client that nothing has changed if two indexes had the same second.
+// The files of an index get its date as their modification time. HTTP compares times in
+// whole seconds, so a server would report "not modified" if two indexes had the same
+// second.
 func (r *Repository) NextDate(now time.Time) time.Time {
 	candidates := []time.Time{now, r.date.Add(time.Second)}
-	// A file that was copied or damaged is newer than its date, and clients remember the file's time. The
-	// date must pass that time, because a restore knows only the date. NextDate ignores a file from the
-	// future, because clients would not accept a date that follows it.
+	// A file that was copied or damaged has a modification time after its date, and clients
+	// cache that time. The next date must be later, because a restore recovers only the
+	// date. A modification time in the future is ignored, because clients would not accept
+	// a date after it.
 	if last, err := os.Stat(r.Current()); err == nil && !last.ModTime().After(now) {
 		candidates = append(candidates, last.ModTime().Add(time.Second))
 	}
 	return slices.MaxFunc(candidates, time.Time.Compare).UTC().Truncate(time.Second)
 }
 
-// FollowDateOf gives the next index a later date than a signed index that the directory lacks.
+// FollowDateOf ensures that the next index is dated after content, a signed index that the
+// directory lacks.
 //
-// This is needed only for pacman. In the other formats, the signer refuses a date that does not rise.
-// The caller need not verify the content. A false date cannot block the repository, because the publisher
-// uses its own clock for a database whose date would be more than a few seconds ahead.
+// This is needed only for pacman. In the other formats, the signer rejects a date that does
+// not increase. The caller need not verify content. A false date cannot block the
+// repository, because the publisher uses its own clock for a database whose date would be
+// more than a few seconds ahead.
 func (r *Repository) FollowDateOf(content []byte) {
 	if !r.format.Undated {
 		return
@@ -39,8 +43,9 @@ func (r *Repository) FollowDateOf(content []byte) {
 	}
 }
 
-// touch gives every written file the date of the index as its time. If a wrong clock has put the previous
-// index into the future, the time is a second after that index, so that clients still see the change.
+// touch sets the modification time of the files in the directory next to the date of the
+// index. If a wrong clock has put the previous index into the future, it uses one second
+// after that index, so that clients still see the change.
 func (r *Repository) touch(next string) error {
 	at := r.change.Date
 	last, err := os.Stat(r.Current())

@@ -16,9 +16,9 @@ var distributionTag = regexp.MustCompile(`^([a-z]+)[0-9]{0,4}$`)
 // snapshots are the words besides [preReleases] that mark a state of the source in an rpm's release.
 var snapshots = []string{"git", "hg", "svn", "nightly"}
 
-// DistributionOf returns the distribution that the release of an rpm names, such as el9 for the version
-// 1.0-1.el9, or "" if the release names none. Distributions choose their own tags, so any word counts that
-// marks no pre-release.
+// DistributionOf returns the distribution tag in the release part of an rpm version, such
+// as el9 for 1.0-1.el9, or "". Distributions choose their own tags, so it accepts any word
+// that does not mark a pre-release or a snapshot.
 func DistributionOf(version string) string {
 	_, _, release := packaging.SplitVersion(version)
 	isSeparator := func(r rune) bool { return strings.ContainsRune("._+~^", r) }
@@ -31,9 +31,10 @@ func DistributionOf(version string) string {
 	return ""
 }
 
-// WarnOfDistributions returns a warning for each added rpm that would compete with a build for another
-// distribution, because one index gives all machines the build that sorts highest. An rpm competes with the other
-// builds of its version, and with the highest listed version. listed are the rpms that the index has already.
+// WarnOfDistributions returns a warning for each rpm in added that would compete with a
+// build for another distribution. One index offers all machines the build that sorts
+// highest. An rpm competes with the other builds of its version, and with the highest
+// version in listed, the rpms that the index already has.
 func WarnOfDistributions(added, listed []packaging.Description) []string {
 	builds := map[rpmKey][]string{} // the full versions, by name, architecture and upstream version
 	for _, d := range slices.Concat(added, listed) {

@@ -6,9 +6,10 @@ import (
 	"slices"
 )
 
-// Exchange removes some files from the index, adds others, and leaves every other entry as it is. It is for a
-// caller that has planned the whole listing, so the rules of [Repository.Add] for other versions do not apply.
-// remove has the names of files in the repository, with any directory. A repeated call changes nothing.
+// Exchange removes the files in remove from the index, adds the files in add, and leaves
+// every other entry unchanged. It is for a caller that has planned the whole listing, so it
+// does not replace other versions as [Repository.Add] does. Only the base names in remove
+// matter. Exchange is idempotent.
 func (r *Repository) Exchange(remove, add []string) error {
 	for _, file := range remove {
 		name := filepath.Base(file)

@@ -15,14 +15,14 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmindex"
 )
 
-// freeFields are the fields of a Release file that the publisher chooses, in the order in which
-// they are written. All other fields follow from the policy and the packages.
+// freeFields are the fields of a Release file that the publisher may set, in the order in
+// which they are written. All other fields are derived from the policy and the packages.
 var freeFields = []string{
 	"Origin", "Label", "Version", "Description", "NotAutomatic", "ButAutomaticUpgrades", "Changelogs", "Snapshots",
 	SuiteField, CodenameField, ComponentsField,
 }
 
-// maxFieldValue bounds the value of such a field, in bytes.
+// maxFieldValue limits the value of each of freeFields, in bytes.
 const maxFieldValue = 1024
 
 // ParseField reads NAME=VALUE as a field of a Release file that the publisher may choose.
@@ -60,8 +60,9 @@ func (r *Repository) SetField(f deb822.Field) {
 	}
 }
 
-// withField returns the free fields and [keepField] in their order, after one of them is set. An empty Suite or
-// Codename stays among them, because the index would otherwise get its own name there.
+// withField returns a copy of fields with set applied, reduced to freeFields and
+// [keepField] in their standard order. It drops empty values except for Suite and Codename,
+// where a missing field would default to the index's own name.
 func withField(fields deb822.Paragraph, set deb822.Field) deb822.Paragraph {
 	all := append(deb822.Paragraph{set}, fields...)
 	var chosen deb822.Paragraph
@@ -74,7 +75,8 @@ func withField(fields deb822.Paragraph, set deb822.Field) deb822.Paragraph {
 	return chosen
 }
 
-// chosenAmong returns those fields of a Release file that the publisher has chosen.
+// chosenAmong extracts the fields that the publisher has set from all, the fields of a
+// Release file.
 func chosenAmong(all deb822.Paragraph) deb822.Paragraph {
 	component := deb822.Field{Name: ComponentsField}
 	if name := strings.TrimPrefix(all.Get(ComponentsField), MainComponent+" "); name != MainComponent && isComponent(name) {

@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// PackageFile is a file outside the repository, with what its content says.
+// PackageFile is a package file outside the repository, with its metadata.
 type PackageFile struct {
 	packaging.Description
 
@@ -21,7 +21,8 @@ type PackageFile struct {
 	Ending string // of Path
 }
 
-// InspectFor is [Repository.Inspect] for a repository of a format that is not open yet.
+// InspectFor is like [Repository.Inspect] for the format kind, but needs no open
+// repository.
 func InspectFor(kind policy.IndexFormat, path string) (PackageFile, error) {
 	r, err := locate("", kind, "any")
 	if err != nil {
@@ -61,8 +62,9 @@ var (
 	})
 )
 
-// Misstated returns the facts in which the name of the file contradicts its content: "package", "version" or
-// "architecture". Build tools have many ways to name a file, so a name may leave a fact out or spell it differently.
+// Misstated returns the properties in which the file's name contradicts its metadata:
+// "package", "version" or "architecture". Build tools name files in many ways, so a name
+// may omit a property or spell it differently.
 func (p PackageFile) Misstated() []string {
 	stem := strings.ToLower(strings.TrimSuffix(filepath.Base(p.Path), p.Ending))
 	rest, hasOwnName := cutPackageName(stem, strings.ToLower(p.Name))
@@ -84,7 +86,7 @@ func (p PackageFile) Misstated() []string {
 	return facts
 }
 
-// cutPackageName is [strings.CutPrefix], but takes an underscore for a hyphen.
+// cutPackageName is like [strings.CutPrefix], but treats underscores and hyphens as equal.
 func cutPackageName(stem, name string) (rest string, found bool) {
 	if !strings.HasPrefix(strings.ReplaceAll(stem, "_", "-"), strings.ReplaceAll(name, "_", "-")) {
 		return stem, false
@@ -92,7 +94,8 @@ func cutPackageName(stem, name string) (rest string, found bool) {
 	return stem[len(name):], true
 }
 
-// cutArchitecture takes the last architecture out of a part of the file's name.
+// cutArchitecture removes the last architecture name from text, a part of the file's name,
+// and returns it separately. architecture is empty if there is none.
 func (p PackageFile) cutArchitecture(text string) (rest, architecture string) {
 	for _, separator := range []string{"_", "-", "."} {
 		if rest, isOwn := strings.CutSuffix(text, separator+p.Architecture); isOwn {

@@ -15,8 +15,9 @@ var (
 	preReleases = []string{"alpha", "beta", "dev", "pre", "rc", "snapshot"}
 )
 
-// maySpellVersion reports whether a part of a file name can stand for a version. Both are in lower case.
-// The name may lack the epoch, trailing zeros and the revision, and may add words such as a distribution's name.
+// maySpellVersion reports whether named, a part of a file name, could denote version. Both
+// must be in lower case. named may omit the epoch, trailing zeros and the revision, and may
+// add words such as a distribution's name.
 func maySpellVersion(named, version string) bool {
 	if slices.Equal(versionParts(named), versionParts(version)) {
 		return true // Forges replace characters such as ~ and : in the names of files.

@@ -39,13 +39,15 @@ func lockIndexes(dir string) (*indexLock, error) {
 	return &indexLock{file, missing}, nil
 }
 
-// Close releases the lock. If nothing was stored beside the lock file, Close first removes the directories
-// that were created for it, so that a refused first index leaves nothing behind.
+// Close releases the lock. If nothing was stored beside the lock file, Close first removes
+// the directories that were created for it, so that a rejected first index leaves nothing
+// behind.
 func (l *indexLock) Close() error {
 	if l.created == nil {
 		return l.Locked.Close()
 	}
-	// Errors do not matter here: what cannot be removed is harmless, or belongs to another index by now.
+	// Errors are ignored: a path that cannot be removed is harmless, or belongs to another
+	// index by now.
 	if entries, _ := os.ReadDir(l.created[0]); len(entries) == 1 {
 		_ = os.Remove(l.Name())
 		for _, dir := range l.created {

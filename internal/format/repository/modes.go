@@ -13,8 +13,9 @@ import (
 // aptFile matches the names of the files in the directory of an index for apt.
 var aptFile = regexp.MustCompile(`^(Release|Release\.gpg|InRelease|InRelease\.evidence\.json|Packages|Packages\.gz|[0-9a-f]{64})$`)
 
-// RepairModes lets a web server read the files that an earlier version or a copy has left closed. Call it
-// after the last change, because the next index may list a file that was in the pool already.
+// RepairModes fixes the permissions of files that an earlier version or a copy has left
+// unreadable for a web server. Call it after the last change, because the next index may
+// list a file that was in the pool already.
 func (r *Repository) RepairModes(warn webfile.Warn) {
 	indexes, err := filepath.Rel(r.dir, r.indexes)
 	if err != nil {
@@ -33,14 +34,15 @@ func (r *Repository) RepairModes(warn webfile.Warn) {
 	webfile.Repair(r.dir, slices.Concat(stored, r.change.Added, r.servedPackages(), []string{r.unlistedRecord()}), warn)
 }
 
-// servedPackages returns the packages that clients may ask for, and their signatures. For apt and rpm, these
-// include the replaced packages. pacman's packages lie in the top directory, where an unlisted file may
-// be the operator's.
+// servedPackages returns the packages that clients may request, and their signatures. For
+// apt and rpm, this includes replaced packages. For pacman it does not, because its
+// packages are in the top directory, where an unlisted file may belong to the operator.
 func (r *Repository) servedPackages() []string {
 	var files []string
 	listed := make(map[string]bool, len(r.packages))
-	// Each rpm has directories of its own, and reading them all would take a sixth of a run. Beside a listed
-	// rpm, they can hold only its copy with an earlier signature, which was repaired while it was listed.
+	// Skip the directories of listed rpms, since each rpm has its own and reading them all
+	// would take a sixth of a run. Their only other content can be a copy of the rpm with
+	// an earlier signature, which was repaired while it was listed.
 	ofListed := make(map[string]bool, len(r.packages))
 	for _, p := range r.packages {
 		files = append(files, p.file)

@@ -103,5 +103,6 @@ func (r *Repository) warnf(format string, args ...any) {
 	r.warnings = append(r.warnings, fmt.Sprintf(format, args...))
 }
 
-// Warnings explains what was left undone since the repository was opened, such as deleting a removed file.
+// Warnings returns the non-fatal problems since the repository was opened, such as a
+// removed file that was not deleted.
 func (r *Repository) Warnings() []string { return r.warnings }

@@ -21,8 +21,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// plainName matches the names of package files that all clients and web servers read alike.
-// With an ending for the signature, they still fit into every file system.
+// plainName matches the names of package files that all clients and web servers interpret
+// in the same way. Its length limit leaves room for a signature's extension in every file
+// system.
 var plainName = regexp.MustCompile(`^[A-Za-z0-9@_+][A-Za-z0-9@_+.:~-]{0,239}$`)
 
 // isPlainName reports whether a package can have this name. Only the version of an rpm can contain a caret.
@@ -33,10 +34,11 @@ func (r *Repository) isPlainName(name string) bool {
 	return plainName.MatchString(name)
 }
 
-// Add copies a package into the repository, with its signature if there is one next to it,
-// and lists it in the index. It replaces the other versions of the package, unless the index keeps
-// several, or machines of another architecture still need them.
-// A file whose name does not say the package's name, version and architecture is renamed.
+// Add copies the package at the path from into the repository, with its signature if there
+// is one next to it, and lists it in the next index. It replaces the other versions of the
+// package, unless the index keeps several, or machines of another architecture still need
+// them. A file is renamed if its name does not state the package's name, version and
+// architecture.
 func (r *Repository) Add(from string) error {
 	p, err := r.describe(from)
 	if err == nil {
@@ -48,7 +50,8 @@ func (r *Repository) Add(from string) error {
 	return nil
 }
 
-// Downgrade names two files of a package: the one that was added, and the one that it replaces.
+// Downgrade names an added file, Lower, and the file with a higher version that it
+// replaces.
 type Downgrade struct{ Lower, Higher string }
 
 // Downgrades returns the added packages that replace a higher version.
@@ -60,7 +63,7 @@ func (r *Repository) describe(from string) (indexEntry, error) {
 	return p, err
 }
 
-// readFile returns the entry for a package file, and what the package says of itself.
+// readFile returns the index entry and the metadata of the package at the path from.
 func (r *Repository) readFile(from string) (indexEntry, packaging.Description, error) {
 	f, err := os.Open(from)
 	if err != nil {
@@ -109,8 +112,9 @@ func (r *Repository) add(from string, p indexEntry, old []indexEntry) error {
 	if rival, found := r.findGiven(p, old); found {
 		return r.bothAddedError(p, rival)
 	}
-	// During a restore, the directory may lack the file with which take would compare. And a version that
-	// stays may have the same file name, because that name has no epoch.
+	// Compare with the index entries too, because stagePackage compares only with the file
+	// in the pool, which may be missing during a restore. Also, a version that stays listed
+	// may have the same file name, because that name has no epoch.
 	hasSameFile := func(l indexEntry) bool { return l.file == p.file }
 	mayReplaceFile := !r.toRestore && slices.ContainsFunc(old, hasSameFile)
 	if !isListed && !mayReplaceFile && slices.ContainsFunc(r.entriesNamed(p.name), hasSameFile) {
@@ -139,7 +143,8 @@ func (r *Repository) add(from string, p indexEntry, old []indexEntry) error {
 	return nil
 }
 
-// findGiven returns another file of this run among the old entries that a package would replace.
+// findGiven returns an entry in old, the entries that p would replace, whose file was added
+// in the same run and differs from p's.
 func (r *Repository) findGiven(p indexEntry, old []indexEntry) (indexEntry, bool) {
 	for _, l := range old {
 		if l.file != p.file && slices.Contains(r.given, l.file) {
@@ -164,7 +169,8 @@ func (r *Repository) bothAddedError(p, other indexEntry) error {
 	return failure.Advise(err, "to list older versions too, pass --keep with their number, or --keep all")
 }
 
-// Path returns where a file of the repository is now. A new file gets its place only when the index is published.
+// Path returns the current path on disk of file, which is relative to the repository. An
+// added file stays in the draft or pending directory until the index is published.
 func (r *Repository) Path(file string) string {
 	switch {
 	case !slices.Contains(r.change.Added, file):
@@ -175,8 +181,10 @@ func (r *Repository) Path(file string) string {
 	return r.inIndexes(draftDir, addedFiles, path.Base(file))
 }
 
-// stagePackage copies a package into the draft. Its name in the repository stands for the same bytes for ever.
-// isListed says that the index lists exactly this package, so a file with other content is damaged.
+// stagePackage copies the package at from into the draft, unless the repository already has
+// it under name. A name must never get different content, so an existing file with other
+// content is an error. The exception is isListed: the index lists exactly this package, so
+// the existing file is damaged and is replaced.
 func (r *Repository) stagePackage(from, name string, isListed bool) error {
 	data, err := os.Open(from)
 	if err != nil {
@@ -207,8 +215,8 @@ func otherContentError(file string) error {
 	return fmt.Errorf("%s is in the repository with other content; build the new content with a new version, which must differ in more than its epoch", file)
 }
 
-// stageSignature copies a signature into the draft. It replaces the one that is there: a package
-// outlives the key that signed it first.
+// stageSignature copies a signature into the draft. It may replace an existing signature,
+// because a package can outlive the key that signed it first.
 func (r *Repository) stageSignature(from, name string) error {
 	data, err := os.Open(from)
 	if err != nil {
@@ -236,14 +244,15 @@ func (r *Repository) stageFile(data io.Reader, name string) error {
 	return nil
 }
 
-// sameContent reports whether two files have the same content.
+// sameContent reports whether a and b have the same content. It returns false if either
+// cannot be read.
 func sameContent(a, b io.Reader) bool {
 	first, _, errA := osfile.ReadDigest(a)
 	second, _, errB := osfile.ReadDigest(b)
 	return errA == nil && errB == nil && first == second
 }
 
-// epochInName is how apt-get download writes an epoch into the name of a file.
+// epochInName matches the epoch that apt-get download puts into a file name.
 var epochInName = regexp.MustCompile(`_[0-9]+(%3[aA]|:)`)
 
 // Remove removes a package from the index. [Repository.Publish] then deletes its file, unless
@@ -271,7 +280,8 @@ func (r *Repository) Remove(file string) error {
 	return fmt.Errorf("removing %s: the repository does not list it", name)
 }
 
-// remove reports whether a file has this name.
+// remove schedules the listed or replaced file with the base name name for deletion, and
+// takes it out of the next index. It reports whether there is such a file.
 func (r *Repository) remove(name string) bool {
 	called := func(file string) bool { return path.Base(file) == name }
 	var file string

@@ -52,8 +52,9 @@ func (p pacman) neighbours(dir string) ([]string, error) {
 	return paths, err
 }
 
-// describe hands the metadata of other packages to the rebuilders' reader in the only compression that it
-// knows. That reader must not learn others, because rebuilders of all versions have to vote alike.
+// describe reads a package's metadata with the same reader as the rebuilders. That reader
+// supports only zstd, so the metadata of other packages is recompressed first. It must not
+// gain other compressions, because rebuilders of all versions have to vote alike.
 func (p pacman) describe(f io.ReaderAt, size int64, ending string) (packaging.Description, deb822.Paragraph, error) {
 	if ending == "."+packaging.Pacman {
 		return packaging.ReadFields(f, size, packaging.Pacman)
@@ -68,7 +69,8 @@ func (p pacman) describe(f io.ReaderAt, size int64, ending string) (packaging.De
 // maxMetadata bounds the files .PKGINFO of a package together, in bytes.
 const maxMetadata = 16 << 20
 
-// metadataAsZstd returns a package that has only the file .PKGINFO of a package in any compression.
+// metadataAsZstd returns a zstd-compressed package that contains only the .PKGINFO of pkg,
+// which may use any supported compression.
 func metadataAsZstd(pkg io.Reader) ([]byte, error) {
 	unpacked, err := repoindex.UnpackDatabase(pkg)
 	if err != nil {
@@ -114,7 +116,7 @@ func (p pacman) repair(string) error { return nil }
 
 func (p pacman) servedDir() string { return "." }
 
-// isOwnIndex tells a database of repo-add by its other name, such as NAME.db.tar.gz.
+// isOwnIndex recognizes a database of repo-add by its second name, such as NAME.db.tar.gz.
 func (p pacman) isOwnIndex(dir string) bool {
 	entries, err := os.ReadDir(dir)
 	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), p.indexName()+".tar") })
@@ -130,8 +132,8 @@ func (p pacman) links() map[string]string {
 	return links
 }
 
-// databaseFields are the fields of an entry in the order of repo-add, and what a package
-// calls them. Those without a name there come from the file itself.
+// databaseFields lists the fields of a database entry in the order of repo-add, each with
+// its key in .PKGINFO. Fields without a key are computed from the package file.
 var databaseFields = []struct{ field, pkginfoKey string }{
 	{"FILENAME", ""},
 	{"NAME", "pkgname"},
@@ -156,10 +158,12 @@ var databaseFields = []struct{ field, pkginfoKey string }{
 	{"CHECKDEPENDS", "checkdepend"},
 }
 
-// singleFields have one line. pacman would take a second one for the name of a field.
+// singleFields are the fields that must have only one line. pacman would parse a second
+// line as a field name.
 var singleFields = []string{"DESC", "ISIZE", "URL", "BUILDDATE", "PACKAGER"}
 
-// blanks become one space in a list, as with repo-add and in the relations that rebuilders vote on.
+// blanks matches runs of white space. In a list they become one space, as with repo-add and
+// in the relations that rebuilders vote on.
 var blanks = regexp.MustCompile(`[[:space:]]+`)
 
 // looksLikeFieldName reports whether a line looks like the name of a field. The signer refuses it as a value.
@@ -307,7 +311,8 @@ func (p pacman) write(dir string, packages []indexEntry, _ deb822.Paragraph, dat
 	return durable.ReplaceAll(webfile.File(filepath.Join(dir, p.name+".files"), files), webfile.File(filepath.Join(dir, p.indexName()), database))
 }
 
-// encodeDatabase returns a database. Its members have the date, because the same bytes are not
+// encodeDatabase returns an uncompressed pacman database, or a files database if withFiles
+// is set. Its members carry date so that each database is unique: the same bytes are not
 // signed twice, and a repository may return to the packages that it had before.
 func encodeDatabase(packages []indexEntry, date time.Time, withFiles bool) ([]byte, error) {
 	const directoryMode, fileMode = 0o755, 0o644
@@ -331,7 +336,7 @@ func encodeDatabase(packages []indexEntry, date time.Time, withFiles bool) ([]by
 			add(tar.TypeReg, fileMode, l.directory()+"files", l.contents)
 		}
 	}
-	if len(packages) == 0 { // something must have the date, and pacman ignores directories
+	if len(packages) == 0 { // some member must carry the date, and pacman ignores directories
 		add(tar.TypeDir, directoryMode, "empty/", "")
 	}
 	if err == nil {
@@ -342,10 +347,11 @@ func encodeDatabase(packages []indexEntry, date time.Time, withFiles bool) ([]by
 
 const contentsHeader = "%FILES%\n"
 
-// contentsOf returns the entry of a package in the files database, as repo-add writes it. It
-// leaves out names that are no single line, or that look like the name of a field.
+// contentsOf returns the files database entry for the package at the path file, as repo-add
+// writes it. It omits names that have control characters or look like a field name.
 //
-// A package whose file was deleted lists no files: it must not keep others from being published.
+// If the package's file was deleted, the entry lists no files, so that other packages can
+// still be published.
 func contentsOf(file string) (string, error) {
 	f, err := os.Open(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -370,8 +376,8 @@ func contentsOf(file string) (string, error) {
 	return contentsHeader + strings.Join(slices.Compact(lines), ""), err
 }
 
-// readContents returns the members of a files database by their names. Earlier versions wrote
-// none, which is no error.
+// readContents returns the members of the files database at the path database, keyed by
+// name. A missing database is not an error, because earlier versions did not write it.
 func readContents(database string) (map[string]string, error) {
 	f, err := os.Open(database)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -18,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// installerEnding is how the names of packages for Debian's installer end.
+// installerEnding is the extension of packages for Debian's installer.
 const installerEnding = ".udeb"
 
 // otherEndings are the endings of package files besides the usual one of a format.
@@ -27,12 +27,13 @@ var otherEndings = map[policy.IndexFormat][]string{
 	policy.IndexPacman: {".pkg.tar", ".pkg.tar.gz", ".pkg.tar.bz2", ".pkg.tar.xz", ".pkg.tar.lz4", ".pkg.tar.lz", ".pkg.tar.lzo", ".pkg.tar.Z"},
 }
 
-// Endings returns how the names of the packages that an index can list may end.
+// Endings returns the file name extensions of the packages that an index of format can
+// list.
 func Endings(format *indexformat.Format) []string {
 	return append([]string{format.PackageEnding}, otherEndings[format.Name]...)
 }
 
-// EndingOf returns the ending by which a file is a package of a format, or "".
+// EndingOf returns the element of format's [Endings] that file ends with, or "".
 func EndingOf(format *indexformat.Format, file string) string {
 	for _, ending := range Endings(format) {
 		if strings.HasSuffix(file, ending) {
@@ -91,7 +92,8 @@ func (r *Repository) writeUnlisted(since map[string]time.Time) error {
 	return osfile.IgnoreMissing(os.Remove(filepath.Join(r.dir, oldUnlistedRecord)))
 }
 
-// readTimes returns nothing if the file is missing or damaged, so that all files wait anew.
+// readTimes reads a JSON map from file names to times. It returns nil if the file is
+// missing or damaged, which restarts the retention period of all files.
 func readTimes(file string) map[string]time.Time {
 	var since map[string]time.Time
 	data, err := os.ReadFile(file)
@@ -109,7 +111,8 @@ func writeTimes(file string, since map[string]time.Time) error {
 	return webfile.File(file, data).Write()
 }
 
-// resetRelisted lets a file that returns to the index wait anew when it leaves again.
+// resetRelisted removes listed files from the record of unlisted files, so that their
+// retention period restarts if they leave the index again.
 func (r *Repository) resetRelisted() error {
 	since := r.readUnlisted()
 	before := len(since)
@@ -122,8 +125,10 @@ func (r *Repository) resetRelisted() error {
 	return r.writeUnlisted(since)
 }
 
-// Prune deletes the packages of the pool, with their signatures, that a call found unlisted at least age
-// ago. It counts the other unlisted packages as waiting. listed is from [Repository.ListedByAll].
+// Prune deletes the packages in the pool, with their signatures, that have been unlisted
+// for at least age, measured from the first call that found them unlisted. It returns the
+// deleted files, and the number of unlisted packages that are not due yet. listed must come
+// from [Repository.ListedByAll].
 func (r *Repository) Prune(listed map[string]bool, now time.Time, age time.Duration) (deleted []string, waiting int, err error) {
 	due, stay, err := r.findUnlisted(listed, now, age)
 	if err != nil {
@@ -136,7 +141,8 @@ func (r *Repository) Prune(listed map[string]bool, now time.Time, age time.Durat
 	return deleted, len(stay), r.writeUnlisted(stay)
 }
 
-// findUnlisted returns the packages of the pool that are due for deletion, and since when the others are unlisted.
+// findUnlisted returns the unlisted packages of the pool: those that are due for deletion,
+// and the others with the time since which they have been unlisted.
 func (r *Repository) findUnlisted(listed map[string]bool, now time.Time, age time.Duration) (due []string, stay map[string]time.Time, _ error) {
 	needed := map[string]bool{}
 	for file := range listed {
@@ -206,7 +212,8 @@ func (r *Repository) filesBelow(dir string, depth int, skipped map[string]bool) 
 	return files, nil
 }
 
-// storedAs returns the paths at which the pool may have a package with some name, whether or not it is listed.
+// storedAs returns the paths at which the pool may have a package file called name, whether
+// or not it is listed.
 func (r *Repository) storedAs(name string) []string {
 	files := []string{path.Join(r.writer.pool(), name)}
 	if r.writer.poolDepth() > 0 {
@@ -215,7 +222,9 @@ func (r *Repository) storedAs(name string) []string {
 	return slices.DeleteFunc(files, func(file string) bool { return path.Base(file) != name || !r.isPoolFile(file) })
 }
 
-// deletePackage deletes the signature first, because nothing would find it without its package.
+// deletePackage deletes a package, its signature, and its directories below the pool if
+// they are empty. The signature goes first, because it would not be found again without its
+// package.
 func (r *Repository) deletePackage(file string) error {
 	for _, ending := range []string{".sig", ""} {
 		if err := osfile.IgnoreMissing(os.Remove(filepath.Join(r.dir, filepath.FromSlash(file)) + ending)); err != nil {

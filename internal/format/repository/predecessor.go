@@ -23,7 +23,8 @@ type Predecessor struct {
 
 	Dir      string            // of the Release file
 	Packages []repoindex.Entry // each file once
-	// Fields are what the publisher must choose so that clients see no change. They always include Components.
+	// Fields are the fields that the publisher must set so that clients see no change. They
+	// always include Components.
 	Fields deb822.Paragraph
 	// SignedBy has the fingerprints of the only keys from which clients accept the next index. It is usually empty.
 	SignedBy string
@@ -41,7 +42,8 @@ func (r *Repository) hasPredecessor() bool {
 	return err == nil && !hasOwnForm(release)
 }
 
-// Predecessor returns nil if there is none. Otherwise [Repository.Write] fails until [Repository.Succeed] is called.
+// Predecessor returns the other tool's index that clients currently get, or nil if there is
+// none. If there is one, [Repository.Write] fails until [Repository.Succeed] is called.
 func (r *Repository) Predecessor() (*Predecessor, error) {
 	if !r.hasPredecessor() {
 		return nil, nil
@@ -89,14 +91,15 @@ func firstComponent(components []string) string {
 	return components[0]
 }
 
-// HasOneComponent reports whether an index of this package can offer each client what the predecessor offers.
+// HasOneComponent reports whether all lists of p are in a single component, so that an
+// index written by this package can replace it for every client.
 func (p *Predecessor) HasOneComponent() bool {
 	component := firstComponent(p.Components)
 	isElsewhere := func(l repoindex.List) bool { return !strings.HasPrefix(l.Name, component+"/") }
 	return len(p.Components) <= 1 && isComponent(component) && !slices.ContainsFunc(p.Lists, isElsewhere)
 }
 
-// Succeed has the next index take the place of the predecessor, under each of its names.
+// Succeed makes the next index replace p, under each of p's names.
 func (r *Repository) Succeed(p *Predecessor, now time.Time) {
 	r.change.Replaces = []string{r.name()}
 	for _, name := range []string{p.Suite, p.Codename} {
@@ -104,11 +107,13 @@ func (r *Repository) Succeed(p *Predecessor, now time.Time) {
 			r.change.Replaces = append(r.change.Replaces, name)
 		}
 	}
-	// apt ignores an index with an earlier Date, and a web server does not send a file of the same second.
+	// apt ignores an index with an earlier Date, and a web server reports a file from the
+	// same second as not modified.
 	r.date = slices.MaxFunc([]time.Time{r.date, p.Date, now.Truncate(time.Second)}, time.Time.Compare)
 }
 
-// replacePredecessor puts links in the place of the other tool's directories, which it keeps beside the indexes.
+// replacePredecessor moves the other tool's directories into replacedDir, and puts symlinks
+// in their place.
 func (r *Repository) replacePredecessor() error {
 	for _, name := range r.change.Replaces {
 		path := r.distribution(name)

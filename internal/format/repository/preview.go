@@ -16,16 +16,19 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// Preview says what would happen if the packages of a release were published together, in a new
-// repository with the rule all. Their author can then change them before the version is used up.
+// Preview predicts the outcome of publishing the packages of a release together, in a new
+// repository with the rule all. Their author can then fix them before the version is used
+// up.
 type Preview struct {
 	Choices []Choice
-	// Warnings say what publish or the signer would refuse, or what would not reach clients as meant, and how to avoid that.
+	// Warnings describe packages that publish or the signer would reject, or that would not
+	// reach clients as intended, and how to avoid that.
 	Warnings []string
 }
 
-// PreviewFiles is [PreviewPackages] for the packages among some files, with further warnings about their
-// metadata. It leaves the faults inside a package to [CheckPackage].
+// PreviewFiles is like [PreviewPackages] for the packages among paths, with further
+// warnings about their metadata. It does not report defects inside a package; see
+// [CheckPackage].
 func PreviewFiles(paths []string, isFromTag bool) Preview {
 	files := inspectAll(paths)
 	p := PreviewPackages(files, isFromTag)
@@ -40,8 +43,9 @@ func PreviewFiles(paths []string, isFromTag bool) Preview {
 	return p
 }
 
-// PreviewPackages reads no file, so the packages need not be built yet. A package without a Path has
-// the usual file name. isFromTag says that the release is built from a Git tag.
+// PreviewPackages returns the Preview for files. It reads nothing from disk, so the
+// packages need not be built yet. A package without a Path is assumed to have the usual
+// file name. isFromTag states whether the release is built from a Git tag.
 func PreviewPackages(files []PackageFile, isFromTag bool) Preview {
 	p := Preview{Choices: chooseAmong(files)}
 	indexes := map[string]*Repository{}
@@ -73,8 +77,8 @@ const (
 	clashWarning       = "publish would refuse %s together with %s, because both are %s for the same machines; build only one of them, or give each its own package name"
 )
 
-// compareRPMs is [Preview.tryToList] for all rpms of a release. Their entries depend on their signatures, so it
-// goes by their descriptions alone.
+// compareRPMs is the counterpart of [Preview.tryToList] for all rpms of a release. It uses
+// only their descriptions, because their index entries depend on their signatures.
 func (p *Preview) compareRPMs(files []PackageFile) {
 	var descriptions []packaging.Description
 	for i, file := range files {
@@ -109,7 +113,8 @@ func (p PackageFile) clashesWith(other PackageFile) bool {
 	return isForAllAndOne && p.Version == other.Version
 }
 
-// tryToList does what [Repository.Add] does, without the file.
+// tryToList simulates [Repository.Add] for file without reading it, and adds a warning for
+// each problem.
 func (p *Preview) tryToList(r *Repository, file PackageFile, isFromTag bool) {
 	name, err := r.nameInPool(file)
 	if err != nil {
@@ -135,14 +140,16 @@ func (p *Preview) tryToList(r *Repository, file PackageFile, isFromTag bool) {
 	}
 }
 
-// warnf adds a warning once, although each architecture may give rise to it.
+// warnf adds a warning unless p already has it, since each architecture may cause the same
+// warning.
 func (p *Preview) warnf(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(p.Warnings, text) {
 		p.Warnings = append(p.Warnings, text)
 	}
 }
 
-// checkCoverable returns why no decision could cover an entry, even if its release is signed.
+// checkCoverable returns an error if no decision could cover the entry p, even if its
+// release is signed.
 func (r *Repository) checkCoverable(p indexEntry, file PackageFile, isFromTag bool) error {
 	entry, err := r.writer.parse(p)
 	if err != nil {
@@ -165,7 +172,7 @@ func (p PackageFile) checkVersionInName() error {
 	return nil
 }
 
-// namingFieldsOf returns the metadata of a package that says no more than a description.
+// namingFieldsOf returns minimal package metadata that contains only the information in d.
 func namingFieldsOf(d packaging.Description) deb822.Paragraph {
 	if d.Kind == packaging.Deb {
 		return deb822.Paragraph{
@@ -198,8 +205,8 @@ func inspectAll(paths []string) []PackageFile {
 	return files
 }
 
-// emptyFor returns a repository without a directory that could list a file, or nil if the file's name
-// has none of the [Endings] of a package.
+// emptyFor returns an empty in-memory repository of the format that file belongs to, or nil
+// if its name has none of the [Endings] of a package.
 func emptyFor(file string) *Repository {
 	for _, format := range indexformat.All() {
 		if r, err := locate("", format.Name, "any"); err == nil && EndingOf(format, file) != "" {

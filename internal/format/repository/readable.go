@@ -72,8 +72,9 @@ func joinFaults(faults []readable.Fault) string {
 	return strings.Join(sentences, "; ")
 }
 
-// findFaults reads the control file itself, because [apt.describe] drops blanks that matter to dpkg.
-// The caller has described the package, so the archive is well-formed.
+// findFaults reads the raw control file, because [apt.describe] drops white space that
+// matters to dpkg. The caller has already described the package, so the archive is
+// well-formed.
 func (a apt) findFaults(f *os.File) ([]readable.Fault, error) {
 	var header [60]byte // of a member, see ar(5)
 	for at := int64(len("!<arch>\n")); ; {
@@ -102,7 +103,8 @@ func readControl(member io.Reader, ending string) (string, error) {
 	return readMetadata(unpacked, "control")
 }
 
-// findFaults reads .PKGINFO itself, because [pacman.describe] drops blanks that matter to pacman.
+// findFaults reads the raw .PKGINFO, because [pacman.describe] drops white space that
+// matters to pacman.
 func (p pacman) findFaults(f *os.File) ([]readable.Fault, error) {
 	unpacked, err := repoindex.UnpackDatabase(f) // Packages have the same compressions.
 	if err != nil {
@@ -112,7 +114,8 @@ func (p pacman) findFaults(f *os.File) ([]readable.Fault, error) {
 	return readable.InPackageInfo(text), err
 }
 
-// findFaults finds none, because [rpm.list] has refused what clients cannot read. See also [CheckDependencies].
+// findFaults returns no faults, because [rpm.newEntry] has already rejected packages that
+// clients cannot read. See also [CheckDependencies].
 func (rpm) findFaults(*os.File) ([]readable.Fault, error) { return nil, nil }
 
 // readMetadata returns a file at the top of a tar archive, and reads no further.
