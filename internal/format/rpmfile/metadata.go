@@ -79,8 +79,8 @@ const (
 	maxRelations = 50_000 // of one kind
 )
 
-// values reads the tags of a header. After the first error, it returns only zero values.
-type values struct {
+// tagReader reads the tags of a header. After the first error, it returns only zero values.
+type tagReader struct {
 	entries map[uint32]entry
 	data    string
 	err     error
@@ -93,7 +93,7 @@ func readMetadata(h header, isBinary bool) (rpmindex.Package, error) {
 	if err != nil {
 		return rpmindex.Package{}, err
 	}
-	v := &values{entries: map[uint32]entry{}, data: string(data)}
+	v := &tagReader{entries: map[uint32]entry{}, data: string(data)}
 	for _, e := range h.entries {
 		if _, isRepeated := v.entries[e.Tag]; isRepeated {
 			return rpmindex.Package{}, fmt.Errorf("tag %d is repeated", e.Tag)
@@ -132,7 +132,7 @@ func readMetadata(h header, isBinary bool) (rpmindex.Package, error) {
 	return p, v.err
 }
 
-func (v *values) relations(kind string) []rpmindex.Relation {
+func (v *tagReader) relations(kind string) []rpmindex.Relation {
 	tags := relationTags[kind]
 	names := v.texts(tags.names, maxRelations)
 	versions := v.texts(tags.versions, maxRelations)
@@ -158,7 +158,7 @@ func (v *values) relations(kind string) []rpmindex.Relation {
 	return relations
 }
 
-func (v *values) files() []rpmindex.File {
+func (v *tagReader) files() []rpmindex.File {
 	names := v.texts(tagBaseNames, maxFiles)
 	directories := v.texts(tagDirNames, maxFiles)
 	places := v.numbers(tagDirIndexes, typeInt32, maxFiles)
@@ -189,14 +189,14 @@ func fileType(mode, flags uint64) string {
 	return ""
 }
 
-func (v *values) fail(err error) {
+func (v *tagReader) fail(err error) {
 	if v.err == nil {
 		v.err = err
 	}
 }
 
 // find returns the entry of a tag, and the data from its value on. It returns false if there is nothing to read.
-func (v *values) find(tag, maxCount uint32) (e entry, data string, ok bool) {
+func (v *tagReader) find(tag, maxCount uint32) (e entry, data string, ok bool) {
 	e, ok = v.entries[tag]
 	switch {
 	case !ok || v.err != nil:
@@ -211,10 +211,10 @@ func (v *values) find(tag, maxCount uint32) (e entry, data string, ok bool) {
 	return e, v.data[e.Offset:], true
 }
 
-func (v *values) failAt(tag uint32) { v.fail(fmt.Errorf("the value of tag %d is malformed", tag)) }
+func (v *tagReader) failAt(tag uint32) { v.fail(fmt.Errorf("the value of tag %d is malformed", tag)) }
 
 // text returns the first string of a tag. For a translated text, that is the English text.
-func (v *values) text(tag uint32) string {
+func (v *tagReader) text(tag uint32) string {
 	const maxLanguages = 1000
 	texts := v.texts(tag, maxLanguages)
 	if len(texts) == 0 {
@@ -223,7 +223,7 @@ func (v *values) text(tag uint32) string {
 	return texts[0]
 }
 
-func (v *values) texts(tag, maxCount uint32) []string {
+func (v *tagReader) texts(tag, maxCount uint32) []string {
 	e, data, ok := v.find(tag, maxCount)
 	if !ok {
 		return nil
@@ -243,7 +243,7 @@ func (v *values) texts(tag, maxCount uint32) []string {
 	return texts
 }
 
-func (v *values) number(tag, kind uint32) uint64 {
+func (v *tagReader) number(tag, kind uint32) uint64 {
 	numbers := v.numbers(tag, kind, 1)
 	if len(numbers) == 0 {
 		return 0
@@ -254,7 +254,7 @@ func (v *values) number(tag, kind uint32) uint64 {
 // numberWidths are the sizes of the types of numbers, in bytes.
 var numberWidths = map[uint32]int{typeInt16: 2, typeInt32: 4, typeInt64: 8}
 
-func (v *values) numbers(tag, kind, maxCount uint32) []uint64 {
+func (v *tagReader) numbers(tag, kind, maxCount uint32) []uint64 {
 	e, data, ok := v.find(tag, maxCount)
 	if !ok {
 		return nil

@@ -109,7 +109,7 @@ func (p *Package) Header() *io.SectionReader {
 // CheckPayload returns an error unless all that follows the header has the SHA-256 that the header states.
 func (p *Package) CheckPayload() error {
 	h := sha256.New()
-	if _, err := io.Copy(h, p.from(p.header.end)); err != nil {
+	if _, err := io.Copy(h, p.readerFrom(p.header.end)); err != nil {
 		return fmt.Errorf("reading the rpm payload: %w", err)
 	}
 	return p.comparePayload(h.Sum(nil))
@@ -137,11 +137,11 @@ func (p *Package) Signed(signature []byte) (io.Reader, error) {
 
 // Resigned is [Package.Signed], but first removes the signatures that the package has.
 func (p *Package) Resigned(signature []byte) (io.Reader, error) {
-	signed, err := p.signatures.unsigned().signed(signature)
+	signed, err := p.signatures.withoutSignatures().withSignature(signature)
 	if err != nil {
 		return nil, err
 	}
-	return p.with(signed), nil
+	return p.withSignatureHeader(signed), nil
 }
 
 // Unsigned returns the file from which [Package.Signed] makes exactly this one, or an error if there
@@ -149,21 +149,21 @@ func (p *Package) Resigned(signature []byte) (io.Reader, error) {
 func (p *Package) Unsigned() (io.Reader, error) {
 	signatures := p.Signatures()
 	if len(signatures) == 0 {
-		return p.from(0), nil
+		return p.readerFrom(0), nil
 	}
-	unsigned := p.signatures.unsigned()
-	again, err := unsigned.signed(signatures[0])
+	unsigned := p.signatures.withoutSignatures()
+	again, err := unsigned.withSignature(signatures[0])
 	if err != nil || !bytes.Equal(again.encode(), p.signatures.encode()) {
 		return nil, errors.New("the rpm package has a signature that reprosign attach did not insert")
 	}
-	return p.with(unsigned), nil
+	return p.withSignatureHeader(unsigned), nil
 }
 
-// with returns the file with another signature header.
-func (p *Package) with(s signatureHeader) io.Reader {
-	return io.MultiReader(io.NewSectionReader(p.file, 0, leadSize), bytes.NewReader(pad(s.encode(), headerAlignment)), p.from(p.header.start))
+// withSignatureHeader returns the file with another signature header.
+func (p *Package) withSignatureHeader(s signatureHeader) io.Reader {
+	return io.MultiReader(io.NewSectionReader(p.file, 0, leadSize), bytes.NewReader(pad(s.encode(), headerAlignment)), p.readerFrom(p.header.start))
 }
 
-func (p *Package) from(offset int64) io.Reader {
+func (p *Package) readerFrom(offset int64) io.Reader {
 	return io.NewSectionReader(p.file, offset, p.file.Size()-offset)
 }

@@ -39,7 +39,7 @@ func edited(file []byte, change func(signatureHeader)) []byte {
 	p := testkit.Must(read(file))
 	s := maps.Clone(p.signatures)
 	change(s)
-	return all(p.with(s), nil)
+	return all(p.withSignatureHeader(s), nil)
 }
 
 func reserving(file, reserve []byte) []byte {

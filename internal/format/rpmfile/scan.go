@@ -63,7 +63,7 @@ func Scan(r io.Reader) (*Scanned, error) {
 	if _, err := io.Copy(header, s.head.Header()); err != nil {
 		return nil, err
 	}
-	if _, err := io.Copy(served, s.head.from(0)); err != nil {
+	if _, err := io.Copy(served, s.head.readerFrom(0)); err != nil {
 		return nil, err
 	}
 	if _, err := io.Copy(built, builtHead); err != nil {
@@ -160,11 +160,11 @@ func readHeadBytes(r io.Reader) ([]byte, error) {
 func (s *Scanned) findSigner() (builtHead io.Reader, _ error) {
 	signatures := s.head.Signatures()
 	s.IsSigned = len(signatures) > 0
-	if slices.ContainsFunc(signatures, isNoPacket) {
+	if slices.ContainsFunc(signatures, isNotOpenPGP) {
 		return nil, errors.New("the rpm package has a signature that is not OpenPGP")
 	}
 	if !slices.ContainsFunc(signatures, namesDecision) {
-		return s.head.from(0), nil
+		return s.head.readerFrom(0), nil
 	}
 	builtHead, err := s.head.Unsigned()
 	if err != nil {
@@ -178,8 +178,8 @@ func (s *Scanned) findSigner() (builtHead io.Reader, _ error) {
 	return builtHead, nil
 }
 
-// isNoPacket looks at the first bit, which is set in every OpenPGP packet.
-func isNoPacket(signature []byte) bool { return len(signature) == 0 || signature[0] < 0x80 }
+// isNotOpenPGP looks at the first bit, which is set in every OpenPGP packet.
+func isNotOpenPGP(signature []byte) bool { return len(signature) == 0 || signature[0] < 0x80 }
 
 // namesDecision recognizes a signature of reprosign in any encoding, because the notation is signed.
 func namesDecision(signature []byte) bool {

@@ -26,8 +26,8 @@ const (
 // signatureTags are those that rpmsign --delsign removes. The last three are over header and payload.
 var signatureTags = []uint32{tagDSA, tagRSA, tagOpenPGP, tagPGP, tagGPG, tagPGP5}
 
-// maxListed bounds the signatures that are read from the list of rpm 6. The rest counts as one.
-const maxListed = 64
+// maxListedSignatures bounds the signatures that are read from the list of rpm 6. The rest counts as one.
+const maxListedSignatures = 64
 
 func (s signatureHeader) openPGP() [][]byte {
 	var all [][]byte
@@ -43,7 +43,7 @@ func (s signatureHeader) openPGP() [][]byte {
 
 // decodeList keeps an item that is not base64 as it is, so that the package still counts as signed.
 func decodeList(data []byte) [][]byte {
-	list := bytes.SplitN(bytes.TrimSuffix(data, []byte{0}), []byte{0}, maxListed)
+	list := bytes.SplitN(bytes.TrimSuffix(data, []byte{0}), []byte{0}, maxListedSignatures)
 	for i, text := range list {
 		if signature, err := base64.StdEncoding.AppendDecode(nil, text); err == nil {
 			list[i] = signature
@@ -52,9 +52,9 @@ func decodeList(data []byte) [][]byte {
 	return list
 }
 
-// signed does not use the space that rpmbuild reserves for signatures. Otherwise unsigned could not
+// withSignature does not use the space that rpmbuild reserves for signatures. Otherwise unsigned could not
 // tell a reserve that was used from one that was too small.
-func (s signatureHeader) signed(signature []byte) (signatureHeader, error) {
+func (s signatureHeader) withSignature(signature []byte) (signatureHeader, error) {
 	parsed, err := openpgp.ParseSignature(signature)
 	if err != nil {
 		return nil, err
@@ -75,7 +75,7 @@ func (s signatureHeader) signed(signature []byte) (signatureHeader, error) {
 	return signed, nil
 }
 
-func (s signatureHeader) unsigned() signatureHeader {
+func (s signatureHeader) withoutSignatures() signatureHeader {
 	unsigned := maps.Clone(s)
 	for _, tag := range signatureTags {
 		delete(unsigned, tag)

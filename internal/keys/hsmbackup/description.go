@@ -54,7 +54,7 @@ type document struct {
 	Entries int `json:"entries,omitzero"`
 }
 
-func descriptionOf(file string) string { return strings.TrimSuffix(file, extension) + ".json" }
+func descriptionPath(file string) string { return strings.TrimSuffix(file, extension) + ".json" }
 
 func (b Backup) describe() ([]byte, error) {
 	b.Time = b.Time.UTC().Truncate(time.Second)
@@ -79,7 +79,7 @@ func read(file string, readFile func(file string, limit int64) ([]byte, error)) 
 	if err := checkComplete(data); err != nil {
 		return Backup{}, failure.Advise(failure.Usagef("%s: %w", file, err), advice)
 	}
-	text, err := readFile(descriptionOf(file), maxDescription)
+	text, err := readFile(descriptionPath(file), maxDescription)
 	if errors.Is(err, fs.ErrNotExist) { // another tool made it
 		return Backup{Data: data}, nil
 	}
@@ -89,12 +89,12 @@ func read(file string, readFile func(file string, limit int64) ([]byte, error)) 
 	}
 	switch {
 	case err != nil:
-		return Backup{}, failure.Advise(failure.Usagef("reading the description %s: %w", descriptionOf(file), err), advice)
+		return Backup{}, failure.Advise(failure.Usagef("reading the description %s: %w", descriptionPath(file), err), advice)
 	case d.Schema != schema:
-		return Backup{}, failure.Advise(failure.Usagef("%s has format %.50q, expected %s", descriptionOf(file), d.Schema, schema),
+		return Backup{}, failure.Advise(failure.Usagef("%s has format %.50q, expected %s", descriptionPath(file), d.Schema, schema),
 			"install the version of reprosign that wrote it, or move that file away")
 	case d.SHA256 != attest.SHA256(data):
-		return Backup{}, failure.Advise(failure.Usagef("%s: %w: its SHA-256 is not the one in %s", file, errDamaged, descriptionOf(file)), advice)
+		return Backup{}, failure.Advise(failure.Usagef("%s: %w: its SHA-256 is not the one in %s", file, errDamaged, descriptionPath(file)), advice)
 	}
 	return Backup{d.Description, data}, nil
 }

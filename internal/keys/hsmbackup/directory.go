@@ -59,7 +59,7 @@ type Stored struct {
 }
 
 // Files returns the paths of the backup's description and of the backup.
-func (s Stored) Files() []string { return []string{descriptionOf(s.File), s.File} }
+func (s Stored) Files() []string { return []string{descriptionPath(s.File), s.File} }
 
 // list returns the files of all backups, newest first.
 func (d Dir) list() ([]Stored, error) {
@@ -157,7 +157,7 @@ func (d Dir) Store(ctx context.Context, b Backup, afterChange bool, keep int) (S
 	s.File = filepath.Join(string(d), name+extension)
 	// In this order, a backup never lacks its description.
 	err = durable.ReplaceAll(
-		durable.File{Path: descriptionOf(s.File), Data: description, Mode: 0o644, IgnoreUmask: true},
+		durable.File{Path: descriptionPath(s.File), Data: description, Mode: 0o644, IgnoreUmask: true},
 		durable.File{Path: s.File, Data: b.Data, Mode: 0o600})
 	if err != nil {
 		return Stored{}, err
@@ -229,7 +229,7 @@ func (d Dir) Shrunk() string {
 
 // entries returns the number in the backup's description, or 0 if it is not known.
 func (s Stored) entries() int {
-	file := descriptionOf(s.File)
+	file := descriptionPath(s.File)
 	if info, err := os.Lstat(file); err != nil || !info.Mode().IsRegular() { // as in [Stored.Check]
 		return 0
 	}

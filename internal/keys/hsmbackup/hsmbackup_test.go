@@ -123,11 +123,11 @@ func TestADamagedBackupIsNotRead(t *testing.T) {
 		file := store(t, Dir(t.TempDir()), old, false, 0).File
 		put(t, file, test.data)
 		if test.description == "none" {
-			if err := os.Remove(descriptionOf(file)); err != nil {
+			if err := os.Remove(descriptionPath(file)); err != nil {
 				t.Fatal(err)
 			}
 		} else if test.description != "" {
-			put(t, descriptionOf(file), []byte(test.description))
+			put(t, descriptionPath(file), []byte(test.description))
 		}
 		_, err := Read(file)
 		if (err == nil) != (test.expected == "") || err != nil && (!strings.Contains(err.Error(), test.expected) || failure.StatusOf(err) != failure.Usage) {
