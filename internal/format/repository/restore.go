@@ -19,22 +19,23 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// ErrOtherTool says that an index has a form that this package does not write, and so cannot continue.
+// ErrOtherTool means that an index has a form that this package does not write, and
+// therefore cannot continue.
 var ErrOtherTool = errors.New("another tool has written it")
 
 // OpenList opens a list of packages that an index file names.
 type OpenList func(repoindex.File) (io.ReadCloser, error)
 
-// indexContent is what the next index takes over from a signed index.
+// indexContent holds the parts of a signed index that the next index inherits.
 type indexContent struct {
 	packages []indexEntry
 	fields   deb822.Paragraph
 	date     time.Time
 }
 
-// Adopt has the next index continue a signed index that the directory lacks. The next index gets the
-// packages and the fields of that index, and a later date. The caller must have verified content,
-// and open must compare each list with its digest.
+// Adopt makes the next index continue content, a signed index that the directory lacks. The
+// next index gets the packages and the fields of that index, and a later date. The caller
+// must have verified content, and open must check each list against its digest.
 func (r *Repository) Adopt(content []byte, open OpenList) error {
 	signed, err := r.writer.readSigned(content, open)
 	if err != nil {
@@ -53,8 +54,9 @@ func (r *Repository) Adopt(content []byte, open OpenList) error {
 	return nil
 }
 
-// isPoolFile reports whether [Repository.Add] can have given a package this path. For apt, the pool of
-// any suite will do, because an index keeps its files when the policy gives it another name.
+// isPoolFile reports whether file is a path that [Repository.Add] could have assigned to a
+// package. For apt, it accepts the pool of any suite, because an index keeps its files when
+// the policy renames it.
 func (r *Repository) isPoolFile(file string) bool {
 	if r.format.SignerReadsPackages {
 		_, err := rpmname.ParsePath(file)
@@ -90,8 +92,9 @@ func (r *Repository) Has(e repoindex.Entry) bool { return hasDigest(r.Path(e.Fil
 // ServedSHA256 returns the digest of the file that clients download for an entry.
 func ServedSHA256(e repoindex.Entry) attest.Digest { return cmp.Or(e.Served, e.SHA256) }
 
-// PutBack copies the file of an entry into the pool, with its signature if there is one next to it. It
-// does that at once, so the file stays even if no index is published afterwards.
+// PutBack copies the file at from into the pool as the file of e, with its signature if
+// there is one next to it. It bypasses the draft, so the file stays even if no index is
+// published afterwards.
 func (r *Repository) PutBack(e repoindex.Entry, from string) error {
 	if !r.isPoolFile(e.File) {
 		return fmt.Errorf("%.200q cannot be a file of this repository", e.File)
@@ -103,7 +106,7 @@ func (r *Repository) PutBack(e repoindex.Entry, from string) error {
 	if err := webfile.MakeDirectory(filepath.Dir(to)); err != nil {
 		return err
 	}
-	// The signature comes first, because a repeated run passes over a package that is there.
+	// Copy the signature first, because a repeated run skips a package that already exists.
 	if err := osfile.IgnoreMissing(copyFile(from+".sig", to+".sig")); err != nil {
 		return err
 	}

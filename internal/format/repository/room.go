@@ -12,10 +12,12 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
-// Room is a locked repository in which files can only be deleted. Unlike [Open], it needs no free space.
+// Room is a locked repository that supports only deleting files, to make room on a full
+// disk. Unlike [Open], opening it needs no free space.
 type Room struct{ repo *Repository }
 
-// OpenRoom takes the arguments of [Open], for an index that [Find] has found. The error may wrap [ErrInUse].
+// OpenRoom locks an index that [Find] has found, and deletes any draft. It takes the same
+// arguments as [Open]. The error may wrap [ErrInUse].
 func OpenRoom(dir string, kind policy.IndexFormat, name string) (*Room, error) {
 	r, err := lock(dir, kind, name)
 	if err != nil {
@@ -37,8 +39,9 @@ func (room *Room) Due(now time.Time, age time.Duration) ([]string, error) {
 	return due, err
 }
 
-// Delete deletes the files that are due, except for those that the next index may list. These are the packages
-// of the last signed index, and the files at the paths in add, which may lie in the pool themselves.
+// Delete deletes the files in due, except those that the next index may list: the packages
+// in signed, which are the entries of the last signed index, and the files at the paths in
+// add, which may be in the pool themselves.
 func (room *Room) Delete(due []string, signed []repoindex.Entry, add []string) (deleted []string, _ error) {
 	r := room.repo
 	needed := map[string]bool{}

@@ -174,7 +174,8 @@ func (w rpm) write(dir string, packages []indexEntry, fields deb822.Paragraph, d
 	return durable.ReplaceAll(append(files, webfile.File(filepath.Join(dir, w.indexName()), repomd.Encode()))...)
 }
 
-// prepare gives the next index the lists that were replaced recently.
+// prepare links the recently replaced lists into the directory next, for clients that still
+// use an earlier index.
 func (w rpm) prepare(next string) error {
 	published := filepath.Join(filepath.Dir(next), currentLink)
 	entries, err := os.ReadDir(published)
@@ -201,7 +202,8 @@ func (w rpm) prepare(next string) error {
 	return durable.SyncDirectory(next)
 }
 
-// repair has nothing to repair, because a list is named after its digest. It says which list is missing.
+// repair only checks that all lists are present and intact. A list is named after its
+// digest, so there is no second copy to restore it from.
 func (w rpm) repair(dir string) error {
 	repomd, err := w.readRepomd(dir)
 	if err != nil {

@@ -16,8 +16,8 @@ var (
 	levelInName = regexp.MustCompile(`([-_.](?:arm|amd64|x86_64))(?:_?v?([1-7]))?\z`)
 )
 
-// variant is what the name of a package file says about the processors that its programs need. The
-// package's metadata does not say this: builds for armv6 and armv7 both have the architecture armhf.
+// variant is the processor variant that a package's file name states. The package's
+// metadata does not record it: builds for armv6 and armv7 both have the architecture armhf.
 type variant struct {
 	rest        string // the name without the variant
 	level       string // the digit of armv6 or amd64v3; "" if it is unknown
@@ -61,8 +61,9 @@ func (c Choice) String() string {
 	return fmt.Sprintf("publish leaves out %s: clients cannot tell it from %s, which runs on more machines", filepath.Base(c.PassedOver), filepath.Base(c.Chosen))
 }
 
-// ChooseVariants returns the files to give to [Repository.Add]. It leaves a file out if another variant of
-// the same package runs on more machines, whatever their order is.
+// ChooseVariants returns the paths to pass to [Repository.Add], and a Choice for each path
+// that it omits. It omits a file if another variant of the same package runs on more
+// machines, regardless of their order in paths.
 func ChooseVariants(paths []string) (kept []string, choices []Choice) {
 	// A run may have thousands of files, so only files with similar names are read.
 	similar := map[string]int{}

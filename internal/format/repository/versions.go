@@ -40,7 +40,7 @@ func (r *Repository) isSameVersion(a, b indexEntry) bool {
 	return r.format.CompareVersions(a.version, b.version) == 0
 }
 
-// entriesNamed returns the part of r.packages that has a name.
+// entriesNamed returns the subslice of r.packages with the package name name.
 func (r *Repository) entriesNamed(name string) []indexEntry {
 	first, _ := slices.BinarySearchFunc(r.packages, name, func(p indexEntry, name string) int { return cmp.Compare(p.name, name) })
 	end := first
@@ -50,13 +50,15 @@ func (r *Repository) entriesNamed(name string) []indexEntry {
 	return r.packages[first:end]
 }
 
-// replacedBy returns the packages whose place a new package takes.
+// replacedBy returns the entries that adding p would remove from the next index.
 func (r *Repository) replacedBy(p indexEntry) []indexEntry {
 	keepsOne := r.VersionsKept() == 1
 	var old []indexEntry
 	for _, l := range r.entriesNamed(p.name) {
-		// If the number has just been lowered to one, no older version may come out from under a replaced file.
-		// A new file is judged later, because the same run may remove the higher version.
+		// If the number of kept versions was just lowered to one, drop older versions too,
+		// so that none of them becomes the newest once the replaced file is gone. Files
+		// added in this run are checked later, because the same run may remove the higher
+		// version.
 		isSurplus := keepsOne && r.isTooOld(l) && !r.isNew(l)
 		if r.replaces(p, l) || isSurplus {
 			old = append(old, l)
@@ -78,14 +80,16 @@ func (r *Repository) replaces(p, listed indexEntry) bool {
 	return r.format.CompareVersions(p.version, listed.version) >= 0
 }
 
-// Overlap names two listed files of a package between which the machines of one architecture choose.
+// Overlap names two listed files of one package that compete on machines of one
+// architecture: ForAll is built for all architectures, and ForOne for that architecture.
 type Overlap struct {
 	ForAll, ForOne string
 	Architecture   string // of ForOne
 	IsSameVersion  bool
 }
 
-// Overlaps returns the pairs in the next index of which at least one file is new. Call it after [Repository.DropOldVersions].
+// Overlaps returns the overlaps in the next index that involve at least one newly added
+// file. Call it after [Repository.DropOldVersions].
 func (r *Repository) Overlaps() []Overlap {
 	var overlaps []Overlap
 	for _, all := range r.packages {
@@ -107,7 +111,8 @@ func (r *Repository) Overlaps() []Overlap {
 // isNew reports whether [Repository.Add] has brought a package into the index.
 func (r *Repository) isNew(p indexEntry) bool { return slices.Contains(r.entered, p.file) }
 
-// insertEntry has the next index list a package in place of some others.
+// insertEntry removes the entries in old from the next index, and inserts p in sorted
+// order.
 func (r *Repository) insertEntry(p indexEntry, old []indexEntry) {
 	for _, l := range old {
 		i, _ := slices.BinarySearchFunc(r.packages, l, compareEntries)
@@ -117,9 +122,10 @@ func (r *Repository) insertEntry(p indexEntry, old []indexEntry) {
 	r.packages = slices.Insert(r.packages, i, p)
 }
 
-// DropOldVersions takes the versions out of the next index that are beyond [Repository.VersionsKept]. Their
-// files stay for clients with an older index. Call it after all other changes, because a removal makes room.
-// It returns the names of the files that were given to [Repository.Add], and are too old to be listed.
+// DropOldVersions removes the versions beyond [Repository.VersionsKept] from the next
+// index. Their files stay for clients with an older index. Call it after all other changes,
+// because a removal makes room. It returns the names of the files that were passed to
+// [Repository.Add] but are too old to be listed.
 func (r *Repository) DropOldVersions() (passedOver []string) {
 	var kept []indexEntry
 	for _, p := range r.packages {
@@ -136,8 +142,9 @@ func (r *Repository) DropOldVersions() (passedOver []string) {
 	return passedOver
 }
 
-// isTooOld reports whether every machine that can install a package has as many newer versions as the index
-// keeps. Without that setting, a listed package leaves only when a new version replaces it.
+// isTooOld reports whether every machine that can install p is offered at least
+// [Repository.VersionsKept] newer versions. If the index has no keep setting, only a newly
+// added package can be too old; a listed package stays until a new version replaces it.
 func (r *Repository) isTooOld(p indexEntry) bool {
 	keep := r.VersionsKept()
 	if keep >= len(r.packages) {
@@ -157,8 +164,9 @@ func (r *Repository) countNewer(p indexEntry) int {
 	return len(newer)
 }
 
-// NotReplacedBy returns the listed packages that a new repository with only these files would lack, although
-// they would stay if the files were added to the old repository. fields are set in this order.
+// NotReplacedBy returns the entries of listed that would remain if files were added to an
+// index that lists them. These are the packages that a new repository with only files would
+// lose. fields are applied in order, as by [Repository.SetField].
 func NotReplacedBy(kind policy.IndexFormat, listed []repoindex.Entry, fields []deb822.Field, files []string) ([]repoindex.Entry, error) {
 	r, err := locate("", kind, "any")
 	if err != nil {

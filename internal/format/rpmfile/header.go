@@ -35,7 +35,7 @@ const (
 	typeTranslated = 9 // one string for each language
 )
 
-// entry says where in the data of a header the value of a tag is.
+// entry is an index entry of a header. It locates the value of a tag in the header's data.
 type entry struct{ Tag, Type, Offset, Count uint32 }
 
 func (e entry) appendTo(b []byte) []byte { return appendNumbers(b, e.Tag, e.Type, e.Offset, e.Count) }
@@ -47,19 +47,21 @@ func appendNumbers(b []byte, numbers ...uint32) []byte {
 	return b
 }
 
-// region returns the first entry and the last 16 bytes of data of a header that is one region.
-// The counts include these two.
+// region returns the first entry and the 16-byte trailer of the data for a header that
+// consists of a single region. The arguments entries and dataSize include these two.
 func region(tag, entries, dataSize uint32) (first, trailer entry) {
 	return entry{tag, typeBytes, dataSize - entrySize, entrySize}, entry{tag, typeBytes, -entries * entrySize, entrySize}
 }
 
-// header is the structure that both headers of a package have.
+// header is the structure that the signature header and the main header of a package share.
 type header struct {
 	start, end int64   // in the file
 	entries    []entry // without the entry for the region
 	data       *io.SectionReader
 }
 
+// readHeader reads the entries of the header at offset start. The header must consist of a
+// single region with the tag regionTag.
 func readHeader(file *io.SectionReader, start int64, regionTag, maxEntries, maxData uint32) (header, error) {
 	intro, err := readAt(file, start, introSize)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// Tags of the header that an index repeats.
+// Tags of the header whose values are copied into an index.
 const (
 	tagName         = 1000
 	tagVersion      = 1001
@@ -66,28 +66,30 @@ var comparisons = map[uint64]string{
 	senseGreater | senseEqual: "GE",
 }
 
-// What the mode and the flags of a file say.
+// Bits in the mode and the flags of a file.
 const (
 	modeType      = 0o170000
 	modeDirectory = 0o040000
 	flagGhost     = 1 << 6
 )
 
-// Limits of what an index takes from one header.
+// Limits on the values that are read from one header.
 const (
 	maxFiles     = 250_000
 	maxRelations = 50_000 // of one kind
 )
 
-// tagReader reads the tags of a header. After the first error, it returns only zero values.
+// tagReader reads the tag values of a header. After the first error, it returns only zero
+// values.
 type tagReader struct {
 	entries map[uint32]entry
 	data    string
 	err     error
 }
 
-// readMetadata returns what the header of a package says. The result lacks the fields about the file.
-// isBinary is what the lead of the file says.
+// readMetadata returns the package metadata in h. The result lacks the fields that describe
+// the file, such as its digest. isBinary states whether the file's lead marks it as a
+// binary package.
 func readMetadata(h header, isBinary bool) (rpmindex.Package, error) {
 	data, err := readAt(h.data, 0, h.data.Size())
 	if err != nil {
@@ -121,10 +123,11 @@ func readMetadata(h header, isBinary bool) (rpmindex.Package, error) {
 		HeaderStart:   h.start,
 		HeaderEnd:     h.end,
 	}
-	// Some libraries leave the source rpm out of a binary rpm too.
+	// An empty SOURCERPM does not prove a source package, because some libraries omit it
+	// from binary rpms too.
 	_, isMarkedAsSource := v.entries[tagIsSource]
 	if p.SourceRPM == "" && (isMarkedAsSource || !isBinary) {
-		p.Architecture = rpmname.SourceArchitecture // The header names the machine that has packed it.
+		p.Architecture = rpmname.SourceArchitecture // The header has the architecture of the build machine.
 	}
 	for i, kind := range rpmindex.RelationKinds {
 		p.Relations[i] = v.relations(kind)
@@ -195,7 +198,9 @@ func (v *tagReader) fail(err error) {
 	}
 }
 
-// find returns the entry of a tag, and the data from its value on. It returns false if there is nothing to read.
+// find returns the entry for tag, and the header's data from its value onward. It returns
+// false if the tag is absent or v has an error, and records an error if the entry has more
+// than maxCount values or is out of range.
 func (v *tagReader) find(tag, maxCount uint32) (e entry, data string, ok bool) {
 	e, ok = v.entries[tag]
 	switch {

@@ -1,8 +1,14 @@
-// Package rpmfile finds the header of an rpm package, and inserts and removes the OpenPGP signature
-// over it (docs/spec/rpm.md). [Scan] reads a package for the index of a repository.
+// Package rpmfile locates the header of an rpm package, and inserts and removes the OpenPGP
+// signature over it (docs/spec/rpm.md). [Scan] reads a package for the index of a
+// repository.
 //
-// It does not use go-rpmutils. That library stores only RSA signatures, and only together with a second
-// one over the payload. It also drops bytes that it does not understand, which would hide a change.
+// An rpm file consists of a lead, a signature header, the main header and the payload. The
+// signature is stored in the signature header and covers the main header, which contains
+// the digest of the payload.
+//
+// The package does not use go-rpmutils. That library stores only RSA signatures, and only
+// together with a second signature over the payload. It also drops bytes that it does not
+// understand, which would hide a change.
 package rpmfile
 
 import (
@@ -28,7 +34,7 @@ const (
 )
 
 var (
-	// ErrSigned says that a package has an OpenPGP signature already.
+	// ErrSigned means that a package already has an OpenPGP signature.
 	ErrSigned = errors.New("the rpm package is already signed")
 
 	errTruncated       = errors.New("the file is truncated")
@@ -106,7 +112,8 @@ func (p *Package) Header() *io.SectionReader {
 	return io.NewSectionReader(p.file, p.header.start, p.header.end-p.header.start)
 }
 
-// CheckPayload returns an error unless all that follows the header has the SHA-256 that the header states.
+// CheckPayload returns an error unless the data after the header has the SHA-256 that the
+// header states.
 func (p *Package) CheckPayload() error {
 	h := sha256.New()
 	if _, err := io.Copy(h, p.readerFrom(p.header.end)); err != nil {
@@ -126,8 +133,9 @@ func (p *Package) comparePayload(digest []byte) error {
 // that is stored under two tags, as in format 6, is returned once.
 func (p *Package) Signatures() [][]byte { return p.signatures.openPGP() }
 
-// Signed returns the whole file with a binary signature of reprosign over [Package.Header] inserted.
-// It returns [ErrSigned] if the package has a signature.
+// Signed returns the whole file with signature inserted, which must be a binary reprosign
+// signature over [Package.Header]. It returns [ErrSigned] if the package already has a
+// signature.
 func (p *Package) Signed(signature []byte) (io.Reader, error) {
 	if len(p.Signatures()) > 0 {
 		return nil, ErrSigned
@@ -144,8 +152,9 @@ func (p *Package) Resigned(signature []byte) (io.Reader, error) {
 	return p.withSignatureHeader(signed), nil
 }
 
-// Unsigned returns the file from which [Package.Signed] makes exactly this one, or an error if there
-// is none. So the result and the signature account for every byte. An unsigned package is returned as it is.
+// Unsigned returns the package without its signature. It fails unless [Package.Signed]
+// would turn the result back into exactly this file, so the result and the signature
+// account for every byte. An unsigned package is returned unchanged.
 func (p *Package) Unsigned() (io.Reader, error) {
 	signatures := p.Signatures()
 	if len(signatures) == 0 {
@@ -159,7 +168,7 @@ func (p *Package) Unsigned() (io.Reader, error) {
 	return p.withSignatureHeader(unsigned), nil
 }
 
-// withSignatureHeader returns the file with another signature header.
+// withSignatureHeader returns the file with s as its signature header.
 func (p *Package) withSignatureHeader(s signatureHeader) io.Reader {
 	return io.MultiReader(io.NewSectionReader(p.file, 0, leadSize), bytes.NewReader(pad(s.encode(), headerAlignment)), p.readerFrom(p.header.start))
 }

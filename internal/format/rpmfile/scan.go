@@ -26,10 +26,11 @@ const (
 	maxListedSignatureHeader = 8 << 20
 )
 
-// ErrUnsigned says that a package has no signature, so that clients refuse to install it.
+// ErrUnsigned means that a package has no signature, so that clients would refuse to
+// install it.
 var ErrUnsigned = errors.New("the rpm package has no signature")
 
-// Scanned is a package of which all bytes were read.
+// Scanned is the result of reading a whole package with [Scan].
 type Scanned struct {
 	rpmindex.Package
 
@@ -81,7 +82,7 @@ func Scan(r io.Reader) (*Scanned, error) {
 	s.Path.Built = attest.Digest(built.Sum(nil))
 	s.Path.Header = attest.Digest(header.Sum(nil))
 	if s.head.payloadSHA256 == "" {
-		return s, nil // rpm before 4.14 has built the package, and protects its payload in another way.
+		return s, nil // Packages from rpm before 4.14 protect their payload in another way.
 	}
 	if err := s.head.comparePayload(payload.Sum(nil)); err != nil {
 		return nil, err
@@ -112,7 +113,8 @@ func scanHead(r io.Reader) (*Scanned, error) {
 	return &Scanned{Package: metadata, head: p}, nil
 }
 
-// readHeadBytes returns the bytes before the payload. Its memory grows only with the bytes that arrive.
+// readHeadBytes returns the bytes before the payload. It allocates memory only as data
+// arrives, not from the sizes that the headers claim.
 func readHeadBytes(r io.Reader) ([]byte, error) {
 	var head bytes.Buffer
 	take := func(size int64) error {
@@ -153,10 +155,11 @@ func readHeadBytes(r io.Reader) ([]byte, error) {
 	return head.Bytes(), nil
 }
 
-// findSigner notes who has signed the package, and returns its head without the signature of reprosign.
+// findSigner sets s.IsSigned and, for a reprosign signature, s.Path.Certificate. It returns
+// the lead and headers without that signature.
 //
-// That signature must be exactly where attach writes it. Otherwise the file could have further bytes that
-// nobody has built, and still pass for the built file.
+// The signature must be exactly where reprosign attach writes it. Otherwise the file could
+// contain bytes that nobody has built, and still pass as the built file.
 func (s *Scanned) findSigner() (builtHead io.Reader, _ error) {
 	signatures := s.head.Signatures()
 	s.IsSigned = len(signatures) > 0
@@ -178,22 +181,26 @@ func (s *Scanned) findSigner() (builtHead io.Reader, _ error) {
 	return builtHead, nil
 }
 
-// isNotOpenPGP looks at the first bit, which is set in every OpenPGP packet.
+// isNotOpenPGP reports whether signature lacks the high bit in its first byte, which every
+// OpenPGP packet has.
 func isNotOpenPGP(signature []byte) bool { return len(signature) == 0 || signature[0] < 0x80 }
 
-// namesDecision recognizes a signature of reprosign in any encoding, because the notation is signed.
+// namesDecision reports whether signature contains reprosign's evidence notation. The
+// notation is signed, so re-encoding the signature cannot hide it.
 func namesDecision(signature []byte) bool {
 	return bytes.Contains(signature, []byte(evidence.NotationEvidence))
 }
 
-// LinesAs returns the entries of the package, if its file has this name in the repository.
+// LinesAs returns the package's index entries for the case that its file is called fileName
+// in the repository.
 func (s *Scanned) LinesAs(fileName string) (rpmindex.Lines, error) {
 	at := s.Path
 	at.FileName = fileName
 	return s.Lines(at)
 }
 
-// VerifySignature verifies the signature of reprosign with the certificate of s.Path.
+// VerifySignature verifies the package's reprosign signature with c, which should be the
+// certificate that s.Path names.
 func (s *Scanned) VerifySignature(c *openpgp.Certificate) error {
 	if s.Path.Certificate == "" {
 		return errors.New("the rpm package has no signature of reprosign")
@@ -202,11 +209,12 @@ func (s *Scanned) VerifySignature(c *openpgp.Certificate) error {
 	return err
 }
 
-// ErrOtherEntry says that an index misstates a package.
+// ErrOtherEntry means that an index entry does not match its package.
 var ErrOtherEntry = errors.New("its entry in the index is not what reprosign publish writes for this file")
 
-// ScanListed reads the file of an entry, and refuses it unless it gives exactly the lines of the entry. The
-// lines contain the size and the digest of the file, and its path. So they also tie it to the built file.
+// ScanListed scans r, the file of the entry e. It fails unless the package is signed and
+// yields exactly the index lines of e. The lines contain the size, the digest and the path
+// of the file, so they also tie it to the built file.
 func ScanListed(e repoindex.Entry, r io.Reader) (*Scanned, error) {
 	if e.Size > MaxListedSize {
 		return nil, errTooLarge

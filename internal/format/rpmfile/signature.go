@@ -23,10 +23,12 @@ const (
 	tagPGP5      = 1006
 )
 
-// signatureTags are those that rpmsign --delsign removes. The last three are over header and payload.
+// signatureTags are the tags that rpmsign --delsign removes. The signatures in the last
+// three cover both header and payload.
 var signatureTags = []uint32{tagDSA, tagRSA, tagOpenPGP, tagPGP, tagGPG, tagPGP5}
 
-// maxListedSignatures bounds the signatures that are read from the list of rpm 6. The rest counts as one.
+// maxListedSignatures limits the signatures that are split from the list in tagOpenPGP. Any
+// remainder counts as one signature.
 const maxListedSignatures = 64
 
 func (s signatureHeader) openPGP() [][]byte {
@@ -41,7 +43,8 @@ func (s signatureHeader) openPGP() [][]byte {
 	return slices.CompactFunc(all, bytes.Equal)
 }
 
-// decodeList keeps an item that is not base64 as it is, so that the package still counts as signed.
+// decodeList splits and decodes the base64 signatures of tagOpenPGP. It keeps an invalid
+// item unchanged, so that the package still counts as signed.
 func decodeList(data []byte) [][]byte {
 	list := bytes.SplitN(bytes.TrimSuffix(data, []byte{0}), []byte{0}, maxListedSignatures)
 	for i, text := range list {
@@ -52,8 +55,9 @@ func decodeList(data []byte) [][]byte {
 	return list
 }
 
-// withSignature does not use the space that rpmbuild reserves for signatures. Otherwise unsigned could not
-// tell a reserve that was used from one that was too small.
+// withSignature returns a copy of s with signature added. It does not use the space that
+// rpmbuild reserves for signatures, because withoutSignatures could then not restore the
+// reserve's original size.
 func (s signatureHeader) withSignature(signature []byte) (signatureHeader, error) {
 	parsed, err := openpgp.ParseSignature(signature)
 	if err != nil {
@@ -98,8 +102,9 @@ func bytesValue(data []byte) value { return value{typeBytes, uint32(len(data)), 
 // widths are the sizes, and so the alignments, of the types other than strings.
 var widths = map[uint32]int{typeBytes: 1, typeInt32: 4, typeInt64: 8}
 
-// readSignatureHeader also returns where the next header begins. It accepts only what encodes back to the
-// same bytes, because writing the header again would hide any others.
+// readSignatureHeader returns the signature header and the offset of the main header. It
+// accepts only a header that encodes back to the same bytes, because rewriting it would
+// otherwise hide any extra bytes.
 func readSignatureHeader(file *io.SectionReader) (signatureHeader, int64, error) {
 	h, err := readHeader(file, leadSize, tagSignatureRegion, maxSignatureEntries, maxSignatureData)
 	if err != nil {

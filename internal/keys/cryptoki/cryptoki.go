@@ -1,9 +1,11 @@
-// Package cryptoki has the messages between signer/pkcs11 and the program reprosign-pkcs11, which
-// loads a PKCS #11 module. (Cryptoki is the standard's name for its interface.)
+// Package cryptoki defines the protocol between signer/pkcs11 and the program
+// reprosign-pkcs11, which loads a PKCS #11 module. (Cryptoki is the standard's name for its
+// interface.)
 //
-// Each side makes a [Conn]. The client sends a [Request] and receives an [Answer], one at a time. A
-// message is one line of JSON. The program has one module and one session, and decides nothing:
-// numbers of mechanisms, attributes and errors pass through as the standard defines them.
+// Each side creates a [Conn]. The client sends a [Request] and receives an [Answer], one at
+// a time. A message is one line of JSON. The program is a thin proxy for one module and one
+// session: the numbers of mechanisms, attributes and errors pass through as the standard
+// defines them.
 package cryptoki
 
 import (
@@ -27,20 +29,21 @@ const (
 	MaxObjects = 16
 )
 
-// Call is what a [Request] asks for.
+// Call is the operation of a [Request].
 type Call string
 
-// The calls, with the members of the request and of the answer that each uses.
+// The calls. Each comment lists the fields of the [Request] that the call uses, and the
+// fields of the [Answer] that it returns.
 const (
 	Load      Call = "load"      // Module
-	Tokens    Call = "tokens"    // answers Tokens, those that are present
+	Tokens    Call = "tokens"    // returns Tokens (those that are present)
 	Open      Call = "open"      // Slot, Writable
 	Login     Call = "login"     // User, Data (the PIN)
-	State     Call = "state"     // answers State, the CK_STATE of the session
-	Find      Call = "find"      // Template; answers Objects
-	Read      Call = "read"      // Object, Attribute; answers Data
+	State     Call = "state"     // returns State, the CK_STATE of the session
+	Find      Call = "find"      // Template; returns Objects
+	Read      Call = "read"      // Object, Attribute; returns Data
 	BeginSign Call = "beginsign" // Object, Mechanism
-	Sign      Call = "sign"      // Data; answers Data
+	Sign      Call = "sign"      // Data; returns Data
 	Generate  Call = "generate"  // Mechanism, Public, Template (of the private key)
 	Create    Call = "create"    // Template
 )
@@ -64,7 +67,7 @@ type Request struct {
 type Answer struct {
 	// Failure is empty if the call succeeded.
 	Failure string `json:"failure,omitzero"`
-	// Code is the module's CK_RV. It is 0 for a failure that is not the module's answer.
+	// Code is the module's CK_RV. It is 0 for a failure that did not come from the module.
 	Code    uint    `json:"code,omitzero"`
 	Tokens  []Token `json:"tokens,omitzero"`
 	State   uint    `json:"state,omitzero"`
@@ -101,7 +104,8 @@ func NewConn(in io.Reader, out io.Writer) *Conn {
 	return &Conn{in: lines, out: out}
 }
 
-// Send writes a message. Bytes of a text that are not UTF-8 are replaced: tokens have such labels.
+// Send writes a message. It replaces invalid UTF-8 in strings, which the labels of some
+// tokens contain.
 func (c *Conn) Send(message any) error {
 	line, err := json.Marshal(message, jsontext.AllowInvalidUTF8(true))
 	if err != nil {

@@ -30,27 +30,29 @@ type Backup struct {
 	Data []byte // as the device wrote it
 }
 
-// Description says what is known about a backup without its passphrases. Most of it comes from the
-// signer's settings, and nothing authenticates it. So it is for people: a restore asks the device.
+// Description holds the facts about a backup that are available without its passphrases.
+// Most come from the signer's settings, and nothing authenticates them. They are only
+// informational: a restore queries the device instead.
 type Description struct {
 	Time   time.Time `json:"time"` // zero if the backup has no description
 	URL    string    `json:"url"`
 	Trust  string    `json:"trust"`           // as in the signer's settings
-	Device string    `json:"device,omitzero"` // its id
+	Device string    `json:"device,omitzero"` // the device's id
 	// Firmware is the device's version. It is known only if an administrator was logged in.
 	Firmware string `json:"firmware,omitzero"`
-	// Keys are the ids of the keys in the signer's namespace if its administrator was logged in, and
-	// otherwise of those that had a certificate.
+	// Keys are the ids of all keys in the signer's namespace if its administrator was
+	// logged in, and otherwise the ids of the keys that had a certificate.
 	Keys []string `json:"keys"`
 }
 
-// document is the file with a description.
+// document is the JSON format of a description file.
 type document struct {
 	Schema string `json:"schema"`
 	Description
 
 	SHA256 attest.Digest `json:"sha256"` // of the backup
-	// Entries is from [countEntries]. It is kept here because the timer's user cannot read root's backups.
+	// Entries is the result of [countEntries]. It is stored here because the user that runs
+	// the backup timer cannot read root's backups.
 	Entries int `json:"entries,omitzero"`
 }
 
@@ -66,8 +68,9 @@ func (b Backup) describe() ([]byte, error) {
 	return append(data, '\n'), err
 }
 
-// Read reads a backup, and its description if one is beside it. It refuses a backup that is
-// incomplete or has changed: a device would store the first part before it noticed.
+// Read reads the backup in file, and its description if there is one beside it. It rejects
+// a backup that is incomplete or has changed, because a device would restore the first part
+// before it detected the damage.
 func Read(file string) (Backup, error) { return read(file, userfile.ReadFile) }
 
 func read(file string, readFile func(file string, limit int64) ([]byte, error)) (Backup, error) {
@@ -99,10 +102,11 @@ func read(file string, readFile func(file string, limit int64) ([]byte, error)) 
 	return Backup{d.Description, data}, nil
 }
 
-// Copies are the files of a [Dir] that were found elsewhere, as in an archive, by their names.
+// Copies holds the files of a [Dir] that were read from elsewhere, such as an archive,
+// keyed by name.
 type Copies map[string][]byte
 
-// Add reads a file, unless it is no part of a backup.
+// Add stores content under name. It ignores names that do not belong to a backup.
 func (c Copies) Add(name string, content io.Reader) (err error) {
 	if ownName.MatchString(name) {
 		c[name], err = io.ReadAll(io.LimitReader(content, maxSize+1))

@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// The places of the lists in an [Index].
+// Indexes of the lists in [Index].Lists.
 const (
 	Primary = iota
 	Filelists

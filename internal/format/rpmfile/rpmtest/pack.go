@@ -60,8 +60,8 @@ func (p Package) FileName() string {
 	return fmt.Sprintf("%s-%s-%s.%s.rpm", p.Name, version, cmp.Or(release, "1"), cmp.Or(p.Architecture, "noarch"))
 }
 
-// Pack returns an unsigned package that rpm can install. Unlike [Build], it takes no time, and can write
-// headers that rpmbuild would refuse.
+// Pack returns an unsigned package that rpm can install. Unlike [Build], it runs no
+// program, and can write headers that rpmbuild would reject.
 func Pack(p Package) []byte {
 	epoch, version, release := packaging.SplitVersion(p.Version)
 	release = cmp.Or(release, "1")

@@ -50,7 +50,8 @@ func Check(t testing.TB, certificate, pkg []byte) error {
 	return run(t, dir, "rpmkeys", "--define", "_pkgverify_level all", "-Kv", write(t, dir, "package.rpm", pkg))
 }
 
-// run keeps the database and the settings of the user away from the program.
+// run runs an rpm program with its database and home directory in dir, isolated from the
+// user's settings.
 func run(t testing.TB, dir, program string, args ...string) error {
 	var out strings.Builder
 	tool := process.Tool{
