@@ -60,9 +60,9 @@ func benchReleases(t *testing.T, otherwise int) int {
 	return n
 }
 
-// benchHouse is an installation whose database, bus, coordinator and signer are
+// benchInstallation is an installation whose database, bus, coordinator and signer are
 // processes of their own, so that each one's CPU can be told.
-type benchHouse struct {
+type benchInstallation struct {
 	*harness.Installation
 
 	dir       string
@@ -265,7 +265,7 @@ func benchCoordinator(ctx context.Context, t *testing.T, dir string) {
 }
 
 // start runs this binary again in a role and waits until it is ready.
-func (h *benchHouse) start(t *testing.T, dir, role string, env ...string) {
+func (h *benchInstallation) start(t *testing.T, dir, role string, env ...string) {
 	t.Helper()
 	cmd := exec.Command(os.Args[0], "-test.run=^TestBenchProcess$", "-test.timeout=0")
 	cmd.Env = append(os.Environ(), append(env, "BENCH_ROLE="+role, "BENCH_DIR="+dir)...)
@@ -309,15 +309,15 @@ func unitEnvironment(t *testing.T, unit string) []string {
 	return env
 }
 
-func newBenchHouse(t *testing.T, batch int, env ...string) *benchHouse {
+func newBenchHouse(t *testing.T, batch int, env ...string) *benchInstallation {
 	t.Helper()
 	return newBenchHouseOf(t, policy.IndexApt, benchRebuilders, batch, env...)
 }
 
-func newBenchHouseOf(t *testing.T, format policy.IndexFormat, rebuilders, batch int, env ...string) *benchHouse {
+func newBenchHouseOf(t *testing.T, format policy.IndexFormat, rebuilders, batch int, env ...string) *benchInstallation {
 	t.Helper()
 	dir := t.TempDir()
-	h := &benchHouse{Installation: &harness.Installation{Agents: map[string]*bus.Conn{}}, dir: dir, processes: map[string]*exec.Cmd{}}
+	h := &benchInstallation{Installation: &harness.Installation{Agents: map[string]*bus.Conn{}}, dir: dir, processes: map[string]*exec.Cmd{}}
 	certificate := benchCertificate(t, dir, evidencetest.Suite)
 	h.World = benchWorld(t, dir, format, rebuilders, certificate, benchCertificate(t, dir, benchArchive))
 	h.Certificate = certificate
@@ -362,7 +362,7 @@ func newBenchHouseOf(t *testing.T, format policy.IndexFormat, rebuilders, batch 
 }
 
 // profile begins the CPU profiles, so that they show what is measured alone.
-func (h *benchHouse) profile(t *testing.T) {
+func (h *benchInstallation) profile(t *testing.T) {
 	t.Helper()
 	if os.Getenv("BENCH_PROFILES") == "" {
 		return
@@ -375,7 +375,7 @@ func (h *benchHouse) profile(t *testing.T) {
 }
 
 // cpu returns the processor time of each process so far.
-func (h *benchHouse) cpu(t *testing.T) map[string]time.Duration {
+func (h *benchInstallation) cpu(t *testing.T) map[string]time.Duration {
 	t.Helper()
 	out := map[string]time.Duration{}
 	for role, cmd := range h.processes {
@@ -462,7 +462,7 @@ func peakRSS(t *testing.T, pid int) float64 {
 }
 
 // openAll submits releases, eight at a time, and waits until their openings are logged.
-func (h *benchHouse) openAll(t *testing.T, n int) []attest.Digest {
+func (h *benchInstallation) openAll(t *testing.T, n int) []attest.Digest {
 	t.Helper()
 	releases := make([]attest.Digest, n)
 	group, ctx := errgroup.WithContext(t.Context())
@@ -483,7 +483,7 @@ func (h *benchHouse) openAll(t *testing.T, n int) []attest.Digest {
 
 // awaitCount asks the database itself, which costs the processes nothing else,
 // and seldom: counting a table is work that nobody does in earnest.
-func (h *benchHouse) awaitCount(t *testing.T, query string, want int) {
+func (h *benchInstallation) awaitCount(t *testing.T, query string, want int) {
 	t.Helper()
 	deadline := time.Now().Add(10 * time.Minute)
 	for time.Now().Before(deadline) {
@@ -501,7 +501,7 @@ func (h *benchHouse) awaitCount(t *testing.T, query string, want int) {
 
 // votesOf signs every rebuilder's votes and encodes them beforehand, as agents do
 // for their spools.
-func (h *benchHouse) votesOf(t *testing.T, releases []attest.Digest) map[string][]bus.EncodedVote {
+func (h *benchInstallation) votesOf(t *testing.T, releases []attest.Digest) map[string][]bus.EncodedVote {
 	t.Helper()
 	votes := map[string][]bus.EncodedVote{}
 	var mu sync.Mutex
@@ -521,7 +521,7 @@ func (h *benchHouse) votesOf(t *testing.T, releases []attest.Digest) map[string]
 	return votes
 }
 
-func (h *benchHouse) publishAll(t *testing.T, votes map[string][]bus.EncodedVote) {
+func (h *benchInstallation) publishAll(t *testing.T, votes map[string][]bus.EncodedVote) {
 	t.Helper()
 	group, ctx := errgroup.WithContext(t.Context())
 	for name, mine := range votes {
@@ -541,7 +541,7 @@ func (h *benchHouse) publishAll(t *testing.T, votes map[string][]bus.EncodedVote
 
 // awaitLog waits until the newest checkpoint is of a size, and knows it soon: to
 // read one row is little beside what is measured, to count rows would be much.
-func (h *benchHouse) awaitLog(t *testing.T, size int64) {
+func (h *benchInstallation) awaitLog(t *testing.T, size int64) {
 	t.Helper()
 	deadline := time.Now().Add(10 * time.Minute)
 	for time.Now().Before(deadline) {
@@ -563,7 +563,7 @@ func (h *benchHouse) awaitLog(t *testing.T, size int64) {
 
 // awaitReceipts returns a function that waits until the rebuilders have n
 // statements receipted. It listens from now on.
-func (h *benchHouse) awaitReceipts(t *testing.T, n int) func() {
+func (h *benchInstallation) awaitReceipts(t *testing.T, n int) func() {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
 	receipted := make(chan int, len(h.Agents))
@@ -599,7 +599,7 @@ func (h *benchHouse) awaitReceipts(t *testing.T, n int) func() {
 
 // cost measures one run and returns the CPU microseconds per vote of
 // coordinator, PostgreSQL and NATS together.
-func (h *benchHouse) cost(t *testing.T, what string, n int) float64 {
+func (h *benchInstallation) cost(t *testing.T, what string, n int) float64 {
 	t.Helper()
 	releases := h.openAll(t, n)
 	votes := h.votesOf(t, releases)

@@ -85,7 +85,7 @@ func peakUntil(pid int, ended <-chan struct{}) (peak float64) {
 }
 
 // runPublisher runs reprosign as the publisher, and returns its time, its peak memory in MiB and its output.
-func (h *benchHouse) runPublisher(t *testing.T, program string, args ...string) (took time.Duration, memory float64, said string) {
+func (h *benchInstallation) runPublisher(t *testing.T, program string, args ...string) (took time.Duration, memory float64, said string) {
 	t.Helper()
 	key := filepath.Join(t.TempDir(), "key")
 	testkit.Check(t, config.WriteKey(key, evidencetest.Ed25519("publisher publisher")))

@@ -22,7 +22,7 @@ const packagesOfRelease = 100
 
 // decideAll gets one file signed for each paragraph of a Packages file, and returns a
 // Packages file that lists the signed files.
-func (h *benchHouse) decideAll(t *testing.T, paragraphs []string) string {
+func (h *benchInstallation) decideAll(t *testing.T, paragraphs []string) string {
 	t.Helper()
 	var lists []string
 	for some := range slices.Chunk(paragraphs, packagesOfRelease) {
@@ -32,7 +32,7 @@ func (h *benchHouse) decideAll(t *testing.T, paragraphs []string) string {
 	return strings.Join(lists, "")
 }
 
-func (h *benchHouse) awaitSigned(t *testing.T) {
+func (h *benchInstallation) awaitSigned(t *testing.T) {
 	t.Helper()
 	h.awaitCount(t, "SELECT count(*) FROM reprosign.releases WHERE state <> 'signed'", 0)
 	harness.Settle(t, h.DSN)
@@ -40,7 +40,7 @@ func (h *benchHouse) awaitSigned(t *testing.T) {
 
 // decidePackages lets all rebuilders vote on the packages of one release and on their
 // relations. It returns a Packages file that lists them.
-func (h *benchHouse) decidePackages(t *testing.T, source, version string, paragraphs []string) string {
+func (h *benchInstallation) decidePackages(t *testing.T, source, version string, paragraphs []string) string {
 	t.Helper()
 	list := madeUpList(source, version, paragraphs)
 	states := map[attest.Artifact]attest.State{}

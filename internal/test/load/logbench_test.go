@@ -63,7 +63,7 @@ func TestBenchEntriesAgainstRekor(t *testing.T) {
 // openOurs starts our log: PostgreSQL and, as a process of its own, sequencer
 // and front.
 func openOurs(t *testing.T) contender {
-	h := &benchHouse{Installation: &harness.Installation{}, postgres: boxtest.Postgres(t), processes: map[string]*exec.Cmd{}}
+	h := &benchInstallation{Installation: &harness.Installation{}, postgres: boxtest.Postgres(t), processes: map[string]*exec.Cmd{}}
 	if err := h.postgres.EnsureDatabase(t.Context(), "bench"); err != nil {
 		t.Fatal(err)
 	}

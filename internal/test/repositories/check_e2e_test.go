@@ -15,8 +15,8 @@ type scenario struct {
 	only  policy.IndexFormat // empty for all package managers
 	flags []string           // for reprosign-verify enable
 	// second prepares a further source of the machine, which comes first. It may be nil.
-	second func(*trial) *thief
-	run    func(*trial)
+	second func(*checkFixture) *thief
+	run    func(*checkFixture)
 }
 
 // checkInstalls runs the scenarios for manager's format in parallel subtests: both
@@ -31,7 +31,7 @@ func checkInstalls(t *testing.T, manager packageManager) {
 		}
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			c := h.prepareTrial(t)
+			c := h.prepareCheckFixture(t)
 			if s.second != nil {
 				c.second = s.second(c)
 			}

@@ -21,7 +21,7 @@ var grepCommand = regexp.MustCompile(`grep [^\r\n]*`)
 
 // fleetScenarios have what an administrator needs who does not watch each machine.
 var fleetScenarios = []scenario{
-	{name: "the status has the last refused transaction", run: func(c *trial) {
+	{name: "the status has the last refused transaction", run: func(c *checkFixture) {
 		c.wantRefusal(c.offer(c.unbuilt), noEvidence)
 		harness.Expect(c.t, c.run(c.verifier("status")), "last refused transaction", c.unbuilt.version(), noEvidence)
 
@@ -42,7 +42,7 @@ var fleetScenarios = []scenario{
 			c.t.Errorf("the status names the file %s", refused[0].SHA256)
 		}
 	}},
-	{name: "the status fails if apt does not run a hook", only: policy.IndexApt, run: func(c *trial) {
+	{name: "the status fails if apt does not run a hook", only: policy.IndexApt, run: func(c *checkFixture) {
 		for _, line := range []string{
 			"#clear DPkg::Pre-Install-Pkgs;",
 			"#clear DPkg::Tools;",
@@ -58,7 +58,7 @@ var fleetScenarios = []scenario{
 		c.configureApt("")
 		c.run(c.verifier("status"))
 	}},
-	{name: "each line during an update names the program", only: policy.IndexApt, run: func(c *trial) {
+	{name: "each line during an update names the program", only: policy.IndexApt, run: func(c *checkFixture) {
 		testkit.Check(c.t, os.Remove(c.served(noticesPath)))
 		c.listByHand(truthful(c.unbuilt))
 		printed := c.run("apt-get -qq update") // apt itself then prints nothing
@@ -69,7 +69,7 @@ var fleetScenarios = []scenario{
 			}
 		}
 	}},
-	{name: "a roll-back removes every file of the index", only: policy.IndexApt, run: func(c *trial) {
+	{name: "a roll-back removes every file of the index", only: policy.IndexApt, run: func(c *checkFixture) {
 		c.run(c.update)
 		lists := filepath.Join(c.root, "var/lib/apt/lists")
 		before := filesBelow(c.t, lists)
@@ -90,7 +90,7 @@ var fleetScenarios = []scenario{
 func TestE2EStatusSaysSoIfItMayNotReadAptsConfiguration(t *testing.T) {
 	t.Parallel()
 	h := newHistory(t, policy.IndexApt)
-	c := h.newTrial(t, debianApt(debianSystem(t, debian12), "apt-get"))
+	c := h.newCheckFixture(t, debianApt(debianSystem(t, debian12), "apt-get"))
 	c.run(`cp --remove-destination "$(readlink /usr/bin/reprosign-verify)" /usr/bin`) // other users cannot enter the test's directory
 	c.enableCheck()
 	const asNobody = "setpriv --reuid=nobody reprosign-verify status"

@@ -21,30 +21,30 @@ const (
 type forgedIndex struct {
 	name  string
 	only  policy.IndexFormat
-	forge func(*trial)
+	forge func(*checkFixture)
 	// wantHarm checks what an upgrade has done to a machine without the check.
-	wantHarm func(c *trial, printed string)
+	wantHarm func(c *checkFixture, printed string)
 }
 
 var forgedIndexes = []forgedIndex{
-	{name: "a signature made by hand", wantHarm: wantUnbuilt, forge: func(c *trial) {
+	{name: "a signature made by hand", wantHarm: wantUnbuilt, forge: func(c *checkFixture) {
 		c.listByHand(truthful(c.unbuilt))
 	}},
-	{name: "missing evidence", wantHarm: wantUnbuilt, forge: func(c *trial) {
+	{name: "missing evidence", wantHarm: wantUnbuilt, forge: func(c *checkFixture) {
 		testkit.Check(c.t, os.Remove(c.served(c.list(truthful(c.unbuilt)))))
 	}},
-	{name: "folded fields", only: policy.IndexApt, wantHarm: wantUnbuilt, forge: func(c *trial) {
+	{name: "folded fields", only: policy.IndexApt, wantHarm: wantUnbuilt, forge: func(c *checkFixture) {
 		c.signByHand(c.writeFoldedRelease(c.unbuilt), asGPG)
 	}},
-	{name: "folded fields and valid evidence", only: policy.IndexApt, wantHarm: wantUnbuilt, forge: func(c *trial) {
+	{name: "folded fields and valid evidence", only: policy.IndexApt, wantHarm: wantUnbuilt, forge: func(c *checkFixture) {
 		c.signWithEvidence(c.writeFoldedRelease(c.unbuilt))
 	}},
-	{name: "a repeated field and valid evidence", only: policy.IndexPacman, wantHarm: wantUnbuilt, forge: func(c *trial) {
+	{name: "a repeated field and valid evidence", only: policy.IndexPacman, wantHarm: wantUnbuilt, forge: func(c *checkFixture) {
 		c.serveAs(c.unbuilt.path, c.read(c.unbuilt.path))
 		desc := describe(append([]field{{"FILENAME", c.hello.path}}, c.pacmanFields(c.unbuilt)...))
 		c.signWithEvidence([]byte(tarOf(c.t, []field{{entryDir(c.unbuilt) + "/desc", desc}})))
 	}},
-	{name: "forged relations of another repository's file", only: policy.IndexApt, wantHarm: wantWorldRemoved, forge: func(c *trial) {
+	{name: "forged relations of another repository's file", only: policy.IndexApt, wantHarm: wantWorldRemoved, forge: func(c *checkFixture) {
 		c.serveAs("pool/"+c.libc.path, c.read(c.libc.path))
 		list := paragraph(append(c.aptFields(c.libc), field{"Conflicts", "world"}))
 		c.signByHand(c.writeList(list), asGPG)
@@ -52,9 +52,9 @@ var forgedIndexes = []forgedIndex{
 	}},
 }
 
-func wantUnbuilt(c *trial, printed string) { c.wantUnpacked(printed, c.unbuilt) }
+func wantUnbuilt(c *checkFixture, printed string) { c.wantUnpacked(printed, c.unbuilt) }
 
-func wantWorldRemoved(c *trial, printed string) {
+func wantWorldRemoved(c *checkFixture, printed string) {
 	if _, installed := c.unpacked()["world"]; installed {
 		c.t.Errorf("world is still installed:\n%s", printed)
 	}
@@ -80,14 +80,14 @@ func forgedIndexScenarios() (all []scenario) {
 	return slices.Concat(all, firstIndexScenarios, steeringScenarios)
 }
 
-func (f forgedIndex) refuseInUpdate(c *trial) {
+func (f forgedIndex) refuseInUpdate(c *checkFixture) {
 	c.verifyUpdate()
 	f.forge(c)
 	c.wantAlarm(c.run(c.update))
 	c.wantUnpacked(c.run(c.upgrade), c.hello, c.world, c.libc)
 }
 
-func (f forgedIndex) refuseInUpgrade(c *trial) {
+func (f forgedIndex) refuseInUpgrade(c *checkFixture) {
 	c.verifyUpdate()
 	f.forge(c)
 	c.run(c.interruptedUpdate)
@@ -103,7 +103,7 @@ func (f forgedIndex) refuseInUpgrade(c *trial) {
 
 // firstIndexScenarios begin before the machine has verified any index.
 var firstIndexScenarios = []scenario{
-	{name: "an update drops a forged first index", only: policy.IndexApt, run: func(c *trial) {
+	{name: "an update drops a forged first index", only: policy.IndexApt, run: func(c *checkFixture) {
 		c.listByHand(truthful(c.unbuilt))
 		c.wantAlarm(c.run(c.update))
 		c.wantUnpacked(c.run(c.upgrade), c.firstHello(), c.libc)
@@ -111,7 +111,7 @@ var firstIndexScenarios = []scenario{
 		c.offer(c.hello)
 		c.wantUpgrade(c.hello)
 	}},
-	{name: "an upgrade drops a forged first index", run: func(c *trial) {
+	{name: "an upgrade drops a forged first index", run: func(c *checkFixture) {
 		c.listByHand(truthful(c.unbuilt))
 		c.run(c.interruptedUpdate)
 		c.wantAlarm(c.wantNoChange(c.upgrade))
@@ -119,7 +119,7 @@ var firstIndexScenarios = []scenario{
 		c.offer(c.hello)
 		c.wantUpgrade(c.hello, c.libc)
 	}},
-	{name: "enable keeps the index that is already stored", run: func(c *trial) {
+	{name: "enable keeps the index that is already stored", run: func(c *checkFixture) {
 		c.run(c.verifier("disable", checkName))
 		c.run(c.update)
 		c.enableCheck()
@@ -129,7 +129,7 @@ var firstIndexScenarios = []scenario{
 		c.wantNoChange(c.upgrade)
 		c.wantUnpacked(c.run(c.upgrade), c.hello)
 	}},
-	{name: "enable reports a forged index that is already stored", run: func(c *trial) {
+	{name: "enable reports a forged index that is already stored", run: func(c *checkFixture) {
 		c.run(c.verifier("disable", checkName))
 		c.listByHand(truthful(c.unbuilt))
 		c.run(c.update)
@@ -140,25 +140,25 @@ var firstIndexScenarios = []scenario{
 
 // steeringScenarios have a thief with the signer's host list another repository's file.
 var steeringScenarios = []scenario{
-	{name: "refuses forged relations of another repository's file despite valid evidence", only: policy.IndexApt, run: func(c *trial) {
+	{name: "refuses forged relations of another repository's file despite valid evidence", only: policy.IndexApt, run: func(c *checkFixture) {
 		c.listOthersFile(field{"Conflicts", "world"})
 		c.run(c.update)
 		harness.Expect(c.t, c.wantNoChange(c.fullUpgrade), "its relations in the index differ", mayBeStolen)
 	}},
-	{name: "installs another repository's file that the index lists truthfully", only: policy.IndexApt, run: func(c *trial) {
+	{name: "installs another repository's file that the index lists truthfully", only: policy.IndexApt, run: func(c *checkFixture) {
 		c.listOthersFile()
 		c.wantUpgrade(c.libc)
 	}},
 }
 
 // listOthersFile serves an index with valid evidence, which lists the other repository's libc with some more fields.
-func (c *trial) listOthersFile(more ...field) {
+func (c *checkFixture) listOthersFile(more ...field) {
 	c.serveAs("pool/"+c.libc.path, c.read(c.libc.path))
 	c.signWithEvidence(c.writeList(paragraph(append(c.aptFields(c.libc), more...))))
 }
 
 // wantAlarm wants a message that says what may have happened and whom to tell, and offers no way around.
-func (c *trial) wantAlarm(printed string) {
+func (c *checkFixture) wantAlarm(printed string) {
 	c.t.Helper()
 	harness.Expect(c.t, printed, doesNotVerify, mayBeStolen, c.Admins[0].Name(), c.Admins[1].Name())
 	if strings.Contains(printed, "allow") {

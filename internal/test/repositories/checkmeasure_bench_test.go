@@ -48,7 +48,7 @@ type fillers struct{ name, checked, other string }
 type change struct {
 	name string
 	// prepare changes the repository and the machines, and returns the names of the packages to install.
-	prepare func(checked, plain *trial) []string
+	prepare func(checked, plain *checkFixture) []string
 }
 
 // timings are the times of one command on one machine. The CPU times include all child processes.
@@ -65,7 +65,7 @@ func (m *measurement) packPackages() {
 // compare sets up both machines, and has a subtest for each change.
 func (m *measurement) compare(t *testing.T, f fillers) {
 	t.Helper()
-	checked := m.newTrial(t, m.manager)
+	checked := m.newCheckFixture(t, m.manager)
 	for _, e := range m.entries {
 		checked.decide(e.file, evidencetest.Suite, checked.Rebuilders...)
 	}
@@ -75,7 +75,7 @@ func (m *measurement) compare(t *testing.T, f fillers) {
 	checked.other.listByHand(truthful(m.libc))
 	plain := *checked
 	plain.start(m.manager, plain.setup(plain.sources()...))
-	for _, c := range []*trial{checked, &plain} {
+	for _, c := range []*checkFixture{checked, &plain} {
 		m.removeInstalled(c, []string{m.hello.name}) // Debian has another package of that name, which would be an upgrade
 		c.run(c.update)
 		c.run(m.install + " " + m.names[0])
@@ -94,15 +94,15 @@ func (m *measurement) compare(t *testing.T, f fillers) {
 }
 
 // changeNothing leaves the repository as it is. The machines install one package that they do not have.
-func (m *measurement) changeNothing(checked, plain *trial) []string {
-	for _, c := range []*trial{checked, plain} {
+func (m *measurement) changeNothing(checked, plain *checkFixture) []string {
+	for _, c := range []*checkFixture{checked, plain} {
 		m.removeInstalled(c, m.names[1:2])
 	}
 	return m.names[1:2]
 }
 
 // changeOne publishes the next version of a package that the machines have.
-func (m *measurement) changeOne(checked, _ *trial) []string {
+func (m *measurement) changeOne(checked, _ *checkFixture) []string {
 	m.upgrades++
 	f := m.packed(m.names[0], 1+m.upgrades)
 	checked.decide(f, evidencetest.Suite, checked.Rebuilders...)
@@ -112,9 +112,9 @@ func (m *measurement) changeOne(checked, _ *trial) []string {
 }
 
 // changeAll publishes a new index for machines that have none of the packages, and nothing downloaded.
-func (m *measurement) changeAll(checked, plain *trial) []string {
+func (m *measurement) changeAll(checked, plain *checkFixture) []string {
 	m.changeOne(checked, plain)
-	for _, c := range []*trial{checked, plain} {
+	for _, c := range []*checkFixture{checked, plain} {
 		m.removeInstalled(c, m.names)
 		c.run(m.forget)
 	}
@@ -122,7 +122,7 @@ func (m *measurement) changeAll(checked, plain *trial) []string {
 }
 
 // removeInstalled removes those of some packages that a machine has. pacman would refuse the other names.
-func (m *measurement) removeInstalled(c *trial, names []string) {
+func (m *measurement) removeInstalled(c *checkFixture, names []string) {
 	unpacked := c.unpacked()
 	installed := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return unpacked[name] == "" })
 	if len(installed) > 0 {
@@ -131,7 +131,7 @@ func (m *measurement) removeInstalled(c *trial, names []string) {
 }
 
 // logTimes lets both machines take turns, so that other load on this host affects them alike.
-func (m *measurement) logTimes(checked, plain *trial, ch change) {
+func (m *measurement) logTimes(checked, plain *checkFixture, ch change) {
 	var with, without struct{ update, install timings }
 	for range *measuredRounds {
 		names := ch.prepare(checked, plain)
@@ -147,7 +147,7 @@ func (m *measurement) logTimes(checked, plain *trial, ch change) {
 }
 
 // measure runs a script that must succeed, adds its times, and returns what it printed.
-func (ts *timings) measure(c *trial, script string) string {
+func (ts *timings) measure(c *checkFixture, script string) string {
 	syscall.Sync() // the script must not wait for the disk to take what earlier steps have written
 	cmd := c.shell(script)
 	start := time.Now()
@@ -190,7 +190,7 @@ print(f"{u.ru_utime + u.ru_stime:.2f} s of CPU, peak memory {u.ru_maxrss / 1024:
 var usageLine = regexp.MustCompile(`[0-9.]+ s of CPU.*`)
 
 // logUsage has a round of its own, because starting Python would add to the times.
-func (m *measurement) logUsage(c *trial, names []string) {
+func (m *measurement) logUsage(c *checkFixture, names []string) {
 	root := harness.Workspace{Dir: c.root}
 	root.Write(c.t, usageProgram, printUsage)
 	c.run(m.wrap)

@@ -14,16 +14,16 @@ import (
 
 // mirrorScenarios have sources that are not enabled, but accept the key of the enabled repository.
 var mirrorScenarios = []scenario{
-	{name: "verifies the packages of a second mirror", second: honestMirror, run: func(c *trial) {
+	{name: "verifies the packages of a second mirror", second: honestMirror, run: func(c *checkFixture) {
 		c.second.decide(c.unbuilt, evidencetest.Suite, c.Rebuilders...)
 		c.second.list(truthful(c.unbuilt))
 		harness.Expect(c.t, c.wantUpgrade(c.unbuilt, c.world), "2 packages from "+checkName)
 	}},
-	{name: "refuses an unbuilt package of a second mirror", second: honestMirror, run: func(c *trial) {
+	{name: "refuses an unbuilt package of a second mirror", second: honestMirror, run: func(c *checkFixture) {
 		c.second.list(truthful(c.unbuilt))
 		c.wantRefusal(truthful(c.unbuilt), noEvidence)
 	}},
-	{name: "refuses a forged index of a second mirror", second: honestMirror, run: func(c *trial) {
+	{name: "refuses a forged index of a second mirror", second: honestMirror, run: func(c *checkFixture) {
 		c.verifyUpdate()
 		c.second.listByHand(truthful(c.unbuilt))
 		c.run(c.interruptedUpdate)
@@ -31,19 +31,19 @@ var mirrorScenarios = []scenario{
 		c.wantUnpacked(c.run(c.upgrade), c.hello, c.libc)
 	}},
 	// apt only links to the lists of a file: source, so they can change after it has compared their digests.
-	{name: "refuses a list that changed after the update", only: policy.IndexApt, second: localMirror, run: func(c *trial) {
+	{name: "refuses a list that changed after the update", only: policy.IndexApt, second: localMirror, run: func(c *checkFixture) {
 		c.second.offer(c.hello)
 		c.run(c.update)
 		c.second.writeIndex([]entry{truthful(c.unbuilt)})
 		harness.Expect(c.t, c.wantNoChange(c.upgrade), strayList)
 		c.wantUnpacked(c.run(c.upgrade), c.hello, c.libc)
 	}},
-	{name: "follows the repository to another URL", only: policy.IndexApt, run: func(c *trial) {
+	{name: "follows the repository to another URL", only: policy.IndexApt, run: func(c *checkFixture) {
 		c.moveRepository("moved")
 		harness.Expect(c.t, c.wantUpgrade(c.hello, c.world), "2 packages from "+checkName)
 		c.wantRefusal(c.offer(c.unbuilt), noEvidence)
 	}},
-	{name: "refuses a foreign package that is signed with our key", only: policy.IndexPacman, second: unsignedDatabase, run: func(c *trial) {
+	{name: "refuses a foreign package that is signed with our key", only: policy.IndexPacman, second: unsignedDatabase, run: func(c *checkFixture) {
 		c.second.listSignedPackage(c.laterLibc, c.indexKey())
 		c.run(c.update)
 		harness.Expect(c.t, c.wantNoChange(c.upgrade), c.laterLibc.String(), "is refused", mayBeStolen)
@@ -51,14 +51,14 @@ var mirrorScenarios = []scenario{
 		c.run(c.verifier("disable", checkName))
 		c.wantUnpacked(c.run(c.upgrade), c.laterLibc)
 	}},
-	{name: "leaves a foreign package with a foreign signature alone", only: policy.IndexPacman, second: unsignedDatabase, run: func(c *trial) {
+	{name: "leaves a foreign package with a foreign signature alone", only: policy.IndexPacman, second: unsignedDatabase, run: func(c *checkFixture) {
 		c.second.listSignedPackage(c.laterLibc, c.otherKey)
 		c.wantUpgrade(c.hello, c.laterLibc)
 	}},
 }
 
 // honestMirror is a copy of the repository at another URL. In pacman.conf it needs another name too.
-func honestMirror(c *trial) *thief {
+func honestMirror(c *checkFixture) *thief {
 	if c.tool.format == policy.IndexPacman {
 		x := c.newThief(c.t, c.site, "mirror", "second", c.indexKey())
 		x.serveRenamed(released)
@@ -69,14 +69,14 @@ func honestMirror(c *trial) *thief {
 	return x
 }
 
-func localMirror(c *trial) *thief {
+func localMirror(c *checkFixture) *thief {
 	x := honestMirror(c)
 	x.source.url = "file:" + x.www.Dir
 	return x
 }
 
 // unsignedDatabase is a repository that signs only its packages, as Arch Linux does.
-func unsignedDatabase(c *trial) *thief {
+func unsignedDatabase(c *checkFixture) *thief {
 	x := c.newThief(c.t, c.site, "distribution", "core", c.otherKey)
 	x.source.signed = signedPackages
 	return x
@@ -89,7 +89,7 @@ func (x *thief) listSignedPackage(f *packageFile, key repositoryKey) {
 }
 
 // moveRepository gives the repository another directory of its site, and changes apt's sources.
-func (c *trial) moveRepository(dir string) {
+func (c *checkFixture) moveRepository(dir string) {
 	before := c.thief
 	c.thief = c.newThief(c.t, c.site, dir, before.source.name, before.source.key)
 	testkit.Check(c.t, os.Rename(before.www.Dir, c.www.Dir))

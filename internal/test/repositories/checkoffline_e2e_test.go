@@ -12,18 +12,18 @@ import (
 
 // offlineScenarios install packages that were downloaded while the server was running.
 var offlineScenarios = []scenario{
-	{name: "upgrades offline", run: func(c *trial) {
+	{name: "upgrades offline", run: func(c *checkFixture) {
 		c.run(c.update)
 		c.download(c.fullUpgrade)
 		c.wantOffline(c.upgrade, c.hello, c.world, c.libc)
 	}},
-	{name: "upgrades offline from a large index", run: func(c *trial) {
+	{name: "upgrades offline from a large index", run: func(c *checkFixture) {
 		c.listAmongMany(c.hello)
 		c.run(c.update)
 		c.download(c.fullUpgrade)
 		c.wantOffline(c.upgrade, c.hello, c.libc)
 	}},
-	{name: "installs a new package offline", run: func(c *trial) {
+	{name: "installs a new package offline", run: func(c *checkFixture) {
 		c.decide(c.newcomer, evidencetest.Suite, c.Rebuilders...)
 		c.offer(c.newcomer)
 		c.verifyUpdate()
@@ -31,7 +31,7 @@ var offlineScenarios = []scenario{
 		c.run(install + " " + c.downloadOnly)
 		c.wantOffline(install, c.newcomer)
 	}},
-	{name: "installs a new package offline from a large index", run: func(c *trial) {
+	{name: "installs a new package offline from a large index", run: func(c *checkFixture) {
 		c.decide(c.newcomer, evidencetest.Suite, c.Rebuilders...)
 		c.listAmongMany(c.newcomer)
 		c.run(c.update)
@@ -39,14 +39,14 @@ var offlineScenarios = []scenario{
 		c.download(install)
 		c.wantOffline(install, c.newcomer)
 	}},
-	{name: "refuses an unbuilt package offline", run: func(c *trial) {
+	{name: "refuses an unbuilt package offline", run: func(c *checkFixture) {
 		c.offer(c.unbuilt)
 		c.run(c.update)
 		c.download(c.fullUpgrade)
 		c.site.Close()
 		harness.Expect(c.t, c.wantNoChange(c.upgrade), refusalOf(truthful(c.unbuilt)))
 	}},
-	{name: "remembers a withdrawal offline", run: func(c *trial) {
+	{name: "remembers a withdrawal offline", run: func(c *checkFixture) {
 		c.run(c.update)
 		c.download(c.fullUpgrade)
 		c.serve(withdrawn)
@@ -57,7 +57,7 @@ var offlineScenarios = []scenario{
 }
 
 // download lets a command only download its packages. pacman runs no hook for that, so its user runs refresh.
-func (c *trial) download(command string) {
+func (c *checkFixture) download(command string) {
 	c.t.Helper()
 	c.run(command + " " + c.downloadOnly)
 	if c.tool.format == policy.IndexPacman {
@@ -66,7 +66,7 @@ func (c *trial) download(command string) {
 }
 
 // wantOffline stops the server, and wants a command to install some files with a warning.
-func (c *trial) wantOffline(command string, files ...*packageFile) {
+func (c *checkFixture) wantOffline(command string, files ...*packageFile) {
 	c.t.Helper()
 	c.site.Close()
 	printed := c.run(command)
@@ -75,7 +75,7 @@ func (c *trial) wantOffline(command string, files ...*packageFile) {
 }
 
 // listAmongMany serves an index that is too large for the machine to get the evidence of all its packages.
-func (c *trial) listAmongMany(f *packageFile) {
+func (c *checkFixture) listAmongMany(f *packageFile) {
 	const many = 300
 	entries := []entry{truthful(f)}
 	for i := range many {

@@ -25,7 +25,7 @@ func comparePacmanMachines(t *testing.T, damages []damage, cases int) {
 	testkit.Require(t, testkit.Mount)
 	archive := newPacmanArchive(t)
 	compareTwins(t, cases, func(w *twins) {
-		c := &pacmanComparison{twins: w, archive: archive, site: newSite(w.t)}
+		c := &pacmanComparison{twins: w, archive: archive, site: newWebServer(w.t)}
 		c.serveRepositories()
 		c.drawMachine()
 		c.plain = c.startCopy()
@@ -96,7 +96,7 @@ func (c *pacmanComparison) wantCheckedInstallation() {
 	if c.runBoth(c.pacmanScript("-Sy newcomer")) != 0 {
 		c.t.Fatal("pacman cannot install on this machine, even without the check")
 	}
-	if !strings.Contains(c.story.String(), "1 package from "+checkName) {
+	if !strings.Contains(c.transcript.String(), "1 package from "+checkName) {
 		c.t.Fatal("the check has verified no package")
 	}
 }

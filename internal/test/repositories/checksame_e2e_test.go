@@ -32,7 +32,7 @@ type twins struct {
 	t              *testing.T
 	plain, checked userMachine
 	listInstalled  string          // a script that prints what a copy has installed
-	story          strings.Builder // what has happened, for the report of a failure
+	transcript     strings.Builder // what has happened, for the report of a failure
 }
 
 // compareTwins runs the first cases, and some later cases. Their dice follow from the seed and their number.
@@ -46,7 +46,7 @@ func compareTwins(t *testing.T, cases int, play func(*twins), later ...int) {
 			w := &twins{t: t, dice: dice{rand.New(rand.NewPCG(*sameSeed, uint64(number)))}}
 			defer func() {
 				if t.Failed() || *sameCase >= 0 {
-					t.Logf("\n%s\nTo repeat this case: %s -same.seed %d -same.case %d", &w.story, repeat, *sameSeed, number)
+					t.Logf("\n%s\nTo repeat this case: %s -same.seed %d -same.case %d", &w.transcript, repeat, *sameSeed, number)
 				}
 			}()
 			play(w)
@@ -70,14 +70,14 @@ func chooseTwins(cases int, later []int) (numbers []int) {
 	return append(numbers, later...)
 }
 
-func (w *twins) note(format string, args ...any) { fmt.Fprintf(&w.story, format+"\n", args...) }
+func (w *twins) note(format string, args ...any) { fmt.Fprintf(&w.transcript, format+"\n", args...) }
 
 // runBoth runs a script on both copies. It may fail, but both must end with the same status and the
 // same packages. runBoth returns that status.
 func (w *twins) runBoth(script string) int {
 	w.t.Helper()
-	want := w.tell("without the check", w.plain, script)
-	got := w.tell("with the check", w.checked, script)
+	want := w.runLogged("without the check", w.plain, script)
+	got := w.runLogged("with the check", w.checked, script)
 	if got.status != want.status {
 		w.t.Fatalf("%s: exit status %d with the check, and %d without it", script, got.status, want.status)
 	}
@@ -94,13 +94,13 @@ func (w *twins) runBoth(script string) int {
 // runChecked runs a script only on the copy with the check. It must succeed.
 func (w *twins) runChecked(script string) {
 	w.t.Helper()
-	if got := w.tell("with the check", w.checked, script); got.status != 0 {
+	if got := w.runLogged("with the check", w.checked, script); got.status != 0 {
 		w.t.Fatalf("%s: exit status %d", script, got.status)
 	}
 }
 
-// tell runs a script, and adds it to the story. No script may raise an alarm.
-func (w *twins) tell(which string, m userMachine, script string) scriptResult {
+// runLogged runs a script, and adds it to the story. No script may raise an alarm.
+func (w *twins) runLogged(which string, m userMachine, script string) scriptResult {
 	w.t.Helper()
 	got := w.execute(m, script)
 	w.note("\n%s $ %s\n%s[exit status %d]", which, script, got.printed, got.status)

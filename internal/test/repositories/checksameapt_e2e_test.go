@@ -35,7 +35,7 @@ func compareAptMachines(t *testing.T, damages []damage, cases int, later ...int)
 	testkit.Require(t, testkit.Mount)
 	archive := newAptArchive(t)
 	play := func(w *twins) {
-		c := &aptComparison{twins: w, archive: archive, site: newSite(w.t)}
+		c := &aptComparison{twins: w, archive: archive, site: newWebServer(w.t)}
 		c.startMachines(c.drawSources())
 		c.enableAndUpdate()
 		for range stepsOfComparison {

@@ -151,7 +151,7 @@ func (c *aptComparison) moveToNextSuite() {
 	c.suites = []string{otherSuite}
 	c.editSources(evidencetest.Suite, func(s *source) { s.name = otherSuite })
 	if c.oneIn(2) {
-		c.tell("with the check", c.checked, c.checked.update)
+		c.runLogged("with the check", c.checked, c.checked.update)
 	}
 	c.enable(evidencetest.Suite, otherSuite)
 	c.apt("update")

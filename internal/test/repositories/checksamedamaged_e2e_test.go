@@ -56,23 +56,23 @@ func (w *twins) compareDamaged(trust string, damages []damage, serveEdition func
 	// The damages hide the test's directory.
 	w.runChecked(`cp --remove-destination "$(readlink /usr/bin/reprosign-verify)" /usr/bin; ` + words.Shell("cp", trust, trustOnMachine))
 	w.succeedOnBoth(run.update)
-	w.inflict(fullTmp)
+	w.setDamage(fullTmp)
 	w.runChecked(run.enable)
 	for _, d := range damages {
-		w.inflict(d)
+		w.setDamage(d)
 		if d.refusal == "" {
 			w.wantFullyChecked(d.before + run.install)
 		} else {
 			w.wantRefused(run.install, d.refusal)
-			w.inflict(damage{name: "no damage"})
+			w.setDamage(damage{name: "no damage"})
 			w.wantFullyChecked(run.install)
-			w.inflict(d)
+			w.setDamage(d)
 		}
 		w.succeedOnBoth(d.before + run.remove)
 	}
 	serveEdition(1)
 	w.wantUnstoredPolicyRemembered(run.install)
-	w.inflict(noRoom)
+	w.setDamage(noRoom)
 	w.runChecked(w.checked.verifier("disable", checkName))
 	w.succeedOnBoth(run.install)
 }
@@ -80,14 +80,14 @@ func (w *twins) compareDamaged(trust string, damages []damage, serveEdition func
 // wantUnstoredPolicyRemembered lets the check see a new policy while its disk is full. That disk lasts for only
 // one script.
 func (w *twins) wantUnstoredPolicyRemembered(install string) {
-	w.inflict(damage{name: "a full state", mounts: "fill_state"})
+	w.setDamage(damage{name: "a full state", mounts: "fill_state"})
 	w.wantRefused(install, "cannot store the newest policy")
 	offline := "http_proxy=http://" + boxtest.Address(w.t) + " " + install
 	w.wantRefused("! reprosign-verify refresh; rm /var/lib/reprosign-verify/filler; "+offline, "has seen policy")
 }
 
-// inflict replaces the damage of both copies.
-func (w *twins) inflict(d damage) {
+// setDamage replaces the damage of both copies.
+func (w *twins) setDamage(d damage) {
 	w.note("\nthe machine has %s", d.name)
 	for _, m := range []userMachine{w.plain, w.checked} {
 		testkit.Check(w.t, os.WriteFile(filepath.Join(filepath.Dir(m.root), "mounts"), []byte(damageTools+d.mounts), 0o644))
@@ -104,9 +104,9 @@ func (w *twins) succeedOnBoth(script string) {
 // wantFullyChecked wants an installation to pass the check with the newest withdrawals.
 func (w *twins) wantFullyChecked(script string) {
 	w.t.Helper()
-	start := w.story.Len()
+	start := w.transcript.Len()
 	w.succeedOnBoth(script)
-	printed := w.story.String()[start:]
+	printed := w.transcript.String()[start:]
 	harness.Expect(w.t, printed, " from "+checkName+", built by at least")
 	if strings.Contains(printed, "may not know") {
 		w.t.Fatalf("%s: the check has not downloaded the withdrawals", script)
@@ -115,7 +115,7 @@ func (w *twins) wantFullyChecked(script string) {
 
 func (w *twins) wantRefused(script, reason string) {
 	w.t.Helper()
-	got := w.tell("with the check", w.checked, script)
+	got := w.runLogged("with the check", w.checked, script)
 	if got.status == 0 {
 		w.t.Fatalf("%s is not refused", script)
 	}
@@ -131,7 +131,7 @@ func onEachDebian(t *testing.T, play func(w *twins, release string)) {
 			w := &twins{t: t}
 			defer func() {
 				if t.Failed() {
-					t.Log(&w.story)
+					t.Log(&w.transcript)
 				}
 			}()
 			play(w, release)
@@ -140,7 +140,7 @@ func onEachDebian(t *testing.T, play func(w *twins, release string)) {
 }
 
 func (a *aptArchive) compareDamagedMachines(w *twins, release string, damages []damage) {
-	c := &aptComparison{twins: w, archive: a, site: newSite(w.t)}
+	c := &aptComparison{twins: w, archive: a, site: newWebServer(w.t)}
 	c.serveEdition(0)
 	url := c.site.URL + "/" + mainServer
 	setup := machineSetup{programs: a.programs, sources: []source{c.sourceAt(url, evidencetest.Suite)}, installed: a.pathsOf(a.preinstalled...)}
@@ -157,7 +157,7 @@ func (a *aptArchive) compareDamagedMachines(w *twins, release string, damages []
 }
 
 func (a *pacmanArchive) compareDamagedMachines(w *twins, release string, damages []damage) {
-	c := &pacmanComparison{twins: w, archive: a, site: newSite(w.t)}
+	c := &pacmanComparison{twins: w, archive: a, site: newWebServer(w.t)}
 	c.serveEdition(0)
 	// Without signatures, pacman needs less of a machine.
 	config := "[options]\nArchitecture = x86_64\nSigLevel = Never\n[" + a.indexName() + "]\nServer = " + c.site.URL + "/" + mainServer + "\n"

@@ -24,7 +24,7 @@ type site struct {
 	hidesMissing atomic.Bool
 }
 
-func newSite(t *testing.T) *site {
+func newWebServer(t *testing.T) *site {
 	t.Helper()
 	s := &site{dir: t.TempDir()}
 	// With a file: URL, apt reads the directory as a user of its own.

@@ -17,7 +17,7 @@ const strayList = "does not belong to its Release file"
 
 // strayScenarios have a list that apt has kept from an earlier Release file.
 var strayScenarios = []scenario{
-	{name: "an update removes a stray list without an alarm", only: policy.IndexApt, run: func(c *trial) {
+	{name: "an update removes a stray list without an alarm", only: policy.IndexApt, run: func(c *checkFixture) {
 		c.offer(c.hello)
 		c.run(c.update)
 		c.leaveList("repo", c.thief.source.name, c.unbuilt)
@@ -26,7 +26,7 @@ var strayScenarios = []scenario{
 		c.wantNoTheft(printed)
 		c.wantUnpacked(c.run(c.upgrade), c.hello)
 	}},
-	{name: "refuses a stray list of another source that accepts our key", only: policy.IndexApt, run: func(c *trial) {
+	{name: "refuses a stray list of another source that accepts our key", only: policy.IndexApt, run: func(c *checkFixture) {
 		setup := c.setup(c.sources()...)
 		setup.globalKeys = true
 		c.start(c.manager, setup)
@@ -44,7 +44,7 @@ var strayScenarios = []scenario{
 
 // leaveList gives apt a list with one file, which the stored InRelease file of a source does not name. It returns
 // the digest of the list, and the path of that InRelease file.
-func (c *trial) leaveList(dir, suite string, f *packageFile) (list attest.Digest, inRelease string) {
+func (c *checkFixture) leaveList(dir, suite string, f *packageFile) (list attest.Digest, inRelease string) {
 	inRelease = testkit.Must(filepath.Glob(filepath.Join(c.root, "var/lib/apt/lists/*_"+dir+"_dists_"+suite+"_InRelease")))[0]
 	content := []byte(paragraph(c.aptFields(f)))
 	testkit.Check(c.t, os.WriteFile(strings.TrimSuffix(inRelease, "InRelease")+"main_binary-all_Packages", content, 0o644))

@@ -60,7 +60,7 @@ func TestE2EAMachineMovesToTheNextSuiteOrUsesBoth(t *testing.T) {
 	t.Parallel()
 	h := newHistory(t, policy.IndexApt)
 	h.publishNextSuite()
-	for name, run := range map[string]func(*trial){
+	for name, run := range map[string]func(*checkFixture){
 		"moves as the manual says":             moveAsTheManualSays,
 		"moves as the refusal says":            moveAsTheRefusalSays,
 		"moves under a new name":               moveUnderANewName,
@@ -68,7 +68,7 @@ func TestE2EAMachineMovesToTheNextSuiteOrUsesBoth(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := h.newTrial(t, hostApt, "--operators", "2")
+			c := h.newCheckFixture(t, hostApt, "--operators", "2")
 			c.serve(bothSuites)
 			c.run(c.update)
 			run(c)
@@ -77,14 +77,14 @@ func TestE2EAMachineMovesToTheNextSuiteOrUsesBoth(t *testing.T) {
 	}
 }
 
-func moveAsTheManualSays(c *trial) {
+func moveAsTheManualSays(c *checkFixture) {
 	c.changeSuiteInSources()
 	c.enableNextSuite(checkName)
 	c.wantNoTheft(c.run(c.update))
 	c.wantNewcomer()
 }
 
-func moveAsTheRefusalSays(c *trial) {
+func moveAsTheRefusalSays(c *checkFixture) {
 	c.changeSuiteInSources()
 	printed := c.run(c.update)
 	c.wantNoTheft(printed)
@@ -97,7 +97,7 @@ func moveAsTheRefusalSays(c *trial) {
 	harness.Expect(c.t, c.run(c.verifier("status", "--output", "json")), `"operators": 2`)
 }
 
-func moveUnderANewName(c *trial) {
+func moveUnderANewName(c *checkFixture) {
 	c.changeSuiteInSources()
 	c.run(c.update)
 	c.enableNextSuite("second")
@@ -105,7 +105,7 @@ func moveUnderANewName(c *trial) {
 	c.wantNewcomer()
 }
 
-func installEitherBuild(c *trial) {
+func installEitherBuild(c *checkFixture) {
 	next := c.thief.source
 	next.name = nextSuite
 	key := field{"Signed-By", filepath.Join(c.root, "etc/apt/keyrings", next.key.Fingerprint()+".asc")}
@@ -117,20 +117,20 @@ func installEitherBuild(c *trial) {
 	harness.Expect(c.t, c.run(c.install+" hello/"+nextSuite), "1 package from second")
 }
 
-func (c *trial) changeSuiteInSources() {
+func (c *checkFixture) changeSuiteInSources() {
 	replaceInFile(c.t, filepath.Join(c.root, "etc/apt/sources.list.d/0.list"), " "+evidencetest.Suite+" ", " "+nextSuite+" ")
 }
 
-func (c *trial) enableNextSuite(name string) {
+func (c *checkFixture) enableNextSuite(name string) {
 	c.wantNoTheft(c.run(c.verifier("enable", name, "--apt", c.thief.source.url, "--suite", nextSuite, "--trust", c.in("trust.json"))))
 }
 
-func (c *trial) wantNewcomer() {
+func (c *checkFixture) wantNewcomer() {
 	c.t.Helper()
 	c.wantUnpacked(c.run(c.install+" "+c.newcomer.name), c.newcomer)
 }
 
-func (c *trial) wantNoTheft(printed string) {
+func (c *checkFixture) wantNoTheft(printed string) {
 	c.t.Helper()
 	if strings.Contains(printed, "stolen") {
 		c.t.Errorf("a false alarm:\n%s", printed)

@@ -122,8 +122,8 @@ func (x *thief) ownPolicy(after ...*attest.Envelope) (sealed *attest.Envelope, r
 	return own.Seal(x.t, p), rebuilders
 }
 
-// announce replaces the notices by one approval.
-func (x *thief) announce(approval *attest.Envelope) {
+// serveApproval replaces the notices by one approval.
+func (x *thief) serveApproval(approval *attest.Envelope) {
 	x.put(repoevidence.NoticesPath(evidencetest.Suite), repoevidence.Notices{Approvals: []*attest.Envelope{approval}})
 }
 

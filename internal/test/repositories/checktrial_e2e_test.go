@@ -20,8 +20,8 @@ import (
 // checkName is what the user calls the checked repository.
 const checkName = "example"
 
-// trial is a new machine with at least two repositories. It checks one, which is in the thief's hands.
-type trial struct {
+// checkFixture is a new machine with at least two repositories. It checks one, which is in the thief's hands.
+type checkFixture struct {
 	*thief
 	userMachine
 
@@ -31,19 +31,19 @@ type trial struct {
 	second  *thief // a further source, or nil
 }
 
-// newTrial serves the stage released, and enables the check with some more flags.
-func (h *history) newTrial(t *testing.T, manager packageManager, flags ...string) *trial {
+// newCheckFixture serves the stage released, and enables the check with some more flags.
+func (h *history) newCheckFixture(t *testing.T, manager packageManager, flags ...string) *checkFixture {
 	t.Helper()
-	c := h.prepareTrial(t)
+	c := h.prepareCheckFixture(t)
 	c.start(manager, c.setup(c.sources()...))
 	c.enableCheck(flags...)
 	return c
 }
 
-// prepareTrial returns a trial that has both repositories, but no machine yet.
-func (h *history) prepareTrial(t *testing.T) *trial {
+// prepareCheckFixture returns a trial that has both repositories, but no machine yet.
+func (h *history) prepareCheckFixture(t *testing.T) *checkFixture {
 	t.Helper()
-	c := &trial{site: newSite(t)}
+	c := &checkFixture{site: newWebServer(t)}
 	c.thief = h.newThief(t, c.site, "repo", h.indexName(), h.indexKey())
 	c.other = h.newThief(t, c.site, "repo-other", "other", h.otherKey) // its URL begins like ours
 	c.serve(released)
@@ -52,11 +52,11 @@ func (h *history) prepareTrial(t *testing.T) *trial {
 }
 
 // setup describes a machine with some sources and the first versions of the packages.
-func (c *trial) setup(sources ...source) machineSetup {
+func (c *checkFixture) setup(sources ...source) machineSetup {
 	return c.machineSetup(c.programs, c.installed, sources...)
 }
 
-func (c *trial) sources() []source {
+func (c *checkFixture) sources() []source {
 	usual := []source{c.thief.source, c.other.source}
 	if c.second == nil {
 		return usual
@@ -65,17 +65,17 @@ func (c *trial) sources() []source {
 }
 
 // start gives the trial a new machine, on which the check is not enabled.
-func (c *trial) start(manager packageManager, s machineSetup) {
+func (c *checkFixture) start(manager packageManager, s machineSetup) {
 	c.manager = manager
 	c.userMachine = manager.start(c.t, s)
 }
 
-func (c *trial) enableCheck(flags ...string) {
+func (c *checkFixture) enableCheck(flags ...string) {
 	c.t.Helper()
 	c.run(c.enableScript(flags...))
 }
 
-func (c *trial) enableScript(flags ...string) string {
+func (c *checkFixture) enableScript(flags ...string) string {
 	suite := []string{"--suite", evidencetest.Suite}
 	return c.verifier(slices.Concat(c.enable(c.thief.source.url), suite, flags)...)
 }
@@ -111,10 +111,10 @@ func (l *life) machineSetup(programs string, installed []*packageFile, sources .
 }
 
 // served returns the path of a file of the repository.
-func (c *trial) served(name string) string { return filepath.Join(c.www.Dir, name) }
+func (c *checkFixture) served(name string) string { return filepath.Join(c.www.Dir, name) }
 
-// show lets the machine see a stage. pacman has no hook for an update, so it must install something.
-func (c *trial) show(s stage) {
+// serveAndUpdate lets the machine see a stage. pacman has no hook for an update, so it must install something.
+func (c *checkFixture) serveAndUpdate(s stage) {
 	c.serve(s)
 	c.run(c.update)
 	if c.tool.format == policy.IndexPacman {
@@ -123,7 +123,7 @@ func (c *trial) show(s stage) {
 }
 
 // verifyUpdate gets the indexes and has them verified. pacman has no hook for that.
-func (c *trial) verifyUpdate() {
+func (c *checkFixture) verifyUpdate() {
 	c.t.Helper()
 	c.run(c.update)
 	if c.tool.format == policy.IndexPacman {
@@ -132,13 +132,13 @@ func (c *trial) verifyUpdate() {
 }
 
 // attempt runs a script that may fail, and returns what it printed.
-func (c *trial) attempt(script string) string {
+func (c *checkFixture) attempt(script string) string {
 	out, _ := c.shell(script).CombinedOutput()
 	return string(out)
 }
 
 // run runs a script that must succeed, and returns what it printed.
-func (c *trial) run(script string) string {
+func (c *checkFixture) run(script string) string {
 	c.t.Helper()
 	out, err := c.shell(script).CombinedOutput()
 	if err != nil {
@@ -148,7 +148,7 @@ func (c *trial) run(script string) string {
 }
 
 // wantUpgrade updates and upgrades the machine, and returns what the upgrade printed.
-func (c *trial) wantUpgrade(to ...*packageFile) string {
+func (c *checkFixture) wantUpgrade(to ...*packageFile) string {
 	c.t.Helper()
 	c.run(c.update)
 	printed := c.run(c.upgrade)
@@ -156,7 +156,7 @@ func (c *trial) wantUpgrade(to ...*packageFile) string {
 	return printed
 }
 
-func (c *trial) wantUnpacked(printed string, files ...*packageFile) {
+func (c *checkFixture) wantUnpacked(printed string, files ...*packageFile) {
 	c.t.Helper()
 	for _, f := range files {
 		if got, err := os.ReadFile(filepath.Join(c.root, "life", f.name)); string(got) != f.version() {
@@ -166,10 +166,12 @@ func (c *trial) wantUnpacked(printed string, files ...*packageFile) {
 }
 
 // unpacked returns the digests of what the packages have installed, by their names.
-func (c *trial) unpacked() map[string]string { return filesBelow(c.t, filepath.Join(c.root, "life")) }
+func (c *checkFixture) unpacked() map[string]string {
+	return filesBelow(c.t, filepath.Join(c.root, "life"))
+}
 
 // wantNoChange runs a script that must fail without unpacking or removing anything, and returns what it printed.
-func (c *trial) wantNoChange(script string) string {
+func (c *checkFixture) wantNoChange(script string) string {
 	c.t.Helper()
 	before := c.unpacked()
 	out, err := c.shell(script).CombinedOutput()
@@ -183,7 +185,7 @@ func (c *trial) wantNoChange(script string) string {
 }
 
 // wantRefusal is wantUpgrade for an upgrade that fails because of an entry, and unpacks nothing.
-func (c *trial) wantRefusal(e entry, reason string) string {
+func (c *checkFixture) wantRefusal(e entry, reason string) string {
 	c.t.Helper()
 	c.run(c.update)
 	printed := c.wantNoChange(c.upgrade)
@@ -195,7 +197,7 @@ func refusalOf(e entry) string {
 	return e.name + " " + e.version + " from " + checkName + " is refused: "
 }
 
-func (c *trial) wantNoAdviceToAllow(printed string) {
+func (c *checkFixture) wantNoAdviceToAllow(printed string) {
 	c.t.Helper()
 	if allowCommand.MatchString(printed) {
 		c.t.Errorf("the refusal says how to install the forgery:\n%s", printed)

@@ -113,7 +113,7 @@ func (h *history) packPayload(name string, number int) *packageFile {
 
 // unusualTrial is one random machine and what a thief serves to it. Both follow from the seed and its number.
 type unusualTrial struct {
-	*trial
+	*checkFixture
 	dice
 
 	number  int
@@ -140,7 +140,7 @@ func shuffle[T any](d dice, list []T) {
 
 func (h *history) newUnusualTrial(t *testing.T, number int, payloads []*packageFile, rotation policyRun) *unusualTrial {
 	t.Helper()
-	u := &unusualTrial{trial: h.prepareTrial(t), number: number, rotation: rotation}
+	u := &unusualTrial{checkFixture: h.prepareCheckFixture(t), number: number, rotation: rotation}
 	u.dice = dice{rand.New(rand.NewPCG(*unusualSeed, uint64(number)))}
 	u.payload = oneOf(u.dice, payloads...)
 	u.places = []*thief{u.thief}
