@@ -56,7 +56,8 @@ var offlineScenarios = []scenario{
 	}},
 }
 
-// download lets a command only download its packages. pacman runs no hook for that, so its user runs refresh.
+// download runs command in download-only mode. pacman runs no hook in that mode, so
+// download then runs refresh, as a pacman user would.
 func (c *checkFixture) download(command string) {
 	c.t.Helper()
 	c.run(command + " " + c.downloadOnly)
@@ -65,7 +66,8 @@ func (c *checkFixture) download(command string) {
 	}
 }
 
-// wantOffline stops the server, and wants a command to install some files with a warning.
+// wantOffline stops the server, and checks that command still installs files and prints a
+// warning.
 func (c *checkFixture) wantOffline(command string, files ...*packageFile) {
 	c.t.Helper()
 	c.site.Close()
@@ -74,7 +76,8 @@ func (c *checkFixture) wantOffline(command string, files ...*packageFile) {
 	harness.Expect(c.t, printed, "warning", "unavailable", "built by at least")
 }
 
-// listAmongMany serves an index that is too large for the machine to get the evidence of all its packages.
+// listAmongMany serves an index that lists f among so many packages that the machine does
+// not download the evidence for all of them.
 func (c *checkFixture) listAmongMany(f *packageFile) {
 	const many = 300
 	entries := []entry{truthful(f)}

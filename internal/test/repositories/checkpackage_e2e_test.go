@@ -29,10 +29,10 @@ func forgedPackageScenarios() (all []scenario) {
 
 const noEvidence = "its evidence is missing"
 
-// forgedPackages are in an index that verifies.
+// forgedPackages lists packages that the check must refuse although their index verifies.
 var forgedPackages = []struct {
 	name, reason string
-	flags        []string           // of enable
+	flags        []string           // for reprosign-verify enable
 	only         policy.IndexFormat // set if the other package manager itself refuses it
 	forge        func(*checkFixture) entry
 }{

@@ -16,8 +16,9 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// pacmanArchive has what an honest installation has published for pacman over time. It also has the repositories
-// of other people. All cases of the comparison share it.
+// pacmanArchive holds the successive editions of a pacman repository that an honest
+// installation has published, and some third-party repositories. All cases of the
+// comparison share it.
 type pacmanArchive struct {
 	*history
 
@@ -27,7 +28,8 @@ type pacmanArchive struct {
 	keyring      string   // pacman's directory with the keys of all repositories
 }
 
-// These directories of the workspace have the repositories of other people, whose databases have the same names.
+// The workspace directories of the third-party repositories. Each database is named after
+// its directory.
 const (
 	archRepository   = "extra"  // signs its packages, but not its database, as Arch Linux does
 	vendorRepository = "vendor" // signs both

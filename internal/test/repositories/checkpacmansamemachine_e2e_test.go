@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
-// pacmanMachine is a Debian system with pacman, as some admin has configured it.
+// pacmanMachine describes a Debian system with a randomly chosen pacman configuration.
 type pacmanMachine struct {
 	release     string   // Debian 12 has pacman 6, and Debian 13 has pacman 7
 	config      string   // the text of pacman.conf
@@ -50,9 +50,10 @@ var xferCommands = []string{
 	"XferCommand = /usr/bin/wget --passive-ftp -c -O %o %u",
 }
 
-// pacmanOptions leave out a configuration in a pipe, and the caches of another root directory. A hook can read
-// neither, so the check refuses the transaction. They also leave out relative paths of caches and databases,
-// with which pacman itself fails if it has an XferCommand or a DownloadUser.
+// pacmanOptions are command-line options that users may pass. They omit a configuration in
+// a pipe and the caches of another root directory: a hook can read neither, so the check
+// refuses the transaction. They also omit relative paths of caches and databases, with
+// which pacman itself fails if it has an XferCommand or a DownloadUser.
 var pacmanOptions = []string{
 	"--config /etc/pacman.conf",
 	"--config ../etc/pacman.conf",

@@ -32,11 +32,12 @@ type twins struct {
 	t              *testing.T
 	plain, checked userMachine
 	listInstalled  string          // a script that prints what a copy has installed
-	transcript     strings.Builder // what has happened, for the report of a failure
+	transcript     strings.Builder // commands and output so far, for the failure report
 }
 
-// compareTwins runs the first cases, and some later cases. Their dice follow from the seed and their number.
-// The function play gives the twins their machines, enables the check, and runs commands.
+// compareTwins runs the cases numbered 0 to cases-1, and those in later, as parallel
+// subtests. Each case's random choices are derived from the seed and its number. play must
+// set up both machines, enable the check, and run commands.
 func compareTwins(t *testing.T, cases int, play func(*twins), later ...int) {
 	t.Helper()
 	repeat := words.Shell("go", "test", "-tags", "e2e,long", "./internal/test/repositories", "-run", t.Name())
@@ -99,7 +100,8 @@ func (w *twins) runChecked(script string) {
 	}
 }
 
-// runLogged runs a script, and adds it to the story. No script may raise an alarm.
+// runLogged runs script on m and adds it to the transcript, labeled with which. It fails
+// the test if the output warns of a stolen key.
 func (w *twins) runLogged(which string, m userMachine, script string) scriptResult {
 	w.t.Helper()
 	got := w.execute(m, script)
@@ -119,7 +121,7 @@ func (w *twins) installedOn(m userMachine) string {
 	return got.printed
 }
 
-// scriptResult is how a script has ended.
+// scriptResult is the output and exit status of a script.
 type scriptResult struct {
 	printed string
 	status  int

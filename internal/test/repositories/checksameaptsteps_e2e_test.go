@@ -22,7 +22,7 @@ func (c *aptComparison) takeStep() {
 	oneOf(c.dice, steps...)()
 }
 
-// apt runs apt or apt-get with one of some arguments.
+// apt runs apt or apt-get on both machines, with arguments chosen at random from choices.
 func (c *aptComparison) apt(choices ...string) {
 	c.runBoth(oneOf(c.dice, "apt", "apt-get") + " --yes " + oneOf(c.dice, choices...))
 }
@@ -105,7 +105,8 @@ func (c *aptComparison) maintain() {
 	))
 }
 
-// awaitEdition lets the admins publish. Not every user updates before the next command.
+// awaitEdition serves the repository's next edition and upgrades. It sometimes skips the
+// update, as users do.
 func (c *aptComparison) awaitEdition() {
 	c.serveEdition(min(c.edition+1, len(c.archive.editions)-1))
 	if !c.oneIn(4) {
@@ -122,7 +123,8 @@ func (c *aptComparison) preferLaggingMirror() {
 	c.install()
 }
 
-// bypassProxy has a proxy that is down for a while. The user gets around it with an option.
+// bypassProxy temporarily configures a proxy that is down, and runs apt with an option that
+// overrides it.
 func (c *aptComparison) bypassProxy() {
 	const file, setting = "/etc/apt/apt.conf.d/99proxy", "Acquire::http::Proxy::127.0.0.1"
 	c.runBoth(fmt.Sprintf(`echo '%s "http://%s";' >%s`, setting, boxtest.Address(c.t), file))
@@ -142,7 +144,8 @@ func (c *aptComparison) useSnapshot() {
 	c.apt("install libc hello" + flag)
 }
 
-// moveToNextSuite takes the steps of the manual. Some users update before they remember the check.
+// moveToNextSuite switches to the other suite as the manual describes. Sometimes it updates
+// before it enables the check for the new suite, as some users do.
 func (c *aptComparison) moveToNextSuite() {
 	if slices.Contains(c.suites, otherSuite) {
 		c.upgrade()

@@ -24,8 +24,9 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// aptArchive has what an honest installation has published for apt over time, in two suites. It also has the
-// packages of other people. All cases of the comparison share it.
+// aptArchive holds the successive editions of an apt repository with two suites that an
+// honest installation has published, and some third-party packages. All cases of the
+// comparison share it.
 type aptArchive struct {
 	*history
 
@@ -37,7 +38,8 @@ type aptArchive struct {
 	plugin          deb   // of a vendor
 }
 
-// manyPackages is more than the number of packages up to which the check stores all evidence of an index.
+// manyPackages exceeds the largest index for which the check stores the evidence of all
+// packages.
 const manyPackages = 260
 
 // archiveOrigin is the field Origin of the repository's Release files.
@@ -69,7 +71,8 @@ func newAptArchive(t *testing.T) *aptArchive {
 	return a
 }
 
-// publishFirstEdition has one version of hello that was built for each suite, and an exempt package.
+// publishFirstEdition publishes an edition in which each suite has its own build of the
+// same version of hello. It also contains an exempt package.
 func (a *aptArchive) publishFirstEdition() {
 	stable := a.newBuild(evidencetest.Suite, 1)
 	stable.pack("hello", "amd64")
@@ -90,7 +93,8 @@ func (a *aptArchive) publishFirstEdition() {
 	a.keepEdition()
 }
 
-// publishSecondEdition has a new policy, and upgrades that add and remove packages.
+// publishSecondEdition publishes an edition under a new policy, with upgrades that add and
+// remove packages.
 func (a *aptArchive) publishSecondEdition() {
 	a.succeed(func(*policy.Policy) {})
 	stable := a.newBuild(evidencetest.Suite, 2)
@@ -180,7 +184,7 @@ func (b *sourceBuild) packLibrary(name string) []deb {
 	return []deb{b.pack(name, "amd64", sameOnAllArchitectures), b.pack(name, "i386", sameOnAllArchitectures)}
 }
 
-// release has the rebuilders agree on the packages, and publishes them.
+// release gets the packages of b signed by a quorum of votes, and publishes them.
 func (b *sourceBuild) release() {
 	a := b.archive
 	slices.SortFunc(b.debs, func(x, y deb) int { return strings.Compare(x.path, y.path) })

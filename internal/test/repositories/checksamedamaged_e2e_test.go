@@ -15,16 +15,18 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// damage is a fault of a machine in spite of which plain apt and pacman install and remove packages.
+// damage is a fault of a machine that does not keep plain apt and pacman from installing
+// and removing packages.
 type damage struct {
 	name   string
 	mounts string // a script that changes the mounts below the directory root, see [damageTools]
-	before string // the beginning of each command
+	before string // a prefix for each command
 	// refusal is part of the reason why the check refuses installations. It is empty if they must work.
 	refusal string
 }
 
-// damageTools precede the mounts of each damage. They make /dev/shm read-only, so that the check cannot rely on it.
+// damageTools is prepended to the mounts script of each damage. It defines helper
+// functions, and makes /dev/shm read-only so that the check cannot rely on it.
 const damageTools = `cover() { mkdir -p "root$1"; mount -t tmpfs -o "$2" none "root$1"; }
 fill() { cover "$1" size=4k; head -c 4096 /dev/zero >"root$1/filler"; }
 state=/var/lib/reprosign-verify
@@ -51,7 +53,8 @@ type damagedCommands struct{ enable, update, install, remove string }
 // trustOnMachine is the machine's own copy of the trust file.
 const trustOnMachine = "/srv/trust.json"
 
-// compareDamaged puts twins that have no check yet through some damages.
+// compareDamaged enables the check on w.checked, and then compares installing and removing
+// a package on both machines under each of damages.
 func (w *twins) compareDamaged(trust string, damages []damage, serveEdition func(int), run damagedCommands) {
 	// The damages hide the test's directory.
 	w.runChecked(`cp --remove-destination "$(readlink /usr/bin/reprosign-verify)" /usr/bin; ` + words.Shell("cp", trust, trustOnMachine))
@@ -77,8 +80,9 @@ func (w *twins) compareDamaged(trust string, damages []damage, serveEdition func
 	w.succeedOnBoth(run.install)
 }
 
-// wantUnstoredPolicyRemembered lets the check see a new policy while its disk is full. That disk lasts for only
-// one script.
+// wantUnstoredPolicyRemembered checks that the check refuses installations after it has
+// seen a new policy that it could not store on a full disk. The full file system lasts for
+// only one script.
 func (w *twins) wantUnstoredPolicyRemembered(install string) {
 	w.setDamage(damage{name: "a full state", mounts: "fill_state"})
 	w.wantRefused(install, "cannot store the newest policy")
@@ -86,7 +90,7 @@ func (w *twins) wantUnstoredPolicyRemembered(install string) {
 	w.wantRefused("! reprosign-verify refresh; rm /var/lib/reprosign-verify/filler; "+offline, "has seen policy")
 }
 
-// setDamage replaces the damage of both copies.
+// setDamage replaces the current damage of both machines with d.
 func (w *twins) setDamage(d damage) {
 	w.note("\nthe machine has %s", d.name)
 	for _, m := range []userMachine{w.plain, w.checked} {
@@ -101,7 +105,8 @@ func (w *twins) succeedOnBoth(script string) {
 	}
 }
 
-// wantFullyChecked wants an installation to pass the check with the newest withdrawals.
+// wantFullyChecked checks that script succeeds on both machines, and that the check has
+// verified the package with up-to-date withdrawals.
 func (w *twins) wantFullyChecked(script string) {
 	w.t.Helper()
 	start := w.transcript.Len()
@@ -122,7 +127,8 @@ func (w *twins) wantRefused(script, reason string) {
 	harness.Expect(w.t, got.printed, reason)
 }
 
-// onEachDebian gives play new twins for each release of Debian.
+// onEachDebian calls play in a parallel subtest for each Debian release, with twins whose
+// machines play must set up.
 func onEachDebian(t *testing.T, play func(w *twins, release string)) {
 	t.Helper()
 	for _, release := range []string{debian12, debian13} {

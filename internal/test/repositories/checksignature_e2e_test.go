@@ -51,7 +51,7 @@ type signatureStyle struct {
 	onlyDetached  bool // apt gets Release.gpg, and no InRelease
 }
 
-// asGPG is what gpg writes by default.
+// asGPG is the style in which gpg signs by default.
 var asGPG = signatureStyle{}
 
 // signByHand serves an index with signatures, but without evidence.
@@ -130,7 +130,8 @@ func withLength(length int, body []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(nil, uint16(length)), body...)
 }
 
-// integer returns a number as OpenPGP writes it, after its length in bits.
+// integer encodes number as an OpenPGP multiprecision integer: its length in bits, followed
+// by its bytes.
 func integer(number []byte) []byte {
 	n := new(big.Int).SetBytes(number)
 	return withLength(n.BitLen(), n.Bytes())

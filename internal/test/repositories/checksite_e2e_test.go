@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// site is a web server on loopback. It serves files without their times, so that clients see
-// changes within one second.
+// webServer serves the files in dir on loopback. It omits Last-Modified, so that clients
+// notice changes that happen within the same second.
 type site struct {
 	*httptest.Server
 

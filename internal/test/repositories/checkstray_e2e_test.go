@@ -42,8 +42,9 @@ var strayScenarios = []scenario{
 	}},
 }
 
-// leaveList gives apt a list with one file, which the stored InRelease file of a source does not name. It returns
-// the digest of the list, and the path of that InRelease file.
+// leaveList plants a stray list in apt's state: it lists f, but the stored InRelease file
+// of the source does not name it. leaveList returns the digest of the list, and the path of
+// that InRelease file.
 func (c *checkFixture) leaveList(dir, suite string, f *packageFile) (list attest.Digest, inRelease string) {
 	inRelease = testkit.Must(filepath.Glob(filepath.Join(c.root, "var/lib/apt/lists/*_"+dir+"_dists_"+suite+"_InRelease")))[0]
 	content := []byte(paragraph(c.aptFields(f)))

@@ -26,8 +26,9 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// thief writes a repository. It has the OpenPGP keys, and the keys of signer, coordinator, log and
-// publisher. So its evidence of an index is valid, and its evidence of a package lacks only the votes.
+// thief writes the files of a served repository, honest or forged. It models an attacker
+// who has the OpenPGP keys, and the keys of signer, coordinator, log and publisher. So its
+// evidence for an index is valid, and its evidence for a package lacks only the votes.
 type thief struct {
 	*history
 
@@ -41,7 +42,8 @@ type thief struct {
 	filler   string      // entries with which its list or database begins
 }
 
-// newThief returns the writer of an apt suite or pacman database in a directory of a site.
+// newThief returns a thief that writes the apt suite or pacman database name, in the
+// directory dir of s.
 func (h *history) newThief(t *testing.T, s *site, dir, name string, key repositoryKey) *thief {
 	t.Helper()
 	return &thief{
@@ -54,7 +56,7 @@ func (h *history) newThief(t *testing.T, s *site, dir, name string, key reposito
 	}
 }
 
-// serve replaces the repository by an honest one.
+// serve replaces the repository with a copy of the honest stage s.
 func (x *thief) serve(s stage) {
 	testkit.Check(x.t, os.RemoveAll(x.www.Dir))
 	testkit.Check(x.t, os.CopyFS(x.www.Dir, os.DirFS(x.in(string(s)))))
@@ -77,7 +79,7 @@ func (x *thief) removeSignature() {
 	testkit.Check(x.t, os.Remove(filepath.Join(x.www.Dir, x.indexPath()+".sig")))
 }
 
-// entry is what an index says about a file.
+// entry describes how an index lists a file.
 type entry struct {
 	file          *packageFile
 	name, version string
@@ -98,14 +100,16 @@ func (x *thief) policy() *policy.Version {
 	return testkit.Must(policy.Pin(x.policies[len(x.policies)-1])).Newest()
 }
 
-// usePolicies serves policies as the trust file, and decides under the last of them from now on.
+// usePolicies serves policies as the trust file. From now on, the thief's decisions use the
+// last of them.
 func (x *thief) usePolicies(policies ...*attest.Envelope) {
 	x.policies = policies
 	last := len(policies) - 1
 	x.put(repoevidence.TrustPath(evidencetest.Suite), evidence.Trust{Policy: policies[last], History: policies[:last]})
 }
 
-// ownPolicy returns the policy after some others, in which admins and rebuilders have the thief's keys.
+// ownPolicy returns a successor of the policies in after, in which the admins and
+// rebuilders have the thief's keys. It also returns these rebuilder keys.
 func (x *thief) ownPolicy(after ...*attest.Envelope) (sealed *attest.Envelope, rebuilders []attest.SigningKey) {
 	p := testkit.Must(policy.Parse(x.Envelope.Payload))
 	p.Serial = uint64(len(after) + 1)
@@ -122,12 +126,12 @@ func (x *thief) ownPolicy(after ...*attest.Envelope) (sealed *attest.Envelope, r
 	return own.Seal(x.t, p), rebuilders
 }
 
-// serveApproval replaces the notices by one approval.
+// serveApproval replaces the repository's notices with a single approval.
 func (x *thief) serveApproval(approval *attest.Envelope) {
 	x.put(repoevidence.NoticesPath(evidencetest.Suite), repoevidence.Notices{Approvals: []*attest.Envelope{approval}})
 }
 
-// logged appends a decision to the thief's log.
+// logged appends decision to the thief's log, and returns its Sigstore bundle.
 func (x *thief) logged(decision *attest.Envelope) *evidence.Sigstore {
 	proof := x.log.Prove(x.t, x.log.Append(x.t, decision, x.Signer.VerifierKey))
 	return testkit.Must(evidence.NewSigstore(decision, x.Signer.VerifierKey, x.log.Key.VerifierKey, proof))
@@ -136,13 +140,15 @@ func (x *thief) logged(decision *attest.Envelope) *evidence.Sigstore {
 // list serves a signed index of entries, with their files. It returns the path of the index's evidence.
 func (x *thief) list(entries ...entry) string { return x.signWithEvidence(x.writeIndex(entries)) }
 
-// offer serves an index with a file, and with a package that is in order.
+// offer serves an index that lists f and the genuine package world, and returns the entry
+// of f.
 func (x *thief) offer(f *packageFile) entry {
 	x.list(truthful(f), truthful(x.world))
 	return truthful(f)
 }
 
-// listByHand is list for somebody who has only the OpenPGP key.
+// listByHand is like list, but simulates an attacker who has only the OpenPGP key, so the
+// index has no evidence.
 func (x *thief) listByHand(entries ...entry) { x.signByHand(x.writeIndex(entries), asGPG) }
 
 // writeIndex writes the files of some entries, and returns their index.
@@ -161,7 +167,8 @@ func (x *thief) indexPath() string {
 	return x.source.name + ".db"
 }
 
-// nextDate returns a date for a Release file. It is later than all before, or apt keeps what it has.
+// nextDate returns a date for a Release file that is later than all earlier ones. Otherwise
+// apt would keep its stored copy.
 func (x *thief) nextDate() attest.Time {
 	x.date = max(attest.At(time.Now())+1, x.date) + 1
 	return x.date

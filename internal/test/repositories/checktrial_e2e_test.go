@@ -17,21 +17,23 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// checkName is what the user calls the checked repository.
+// checkName is the name under which the user enables the check for the repository.
 const checkName = "example"
 
-// checkFixture is a new machine with at least two repositories. It checks one, which is in the thief's hands.
+// checkFixture is a new machine with at least two repositories. The check applies to the
+// repository that the embedded thief controls.
 type checkFixture struct {
 	*thief
 	userMachine
 
 	manager packageManager
-	site    *site  // of all repositories
+	site    *site  // serves all repositories
 	other   *thief // has libc, and a key of its own
 	second  *thief // a further source, or nil
 }
 
-// newCheckFixture serves the stage released, and enables the check with some more flags.
+// newCheckFixture returns a fixture that serves the stage released, and whose machine has
+// the check enabled with the additional flags.
 func (h *history) newCheckFixture(t *testing.T, manager packageManager, flags ...string) *checkFixture {
 	t.Helper()
 	c := h.prepareCheckFixture(t)
@@ -40,7 +42,8 @@ func (h *history) newCheckFixture(t *testing.T, manager packageManager, flags ..
 	return c
 }
 
-// prepareCheckFixture returns a trial that has both repositories, but no machine yet.
+// prepareCheckFixture returns a fixture that serves both repositories, but has no machine
+// yet.
 func (h *history) prepareCheckFixture(t *testing.T) *checkFixture {
 	t.Helper()
 	c := &checkFixture{site: newWebServer(t)}
@@ -64,7 +67,7 @@ func (c *checkFixture) sources() []source {
 	return append([]source{c.second.source}, usual...)
 }
 
-// start gives the trial a new machine, on which the check is not enabled.
+// start gives the fixture a new machine, on which the check is not enabled.
 func (c *checkFixture) start(manager packageManager, s machineSetup) {
 	c.manager = manager
 	c.userMachine = manager.start(c.t, s)
@@ -113,7 +116,8 @@ func (l *life) machineSetup(programs string, installed []*packageFile, sources .
 // served returns the path of a file of the repository.
 func (c *checkFixture) served(name string) string { return filepath.Join(c.www.Dir, name) }
 
-// serveAndUpdate lets the machine see a stage. pacman has no hook for an update, so it must install something.
+// serveAndUpdate serves the stage s and makes the check see it. pacman runs no hook for an
+// update, so it also upgrades.
 func (c *checkFixture) serveAndUpdate(s stage) {
 	c.serve(s)
 	c.run(c.update)
@@ -122,7 +126,8 @@ func (c *checkFixture) serveAndUpdate(s stage) {
 	}
 }
 
-// verifyUpdate gets the indexes and has them verified. pacman has no hook for that.
+// verifyUpdate downloads and verifies the indexes. pacman runs no hook for an update, so it
+// also runs refresh.
 func (c *checkFixture) verifyUpdate() {
 	c.t.Helper()
 	c.run(c.update)
@@ -184,7 +189,8 @@ func (c *checkFixture) wantNoChange(script string) string {
 	return string(out)
 }
 
-// wantRefusal is wantUpgrade for an upgrade that fails because of an entry, and unpacks nothing.
+// wantRefusal updates the machine, and checks that an upgrade refuses e for reason and
+// changes nothing. It returns the upgrade's output.
 func (c *checkFixture) wantRefusal(e entry, reason string) string {
 	c.t.Helper()
 	c.run(c.update)

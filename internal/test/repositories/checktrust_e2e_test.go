@@ -78,7 +78,8 @@ func (c *checkFixture) makeNewestPolicyUnreadable(files ...string) {
 	}
 }
 
-// wantUpgradeAdvice wants the command that upgrades the verifier from a file, and no false alarm.
+// wantUpgradeAdvice checks that printed contains the command that upgrades the verifier
+// from a file, and does not warn of a stolen key.
 func (c *checkFixture) wantUpgradeAdvice(printed string) {
 	c.t.Helper()
 	commands := map[policy.IndexFormat]string{policy.IndexApt: "apt install ./", policy.IndexPacman: "pacman -U"}
