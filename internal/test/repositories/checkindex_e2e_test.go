@@ -138,7 +138,8 @@ var firstIndexScenarios = []scenario{
 	}},
 }
 
-// steeringScenarios have a thief with the signer's host list another repository's file.
+// steeringScenarios simulate a thief who controls the signer's host and lists a file of
+// another repository.
 var steeringScenarios = []scenario{
 	{name: "refuses forged relations of another repository's file despite valid evidence", only: policy.IndexApt, run: func(c *checkFixture) {
 		c.listOthersFile(field{"Conflicts", "world"})
@@ -157,7 +158,8 @@ func (c *checkFixture) listOthersFile(more ...field) {
 	c.signWithEvidence(c.writeList(paragraph(append(c.aptFields(c.libc), more...))))
 }
 
-// wantAlarm wants a message that says what may have happened and whom to tell, and offers no way around.
+// wantAlarm checks that printed warns of a possible key theft, names the admins to notify,
+// and offers no way to bypass the check.
 func (c *checkFixture) wantAlarm(printed string) {
 	c.t.Helper()
 	harness.Expect(c.t, printed, doesNotVerify, mayBeStolen, c.Admins[0].Name(), c.Admins[1].Name())

@@ -13,8 +13,9 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 )
 
-// randomMachine is a Debian system as some admin has configured it. It has only settings that users have,
-// and apt works with all of them. Each call of manager.start with its setup gives a new copy.
+// randomMachine is a Debian system with a randomly chosen apt configuration. It uses only
+// realistic settings with which apt works. Each call of manager.start with its setup
+// creates a new copy.
 type randomMachine struct {
 	machineSetup
 
@@ -22,7 +23,8 @@ type randomMachine struct {
 	manager packageManager
 }
 
-// drawMachine adds random choices to a setup, which has the sources and the installed packages.
+// drawMachine returns a machine with the sources and installed packages of s, and random
+// choices for its other settings.
 func drawMachine(t *testing.T, d dice, s machineSetup) *randomMachine {
 	t.Helper()
 	m := &randomMachine{machineSetup: s, release: oneOf(d, debian12, debian13)}
@@ -150,7 +152,8 @@ func (m *randomMachine) drawProxy(t *testing.T, d dice) {
 	}
 }
 
-// oddEnvironments are what cron, sudo, ssh and careless scripts leave to apt.
+// oddEnvironments are shell lines that reproduce the unusual environments in which cron,
+// sudo, ssh and careless scripts run apt.
 var oddEnvironments = []string{
 	"unset PATH; PATH=/usr/bin", // the shell finds programs, but they get no PATH
 	"export PATH=/nonexistent::.:/bin",

@@ -121,7 +121,8 @@ func (m *measurement) changeAll(checked, plain *checkFixture) []string {
 	return m.names
 }
 
-// removeInstalled removes those of some packages that a machine has. pacman would refuse the other names.
+// removeInstalled removes the packages in names that are installed on c's machine. pacman
+// would reject the other names.
 func (m *measurement) removeInstalled(c *checkFixture, names []string) {
 	unpacked := c.unpacked()
 	installed := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return unpacked[name] == "" })
@@ -130,7 +131,8 @@ func (m *measurement) removeInstalled(c *checkFixture, names []string) {
 	}
 }
 
-// logTimes lets both machines take turns, so that other load on this host affects them alike.
+// logTimes logs the median times of update and install with and without the check. The
+// machines take turns, so that other load on the host affects both alike.
 func (m *measurement) logTimes(checked, plain *checkFixture, ch change) {
 	var with, without struct{ update, install timings }
 	for range *measuredRounds {
@@ -148,7 +150,7 @@ func (m *measurement) logTimes(checked, plain *checkFixture, ch change) {
 
 // measure runs a script that must succeed, adds its times, and returns what it printed.
 func (ts *timings) measure(c *checkFixture, script string) string {
-	syscall.Sync() // the script must not wait for the disk to take what earlier steps have written
+	syscall.Sync() // so that the script does not wait for the writes of earlier steps
 	cmd := c.shell(script)
 	start := time.Now()
 	out, err := cmd.CombinedOutput()
@@ -178,10 +180,11 @@ func median(times []time.Duration) time.Duration {
 	return slices.Sorted(slices.Values(times))[len(times)/2]
 }
 
-// usageProgram is in the root directory of a machine, and has the text printUsage.
+// usageProgram is the file in a machine's root directory that contains printUsage.
 const usageProgram = "usage.py"
 
-// printUsage runs its arguments. It prints the memory of the largest process among them and their children.
+// printUsage is a Python program that runs its arguments as a command. It prints the CPU
+// time, and the peak memory of the largest process.
 const printUsage = `import resource, subprocess, sys
 subprocess.run(sys.argv[1:], check=True)
 u = resource.getrusage(resource.RUSAGE_CHILDREN)
@@ -189,7 +192,8 @@ print(f"{u.ru_utime + u.ru_stime:.2f} s of CPU, peak memory {u.ru_maxrss / 1024:
 
 var usageLine = regexp.MustCompile(`[0-9.]+ s of CPU.*`)
 
-// logUsage has a round of its own, because starting Python would add to the times.
+// logUsage logs the CPU time and peak memory of the hooks. It runs in a separate round,
+// because starting Python would distort the timings.
 func (m *measurement) logUsage(c *checkFixture, names []string) {
 	root := harness.Workspace{Dir: c.root}
 	root.Write(c.t, usageProgram, printUsage)
