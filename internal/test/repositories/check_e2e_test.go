@@ -24,7 +24,7 @@ type scenario struct {
 func checkInstalls(t *testing.T, manager packageManager) {
 	t.Helper()
 	h := newHistory(t, manager.format)
-	all := slices.Concat(forgedPackageScenarios(), forgedIndexScenarios(), mirrorScenarios, uses, trustScenarios, offlineScenarios, ownFileScenarios, optionScenarios, fleetScenarios, strayScenarios)
+	all := slices.Concat(forgedPackageScenarios(), forgedIndexScenarios(), mirrorScenarios, usageScenarios, trustScenarios, offlineScenarios, ownFileScenarios, optionScenarios, fleetScenarios, strayScenarios)
 	for _, s := range all {
 		if s.only != "" && s.only != manager.format {
 			continue

@@ -35,7 +35,7 @@ const otherSuite = "testing"
 // packages that all test cases share. Users pin its first policy. The second policy
 // replaced the rebuilders' keys, and raised the threshold from one.
 type history struct {
-	*life
+	*repoFixture
 
 	programs    string
 	otherKey    repositoryKey       // of another repository
@@ -55,8 +55,8 @@ func newHistory(t *testing.T, format policy.IndexFormat) *history {
 	t.Helper()
 	h := &history{programs: t.TempDir()}
 	harness.BuildPrograms(t, h.programs)
-	tool := lifeTool{format: format, start: startPublish}
-	h.life = newLife(t, tool, h.programs, func(p *policy.Policy) {
+	tool := repoTool{format: format, start: startPublish}
+	h.repoFixture = newRepoFixture(t, tool, h.programs, func(p *policy.Policy) {
 		p.Suites[0].Indexes[0].Relations = true
 		addOtherSuite(p)
 		p.Suites[0].Threshold = 1
@@ -136,7 +136,7 @@ func (h *history) publishStages() {
 	h.withdrawal = testkit.Must(attest.Withdrawal{
 		Role: attest.RoleAdmin, By: admin.Name(), Release: h.hello.release, Reason: "malware", At: attest.At(time.Now()),
 	}.Seal(admin))
-	h.tell(bus.WithdrawRequest{Withdrawal: h.withdrawal})
+	h.submitAndAwait(bus.WithdrawRequest{Withdrawal: h.withdrawal})
 	publish(withdrawn, "--remove", h.hello.path)
 
 	h.approve(attest.Approval{Kind: attest.ApprovalLift, Digests: []attest.Digest{h.withdrawal.Digest()}, Reason: "false alarm", At: attest.At(time.Now())})

@@ -42,7 +42,7 @@ func newPacmanArchive(t *testing.T) *pacmanArchive {
 	harness.BuildPrograms(t, a.programs)
 	// With a file: URL, pacman 7 reads the repositories as its DownloadUser.
 	testkit.Check(t, os.Chmod(filepath.Dir(a.programs), 0o755))
-	a.life = newLife(t, lifeTool{format: policy.IndexPacman, start: startPublish}, a.programs)
+	a.repoFixture = newRepoFixture(t, repoTool{format: policy.IndexPacman, start: startPublish}, a.programs)
 	a.random = rand.New(rand.NewPCG(1, 1))
 	a.otherKey = a.newKey("other")
 	// No command removes base, because pacman -Q fails on a machine without packages.

@@ -53,7 +53,7 @@ func newAptArchive(t *testing.T) *aptArchive {
 	harness.BuildPrograms(t, a.programs)
 	// With a file: URL, apt reads the editions as a user of its own.
 	testkit.Check(t, os.Chmod(filepath.Dir(a.programs), 0o755))
-	a.life = newLife(t, lifeTool{format: policy.IndexApt, start: startPublish}, a.programs, addOtherSuite)
+	a.repoFixture = newRepoFixture(t, repoTool{format: policy.IndexApt, start: startPublish}, a.programs, addOtherSuite)
 	a.random = rand.New(rand.NewPCG(1, 1))
 	a.otherKey = a.newKey("other")
 	a.strangerKey = a.newKey("stranger")

@@ -30,12 +30,12 @@ type repositoryKey struct {
 }
 
 // indexKey returns the key that the policy names for the index.
-func (l *life) indexKey() repositoryKey {
+func (l *repoFixture) indexKey() repositoryKey {
 	return repositoryKey{l.IndexCertificate, l.IndexDevice.Private, l.in("certificate.asc")}
 }
 
 // newKey returns a key that the policy does not name.
-func (l *life) newKey(name string) repositoryKey {
+func (l *repoFixture) newKey(name string) repositoryKey {
 	k := repositoryKey{private: evidencetest.Ed25519("openpgp " + name), file: l.in(name + ".asc")}
 	created := time.Now().Add(-time.Hour).Truncate(time.Second)
 	request := openpgp.NewCertificate{UserID: name + " <" + name + "@example.org>", Created: created, Lifetime: 1000 * time.Hour}

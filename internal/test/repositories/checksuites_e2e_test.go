@@ -35,7 +35,7 @@ func (h *history) publishNextSuite() {
 		p.Suites = slices.Insert(p.Suites, 0, next) // suites are sorted by name
 		p.Publishers[0].Suites = slices.Insert(p.Publishers[0].Suites, 0, nextSuite)
 	})
-	packer := &life{t: h.t, tool: h.tool, Workspace: &harness.Workspace{Dir: h.in(nextSuite)}}
+	packer := &repoFixture{t: h.t, tool: h.tool, Workspace: &harness.Workspace{Dir: h.in(nextSuite)}}
 	packer.Write(h.t, "tree/"+nextSuite, "")
 	hello := &packageFile{name: h.hello.name, number: h.hello.number}
 	packer.packTree(hello)

@@ -84,7 +84,7 @@ func (c *checkFixture) enableScript(flags ...string) string {
 }
 
 // indexName is the name of the repository's suite for apt, or of its database for pacman.
-func (l *life) indexName() string {
+func (l *repoFixture) indexName() string {
 	if l.tool.format == policy.IndexPacman {
 		return evidencetest.IndexName
 	}
@@ -92,12 +92,12 @@ func (l *life) indexName() string {
 }
 
 // source returns the repository as users add it.
-func (l *life) source(url string) source {
+func (l *repoFixture) source(url string) source {
 	return source{name: l.indexName(), url: url, key: l.indexKey(), signed: signedIndex}
 }
 
 // enable returns the arguments that enable the check of the repository, with the first policy.
-func (l *life) enable(url string) []string {
+func (l *repoFixture) enable(url string) []string {
 	which := "--apt=" + url
 	if l.tool.format == policy.IndexPacman {
 		which = "--pacman=" + evidencetest.IndexName
@@ -105,7 +105,7 @@ func (l *life) enable(url string) []string {
 	return []string{"enable", checkName, which, "--trust", l.in("trust.json")}
 }
 
-func (l *life) machineSetup(programs string, installed []*packageFile, sources ...source) machineSetup {
+func (l *repoFixture) machineSetup(programs string, installed []*packageFile, sources ...source) machineSetup {
 	s := machineSetup{programs: programs, workspace: l.in(""), sources: sources}
 	for _, f := range installed {
 		s.installed = append(s.installed, l.in(f.path))

@@ -97,7 +97,7 @@ func (h *history) packPayloads() []*packageFile {
 // packPayload builds a package whose script only writes a marker.
 func (h *history) packPayload(name string, number int) *packageFile {
 	// A directory of its own keeps it from replacing a genuine file of the same name.
-	packer := &life{t: h.t, tool: h.tool, Workspace: &harness.Workspace{Dir: h.in("payloads/" + name)}}
+	packer := &repoFixture{t: h.t, tool: h.tool, Workspace: &harness.Workspace{Dir: h.in("payloads/" + name)}}
 	packer.Write(h.t, "tree/"+unpackedMarker, "")
 	if h.tool.format == policy.IndexApt {
 		packer.Write(h.t, "tree/DEBIAN/preinst", "#!/bin/sh\n: >\"$DPKG_ROOT/"+scriptMarker+"\"\n")

@@ -157,7 +157,7 @@ func (u *unusualTrial) withholdSome(x *thief, patterns []string) {
 			continue
 		}
 		if u.oneIn(3) {
-			u.spoil(x, pattern)
+			u.corrupt(x, pattern)
 		} else {
 			u.withhold(x, pattern)
 		}
@@ -171,7 +171,7 @@ func (u *unusualTrial) withhold(x *thief, pattern string) {
 	}
 }
 
-func (u *unusualTrial) spoil(x *thief, pattern string) {
+func (u *unusualTrial) corrupt(x *thief, pattern string) {
 	u.note("%s has garbage in %s", x, pattern)
 	for _, file := range testkit.Must(filepath.Glob(filepath.Join(x.www.Dir, pattern))) {
 		testkit.Check(u.t, os.WriteFile(file, []byte("<html>"), 0o644))

@@ -20,7 +20,7 @@ var (
 	allowCommand = regexp.MustCompile(`\S*reprosign-verify allow [^\r\n]*`)
 )
 
-var uses = []scenario{
+var usageScenarios = []scenario{
 	{name: "prints one line and leaves another repository alone", flags: []string{"--operators", "2"}, run: func(c *checkFixture) {
 		printed := c.wantUpgrade(c.hello, c.world, c.libc)
 		if lines := ownLine.FindAllString(printed, -1); len(lines) != 1 || !strings.Contains(lines[0], "2 packages") {

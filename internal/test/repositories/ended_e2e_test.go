@@ -17,34 +17,34 @@ import (
 )
 
 // newKeepingLife returns a repository of reprosign publish, with the rule all and keep_exempted.
-func newKeepingLife(t *testing.T, programs string) *life {
+func newKeepingLife(t *testing.T, programs string) *repoFixture {
 	t.Helper()
-	tool := lifeTool{format: policy.IndexApt, refused: 3, start: startPublish, command: publishCommand}
-	l := newLife(t, tool, programs, func(p *policy.Policy) { p.Suites[0].Indexes[0].KeepExempted = true })
+	tool := repoTool{format: policy.IndexApt, refused: 3, start: startPublish, command: publishCommand}
+	l := newRepoFixture(t, tool, programs, func(p *policy.Policy) { p.Suites[0].Indexes[0].KeepExempted = true })
 	l.random = rand.New(rand.NewPCG(1, 1))
 	return l
 }
 
-func (l *life) rebuilt(name string, number int) *packageFile {
+func (l *repoFixture) rebuilt(name string, number int) *packageFile {
 	f := l.packed(name, number)
 	l.rebuild(f)
 	return f
 }
 
 // exemptBetween has the admins sign an exemption with these times.
-func (l *life) exemptBetween(at, until attest.Time, f *packageFile) {
-	l.tell(bus.WithdrawRequest{Approval: evidencetest.Exempt(l.t, l.Admins, at, until, attest.SHA256(l.read(f.path)))})
+func (l *repoFixture) exemptBetween(at, until attest.Time, f *packageFile) {
+	l.submitAndAwait(bus.WithdrawRequest{Approval: evidencetest.Exempt(l.t, l.Admins, at, until, attest.SHA256(l.read(f.path)))})
 }
 
 // wantPublished adds a package, and returns what the command printed.
-func (l *life) wantPublished(f *packageFile) string {
+func (l *repoFixture) wantPublished(f *packageFile) string {
 	l.t.Helper()
 	printed := l.Run(l.t, 0, l.tool.command(l, edit{add: f})...)
 	l.signed(l.listed.after(edit{add: f}))
 	return printed
 }
 
-func (l *life) wantNotPublished(f *packageFile, why string) {
+func (l *repoFixture) wantNotPublished(f *packageFile, why string) {
 	l.t.Helper()
 	if printed := l.Run(l.t, l.tool.refused, l.tool.command(l, edit{add: f})...); !strings.Contains(printed, why) {
 		l.t.Errorf("%v is refused, but not with %q:\n%s", f, why, printed)
@@ -86,11 +86,11 @@ func TestE2EALowerVersionIsPublishedOnceAnAdminHasWithdrawnTheListedOne(t *testi
 	l.wantPublished(higher)
 
 	w := attest.Withdrawal{Role: attest.RolePublisher, By: l.Publisher.Name(), Release: higher.release, Reason: "broken", At: attest.At(time.Now())}
-	l.tell(bus.WithdrawRequest{Withdrawal: testkit.Must(w.Seal(l.Publisher))})
+	l.submitAndAwait(bus.WithdrawRequest{Withdrawal: testkit.Must(w.Seal(l.Publisher))})
 	l.wantNotPublished(lower, "only an admin's withdrawal of 1.2-1")
 
 	w = attest.Withdrawal{Role: attest.RoleAdmin, By: l.Admins[0].Name(), File: attest.SHA256(l.read(higher.path)), Reason: "broken", At: w.At}
-	l.tell(bus.WithdrawRequest{Withdrawal: testkit.Must(w.Seal(l.Admins[0]))})
+	l.submitAndAwait(bus.WithdrawRequest{Withdrawal: testkit.Must(w.Seal(l.Admins[0]))})
 	l.wantPublished(lower)
 	l.compare()
 }

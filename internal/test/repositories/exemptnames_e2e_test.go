@@ -18,8 +18,8 @@ func TestE2EAKernelThatIsExemptByNameReachesUsersUntilTheAdminsEndThat(t *testin
 	t.Parallel()
 	programs := t.TempDir()
 	harness.BuildPrograms(t, programs)
-	repoAdd := lifeTools[2]
-	l := newLife(t, repoAdd, programs, func(p *policy.Policy) {
+	repoAdd := repoTools[2]
+	l := newRepoFixture(t, repoAdd, programs, func(p *policy.Policy) {
 		p.Suites[0].Indexes[0].ExemptNames = true
 		p.Suites[0].Indexes[0].KeepExempted = true
 	})
@@ -52,7 +52,7 @@ func TestE2EAKernelThatIsExemptByNameReachesUsersUntilTheAdminsEndThat(t *testin
 
 	// The admins end the exemption with a newer approval.
 	at := attest.At(time.Now()) + 1
-	l.tell(bus.WithdrawRequest{Approval: l.ExemptNames(t, at, at+1, "kernel")})
+	l.submitAndAwait(bus.WithdrawRequest{Approval: l.ExemptNames(t, at, at+1, "kernel")})
 	testkit.Eventually(t, "the end of the exemption", func() bool { return attest.At(time.Now()) > at })
 	harness.Expect(t, l.wantPublished(l.newRebuilt()), "machines with reprosign-verify refuse", "the exemption of its name ended")
 	l.wantNotPublished(l.packed("kernel", 3), "the exemption of its name has ended")

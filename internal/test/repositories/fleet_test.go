@@ -83,7 +83,7 @@ func (f *fleet) startMachine(number int, key attest.SigningKey, slots int, box *
 	f.t.Cleanup(func() { testkit.Check(f.t, spool.Close()) })
 	agent, err := rebuilder.New(rebuilder.Config{
 		Name: key.Name(), Key: key, Trust: f.Trust(f.t), Bus: m, Spool: spool, Sandbox: box, Slots: slots,
-		Backends: []backend.Backend{standIn{m}}, Log: harness.Logger(f.t).With(slog.Int("machine", number)),
+		Backends: []backend.Backend{fakeBackend{m}}, Log: harness.Logger(f.t).With(slog.Int("machine", number)),
 	})
 	testkit.Check(f.t, err)
 	testkit.Background(f.t, agent.Run)
@@ -142,23 +142,23 @@ func (m *fleetMachine) Tasks(ctx context.Context, name string, slots int, handle
 	})
 }
 
-// standIn is the back-end of a machine.
-type standIn struct{ *fleetMachine }
+// fakeBackend is the back-end of a machine.
+type fakeBackend struct{ *fleetMachine }
 
-func (standIn) Name() string { return "command" }
+func (fakeBackend) Name() string { return "command" }
 
-func (standIn) Check(backend.Job) error { return nil }
+func (fakeBackend) Check(backend.Job) error { return nil }
 
-func (standIn) Fetch(_ context.Context, job backend.Job, _ *backend.Site) (backend.Inputs, error) {
+func (fakeBackend) Fetch(_ context.Context, job backend.Job, _ *backend.Site) (backend.Inputs, error) {
 	source := job.Recipe.Sources[0]
 	return backend.Inputs{{Name: source.Name, SHA256: source.SHA256, Size: source.Size}}, nil
 }
 
-func (standIn) Toolchain(context.Context, backend.Job) (map[string]string, error) {
+func (fakeBackend) Toolchain(context.Context, backend.Job) (map[string]string, error) {
 	return map[string]string{}, nil
 }
 
-func (s standIn) Build(ctx context.Context, job backend.Job, site *backend.Site, _ io.Writer) (sandbox.Result, error) {
+func (s fakeBackend) Build(ctx context.Context, job backend.Job, site *backend.Site, _ io.Writer) (sandbox.Result, error) {
 	f, begun := s.fleet, time.Now()
 	err := f.during(ctx, job)
 	f.mu.Lock()

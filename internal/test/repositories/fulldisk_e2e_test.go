@@ -14,7 +14,7 @@ import (
 )
 
 // large returns a rebuilt version of hello that takes more space than an index.
-func (l *life) large(number int) *packageFile {
+func (l *repoFixture) large(number int) *packageFile {
 	noise := make([]byte, 512<<10)
 	testkit.Must(rand.Read(noise))
 	l.must(os.RemoveAll(l.in("tree")))

@@ -24,7 +24,7 @@ func publishLine(files ...*packageFile) string {
 }
 
 // wantVersions wants the index to list exactly these files, and a real client to choose the last of them.
-func (l *life) wantVersions(files ...*packageFile) {
+func (l *repoFixture) wantVersions(files ...*packageFile) {
 	l.t.Helper()
 	var want []string
 	for _, f := range files {

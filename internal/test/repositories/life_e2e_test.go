@@ -40,10 +40,10 @@ func liveWithEachTool(t *testing.T, steps int) {
 	harness.BuildPrograms(t, programs)
 	// Not t.Parallel, which runs as many tests as there are cores. These mostly wait.
 	var all sync.WaitGroup
-	for i, tool := range lifeTools {
+	for i, tool := range repoTools {
 		all.Go(func() {
 			t.Run(tool.name, func(t *testing.T) {
-				l := newLife(t, tool, programs)
+				l := newRepoFixture(t, tool, programs)
 				l.random = rand.New(rand.NewPCG(*lifeSeed, uint64(i)))
 				l.live(steps)
 				l.installChecked(programs)
@@ -142,9 +142,9 @@ func (l listing) after(e edit) listing {
 	return l
 }
 
-func pick[T any](l *life, from ...T) T { return from[l.random.IntN(len(from))] }
+func pick[T any](l *repoFixture, from ...T) T { return from[l.random.IntN(len(from))] }
 
-func (l *life) live(length int) {
+func (l *repoFixture) live(length int) {
 	steps := []func(){
 		l.addRebuilt, l.addRebuilt, l.addRebuilt, l.addUnknown, l.addUnknown, l.addEarlier, l.addEarlier, l.addEarlier,
 		l.remove, l.remove, l.addAndTakeBack, l.addExempt, l.addAfterExemption, l.withdraw, l.withdraw,
@@ -159,7 +159,7 @@ func (l *life) live(length int) {
 }
 
 // try runs a command, and compares its status and what a client then installs with the model.
-func (l *life) try(e edit) {
+func (l *repoFixture) try(e edit) {
 	next := l.listed.after(e)
 	forbidden := l.forbidden(next)
 	l.t.Logf("  add %v, remove %v; rule %s forbids %v", e.add, e.remove, l.rule, forbidden)
@@ -173,7 +173,7 @@ func (l *life) try(e edit) {
 	l.compare()
 }
 
-func (l *life) compare() {
+func (l *repoFixture) compare() {
 	want := map[string]string{}
 	for name, f := range l.listed {
 		want[name] = f.version()
@@ -184,7 +184,7 @@ func (l *life) compare() {
 }
 
 // repair removes what a withdrawal or a new policy forbids. Until then nothing is published.
-func (l *life) repair() {
+func (l *repoFixture) repair() {
 	forbidden := l.forbidden(l.listed)
 	if len(forbidden) == 0 {
 		return
@@ -199,7 +199,7 @@ func (l *life) repair() {
 }
 
 // newFile builds a version of a package that is higher than all before.
-func (l *life) newFile() *packageFile {
+func (l *repoFixture) newFile() *packageFile {
 	f := &packageFile{name: pick(l, "alpha", "beta", "libgamma", "delta+x"), number: len(l.files) + 1}
 	for l.obscure[f.name] {
 		f.name += "x"
@@ -209,7 +209,7 @@ func (l *life) newFile() *packageFile {
 	return f
 }
 
-func (l *life) newRebuilt() *packageFile {
+func (l *repoFixture) newRebuilt() *packageFile {
 	f := l.newFile()
 	l.rebuild(f)
 	return f
@@ -218,7 +218,7 @@ func (l *life) newRebuilt() *packageFile {
 // earlier returns a file that is not listed: one that was replaced, removed or refused. It leaves
 // out two cases that the model does not know: other files of an obscure package, and a replaced file
 // after its exemption.
-func (l *life) earlier() *packageFile {
+func (l *repoFixture) earlier() *packageFile {
 	files := slices.DeleteFunc(slices.Clone(l.files), func(f *packageFile) bool {
 		isObscure := l.obscure[f.name] && l.last[f.name] != f
 		return l.listed[f.name] == f || isObscure || f.exemptionEnded
@@ -229,20 +229,20 @@ func (l *life) earlier() *packageFile {
 	return pick(l, files[max(0, len(files)-8):]...)
 }
 
-func (l *life) addRebuilt() { l.try(edit{add: l.newRebuilt()}) }
+func (l *repoFixture) addRebuilt() { l.try(edit{add: l.newRebuilt()}) }
 
-func (l *life) addUnknown() { l.try(edit{add: l.newFile()}) }
+func (l *repoFixture) addUnknown() { l.try(edit{add: l.newFile()}) }
 
-func (l *life) addEarlier() { l.try(edit{add: l.earlier()}) }
+func (l *repoFixture) addEarlier() { l.try(edit{add: l.earlier()}) }
 
-func (l *life) remove() {
+func (l *repoFixture) remove() {
 	if len(l.listed) > 0 {
 		l.try(edit{remove: []*packageFile{pick(l, l.listed.sorted()...)}})
 	}
 }
 
 // addAndTakeBack returns to a state that was signed before, as fast as the tool can.
-func (l *life) addAndTakeBack() {
+func (l *repoFixture) addAndTakeBack() {
 	f := l.newRebuilt()
 	for _, e := range []edit{{add: f}, {remove: []*packageFile{f}}, {add: f}} {
 		l.Run(l.t, 0, l.tool.command(l, e)...)
@@ -251,7 +251,7 @@ func (l *life) addAndTakeBack() {
 	l.compare()
 }
 
-func (l *life) addExempt() {
+func (l *repoFixture) addExempt() {
 	f := pick(l, l.earlier, l.earlier, l.newFile)()
 	if !f.exempt && !f.withdrawn {
 		l.exemptFor(f, 24*time.Hour)
@@ -260,7 +260,7 @@ func (l *life) addExempt() {
 	l.try(edit{add: f})
 }
 
-func (l *life) addAfterExemption() {
+func (l *repoFixture) addAfterExemption() {
 	f := l.newFile()
 	until := l.exemptFor(f, 2*time.Second)
 	testkit.Eventually(l.t, "the end of the exemption", func() bool { return time.Now().After(until) })
@@ -268,7 +268,7 @@ func (l *life) addAfterExemption() {
 	l.try(edit{add: f})
 }
 
-func (l *life) withdraw() {
+func (l *repoFixture) withdraw() {
 	f := pick(l, append(l.listed.sorted(), l.earlier())...)
 	if !f.withdrawn {
 		l.t.Logf("  withdraw %v", f)
@@ -277,7 +277,7 @@ func (l *life) withdraw() {
 	}
 }
 
-func (l *life) changePolicy() {
+func (l *repoFixture) changePolicy() {
 	l.rule = pick(l, attest.IndexReport, attest.IndexNew, attest.IndexAll)
 	validity := pick[policy.Seconds](l, 0, 24*3600, 7*24*3600)
 	l.t.Logf("  rule %s, validity %v", l.rule, validity)
@@ -294,7 +294,7 @@ func (l *life) changePolicy() {
 
 // interrupt ends a command while the device is signing its index. The index is signed later,
 // and the next command must publish it or one that follows from it.
-func (l *life) interrupt() {
+func (l *repoFixture) interrupt() {
 	e := edit{add: l.newRebuilt()}
 	signal := pick(l, syscall.SIGKILL, syscall.SIGKILL, syscall.SIGTERM, noSignal)
 	l.t.Logf("  add %v, ended by %v", e.add, signal)
@@ -315,7 +315,7 @@ func (l *life) interrupt() {
 
 // misdate acts as a machine whose clock is wrong. That must not keep the next index from
 // being signed.
-func (l *life) misdate() {
+func (l *repoFixture) misdate() {
 	if l.tool.format == policy.IndexApt {
 		offset := pick(l, 24*time.Hour, 400*24*time.Hour, -24*time.Hour)
 		l.t.Logf("  a Date that is %v off", offset)

@@ -19,13 +19,13 @@ import (
 )
 
 // pack builds a package that installs one file: life/NAME, which contains its version.
-func (l *life) pack(f *packageFile) {
+func (l *repoFixture) pack(f *packageFile) {
 	l.must(os.RemoveAll(l.in("tree")))
 	l.packTree(f)
 }
 
 // packTree is pack, with all that is already in the directory tree.
-func (l *life) packTree(f *packageFile) {
+func (l *repoFixture) packTree(f *packageFile) {
 	l.Write(l.t, "tree/life/"+f.name, f.version())
 	if l.tool.format == policy.IndexApt {
 		f.path = fmt.Sprintf("%s_%s_amd64.deb", f.name, f.version())
@@ -40,7 +40,7 @@ func (l *life) packTree(f *packageFile) {
 	l.Run(l.t, 0, append([]string{"bsdtar", "--zstd", "-cf", f.path, "-C", "tree"}, members...)...)
 }
 
-func (l *life) packed(name string, number int) *packageFile {
+func (l *repoFixture) packed(name string, number int) *packageFile {
 	f := &packageFile{name: name, number: number}
 	l.pack(f)
 	return f
@@ -48,7 +48,7 @@ func (l *life) packed(name string, number int) *packageFile {
 
 // startClient sets up apt or pacman in the directory client. It trusts only the certificate of
 // the index, keeps its copy of the index from step to step, and installs into client/root.
-func (l *life) startClient() {
+func (l *repoFixture) startClient() {
 	for _, dir := range []string{"lists/partial", "db/sync", "gpg", "none"} {
 		l.must(os.MkdirAll(l.in("client/"+dir), 0o700))
 	}
@@ -73,7 +73,7 @@ DPkg::Options { "--root=%[1]s/root"; "--log=%[1]s/dpkg.log"; "--force-not-root,a
 
 // install has the client install everything on an empty system, and returns the version of each
 // package that arrived.
-func (l *life) install() map[string]string {
+func (l *repoFixture) install() map[string]string {
 	l.must(errors.Join(os.RemoveAll(l.in("client/root")), os.RemoveAll(l.in("client/db/local"))))
 	for _, dir := range []string{"cache", "var/lib/dpkg/updates", "var/lib/apt", "var/cache/apt/archives/partial", "var/log/apt"} {
 		l.must(os.MkdirAll(l.in("client/root/"+dir), 0o755))
@@ -96,7 +96,7 @@ func (l *life) install() map[string]string {
 	return installed
 }
 
-func (l *life) installWithPacman() {
+func (l *repoFixture) installWithPacman() {
 	pacman := func(args ...string) string {
 		return l.Run(l.t, 0, append([]string{"pacman", "--config", "client/pacman.conf", "--noconfirm"}, args...)...)
 	}
@@ -119,7 +119,7 @@ var checksumLine = regexp.MustCompile(`the trust file has policy 1 with the chec
 
 // installChecked removes what is neither rebuilt nor exempt. A machine with the check enabled must
 // then upgrade to all the rest.
-func (l *life) installChecked(programs string) {
+func (l *repoFixture) installChecked(programs string) {
 	l.addRebuilt()
 	proven := func(f *packageFile) bool { return f.exempt || !f.release.IsZero() }
 	if others := slices.DeleteFunc(l.listed.sorted(), proven); len(others) > 0 {

@@ -28,14 +28,14 @@ import (
 	"github.com/reprosign/reprosign/signer"
 )
 
-// life is an installation, the repository www that a tool manages, and a client of it.
-type life struct {
+// repoFixture is an installation, the repository www that a tool manages, and a client of it.
+type repoFixture struct {
 	*harness.Repository
 	*harness.Workspace
 	model
 
 	t      *testing.T
-	tool   lifeTool
+	tool   repoTool
 	random *rand.Rand
 	key    *heldKey
 	hooks  string // directory of the scripts
@@ -62,10 +62,10 @@ func (k *heldKey) Sign(ctx context.Context, digest []byte) ([]byte, error) {
 	return k.Device.Sign(ctx, digest)
 }
 
-func newLife(t *testing.T, tool lifeTool, programs string, changes ...func(*policy.Policy)) *life {
+func newRepoFixture(t *testing.T, tool repoTool, programs string, changes ...func(*policy.Policy)) *repoFixture {
 	t.Helper()
 	certificate, device := harness.AnotherCertificate(t)
-	l := &life{t: t, tool: tool, key: &heldKey{Device: device}, model: model{attest.IndexAll, listing{}, listing{}, map[string]bool{}}}
+	l := &repoFixture{t: t, tool: tool, key: &heldKey{Device: device}, model: model{attest.IndexAll, listing{}, listing{}, map[string]bool{}}}
 	certificate.Key = l.key
 	h := harness.Start(t, harness.Options{Also: []signer.Certificate{certificate}, Change: func(p *policy.Policy) {
 		harness.AddIndex(p, l.rule, certificate.Certificate)
@@ -90,16 +90,16 @@ func newLife(t *testing.T, tool lifeTool, programs string, changes ...func(*poli
 	return l
 }
 
-func (l *life) in(name string) string { return filepath.Join(l.Workspace.Dir, name) }
+func (l *repoFixture) in(name string) string { return filepath.Join(l.Workspace.Dir, name) }
 
-func (l *life) must(err error) {
+func (l *repoFixture) must(err error) {
 	l.t.Helper()
 	if err != nil {
 		l.t.Fatal(err)
 	}
 }
 
-func (l *life) read(name string) []byte {
+func (l *repoFixture) read(name string) []byte {
 	l.t.Helper()
 	data, err := os.ReadFile(l.in(name))
 	l.must(err)
@@ -107,7 +107,7 @@ func (l *life) read(name string) []byte {
 }
 
 // rebuild has the rebuilders agree on a file, and waits for its signature.
-func (l *life) rebuild(f *packageFile) {
+func (l *repoFixture) rebuild(f *packageFile) {
 	request, b := l.build(f)
 	sealed, err := request.Seal(l.Publisher)
 	l.must(err)
@@ -119,10 +119,10 @@ func (l *life) rebuild(f *packageFile) {
 }
 
 // quorum returns as many rebuilders as must agree.
-func (l *life) quorum() []attest.SigningKey { return l.Rebuilders[:l.Options.Threshold] }
+func (l *repoFixture) quorum() []attest.SigningKey { return l.Rebuilders[:l.Options.Threshold] }
 
 // build returns the request for a file, and what rebuilders vote on.
-func (l *life) build(f *packageFile) (attest.Request, harness.Built) {
+func (l *repoFixture) build(f *packageFile) (attest.Request, harness.Built) {
 	kind := map[policy.IndexFormat]string{policy.IndexApt: packaging.Deb, policy.IndexPacman: packaging.Pacman}[l.tool.format]
 	artifact, state, err := attest.HashArtifact(bytes.NewReader(l.read(f.path)), f.path, kind)
 	l.must(err)
@@ -143,9 +143,9 @@ func (l *life) build(f *packageFile) (attest.Request, harness.Built) {
 
 // awaitSigner returns when the signer has read all that is in the log: it has then signed a
 // release that was decided later.
-func (l *life) awaitSigner() { l.newRebuilt() }
+func (l *repoFixture) awaitSigner() { l.newRebuilt() }
 
-func (l *life) exemptFor(f *packageFile, d time.Duration) time.Time {
+func (l *repoFixture) exemptFor(f *packageFile, d time.Duration) time.Time {
 	now := attest.At(time.Now())
 	l.approve(attest.Approval{
 		Kind: attest.ApprovalListing, Digests: []attest.Digest{attest.SHA256(l.read(f.path))}, Reason: "firmware", At: now, Until: now.Add(d),
@@ -154,15 +154,15 @@ func (l *life) exemptFor(f *packageFile, d time.Duration) time.Time {
 }
 
 // approve logs an approval by both admins.
-func (l *life) approve(a attest.Approval) {
+func (l *repoFixture) approve(a attest.Approval) {
 	approval, err := a.Seal(l.Admins[0])
 	l.must(err)
 	l.must(approval.AddSignature(l.Admins[1]))
-	l.tell(bus.WithdrawRequest{Approval: approval})
+	l.submitAndAwait(bus.WithdrawRequest{Approval: approval})
 }
 
 // withdrawFile withdraws the release of a file, or the file itself.
-func (l *life) withdrawFile(f *packageFile) {
+func (l *repoFixture) withdrawFile(f *packageFile) {
 	w := attest.Withdrawal{Role: attest.RoleAdmin, By: l.Admins[0].Name(), Reason: "malware", At: attest.At(time.Now())}
 	w.Release = pick(l, f.release, attest.Digest{})
 	if w.Release.IsZero() {
@@ -170,21 +170,21 @@ func (l *life) withdrawFile(f *packageFile) {
 	}
 	sealed, err := w.Seal(l.Admins[0])
 	l.must(err)
-	l.tell(bus.WithdrawRequest{Withdrawal: sealed})
+	l.submitAndAwait(bus.WithdrawRequest{Withdrawal: sealed})
 }
 
-func (l *life) tell(q bus.WithdrawRequest) {
+func (l *repoFixture) submitAndAwait(q bus.WithdrawRequest) {
 	_, err := l.PublisherConn.Withdraw(l.t.Context(), q)
 	l.must(err)
 	l.awaitSigner()
 }
 
-func (l *life) nextPolicy(change func(*policy.Index)) {
+func (l *repoFixture) nextPolicy(change func(*policy.Index)) {
 	l.succeed(func(p *policy.Policy) { change(&p.Suites[0].Indexes[0]) })
 }
 
 // succeed brings the next policy into force.
-func (l *life) succeed(change func(*policy.Policy)) {
+func (l *repoFixture) succeed(change func(*policy.Policy)) {
 	l.Envelope = l.Successor(l.t, change)
 	l.SubmitPolicy(l.t, l.Envelope)
 	<-l.Admitted
@@ -196,7 +196,7 @@ const noSignal = syscall.Signal(0)
 
 // runInterrupted ends a command while the device is held up, and then lets the device sign. It
 // reports whether the request got that far.
-func (l *life) runInterrupted(e edit, signal syscall.Signal) bool {
+func (l *repoFixture) runInterrupted(e edit, signal syscall.Signal) bool {
 	h := &hold{make(chan struct{}), make(chan struct{})}
 	defer close(h.released)
 	l.key.hold.Store(h)
@@ -229,7 +229,7 @@ func (l *life) runInterrupted(e edit, signal syscall.Signal) bool {
 }
 
 // requestDated asks to sign the served Release file with another Date, and wants a refusal.
-func (l *life) requestDated(date time.Time) {
+func (l *repoFixture) requestDated(date time.Time) {
 	dist := "dists/" + evidencetest.Suite
 	l.must(os.RemoveAll(l.in("dated")))
 	l.Run(l.t, 0, "cp", "-rL", "www/"+dist, "dated")

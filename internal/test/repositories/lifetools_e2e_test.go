@@ -9,28 +9,28 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// lifeTool is how an operator manages the repository www with one tool. The script sign runs a
+// repoTool is how an operator manages the repository www with one tool. The script sign runs a
 // hook with the flags in the variable OPTIONS.
-type lifeTool struct {
+type repoTool struct {
 	name    string
 	format  policy.IndexFormat
 	refused int // exit status
-	start   func(l *life)
+	start   func(l *repoFixture)
 	// command prepares an edit, and returns the command that publishes it.
-	command func(l *life, e edit) []string
+	command func(l *repoFixture, e edit) []string
 	// undo takes an edit that was not published out of the tool's own database.
-	undo func(l *life, e edit)
+	undo func(l *repoFixture, e edit)
 }
 
-var lifeTools = []lifeTool{
+var repoTools = []repoTool{
 	{"reprepro", policy.IndexApt, 255, startReprepro, repreproCommand, undoReprepro},
 	{"aptly", policy.IndexApt, 3, startAptly, aptlyCommand, undoAptly},
-	{"repo-add", policy.IndexPacman, 3, startRepoAdd, repoAddCommand, func(*life, edit) {}},
-	{"publish-apt", policy.IndexApt, 3, startPublish, publishCommand, func(*life, edit) {}},
-	{"publish-pacman", policy.IndexPacman, 3, startPublish, publishCommand, func(*life, edit) {}},
+	{"repo-add", policy.IndexPacman, 3, startRepoAdd, repoAddCommand, func(*repoFixture, edit) {}},
+	{"publish-apt", policy.IndexApt, 3, startPublish, publishCommand, func(*repoFixture, edit) {}},
+	{"publish-pacman", policy.IndexPacman, 3, startPublish, publishCommand, func(*repoFixture, edit) {}},
 }
 
-func (l *life) writeSign(command string) {
+func (l *repoFixture) writeSign(command string) {
 	l.Write(l.t, "sign", "#!/bin/sh\nexec "+command+` $OPTIONS "$@"`+"\n")
 	l.must(os.Chmod(l.in("sign"), 0o755))
 }
@@ -43,7 +43,7 @@ func packageNames(files []*packageFile) (names []string) {
 }
 
 // reverse returns the edit that leads from a refused one back to what is listed.
-func (l *life) reverse(e edit) (remove []string, add []string) {
+func (l *repoFixture) reverse(e edit) (remove []string, add []string) {
 	if e.add != nil {
 		remove = append(remove, e.add.name)
 	}
@@ -55,24 +55,24 @@ func (l *life) reverse(e edit) (remove []string, add []string) {
 	return remove, add
 }
 
-func startReprepro(l *life) {
+func startReprepro(l *repoFixture) {
 	l.writeSign(l.hooks + "/reprepro-sign")
 	l.Write(l.t, "conf/options", "outdir +b/www\n")
 	l.Write(l.t, "conf/distributions", "Codename: stable\nArchitectures: amd64\nComponents: main\nSignWith: ! +b/sign\n")
 }
 
-// quietly changes only the database of reprepro.
-func (l *life) quietly(action string, args ...string) {
+// repreproWithoutExport changes only the database of reprepro.
+func (l *repoFixture) repreproWithoutExport(action string, args ...string) {
 	if len(args) > 0 {
 		l.Run(l.t, 0, append([]string{"reprepro", "--export=silent-never", "--keepunreferencedfiles", action, "stable"}, args...)...)
 	}
 }
 
-func repreproCommand(l *life, e edit) []string {
+func repreproCommand(l *repoFixture, e edit) []string {
 	switch {
 	case e.add != nil:
 		if old := l.listed[e.add.name]; old != nil && old.number > e.add.number {
-			l.quietly("remove", old.name) // or reprepro skips the lower version
+			l.repreproWithoutExport("remove", old.name) // or reprepro skips the lower version
 		}
 		return []string{"reprepro", "includedeb", "stable", e.add.path}
 	case e.remove != nil:
@@ -82,26 +82,26 @@ func repreproCommand(l *life, e edit) []string {
 	}
 }
 
-func undoReprepro(l *life, e edit) {
+func undoReprepro(l *repoFixture, e edit) {
 	remove, add := l.reverse(e)
-	l.quietly("remove", remove...)
-	l.quietly("includedeb", add...)
+	l.repreproWithoutExport("remove", remove...)
+	l.repreproWithoutExport("includedeb", add...)
 }
 
-func startAptly(l *life) {
+func startAptly(l *repoFixture) {
 	l.writeSign(l.hooks + "/aptly-sign")
 	l.Write(l.t, ".aptly.conf", fmt.Sprintf(`{"rootDir": %q}`, l.in("aptly")))
 	l.aptly("create", nil)
 	l.Run(l.t, 0, "aptly", "publish", "repo", "-skip-signing", "-skip-contents", "-acquire-by-hash", "-architectures=amd64", "-distribution=stable", "ours")
 }
 
-func (l *life) aptly(action string, args []string) {
+func (l *repoFixture) aptly(action string, args []string) {
 	if len(args) > 0 || action == "create" {
 		l.Run(l.t, 0, append([]string{"aptly", "repo", action, "ours"}, args...)...)
 	}
 }
 
-func aptlyCommand(l *life, e edit) []string {
+func aptlyCommand(l *repoFixture, e edit) []string {
 	l.aptly("remove", packageNames(e.remove))
 	if e.add != nil {
 		l.aptly("remove", []string{e.add.name}) // aptly would list both versions
@@ -111,15 +111,15 @@ func aptlyCommand(l *life, e edit) []string {
 	return []string{"./sign", "aptly/public", "www", "stable"}
 }
 
-func undoAptly(l *life, e edit) {
+func undoAptly(l *repoFixture, e edit) {
 	remove, add := l.reverse(e)
 	l.aptly("remove", remove)
 	l.aptly("add", add)
 }
 
-func startRepoAdd(l *life) { l.writeSign(l.hooks + "/repo-sign") }
+func startRepoAdd(l *repoFixture) { l.writeSign(l.hooks + "/repo-sign") }
 
-func repoAddCommand(l *life, e edit) []string {
+func repoAddCommand(l *repoFixture, e edit) []string {
 	const database = "www/main.db.tar.gz"
 	switch {
 	case e.add != nil:
@@ -132,9 +132,9 @@ func repoAddCommand(l *life, e edit) []string {
 	}
 }
 
-func startPublish(l *life) { l.writeSign("reprosign publish") }
+func startPublish(l *repoFixture) { l.writeSign("reprosign publish") }
 
-func publishCommand(_ *life, e edit) []string {
+func publishCommand(_ *repoFixture, e edit) []string {
 	command := []string{"./sign", "www"}
 	if e.add != nil {
 		command = append(command, e.add.path)

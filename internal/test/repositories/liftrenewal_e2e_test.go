@@ -71,7 +71,7 @@ func TestE2EARenewedLiftReachesAMachineThatMissedTheFirstAndFreesNothingElse(t *
 }
 
 // wantPublishedButRefused adds a package that a machine takes for withdrawn, and returns what publish printed.
-func (l *life) wantPublishedButRefused(m userMachine, f *packageFile) string {
+func (l *repoFixture) wantPublishedButRefused(m userMachine, f *packageFile) string {
 	l.t.Helper()
 	printed := l.wantPublished(f)
 	out, err := m.shell(m.update + "\n" + m.upgrade).CombinedOutput()
@@ -83,7 +83,7 @@ func (l *life) wantPublishedButRefused(m userMachine, f *packageFile) string {
 }
 
 // replaceSecondAdmin brings in a new admin, whose key is in NAME.pem.
-func (l *life) replaceSecondAdmin(name string) {
+func (l *repoFixture) replaceSecondAdmin(name string) {
 	key := evidencetest.Ed25519Key(l.t, "admin", name)
 	l.must(config.WriteKey(l.in(name+".pem"), evidencetest.Ed25519("admin "+name)))
 	l.Admins = append(l.Admins, key)

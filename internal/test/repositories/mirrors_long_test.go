@@ -51,7 +51,7 @@ var (
 // its first copy, so that the tools must also update their copies.
 func checkMirrors(t *testing.T, packages int, versions ...string) {
 	t.Helper()
-	m := newMirroring(t)
+	m := newMirrorFixture(t)
 	newest := versions[len(versions)-1]
 	for _, version := range versions[:len(versions)-1] {
 		m.publish(t, version, packages)
@@ -106,7 +106,7 @@ func checkMirrors(t *testing.T, packages int, versions ...string) {
 
 // checkMissingEvidence wants the guide's script to pass over a package without evidence, such as an exempt
 // package, but to fail if machines would lack a file that they always need.
-func (m *mirroring) checkMissingEvidence(t *testing.T, version string) {
+func (m *mirrorFixture) checkMissingEvidence(t *testing.T, version string) {
 	t.Helper()
 	const copyEvidence = "/srv/copy-evidence /srv/debmirror"
 	hello, _, err := osfile.Digest(filepath.Join(m.catalogues[version], "hello_"+version+"_amd64.deb"))
@@ -121,7 +121,7 @@ func (m *mirroring) checkMissingEvidence(t *testing.T, version string) {
 }
 
 // wantPool wants a mirror to have exactly the packages of these versions.
-func (m *mirroring) wantPool(t *testing.T, tool mirrorTool, versions ...string) {
+func (m *mirrorFixture) wantPool(t *testing.T, tool mirrorTool, versions ...string) {
 	t.Helper()
 	var want []string
 	for _, version := range versions {
@@ -149,7 +149,7 @@ type mirrorUser struct {
 	url, trust string
 }
 
-func (m *mirroring) newUser(t *testing.T, tool mirrorTool, key *openpgp.Certificate) mirrorUser {
+func (m *mirrorFixture) newUser(t *testing.T, tool mirrorTool, key *openpgp.Certificate) mirrorUser {
 	t.Helper()
 	url := m.mirrors.URL + "/" + tool.served
 	machine := startHostApt(t, machineSetup{

@@ -25,9 +25,9 @@ import (
 	"github.com/reprosign/reprosign/signer"
 )
 
-// mirroring is a vendor's repository, and a customer's machine that mirrors it. By default the mirror tools
+// mirrorFixture is a vendor's repository, and a customer's machine that mirrors it. By default the mirror tools
 // contact Debian's hosts, so that machine has a network of its own, with the vendor's site on its loopback.
-type mirroring struct {
+type mirrorFixture struct {
 	*harness.Repository
 
 	vendor     *harness.Workspace // with the repository www
@@ -38,10 +38,10 @@ type mirroring struct {
 	mirrors *httptest.Server     // serves all files of the machine to the customer's users
 }
 
-func newMirroring(t *testing.T) *mirroring {
+func newMirrorFixture(t *testing.T) *mirrorFixture {
 	t.Helper()
 	g := harness.NewGuide(t, "mirror")
-	m := &mirroring{machine: g.Machines["mirror"], catalogues: map[string]string{}}
+	m := &mirrorFixture{machine: g.Machines["mirror"], catalogues: map[string]string{}}
 	m.startVendor(t)
 	m.prepareMachine(t)
 	m.mirrors = httptest.NewServer(withoutListings(g.Dir))
@@ -49,7 +49,7 @@ func newMirroring(t *testing.T) *mirroring {
 	return m
 }
 
-func (m *mirroring) startVendor(t *testing.T) {
+func (m *mirrorFixture) startVendor(t *testing.T) {
 	t.Helper()
 	certificate, device := harness.AnotherCertificate(t)
 	h := harness.Start(t, harness.Options{Also: []signer.Certificate{certificate}, Change: func(p *policy.Policy) {
@@ -68,7 +68,7 @@ func (m *mirroring) startVendor(t *testing.T) {
 }
 
 // prepareMachine gives the customer's machine the files, keys and variables that the guide assumes.
-func (m *mirroring) prepareMachine(t *testing.T) {
+func (m *mirrorFixture) prepareMachine(t *testing.T) {
 	t.Helper()
 	home := harness.Workspace{Dir: filepath.Join(m.machine.Guide.Dir, "home")}
 	home.Write(t, "hosts", fmt.Sprintf("127.0.0.1 localhost apt.example.org %s\n", testkit.Must(os.Hostname())))
@@ -89,7 +89,7 @@ gpg --output own.gpg --export`)
 }
 
 // publish has the next version of all packages rebuilt, and adds it to the vendor's repository.
-func (m *mirroring) publish(t *testing.T, version string, packages int) {
+func (m *mirrorFixture) publish(t *testing.T, version string, packages int) {
 	t.Helper()
 	m.catalogues[version] = t.TempDir()
 	command := []string{"reprosign", "publish", "www", "--key", "publisher.pem", "--keep", "5"}
@@ -101,7 +101,7 @@ func (m *mirroring) publish(t *testing.T, version string, packages int) {
 }
 
 // follow runs the block with a label in a section of the guide.
-func (m *mirroring) follow(t *testing.T, section, label string) string {
+func (m *mirrorFixture) follow(t *testing.T, section, label string) string {
 	t.Helper()
 	return m.machine.Run(t, harness.Block(t, "guides/mirrors.md#"+section, label))
 }

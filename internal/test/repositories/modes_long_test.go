@@ -27,10 +27,10 @@ func TestLongAWebServerCanReadWhatEachWriterPublishes(t *testing.T) {
 	testkit.Check(t, os.Chmod(filepath.Dir(programs), 0o755))
 	// Not t.Parallel, which runs as many tests as there are cores. These mostly wait.
 	var all sync.WaitGroup
-	for _, tool := range lifeTools {
+	for _, tool := range repoTools {
 		all.Go(func() {
 			t.Run(tool.name, func(t *testing.T) {
-				m := modes{newLife(t, tool, programs)}
+				m := modes{newRepoFixture(t, tool, programs)}
 				m.must(os.Chmod(filepath.Dir(m.in("")), 0o755))
 				if tool.name == "reprepro" {
 					m.signTheFilesOfAnotherTool()
@@ -47,7 +47,7 @@ func TestLongAWebServerCanReadWhatEachWriterPublishes(t *testing.T) {
 }
 
 // modes is a repository whose operator has a strict umask.
-type modes struct{ *life }
+type modes struct{ *repoFixture }
 
 // Ids that no user or group of the machine needs to have.
 const webServer, team = 61000, 61001
@@ -70,7 +70,7 @@ func asUser(user, group int, command ...string) []string {
 // publish publishes an edit with a umask. The files that the operator or aptly has written for it are closed too.
 func (m modes) publish(umask string, e edit) string {
 	m.t.Helper()
-	command := m.tool.command(m.life, e)
+	command := m.tool.command(m.repoFixture, e)
 	if e.add != nil {
 		m.shell(`find . -name "*$1" -type f -exec chmod go= {} +`, e.add.path)
 	}
@@ -166,7 +166,7 @@ func (m modes) shareWithAGroup() {
 		m.shell(`mkdir -p "$1"; cp publisher.pem "$1/key"; cp "$2" "$1/seed"; chown -R "$3" "$1"`, home, seed, fmt.Sprint(user))
 		f := m.packed(fmt.Sprint("turn", turn), 1)
 		m.rebuild(f)
-		command := m.tool.command(m.life, edit{add: f})
+		command := m.tool.command(m.repoFixture, edit{add: f})
 		if m.tool.name == "aptly" { // the user could link this package, but could not repair the link
 			m.shell(`chmod -R a+rX aptly; find aptly -name "*$1" -exec chgrp "$2" {} + -exec chmod 660 {} +`, f.path, fmt.Sprint(team))
 		}

@@ -79,7 +79,7 @@ func TestLongADistributionEnforcesTheQuorumForAMonth(t *testing.T) {
 // month is a repository that repo-add manages, and the fleet that builds its packages.
 type month struct {
 	t     *testing.T
-	life  *life
+	life  *repoFixture
 	fleet *fleet
 
 	mass []*packageFile
@@ -105,7 +105,7 @@ func newMonth(t *testing.T) *month {
 	programs := t.TempDir()
 	harness.BuildCommand(t, programs)
 	m := &month{t: t, mass: massRebuild(*monthBuilds), everywhere: make(chan struct{})}
-	m.life = newLife(t, lifeTool{format: policy.IndexPacman, start: startRepoAdd}, programs, func(p *policy.Policy) {
+	m.life = newRepoFixture(t, repoTool{format: policy.IndexPacman, start: startRepoAdd}, programs, func(p *policy.Policy) {
 		p.Publishers[0].Quota = 100
 		suite := &p.Suites[0]
 		suite.Deadline, suite.Settle, suite.SettleFromQuorum = monthDeadline, monthSettle, true

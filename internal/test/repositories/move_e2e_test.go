@@ -16,7 +16,7 @@ import (
 )
 
 // useEntries gives the client an entry for each "DISTRIBUTION COMPONENT".
-func (l *life) useEntries(entries ...string) {
+func (l *repoFixture) useEntries(entries ...string) {
 	var list strings.Builder
 	for _, entry := range entries {
 		fmt.Fprintf(&list, "deb [signed-by=%s] %s %s\n", l.in("certificate.asc"), l.server, entry)
@@ -25,14 +25,14 @@ func (l *life) useEntries(entries ...string) {
 }
 
 // signOldRelease signs another tool's index as the vendor did before the key moved to the server.
-func (l *life) signOldRelease() {
+func (l *repoFixture) signOldRelease() {
 	text := l.read("www/dists/stable/Release")
 	signature := testkit.Must(openpgp.SignText(l.IndexCertificate, l.IndexDevice.Private, text, openpgp.Options{Created: time.Now().Truncate(time.Second)}))
 	l.Write(l.t, "www/dists/stable/InRelease", string(testkit.Must(openpgp.EncodeCleartext(text, signature))))
 }
 
 // runReprepro writes a repository with these lines of conf/distributions.
-func (l *life) runReprepro(distribution string, files ...*packageFile) {
+func (l *repoFixture) runReprepro(distribution string, files ...*packageFile) {
 	l.Write(l.t, "conf/options", "outdir +b/www\n")
 	l.Write(l.t, "conf/distributions", distribution)
 	for _, f := range files {
@@ -46,7 +46,7 @@ var aptRemark = regexp.MustCompile(`(?m)^[WN]: .*(InRelease|Skipping|Conflicting
 
 // wantUndisturbed wants apt to update without a remark, to be offered the first file by each of its entries,
 // and to install all the files.
-func (l *life) wantUndisturbed(files ...*packageFile) {
+func (l *repoFixture) wantUndisturbed(files ...*packageFile) {
 	l.t.Helper()
 	if remark := aptRemark.FindString(l.Run(l.t, 0, "apt-get", "--quiet=0", "update")); remark != "" {
 		l.t.Errorf("apt says: %s", remark)
@@ -59,7 +59,7 @@ func (l *life) wantUndisturbed(files ...*packageFile) {
 }
 
 // moveFromReprepro returns the advised command. The client has used the old repository under both of its names.
-func (l *life) moveFromReprepro(next *packageFile, old ...*packageFile) string {
+func (l *repoFixture) moveFromReprepro(next *packageFile, old ...*packageFile) string {
 	l.runReprepro("Origin: Example Ltd\nLabel: Tools\nVersion: 12\nSuite: stable\nCodename: bookworm\n"+
 		"NotAutomatic: yes\nButAutomaticUpgrades: yes\nArchitectures: amd64\nComponents: tools\n", old...)
 	l.useEntries("stable tools", "bookworm tools")

@@ -16,7 +16,7 @@ import (
 )
 
 // followMoveAdvice runs the command that publish advises in another tool's directory.
-func (l *life) followMoveAdvice(next *packageFile, status int, texts ...string) {
+func (l *repoFixture) followMoveAdvice(next *packageFile, status int, texts ...string) {
 	l.t.Helper()
 	l.shell(status, l.quotedCommand(l.shell(failure.Failed, publishLine(next)), "reprosign publish"), texts...)
 }

@@ -89,7 +89,7 @@ func (c *releaseCosts) String() string {
 
 // meteredRepository is an apt repository on a host whose traffic is counted.
 type meteredRepository struct {
-	*life
+	*repoFixture
 
 	megabytes int          // of the old packages
 	traffic   atomic.Int64 // bytes to and from the host
@@ -98,7 +98,7 @@ type meteredRepository struct {
 
 func newMeteredRepository(t *testing.T, programs string, megabytes int, serve func(*meteredRepository)) *meteredRepository {
 	r := &meteredRepository{megabytes: megabytes, newest: oldVersions}
-	r.life = newLife(t, lifeTool{format: policy.IndexApt, start: startPublish}, programs)
+	r.repoFixture = newRepoFixture(t, repoTool{format: policy.IndexApt, start: startPublish}, programs)
 	r.Environ = append(r.Environ, "SCRIPT="+testkit.Path(releasedScript), "DPKG_DEB_COMPRESSOR_LEVEL=0")
 	serve(r)
 

@@ -23,7 +23,7 @@ func TestLongJobsPublishThroughAnObjectStore(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		formats []policy.IndexFormat
-		run     func(*hosted)
+		run     func(*bucketFixture)
 	}{
 		{"clients work between any two writes", both, clientsWorkBetweenWrites},
 		{"an interrupted upload is completed", both, interruptedUploadIsCompleted},
@@ -44,13 +44,13 @@ func TestLongJobsPublishThroughAnObjectStore(t *testing.T) {
 		for _, format := range c.formats {
 			t.Run(c.name+"/"+string(format), func(t *testing.T) {
 				t.Parallel()
-				c.run(newHosted(t, s3, format, programs))
+				c.run(newBucketFixture(t, s3, format, programs))
 			})
 		}
 	}
 }
 
-func clientsWorkBetweenWrites(h *hosted) {
+func clientsWorkBetweenWrites(h *bucketFixture) {
 	const checked = "built by at least 2 operators" // The check says this when it lets a package pass.
 	before, after := h.rebuilt("hello", 1), h.rebuilt("hello", 2)
 	world := h.rebuilt("world", 1)
@@ -84,7 +84,7 @@ func clientsWorkBetweenWrites(h *hosted) {
 
 // wantPacmanToRefuseHalfADatabase reports whether only one of a database and its signature is uploaded. The
 // client then downloads both and refuses them, so its next update shows that a retry is enough.
-func (h *hosted) wantPacmanToRefuseHalfADatabase() bool {
+func (h *bucketFixture) wantPacmanToRefuseHalfADatabase() bool {
 	for database, update := range map[string]string{"main.db": "-Syy", "main.files": "-Fyy"} {
 		if slices.Contains(h.uploaded, database) != slices.Contains(h.uploaded, database+".sig") {
 			harness.Expect(h.t, h.Run(h.t, 1, "pacman", "--config", "client/pacman.conf", update), "signature")
@@ -94,7 +94,7 @@ func (h *hosted) wantPacmanToRefuseHalfADatabase() bool {
 	return false
 }
 
-func interruptedUploadIsCompleted(h *hosted) {
+func interruptedUploadIsCompleted(h *bucketFixture) {
 	h.job(h.packed("hello", 1))
 
 	// The upload fails at the package, then before clients see the new index, and then at its very end.
@@ -132,7 +132,7 @@ func interruptedUploadIsCompleted(h *hosted) {
 	h.wantOffered(hello, world)
 }
 
-func interruptedFirstUploadIsRestored(h *hosted) {
+func interruptedFirstUploadIsRestored(h *bucketFixture) {
 	hello := h.packed("hello", 1)
 	h.failFrom(map[policy.IndexFormat]string{policy.IndexApt: "/InRelease", policy.IndexPacman: ".db.sig"}[h.tool.format])
 	h.runOn(h.newRunner(hello), 1, h.recipe)
@@ -142,7 +142,7 @@ func interruptedFirstUploadIsRestored(h *hosted) {
 	h.wantOffered(hello)
 }
 
-func unusualNamesAreServed(h *hosted) {
+func unusualNamesAreServed(h *bucketFixture) {
 	plus := &packageFile{name: "afl++", label: "1:2.0~rc1+git5-1"}
 	h.pack(plus)
 	hello := h.packed("hello", 1)
@@ -159,7 +159,7 @@ func unusualNamesAreServed(h *hosted) {
 	}
 }
 
-func onlyChangesAreUploaded(h *hosted) {
+func onlyChangesAreUploaded(h *bucketFixture) {
 	plus := h.packed("afl++", 1)
 	h.job(plus)
 	name := h.uploaded[slices.IndexFunc(h.uploaded, func(name string) bool { return path.Base(name) == plus.path })]
@@ -181,7 +181,7 @@ func onlyChangesAreUploaded(h *hosted) {
 	}
 }
 
-func newSignatureIsServed(h *hosted) {
+func newSignatureIsServed(h *bucketFixture) {
 	plus := h.packed("afl++", 1)
 	for _, signature := range []string{"by the old key", "by the new key"} {
 		runner := &harness.Workspace{Dir: h.newRunner(plus)}
@@ -194,7 +194,7 @@ func newSignatureIsServed(h *hosted) {
 	}
 }
 
-func replacedListStays(h *hosted) {
+func replacedListStays(h *bucketFixture) {
 	const place = "dists/stable/main/binary-amd64/"
 	h.job(h.packed("hello", 1))
 	_, list := fetchObject(h.t, h.origin, place+"Packages")
@@ -223,7 +223,7 @@ upload copy --filter '+ /dists/*/InRelease' --filter '- *'
 upload sync --delete-after
 `
 
-func earlierRecipeTakesTurns(h *hosted) {
+func earlierRecipeTakesTurns(h *bucketFixture) {
 	h.Environ = append(h.Environ, "RCLONE_S3_NO_HEAD=true") // Otherwise plain rclone needs a second attempt in this bucket.
 	files := []*packageFile{h.packed("afl++", 1), h.packed("second", 1), h.packed("third", 1), h.packed("fourth", 1)}
 	h.runOn(h.newRunner(files[0]), 0, earlierRecipe)
@@ -240,7 +240,7 @@ func earlierRecipeTakesTurns(h *hosted) {
 }
 
 // filesAreUploadedInParts has rclone send the requests that it otherwise uses for files above 200 MiB.
-func filesAreUploadedInParts(h *hosted) {
+func filesAreUploadedInParts(h *bucketFixture) {
 	h.Environ = append(h.Environ, "RCLONE_S3_UPLOAD_CUTOFF=0")
 	hello := h.packed("hello", 1)
 	h.job(hello)

@@ -22,9 +22,9 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// hosted is a repository in an object store. CI jobs update it, and its client reads it through a CDN.
-type hosted struct {
-	*life
+// bucketFixture is a repository in an object store. CI jobs update it, and its client reads it through a CDN.
+type bucketFixture struct {
+	*repoFixture
 
 	programs string
 	recipe   string // the guide's commands
@@ -41,10 +41,10 @@ type hosted struct {
 	stored      map[string]bool // names of all objects
 }
 
-func newHosted(t *testing.T, s3 *url.URL, format policy.IndexFormat, programs string) *hosted {
+func newBucketFixture(t *testing.T, s3 *url.URL, format policy.IndexFormat, programs string) *bucketFixture {
 	t.Helper()
-	h := &hosted{programs: programs, remote: "store:packages/" + string(format), writes: make(chan storeWrite), stored: map[string]bool{}}
-	h.life = newLife(t, lifeTool{format: format, start: startPublish}, programs, func(p *policy.Policy) {
+	h := &bucketFixture{programs: programs, remote: "store:packages/" + string(format), writes: make(chan storeWrite), stored: map[string]bool{}}
+	h.repoFixture = newRepoFixture(t, repoTool{format: format, start: startPublish}, programs, func(p *policy.Policy) {
 		p.Suites[0].Indexes[0].Rule = attest.IndexReport
 	})
 	h.random = rand.New(rand.NewPCG(1, 1))
@@ -61,10 +61,10 @@ func newHosted(t *testing.T, s3 *url.URL, format policy.IndexFormat, programs st
 	return h
 }
 
-func (h *hosted) acceptWrites() { h.beforeWrite = func(string) bool { return true } }
+func (h *bucketFixture) acceptWrites() { h.beforeWrite = func(string) bool { return true } }
 
 // failFrom makes the store refuse all writes, beginning with the file that has this ending.
-func (h *hosted) failFrom(ending string) {
+func (h *bucketFixture) failFrom(ending string) {
 	failing := false
 	h.beforeWrite = func(name string) bool {
 		failing = failing || strings.HasSuffix(name, ending)
@@ -73,7 +73,7 @@ func (h *hosted) failFrom(ending string) {
 }
 
 // newRunner returns the directory of a fresh CI runner, which has some packages in dist.
-func (h *hosted) newRunner(files ...*packageFile) string {
+func (h *bucketFixture) newRunner(files ...*packageFile) string {
 	runner := &harness.Workspace{Dir: h.t.TempDir()}
 	for _, f := range files {
 		runner.Write(h.t, "dist/"+f.path, string(h.read(f.path)))
@@ -82,24 +82,24 @@ func (h *hosted) newRunner(files ...*packageFile) string {
 }
 
 // job runs the guide's commands on a fresh runner.
-func (h *hosted) job(files ...*packageFile) {
+func (h *bucketFixture) job(files ...*packageFile) {
 	h.t.Helper()
 	h.runOn(h.newRunner(files...), 0, h.recipe)
 }
 
 // recipeWith returns the guide's commands with more flags for publish.
-func (h *hosted) recipeWith(flags string) string {
+func (h *bucketFixture) recipeWith(flags string) string {
 	return strings.Replace(h.recipe, "reprosign publish", "reprosign publish "+flags, 1)
 }
 
 // uploadCommand returns the last of the guide's commands.
-func (h *hosted) uploadCommand() string {
+func (h *bucketFixture) uploadCommand() string {
 	lines := strings.Split(strings.TrimSpace(h.recipe), "\n")
 	return lines[len(lines)-1]
 }
 
 // runOn runs a script on a runner, lets its writes into the store one by one, and returns what it printed.
-func (h *hosted) runOn(runner string, status int, script string) string {
+func (h *bucketFixture) runOn(runner string, status int, script string) string {
 	h.t.Helper()
 	var out bytes.Buffer
 	cmd := exec.CommandContext(h.t.Context(), "sh", "-c", script)
@@ -111,7 +111,7 @@ func (h *hosted) runOn(runner string, status int, script string) string {
 	for {
 		select {
 		case write := <-h.writes:
-			h.answer(write)
+			h.handleWrite(write)
 		case err := <-ended:
 			if cmd.ProcessState.ExitCode() != status {
 				h.t.Fatalf("%s: %v, want exit status %d:\n%s", script, err, status, &out)
@@ -121,7 +121,7 @@ func (h *hosted) runOn(runner string, status int, script string) string {
 	}
 }
 
-func (h *hosted) answer(write storeWrite) {
+func (h *bucketFixture) handleWrite(write storeWrite) {
 	defer close(write.allow) // The gate must not wait for ever if the test fails here.
 	name := strings.TrimPrefix(write.path, h.root+"/")
 	allowed := h.beforeWrite(name)
@@ -139,7 +139,7 @@ func (h *hosted) answer(write storeWrite) {
 
 // wantNothingOutdated asks the CDN for every object, and wants what the store has now. This also fills the
 // cache with all that it may keep. Any other order of requests leaves the cache with a part of that.
-func (h *hosted) wantNothingOutdated() {
+func (h *bucketFixture) wantNothingOutdated() {
 	h.t.Helper()
 	for _, name := range slices.Sorted(maps.Keys(h.stored)) {
 		_, current := fetchObject(h.t, h.origin, name)
@@ -151,7 +151,7 @@ func (h *hosted) wantNothingOutdated() {
 }
 
 // wantOffered has the client install everything, and wants these files.
-func (h *hosted) wantOffered(files ...*packageFile) {
+func (h *bucketFixture) wantOffered(files ...*packageFile) {
 	h.t.Helper()
 	want := map[string]string{}
 	for _, f := range files {
@@ -163,14 +163,14 @@ func (h *hosted) wantOffered(files ...*packageFile) {
 }
 
 // rebuilt returns a package on which the rebuilders have agreed.
-func (h *hosted) rebuilt(name string, number int) *packageFile {
+func (h *bucketFixture) rebuilt(name string, number int) *packageFile {
 	f := h.packed(name, number)
 	h.rebuild(f)
 	return f
 }
 
 // startCheckedMachine returns a function that upgrades a machine with the install-time check.
-func (h *hosted) startCheckedMachine(installed ...*packageFile) (upgrade func() string) {
+func (h *bucketFixture) startCheckedMachine(installed ...*packageFile) (upgrade func() string) {
 	manager := hostApt
 	if h.tool.format == policy.IndexPacman {
 		manager = pacmanOf("/", "")

@@ -12,8 +12,8 @@ import (
 )
 
 // withRemote returns a test whose jobs run the guide's command with --remote, in place of the script.
-func withRemote(test func(*hosted)) func(*hosted) {
-	return func(h *hosted) {
+func withRemote(test func(*bucketFixture)) func(*bucketFixture) {
+	return func(h *bucketFixture) {
 		h.recipe = harness.Block(h.t, "guides/object-store.md", "remote")
 		if h.tool.format == policy.IndexPacman {
 			h.recipe = strings.NewReplacer("store:packages/apt", h.remote, "*.deb", "*.pkg.tar.zst").Replace(h.recipe)
@@ -22,7 +22,7 @@ func withRemote(test func(*hosted)) func(*hosted) {
 	}
 }
 
-func nextJobHeals(h *hosted) {
+func nextJobHeals(h *bucketFixture) {
 	hello := h.packed("hello", 1)
 	h.job(hello)
 
@@ -42,7 +42,7 @@ func nextJobHeals(h *hosted) {
 	}
 }
 
-func refusedJobSignsNothing(h *hosted) {
+func refusedJobSignsNothing(h *bucketFixture) {
 	first := h.packed("hello", 1)
 	h.job(first)
 	h.failFrom("")
@@ -66,7 +66,7 @@ func refusedJobSignsNothing(h *hosted) {
 	}
 }
 
-func scriptTakesTurns(h *hosted) {
+func scriptTakesTurns(h *bucketFixture) {
 	files := []*packageFile{h.packed("afl++", 1), h.packed("second", 1), h.packed("third", 1)}
 	h.job(files[0])
 	h.runOn(h.newRunner(files[1]), 0, h.script)
@@ -77,7 +77,7 @@ func scriptTakesTurns(h *hosted) {
 	h.wantOffered(files...)
 }
 
-func releaseIsRolledBack(h *hosted) {
+func releaseIsRolledBack(h *bucketFixture) {
 	good, bad := h.rebuilt("afl++", 1), h.rebuilt("afl++", 2)
 	h.job(good)
 	h.job(bad)

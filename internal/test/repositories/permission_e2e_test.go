@@ -62,7 +62,7 @@ func TestE2EAPermissionToGoBackIsServedFromItsLastSignatureUntilATheft(t *testin
 	l.wantPermissions(1)
 }
 
-func (l *life) wantPermissions(want int) {
+func (l *repoFixture) wantPermissions(want int) {
 	l.t.Helper()
 	got, err := l.PublisherConn.Rollbacks(l.t.Context(), bus.IndexName{Suite: evidencetest.Suite, Index: "main"})
 	l.must(err)

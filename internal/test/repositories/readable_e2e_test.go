@@ -18,7 +18,7 @@ import (
 func withoutRebuilds(p *policy.Policy) { p.Suites[0].Indexes[0].Rule = attest.IndexReport }
 
 // packMisspelled returns a package whose dependency has rpm's spelling, and the advice about it.
-func (l *life) packMisspelled(name string) (f *packageFile, advice string) {
+func (l *repoFixture) packMisspelled(name string) (f *packageFile, advice string) {
 	f = &packageFile{name: name, fields: "Depends: good >= 1.0\n"}
 	advice = `in the field Depends; write "good (>= 1.0)"`
 	if l.tool.format == policy.IndexPacman {
@@ -30,7 +30,7 @@ func (l *life) packMisspelled(name string) (f *packageFile, advice string) {
 }
 
 // signUnchecked has an index with some files signed over the bus, as a publisher without the check does.
-func (l *life) signUnchecked(age time.Duration, files ...*packageFile) {
+func (l *repoFixture) signUnchecked(age time.Duration, files ...*packageFile) {
 	var x harness.Index
 	if l.tool.format == policy.IndexApt {
 		x = l.writeRelease(time.Now().Add(-age), files)
@@ -51,7 +51,7 @@ func (l *life) signUnchecked(age time.Duration, files ...*packageFile) {
 }
 
 // writeRelease returns an index that publish can restore.
-func (l *life) writeRelease(date time.Time, files []*packageFile) harness.Index {
+func (l *repoFixture) writeRelease(date time.Time, files []*packageFile) harness.Index {
 	var list strings.Builder
 	for _, f := range files {
 		content := l.read(f.path)
@@ -64,7 +64,7 @@ func (l *life) writeRelease(date time.Time, files []*packageFile) harness.Index 
 }
 
 // followRemovalAdvice runs the command with which a warning says that the tool takes an entry out.
-func (l *life) followRemovalAdvice(warning string) {
+func (l *repoFixture) followRemovalAdvice(warning string) {
 	switch l.tool.name {
 	case "reprepro":
 		l.shell(0, l.quotedCommand(warning, "reprepro"))
@@ -82,10 +82,10 @@ func TestE2EAnEntryThatClientsRefuseCanLeaveButNotEnter(t *testing.T) {
 	t.Parallel()
 	programs := t.TempDir()
 	harness.BuildCommand(t, programs)
-	for _, tool := range lifeTools {
+	for _, tool := range repoTools {
 		t.Run(tool.name, func(t *testing.T) {
 			t.Parallel()
-			l := newLife(t, tool, programs, withoutRebuilds)
+			l := newRepoFixture(t, tool, programs, withoutRebuilds)
 			l.random = rand.New(rand.NewPCG(1, 1))
 			old, advice := l.packMisspelled("old")
 			l.signUnchecked(time.Minute, old)

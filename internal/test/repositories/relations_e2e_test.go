@@ -23,13 +23,13 @@ func TestE2EAnIndexCannotChangeTheRelationsOfAPackage(t *testing.T) {
 	programs := t.TempDir()
 	harness.BuildCommand(t, programs)
 	var all sync.WaitGroup
-	for _, tool := range lifeTools {
-		all.Go(func() { t.Run(tool.name, func(t *testing.T) { newLife(t, tool, programs).changeRelations() }) })
+	for _, tool := range repoTools {
+		all.Go(func() { t.Run(tool.name, func(t *testing.T) { newRepoFixture(t, tool, programs).changeRelations() }) })
 	}
 	all.Wait()
 }
 
-func (l *life) changeRelations() {
+func (l *repoFixture) changeRelations() {
 	l.random = rand.New(rand.NewPCG(1, 1))
 	victim, bait := &packageFile{name: "victim"}, &packageFile{name: "bait", fields: "Suggests: a(>=1)|b ,\n c\nProvides: d\n"}
 	index, forge, differing := "www/dists/stable/InRelease", l.forgeList, "(conflicts, essential, replaces)"
@@ -80,7 +80,7 @@ func (l *life) changeRelations() {
 	}
 }
 
-func (l *life) wantOutput(status int, want string, command ...string) {
+func (l *repoFixture) wantOutput(status int, want string, command ...string) {
 	l.t.Helper()
 	if out := l.Run(l.t, status, command...); !strings.Contains(out, want) {
 		l.t.Fatalf("%q does not say %q:\n%s", command, want, out)
@@ -88,7 +88,7 @@ func (l *life) wantOutput(status int, want string, command ...string) {
 }
 
 // forgeList writes a changed copy of the repository to the directory forged, and returns its index.
-func (l *life) forgeList() string {
+func (l *repoFixture) forgeList() string {
 	const dist, name = "/dists/stable/", "main/binary-amd64/Packages"
 	l.Run(l.t, 0, "sh", "-ec", "rm -rf forged; mkdir forged; cp -rL www/pool forged")
 	list := strings.Replace(string(l.read("www"+dist+name)), "Package: bait\n", "Package: bait\nEssential: yes\nConflicts: victim\nReplaces: victim\n", 1)
@@ -99,7 +99,7 @@ func (l *life) forgeList() string {
 }
 
 // forgeDatabase is forgeList for pacman.
-func (l *life) forgeDatabase() string {
+func (l *repoFixture) forgeDatabase() string {
 	l.Run(l.t, 0, "sh", "-ec", `rm -rf forged; mkdir -p forged/entries; cp www/*.zst forged; cd forged/entries
 		bsdtar -xf ../../www/main.db
 		printf '%s\nvictim\n\n' %CONFLICTS% %REPLACES% >bait-1.0-1/depends
@@ -108,7 +108,7 @@ func (l *life) forgeDatabase() string {
 }
 
 // upgradeTakesBait reports whether the client would replace victim with bait.
-func (l *life) upgradeTakesBait() bool {
+func (l *repoFixture) upgradeTakesBait() bool {
 	if l.tool.format == policy.IndexPacman {
 		return strings.Contains(l.Run(l.t, 0, "pacman", "--config", "client/pacman.conf", "--noconfirm", "-Syyu", "--print"), "bait")
 	}

@@ -30,15 +30,15 @@ import (
 )
 
 // withEachFormat runs a test on a repository of reprosign publish for apt, and on one for pacman.
-func withEachFormat(t *testing.T, test func(l *life, programs string)) {
+func withEachFormat(t *testing.T, test func(l *repoFixture, programs string)) {
 	t.Helper()
 	programs := t.TempDir()
 	harness.BuildPrograms(t, programs)
 	for _, format := range []policy.IndexFormat{policy.IndexApt, policy.IndexPacman} {
 		t.Run(string(format), func(t *testing.T) {
 			t.Parallel()
-			tool := lifeTool{format: format, refused: failure.Refused, start: startPublish, command: publishCommand}
-			l := newLife(t, tool, programs)
+			tool := repoTool{format: format, refused: failure.Refused, start: startPublish, command: publishCommand}
+			l := newRepoFixture(t, tool, programs)
 			l.random = rand.New(rand.NewPCG(1, 1))
 			test(l, programs)
 		})
@@ -46,7 +46,7 @@ func withEachFormat(t *testing.T, test func(l *life, programs string)) {
 }
 
 // offer asks for a rebuilt file, and has a rebuilder answer as its process would.
-func (l *life) offer(f *packageFile, rebuilder string, o bus.Offer) (bus.ExplainClient, *bus.ArtifactPiece) {
+func (l *repoFixture) offer(f *packageFile, rebuilder string, o bus.Offer) (bus.ExplainClient, *bus.ArtifactPiece) {
 	_, err := l.PublisherConn.RequestArtifacts(l.t.Context(), l.Publisher.Name(), bus.DeliveryRequest{Release: f.release, Names: []string{f.path}})
 	l.must(err)
 	client := bus.ExplainClient{Conn: l.Agents[rebuilder], Rebuilder: rebuilder}
@@ -57,7 +57,7 @@ func (l *life) offer(f *packageFile, rebuilder string, o bus.Offer) (bus.Explain
 }
 
 // onServer returns a rebuilt package that the server can deliver.
-func (l *life) onServer(name string, number int) *packageFile {
+func (l *repoFixture) onServer(name string, number int) *packageFile {
 	f := l.rebuilt(name, number)
 	client, next := l.offer(f, l.Rebuilders[0].Name(), bus.Offer{})
 	l.must(client.UploadArtifact(l.t.Context(), *next, bytes.NewReader(l.read(f.path))))
@@ -65,7 +65,7 @@ func (l *life) onServer(name string, number int) *packageFile {
 }
 
 // goneFromServer returns a rebuilt package that no rebuilder has any more.
-func (l *life) goneFromServer(name string, number int) *packageFile {
+func (l *repoFixture) goneFromServer(name string, number int) *packageFile {
 	f := l.rebuilt(name, number)
 	for _, rebuilder := range l.quorum() {
 		l.offer(f, rebuilder.Name(), bus.Offer{})
@@ -75,7 +75,7 @@ func (l *life) goneFromServer(name string, number int) *packageFile {
 }
 
 // refused runs reprosign publish, wants a refusal without a signature, and returns the output.
-func (l *life) refused(args ...string) string {
+func (l *repoFixture) refused(args ...string) string {
 	l.t.Helper()
 	made := l.IndexDevice.Made.Load()
 	out := l.Run(l.t, failure.Refused, append([]string{"reprosign", "publish"}, args...)...)
@@ -86,7 +86,7 @@ func (l *life) refused(args ...string) string {
 }
 
 // advised returns the command of the first hint that contains a text.
-func (l *life) advised(out, text string) string {
+func (l *repoFixture) advised(out, text string) string {
 	l.t.Helper()
 	for line := range strings.Lines(out) {
 		_, command, found := strings.Cut(line, ": reprosign publish ")
@@ -98,13 +98,13 @@ func (l *life) advised(out, text string) string {
 	return ""
 }
 
-func (l *life) sh(script string) string {
+func (l *repoFixture) sh(script string) string {
 	l.t.Helper()
 	return l.Run(l.t, 0, "sh", "-ec", script)
 }
 
 // wantOffered has the client, which has seen the earlier indexes, install everything.
-func (l *life) wantOffered(files ...*packageFile) {
+func (l *repoFixture) wantOffered(files ...*packageFile) {
 	l.t.Helper()
 	l.listed = listing{}
 	for _, f := range files {
@@ -113,7 +113,7 @@ func (l *life) wantOffered(files ...*packageFile) {
 	l.compare()
 }
 
-func (l *life) poolPath(f *packageFile) string {
+func (l *repoFixture) poolPath(f *packageFile) string {
 	if l.tool.format == policy.IndexApt {
 		return "www/pool/stable/" + f.path
 	}
@@ -122,7 +122,7 @@ func (l *life) poolPath(f *packageFile) string {
 
 func TestE2EEveryWayToLoseARepositoryLeadsToItsRestore(t *testing.T) {
 	t.Parallel()
-	withEachFormat(t, func(l *life, programs string) {
+	withEachFormat(t, func(l *repoFixture, programs string) {
 		t := l.t
 		hello, world := l.onServer("hello", 1), l.onServer("world", 1)
 		first := "reprosign publish www " + hello.path + " " + world.path
@@ -180,7 +180,7 @@ func TestE2EEveryWayToLoseARepositoryLeadsToItsRestore(t *testing.T) {
 
 func TestE2EARestoreNamesWhatTheServerLacksAndLeavesOutWhatIsWithdrawn(t *testing.T) {
 	t.Parallel()
-	withEachFormat(t, func(l *life, _ string) {
+	withEachFormat(t, func(l *repoFixture, _ string) {
 		t := l.t
 		l.nextPolicy(func(x *policy.Index) { x.Rule = attest.IndexReport })
 		kept, bad := l.onServer("kept", 1), l.onServer("bad", 1)
@@ -238,7 +238,7 @@ func TestE2EPacmanGetsADatabaseFromAnotherDirectoryAtOnce(t *testing.T) {
 	t.Parallel()
 	programs := t.TempDir()
 	harness.BuildPrograms(t, programs)
-	l := newLife(t, lifeTool{format: policy.IndexPacman, start: startPublish}, programs)
+	l := newRepoFixture(t, repoTool{format: policy.IndexPacman, start: startPublish}, programs)
 	first, second, third := l.rebuilt("hello", 1), l.rebuilt("hello", 2), l.rebuilt("hello", 3)
 
 	// When runs follow each other quickly, their dates get a few seconds ahead of the clock.

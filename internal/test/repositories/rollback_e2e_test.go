@@ -26,13 +26,13 @@ import (
 const bothAdmins = " --key alice.pem --key bob.pem"
 
 // newRollbackLife starts a repository that reprosign publish manages. Its index keeps exempted files.
-func newRollbackLife(t *testing.T, format policy.IndexFormat, changes ...func(*policy.Policy)) *life {
+func newRollbackLife(t *testing.T, format policy.IndexFormat, changes ...func(*policy.Policy)) *repoFixture {
 	t.Helper()
 	programs := t.TempDir()
 	harness.BuildPrograms(t, programs)
 	keep := func(p *policy.Policy) { p.Suites[0].Indexes[0].KeepExempted = true }
-	tool := lifeTool{format: format, refused: failure.Refused, start: startPublish, command: publishCommand}
-	l := newLife(t, tool, programs, slices.Insert(changes, 0, keep)...)
+	tool := repoTool{format: format, refused: failure.Refused, start: startPublish, command: publishCommand}
+	l := newRepoFixture(t, tool, programs, slices.Insert(changes, 0, keep)...)
 	l.random = rand.New(rand.NewPCG(1, 1))
 	return l
 }
@@ -43,7 +43,7 @@ func withOneAdmin(p *policy.Policy) {
 }
 
 // shell runs a command line, and wants a status and some texts in its output.
-func (l *life) shell(status int, line string, texts ...string) string {
+func (l *repoFixture) shell(status int, line string, texts ...string) string {
 	l.t.Helper()
 	printed := l.Run(l.t, status, "sh", "-c", line)
 	l.t.Logf("$ %s\n%s", line, printed)
@@ -52,7 +52,7 @@ func (l *life) shell(status int, line string, texts ...string) string {
 }
 
 // quotedCommand returns the first command between backquotes that begins with these words.
-func (l *life) quotedCommand(printed, words string) string {
+func (l *repoFixture) quotedCommand(printed, words string) string {
 	l.t.Helper()
 	_, rest, found := strings.Cut(printed, "`"+words)
 	if !found {
@@ -63,7 +63,7 @@ func (l *life) quotedCommand(printed, words string) string {
 }
 
 // wantInstalled wants a real client to get exactly these files.
-func (l *life) wantInstalled(files ...*packageFile) {
+func (l *repoFixture) wantInstalled(files ...*packageFile) {
 	l.t.Helper()
 	l.listed = listing{}
 	for _, f := range files {
@@ -73,7 +73,7 @@ func (l *life) wantInstalled(files ...*packageFile) {
 }
 
 // releaseOf builds one version of the Debian source "tools", with these binary packages and a licence.
-func (l *life) releaseOf(number int, names ...string) []*packageFile {
+func (l *repoFixture) releaseOf(number int, names ...string) []*packageFile {
 	var files []*packageFile
 	var b harness.Built
 	add := func(name, kind string, content []byte) {
@@ -223,7 +223,7 @@ func TestE2EAFileThatWasNeverRebuiltReturnsOnlyIfTheAdminsExemptIt(t *testing.T)
 }
 
 // endExemption has the admins shorten the exemption of a file, and waits for its end.
-func (l *life) endExemption(f *packageFile) {
+func (l *repoFixture) endExemption(f *packageFile) {
 	period, err := l.PublisherConn.Exemption(l.t.Context(), attest.SHA256(l.read(f.path)))
 	l.must(err)
 	at := max(attest.At(time.Now()), period.At.Add(time.Second))
@@ -288,7 +288,7 @@ func TestE2EARollbackThatIsKilledWhileItsIndexIsSignedFinishesInTheNextRun(t *te
 	l.wantPublished(good)
 	l.wantPublished(l.rebuilt("hello", 3))
 	const rollback = "reprosign rollback hello --dir www" + bothAdmins
-	l.tool.command = func(*life, edit) []string { return strings.Fields(rollback) }
+	l.tool.command = func(*repoFixture, edit) []string { return strings.Fields(rollback) }
 
 	l.runInterrupted(edit{}, syscall.SIGKILL)
 	l.shell(failure.OK, rollback)

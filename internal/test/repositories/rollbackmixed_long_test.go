@@ -15,7 +15,7 @@ import (
 )
 
 // debsOf builds packages of the source "tools" from stems such as hello_1_amd64, and returns their file names.
-func (l *life) debsOf(stems string) string {
+func (l *repoFixture) debsOf(stems string) string {
 	var files []string
 	for stem := range strings.FieldsSeq(stems) {
 		parts := strings.Split(stem, "_")
@@ -30,7 +30,7 @@ func (l *life) debsOf(stems string) string {
 var listedStem = regexp.MustCompile(`Filename: pool/stable/(.*)\.deb`)
 
 // listedStems returns the sorted stems of the files that the index lists for amd64 or arm64.
-func (l *life) listedStems() string {
+func (l *repoFixture) listedStems() string {
 	var stems []string
 	for _, architecture := range []string{"amd64", "arm64"} {
 		for _, found := range listedStem.FindAllSubmatch(l.read("www/dists/stable/main/binary-"+architecture+"/Packages"), -1) {

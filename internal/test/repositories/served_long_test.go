@@ -28,9 +28,9 @@ func TestLongEveryToolServesEvidenceBelowTheBaseURL(t *testing.T) {
 	programs := t.TempDir()
 	harness.BuildCommand(t, programs)
 	indexes := map[policy.IndexFormat]string{policy.IndexApt: "www/dists/stable/Release", policy.IndexPacman: "www/main.db"}
-	for _, tool := range lifeTools {
+	for _, tool := range repoTools {
 		t.Run(tool.name, func(t *testing.T) {
-			l := newLife(t, tool, programs)
+			l := newRepoFixture(t, tool, programs)
 			l.random = rand.New(rand.NewPCG(1, 1))
 			f := &packageFile{name: "hello"}
 			l.pack(f)

@@ -42,8 +42,8 @@ func TestE2EALibraryAndItsUserLeaveStagingTogether(t *testing.T) {
 	harness.BuildCommand(t, programs)
 	core, staging, packager := pacmantest.New(t, t.TempDir()), pacmantest.New(t, t.TempDir()), pacmantest.New(t, t.TempDir())
 	core.List(core.Pack("gcc", "15.1-1", "x86_64"))
-	repoAdd := lifeTools[slices.IndexFunc(lifeTools, func(tool lifeTool) bool { return tool.name == "repo-add" })]
-	l := newLife(t, repoAdd, programs, func(p *policy.Policy) { addStaging(p, core.Archive, staging.Archive) })
+	repoAdd := repoTools[slices.IndexFunc(repoTools, func(tool repoTool) bool { return tool.name == "repo-add" })]
+	l := newRepoFixture(t, repoAdd, programs, func(p *policy.Policy) { addStaging(p, core.Archive, staging.Archive) })
 	pack := func(name string, installed ...string) *packageFile {
 		info := strings.NewReplacer("sesame", name, "1:2.0-1", "1.2-1", "= devtools", "= makepkg").Replace(pacmantest.BuildInfo(installed...))
 		file := packager.Pack(name, "1.2-1", "x86_64", pacmantest.Text(".BUILDINFO", info))

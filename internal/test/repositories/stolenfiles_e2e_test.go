@@ -19,11 +19,11 @@ func TestE2EAPacmanRepositoryGoesOnAfterAThiefHasPublishedFromAnotherCopy(t *tes
 	t.Parallel()
 	programs := t.TempDir()
 	harness.BuildPrograms(t, programs)
-	tool := lifeTool{format: policy.IndexPacman, refused: 3, start: startPublish, command: publishCommand}
-	l := newLife(t, tool, programs, func(p *policy.Policy) { p.Suites[0].Indexes[0].ExemptNames = true })
+	tool := repoTool{format: policy.IndexPacman, refused: 3, start: startPublish, command: publishCommand}
+	l := newRepoFixture(t, tool, programs, func(p *policy.Policy) { p.Suites[0].Indexes[0].ExemptNames = true })
 	l.random = rand.New(rand.NewPCG(1, 1))
 	now := attest.At(time.Now())
-	l.tell(bus.WithdrawRequest{Approval: l.ExemptNames(t, now, now.Add(time.Hour), "kernel")})
+	l.submitAndAwait(bus.WithdrawRequest{Approval: l.ExemptNames(t, now, now.Add(time.Hour), "kernel")})
 	good, thiefs := l.packed("kernel", 1), l.packed("kernel", 9)
 	l.wantPublished(good)
 	l.Run(t, 0, "cp", "-a", "www", "thief")

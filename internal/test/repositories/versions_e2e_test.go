@@ -17,8 +17,8 @@ func TestE2EAfterAFileThatWasNeverRebuiltIsRemovedOneExemptionLetsThePackageRetu
 	t.Parallel()
 	programs := t.TempDir()
 	harness.BuildPrograms(t, programs)
-	tool := lifeTool{format: policy.IndexPacman, refused: 3, start: startPublish, command: publishCommand}
-	l := newLife(t, tool, programs, func(p *policy.Policy) { p.Suites[0].Indexes[0].Rule = attest.IndexReport })
+	tool := repoTool{format: policy.IndexPacman, refused: 3, start: startPublish, command: publishCommand}
+	l := newRepoFixture(t, tool, programs, func(p *policy.Policy) { p.Suites[0].Indexes[0].Rule = attest.IndexReport })
 	l.random = rand.New(rand.NewPCG(1, 1))
 	unknown := l.packed("hello", 1)
 	l.wantPublished(unknown)
@@ -39,8 +39,8 @@ func TestE2EAptChoosesTheNewerVersionIfAReplacedVersionReturnsBesideIt(t *testin
 	t.Parallel()
 	programs := t.TempDir()
 	harness.BuildPrograms(t, programs)
-	tool := lifeTool{format: policy.IndexApt, refused: 3, start: startAptly, command: aptlyCommand}
-	l := newLife(t, tool, programs)
+	tool := repoTool{format: policy.IndexApt, refused: 3, start: startAptly, command: aptlyCommand}
+	l := newRepoFixture(t, tool, programs)
 	old := l.rebuilt("hello", 1)
 	l.wantPublished(old)
 	l.wantPublished(l.rebuilt("hello", 2))

@@ -32,9 +32,9 @@ func wantWrongPlace(t *testing.T, out, cause string) {
 }
 
 func TestE2EADirectoryWithoutTheRepositoryIsNamedAsTheCause(t *testing.T) {
-	withEachFormat(t, func(l *life, programs string) {
+	withEachFormat(t, func(l *repoFixture, programs string) {
 		t := l.t
-		stranger := newLife(t, l.tool, programs) // another installation with the same names of suite and index
+		stranger := newRepoFixture(t, l.tool, programs) // another installation with the same names of suite and index
 		stranger.random = l.random
 		stranger.sh("reprosign publish older " + stranger.rebuilt("other", 1).path)
 		hello, world := l.rebuilt("hello", 1), l.rebuilt("world", 1)
