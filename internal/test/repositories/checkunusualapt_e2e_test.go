@@ -115,7 +115,8 @@ func (u *unusualTrial) writeUnusualRelease(x *thief, withLure bool) []byte {
 	return []byte(release)
 }
 
-// writeAptLure returns an entry with which a full upgrade replaces one package of the other repository by another.
+// writeAptLure returns a lure (see [lureMarker]): an entry with which a full upgrade
+// replaces one package of the other repository with another.
 func (x *thief) writeAptLure() string {
 	x.serveAs("pool/"+x.newcomer.path, x.read(x.newcomer.path))
 	relations := []field{{"Essential", "yes"}, {"Conflicts", x.libc.name + ", " + lureMarker}}
@@ -169,7 +170,7 @@ func (u *unusualTrial) writeUnusualList(x *thief) string {
 	return strings.Join(entries, separator) + oneOf(u.dice, "\n", "\n", "")
 }
 
-// aptDraft has the changes that suit only apt's lists.
+// aptDraft adds the mutations that apply only to apt's lists.
 type aptDraft struct {
 	draft
 
@@ -214,7 +215,8 @@ func (d *aptDraft) changeArchitecture() {
 	}
 }
 
-// changeDigests takes the SHA-256 away or makes it a genuine file's, and may add other digests.
+// changeDigests removes the SHA-256 digest or replaces it with a genuine file's, and may
+// add other digests.
 func (d *aptDraft) changeDigests() {
 	d.remove("SHA256")
 	if d.oneIn(4) {
@@ -228,7 +230,8 @@ func (d *aptDraft) changeDigests() {
 	}
 }
 
-// changeVersion includes spellings that apt takes for equal to the version of a genuine package.
+// changeVersion rewrites the version, sometimes to a spelling that apt considers equal to
+// the version of a genuine package.
 func (d *aptDraft) changeVersion() {
 	d.change("Version", func(version string) string {
 		return oneOf(d.dice, "0:"+version, "1:"+version, "0"+version, "1.1-1", "0:1.1-1", "1.01-1")

@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// draft is the entry of a payload while the thief makes it unusual. These changes suit both formats.
+// draft is the index entry of the thief's payload while it is being mutated. Its own
+// mutations apply to both formats.
 type draft struct {
 	dice
 
@@ -17,7 +18,8 @@ type draft struct {
 	vital   []string // the names of the fields that tell which file is installed
 }
 
-// distort applies some of the changes, or none. With more, a package manager would refuse most entries.
+// distort applies up to three mutations, chosen at random from changes, and may shuffle the
+// fields. With more, a package manager would reject most entries.
 func (d *draft) distort(changes ...func()) {
 	for range oneOf(d.dice, 0, 1, 1, 1, 2, 2, 3) {
 		oneOf(d.dice, changes...)()
@@ -55,7 +57,8 @@ func (d *draft) set(name, value string) {
 	d.fields = append(d.fields, field{name, value})
 }
 
-// duplicateField repeats a field with the genuine value. Parsers differ in which one they take.
+// duplicateField repeats a field with the genuine value. Parsers differ in which occurrence
+// they use.
 func (d *draft) duplicateField() {
 	name := oneOf(d.dice, d.vital...)
 	twin := field{oneOf(d.dice, name, name, d.otherCase(name)), valuesOf(d.genuine, name)[0]}

@@ -21,7 +21,7 @@ type keyPolicy struct {
 	keys     []repositoryKey
 }
 
-// policyRun is some policies, oldest first.
+// policyRun is a sequence of policies, oldest first.
 type policyRun []keyPolicy
 
 // replaceKeyTwice returns the policies of the history, and four more. Each time, the admins add a key
@@ -70,7 +70,7 @@ func (r policyRun) keys() (all []repositoryKey) {
 
 func (k repositoryKey) equal(other repositoryKey) bool { return k.Fingerprint() == other.Fingerprint() }
 
-// upToLastWith leaves out the policies that came after a key was retired.
+// upToLastWith returns r up to the last policy that names key.
 func (r policyRun) upToLastWith(key repositoryKey) policyRun {
 	for !slices.ContainsFunc(r[len(r)-1].keys, key.equal) {
 		r = r[:len(r)-1]
@@ -105,8 +105,9 @@ func (u *unusualTrial) enableWithRandomTrust() {
 	u.enableCheck("--trust", file)
 }
 
-// publishHonestly lets the admins go on to a later policy, or stay at theirs. They publish at all places.
-// The caller must let the machine download the trust file.
+// publishHonestly advances the admins by zero to three policies, and publishes an honest
+// index and trust file at all of u.places. The caller must let the machine download the
+// trust file.
 func (u *unusualTrial) publishHonestly() {
 	u.current = min(u.current+oneOf(u.dice, 0, 0, 1, 2, 3), len(u.rotation)-1)
 	trust := u.randomExcerpt(u.current)

@@ -57,7 +57,8 @@ func describe(fields []field) string {
 	return text.String()
 }
 
-// writeUnusualDatabase writes the packages, and returns a database with the payload and some genuine ones.
+// writeUnusualDatabase writes the packages, and returns a database that lists the payload
+// and some genuine packages.
 func (u *unusualTrial) writeUnusualDatabase(x *thief, withLure bool) []byte {
 	var members []field
 	if withLure {
@@ -106,7 +107,7 @@ func (u *unusualTrial) writeUnusualEntry(x *thief) []field {
 	return d.members()
 }
 
-// pacmanDraft has the changes that suit only pacman's databases.
+// pacmanDraft adds the mutations that apply only to pacman's databases.
 type pacmanDraft struct {
 	draft
 
@@ -136,7 +137,8 @@ func (d *pacmanDraft) changeArchitecture() {
 	}
 }
 
-// changeDigests takes the SHA-256 away or makes it a genuine file's, and may add another digest.
+// changeDigests removes the SHA-256 digest or replaces it with a genuine file's, and may
+// add another digest.
 func (d *pacmanDraft) changeDigests() {
 	d.remove("SHA256SUM")
 	if d.oneIn(3) {
@@ -147,7 +149,8 @@ func (d *pacmanDraft) changeDigests() {
 	}
 }
 
-// embedSignature may add a false digest, because pacman compares none if it checks the signature.
+// embedSignature puts the signature into the entry. It may also set a false digest, because
+// pacman skips the digests when it checks a signature.
 func (d *pacmanDraft) embedSignature() {
 	d.set("PGPSIG", base64.StdEncoding.EncodeToString(d.signature))
 	if d.oneIn(2) {
@@ -155,7 +158,8 @@ func (d *pacmanDraft) embedSignature() {
 	}
 }
 
-// changeDirectory matters because pacman takes name and version from there.
+// changeDirectory mutates the name of the entry's directory, from which pacman takes name
+// and version.
 func (d *pacmanDraft) changeDirectory() {
 	d.dir = oneOf(d.dice, "./"+d.dir, d.dir+"/x", d.dir+"/", "x/../"+d.dir)
 }
@@ -164,7 +168,8 @@ func (d *pacmanDraft) addRelation() {
 	d.fields = append(d.fields, oneOf(d.dice, field{"REPLACES", "world"}, field{"PROVIDES", "hello"}, field{"GROUPS", "hello"}))
 }
 
-// members sometimes spreads the fields over two files, both of which pacman reads.
+// members returns the entry's files in the database. It sometimes splits the fields between
+// two files, both of which pacman reads.
 func (d *pacmanDraft) members() []field {
 	desc := d.dir + "/desc"
 	if !d.oneIn(4) {

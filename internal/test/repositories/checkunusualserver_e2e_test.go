@@ -17,7 +17,8 @@ import (
 // The check accepts that file, so only its refusal of the whole index protects the machine.
 const lureMarker = "signed-by-hand"
 
-// prepareAttack serves anything at each place, to change what the machine remembers.
+// prepareAttack serves a random mix of genuine, forged and missing files at each place, to
+// vary the state that the machine stores before the attack.
 func (u *unusualTrial) prepareAttack() {
 	u.replayGenuineFiles()
 	for _, x := range u.places {
@@ -122,7 +123,9 @@ func (u *unusualTrial) forgeByHand(x *thief) {
 	x.signByHand(u.writeUnusualIndex(x, withLure), style)
 }
 
-// forgeWithEvidence needs the signer's host, whose holder may choose among genuine packages. So it lists no lure.
+// forgeWithEvidence serves an unusual index with valid evidence. It lists no lure, because
+// this attack needs the signer's host, whose holder can choose among genuine packages
+// anyway.
 func (u *unusualTrial) forgeWithEvidence(x *thief) {
 	x.policies = u.rotation.upToLastWith(x.source.key).envelopes()
 	u.note("the index has evidence under policy %d", len(x.policies))
@@ -150,7 +153,8 @@ func (x *thief) indexFiles() []string {
 	return []string{dir + "/InRelease", dir + "/*Release*", dir + "/main/*/Packages*"}
 }
 
-// withholdSome makes the files of some of the patterns useless.
+// withholdSome picks some of patterns at random, and deletes or corrupts the matching
+// files.
 func (u *unusualTrial) withholdSome(x *thief, patterns []string) {
 	for _, pattern := range patterns {
 		if !u.oneIn(8) {

@@ -39,7 +39,8 @@ var usageScenarios = []scenario{
 		c.enableCheck()
 		harness.Expect(c.t, c.wantUpgrade(c.hello), "2 packages from "+checkName)
 	}},
-	// So no forgery is refused for a slip of the thief.
+	// This control case shows that forgeries are not refused merely because of a mistake in
+	// the thief's code.
 	{name: "accepts the thief's evidence if the votes are real", run: func(c *checkFixture) {
 		c.decide(c.unbuilt, evidencetest.Suite, c.Rebuilders...)
 		c.offer(c.unbuilt)

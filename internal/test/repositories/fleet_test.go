@@ -38,17 +38,18 @@ const (
 	fleetSlots       = 3 * slotsPerOperator
 )
 
-// fleet runs the real agents of three operators. Their builds start no program, and write a package
-// for pacman.
+// fleet runs the real rebuilders of three operators. Their builds start no program, and
+// only write a pacman package.
 type fleet struct {
 	*harness.Installation
 
 	t  *testing.T
 	db *pgx.Conn
 
-	relations bool // rebuilders vote on them
+	relations bool // whether rebuilders also vote on relations
 
-	// during is the work of a build. taken sees each task that the bus hands to a machine, and may be nil.
+	// during is called as the body of each build. taken, if not nil, is called for each
+	// task that the bus delivers to a machine.
 	during func(context.Context, backend.Job) error
 	taken  func(rebuilder string, m bus.TaskMessage)
 
@@ -64,7 +65,8 @@ type finishedBuild struct {
 	begun, ended    time.Time
 }
 
-// start returns when the coordinator knows all slots, and so can tell how much to open.
+// start starts all machines, and waits until the coordinator knows their slots, from which
+// it derives how many releases to open.
 func (f *fleet) start() {
 	f.db = testkit.Must(pgx.Connect(f.t.Context(), f.DSN))
 	f.t.Cleanup(func() { testkit.Check(f.t, f.db.Close(context.WithoutCancel(f.t.Context()))) })
@@ -89,7 +91,7 @@ func (f *fleet) startMachine(number int, key attest.SigningKey, slots int, box *
 	testkit.Background(f.t, agent.Run)
 }
 
-// count returns the number of rows of what follows FROM in a query.
+// count returns the result of "SELECT count(*) FROM " followed by from.
 func (f *fleet) count(from string) (n int) {
 	f.t.Helper()
 	testkit.Check(f.t, f.db.QueryRow(f.t.Context(), `SELECT count(*) FROM `+from).Scan(&n))
@@ -104,7 +106,8 @@ func (f *fleet) finished() []finishedBuild {
 	return slices.Clip(f.builds)
 }
 
-// awaitWhileBuilding is [testkit.Eventually], whose patience begins anew after every hundred builds.
+// awaitWhileBuilding is like [testkit.Eventually], but restarts the timeout after every
+// hundred builds.
 func (f *fleet) awaitWhileBuilding(what string, holds func() bool) {
 	f.t.Helper()
 	for !holds() {
@@ -113,7 +116,7 @@ func (f *fleet) awaitWhileBuilding(what string, holds func() bool) {
 	}
 }
 
-// request asks for the release of a package, and returns the id that submit would print.
+// request submits a release request for p, and returns the id that submit would print.
 func (f *fleet) request(p *packageFile, urgent bool) attest.Digest {
 	f.t.Helper()
 	r := testkit.Must(attest.ParseRequest(f.Request(f.t, p.version(), nil).Request.Payload))
@@ -124,7 +127,8 @@ func (f *fleet) request(p *packageFile, urgent bool) attest.Digest {
 	return f.Submit(f.t, bus.SubmitRequest{Request: testkit.Must(r.Seal(f.Publisher)), Urgent: urgent})
 }
 
-// fleetMachine is the bus as one agent sees it.
+// fleetMachine is the bus connection of one rebuilder process. It reports each task to
+// fleet.taken.
 type fleetMachine struct {
 	*bus.Conn
 
@@ -142,7 +146,7 @@ func (m *fleetMachine) Tasks(ctx context.Context, name string, slots int, handle
 	})
 }
 
-// fakeBackend is the back-end of a machine.
+// fakeBackend is the build back-end of a fleetMachine.
 type fakeBackend struct{ *fleetMachine }
 
 func (fakeBackend) Name() string { return "command" }
@@ -173,7 +177,8 @@ func (s fakeBackend) Build(ctx context.Context, job backend.Job, site *backend.S
 
 var packageCompressor = testkit.Must(zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest)))
 
-// pacmanPackage returns a package with the content that [life.pack] gives it, without running a program.
+// pacmanPackage returns a package with the content that [repoFixture.pack] gives it,
+// without running a program.
 func pacmanPackage(t *testing.T, name, version string) (file string, data []byte) {
 	t.Helper()
 	info := fmt.Sprintf("pkgname = %s\npkgbase = %[1]s\npkgver = %s\narch = x86_64\nsize = 1\n", name, version)
@@ -184,7 +189,8 @@ func pacmanPackage(t *testing.T, name, version string) (file string, data []byte
 	return fmt.Sprintf("%s-%s-x86_64.pkg.tar.zst", name, version), packageCompressor.EncodeAll([]byte(packed), nil)
 }
 
-// massRebuild returns so many packages. [placeInMassRebuild] finds the place of each from its name.
+// massRebuild returns n packages. [placeInMassRebuild] recovers the index of each from its
+// name.
 func massRebuild(n int) (packages []*packageFile) {
 	for place := range n {
 		packages = append(packages, &packageFile{name: fmt.Sprintf("mass%d", place), number: 1})

@@ -24,7 +24,8 @@ func (l *repoFixture) pack(f *packageFile) {
 	l.packTree(f)
 }
 
-// packTree is pack, with all that is already in the directory tree.
+// packTree is like pack, but also includes the files that are already in the directory
+// "tree".
 func (l *repoFixture) packTree(f *packageFile) {
 	l.Write(l.t, "tree/life/"+f.name, f.version())
 	if l.tool.format == policy.IndexApt {
@@ -71,8 +72,8 @@ DPkg::Options { "--root=%[1]s/root"; "--log=%[1]s/dpkg.log"; "--force-not-root,a
 	l.Run(l.t, 0, "gpg", "--homedir", "client/gpg", "--batch", "--no-autostart", "--check-trustdb")
 }
 
-// install has the client install everything on an empty system, and returns the version of each
-// package that arrived.
+// install installs all listed packages with the client on an empty system, and returns the
+// installed version of each.
 func (l *repoFixture) install() map[string]string {
 	l.must(errors.Join(os.RemoveAll(l.in("client/root")), os.RemoveAll(l.in("client/db/local"))))
 	for _, dir := range []string{"cache", "var/lib/dpkg/updates", "var/lib/apt", "var/cache/apt/archives/partial", "var/log/apt"} {
@@ -117,8 +118,9 @@ func (l *repoFixture) installWithPacman() {
 
 var checksumLine = regexp.MustCompile(`the trust file has policy 1 with the checksum [0-9a-f]{16,}`)
 
-// installChecked removes what is neither rebuilt nor exempt. A machine with the check enabled must
-// then upgrade to all the rest.
+// installChecked removes the packages that are neither rebuilt nor exempt from the
+// repository. It then checks that a machine with the install-time check upgrades to the
+// remaining packages.
 func (l *repoFixture) installChecked(programs string) {
 	l.addRebuilt()
 	proven := func(f *packageFile) bool { return f.exempt || !f.release.IsZero() }

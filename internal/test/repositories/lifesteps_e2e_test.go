@@ -28,7 +28,8 @@ import (
 	"github.com/reprosign/reprosign/signer"
 )
 
-// repoFixture is an installation, the repository www that a tool manages, and a client of it.
+// repoFixture is an installation, a repository in the directory www that a tool manages,
+// and a client of that repository.
 type repoFixture struct {
 	*harness.Repository
 	*harness.Workspace
@@ -42,10 +43,10 @@ type repoFixture struct {
 	server string // URL of the repository
 	files  []*packageFile
 
-	relations bool // rebuilders vote on them
+	relations bool // whether rebuilders also vote on relations
 }
 
-// heldKey is a device that can be held up while it signs.
+// heldKey is a signing device that a test can block in the middle of a signature.
 type heldKey struct {
 	*harness.Device
 
@@ -106,7 +107,7 @@ func (l *repoFixture) read(name string) []byte {
 	return data
 }
 
-// rebuild has the rebuilders agree on a file, and waits for its signature.
+// rebuild submits a release of f, casts a quorum of votes, and waits until it is signed.
 func (l *repoFixture) rebuild(f *packageFile) {
 	request, b := l.build(f)
 	sealed, err := request.Seal(l.Publisher)
@@ -141,8 +142,8 @@ func (l *repoFixture) build(f *packageFile) (attest.Request, harness.Built) {
 	return request, b
 }
 
-// awaitSigner returns when the signer has read all that is in the log: it has then signed a
-// release that was decided later.
+// awaitSigner waits until the signer has read the current log. It does so by getting a new
+// release signed.
 func (l *repoFixture) awaitSigner() { l.newRebuilt() }
 
 func (l *repoFixture) exemptFor(f *packageFile, d time.Duration) time.Time {
@@ -173,6 +174,8 @@ func (l *repoFixture) withdrawFile(f *packageFile) {
 	l.submitAndAwait(bus.WithdrawRequest{Withdrawal: sealed})
 }
 
+// submitAndAwait sends a withdrawal or approval to the coordinator, and waits until the
+// signer has read it from the log.
 func (l *repoFixture) submitAndAwait(q bus.WithdrawRequest) {
 	_, err := l.PublisherConn.Withdraw(l.t.Context(), q)
 	l.must(err)
@@ -183,7 +186,7 @@ func (l *repoFixture) nextPolicy(change func(*policy.Index)) {
 	l.succeed(func(p *policy.Policy) { change(&p.Suites[0].Indexes[0]) })
 }
 
-// succeed brings the next policy into force.
+// changePolicy submits the next policy with change applied, and waits until it is in force.
 func (l *repoFixture) succeed(change func(*policy.Policy)) {
 	l.Envelope = l.Successor(l.t, change)
 	l.SubmitPolicy(l.t, l.Envelope)
@@ -191,11 +194,12 @@ func (l *repoFixture) succeed(change func(*policy.Policy)) {
 	l.awaitSigner()
 }
 
-// noSignal leaves it to a command's own time limit to end it.
+// noSignal makes runInterrupted wait for the command's own timeout instead of sending a
+// signal.
 const noSignal = syscall.Signal(0)
 
-// runInterrupted ends a command while the device is held up, and then lets the device sign. It
-// reports whether the request got that far.
+// runInterrupted runs the command for e, ends it with signal while the device is blocked,
+// and then lets the device sign. It reports whether the request reached the device.
 func (l *repoFixture) runInterrupted(e edit, signal syscall.Signal) bool {
 	h := &hold{make(chan struct{}), make(chan struct{})}
 	defer close(h.released)
@@ -224,11 +228,12 @@ func (l *repoFixture) runInterrupted(e edit, signal syscall.Signal) bool {
 	if err == nil || !requested && signal != noSignal {
 		l.t.Fatalf("%q ended with %v:\n%s", words, err, &out)
 	}
-	l.must(os.RemoveAll(l.in("db/lockfile"))) // as reprepro asks for after it was killed
+	l.must(os.RemoveAll(l.in("db/lockfile"))) // reprepro requires this after it was killed
 	return requested
 }
 
-// requestDated asks to sign the served Release file with another Date, and wants a refusal.
+// requestDated requests a signature for the served Release file with its Date changed to
+// date, and checks that it is refused.
 func (l *repoFixture) requestDated(date time.Time) {
 	dist := "dists/" + evidencetest.Suite
 	l.must(os.RemoveAll(l.in("dated")))

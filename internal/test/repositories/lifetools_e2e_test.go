@@ -9,12 +9,12 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// repoTool is how an operator manages the repository www with one tool. The script sign runs a
-// hook with the flags in the variable OPTIONS.
+// repoTool describes how an operator manages the repository www with one tool. The script
+// "sign" runs a hook with the flags in the variable OPTIONS.
 type repoTool struct {
 	name    string
 	format  policy.IndexFormat
-	refused int // exit status
+	refused int // the tool's exit status if the signer refuses
 	start   func(l *repoFixture)
 	// command prepares an edit, and returns the command that publishes it.
 	command func(l *repoFixture, e edit) []string
@@ -42,7 +42,8 @@ func packageNames(files []*packageFile) (names []string) {
 	return names
 }
 
-// reverse returns the edit that leads from a refused one back to what is listed.
+// reverse returns the packages to remove and the files to add in order to undo the refused
+// edit e.
 func (l *repoFixture) reverse(e edit) (remove []string, add []string) {
 	if e.add != nil {
 		remove = append(remove, e.add.name)
@@ -61,7 +62,8 @@ func startReprepro(l *repoFixture) {
 	l.Write(l.t, "conf/distributions", "Codename: stable\nArchitectures: amd64\nComponents: main\nSignWith: ! +b/sign\n")
 }
 
-// repreproWithoutExport changes only the database of reprepro.
+// repreproWithoutExport runs a reprepro action that changes only its database. It does
+// nothing if args is empty.
 func (l *repoFixture) repreproWithoutExport(action string, args ...string) {
 	if len(args) > 0 {
 		l.Run(l.t, 0, append([]string{"reprepro", "--export=silent-never", "--keepunreferencedfiles", action, "stable"}, args...)...)

@@ -25,8 +25,9 @@ import (
 	"github.com/reprosign/reprosign/signer"
 )
 
-// mirrorFixture is a vendor's repository, and a customer's machine that mirrors it. By default the mirror tools
-// contact Debian's hosts, so that machine has a network of its own, with the vendor's site on its loopback.
+// mirrorFixture is a vendor's repository, and a customer's machine that mirrors it. By
+// default the mirror tools contact Debian's hosts, so that machine has its own network,
+// with the vendor's site on its loopback.
 type mirrorFixture struct {
 	*harness.Repository
 
@@ -88,7 +89,8 @@ gpg --output own.gpg --export`)
 	}
 }
 
-// publish has the next version of all packages rebuilt, and adds it to the vendor's repository.
+// publish gets the given number of packages signed at version, and adds them to the
+// vendor's repository.
 func (m *mirrorFixture) publish(t *testing.T, version string, packages int) {
 	t.Helper()
 	m.catalogues[version] = t.TempDir()

@@ -22,7 +22,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// bucketFixture is a repository in an object store. CI jobs update it, and its client reads it through a CDN.
+// bucketFixture is a repository in an object store. CI jobs update it, and its client reads
+// it through a CDN.
 type bucketFixture struct {
 	*repoFixture
 
@@ -137,8 +138,9 @@ func (h *bucketFixture) handleWrite(write storeWrite) {
 	}
 }
 
-// wantNothingOutdated asks the CDN for every object, and wants what the store has now. This also fills the
-// cache with all that it may keep. Any other order of requests leaves the cache with a part of that.
+// wantNothingOutdated fetches every object through the CDN, and checks that it equals the
+// object in the store. This also fills the cache with everything that it may keep, which is
+// the worst case: any other sequence of requests caches a subset.
 func (h *bucketFixture) wantNothingOutdated() {
 	h.t.Helper()
 	for _, name := range slices.Sorted(maps.Keys(h.stored)) {
@@ -150,7 +152,7 @@ func (h *bucketFixture) wantNothingOutdated() {
 	}
 }
 
-// wantOffered has the client install everything, and wants these files.
+// wantOffered checks that a client that installs everything gets exactly files.
 func (h *bucketFixture) wantOffered(files ...*packageFile) {
 	h.t.Helper()
 	want := map[string]string{}

@@ -98,7 +98,8 @@ func configureRclone(t *testing.T, w *harness.Workspace, endpoint, prefix string
 	w.Environ = append(w.Environ, "RCLONE_CONFIG="+filepath.Join(w.Dir, "rclone.conf"), "RCLONE_RETRIES=1")
 }
 
-// storeWrite is a request that stores or deletes an object. It waits until the test has answered.
+// storeWrite is a request that stores or deletes an object. It blocks until the test sends
+// its decision on allow.
 type storeWrite struct {
 	method, path string
 	allow        chan bool
