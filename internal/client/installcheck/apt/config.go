@@ -158,7 +158,7 @@ func (c *config) runWrapped(ctx context.Context, wrapper []string, program strin
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // nobody else can read its files
 	file := filepath.Join(dir, "apt.conf")
-	if err := os.WriteFile(file, c.text(), 0o600); err != nil {
+	if err := os.WriteFile(file, c.configFile(), 0o600); err != nil {
 		return "", err
 	}
 	// apt's download user must reach the list of mirrors, which apt puts into a directory below TMPDIR.
@@ -200,8 +200,8 @@ func withMessages(err error, stderr string) error {
 	return fmt.Errorf("%w: %s", err, sanitize(stderr))
 }
 
-// text returns a configuration file that replaces the machine's settings with the inherited settings.
-func (c *config) text() (text []byte) {
+// configFile returns a configuration file that replaces the machine's settings with the inherited settings.
+func (c *config) configFile() (text []byte) {
 	// apt does not pass empty values to the hook. The trees are cleared first, so that a value that the caller
 	// has emptied does not fall back to the machine's value.
 	if c.inherited != nil {

@@ -18,8 +18,8 @@ import (
 
 // The hook speaks version 0.1 of the protocol in apt's doc/json-hooks-protocol.md.
 const (
-	helloAnswer = `{"jsonrpc":"2.0","id":0,"result":{"version":"0.1"}}` + "\n\n"
-	endOfWork   = "org.debian.apt.hooks.install.post"
+	helloReply = `{"jsonrpc":"2.0","id":0,"result":{"version":"0.1"}}` + "\n\n"
+	endOfWork  = "org.debian.apt.hooks.install.post"
 )
 
 // downloadOnly matches the flags that ask apt only to download. A false match is harmless, and only costs
@@ -78,7 +78,7 @@ func readNotifications(apt io.ReadWriter) (finished bool, _ error) {
 		if greeted {
 			continue
 		}
-		if _, err := io.WriteString(apt, helloAnswer); err != nil {
+		if _, err := io.WriteString(apt, helloReply); err != nil {
 			return false, err
 		}
 		greeted = true

@@ -54,7 +54,7 @@ func (t *transaction) Reconsider(ctx context.Context, sources installcheck.Sourc
 		}
 	}
 	if len(s.wanted) > 0 && len(unusual) > 0 {
-		s.askApt(ctx, t.config, unusual)
+		s.searchWithApt(ctx, t.config, unusual)
 	}
 }
 
@@ -115,11 +115,11 @@ func sha512Of(path string) (string, error) {
 	return hex.EncodeToString(hash.Sum(nil)), err
 }
 
-// askApt has apt look for the wanted files in the given lists only. Packages that apt accepts from other
+// searchWithApt has apt look for the wanted files in the given lists only. Packages that apt accepts from other
 // sources must stay installable, even if the strict parser refuses their list. If apt fails, the files stay
 // refused.
-func (s *search) askApt(ctx context.Context, c *config, lists []string) {
-	view, err := c.newView(lists)
+func (s *search) searchWithApt(ctx context.Context, c *config, lists []string) {
+	view, err := c.newListsView(lists)
 	if err != nil {
 		return
 	}

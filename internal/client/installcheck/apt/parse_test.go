@@ -95,7 +95,7 @@ func TestOnlyTheEndOfAptsWorkCountsAsFinished(t *testing.T) {
 		if finished != want {
 			t.Errorf("after %s, finished is %t", method, finished)
 		}
-		if answers.String() != helloAnswer {
+		if answers.String() != helloReply {
 			t.Errorf("the hook answered %q", answers.String())
 		}
 	}

@@ -33,7 +33,7 @@ func (t target) prefix() string {
 
 // readTargets asks apt which files it has for its sources.
 func (c *config) readTargets(ctx context.Context) ([]target, error) {
-	view, err := c.newView(nil)
+	view, err := c.newListsView(nil)
 	if err != nil {
 		return nil, err
 	}
@@ -61,17 +61,17 @@ func (c *config) readTargets(ctx context.Context) ([]target, error) {
 	return targets, nil
 }
 
-// view is a directory of lists with which apt has its usual sources, but fewer packages. It links to all Release
+// listsView is a directory of lists with which apt has its usual sources, but fewer packages. It links to all Release
 // files, because apt's sources depend on them: they name the servers of snapshots. It leaves out the lists that
 // a question does not need, because apt would parse all of them on a machine that keeps no cache, such as a
 // Docker container.
-type view struct{ dir string }
+type listsView struct{ dir string }
 
-// newView returns a view with the lists at some paths. The caller must remove it.
-func (c *config) newView(lists []string) (view, error) {
+// newListsView returns a view with the lists at some paths. The caller must remove it.
+func (c *config) newListsView(lists []string) (listsView, error) {
 	stored, err := c.storedFiles()
 	if err != nil {
-		return view{}, err
+		return listsView{}, err
 	}
 	paths := slices.Clone(lists)
 	for _, name := range stored {
@@ -81,15 +81,15 @@ func (c *config) newView(lists []string) (view, error) {
 	}
 	dir, err := c.scratch.MakeDir()
 	if err != nil {
-		return view{}, err
+		return listsView{}, err
 	}
-	v := view{dir}
+	v := listsView{dir}
 	slices.Sort(paths)
 	for _, path := range slices.Compact(paths) { // two sources can share a list
 		err := os.Symlink(path, filepath.Join(dir, filepath.Base(path)))
 		if err != nil {
 			v.remove()
-			return view{}, err
+			return listsView{}, err
 		}
 	}
 	return v, nil
@@ -97,7 +97,7 @@ func (c *config) newView(lists []string) (view, error) {
 
 // options returns the options with which apt uses the view, and keeps its cache of parsed lists there. They
 // leave dpkg's status file as it is, because apt 3 looks beside that file for the machine's architectures.
-func (v view) options() []string {
+func (v listsView) options() []string {
 	return []string{
 		"-o", "Dir::State::lists=" + v.dir,
 		"-o", "Dir::Cache::pkgcache=" + filepath.Join(v.dir, "parsed"),
@@ -106,7 +106,7 @@ func (v view) options() []string {
 	}
 }
 
-func (v view) remove() { _ = os.RemoveAll(v.dir) } // nobody else can read it
+func (v listsView) remove() { _ = os.RemoveAll(v.dir) } // nobody else can read it
 
 // storedFiles returns the names of the files in apt's directory of lists.
 func (c *config) storedFiles() ([]string, error) {

@@ -12,15 +12,15 @@ import (
 type commandLine struct {
 	known bool // false if the command line could not be read; the program may then have any settings
 
-	dir            string // in which the user ran pacman; empty if it is unknown
-	config, dbPath string
-	caches         []string
-	architectures  []string
-	sysroot        bool
-	patient        bool // --disable-download-timeout
-	files          bool // -U: the targets are files or URLs
-	sysupgrade     bool
-	targets        []string
+	dir               string // in which the user ran pacman; empty if it is unknown
+	config, dbPath    string
+	caches            []string
+	architectures     []string
+	sysroot           bool
+	noDownloadTimeout bool // --disable-download-timeout
+	files             bool // -U: the targets are files or URLs
+	sysupgrade        bool
+	targets           []string
 }
 
 // parentCommandLine returns the zero value if the parent process is not pacman, if the parent
@@ -131,7 +131,7 @@ func (c *commandLine) longOption(arg string, next func() string) {
 	case is("sysroot"):
 		c.sysroot = true
 	case is("disable-download-timeout"):
-		c.patient = true
+		c.noDownloadTimeout = true
 	case is("upgrade"):
 		c.files = true
 	case is("sysupgrade"):

@@ -16,12 +16,12 @@ import (
 
 // config is pacman's configuration.
 type config struct {
-	root        string
-	dbPath      string
-	hookDirs    []string
-	caches      []string
-	xferCommand string
-	patient     bool // DisableDownloadTimeout
+	root              string
+	dbPath            string
+	hookDirs          []string
+	caches            []string
+	xferCommand       string
+	noDownloadTimeout bool // DisableDownloadTimeout
 
 	repositories []string           // in the order of their priority
 	sections     map[string]section // of each repository
@@ -49,7 +49,7 @@ func readConfig(ctx context.Context, line commandLine) (*config, error) {
 		return nil, failure.Advise(fmt.Errorf("reading pacman's configuration: %w", err), "to see why, run %s", words.Shell(byHand...))
 	}
 	c := parseConfig(out)
-	c.patient = c.patient || line.patient
+	c.noDownloadTimeout = c.noDownloadTimeout || line.noDownloadTimeout
 	c.dbPath = line.resolve(cmp.Or(line.dbPath, c.dbPath))
 	c.caches = slices.Concat(line.caches, c.caches, temporaryDirectories())
 	for i, cache := range c.caches {
@@ -111,7 +111,7 @@ func parseConfig(text string) *config {
 	c.dbPath = options.value("DBPath")
 	c.caches = options["CacheDir"]
 	c.xferCommand = options.value("XferCommand")
-	c.patient = options["DisableDownloadTimeout"] != nil
+	c.noDownloadTimeout = options["DisableDownloadTimeout"] != nil
 	for _, s := range c.sections {
 		if s["SigLevel"] == nil {
 			s["SigLevel"] = options["SigLevel"]
@@ -177,8 +177,8 @@ func (c *config) acceptsUnsignedPackages(repository string) bool {
 	return c.sections[repository].hasAny("SigLevel", "PackageNever", "PackageOptional")
 }
 
-// forgetSigLevels makes the hook assume that every signature counts.
-func (c *config) forgetSigLevels() {
+// clearSigLevels makes the hook assume that every signature counts.
+func (c *config) clearSigLevels() {
 	for _, s := range c.sections {
 		delete(s, "SigLevel")
 	}
@@ -206,5 +206,5 @@ func (c *config) downloader() downloader {
 	if len(command) > 0 {
 		return withXferCommand(command)
 	}
-	return withCurl(c.patient)
+	return withCurl(c.noDownloadTimeout)
 }

@@ -35,7 +35,7 @@ func TestCommandLineIsReadAsByGetopt(t *testing.T) {
 		"/usr/bin/pacman -Syub/dU --ignore a":       {known: true, sysupgrade: true, dbPath: "/dU"},
 		"pacman --sync a --confirm --confi /c -":    {known: true, config: "/c", targets: []string{"a", "-"}},
 		"pacman -S --cachedir=/a --cac /b --sysu":   {known: true, sysupgrade: true, caches: []string{"/a", "/b"}},
-		"pacman -S --arch a --ar=b --disable-d":     {known: true, patient: true, architectures: []string{"a", "b"}},
+		"pacman -S --arch a --ar=b --disable-d":     {known: true, noDownloadTimeout: true, architectures: []string{"a", "b"}},
 		"pacman --upgrade -r / --dbp /d -- --cac=x": {known: true, files: true, dbPath: "/d", targets: []string{"--cac=x"}},
 	} {
 		if diff := cmp.Diff(want, parseCommandLine(strings.Fields(line)), cmp.AllowUnexported(want)); diff != "" {

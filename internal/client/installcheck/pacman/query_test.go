@@ -37,7 +37,7 @@ SigLevel = PackageOptional
 SigLevel = Never
 `))
 	testkit.Check(t, err)
-	if !c.patient {
+	if !c.noDownloadTimeout {
 		t.Error("DisableDownloadTimeout is ignored")
 	}
 	if want := []string{"inherited", "database", "packages"}; !slices.Equal(c.repositories, want) {

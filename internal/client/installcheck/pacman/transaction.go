@@ -118,7 +118,7 @@ func newTransaction(ctx context.Context, line commandLine, names map[string]bool
 	if !line.known {
 		// The program may have other sections than pacman.conf, and other settings in them.
 		s.names = c.allDatabases()
-		c.forgetSigLevels()
+		c.clearSigLevels()
 	}
 	return &transaction{s, names, map[string]map[string]entry{}, map[*installcheck.Package]string{}}, nil
 }
