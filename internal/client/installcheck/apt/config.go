@@ -53,8 +53,8 @@ type config struct {
 	sandboxUser             string
 }
 
-// inheritedTrees are the parts of the configuration that say where files are, how to get them, and how to ask
-// dpkg for the architectures.
+// inheritedTrees are the subtrees of apt's configuration that determine where files are,
+// how they are downloaded, and how dpkg is queried for the architectures.
 var inheritedTrees = []string{"acquire", "apt", "dir", "dpkg", "rootdir"}
 
 // neverInherited are the settings that only the calling apt may have, even if they are in the machine's files.
@@ -65,12 +65,13 @@ var neverInherited = []string{
 	"DPkg::Chroot-Directory", // the hook already runs in that directory
 }
 
-// readConfig asks apt for the values that this package uses itself.
+// readConfig runs apt-config to get the values that this package needs. inherited and dir
+// are as in [config].
 func (m Manager) readConfig(ctx context.Context, inherited []setting, dir string) (*config, error) {
 	c := &config{inherited: inherited, dir: dir, scratch: m.Scratch}
 	run := c.run
 	if inherited == nil {
-		run = c.runPlain // so disable finds the hooks even on a full disk
+		run = c.runPlain // needs no temporary file, so disable works even on a full disk
 	}
 	out, err := run(ctx, aptConfig, "shell",
 		"parts", "Dir::Etc::parts/d",
@@ -124,8 +125,9 @@ func (c *config) absolute(path string) string {
 	return absolute
 }
 
-// checkReadable returns an error if this user may not read a file, or the files in a directory. apt skips such
-// files with only a warning, and so answers differently than it does for root.
+// checkReadable returns an error if this user may not read file, dir, or a file in dir. apt
+// skips such files with only a warning, so its output would differ from the output for
+// root.
 func checkReadable(file, dir string) error {
 	paths := []string{file, dir}
 	entries, _ := os.ReadDir(dir) // opening the directory gives the same error
@@ -168,7 +170,8 @@ func (c *config) runWrapped(ctx context.Context, wrapper []string, program strin
 	command := slices.Concat(wrapper, []string{program, "--config-file", file}, args)
 	// apt copies each InRelease file that it reads to TMPDIR.
 	out, stderr, err := c.tool(command, "TMPDIR="+dir).Output(ctx)
-	// A server can put any text into apt's messages, so the disk must confirm them.
+	// A server can put any text into apt's messages, so also check that the disk is really
+	// short of space.
 	if err != nil && noSpaceMessage.MatchString(stderr) && !installcheck.HasAmpleRoom(dir) {
 		return out, installcheck.NoRoomIn(filepath.Dir(dir))
 	}
@@ -184,7 +187,8 @@ func (c *config) runPlain(ctx context.Context, program string, args ...string) (
 	return out, withMessages(err, stderr)
 }
 
-// tool returns a command with some more environment variables.
+// tool returns a [process.Tool] that runs command in c.dir, with variables added to the
+// environment.
 func (c *config) tool(command []string, variables ...string) process.Tool {
 	// The hook reads apt's messages, so they must be in English.
 	env := slices.Concat(os.Environ(), []string{"LC_ALL=C"}, variables)
@@ -223,7 +227,8 @@ func appendClear(text []byte, names []string) []byte {
 	return text
 }
 
-// escape makes any text one word of apt's configuration. Quotes could not hold every value.
+// escape percent-encodes text, so that it is one word in apt's configuration. Quoting
+// cannot represent every value.
 func escape(text string) string {
 	var b strings.Builder
 	for _, c := range []byte(text) {
@@ -236,7 +241,7 @@ func escape(text string) string {
 	return b.String()
 }
 
-// unescape undoes escape. It returns other text as it is.
+// unescape reverses [escape]. If text is not validly encoded, it is returned unchanged.
 func unescape(text string) string {
 	if plain, err := url.PathUnescape(text); err == nil {
 		return plain

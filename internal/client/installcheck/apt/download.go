@@ -26,8 +26,9 @@ const (
 // time.
 var downloadOnly = regexp.MustCompile(`^-[a-zA-Z]*d|^--download-only`)
 
-// AwaitDownload answers one call of a JSON hook, which apt makes at each step of an installation. It reports
-// whether apt has just finished downloading packages without installing them.
+// AwaitDownload handles one call of a JSON hook, which apt makes at each step of an
+// installation. It reports whether apt has just finished downloading packages without
+// installing them.
 func AwaitDownload(ctx context.Context, scratch installcheck.Scratch) (bool, error) {
 	descriptor, err := strconv.Atoi(os.Getenv("APT_HOOK_SOCKET"))
 	if err != nil {

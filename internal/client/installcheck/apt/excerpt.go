@@ -24,9 +24,9 @@ func readExcerpt(x *installcheck.Index, l installcheck.List, wanted func(name st
 	return excerpt, err
 }
 
-// excerptOf returns a list without the entries whose first line names a package that is not wanted. It is much
-// faster than the parser, but checks nothing. So the excerpt is sure to have all wanted entries only if the parser
-// accepts the whole list.
+// excerptOf returns list without the entries whose first line names a package that is not
+// wanted. It is much faster than the parser, but validates nothing. So the excerpt is only
+// guaranteed to contain all wanted entries if the parser accepts the whole list.
 func excerptOf(list io.Reader, wanted func(name string) bool) ([]byte, error) {
 	entries := bufio.NewScanner(list)
 	entries.Buffer(make([]byte, 128<<10), maxExcerpt)

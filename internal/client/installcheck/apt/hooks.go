@@ -65,8 +65,9 @@ func (m Manager) Hooks(ctx context.Context, command []string) ([]installcheck.Ho
 	}, nil
 }
 
-// CheckHooks implements [installcheck.Manager]. It asks for the settings of each program, because a setting
-// below Binary:: applies to only one program. All other front ends have the same settings as apt-config.
+// CheckHooks implements [installcheck.Manager]. It checks the settings of each program
+// separately, because a setting below Binary:: applies to only one program. All other front
+// ends have the same settings as apt-config.
 func (m Manager) CheckHooks(ctx context.Context, command []string) error {
 	c, err := m.readConfig(ctx, nil, "")
 	if err != nil {

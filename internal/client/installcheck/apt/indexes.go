@@ -79,7 +79,7 @@ func (s *store) newIndex(targets []target, keyrings *keyringReader) *installchec
 	return x
 }
 
-// entriesOf returns each entry of apt's sources that asks for one of the targets.
+// entriesOf returns the distinct entries of apt's sources from which targets come.
 func entriesOf(targets []target) (entries []sourcesEntry) {
 	for _, t := range targets {
 		if !slices.Contains(entries, t.entry) {

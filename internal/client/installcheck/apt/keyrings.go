@@ -27,7 +27,8 @@ type keyringFile struct {
 	err          error
 }
 
-// keyringsOf returns the keyrings of some entries of apt's sources, as in [installcheck.Index].
+// keyringsOf returns the keyrings that apt accepts for entries. complete is false if any of
+// them could not be read.
 func (r *keyringReader) keyringsOf(entries []sourcesEntry) (all []installcheck.Keyring, complete bool) {
 	complete = true
 	for _, entry := range entries {

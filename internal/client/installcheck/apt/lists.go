@@ -37,7 +37,7 @@ func (*store) Read(x *installcheck.Index, wanted func(string) bool, each func(re
 	return nil
 }
 
-// searchList is [store.Read] for one list, which the Release file describes as named.
+// searchList is [store.Read] for the list l. named is the list's entry in the Release file.
 func searchList(x *installcheck.Index, l installcheck.List, named repoindex.File, wanted func(string) bool, each func(repoindex.Entry) error) error {
 	if x.Checked && wanted != nil {
 		excerpt, err := readExcerpt(x, l, wanted)

@@ -18,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// Limits of one run of apt-helper, which has none of its own.
+// Limits for one run of apt-helper, which enforces none itself.
 const (
 	maxFiles    = 256
 	usualSize   = 1 << 20 // bytes of each file, if there are several
@@ -89,7 +89,8 @@ func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, eac
 		"download-file", "-o", "quiet=1", "-o", "APT::Color=false",
 		"-o", "Acquire::Retries::Delay=false",
 		"-o", "Acquire::Source-Symlinks=true", // or mirror+file: hangs
-		// Even evidence changes under its name, after a restore.
+		// Bypass caches: after a restore, even an evidence file can change while keeping
+		// its name.
 		"-o", "Acquire::http::No-Cache=true", "-o", "Acquire::https::No-Cache=true",
 	}
 	if limit > usualSize {

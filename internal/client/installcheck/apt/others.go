@@ -115,9 +115,9 @@ func sha512Of(path string) (string, error) {
 	return hex.EncodeToString(hash.Sum(nil)), err
 }
 
-// searchWithApt has apt look for the wanted files in the given lists only. Packages that apt accepts from other
-// sources must stay installable, even if the strict parser refuses their list. If apt fails, the files stay
-// refused.
+// searchWithApt runs apt-get to search lists for the wanted files. Packages that apt
+// accepts from other sources must stay installable, even if the strict parser refuses their
+// list. If apt fails, the files stay refused.
 func (s *search) searchWithApt(ctx context.Context, c *config, lists []string) {
 	view, err := c.newListsView(lists)
 	if err != nil {

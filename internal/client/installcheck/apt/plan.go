@@ -12,17 +12,18 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// maxInput is the size limit of what apt hands to the hook, in bytes. A package takes about 200.
+// maxInput limits the size of the hook's input from apt, in bytes. A package takes about
+// 200.
 const maxInput = 32 << 20
 
-// plan is what apt is about to do.
+// plan is the transaction that apt describes in the hook's input.
 type plan struct {
 	settings []setting
 	command  []string // the words of its command line; only apt and apt-get pass them
 	installs []install
 	removals []string // names of packages
-	// parseErr says why installs and removals are incomplete. The settings are still valid, so the hook can
-	// look for a forged index, which is the likely cause.
+	// parseErr is the reason why installs and removals are incomplete, or nil. The settings
+	// are still valid, so the hook can check for a forged index, which is the likely cause.
 	parseErr error
 }
 

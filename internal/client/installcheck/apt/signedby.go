@@ -15,8 +15,8 @@ import (
 // maxSourcesFile is the size limit of a file of apt's sources, in bytes.
 const maxSourcesFile = 16 << 20
 
-// sourcesEntry is the place where a source is configured. apt 2 does not tell the Signed-By of a source, but it
-// tells this place, and has checked the syntax there.
+// sourcesEntry is the position at which a source is configured. apt 2 does not report the
+// Signed-By of a source, but it reports this position, and has checked the syntax there.
 type sourcesEntry struct {
 	file   string
 	number int // of the line, or of the stanza in a .sources file; it begins with 1

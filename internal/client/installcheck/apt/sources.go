@@ -31,7 +31,7 @@ func (t target) prefix() string {
 	return prefix + "_"
 }
 
-// readTargets asks apt which files it has for its sources.
+// readTargets runs apt-get indextargets to list the files of apt's sources.
 func (c *config) readTargets(ctx context.Context) ([]target, error) {
 	view, err := c.newListsView(nil)
 	if err != nil {
@@ -61,13 +61,15 @@ func (c *config) readTargets(ctx context.Context) ([]target, error) {
 	return targets, nil
 }
 
-// listsView is a directory of lists with which apt has its usual sources, but fewer packages. It links to all Release
-// files, because apt's sources depend on them: they name the servers of snapshots. It leaves out the lists that
-// a question does not need, because apt would parse all of them on a machine that keeps no cache, such as a
-// Docker container.
+// listsView is a temporary replacement for apt's directory of lists, with which apt sees
+// its usual sources but fewer packages. It has symlinks to all Release files, because apt's
+// sources depend on them: they name the servers of snapshots. It omits the lists that a
+// query does not need, because apt would parse all of them on a machine that keeps no
+// cache, such as a Docker container.
 type listsView struct{ dir string }
 
-// newListsView returns a view with the lists at some paths. The caller must remove it.
+// newListsView creates a listsView that contains the lists at the given paths. The caller
+// must remove it.
 func (c *config) newListsView(lists []string) (listsView, error) {
 	stored, err := c.storedFiles()
 	if err != nil {

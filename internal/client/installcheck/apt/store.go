@@ -20,7 +20,7 @@ type store struct {
 	unusual bool // options have changed where apt has its files
 }
 
-// openStore asks apt for its sources. inherited and dir are as in [config].
+// openStore reads apt's configuration and sources. inherited and dir are as in [config].
 func (m Manager) openStore(ctx context.Context, inherited []setting, dir string) (*store, error) {
 	c, err := m.readConfig(ctx, inherited, dir)
 	if err != nil {
@@ -111,7 +111,8 @@ func readDownloads(out string) (downloads []plannedDownload) {
 	return downloads
 }
 
-// identityOfFile reads the name that apt gives a package in its cache.
+// identityOfFile parses NAME_VERSION_ARCH.deb, the name of a package file in apt's cache.
+// It returns false for any other form.
 func identityOfFile(name string) (identity, bool) {
 	parts := strings.Split(strings.TrimSuffix(name, filepath.Ext(name)), "_")
 	if len(parts) != 3 {

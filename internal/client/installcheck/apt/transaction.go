@@ -100,7 +100,8 @@ func (t *transaction) readFiles() (packages []*installcheck.Package, _ error) {
 	return packages, nil
 }
 
-// findListings returns all entries of some indexes that apt may have taken for the files.
+// findListings returns the entries in indexes that have the identity of one of the
+// transaction's files. It keeps at most maxListings+1 entries for each identity.
 func (t *transaction) findListings(indexes []*installcheck.Index) (map[identity][]installcheck.Listing, error) {
 	listings := map[identity][]installcheck.Listing{}
 	names := map[string]bool{}

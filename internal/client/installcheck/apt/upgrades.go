@@ -20,9 +20,10 @@ const maxSimpleUpgrades = 256
 
 var errNeedsPlan = errors.New("only apt can tell what an upgrade downloads")
 
-// upgrades returns the versions that a full upgrade may download. apt takes longer to plan an upgrade than to
-// update its lists, so it is asked only if the lists do not give the answer. A wrong answer lets no package pass:
-// the installation then has to download the evidence.
+// upgrades returns the versions that a full upgrade may download. apt takes longer to plan
+// an upgrade than to update its lists, so upgrades runs it only if the lists alone are not
+// conclusive. A wrong result lets no package pass: the installation then has to download
+// the evidence.
 func (s *store) upgrades(ctx context.Context) []installcheck.Version {
 	versions, err := s.simpleUpgrades()
 	if err != nil {
@@ -134,7 +135,8 @@ func identityOfEntry(p *repoindex.Paragraph) identity {
 	return identity{strings.ToLower(p.Get("package")), p.Get("version"), p.Get("architecture")}
 }
 
-// isUpgradeOf compares two packages of the same name.
+// isUpgradeOf reports whether id is a newer version than old, with a compatible
+// architecture. Both must have the same name.
 func (id identity) isUpgradeOf(old identity) bool {
 	fits := id.architecture == old.architecture || id.architecture == "all" || old.architecture == "all"
 	return fits && packaging.CompareVersions(id.version, old.version) > 0

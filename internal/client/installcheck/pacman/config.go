@@ -32,8 +32,8 @@ type config struct {
 // section has the values of each setting in a section of the configuration.
 type section map[string][]string
 
-// readConfig asks pacman-conf, which knows the defaults, and resolves Include, $repo and $arch. It then applies
-// the command line.
+// readConfig runs pacman-conf, which knows the defaults and resolves Include, $repo and
+// $arch. It then applies the options in line.
 func readConfig(ctx context.Context, line commandLine) (*config, error) {
 	byHand := []string{"pacman-conf"}
 	if line.config != "" {
@@ -88,8 +88,8 @@ func isDirectory(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-// inDirectory joins two paths. filepath.Join would also remove .. from them. After a symbolic link, that gives
-// a directory that pacman does not use.
+// inDirectory joins two paths without cleaning the result. filepath.Join would resolve ..
+// lexically, which after a symlink gives a different directory than pacman uses.
 func inDirectory(dir, path string) string { return strings.TrimSuffix(dir, "/") + "/" + path }
 
 // parseConfig reads the output of pacman-conf, which begins with [options].
