@@ -8,9 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// learnApproved records the approvals of files whose names match installed packages. The caller
+// applyApprovals records the approvals of files whose names match installed packages. The caller
 // passes the newest file first.
-func learnApproved(byName map[string][]*Package, files []query.ApprovedFile) {
+func applyApprovals(byName map[string][]*Package, files []query.ApprovedFile) {
 	for _, f := range slices.Backward(files) {
 		status, counts := map[string]Status{"signed": Approved, "withdrawn": Withdrawn}[f.State]
 		name, isPackage := packaging.ParseFileName(f.Name)

@@ -73,8 +73,8 @@ func (x Export) page(kind string, id attest.Digest) string {
 	return base.JoinPath(kind, id.String()).String()
 }
 
-// exported is a package in an export, which has more members.
-type exported struct {
+// exportEntry is a package in an export, which has more members.
+type exportEntry struct {
 	Name         string        `json:"name"`
 	Version      string        `json:"version"`
 	Architecture string        `json:"architecture"`
@@ -89,7 +89,7 @@ type exported struct {
 	Comparison standing.Comparison `json:"comparison"` // older dashboards have none
 }
 
-func (e exported) status() Status {
+func (e exportEntry) status() Status {
 	switch {
 	case e.Result == "differs":
 		return Differs
@@ -106,7 +106,7 @@ func (e exported) status() Status {
 }
 
 // comparison says whether two builds agree on a package that is signed or will be signed.
-func (e exported) comparison() standing.Comparison {
+func (e exportEntry) comparison() standing.Comparison {
 	inForce := e.status() == Signed || e.status() == Decided
 	if !inForce || !slices.Contains(comparisons, e.Comparison) {
 		return ""
@@ -115,13 +115,13 @@ func (e exported) comparison() standing.Comparison {
 }
 
 // each calls visit with all packages of the export.
-func (x Export) each(visit func(exported)) error {
+func (x Export) each(visit func(exportEntry)) error {
 	text, err := x.text()
 	if err != nil {
 		return err
 	}
 	for in, n := jsontext.NewDecoder(text), 1; ; n++ {
-		var e exported
+		var e exportEntry
 		err := json.UnmarshalDecode(in, &e)
 		if errors.Is(err, io.EOF) {
 			return nil

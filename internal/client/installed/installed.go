@@ -120,18 +120,18 @@ func Compare(packages []Package, export Export, o Options) (Report, error) {
 		byName[p.Name] = append(byName[p.Name], p)
 	}
 	suites := map[string]bool{}
-	err := export.each(func(e exported) {
+	err := export.each(func(e exportEntry) {
 		suites[e.Suite] = true
 		for _, p := range byName[e.Name] {
 			if e.Kind == p.kind && e.Architecture == p.Architecture && (o.Suite == "" || e.Suite == o.Suite) {
-				p.learn(e)
+				p.applyEntry(e)
 			}
 		}
 	})
 	if err != nil {
 		return Report{}, err
 	}
-	learnApproved(byName, export.Approved)
+	applyApprovals(byName, export.Approved)
 	if o.Suite != "" && len(suites) > 0 && !suites[o.Suite] {
 		return Report{}, failure.Usagef("%s has no package of suite %q, only of %s", export.From, o.Suite, words.Plain(strings.Join(slices.Sorted(maps.Keys(suites)), ", ")))
 	}
@@ -142,8 +142,8 @@ func (p *Package) hasVersion(version string) bool {
 	return version == p.Version || version == p.fileVersion
 }
 
-// learn records what is known about the installed version, or about the newest other one.
-func (p *Package) learn(e exported) {
+// applyEntry records what is known about the installed version, or about the newest other one.
+func (p *Package) applyEntry(e exportEntry) {
 	status := e.status()
 	if !p.hasVersion(e.Version) {
 		if e.Newest && status != NotRebuilt {

@@ -22,11 +22,11 @@ func (s System) owners(arg string) ([]Package, error) {
 	if s.root == "" {
 		return nil, failure.Usagef("%s: a status file does not list the files of packages; name the package, or use --root", arg)
 	}
-	file, err := s.within(arg)
+	file, err := s.pathInSystem(arg)
 	if err != nil {
 		return nil, err
 	}
-	chain := s.chain(file)
+	chain := s.symlinkChain(file)
 	diverted, err := s.diversions()
 	if err != nil {
 		return nil, err
@@ -39,7 +39,7 @@ func (s System) owners(arg string) ([]Package, error) {
 		}
 		// Debian 12 lists /bin/ls for what is /usr/bin/ls. The names are compared first, which is quick.
 		if slices.ContainsFunc(files, func(listed string) bool {
-			return slices.ContainsFunc(chain, func(f string) bool { return filepath.Base(f) == filepath.Base(listed) && f == s.locate(listed) })
+			return slices.ContainsFunc(chain, func(f string) bool { return filepath.Base(f) == filepath.Base(listed) && f == s.resolveDir(listed) })
 		}) {
 			found = append(found, p)
 		}
@@ -50,9 +50,9 @@ func (s System) owners(arg string) ([]Package, error) {
 	return found, nil
 }
 
-// within returns a path as the system itself names it: /mnt/bin/ls and /bin/ls are the same file
+// pathInSystem returns a path as the system itself names it: /mnt/bin/ls and /bin/ls are the same file
 // of the system in /mnt.
-func (s System) within(file string) (string, error) {
+func (s System) pathInSystem(file string) (string, error) {
 	file, err := filepath.Abs(file)
 	if err != nil {
 		return "", err
@@ -63,9 +63,9 @@ func (s System) within(file string) (string, error) {
 	return file, nil
 }
 
-// chain returns the location of a file and, if the file is a symbolic link, the location of each target.
-func (s System) chain(file string) []string {
-	chain := []string{s.locate(file)}
+// symlinkChain returns the location of a file and, if the file is a symbolic link, the location of each target.
+func (s System) symlinkChain(file string) []string {
+	chain := []string{s.resolveDir(file)}
 	for range maxLinks {
 		last := chain[len(chain)-1]
 		target, err := os.Readlink(filepath.Join(s.root, last))
@@ -75,13 +75,13 @@ func (s System) chain(file string) []string {
 		if !filepath.IsAbs(target) {
 			target = filepath.Join(filepath.Dir(last), target)
 		}
-		chain = append(chain, s.locate(target))
+		chain = append(chain, s.resolveDir(target))
 	}
 	return chain
 }
 
-// locate returns the path of a file without symbolic links in its directory.
-func (s System) locate(file string) string {
+// resolveDir returns the path of a file without symbolic links in its directory.
+func (s System) resolveDir(file string) string {
 	return filepath.Join(s.resolve(filepath.Dir(file)), filepath.Base(file))
 }
 
@@ -112,7 +112,7 @@ type diversion struct{ to, except string }
 
 // diversions reads dpkg's diversions, by the path that packages list.
 func (s System) diversions() (map[string]diversion, error) {
-	lines, err := s.lines("var/lib/dpkg/diversions")
+	lines, err := s.readLines("var/lib/dpkg/diversions")
 	all := map[string]diversion{}
 	for ; len(lines) >= 3; lines = lines[3:] {
 		all[lines[0]] = diversion{to: lines[1], except: lines[2]}
@@ -123,13 +123,13 @@ func (s System) diversions() (map[string]diversion, error) {
 // filesOf returns the absolute paths of what a package has installed.
 func (s System) filesOf(p Package, diverted map[string]diversion) ([]string, error) {
 	if p.kind == packaging.Pacman {
-		lines, err := s.lines(filepath.Join(pacmanDatabase, p.record, "files"))
+		lines, err := s.readLines(filepath.Join(pacmanDatabase, p.record, "files"))
 		return pacmanFiles(lines), err
 	}
 	// Only packages with Multi-Arch: same have the architecture in the name of their list.
-	files, err := s.lines("var/lib/dpkg/info/" + p.Name + ":" + p.Architecture + ".list")
+	files, err := s.readLines("var/lib/dpkg/info/" + p.Name + ":" + p.Architecture + ".list")
 	if err == nil && files == nil {
-		files, err = s.lines("var/lib/dpkg/info/" + p.Name + ".list")
+		files, err = s.readLines("var/lib/dpkg/info/" + p.Name + ".list")
 	}
 	for i, file := range files {
 		if d, ok := diverted[file]; ok && d.except != p.Name {
@@ -148,8 +148,8 @@ func pacmanFiles(lines []string) (files []string) {
 	return files
 }
 
-// lines reads a file of the system. A missing one has none.
-func (s System) lines(file string) ([]string, error) {
+// readLines reads a file of the system. A missing one has none.
+func (s System) readLines(file string) ([]string, error) {
 	data, err := os.ReadFile(filepath.Join(s.root, file))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil

@@ -57,7 +57,7 @@ func parseName(arg string) (w selector) {
 	return w
 }
 
-func (s selector) fits(p Package) bool {
+func (s selector) matches(p Package) bool {
 	matches := func(pattern, name string) bool {
 		ok, _ := path.Match(strings.ToLower(pattern), strings.ToLower(name)) // a malformed pattern matches nothing
 		return ok || pattern == ""
@@ -72,15 +72,15 @@ func (s System) named(arg string, w selector) ([]Package, error) {
 	if w.name == "" && w.source == "" {
 		return nil, failure.Usagef("%q contains no package name", arg)
 	}
-	if w.source == "" && !slices.ContainsFunc(s.Packages, selector{name: w.name}.fits) {
+	if w.source == "" && !slices.ContainsFunc(s.Packages, selector{name: w.name}.matches) {
 		w.source = w.name
 		w.name = ""
 	}
-	if found := s.where(w.fits); len(found) > 0 {
+	if found := s.where(w.matches); len(found) > 0 {
 		return found, nil
 	}
 	err := failure.Usagef("%s is not installed", arg)
-	if others := s.where(selector{name: w.name, source: w.source}.fits); len(others) > 0 {
+	if others := s.where(selector{name: w.name, source: w.source}.matches); len(others) > 0 {
 		return nil, failure.Advise(err, "installed is %s %s %s", others[0].Name, others[0].Version, others[0].Architecture)
 	}
 	return nil, adviseOnFile(err, arg)

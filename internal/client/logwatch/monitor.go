@@ -148,7 +148,7 @@ func monitorConfig(s settings.Monitor) (monitor.Config, error) {
 		l.Trust = cmp.Or(l.Trust, s.Trust)
 		l.MaxSerial = cmp.Or(l.MaxSerial, s.MaxSerial)
 		l.HSMCount = cmp.Or(l.HSMCount, s.HSMCount)
-		w, err := watched(l)
+		w, err := openWatched(l)
 		if err != nil {
 			return c, err
 		}
@@ -175,7 +175,7 @@ func sourceOf(l settings.WatchedLog) (monitor.Source, error) {
 	return namedSource{source, l.Name}, nil
 }
 
-func watched(l settings.WatchedLog) (monitor.Watched, error) {
+func openWatched(l settings.WatchedLog) (monitor.Watched, error) {
 	var w monitor.Watched
 	if l.MaxSerial < 0 {
 		return w, failure.Usagef("setting max_serial is %d, must be 0 or a serial", l.MaxSerial)

@@ -58,12 +58,12 @@ func newMirror(servers []string, download downloader) *mirror {
 // Fetch implements [installcheck.Mirror].
 func (m *mirror) Fetch(ctx context.Context, paths []string, limit int64, each receiver) {
 	if len(paths) == 1 {
-		m.askServers(ctx, paths, limit, each)
+		m.fetchFromServers(ctx, paths, limit, each)
 		return
 	}
 	var larger []string
 	for some := range slices.Chunk(paths, roundFiles) {
-		m.askServers(ctx, some, min(limit, smallFile), func(path string, data []byte, err error) {
+		m.fetchFromServers(ctx, some, min(limit, smallFile), func(path string, data []byte, err error) {
 			if errors.Is(err, installcheck.ErrTooLarge) {
 				larger = append(larger, path)
 			} else {
@@ -72,12 +72,12 @@ func (m *mirror) Fetch(ctx context.Context, paths []string, limit int64, each re
 		})
 	}
 	for _, path := range larger {
-		m.askServers(ctx, []string{path}, limit, each)
+		m.fetchFromServers(ctx, []string{path}, limit, each)
 	}
 }
 
-// askServers asks each server in turn for the files that the earlier servers did not deliver.
-func (m *mirror) askServers(ctx context.Context, paths []string, limit int64, each receiver) {
+// fetchFromServers asks each server in turn for the files that the earlier servers did not deliver.
+func (m *mirror) fetchFromServers(ctx context.Context, paths []string, limit int64, each receiver) {
 	errs := map[string][]error{}
 	for _, server := range m.servers {
 		var remaining []string
@@ -89,7 +89,7 @@ func (m *mirror) askServers(ctx context.Context, paths []string, limit int64, ea
 			remaining = append(remaining, path)
 			errs[path] = append(errs[path], fmt.Errorf("%s: %w", serverName(server), err))
 		}
-		if err := m.askServer(ctx, server, paths, limit, receive); err != nil {
+		if err := m.fetchFromServer(ctx, server, paths, limit, receive); err != nil {
 			for _, path := range paths {
 				receive(path, nil, err)
 			}
@@ -120,9 +120,9 @@ func mostUsefulError(errs []error) error {
 	return errs[0]
 }
 
-// askServer downloads files from one server, unless that server has already failed maxFaults times. If it
+// fetchFromServer downloads files from one server, unless that server has already failed maxFaults times. If it
 // returns an error, it has not called each.
-func (m *mirror) askServer(ctx context.Context, server string, paths []string, limit int64, each receiver) error {
+func (m *mirror) fetchFromServer(ctx context.Context, server string, paths []string, limit int64, each receiver) error {
 	if faults := m.faults[server]; len(faults) >= maxFaults {
 		return fmt.Errorf("not tried, because other files failed, such as: %s", faults[0].Error())
 	}

@@ -51,9 +51,9 @@ var curlEscape = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace
 
 // withCurl returns the [downloader] without an XferCommand. pacman uses curl's library, so proxies,
 // .netrc, certificate authorities and protocols are the same.
-func withCurl(patient bool) downloader {
+func withCurl(noTimeout bool) downloader {
 	options := curlConfig
-	if !patient {
+	if !noTimeout {
 		options += curlStallConfig
 	}
 	return func(ctx context.Context, transfers []*transfer, limit int64) { runCurl(ctx, options, transfers, limit) }
