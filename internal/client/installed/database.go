@@ -34,8 +34,9 @@ var databases = []struct {
 	{pacmanDatabase, readPacman},
 }
 
-// Read lists the packages of the system in a directory, usually "/". It reads the databases of
-// all package managers, because a system can have several. No package at all is [failure.Usage].
+// Read lists the packages of the system whose root directory is root, usually "/". It reads
+// the databases of dpkg and pacman, because a system can have both. If there are no
+// packages, the error is [failure.Usage].
 func Read(root string) (System, error) {
 	root, err := filepath.Abs(root)
 	if err != nil {
@@ -57,7 +58,8 @@ func Read(root string) (System, error) {
 	return System{all, root}, nil
 }
 
-// ReadDpkg lists the packages in a status file of dpkg. No package at all is [failure.Usage].
+// ReadDpkg lists the packages in a status file of dpkg. If there are none, the error is
+// [failure.Usage].
 func ReadDpkg(file string) (System, error) {
 	found, err := readDpkg(file)
 	if err == nil && len(found) == 0 {
@@ -69,7 +71,8 @@ func ReadDpkg(file string) (System, error) {
 // maxDpkgStatus bounds the status file of dpkg, in bytes. A list of all of Debian has a fifth of that.
 const maxDpkgStatus = 256 << 20
 
-// readDpkg reads the status file of dpkg, which also has packages that were removed.
+// readDpkg returns the installed packages in dpkg's status file. It skips the entries of
+// removed and half-installed packages.
 func readDpkg(file string) ([]Package, error) {
 	text, err := userfile.ReadSaved(file, maxDpkgStatus)
 	if err != nil {

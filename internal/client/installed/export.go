@@ -29,13 +29,15 @@ type Export struct {
 	Data []byte
 	// Dashboard is the URL of the dashboard, for links. It may be empty.
 	Dashboard string
-	// Approved are the files that are signed by approval. They are in no export, so a file has none.
+	// Approved are the files that are signed by approval. The export does not contain them,
+	// so Approved is empty if the export was read from a file.
 	Approved []query.ApprovedFile
 }
 
-// LoadExport reads an export from a file. If file is "", it downloads from the dashboard at a URL
-// the export of a suite, or of all suites for "", which has at least these packages, and the
-// list of approved files.
+// LoadExport reads an export from file. If file is "", it downloads the export and the list
+// of approved files from the URL dashboard instead. The download covers suite, or all
+// suites if that is "". If packages has a single item, only the packages of that name are
+// downloaded.
 func LoadExport(ctx context.Context, file, dashboard, suite string, packages []Package) (Export, error) {
 	if file != "" {
 		data, err := userfile.ReadSaved(file, query.MaxExport)
@@ -63,7 +65,8 @@ func LoadExport(ctx context.Context, file, dashboard, suite string, packages []P
 	return Export{d.String(), data, dashboard, approved}, err
 }
 
-// page returns the URL of the page of a release or an approval, or nothing.
+// page returns the dashboard URL of a release or an approval, or "" if the dashboard or id
+// is unknown.
 func (x Export) page(kind string, id attest.Digest) string {
 	base, err := url.Parse(x.Dashboard)
 	if err != nil || base.Host == "" || id.IsZero() {
@@ -73,7 +76,7 @@ func (x Export) page(kind string, id attest.Digest) string {
 	return base.JoinPath(kind, id.String()).String()
 }
 
-// exportEntry is a package in an export, which has more members.
+// exportEntry holds the fields of an export's package entry that this package uses.
 type exportEntry struct {
 	Name         string        `json:"name"`
 	Version      string        `json:"version"`
@@ -105,7 +108,8 @@ func (e exportEntry) status() Status {
 	return Decided
 }
 
-// comparison says whether two builds agree on a package that is signed or will be signed.
+// comparison returns e.Comparison if it is a known value and the package is signed or
+// decided, and otherwise "".
 func (e exportEntry) comparison() standing.Comparison {
 	inForce := e.status() == Signed || e.status() == Decided
 	if !inForce || !slices.Contains(comparisons, e.Comparison) {

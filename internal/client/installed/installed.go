@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// Status is what is known about a version of a package.
+// Status is the rebuild status of a package version.
 type Status string
 
 // The statuses.
@@ -34,7 +34,8 @@ const (
 var (
 	// Statuses are all statuses, the most urgent one last.
 	Statuses = []Status{Signed, Decided, NotRebuilt, Approved, Differs, Stolen, Withdrawn}
-	// precedence decides for a version that is in several suites: the later status wins.
+	// precedence ranks the statuses of a version that is in several suites: the later
+	// status wins.
 	precedence = []Status{NotRebuilt, Approved, Differs, Stolen, Decided, Signed, Withdrawn}
 	// comparisons decides among releases of the same status: the later comparison wins.
 	comparisons = []standing.Comparison{standing.BuiltOnce, standing.Reproduced, standing.NotReproduced}
@@ -57,19 +58,20 @@ func ParseStatus(text string) (Status, error) {
 	return s, nil
 }
 
-// Package is an installed package. [Compare] sets the members from Status on.
+// Package is an installed package. [Compare] sets Status and the exported fields after it.
 type Package struct {
 	Name         string        `json:"name"`
 	Version      string        `json:"version"`
 	Architecture string        `json:"architecture"`
 	Status       Status        `json:"status"`
 	Insecure     bool          `json:"insecure,omitzero"` // the policy of the release is marked so
-	Release      attest.Digest `json:"release,omitzero"`  // for NotRebuilt: one that ended without a result
+	Release      attest.Digest `json:"release,omitzero"`  // for NotRebuilt: a release that ended without a result
 	URL          string        `json:"url,omitzero"`      // of the page of the release, or else of the approval
-	// Comparison says whether two builds agree, for Signed and Decided. Older dashboards do not tell.
+	// Comparison reports whether two builds agree. It is set for Signed and Decided, except
+	// by older dashboards.
 	Comparison standing.Comparison `json:"comparison,omitzero"`
-	// Approval is the id of an approval of a file of this version, whatever the status. Ground says how
-	// many approved it, such as "approved by 2 of 3, not rebuilt".
+	// Approval is the id of an approval of a file of this version, regardless of Status.
+	// Ground describes that approval, such as "approved by 2 of 3, not rebuilt".
 	Approval attest.Digest `json:"approval,omitzero"`
 	Ground   string        `json:"ground,omitzero"`
 	// Other is the newest version that was rebuilt, if the installed one was not.
@@ -88,10 +90,11 @@ type Report struct {
 	Installed int            `json:"installed"`          // number of packages
 	Counts    map[Status]int `json:"counts"`             // Decided, Approved, Stolen and Withdrawn only if they occur
 	Insecure  map[Status]int `json:"insecure,omitempty"` // how many of these are marked insecure
-	Packages  []Package      `json:"packages"`           // those that need attention first
+	Packages  []Package      `json:"packages"`           // the most urgent status first
 	// Comparisons counts the signed and decided packages by their comparison.
 	Comparisons map[standing.Comparison]int `json:"comparisons,omitempty"`
-	// Unrelated says that the export has no result for any version of any installed package.
+	// Unrelated is true if the export has no result for any version of any installed
+	// package.
 	Unrelated bool `json:"-"`
 }
 
@@ -142,7 +145,9 @@ func (p *Package) hasVersion(version string) bool {
 	return version == p.Version || version == p.fileVersion
 }
 
-// applyEntry records what is known about the installed version, or about the newest other one.
+// applyEntry updates p from e, an entry of the export for the same package. If e is for the
+// installed version, it replaces the status if it ranks higher. Otherwise it may set
+// p.Other.
 func (p *Package) applyEntry(e exportEntry) {
 	status := e.status()
 	if !p.hasVersion(e.Version) {

@@ -16,8 +16,8 @@ import (
 // maxLinks is how many symbolic links are followed in one path, as in Linux.
 const maxLinks = 40
 
-// owners returns the packages that have installed a file. For a symbolic link these are also the
-// packages of what it leads to, since that is what runs.
+// owners returns the packages that have installed the file at the path arg. For a symlink
+// it also returns the owners of its targets, since the target is the code that runs.
 func (s System) owners(arg string) ([]Package, error) {
 	if s.root == "" {
 		return nil, failure.Usagef("%s: a status file does not list the files of packages; name the package, or use --root", arg)
@@ -50,8 +50,8 @@ func (s System) owners(arg string) ([]Package, error) {
 	return found, nil
 }
 
-// pathInSystem returns a path as the system itself names it: /mnt/bin/ls and /bin/ls are the same file
-// of the system in /mnt.
+// pathInSystem converts file to an absolute path relative to the system's root. For a
+// system in /mnt, both /mnt/bin/ls and /bin/ls become /bin/ls.
 func (s System) pathInSystem(file string) (string, error) {
 	file, err := filepath.Abs(file)
 	if err != nil {
@@ -80,13 +80,13 @@ func (s System) symlinkChain(file string) []string {
 	return chain
 }
 
-// resolveDir returns the path of a file without symbolic links in its directory.
+// resolveDir resolves the symlinks in the directory of file, but not in its last element.
 func (s System) resolveDir(file string) string {
 	return filepath.Join(s.resolve(filepath.Dir(file)), filepath.Base(file))
 }
 
-// resolve is [filepath.EvalSymlinks] as the system itself would do it: an absolute link leads to
-// its own root. What does not exist is kept as it is.
+// resolve is like [filepath.EvalSymlinks], but treats s.root as the root directory.
+// Elements that do not exist are kept unchanged.
 func (s System) resolve(file string) string {
 	done := "/"
 	rest := strings.Split(file, "/")
@@ -120,7 +120,8 @@ func (s System) diversions() (map[string]diversion, error) {
 	return all, err
 }
 
-// filesOf returns the absolute paths of what a package has installed.
+// filesOf returns the absolute paths of the files that p has installed, with dpkg's
+// diversions applied.
 func (s System) filesOf(p Package, diverted map[string]diversion) ([]string, error) {
 	if p.kind == packaging.Pacman {
 		lines, err := s.readLines(filepath.Join(pacmanDatabase, p.record, "files"))
@@ -148,7 +149,7 @@ func pacmanFiles(lines []string) (files []string) {
 	return files
 }
 
-// readLines reads a file of the system. A missing one has none.
+// readLines returns the lines of a file below s.root, or nil if the file does not exist.
 func (s System) readLines(file string) ([]string, error) {
 	data, err := os.ReadFile(filepath.Join(s.root, file))
 	if errors.Is(err, fs.ErrNotExist) {

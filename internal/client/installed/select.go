@@ -14,10 +14,10 @@ import (
 	"github.com/reprosign/reprosign/internal/format/purl"
 )
 
-// Select returns the packages that arguments name, each once, or all if there is no argument. An
-// argument is NAME[:ARCH][=VERSION], a package URL, or a path with a slash. NAME may be a shell
-// pattern, or name a source. An argument that names nothing is [failure.Usage]. warn is told what
-// could not be checked of a package URL.
+// Select returns the packages that args name, each once, or all packages if args is empty.
+// An argument is NAME[:ARCH][=VERSION], a package URL, or a path with a slash. NAME may be
+// a shell pattern, or name a source. If an argument matches nothing, the error is
+// [failure.Usage]. warn is called if parts of a package URL could not be checked.
 func (s System) Select(args []string, warn func(format string, args ...any)) ([]Package, error) {
 	if len(args) == 0 {
 		return s.Packages, nil
@@ -48,7 +48,7 @@ func (s System) where(is func(Package) bool) []Package {
 	return slices.DeleteFunc(slices.Clone(s.Packages), func(p Package) bool { return !is(p) })
 }
 
-// selector describes packages. Empty members fit all.
+// selector selects packages. An empty field matches any value.
 type selector struct{ name, source, architecture, version, kind string }
 
 func parseName(arg string) (w selector) {
@@ -67,7 +67,8 @@ func (s selector) matches(p Package) bool {
 		slices.Contains([]string{"", p.Version, p.fileVersion}, s.version) && slices.Contains([]string{"", p.kind}, s.kind)
 }
 
-// named returns the packages that fit. If no package has the name, named treats it as a source's name.
+// named returns the packages that match w. If no package has the name, named treats it as a
+// source's name. arg is the user's argument, for errors.
 func (s System) named(arg string, w selector) ([]Package, error) {
 	if w.name == "" && w.source == "" {
 		return nil, failure.Usagef("%q contains no package name", arg)
@@ -98,7 +99,8 @@ func (s System) ofURL(arg string, warn func(format string, args ...any)) ([]Pack
 	if err != nil {
 		return nil, failure.Usagef("%s: %w", arg, err)
 	}
-	// Package managers do not record where a package comes from, so the system stands for that.
+	// Package managers do not record where a package comes from, so assume that it is from
+	// the system's distribution.
 	fields := s.osRelease()
 	system := purl.Archive{Archive: policy.Archive{Name: fields["ID"]}, Codename: fields["VERSION_CODENAME"], Version: fields["VERSION_ID"]}
 	own := u

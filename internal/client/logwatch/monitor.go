@@ -83,7 +83,8 @@ func MonitorOnce(ctx context.Context, s settings.Monitor, report func(monitor.Pa
 		"anything unreachable was not checked; check the address and the network, and run the command again")
 }
 
-// CheckMonitor reports whether a monitor could start, and read all that it watches.
+// CheckMonitor reports to c whether a monitor could start with s, and could read the logs,
+// signers and indexes that it watches.
 func CheckMonitor(ctx context.Context, c *program.Checkup, s settings.Monitor) {
 	m, err := monitorConfig(s)
 	if !c.Report("settings", "complete", err) {
@@ -157,7 +158,8 @@ func monitorConfig(s settings.Monitor) (monitor.Config, error) {
 	return c, nil
 }
 
-// namedSource keeps its name, under which the monitor remembers a log, when its URL changes.
+// namedSource is a [monitor.Source] with a fixed name. The monitor stores a log's state
+// under that name, so the state survives a change of the URL.
 type namedSource struct {
 	monitor.Source
 

@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// shownFor is how long an alarm about something that happened is a finding. Nothing else ends it.
+// shownFor is how long an alarm about a past event stays among the findings. Nothing else
+// clears such an alarm.
 var shownFor = map[health.Level]time.Duration{health.Warning: 24 * time.Hour, health.Problem: 7 * 24 * time.Hour}
 
 // Findings returns the alarms of a monitor, the newest of each kind. The monitor need not run.
@@ -49,7 +50,8 @@ func findingsOf(state string, l settings.WatchedLog, now time.Time) ([]health.Fi
 	return findings, err
 }
 
-// levelOf returns a warning for what ends soon, or may be what the admins intended.
+// levelOf returns the level of an alarm. Upcoming expiries, and changes that the admins may
+// have intended, are only warnings.
 func levelOf(kind monitor.Kind) health.Level {
 	switch kind {
 	case monitor.PolicyExpires, monitor.KeyExpires, monitor.ExemptionEnds, monitor.LooserIndex, monitor.NextLog, monitor.UnexpectedPolicy:
@@ -59,10 +61,11 @@ func levelOf(kind monitor.Kind) health.Level {
 	}
 }
 
-// reportAlarms tells the installation that has invited a monitor of its alarms, until ctx ends.
-// Whatever that bus does, it must not stop the monitor.
+// reportAlarms reports the monitor's alarms over the bus of the installation that has
+// invited it, until ctx ends. It returns no error, because a failure of that bus must not
+// stop the monitor.
 func reportAlarms(ctx context.Context, s settings.Monitor, log *slog.Logger) {
-	s.Logs = s.Logs[:1] // the others are not its business
+	s.Logs = s.Logs[:1] // do not disclose the alarms of other logs
 	config := bus.Config{
 		URL: s.NATS.URL, CAFile: s.NATS.CA, SeedFile: s.NATS.Seed, Identity: bus.Identity{Role: bus.RoleMonitor, Name: s.Name},
 		Logger: log, Connecting: func(error) {},

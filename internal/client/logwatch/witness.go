@@ -68,7 +68,8 @@ func RunWitness(ctx context.Context, s settings.Witness) error {
 	})
 }
 
-// CheckWitness reports whether a witness could start. It may be running already.
+// CheckWitness reports to c whether a witness could start with s. It is not an error if the
+// witness is already running.
 func CheckWitness(_ context.Context, c *program.Checkup, s settings.Witness) {
 	if !c.Report("settings", "complete", checkRequired(s)) {
 		return

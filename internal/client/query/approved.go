@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// A list of approvals is read in at most maxApprovedParts parts of the longest length.
+// A list of approvals is read in at most maxApprovedParts pages. approvedPart is the page
+// size.
 const (
 	approvedPart     = "200"
 	maxApprovedParts = 500
@@ -25,8 +26,8 @@ type ApprovedFile struct {
 	Insecure bool          `json:"insecure"`
 }
 
-// ApprovedFiles returns the approved files of a suite, or of all suites for "", newest first. A
-// dashboard from before signatures by approval has none.
+// ApprovedFiles returns the approved files of suite, or of all suites if that is "", newest
+// first. It returns nil if the dashboard is too old to list approvals.
 func (d Dashboard) ApprovedFiles(ctx context.Context, suite string) (all []ApprovedFile, _ error) {
 	next := "?" + url.Values{"kind": {string(attest.ApprovedFile)}, "suite": {suite}, "limit": {approvedPart}}.Encode()
 	for range maxApprovedParts {

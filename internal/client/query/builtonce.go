@@ -11,8 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
-// findBuiltOnce names the decided files on which no two builds agree. It verifies nothing, so its
-// result is only good for a warning: no command calls the other files reproduced.
+// findBuiltOnce sets d.BuiltOnce to the decided files on which no two builds agree. It
+// verifies nothing, so its result is only suitable for a warning: no command reports the
+// remaining files as reproduced.
 func (d *Release) findBuiltOnce(ctx context.Context, conn *bus.Conn, request attest.Request) {
 	operators := map[string]bool{}
 	for _, v := range d.Votes {

@@ -15,13 +15,14 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// Limits of downloads. A round asks one server for several files, which are stored until it ends.
+// Limits of downloads. A round downloads several files from one server, and keeps them on
+// disk until it ends.
 const (
 	parallel     = 8 // files at a time
 	roundFiles   = 100
 	roundTimeout = 2 * time.Minute
 	smallFile    = 512 << 10 // bytes; a larger file gets a round of its own
-	maxFaults    = 3         // after which a server is not asked again, as in pacman
+	maxFaults    = 3         // faults after which a server is skipped, as in pacman
 )
 
 var (
@@ -40,7 +41,7 @@ type transfer struct {
 // downloader writes the file of each transfer, or sets its error. It stops a file soon after limit bytes.
 type downloader func(ctx context.Context, transfers []*transfer, limit int64)
 
-// receiver gets a file, or the reason why there is none.
+// receiver is called with the content of a downloaded file, or with the error.
 type receiver = func(path string, data []byte, err error)
 
 // mirror implements [installcheck.Mirror] with the Server lines of a repository.
@@ -76,7 +77,8 @@ func (m *mirror) Fetch(ctx context.Context, paths []string, limit int64, each re
 	}
 }
 
-// fetchFromServers asks each server in turn for the files that the earlier servers did not deliver.
+// fetchFromServers downloads paths, and calls each once for every path. It tries the
+// servers in order, each for the files that the earlier servers did not deliver.
 func (m *mirror) fetchFromServers(ctx context.Context, paths []string, limit int64, each receiver) {
 	errs := map[string][]error{}
 	for _, server := range m.servers {
@@ -104,8 +106,8 @@ func (m *mirror) fetchFromServers(ctx context.Context, paths []string, limit int
 	}
 }
 
-// mostUsefulError chooses which server's error to show. It prefers an answer about the file, because a long
-// list of mirrors always contains a server that is down.
+// mostUsefulError chooses which server's error to show. It prefers an error about the file
+// itself, because a long list of mirrors usually contains a server that is down.
 func mostUsefulError(errs []error) error {
 	if len(errs) == 0 {
 		return errNoServer
@@ -141,7 +143,8 @@ func (m *mirror) fetchFromServer(ctx context.Context, server string, paths []str
 	ctx, cancel := context.WithTimeoutCause(ctx, roundTimeout, errTimeout)
 	defer cancel()
 	m.download(ctx, transfers, limit)
-	// An XferCommand does not say why it has failed, and a full disk must not pass for a server that is down.
+	// An XferCommand does not report why it has failed, and a full disk must not be
+	// mistaken for a server that is down.
 	if slices.ContainsFunc(transfers, func(t *transfer) bool { return t.err != nil }) {
 		if err := installcheck.CheckRoom(dir); err != nil {
 			return err

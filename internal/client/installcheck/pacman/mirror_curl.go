@@ -49,8 +49,9 @@ const (
 
 var curlEscape = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace
 
-// withCurl returns the [downloader] without an XferCommand. pacman uses curl's library, so proxies,
-// .netrc, certificate authorities and protocols are the same.
+// withCurl returns the [downloader] that is used if there is no XferCommand. pacman uses
+// curl's library, so proxies, .netrc, certificate authorities and protocols are the same.
+// noTimeout corresponds to DisableDownloadTimeout.
 func withCurl(noTimeout bool) downloader {
 	options := curlConfig
 	if !noTimeout {

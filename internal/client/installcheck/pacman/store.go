@@ -117,7 +117,8 @@ func (s *store) Upcoming(ctx context.Context) []installcheck.Version {
 	})
 }
 
-// upgrades returns what pacman -Su would install. If pacman finds no way to upgrade, it downloads nothing either.
+// upgrades returns the versions that pacman -Su would install. It ignores errors: if pacman
+// cannot plan an upgrade, it downloads nothing either.
 func (s *store) upgrades(ctx context.Context) (versions []installcheck.Version) {
 	out, _ := s.line.query(ctx, "pacman", "-Su", "--noconfirm", "--print-format", "%n %v", "--dbpath", s.dbPath)
 	for line := range strings.Lines(out) {

@@ -27,11 +27,11 @@ type transaction struct {
 	*store
 
 	targets map[string]bool                  // the names that pacman is about to install
-	entries map[string]map[string]entry      // what targetEntries has read, by the path of the database
+	entries map[string]map[string]entry      // caches targetEntries, by the path of the database
 	origins map[*installcheck.Package]string // the repository of each package that Packages has returned
 }
 
-// entry is what a database says about a package.
+// entry is a package's entry in a database.
 type entry struct {
 	repoindex.Entry
 

@@ -87,8 +87,8 @@ func (t *transaction) refuseAllOf(ctx context.Context, x *installcheck.Index, un
 	return packages
 }
 
-// listedForPacman returns the names of the transaction that pacman finds in a repository. If pacman does
-// not say, it returns all names with the reason.
+// listedForPacman returns those names of the transaction that pacman finds in repository.
+// If pacman fails, it returns all names together with the error.
 func (t *transaction) listedForPacman(ctx context.Context, repository string) ([]string, error) {
 	names := slices.Sorted(maps.Keys(t.targets))
 	tool := process.Tool{Program: "pacman", Args: []string{"-Slq", "--config", standardInput, "--dbpath", t.dbPath}}
