@@ -19,7 +19,7 @@ import (
 
 // document is a file that reprosign wrote about something else. Nothing in it is verified.
 type document struct {
-	what string        // for people, such as "a signature"
+	kind string        // for people, such as "a signature"
 	id   attest.Digest // that it names; zero if it is damaged
 	item *bus.Item     // if the file says enough, without a coordinator
 }
@@ -60,13 +60,13 @@ func readDocument(f io.ReaderAt) (*document, error) {
 func parseJSON(saved []byte) *document {
 	data, _ := userfile.CanonicalJSON(saved) // after an error nothing below parses
 	if f, err := evidencefile.Parse(data); err == nil {
-		return aboutEvidence(f)
+		return documentOfEvidence(f)
 	}
 	if bytes.Contains(saved, []byte(`"application/vnd.reprosign.`)) {
-		return &document{what: "a policy, a trust file or unreadable evidence"}
+		return &document{kind: "a policy, a trust file or unreadable evidence"}
 	}
 	if e, err := attest.ParseEnvelope(data); err == nil {
-		return aboutStatement(e)
+		return documentOfStatement(e)
 	}
 	var other struct {
 		Envelope *attest.Envelope `json:"dsseEnvelope"`
@@ -78,33 +78,33 @@ func parseJSON(saved []byte) *document {
 	_ = json.Unmarshal(data, &other) // what it does not set names nothing
 	switch {
 	case other.Envelope != nil:
-		return aboutStatement(other.Envelope)
+		return documentOfStatement(other.Envelope)
 	case strings.HasPrefix(other.Schema, "reprosign"):
-		return &document{what: "output of reprosign", id: cmp.Or(other.Release, other.Approval, other.Request)}
+		return &document{kind: "output of reprosign", id: cmp.Or(other.Release, other.Approval, other.Request)}
 	}
 	return nil
 }
 
-func aboutEvidence(f *evidencefile.File) *document {
-	d := &document{what: "evidence", id: f.Decision}
+func documentOfEvidence(f *evidencefile.File) *document {
+	d := &document{kind: "evidence", id: f.Decision}
 	switch {
 	case f.Release != nil:
 		d.item = &bus.Item{Kind: bus.ItemRelease, ID: f.Release.Opening.Digest()}
 	case f.Approved != nil:
 		if e, err := f.Approved.Approval(); err == nil {
-			d.item = aboutStatement(e).item
+			d.item = documentOfStatement(e).item
 		}
 	}
 	return d
 }
 
-// aboutStatement knows an approval by itself, since it may not be submitted yet.
-func aboutStatement(e *attest.Envelope) *document {
+// documentOfStatement knows an approval by itself, since it may not be submitted yet.
+func documentOfStatement(e *attest.Envelope) *document {
 	a, err := attest.ParseSigningApproval(e.Payload)
 	if err != nil {
-		return &document{what: "a statement", id: e.Digest()}
+		return &document{kind: "a statement", id: e.Digest()}
 	}
-	return &document{what: "an approval", id: e.Digest(), item: &bus.Item{
+	return &document{kind: "an approval", id: e.Digest(), item: &bus.Item{
 		Kind: bus.ItemApproval, ID: e.Digest(), File: a.SHA256, Title: a.Subject(), Suite: a.Suite, Source: a.Source, At: a.At,
 		State: "not known to the coordinator",
 	}}
@@ -127,7 +127,7 @@ func parseArmored(data []byte) *document {
 // parseSignature reads binary OpenPGP signatures, or one for Secure Boot.
 func parseSignature(data []byte) *document {
 	if id, err := (evidence.Signature{Kind: attest.Authenticode, Signature: data}).Decision(); err == nil {
-		return &document{what: "a signature", id: id}
+		return &document{kind: "a signature", id: id}
 	}
 	packets, err := openpgp.SplitSignatures(data)
 	if err != nil || len(packets) == 0 {
@@ -140,7 +140,7 @@ func parseSignature(data []byte) *document {
 	for _, n := range s.Notations {
 		_, digest, _ := strings.Cut(n.Value, " ")
 		if id, err := attest.ParseDigest(digest); err == nil && n.Name == evidence.NotationEvidence {
-			return &document{what: "a signature", id: id}
+			return &document{kind: "a signature", id: id}
 		}
 	}
 	return nil

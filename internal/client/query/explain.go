@@ -129,7 +129,7 @@ func (x *Explanation) findWithdrawals(ctx context.Context, conn *bus.Conn, t Tar
 // findUndecided notes the exemptions of a file, and returns the release that has signed another file
 // of its name, or else the newest release of the source that its metadata names, or nil.
 func (x *Explanation) findUndecided(ctx context.Context, conn *bus.Conn, t Target) (*bus.ReleaseStatus, error) {
-	d, err := describe(t.File)
+	d, err := readMetadata(t.File)
 	if err != nil {
 		return nil, err
 	}
@@ -183,8 +183,8 @@ func NewestOf(ctx context.Context, conn *bus.Conn, source string) (*bus.ReleaseS
 	return reply.Release, err
 }
 
-// describe returns the metadata of a package file, and the zero value for "".
-func describe(file string) (packaging.Description, error) {
+// readMetadata returns the metadata of a package file, and the zero value for "".
+func readMetadata(file string) (packaging.Description, error) {
 	if file == "" {
 		return packaging.Description{}, nil
 	}

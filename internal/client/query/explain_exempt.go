@@ -36,7 +36,7 @@ func (x *Explanation) findFileExemption(ctx context.Context, conn *bus.Conn, t T
 	}
 	period, err := conn.Exemption(ctx, t.Digest)
 	if period == nil {
-		return unlessUnanswerable(err)
+		return ignoreUnknown(err)
 	}
 	e := x.addExemption("", period.Until)
 	if e.Ended {
@@ -54,7 +54,7 @@ func (x *Explanation) findNameExemptions(ctx context.Context, conn *bus.Conn, na
 	}
 	reply, err := conn.Status(ctx, bus.StatusRequest{ExemptName: name})
 	if err != nil {
-		return unlessUnanswerable(err)
+		return ignoreUnknown(err)
 	}
 	for _, in := range reply.ExemptIn {
 		e := x.addExemption(in.Suite, in.Until)
@@ -69,8 +69,8 @@ func (x *Explanation) findNameExemptions(ctx context.Context, conn *bus.Conn, na
 	return nil
 }
 
-// unlessUnanswerable drops the error of a coordinator that knows nothing, or is too old for the question.
-func unlessUnanswerable(err error) error {
+// ignoreUnknown drops the error of a coordinator that knows nothing, or is too old for the question.
+func ignoreUnknown(err error) error {
 	kind := bus.KindOf(err)
 	if kind == bus.KindInvalid || kind == bus.KindNotFound {
 		return nil

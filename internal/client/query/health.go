@@ -22,7 +22,7 @@ const healthPause = 5 * time.Second
 // ignored: older coordinators refuse the question, and the command reports an unavailable one.
 func WatchHealth(ctx context.Context, conn *bus.Conn, notify func(health.Finding)) (stop func()) {
 	reported := map[string]bool{}
-	ask := func(ctx context.Context) (answered bool) {
+	poll := func(ctx context.Context) (answered bool) {
 		h, err := conn.Health(ctx, bus.HealthRequest{})
 		answered = err == nil || bus.KindOf(err) == bus.KindInvalid
 		for _, f := range h.Findings {
@@ -34,19 +34,19 @@ func WatchHealth(ctx context.Context, conn *bus.Conn, notify func(health.Finding
 		}
 		return answered
 	}
-	answered := ask(ctx)
+	answered := poll(ctx)
 	watching, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		for retry.Sleep(watching, healthPause) == nil {
-			answered = ask(watching) || answered
+			answered = poll(watching) || answered
 		}
 	})
 	return func() {
 		cancel()
 		watcher.Wait()
 		if !answered && conn.Connected() { // the coordinator may have started since
-			ask(ctx)
+			poll(ctx)
 		}
 	}
 }
@@ -73,10 +73,10 @@ const (
 // MissingAgents warns of agents that releases wait for, and that are missing or stopped. The zero
 // value is ready, and it is safe for concurrent use.
 type MissingAgents struct {
-	mu       sync.Mutex
-	asked    time.Time
-	findings []health.Finding
-	reported []string
+	mu        sync.Mutex
+	queriedAt time.Time
+	findings  []health.Finding
+	reported  []string
 }
 
 // Warn calls warn for the missing agents that a release waits for, once for each agent.
@@ -86,11 +86,11 @@ func (m *MissingAgents) Warn(ctx context.Context, conn *bus.Conn, r *bus.Release
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if time.Since(m.asked) >= agentsPause {
+	if time.Since(m.queriedAt) >= agentsPause {
 		ctx, cancel := context.WithTimeout(ctx, agentsTimeout)
 		defer cancel()
 		h, _ := conn.Health(ctx, bus.HealthRequest{}) // older coordinators refuse the question
-		m.asked = time.Now()
+		m.queriedAt = time.Now()
 		m.findings = h.Findings
 	}
 	for _, f := range m.findings {

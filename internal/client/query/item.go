@@ -62,22 +62,22 @@ func (t Target) identify(ctx context.Context, s Searcher) (Target, error) {
 	if t.isRelease || !t.MayBeRelease() {
 		return t, nil
 	}
-	items, err := withID(ctx, s, t.Digest)
+	items, err := itemsWithID(ctx, s, t.Digest)
 	if err != nil || len(items) == 0 {
 		return t, err
 	}
-	return t.oneOf(items)
+	return t.targetOfItems(items)
 }
 
-// withID returns the items that have a digest as one of their ids, and not as their file.
-func withID(ctx context.Context, s Searcher, id attest.Digest) ([]bus.Item, error) {
+// itemsWithID returns the items that have a digest as one of their ids, and not as their file.
+func itemsWithID(ctx context.Context, s Searcher, id attest.Digest) ([]bus.Item, error) {
 	items, err := Items(ctx, s, id.String())
 	return slices.DeleteFunc(items, func(item bus.Item) bool { return item.File == id }), err
 }
 
 func (t Target) identifyDocument(ctx context.Context, s Searcher) (Target, error) {
 	d := t.document
-	items, err := withID(ctx, s, d.id)
+	items, err := itemsWithID(ctx, s, d.id)
 	if err != nil {
 		return t, err
 	}
@@ -90,15 +90,15 @@ func (t Target) identifyDocument(ctx context.Context, s Searcher) (Target, error
 	case err != nil:
 		return t, err
 	case known && len(items) > 0:
-		return t, failure.Advise(failure.Usagef("%s is %s, and is also itself a file that was built or approved", t.Given, d.what),
+		return t, failure.Advise(failure.Usagef("%s is %s, and is also itself a file that was built or approved", t.Given, d.kind),
 			"name %v for the file itself, or %v for the %s that it is about", t.Digest, items[0].ID, items[0].Kind)
 	case known:
 		return t, nil
 	case len(items) == 0:
-		return t, failure.Advise(fmt.Errorf("%s is %s, but the server knows no such release, index or approval", t.Given, d.what),
+		return t, failure.Advise(fmt.Errorf("%s is %s, but the server knows no such release, index or approval", t.Given, d.kind),
 			"name the signed file itself, or an id; to withdraw the bytes of %s, name %v with --only-file", t.Given, t.Digest)
 	}
-	return t.oneOf(items)
+	return t.targetOfItems(items)
 }
 
 func isKnownFile(ctx context.Context, s Searcher, sha256 attest.Digest) (bool, error) {
@@ -119,11 +119,11 @@ func (t Target) chooseItem(items []bus.Item, purpose Purpose) (Target, error) {
 	if prefix := t.query.Prefix; purpose == ToChange && prefix != "" && len(prefix) < search.ShortDigits {
 		return t, ambiguousItems(items, "%s is too short for this command, which requires %d digits", t.Given, search.ShortDigits)
 	}
-	return t.oneOf(items)
+	return t.targetOfItems(items)
 }
 
-// oneOf returns the target for the one release or file that items are about.
-func (t Target) oneOf(items []bus.Item) (Target, error) {
+// targetOfItems returns the target for the one release or file that items are about.
+func (t Target) targetOfItems(items []bus.Item) (Target, error) {
 	first := items[0]
 	if slices.ContainsFunc(items, func(other bus.Item) bool { return subjectOf(other) != subjectOf(first) }) {
 		return t, ambiguousItems(items, "%s has %d matches", t.Given, len(items))

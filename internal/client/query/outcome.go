@@ -13,8 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// pollComparison is the pause between two questions about a comparison that is expected.
-const pollComparison = time.Second
+// pollInterval is the pause between two questions about a comparison that is expected.
+const pollInterval = time.Second
 
 // ComparisonWait is how long a command that has waited for a release also waits for the comparison.
 // Comparing a small package takes seconds.
@@ -64,7 +64,7 @@ func (q Inquiry) awaitDiagnosis(ctx context.Context, d *Release) error {
 			return nil
 		}
 		q.Waiting(d, "another rebuilder, whose build shows who differs")
-		if err := retry.Sleep(ctx, min(pollComparison, time.Until(q.Until))); err != nil {
+		if err := retry.Sleep(ctx, min(pollInterval, time.Until(q.Until))); err != nil {
 			return err
 		}
 	}
@@ -100,7 +100,7 @@ func (q Inquiry) Complete(ctx context.Context, d *Release) error {
 			return nil
 		}
 		q.Waiting(d, "the comparison of its files")
-		if err := retry.Sleep(ctx, min(pollComparison, left)); err != nil {
+		if err := retry.Sleep(ctx, min(pollInterval, left)); err != nil {
 			return err
 		}
 	}

@@ -29,10 +29,10 @@ const maxOthers = 3
 // URL, unless a file has that name. Such a target has no digest until [Target.Resolve].
 func ParseRelease(s string) (Target, error) {
 	q, err := search.Parse(s)
-	_, whole := userfile.ParseDigest(s)
-	_, missing := os.Lstat(s)
+	_, digestErr := userfile.ParseDigest(s)
+	_, statErr := os.Lstat(s)
 	switch {
-	case whole == nil || missing == nil || errors.Is(missing, fs.ErrPermission):
+	case digestErr == nil || statErr == nil || errors.Is(statErr, fs.ErrPermission):
 		return ParseTarget(s)
 	case errors.Is(err, search.ErrNoQuery) && shortID.MatchString(s):
 		return Target{}, failure.Usagef("%s is not a file, and an id must have at least %d digits", s, search.MinDigits)
@@ -170,12 +170,12 @@ func (t Target) search(ctx context.Context, s Searcher, purpose Purpose, bothPar
 			return nil, fmt.Errorf("%s: the server answered with another digest, %v", t.Given, m.Digest)
 		}
 		if purpose == ToChange || m.By == bus.MatchedOther {
-			note("%s is %s", t.Given, candidate(m))
+			note("%s is %s", t.Given, describeMatch(m))
 		}
 		if len(matches) > 1 {
 			t.Build = words.Plain(m.Part)
 		}
-		resolved = append(resolved, t.matching(m, purpose))
+		resolved = append(resolved, t.withMatch(m, purpose))
 	}
 	if purpose == ToShow && t.query.Version != "" {
 		t.mentionOthers(found.Matches, matches, note)
@@ -194,14 +194,14 @@ func (t Target) mentionOthers(all, chosen []bus.Match, note func(format string, 
 		}
 	}
 	for _, m := range others[:min(len(others), maxOthers)] {
-		note("%s also matches %s", t.Given, candidate(m))
+		note("%s also matches %s", t.Given, describeMatch(m))
 	}
 	if len(others) > maxOthers {
 		note("%s has further matches; reprosign list --source %s shows them", t.Given, words.Plain(others[maxOthers].Source))
 	}
 }
 
-func (t Target) matching(m bus.Match, purpose Purpose) Target {
+func (t Target) withMatch(m bus.Match, purpose Purpose) Target {
 	switch {
 	case m.Release.IsZero(), purpose != ToShow && (m.By == bus.MatchedFile || m.By == bus.MatchedOther):
 		t.Digest = m.Digest
@@ -256,22 +256,22 @@ func (t Target) choose(found bus.Found, purpose Purpose, bothParts bool) ([]bus.
 			"until a release is decided, it is found only by its id and by its source; reprosign list shows releases")
 	case bothParts && len(search.Distinct(matches, search.SameSource)) == 1:
 	case len(matches) > 1:
-		return nil, ambiguous(matches, "%s has %d matches", t.Given, len(matches))
+		return nil, ambiguousError(matches, "%s has %d matches", t.Given, len(matches))
 	case purpose != ToChange:
 	case q.Prefix != "" && len(q.Prefix) < search.ShortDigits:
-		return nil, ambiguous(matches, "%s is too short for this command, which requires %d digits", t.Given, search.ShortDigits)
+		return nil, ambiguousError(matches, "%s is too short for this command, which requires %d digits", t.Given, search.ShortDigits)
 	case q.Prefix == "" && q.Version == "":
-		return nil, ambiguous(matches, "%s has no version, which this command requires", t.Given)
+		return nil, ambiguousError(matches, "%s has no version, which this command requires", t.Given)
 	case found.More || matches[0].Doubtful:
-		return nil, ambiguous(matches, "it is not certain that %s means this release", t.Given)
+		return nil, ambiguousError(matches, "it is not certain that %s means this release", t.Given)
 	}
 	return matches, nil
 }
 
-func ambiguous(matches []bus.Match, format string, args ...any) error {
+func ambiguousError(matches []bus.Match, format string, args ...any) error {
 	err := failure.Advise(failure.Usagef(format, args...), "name the release that you mean by its id")
 	for _, m := range slices.Backward(matches[:min(len(matches), maxCandidates)]) { // the last advice is printed first
-		line := candidate(m)
+		line := describeMatch(m)
 		if m.Opened != 0 { // After submit --again, nothing else tells a person which release is which.
 			line += ", opened at " + m.Opened.String()
 		}
@@ -287,9 +287,9 @@ func withNotes(err error, notes []string) error {
 	return err
 }
 
-// candidate describes a match in one line. A digest that has matched is given in full, since
+// describeMatch describes a match in one line. A digest that has matched is given in full, since
 // another one may begin alike.
-func candidate(m bus.Match) string {
+func describeMatch(m bus.Match) string {
 	release := fmt.Sprintf("%s %s %s (%s)", m.Source, m.Version, m.Architecture, m.Suite)
 	if m.Part != "" {
 		release += ", build " + m.Part
