@@ -1,7 +1,9 @@
-// Package query finds, lists and explains releases, by asking a coordinator over the bus or a
-// [Dashboard] over HTTP. A [Target] is what a person names: an id, a file, NAME=VERSION or a package URL.
+// Package query finds, lists and explains releases, by querying a coordinator over the bus
+// or a [Dashboard] over HTTP. A [Target] is a user's argument: an id, a file, NAME=VERSION
+// or a package URL.
 //
-// It verifies nothing: the results are what the server says, without control characters.
+// The results are not verified: they are the server's data, with control characters
+// removed.
 package query
 
 import (
@@ -73,7 +75,8 @@ func (d Dashboard) Export(ctx context.Context, suite, name string) ([]byte, erro
 	return data, err
 }
 
-// get decodes a response, and ignores members that it does not know.
+// get fetches path, with at most limit bytes, and decodes the JSON response into into. It
+// ignores unknown members.
 func (d Dashboard) get(ctx context.Context, path string, limit int64, into any) error {
 	data, err := d.source.Get(ctx, path, limit)
 	if err != nil {
@@ -172,8 +175,9 @@ func (d Dashboard) X509Certificate(ctx context.Context, fingerprint string) ([]b
 	return d.source.Get(ctx, "certificates/"+fingerprint+".der", authenticode.MaxCertificate)
 }
 
-// LeafHash asks for the hash of an entry of the log. The error wraps [monitor.ErrMissing] if the log is
-// shorter. It reads no tile, because a cache may still have the tiles of a log that has ended.
+// LeafHash returns the hash of the log entry at index. The error wraps [monitor.ErrMissing]
+// if the log is shorter. It reads no tile, because a cache may still have the tiles of a
+// log that has ended.
 func (d Dashboard) LeafHash(ctx context.Context, index int64) (tlog.Hash, error) {
 	var entry struct {
 		Hash tlog.Hash `json:"hash"`

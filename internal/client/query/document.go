@@ -17,21 +17,24 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
-// document is a file that reprosign wrote about something else. Nothing in it is verified.
+// document is a file that reprosign wrote and that refers to a release or another item,
+// such as evidence or a signature. Nothing in it is verified.
 type document struct {
 	kind string        // for people, such as "a signature"
-	id   attest.Digest // that it names; zero if it is damaged
+	id   attest.Digest // the item, if it can be derived from the file alone
 	item *bus.Item     // if the file says enough, without a coordinator
 }
 
 const (
-	// headSize is enough to tell JSON and signed texts from other files.
+	// headSize is the number of bytes that suffice to distinguish JSON and signed texts
+	// from other files.
 	headSize = 64
 	// maxSignatureFile has room for the signatures of several certificates.
 	maxSignatureFile = 8 * openpgp.MaxSignature
 )
 
-// readDocument returns nil for other files. Of a large package or image it reads only the start.
+// readDocument parses f as a [document], and returns nil if it is another kind of file. Of
+// a large package or image, it reads only the start.
 func readDocument(f io.ReaderAt) (*document, error) {
 	head, err := io.ReadAll(io.NewSectionReader(f, 0, headSize))
 	if err != nil {
@@ -58,7 +61,7 @@ func readDocument(f io.ReaderAt) (*document, error) {
 
 // parseJSON reads evidence, a statement, a Sigstore bundle, or the output of a command.
 func parseJSON(saved []byte) *document {
-	data, _ := userfile.CanonicalJSON(saved) // after an error nothing below parses
+	data, _ := userfile.CanonicalJSON(saved) // after an error, all parsers below fail
 	if f, err := evidencefile.Parse(data); err == nil {
 		return documentOfEvidence(f)
 	}
@@ -75,7 +78,7 @@ func parseJSON(saved []byte) *document {
 		Approval attest.Digest    `json:"approval"`
 		Request  attest.Digest    `json:"request"`
 	}
-	_ = json.Unmarshal(data, &other) // what it does not set names nothing
+	_ = json.Unmarshal(data, &other) // after an error, the unset fields match no case below
 	switch {
 	case other.Envelope != nil:
 		return documentOfStatement(other.Envelope)
@@ -98,7 +101,8 @@ func documentOfEvidence(f *evidencefile.File) *document {
 	return d
 }
 
-// documentOfStatement knows an approval by itself, since it may not be submitted yet.
+// documentOfStatement returns the document for a signed statement. For an approval it also
+// builds the item, because the coordinator may not know the approval yet.
 func documentOfStatement(e *attest.Envelope) *document {
 	a, err := attest.ParseSigningApproval(e.Payload)
 	if err != nil {
@@ -110,7 +114,8 @@ func documentOfStatement(e *attest.Envelope) *document {
 	}}
 }
 
-// parseArmored reads a signature by itself, or at the end of an index or a Git tag.
+// parseArmored parses an armored signature that stands alone, or at the end of an index or
+// a Git tag.
 func parseArmored(data []byte) *document {
 	start := bytes.LastIndex(data, []byte("-----BEGIN PGP SIGNATURE-----"))
 	if start < 0 {
@@ -124,7 +129,8 @@ func parseArmored(data []byte) *document {
 	return parseSignature(packets)
 }
 
-// parseSignature reads binary OpenPGP signatures, or one for Secure Boot.
+// parseSignature parses binary OpenPGP signatures or an Authenticode signature. It returns
+// nil unless the signature refers to a decision.
 func parseSignature(data []byte) *document {
 	if id, err := (evidence.Signature{Kind: attest.Authenticode, Signature: data}).Decision(); err == nil {
 		return &document{kind: "a signature", id: id}

@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// Explanation is what is known about a package.
+// Explanation is the result of explaining a package or a release.
 type Explanation struct {
 	Target      string       `json:"target"`
 	Notes       []string     `json:"notes"`            // how the release was found
@@ -25,22 +25,24 @@ type Explanation struct {
 	Withdrawals []Withdrawal `json:"withdrawals"`
 	// Exemptions lists the file's exemptions and, if no decision covers the file, the exemptions of its package's name.
 	Exemptions []Exemption `json:"exemptions,omitempty"`
-	// Differences say why builds differ. They are nil until they are public.
+	// Differences describes why builds differ. It is nil until the embargo has ended.
 	Differences *bus.Differences `json:"differences,omitzero"`
 	Page        string           `json:"page,omitzero"` // URL of the release on the dashboard
-	// Diagnosis says who differs from whom, once that is public.
+	// Diagnosis describes which parties' builds differ, once that is public.
 	Diagnosis bus.Diagnosis `json:"diagnosis,omitzero"`
-	// NextStep is what a dashboard recommends for a release that ended unsigned.
+	// NextStep is the dashboard's advice for a release that ended unsigned.
 	NextStep string `json:"nextStep,omitzero"`
-	// Uncovered says that no decision covers the target. Release is then only related to it.
+	// Uncovered is true if no decision covers the target. Release is then only related to
+	// it.
 	Uncovered bool `json:"uncovered,omitzero"`
 	// DiffersFrom is the file of Release that was signed under the target's name, with other content.
 	DiffersFrom *Artifact `json:"differsFrom,omitzero"`
-	// Comparison says, for people, how the target differs from that file. The caller sets it.
+	// Comparison is a human-readable description of how the target differs from
+	// DiffersFrom. The caller sets it.
 	Comparison []string `json:"comparison,omitempty"`
 }
 
-// Withdrawal says who withdrew a release or a file.
+// Withdrawal describes who withdrew a release or a file, and why.
 type Withdrawal struct {
 	Role   string      `json:"role"`
 	By     string      `json:"by"`
@@ -52,8 +54,8 @@ func (x *Explanation) notef(format string, args ...any) {
 	x.Notes = append(x.Notes, words.Plain(fmt.Sprintf(format, args...)))
 }
 
-// ParseReleaseOrSource is [ParseRelease], but takes a name that no file has for the name of a
-// source package. Such a target has no digest.
+// ParseReleaseOrSource is like [ParseRelease], but treats s as the name of a source package
+// if no such file exists. Such a target has no digest.
 func ParseReleaseOrSource(s string) (Target, error) {
 	t, err := ParseRelease(s)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -62,8 +64,9 @@ func ParseReleaseOrSource(s string) (Target, error) {
 	return t, err
 }
 
-// Explain asks a coordinator about a target. If no decision covers it, it explains the newest
-// release of the target's source package.
+// Explain queries the coordinator for the release, withdrawals and exemptions of t. If no
+// decision covers t, it explains a related release, such as the newest release of its
+// source package.
 func (q Inquiry) Explain(ctx context.Context, t Target) (Explanation, error) {
 	x := Explanation{Target: words.Plain(t.Given)}
 	status, err := x.find(ctx, q.Conn, t)
@@ -83,7 +86,8 @@ func (q Inquiry) Explain(ctx context.Context, t Target) (Explanation, error) {
 	return x, err
 }
 
-// find returns the release that a target comes from, or nil, and notes its withdrawals.
+// find returns the release that t comes from, a related release, or nil. It adds the
+// withdrawals and exemptions of t to x.
 func (x *Explanation) find(ctx context.Context, conn *bus.Conn, t Target) (*bus.ReleaseStatus, error) {
 	if t.Digest.IsZero() {
 		return NewestOf(ctx, conn, t.Given)
@@ -126,8 +130,12 @@ func (x *Explanation) findWithdrawals(ctx context.Context, conn *bus.Conn, t Tar
 	return nil
 }
 
-// findUndecided notes the exemptions of a file, and returns the release that has signed another file
-// of its name, or else the newest release of the source that its metadata names, or nil.
+// findUndecided handles a file that no decision covers. It adds the file's exemptions to x,
+// and returns the first of these releases that exists, or nil:
+//
+//  1. a release that has signed another file of the same name;
+//  2. a release in which the file was claimed, but no rebuilder built it;
+//  3. the newest release of the source that the file's metadata names.
 func (x *Explanation) findUndecided(ctx context.Context, conn *bus.Conn, t Target) (*bus.ReleaseStatus, error) {
 	d, err := readMetadata(t.File)
 	if err != nil {
@@ -183,7 +191,7 @@ func NewestOf(ctx context.Context, conn *bus.Conn, source string) (*bus.ReleaseS
 	return reply.Release, err
 }
 
-// readMetadata returns the metadata of a package file, and the zero value for "".
+// readMetadata returns the metadata of a package file, or the zero value if file is "".
 func readMetadata(file string) (packaging.Description, error) {
 	if file == "" {
 		return packaging.Description{}, nil

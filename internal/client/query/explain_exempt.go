@@ -10,15 +10,15 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Exemption is the newest exemption of a file, or of its package's name in a suite. It is the
-// coordinator's word.
+// Exemption is the newest exemption of a file, or of its package's name in a suite, as the
+// coordinator reports it. It is not verified.
 type Exemption struct {
 	Suite string      `json:"suite,omitzero"` // only for an exemption by name
 	Until attest.Time `json:"until"`
 	Ended bool        `json:"ended"`
 }
 
-// IsExempt reports whether one of the exemptions lasts.
+// IsExempt reports whether any of the exemptions has not ended.
 func (x *Explanation) IsExempt() bool {
 	return slices.ContainsFunc(x.Exemptions, func(e Exemption) bool { return !e.Ended })
 }
@@ -29,7 +29,7 @@ func (x *Explanation) addExemption(suite string, until attest.Time) Exemption {
 	return e
 }
 
-// findFileExemption notes the exemption of the target's digest.
+// findFileExemption adds the exemption of t.Digest to x, if there is one.
 func (x *Explanation) findFileExemption(ctx context.Context, conn *bus.Conn, t Target) error {
 	if t.IsRelease() {
 		return nil
@@ -47,7 +47,8 @@ func (x *Explanation) findFileExemption(ctx context.Context, conn *bus.Conn, t T
 	return nil
 }
 
-// findNameExemptions notes the exemptions of a package's name, which may be empty.
+// findNameExemptions adds the exemptions of the package name to x. It does nothing if name
+// is empty.
 func (x *Explanation) findNameExemptions(ctx context.Context, conn *bus.Conn, name string) error {
 	if name == "" {
 		return nil
@@ -69,7 +70,8 @@ func (x *Explanation) findNameExemptions(ctx context.Context, conn *bus.Conn, na
 	return nil
 }
 
-// ignoreUnknown drops the error of a coordinator that knows nothing, or is too old for the question.
+// ignoreUnknown returns nil if err means that the coordinator has found nothing or is too
+// old for the request. Otherwise it returns err.
 func ignoreUnknown(err error) error {
 	kind := bus.KindOf(err)
 	if kind == bus.KindInvalid || kind == bus.KindNotFound {

@@ -18,7 +18,7 @@ import (
 const (
 	// maxNamesakePages bounds the search among the signed releases of one source, newest first.
 	maxNamesakePages = 20
-	// These bound what is taken from a list of checksums.
+	// maxListedNames and maxListBytes limit how much of a list of checksums is read.
 	maxListedNames = 4
 	maxListBytes   = 64 << 10
 )
@@ -29,7 +29,7 @@ var (
 	endOfWord      = regexp.MustCompile(`[-_.]|\z`)
 )
 
-// dottedNumber is what most versions look like.
+// dottedNumber matches a part of most version numbers.
 var dottedNumber = regexp.MustCompile(`\d\.\d`)
 
 // Namesake returns the release's file that has the name of a local file, or nil.
@@ -41,10 +41,11 @@ func (d *Release) Namesake(path string) *Artifact {
 	return &d.Artifacts[i]
 }
 
-// clue says where to look for the release of a file.
+// clue is a guess at the source and version of the release that contains a file.
 type clue struct {
 	source string
-	// version is the one that the metadata states. Otherwise the version is a part of fileName.
+	// version is the version in the file's metadata, if any. A release also fits if its
+	// version is a part of fileName. If fileName is empty, any version fits.
 	version, fileName string
 }
 
@@ -83,13 +84,14 @@ func findNamesake(ctx context.Context, conn *bus.Conn, path string, d packaging.
 	return nil, nil
 }
 
-// cluesIn returns the sources that the name of a file may begin with.
+// cluesIn returns a clue for each prefix of the file name that could be the name of a
+// source.
 func cluesIn(name string) []clue {
 	var clues []clue
 	for _, at := range startOfVersion.FindAllStringIndex(name, -1) {
 		clues = append(clues, clue{source: name[:at[0]], fileName: name})
 	}
-	if !dottedNumber.MatchString(name) { // every version has a name such as hello-linux-x86_64
+	if !dottedNumber.MatchString(name) { // a name such as hello-linux-x86_64 can occur in any version
 		for _, at := range endOfWord.FindAllStringIndex(name, -1) {
 			clues = append(clues, clue{source: name[:at[0]]})
 		}
@@ -97,8 +99,8 @@ func cluesIn(name string) []clue {
 	return slices.DeleteFunc(clues, func(c clue) bool { return c.source == "" })
 }
 
-// listedNames returns the first names in a list of checksums, and none for any other file. They
-// only guide a search, so a file that cannot be read has none either.
+// listedNames returns the first file names in the list of checksums at path. It returns nil
+// for any other file, and for an unreadable file, because the names only guide a search.
 func listedNames(path string) []string {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil
@@ -120,6 +122,8 @@ func listedNames(path string) []string {
 	return names
 }
 
+// findNamesakeOf returns the newest signed release that fits c and has a file called name,
+// or nil.
 func findNamesakeOf(ctx context.Context, conn *bus.Conn, c clue, name string) (*bus.ReleaseStatus, error) {
 	page := bus.ListRequest{Source: c.source, State: "signed"}
 	for range maxNamesakePages {
@@ -133,7 +137,7 @@ func findNamesakeOf(ctx context.Context, conn *bus.Conn, c clue, name string) (*
 			if s.State != "signed" || !c.fits(s.Version) {
 				continue
 			}
-			status, err := Submitted(s.Release, attest.Digest{}).Find(ctx, conn) // a list has no files
+			status, err := Submitted(s.Release, attest.Digest{}).Find(ctx, conn) // a listed release lacks its artifacts
 			if err != nil {
 				return nil, err
 			}

@@ -14,12 +14,14 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// healthPause is the time between two questions of [WatchHealth].
+// healthPause is the polling interval of [WatchHealth].
 const healthPause = 5 * time.Second
 
-// WatchHealth asks a coordinator what stops signing or ends soon, first before it returns and then
-// until stop is called. It calls notify once for each finding, never concurrently. Errors are
-// ignored: older coordinators refuse the question, and the command reports an unavailable one.
+// WatchHealth polls a coordinator for findings that concern every user, such as problems
+// that stop signing and upcoming expiries. It polls once before it returns, and then in the
+// background until stop is called. It calls notify once for each finding, never
+// concurrently. It ignores errors: older coordinators refuse the request, and the command
+// itself reports an unavailable coordinator.
 func WatchHealth(ctx context.Context, conn *bus.Conn, notify func(health.Finding)) (stop func()) {
 	reported := map[string]bool{}
 	poll := func(ctx context.Context) (answered bool) {
@@ -51,8 +53,9 @@ func WatchHealth(ctx context.Context, conn *bus.Conn, notify func(health.Finding
 	}
 }
 
-// Findings returns what the dashboard's first page says of things that stop signing or end soon.
-// They have only Text and Advice. Older dashboards, and unavailable ones, have none.
+// Findings returns the findings on the dashboard's home page: problems that stop signing,
+// and upcoming expiries. Only Text and Advice are set. It returns nil if the dashboard is
+// too old or unavailable.
 func (d Dashboard) Findings(ctx context.Context) []health.Finding {
 	var home struct {
 		Attention []health.Finding `json:"attention"`
@@ -64,14 +67,16 @@ func (d Dashboard) Findings(ctx context.Context) []health.Finding {
 }
 
 const (
-	// agentsPause is the time between two questions about agents, however many releases wait.
+	// agentsPause is the minimum interval between two health requests of [MissingAgents],
+	// however many releases are waiting.
 	agentsPause = 15 * time.Second
-	// agentsTimeout bounds the question, which only adds to what a command says.
+	// agentsTimeout is the timeout of such a request. It is short because the result only
+	// adds warnings.
 	agentsTimeout = 3 * time.Second
 )
 
-// MissingAgents warns of agents that releases wait for, and that are missing or stopped. The zero
-// value is ready, and it is safe for concurrent use.
+// MissingAgents warns of missing or stopped agents (rebuilder processes) that releases are
+// waiting for. The zero value is ready to use, and it is safe for concurrent use.
 type MissingAgents struct {
 	mu        sync.Mutex
 	queriedAt time.Time
@@ -89,7 +94,7 @@ func (m *MissingAgents) Warn(ctx context.Context, conn *bus.Conn, r *bus.Release
 	if time.Since(m.queriedAt) >= agentsPause {
 		ctx, cancel := context.WithTimeout(ctx, agentsTimeout)
 		defer cancel()
-		h, _ := conn.Health(ctx, bus.HealthRequest{}) // older coordinators refuse the question
+		h, _ := conn.Health(ctx, bus.HealthRequest{}) // older coordinators refuse the request
 		m.queriedAt = time.Now()
 		m.findings = h.Findings
 	}
@@ -101,7 +106,8 @@ func (m *MissingAgents) Warn(ctx context.Context, conn *bus.Conn, r *bus.Release
 	}
 }
 
-// awaits reports whether a release lacks the vote of the rebuilder of an agent, REBUILDER/AGENT.
+// awaits reports whether r still lacks the vote of the agent's rebuilder. agent has the
+// form REBUILDER/AGENT.
 func awaits(r *bus.ReleaseStatus, agent string) bool {
 	return slices.ContainsFunc(r.Votes, func(v bus.VoteStatus) bool {
 		return policy.View(v.View) == policy.ViewPending && strings.HasPrefix(agent, v.Rebuilder+"/")

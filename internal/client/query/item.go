@@ -13,8 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/search"
 )
 
-// Items returns the items that a text names, see [bus.ItemsRequest]. A dashboard and an older
-// coordinator know none.
+// Items returns the items that text names, as in [bus.ItemsRequest].Named. It returns none
+// for a dashboard or an older coordinator.
 func Items(ctx context.Context, s Searcher, text string) ([]bus.Item, error) {
 	found, err := s.Items(ctx, bus.ItemsRequest{Named: text})
 	if bus.KindOf(err) == bus.KindInvalid {
@@ -35,7 +35,7 @@ func Title(item bus.Item) string {
 	return words.Plain(title)
 }
 
-// NoReleaseError says that a target names another kind of item than a release.
+// NoReleaseError is returned if a target names an item that is not a release.
 type NoReleaseError struct {
 	Given string
 	Item  bus.Item
@@ -46,7 +46,8 @@ func (e *NoReleaseError) Error() string {
 	return fmt.Sprintf("%s is not a release; it is the %s, which is %s", e.Given, Title(e.Item), words.Plain(e.Item.State))
 }
 
-// Approves returns what a target approves, if it is a file with an approval or its evidence, or "".
+// Approves returns the title of the approved file or tag if t is a file with an approval or
+// its evidence. Otherwise it returns "".
 func (t Target) Approves() string {
 	if d := t.document; d != nil && d.item != nil && d.item.Kind == bus.ItemApproval {
 		return words.Plain(d.item.Title)
@@ -54,7 +55,8 @@ func (t Target) Approves() string {
 	return ""
 }
 
-// identify resolves a whole id or a document. Any other file stands for its bytes.
+// identify resolves a full id, or a [document], to the item that it refers to. Any other
+// file stands for its own digest, and t is returned unchanged.
 func (t Target) identify(ctx context.Context, s Searcher) (Target, error) {
 	if t.document != nil {
 		return t.identifyDocument(ctx, s)
@@ -84,7 +86,8 @@ func (t Target) identifyDocument(ctx context.Context, s Searcher) (Target, error
 	if len(items) == 0 && d.item != nil {
 		items = []bus.Item{*d.item}
 	}
-	// A build can write anything, also what looks like the evidence of another release.
+	// A build can output anything, even a file that looks like the evidence of another
+	// release.
 	known, err := isKnownFile(ctx, s, t.Digest)
 	switch {
 	case err != nil:
@@ -122,7 +125,8 @@ func (t Target) chooseItem(items []bus.Item, purpose Purpose) (Target, error) {
 	return t.targetOfItems(items)
 }
 
-// targetOfItems returns the target for the one release or file that items are about.
+// targetOfItems returns the target for the release or file that items refer to. It fails if
+// they refer to more than one. items must not be empty.
 func (t Target) targetOfItems(items []bus.Item) (Target, error) {
 	first := items[0]
 	if slices.ContainsFunc(items, func(other bus.Item) bool { return subjectOf(other) != subjectOf(first) }) {
@@ -131,7 +135,8 @@ func (t Target) targetOfItems(items []bus.Item) (Target, error) {
 	return Target{Given: t.Given, Digest: subjectOf(first), Item: &first, isRelease: first.Kind == bus.ItemRelease}, nil
 }
 
-// subjectOf returns what a withdrawal of an item names: its file, or the release.
+// subjectOf returns the digest that a withdrawal of item would name: its file or, if it has
+// none, its id.
 func subjectOf(item bus.Item) attest.Digest { return cmp.Or(item.File, item.ID) }
 
 func ambiguousItems(items []bus.Item, format string, args ...any) error {

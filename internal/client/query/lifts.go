@@ -8,8 +8,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// OutdatedLift says that only the admins of an earlier policy have lifted a withdrawal. A machine that saw
-// the withdrawal and missed the lift refuses the files until the current admins renew the lift.
+// OutdatedLift is a lift of a withdrawal that only the admins of an earlier policy have
+// signed. A machine that saw the withdrawal and missed the lift refuses the files until the
+// current admins renew the lift.
 type OutdatedLift struct {
 	attest.Approval
 
@@ -18,9 +19,9 @@ type OutdatedLift struct {
 	Withdrawal *attest.Envelope
 }
 
-// OutdatedLifts returns the outdated lifts among the approvals of a repository's notices. It verifies their
-// signatures, so the coordinator's word does not make a withdrawal pass for lifted. It finds
-// none if the coordinator is too old to log a renewal.
+// OutdatedLifts returns the outdated lifts among the approvals of a repository's notices.
+// It verifies their signatures, so the coordinator cannot make a withdrawal appear lifted.
+// It finds none if the coordinator is too old to log a renewal.
 func OutdatedLifts(ctx context.Context, c Coordinator, approvals []*attest.Envelope, chain *policy.Chain) ([]OutdatedLift, error) {
 	var renewed []attest.Digest
 	for _, e := range approvals {

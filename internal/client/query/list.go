@@ -96,7 +96,8 @@ func (d Dashboard) List(ctx context.Context, f Filter) ([]Listed, error) {
 // Lister is [Dashboard.List], or [List] on a connection.
 type Lister func(context.Context, Filter) ([]Listed, error)
 
-// WithEnded lists releases, and among them the requests that have ended without a release.
+// WithEnded calls list, and merges the requests that have ended without a release into the
+// result.
 func (list Lister) WithEnded(ctx context.Context, f Filter) ([]Listed, error) {
 	all, err := list(ctx, f)
 	if err != nil || !slices.Contains([]string{"", "expired", "withdrawn"}, f.State) {
@@ -126,7 +127,8 @@ func (list Lister) WithEnded(ctx context.Context, f Filter) ([]Listed, error) {
 	return all, nil
 }
 
-// collect requests pages until the filter or the list ends.
+// collect calls nextPage until the list ends, or f.Since or f.Limit is reached, and returns
+// the releases.
 func (f Filter) collect(nextPage func() (page []Listed, more bool, err error)) ([]Listed, error) {
 	var all []Listed
 	for {

@@ -13,26 +13,30 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// pollInterval is the pause between two questions about a comparison that is expected.
+// pollInterval is the interval at which an [Inquiry] polls for an expected vote or
+// comparison.
 const pollInterval = time.Second
 
 // ComparisonWait is how long a command that has waited for a release also waits for the comparison.
 // Comparing a small package takes seconds.
 const ComparisonWait = time.Minute
 
-// Inquiry asks a coordinator for what explains the outcome of releases.
+// Inquiry queries a coordinator for the details that explain the outcome of releases.
 type Inquiry struct {
 	Conn *bus.Conn
 	// Dashboard is the URL under which the user reaches the dashboard. If it is empty, the
 	// coordinator's is used.
 	Dashboard string
-	// Until is how long to wait for a late vote or a comparison that is expected. Waiting is called
-	// before each pause with what is expected, and can be nil if Until has passed.
+	// Until is the deadline for waiting for an expected vote or comparison. Waiting is
+	// called before each pause, with a description of the awaited event. It may be nil if
+	// Until has passed.
 	Until   time.Time
 	Waiting func(d *Release, expected string)
 }
 
-// Release describes a release again as [Describe] does, and completes it.
+// Release fetches the current status of known, and returns it as [DescribeFully] and
+// [Inquiry.Complete] describe it. If the diagnosis is pending, it first waits for an
+// expected vote, at most until q.Until.
 func (q Inquiry) Release(ctx context.Context, known *Release) (*Release, error) {
 	if err := q.awaitDiagnosis(ctx, known); err != nil {
 		return nil, err
@@ -76,8 +80,9 @@ func isAboutToCount(v bus.VoteStatus) bool {
 	return v.Now == "building" || v.Now == "queued" || v.View == "reported"
 }
 
-// Complete adds the URL of its page to a release, and why its builds differ, as far as the
-// coordinator knows these. After an error the release has what was known until then.
+// Complete sets d.Page, d.Differences and d.Cause, as far as the coordinator knows them. It
+// waits for a pending comparison, at most until q.Until. After an error, d keeps the values
+// that were already set.
 func (q Inquiry) Complete(ctx context.Context, d *Release) error {
 	base, err := q.dashboardURL(ctx, d.Release)
 	if err != nil {
@@ -122,7 +127,7 @@ func (q Inquiry) Link(ctx context.Context, releases []*Release) error {
 // reports it only with the status of a release.
 func (q Inquiry) dashboardURL(ctx context.Context, release attest.Digest) (string, error) {
 	reply, err := q.Conn.Status(ctx, bus.StatusRequest{Release: release, Dashboard: true})
-	if err != nil && bus.KindOf(err) != bus.KindInvalid { // an older coordinator does not know the question
+	if err != nil && bus.KindOf(err) != bus.KindInvalid { // an older coordinator does not know the request
 		return "", err
 	}
 	return strings.TrimSuffix(cmp.Or(q.Dashboard, words.Plain(reply.Dashboard)), "/"), nil

@@ -31,23 +31,23 @@ type Release struct {
 	Version      string              `json:"version"`
 	Architecture string              `json:"architecture"`
 	Build        string              `json:"build,omitzero"`       // as in [Target]
-	Git          *evidence.Git       `json:"git,omitzero"`         // only from commands that ask for the request too
+	Git          *evidence.Git       `json:"git,omitzero"`         // set by [DescribeFully]
 	Outside      *outsidetag.Outside `json:"outside_tag,omitzero"` // with Git
 	Policy       Policy              `json:"policy"`
 	State        string              `json:"state"`
 	Final        bool                `json:"final"`
 	Ground       string              `json:"ground,omitzero"`
-	Insecure     bool                `json:"insecure,omitzero"` // the policy is marked insecure; only from commands that ask for it
+	Insecure     bool                `json:"insecure,omitzero"` // the policy is marked insecure; set by [DescribeFully]
 	Reason       string              `json:"reason"`
 	Diagnosis    bus.Diagnosis       `json:"diagnosis,omitzero"`
 	Opened       attest.Time         `json:"opened"`
 	Deadline     attest.Time         `json:"deadline"`
 	Votes        []Vote              `json:"votes"`
 	Artifacts    []Artifact          `json:"artifacts"`
-	BuiltOnce    []string            `json:"built_once,omitzero"` // artifacts that are not reproduced; only from commands that ask for the request too
+	BuiltOnce    []string            `json:"built_once,omitzero"` // artifacts that are not reproduced; set by [DescribeFully]
 	Log          *Log                `json:"log,omitzero"`
 	// These are set only by commands that explain an outcome, and only if they are known.
-	Cause       string           `json:"cause,omitzero"` // the likely one, in a sentence, if files differ
+	Cause       string           `json:"cause,omitzero"` // the likely cause in one sentence, if files differ
 	Page        string           `json:"page,omitzero"`  // URL on the dashboard
 	Differences *bus.Differences `json:"-"`
 
@@ -62,7 +62,7 @@ type Policy struct {
 	M      int           `json:"m"`
 }
 
-// Vote is what is known of one rebuilder's vote.
+// Vote is the status of one rebuilder's vote.
 type Vote struct {
 	Rebuilder string `json:"rebuilder"`
 	Operator  string `json:"operator"`
@@ -88,14 +88,14 @@ type Signature struct {
 	Kind        string `json:"kind"`
 }
 
-// Log is the place of a decision: entry Index in a tree of Size entries.
+// Log is the position of a decision in the log: entry Index in a tree of Size entries.
 type Log struct {
 	Index int64 `json:"index"`
 	Size  int64 `json:"size"`
 }
 
-// Describe converts a coordinator's answer. Its texts go to terminals and pages, so control
-// characters are removed here, once for all forms of output.
+// Describe converts a coordinator's status into a [Release]. Its texts go to terminals and
+// pages, so control characters are removed here, once for all forms of output.
 func Describe(r *bus.ReleaseStatus) *Release {
 	d := &Release{
 		Schema: "reprosign/release/v1", Release: r.Release, Request: r.Request, Attempt: r.Attempt, Newest: r.Newest,
@@ -134,7 +134,7 @@ func (d *Release) Title() string {
 	return title + " (" + d.Suite + ")"
 }
 
-// Advice says what a person can do about a release in its state.
+// Advice returns the next step that a user can take in the release's current state.
 func (d *Release) Advice() string {
 	switch {
 	case d.State == "signed":
@@ -179,7 +179,8 @@ func (d *Release) LacksDownload() bool {
 // EndedUnsigned reports whether the release has ended without signatures that can be relied on.
 func (d *Release) EndedUnsigned() bool { return d.Final && d.State != "signed" }
 
-// ContradictsClaim reports whether the release has ended, and rebuilders got other files than a claim may name.
+// ContradictsClaim reports whether the release has ended unsigned because builds differ, so
+// that the rebuilt files may differ from a claim.
 func (d *Release) ContradictsClaim() bool {
 	return d.EndedUnsigned() && (d.Code.Differ || d.Code.Kind == policy.ReasonClaimDiffers || d.Code.Kind == policy.ReasonPublishedDiffers)
 }
@@ -194,7 +195,8 @@ func (d *Release) NotSigned(hints ...string) error {
 	return err
 }
 
-// hints say why a release was not signed, where to see more, and what helps.
+// hints returns the lines that explain why the release was not signed, where to find
+// details, and what to do next.
 func (d *Release) hints() []string {
 	if d.State == "stolen" || d.State == "withdrawn" && !d.isWithdrawnWithDifferences() {
 		return []string{d.Advice()}
@@ -229,8 +231,8 @@ func (e *NotSignedError) Error() string {
 	return e.Release.Title() + " will not be signed: " + state + strings.TrimPrefix(e.Release.Reason, state)
 }
 
-// DescribeFully is [Describe] with the mark of an insecure policy, the files that were built once, and
-// the origin of a release from Git. Like the rest, they are the coordinator's word.
+// DescribeFully is like [Describe], but makes further requests to set Insecure, BuiltOnce,
+// Git and Outside. Like the other fields, they are not verified.
 func DescribeFully(ctx context.Context, conn *bus.Conn, status *bus.ReleaseStatus) (*Release, error) {
 	d := Describe(status)
 	rules, err := policyOf(ctx, conn, status)
@@ -240,7 +242,7 @@ func DescribeFully(ctx context.Context, conn *bus.Conn, status *bus.ReleaseStatu
 	d.Insecure = rules != nil && rules.Insecure
 	reply, err := conn.Status(ctx, bus.StatusRequest{Release: status.Release, Task: true})
 	switch {
-	case bus.KindOf(err) == bus.KindInvalid: // an older coordinator does not know the question
+	case bus.KindOf(err) == bus.KindInvalid: // an older coordinator does not know the request
 		return d, nil
 	case err != nil:
 		return nil, err

@@ -62,14 +62,16 @@ func ParseReleases(args []string) ([]Target, error) { return parseEach(args, Par
 // Unresolved reports whether the target needs [Target.Resolve].
 func (t Target) Unresolved() bool { return t.Digest.IsZero() && t.query != search.Query{} }
 
-// Purpose is what a command does with a release. It decides how sure a match must be.
+// Purpose is the use that a command makes of a release. It determines how certain a match
+// must be.
 type Purpose int
 
 const (
-	// ToShow takes the newest try of a package, and the release that built a file.
+	// ToShow resolves a package to its newest try, and a file to the release that built it.
 	ToShow Purpose = iota
-	// ToWait is like ToShow, but a file stands for itself: its release may be signed with other bytes.
-	// It takes only names that can be compared with the evidence afterwards.
+	// ToWait is like ToShow, but a file is not resolved to a release, because that release
+	// may be signed with other bytes. It accepts only names that can be compared with the
+	// evidence afterwards.
 	ToWait
 	// ToChange is like ToWait, but requires a version or 12 digits, and only one request may match.
 	ToChange
@@ -97,10 +99,11 @@ func (t Target) checkRelease() error {
 	return &NoReleaseError{t.Given, *t.Item}
 }
 
-// Identify returns the target with the digest that it means, and tells the callback which release that is.
-// Evidence, signatures and approvals mean what they are about. Other files and unknown digests stay as
-// they are. If nothing matches a name, the error wraps [ErrUnknown]. If several things match, it is a usage
-// error that lists them.
+// Identify resolves t, and returns it with its digest set. It calls note with remarks on
+// the match, such as which release was chosen. Evidence, signatures and approvals resolve
+// to the item that they refer to. Other files and unknown digests are returned unchanged.
+// If nothing matches a name, the error wraps [ErrUnknown]. If the match is ambiguous, the
+// error is a usage error that lists the candidates.
 func (t Target) Identify(ctx context.Context, s Searcher, purpose Purpose, note func(format string, args ...any)) (Target, error) {
 	resolved, err := t.resolve(ctx, s, purpose, false, note)
 	if err != nil {
@@ -126,7 +129,8 @@ func ResolveAll(ctx context.Context, targets []Target, s Searcher, purpose Purpo
 	return all, nil
 }
 
-// resolve returns one target, or with bothParts perhaps more.
+// resolve implements [Target.Identify]. It returns a single target, unless bothParts is set
+// and t names both builds of a Debian source.
 func (t Target) resolve(ctx context.Context, s Searcher, purpose Purpose, bothParts bool, note func(format string, args ...any)) ([]Target, error) {
 	switch {
 	case t.Unresolved():
@@ -183,7 +187,8 @@ func (t Target) search(ctx context.Context, s Searcher, purpose Purpose, bothPar
 	return resolved, nil
 }
 
-// mentionOthers names the newest release of each other request that has matched.
+// mentionOthers calls note for the newest release of each matching request that is not in
+// chosen, up to maxOthers.
 func (t Target) mentionOthers(all, chosen []bus.Match, note func(format string, args ...any)) {
 	named := slices.Clone(chosen)
 	var others []bus.Match
@@ -201,6 +206,8 @@ func (t Target) mentionOthers(all, chosen []bus.Match, note func(format string, 
 	}
 }
 
+// withMatch returns t resolved to m. Depending on purpose, a matched file resolves to its
+// own digest or to its release.
 func (t Target) withMatch(m bus.Match, purpose Purpose) Target {
 	switch {
 	case m.Release.IsZero(), purpose != ToShow && (m.By == bus.MatchedFile || m.By == bus.MatchedOther):
@@ -229,7 +236,8 @@ func (t Target) Show(ctx context.Context, conn *bus.Conn, note func(format strin
 	if !errors.Is(err, ErrUnknown) {
 		return status, err
 	}
-	// Only the search knows files that were not agreed on. Its errors say no more than err.
+	// Only the search knows files that were not agreed on. If it fails too, err is the more
+	// useful error.
 	whole := Target{Given: t.Given, query: search.Query{Prefix: t.Digest.String()}}
 	if other, unknown := whole.Identify(ctx, conn, ToShow, note); unknown == nil {
 		if err := other.checkRelease(); err != nil {
@@ -240,6 +248,9 @@ func (t Target) Show(ctx context.Context, conn *bus.Conn, note func(format strin
 	return nil, failure.Advise(err, "a release is found by its files only after it is decided; until then, use the id that submit printed")
 }
 
+// choose selects the matches that t means. It returns an error if there are none, if they
+// are ambiguous, or if the match is not certain enough for purpose. bothParts is as in
+// [Target.resolve].
 func (t Target) choose(found bus.Found, purpose Purpose, bothParts bool) ([]bus.Match, error) {
 	same := search.SameBuild
 	if purpose == ToChange {
@@ -287,8 +298,8 @@ func withNotes(err error, notes []string) error {
 	return err
 }
 
-// describeMatch describes a match in one line. A digest that has matched is given in full, since
-// another one may begin alike.
+// describeMatch describes m in one line. It prints a matched digest in full, because
+// another digest may have the same prefix.
 func describeMatch(m bus.Match) string {
 	release := fmt.Sprintf("%s %s %s (%s)", m.Source, m.Version, m.Architecture, m.Suite)
 	if m.Part != "" {
@@ -314,7 +325,7 @@ func describeMatch(m bus.Match) string {
 	return words.Plain(release)
 }
 
-// Verdict is a state or a result, with the mark of an insecure policy.
+// Verdict returns state, followed by " (insecure)" if insecure is set.
 func Verdict(state string, insecure bool) string {
 	if insecure {
 		return state + " (insecure)"
@@ -322,8 +333,8 @@ func Verdict(state string, insecure bool) string {
 	return state
 }
 
-// Names reports whether a release of this source, with these files, is one that the target's name
-// and version mean. It is true for a target without a name.
+// Names reports whether the name and version in t match a release with the given source,
+// version and files. It returns true for a target without a name.
 func (t Target) Names(source, version string, files []string) bool {
 	q := t.query
 	fits := func(name, version string) bool { return name == q.Name && (q.Version == "" || version == q.Version) }

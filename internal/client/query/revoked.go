@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// RevocationWarnings returns a warning for each certificate that has signed a release and whose
-// revocation makes these signatures invalid. Evidence has no revocations, so it asks the coordinator.
+// RevocationWarnings returns a warning for each certificate that has signed d and whose
+// revocation invalidates these signatures. Evidence contains no revocations, so it queries
+// the coordinator.
 func RevocationWarnings(ctx context.Context, conn *bus.Conn, d *Release) (warnings []string) {
 	if !slices.ContainsFunc(d.Artifacts, func(a Artifact) bool { return len(a.Signatures) > 0 }) {
 		return nil
@@ -47,7 +48,8 @@ func RevocationWarnings(ctx context.Context, conn *bus.Conn, d *Release) (warnin
 	return warnings
 }
 
-// adviceAfterRevocation tells the publisher to have the files signed again, unless another key has signed them all.
+// adviceAfterRevocation returns the advice for the publisher: to get the files signed
+// again, unless another key has signed them all.
 func adviceAfterRevocation(d *Release, revoked map[string]openpgp.Revocation) string {
 	isValid := func(s Signature) bool {
 		_, isRevoked := revoked[s.Fingerprint]
