@@ -255,8 +255,8 @@ func (c ExplainClient) ReportMissingFile(ctx context.Context, m MissingFile) err
 	return err
 }
 
-// UploadBuildFile uploads f piece by piece, reading its content from from. The error is of
-// [KindDenied] unless the coordinators have requested f from this rebuilder.
+// UploadBuildFile uploads f piece by piece. The reader supplies its content. The error is
+// of [KindDenied] unless the coordinators have requested f from this rebuilder.
 func (c ExplainClient) UploadBuildFile(ctx context.Context, f BuildFile, from io.Reader) error {
 	return c.uploadPieces(ctx, f, 0, from)
 }
