@@ -75,8 +75,8 @@ func (d Dashboard) Export(ctx context.Context, suite, name string) ([]byte, erro
 	return data, err
 }
 
-// get fetches path, with at most limit bytes, and decodes the JSON response into into. It
-// ignores unknown members.
+// get fetches path, with at most limit bytes, and decodes the JSON response. It ignores
+// unknown members.
 func (d Dashboard) get(ctx context.Context, path string, limit int64, into any) error {
 	data, err := d.source.Get(ctx, path, limit)
 	if err != nil {

@@ -21,8 +21,8 @@ import (
 // such as evidence or a signature. Nothing in it is verified.
 type document struct {
 	kind string        // for people, such as "a signature"
-	id   attest.Digest // the item, if it can be derived from the file alone
-	item *bus.Item     // if the file says enough, without a coordinator
+	id   attest.Digest // the id that the file refers to; zero if there is none
+	item *bus.Item     // the item, if it can be derived from the file alone
 }
 
 const (
