@@ -19,9 +19,9 @@ import (
 type Locks struct {
 	// first gives the toolchain if there is no go.mod at the top.
 	first *workspace
-	// least is the oldest toolchain for all go lines, of which the file leastIn has the latest.
-	least, leastIn string
-	files          []File
+	// minToolchain is the oldest toolchain for all go lines, of which the file minToolchainFile has the latest.
+	minToolchain, minToolchainFile string
+	files                          []File
 }
 
 // ModFile returns the path of the file whose requirements a sums file locks.
@@ -67,9 +67,9 @@ func readLocks(tree fs.FS, names []string, everyZip bool) (*Locks, error) {
 			return nil, err
 		}
 		l.first = cmp.Or(l.first, w)
-		if version.Compare(w.least(), l.least) > 0 {
-			l.least = w.least()
-			l.leastIn = ModFile(name)
+		if version.Compare(w.minToolchain(), l.minToolchain) > 0 {
+			l.minToolchain = w.minToolchain()
+			l.minToolchainFile = ModFile(name)
 		}
 	}
 	return l, nil
@@ -146,10 +146,10 @@ func (l *Locks) Extend(top *Module, o Options) (_ *Module, err error) {
 	} else if err := m.setToolchain(l.first, o); err != nil {
 		return nil, err
 	}
-	if m.named != "" && version.Compare(m.named, l.least) < 0 {
-		return nil, fmt.Errorf("%s requires %s, but the toolchain is %s; name a later toolchain as go.toolchain in the build file", l.leastIn, l.least, m.named)
+	if m.namedToolchain != "" && version.Compare(m.namedToolchain, l.minToolchain) < 0 {
+		return nil, fmt.Errorf("%s requires %s, but the toolchain is %s; name a later toolchain as go.toolchain in the build file", l.minToolchainFile, l.minToolchain, m.namedToolchain)
 	}
-	m.least = later(m.least, l.least)
+	m.minToolchain = later(m.minToolchain, l.minToolchain)
 	if m.dependencies, err = union(m.dependencies, l.files); err != nil {
 		return nil, err
 	}

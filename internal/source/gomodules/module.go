@@ -25,9 +25,9 @@ type Module struct {
 	// Platforms are those that the options add, each as GOOS/GOARCH.
 	Platforms []string
 
-	least        string // the oldest toolchain that satisfies the go line
-	named        string // the toolchain that the source names, if any
-	dependencies []File
+	minToolchain   string // the oldest toolchain that satisfies the go line
+	namedToolchain string // the toolchain that the source names, if any
+	dependencies   []File
 }
 
 // Read reads the module whose go.mod is in o.Dir of tree, for the built-in rule. It finds

@@ -30,16 +30,16 @@ type Program struct {
 
 var plainPath = regexp.MustCompile(`^[A-Za-z0-9._~+/-]+$`)
 
-// unreleased are names of directories whose programs are for a project's developers.
-var unreleased = []string{
+// developerDirs are names of directories whose programs are for a project's developers.
+var developerDirs = []string{
 	"bench", "benchmark", "benchmarks", "build", "ci", "contrib", "demo", "demos", "doc", "docs", "e2e", "example", "examples",
 	"gen", "hack", "integration", "internal", "misc", "node_modules", "sample", "samples", "script", "scripts",
 	"test", "testdata", "tests", "third_party", "tools", "vendor",
 }
 
-// unreleasedCommands are the names in unreleased that are skipped below cmd too. Below cmd, the
+// developerDirsInCmd are the names in unreleased that are skipped below cmd too. Below cmd, the
 // other names in unreleased are names of programs.
-var unreleasedCommands = []string{"example", "examples", "internal", "testdata", "vendor"}
+var developerDirsInCmd = []string{"example", "examples", "internal", "testdata", "vendor"}
 
 // findPrograms returns the programs in dirs. Without dirs, it returns those that users expect.
 func findPrograms(tree fs.FS, dirs []string) ([]Program, error) {
@@ -102,10 +102,10 @@ func findMainPackages(s *scanner) ([]string, error) {
 			return err
 		}
 		found := &others
-		skipped := unreleased
+		skipped := developerDirs
 		if dir == "." || strings.HasPrefix(dir+"/", "cmd/") {
 			found = &usual
-			skipped = unreleasedCommands
+			skipped = developerDirsInCmd
 		}
 		if dir != "." && (slices.Contains(skipped, d.Name()) || ignoredByGo(s.tree, dir)) {
 			return fs.SkipDir

@@ -18,8 +18,8 @@ import (
 // publicKey is the key of sum.golang.org, as the go command has it built in.
 const publicKey = "sum.golang.org+033de0ae+Ac4zctda0e5eza+HJyk9SxEdh+s3Ux18htTTAD8OuAn8"
 
-// maxAnswer bounds one answer of a checksum database, in bytes.
-const maxAnswer = 1 << 20
+// maxResponse bounds one answer of a checksum database, in bytes.
+const maxResponse = 1 << 20
 
 // database is a checksum database.
 type database struct {
@@ -61,22 +61,22 @@ func (d Downloader) sumOf(ctx context.Context, m module.Version) (string, error)
 }
 
 func (d Downloader) lookUp(ctx context.Context, db database, m module.Version) (string, error) {
-	url, err := d.locate(ctx, db)
+	url, err := d.databaseURL(ctx, db)
 	if err != nil {
 		return "", err
 	}
-	var unanswered error // the client keeps only the text of an error
+	var lookupErr error // the client keeps only the text of an error
 	read := func(path string) ([]byte, error) {
 		data, err := get(ctx, url+path)
 		if strings.HasPrefix(path, "/lookup/") { // asked once; tiles are read concurrently
-			unanswered = err
+			lookupErr = err
 		}
 		return data, err
 	}
 	lines, err := sumdb.NewClient(lookup{key: db.key, read: read}).Lookup(m.Path, m.Version)
 	if err != nil {
-		if unanswered != nil {
-			return "", unanswered
+		if lookupErr != nil {
+			return "", lookupErr
 		}
 		return "", err
 	}
@@ -88,9 +88,9 @@ func (d Downloader) lookUp(ctx context.Context, db database, m module.Version) (
 	return "", errors.New("the answer has no sum")
 }
 
-// locate returns the URL of a database as go does. It prefers the URL in the setting, then the
+// databaseURL returns the URL of a database as go does. It prefers the URL in the setting, then the
 // first proxy that serves the database, and then the database's own URL.
-func (d Downloader) locate(ctx context.Context, db database) (string, error) {
+func (d Downloader) databaseURL(ctx context.Context, db database) (string, error) {
 	if db.url != "" {
 		return db.url, nil
 	}
@@ -109,7 +109,7 @@ func (d Downloader) locate(ctx context.Context, db database) (string, error) {
 }
 
 func get(ctx context.Context, url string) (data []byte, err error) {
-	err = client.Get(ctx, []string{url}, maxAnswer, func(_ string, body io.Reader) error {
+	err = client.Get(ctx, []string{url}, maxResponse, func(_ string, body io.Reader) error {
 		data, err = io.ReadAll(body)
 		return err
 	})

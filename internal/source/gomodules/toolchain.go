@@ -32,8 +32,8 @@ func checkRelease(name string) error {
 	return nil
 }
 
-// least returns the oldest toolchain that satisfies the go line. Without that line it is empty.
-func (w *workspace) least() string {
+// minToolchain returns the oldest toolchain that satisfies the go line. Without that line it is empty.
+func (w *workspace) minToolchain() string {
 	if w.goLine == nil {
 		return ""
 	}
@@ -45,27 +45,29 @@ func (w *workspace) least() string {
 }
 
 func (m *Module) setToolchain(w *workspace, o Options) error {
-	m.least = w.least()
+	m.minToolchain = w.minToolchain()
 	switch {
-	case o.Toolchain != "" && version.Compare(o.Toolchain, m.least) < 0:
+	case o.Toolchain != "" && version.Compare(o.Toolchain, m.minToolchain) < 0:
 		return fmt.Errorf("go.toolchain is %s, but the module requires go %s", o.Toolchain, w.goLine.Version)
 	case o.Toolchain != "":
-		m.named = o.Toolchain
+		m.namedToolchain = o.Toolchain
 	case w.toolchain == nil || w.toolchain.Name == "default":
 	case version.IsValid(w.toolchain.Name) && !atLeast(w.goLine, w.toolchain.Name):
-		m.named = w.toolchain.Name
-		if o.SeriesAsToolchain && m.named == version.Lang(m.named) {
-			m.named += ".0"
+		m.namedToolchain = w.toolchain.Name
+		if o.SeriesAsToolchain && m.namedToolchain == version.Lang(m.namedToolchain) {
+			m.namedToolchain += ".0"
 		}
 	default: // go too ignores a toolchain that is older than the go line
-		m.named = m.least
+		m.namedToolchain = m.minToolchain
 	}
 	return checkRelease(m.Toolchain())
 }
 
 // Toolchain returns the release of Go that a new request pins, such as go1.27.5: the one that
 // the source names, or else a maintained one that satisfies its go line.
-func (m *Module) Toolchain() string { return cmp.Or(m.named, later(m.least, defaultToolchain)) }
+func (m *Module) Toolchain() string {
+	return cmp.Or(m.namedToolchain, later(m.minToolchain, defaultToolchain))
+}
 
 // CheckToolchain refuses a request's toolchain unless [Module.Toolchain] returns it, in this or
 // a later version of the program.
@@ -73,11 +75,11 @@ func (m *Module) CheckToolchain(pinned string) error {
 	if err := checkRelease(pinned); err != nil {
 		return err
 	}
-	least := later(m.least, oldestDefault)
+	least := later(m.minToolchain, oldestDefault)
 	switch {
 	case pinned == m.Toolchain():
-	case m.named != "":
-		return fmt.Errorf("the request pins toolchain %s, but the source names %s", pinned, m.named)
+	case m.namedToolchain != "":
+		return fmt.Errorf("the request pins toolchain %s, but the source names %s", pinned, m.namedToolchain)
 	case version.Compare(pinned, least) < 0 || strings.Contains(pinned, "rc"):
 		return fmt.Errorf("the request pins toolchain %s, expected %s or a later stable release", pinned, least)
 	}

@@ -139,7 +139,7 @@ func (w *workspace) vendored(tree fs.FS) bool {
 // dependencies lists the files to download: the go.mod files that the sums pin, and the zip
 // files of those modules that a build can use.
 func (w *workspace) dependencies(tree fs.FS) ([]File, error) {
-	sums, err := w.sums(tree)
+	sums, err := w.readSums(tree)
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +159,7 @@ func (w *workspace) dependencies(tree fs.FS) ([]File, error) {
 			required[used] = true
 			// In a workspace, another module may require a later version, which is then used.
 			if w.work == nil && !r.Indirect && used.Version != "" && sums[File{Module: used}].Sum+sums[File{Module: used, Zip: true}].Sum == "" {
-				return nil, fmt.Errorf("%s: %s has no line for %q: run go mod tidy, and commit both files", place, w.sumsOf(dir), used)
+				return nil, fmt.Errorf("%s: %s has no line for %q: run go mod tidy, and commit both files", place, w.sumFileOf(dir), used)
 			}
 		}
 	}
@@ -178,16 +178,16 @@ func (w *workspace) dependencies(tree fs.FS) ([]File, error) {
 
 func (w *workspace) dirs() []string { return slices.Sorted(maps.Keys(w.modules)) }
 
-// sumsOf returns the path of a module's sums file.
-func (w *workspace) sumsOf(dir string) string {
+// sumFileOf returns the path of a module's sums file.
+func (w *workspace) sumFileOf(dir string) string {
 	return strings.TrimSuffix(w.modules[dir].Syntax.Name, ".mod") + ".sum"
 }
 
-// sums joins all files of sums. A module without dependencies has none.
-func (w *workspace) sums(tree fs.FS) (map[File]File, error) {
+// readSums joins all files of sums. A module without dependencies has none.
+func (w *workspace) readSums(tree fs.FS) (map[File]File, error) {
 	var names []string
 	for _, dir := range w.dirs() {
-		names = append(names, w.sumsOf(dir))
+		names = append(names, w.sumFileOf(dir))
 	}
 	if w.work != nil {
 		names = append(names, w.work.Syntax.Name+".sum")

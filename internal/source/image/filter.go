@@ -76,11 +76,11 @@ func (f *filter) advance(scratch []byte) error {
 	if f.tree.entries > maxEntries {
 		return refuse("it has more than %d entries", maxEntries)
 	}
-	return f.pass(h)
+	return f.filterEntry(h)
 }
 
-// pass checks an entry, and writes what takes its place.
-func (f *filter) pass(h *tar.Header) error {
+// filterEntry checks an entry, and writes what takes its place.
+func (f *filter) filterEntry(h *tar.Header) error {
 	if h.Typeflag == tar.TypeXGlobalHeader || path.Clean(h.Name) == "." || h.Name == "/" { // kaniko writes the last
 		return nil
 	}
@@ -89,7 +89,7 @@ func (f *filter) pass(h *tar.Header) error {
 		return refuse("entry %.100q %w", h.Name, err)
 	}
 	if strings.HasPrefix(path.Base(name), archive.WhiteoutPrefix) {
-		return f.whiteout(name)
+		return f.filterWhiteout(name)
 	}
 	if err := f.writeParents(name); err != nil {
 		return err
@@ -108,7 +108,7 @@ func (f *filter) pass(h *tar.Header) error {
 			return refuse("link %.100q: expected a target of 1 to %d bytes", name, maxPath)
 		}
 	case tar.TypeLink:
-		if err := f.hardLink(plain, h.Linkname); err != nil {
+		if err := f.resolveHardLink(plain, h.Linkname); err != nil {
 			return err
 		}
 	case tar.TypeChar, tar.TypeBlock, tar.TypeFifo: // left out, but it still hides what was there
@@ -116,12 +116,12 @@ func (f *filter) pass(h *tar.Header) error {
 	default:
 		return refuse("entry %.100q has the unknown type %q", name, h.Typeflag)
 	}
-	f.noteRemoval(name)
+	f.recordRemoval(name)
 	return f.write(plain)
 }
 
-// noteRemoval remembers if what is about to be removed or replaced is a directory.
-func (f *filter) noteRemoval(name string) {
+// recordRemoval remembers if what is about to be removed or replaced is a directory.
+func (f *filter) recordRemoval(name string) {
 	if old, err := f.lstat(name); err == nil && old.IsDir() {
 		f.removed[name] = true
 	}
@@ -145,8 +145,8 @@ func localPath(name string) (string, error) {
 	return path.Clean(name), nil
 }
 
-// whiteout passes an entry that removes a file of a lower layer, or all in a directory.
-func (f *filter) whiteout(name string) error {
+// filterWhiteout passes an entry that removes a file of a lower layer, or all in a directory.
+func (f *filter) filterWhiteout(name string) error {
 	base := path.Base(name)
 	target := strings.TrimPrefix(base, archive.WhiteoutPrefix)
 	// The library would take the first three for the directory itself or its parent.
@@ -168,7 +168,7 @@ func (f *filter) whiteout(name string) error {
 		}
 		name = path.Join(target, archive.WhiteoutOpaqueDir)
 	} else {
-		f.noteRemoval(target)
+		f.recordRemoval(target)
 	}
 	if f.written[name] { // it changes nothing, and the library would search the directory again
 		return nil
@@ -176,14 +176,14 @@ func (f *filter) whiteout(name string) error {
 	return f.write(&tar.Header{Name: name, Typeflag: tar.TypeReg})
 }
 
-// hardLink completes a hard link to a file that the image has.
-func (f *filter) hardLink(link *tar.Header, to string) error {
+// resolveHardLink completes a hard link to a file that the image has.
+func (f *filter) resolveHardLink(link *tar.Header, to string) error {
 	target, err := localPath(strings.TrimPrefix(to, "/")) // kaniko writes the slash
 	if err != nil {
 		return refuse("the target of hard link %.100q %w", link.Name, err)
 	}
 	for dir := range parents(target) {
-		if _, err := f.directory(dir, link.Name); err != nil {
+		if _, err := f.statParent(dir, link.Name); err != nil {
 			return err
 		}
 	}
@@ -204,7 +204,7 @@ func (f *filter) hardLink(link *tar.Header, to string) error {
 // would let the umask decide their mode, and would remove them at a later opaque whiteout.
 func (f *filter) writeParents(name string) error {
 	for dir := range parents(name) {
-		info, err := f.directory(dir, name)
+		info, err := f.statParent(dir, name)
 		switch {
 		case err != nil:
 		case info == nil:
@@ -219,9 +219,9 @@ func (f *filter) writeParents(name string) error {
 	return nil
 }
 
-// directory describes a directory on the path of an entry; nil if nothing is there. It refuses
+// statParent describes a directory on the path of an entry; nil if nothing is there. It refuses
 // a symbolic link wherever it leads, since container engines disagree on what that means.
-func (f *filter) directory(dir, entry string) (fs.FileInfo, error) {
+func (f *filter) statParent(dir, entry string) (fs.FileInfo, error) {
 	info, err := f.lstat(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -236,7 +236,7 @@ func (f *filter) directory(dir, entry string) (fs.FileInfo, error) {
 	return info, nil
 }
 
-// lstat requires that [filter.directory] has accepted the parents of name.
+// lstat requires that [filter.statParent] has accepted the parents of name.
 func (f *filter) lstat(name string) (fs.FileInfo, error) {
 	return os.Lstat(filepath.Join(f.tree.dir, name))
 }
@@ -244,7 +244,7 @@ func (f *filter) lstat(name string) (fs.FileInfo, error) {
 // write counts an entry before any of its content is written.
 func (f *filter) write(h *tar.Header) error {
 	for _, bytes := range []int64{entryBytes, h.Size} {
-		if err := f.tree.grow(&f.tree.unpacked, bytes); err != nil {
+		if err := f.tree.charge(&f.tree.unpacked, bytes); err != nil {
 			return err
 		}
 	}

@@ -42,8 +42,8 @@ type tree struct {
 
 func newTree(dir string, maxBytes int64) *tree { return &tree{dir: dir, maxBytes: maxBytes} }
 
-// grow adds bytes to one of the tree's counts, unless that exceeds a limit.
-func (t *tree) grow(count *int64, bytes int64) error {
+// charge adds bytes to one of the tree's counts, unless that exceeds a limit.
+func (t *tree) charge(count *int64, bytes int64) error {
 	switch {
 	case bytes > t.maxBytes-*count:
 		return refuse("it unpacks to more than %d bytes", t.maxBytes)
@@ -67,7 +67,7 @@ func (t *tree) apply(ctx context.Context, layer *io.SectionReader) error {
 			return 0, context.Cause(ctx)
 		}
 		n, err := stream.Read(p)
-		if err := t.grow(&t.streamed, int64(n)); err != nil {
+		if err := t.charge(&t.streamed, int64(n)); err != nil {
 			return 0, err
 		}
 		return n, err
@@ -83,14 +83,14 @@ func (t *tree) apply(ctx context.Context, layer *io.SectionReader) error {
 		return entries.err
 	case !fromSystem:
 		return refuse("its entries contradict one another: %.200q", err)
-	case slices.Contains(contradictions, errno):
+	case slices.Contains(entryErrnos, errno):
 		return refuse("its entries contradict one another: %w", errno)
 	}
 	return err
 }
 
-// contradictions are the errors of the kernel that entries can cause on any machine.
-var contradictions = []syscall.Errno{syscall.ENOENT, syscall.ENOTDIR, syscall.ELOOP, syscall.EMLINK, syscall.ENAMETOOLONG}
+// entryErrnos are the errors of the kernel that entries can cause on any machine.
+var entryErrnos = []syscall.Errno{syscall.ENOENT, syscall.ENOTDIR, syscall.ELOOP, syscall.EMLINK, syscall.ENAMETOOLONG}
 
 // unreadable blames the image for an error of decompression or of the tar format.
 func unreadable(err error) error {

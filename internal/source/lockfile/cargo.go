@@ -63,7 +63,7 @@ func (s *Set) readCargo(t *text) error {
 }
 
 // crateFiles returns the crates of all platforms, since cargo reads the manifest of each.
-func (r *run) crateFiles(ctx context.Context, crates []entry) []file {
+func (r *downloadRun) crateFiles(ctx context.Context, crates []entry) []file {
 	template := sync.OnceValues(func() (string, error) { return r.crateTemplate(ctx) })
 	files := make([]file, len(crates))
 	for i, e := range crates {
@@ -76,14 +76,14 @@ func (r *run) crateFiles(ctx context.Context, crates []entry) []file {
 }
 
 // crateTemplate returns the member dl of the registry's configuration.
-func (r *run) crateTemplate(ctx context.Context) (string, error) {
+func (r *downloadRun) crateTemplate(ctx context.Context) (string, error) {
 	if r.Mirrors.Cargo == "" {
 		return cratesFiles, nil
 	}
 	var config struct {
 		DL string `json:"dl"`
 	}
-	err := r.store.Client.Get(ctx, []string{below(r.Mirrors.cargoIndex(), "config.json")}, maxRegistryConfig, func(_ string, body io.Reader) error {
+	err := r.store.Client.Get(ctx, []string{joinURL(r.Mirrors.cargoIndex(), "config.json")}, maxRegistryConfig, func(_ string, body io.Reader) error {
 		return json.UnmarshalRead(body, &config)
 	})
 	if err != nil {
@@ -94,7 +94,7 @@ func (r *run) crateTemplate(ctx context.Context) (string, error) {
 
 func crateURL(template string, e entry) string {
 	if !strings.Contains(template, "{") {
-		template = below(template, "{crate}/{version}/download")
+		template = joinURL(template, "{crate}/{version}/download")
 	}
 	var prefix string
 	switch len(e.name) {

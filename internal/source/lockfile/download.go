@@ -72,8 +72,8 @@ type file struct {
 	locate func(context.Context) (url string, err error)
 }
 
-// run is one call of [Downloader.Download].
-type run struct {
+// downloadRun is one call of [Downloader.Download].
+type downloadRun struct {
 	Downloader
 
 	store    download.Store
@@ -98,7 +98,7 @@ func (d Downloader) download(ctx context.Context, s *Set, architecture, dir stri
 			err = closeErr
 		}
 	}()
-	r := &run{d, store, platforms[packaging.Architecture(architecture)], dir}
+	r := &downloadRun{d, store, platforms[packaging.Architecture(architecture)], dir}
 	for _, name := range []string{npmDir, cargoDir, pythonDir} {
 		if err := os.MkdirAll(filepath.Join(dir, name), 0o700); err != nil {
 			return nil, err
@@ -142,7 +142,7 @@ func distinct(all []file) ([]file, error) {
 	return files, nil
 }
 
-func (r *run) saveAll(ctx context.Context, files []file, limit int64) ([]Stored, error) {
+func (r *downloadRun) saveAll(ctx context.Context, files []file, limit int64) ([]Stored, error) {
 	stored := make([]Stored, len(files))
 	var total atomic.Int64
 	return stored, inParallel(ctx, len(files), func(ctx context.Context, i int) error {
@@ -159,7 +159,7 @@ func (r *run) saveAll(ctx context.Context, files []file, limit int64) ([]Stored,
 	})
 }
 
-func (r *run) save(ctx context.Context, f file) (buildenv.File, error) {
+func (r *downloadRun) save(ctx context.Context, f file) (buildenv.File, error) {
 	locate := func(ctx context.Context) ([]string, error) {
 		if r.Downloading != nil {
 			r.Downloading(f.String())

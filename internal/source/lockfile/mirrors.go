@@ -46,7 +46,7 @@ func (m Mirrors) usedBy(s *Set) Mirrors {
 
 func (m Mirrors) cargoIndex() string { return strings.TrimPrefix(m.Cargo, "sparse+") }
 
-func below(dir, name string) string { return strings.TrimRight(dir, "/") + "/" + name }
+func joinURL(dir, name string) string { return strings.TrimRight(dir, "/") + "/" + name }
 
 // withCredentials gives a URL that a mirror has named the mirror's user and password, if it is on the same server.
 func withCredentials(address, mirror string) string {

@@ -223,12 +223,12 @@ func (s *Set) npmFor(on platform) []npmPackage {
 	return slices.DeleteFunc(slices.Clone(s.npm), func(p npmPackage) bool { return !p.os.allow("linux") || !p.cpu.allow(on.node) })
 }
 
-func (r *run) npmFiles(packages []npmPackage) []file {
+func (r *downloadRun) npmFiles(packages []npmPackage) []file {
 	files := make([]file, len(packages))
 	for i, p := range packages {
 		files[i] = file{p.entry, npmContentPath(p.digest), func(context.Context) (string, error) {
 			if m := npmPublicURL.FindStringSubmatch(p.url); m != nil && r.Mirrors.NPM != "" {
-				return below(r.Mirrors.NPM, m[1]), nil
+				return joinURL(r.Mirrors.NPM, m[1]), nil
 			}
 			return p.url, nil
 		}}

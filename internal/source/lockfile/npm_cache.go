@@ -43,7 +43,7 @@ func npmContentPath(d digest) string { return npmCachePath("content-v2/"+d.algor
 
 // writePackuments adds to the cache what npm would ask the registry about packages. No digest fixes
 // a registry's answers, so they are made from the locked files.
-func (r *run) writePackuments(ctx context.Context, packages []npmPackage) error {
+func (r *downloadRun) writePackuments(ctx context.Context, packages []npmPackage) error {
 	byName := map[string][]npmPackage{}
 	for _, p := range packages {
 		if p.lacksURL || p.lacksManifest {
@@ -68,7 +68,7 @@ func (r *run) writePackuments(ctx context.Context, packages []npmPackage) error 
 }
 
 // writeURLs lets npm find by their URLs the files that the lock has no URL for. The others it finds by digest.
-func (r *run) writeURLs(packages []npmPackage) error {
+func (r *downloadRun) writeURLs(packages []npmPackage) error {
 	byURL := map[string][]digest{}
 	for _, p := range packages {
 		if p.lacksURL && !slices.Contains(byURL[p.url], p.digest) {
@@ -156,7 +156,7 @@ func (m *manifestReader) find(packed io.Reader) (_ []byte, err error) {
 }
 
 // writeResponse makes a file of the cache the answer to requests. It may have digests of several algorithms.
-func (r *run) writeResponse(url string, digests []digest, accepts ...string) error {
+func (r *downloadRun) writeResponse(url string, digests []digest, accepts ...string) error {
 	content, err := os.Stat(filepath.Join(r.dir, npmContentPath(digests[0])))
 	if err != nil {
 		return err
@@ -185,7 +185,7 @@ func (r *run) writeResponse(url string, digests []digest, accepts ...string) err
 	return r.write(npmCachePath("index-v5", digestOf("sha256", []byte(key))), index)
 }
 
-func (r *run) write(name string, data []byte) error {
+func (r *downloadRun) write(name string, data []byte) error {
 	name = filepath.Join(r.dir, name)
 	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		return err

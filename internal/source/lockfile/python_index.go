@@ -34,7 +34,7 @@ var (
 )
 
 // pythonFiles returns the files of the packages that suit the platform.
-func (r *run) pythonFiles(ctx context.Context, packages []PythonPackage) ([]file, error) {
+func (r *downloadRun) pythonFiles(ctx context.Context, packages []PythonPackage) ([]file, error) {
 	files := make([][]file, len(packages))
 	err := inParallel(ctx, len(packages), func(ctx context.Context, i int) (err error) {
 		files[i], err = r.filesOf(ctx, packages[i])
@@ -43,7 +43,7 @@ func (r *run) pythonFiles(ctx context.Context, packages []PythonPackage) ([]file
 	return slices.Concat(files...), err
 }
 
-func (r *run) filesOf(ctx context.Context, p PythonPackage) (files []file, err error) {
+func (r *downloadRun) filesOf(ctx context.Context, p PythonPackage) (files []file, err error) {
 	l := r.newListing(p)
 	if p.files == nil {
 		if p.files, err = l.name(ctx); err != nil {
@@ -82,7 +82,7 @@ type listing struct {
 	err     error
 }
 
-func (r *run) newListing(p PythonPackage) *listing {
+func (r *downloadRun) newListing(p PythonPackage) *listing {
 	l := &listing{store: r.store, of: p, named: map[string]bool{}, urls: map[digest]string{}}
 	for _, d := range p.digests {
 		l.urls[d] = ""
@@ -95,7 +95,7 @@ func (r *run) newListing(p PythonPackage) *listing {
 		if publicIndex.MatchString(index) {
 			index = cmp.Or(r.Mirrors.Python, pythonIndex)
 		}
-		l.pages = append(l.pages, below(index, p.Name+"/"))
+		l.pages = append(l.pages, joinURL(index, p.Name+"/"))
 	}
 	return l
 }

@@ -132,13 +132,13 @@ func (r *requirementsReader) readOption(p *PythonPackage, name, value string) er
 		p.digests = append(p.digests, d)
 	case "-i", "--index-url":
 		r.indexes[0] = value
-		return entry{place: at, name: "the index", url: below(value, "")}.checkURL()
+		return entry{place: at, name: "the index", url: joinURL(value, "")}.checkURL()
 	case "--extra-index-url":
 		r.indexes = append(r.indexes, value)
 		if len(r.indexes) > maxIndexes {
 			return at.refuse("more than %d indexes; use pylock.toml, which has the URL of each file", maxIndexes)
 		}
-		return entry{place: at, name: "the index", url: below(value, "")}.checkURL()
+		return entry{place: at, name: "the index", url: joinURL(value, "")}.checkURL()
 	case "-r", "--requirement":
 		if !slices.Contains(r.names, path.Join(path.Dir(at.File), value)) {
 			return at.refuse("it includes a file that is not in locks; add that file")
