@@ -15,16 +15,20 @@ import (
 	"golang.org/x/mod/modfile"
 )
 
-// Locks are the dependencies of the sums files that a build file names.
+// Locks holds the Go dependencies that are pinned by the checksum files, such as go.sum, in
+// a build file's setting locks.
 type Locks struct {
-	// first gives the toolchain if there is no go.mod at the top.
+	// first is the workspace of the first checksum file. It determines the toolchain if the
+	// project has no go.mod at its top.
 	first *workspace
-	// minToolchain is the oldest toolchain for all go lines, of which the file minToolchainFile has the latest.
+	// minToolchain is the oldest toolchain that satisfies all go lines. minToolchainFile is
+	// the file that requires it.
 	minToolchain, minToolchainFile string
 	files                          []File
 }
 
-// ModFile returns the path of the file whose requirements a sums file locks.
+// ModFile returns the path of the go.mod, go.work or NAME.mod file that belongs to the
+// checksum file sums.
 func ModFile(sums string) string {
 	if path.Base(sums) == "go.work.sum" {
 		return strings.TrimSuffix(sums, ".sum")
@@ -32,12 +36,14 @@ func ModFile(sums string) string {
 	return strings.TrimSuffix(sums, ".sum") + ".mod"
 }
 
-// ReadLocks reads one or more sums files: go.sum, go.work.sum, or NAME.sum beside NAME.mod. As go
-// writes no empty one, only its [ModFile] must exist.
+// ReadLocks reads one or more checksum files: go.sum, go.work.sum, or NAME.sum next to
+// NAME.mod. A checksum file may be missing, because go writes no empty file, but its
+// [ModFile] must exist.
 func ReadLocks(tree fs.FS, names []string) (*Locks, error) { return readLocks(tree, names, false) }
 
-// ReadAllSums returns a module with every file that the sums files pin, or nil if they pin none.
-// go mod tidy requires them all, also those that only tests of dependencies import.
+// ReadAllSums returns a module that depends on every file that the checksum files pin, or
+// nil if they pin none. go mod tidy requires all of them, including those that only tests
+// of dependencies import.
 func ReadAllSums(tree fs.FS, names []string) (*Module, error) {
 	l, err := readLocks(tree, names, true)
 	if err != nil || l.files == nil {
@@ -51,7 +57,8 @@ func readLocks(tree fs.FS, names []string, everyZip bool) (*Locks, error) {
 	for _, name := range names {
 		w, err := workspaceOf(tree, name)
 		if missing, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(missing, fs.ErrNotExist) {
-			// A command would take a wrapped PathError for a mistyped argument, and give the wrong advice.
+			// Do not wrap the PathError: a command would mistake it for a mistyped
+			// argument, and give the wrong advice.
 			return nil, fmt.Errorf("%s: the source has no file %q; commit that file, or fix the path in locks", name, missing.Path)
 		}
 		if err != nil {
@@ -75,7 +82,8 @@ func readLocks(tree fs.FS, names []string, everyZip bool) (*Locks, error) {
 	return l, nil
 }
 
-// workspaceOf returns what go works with when it uses a sums file.
+// workspaceOf returns the workspace or single module for which the go command uses the
+// checksum file sums.
 func workspaceOf(tree fs.FS, sums string) (*workspace, error) {
 	b := modBudget()
 	dir := path.Dir(sums)
@@ -101,7 +109,7 @@ func findWork(tree fs.FS, dir string) (name string, found bool) {
 	}
 }
 
-// checkSums refuses the lines that [Sums] skips.
+// checkSums returns an error for the first nonblank line of data that [Sums] would skip.
 func checkSums(name string, data []byte) error {
 	n := 0
 	for line := range bytes.Lines(data) {
@@ -113,7 +121,8 @@ func checkSums(name string, data []byte) error {
 	return nil
 }
 
-// union returns each file of two lists once, sorted by name.
+// union merges a and b without duplicates, sorted by name. It fails if a file has two
+// different sums, or if there are more than MaxFiles.
 func union(a, b []File) ([]File, error) {
 	byName := map[string]File{}
 	for _, f := range slices.Concat(a, b) {
@@ -137,8 +146,8 @@ func union(a, b []File) ([]File, error) {
 // Dependencies returns a module with nothing but the locked files, for a build that has its own Go.
 func (l *Locks) Dependencies() *Module { return &Module{dependencies: l.files} }
 
-// Extend returns the module at the top of the tree, which may be nil, with the locked files and a
-// toolchain that can build them all.
+// Extend returns a copy of top, the module at the top of the project, with the locked files
+// added and with a toolchain that can build them all. top may be nil.
 func (l *Locks) Extend(top *Module, o Options) (_ *Module, err error) {
 	var m Module
 	if top != nil {

@@ -22,7 +22,7 @@ const (
 type Module struct {
 	// Programs are the main packages to build, sorted by directory. A library has none.
 	Programs []Program
-	// Platforms are those that the options add, each as GOOS/GOARCH.
+	// Platforms are the additional platforms from [Options], each as GOOS/GOARCH.
 	Platforms []string
 
 	minToolchain   string // the oldest toolchain that satisfies the go line
@@ -30,9 +30,9 @@ type Module struct {
 	dependencies   []File
 }
 
-// Read reads the module whose go.mod is in o.Dir of tree, for the built-in rule. It finds
-// the programs, and for a library nothing else. An error is the source's fault, unless tree
-// could not be read.
+// Read reads the module whose go.mod is in o.Dir of tree, for the built-in rule. If the
+// module has no programs, it returns an empty Module. An error is the source's fault,
+// unless tree could not be read.
 func Read(tree fs.FS, o Options) (*Module, error) {
 	if err := o.Check(); err != nil {
 		return nil, err
@@ -77,16 +77,17 @@ func ReadRequirements(tree fs.FS, o Options) (*Module, error) {
 	return m, nil
 }
 
-// Options are the member go of a build file.
+// Options holds the setting go of a build file.
 type Options struct {
 	// Dir is the directory of the build file and of go.mod, or empty for the top of the tree.
 	Dir string `yaml:"-"`
-	// Packages are directories of main packages, such as ./cmd/hello. They replace those that
-	// are found.
+	// Packages are directories of main packages, such as ./cmd/hello. If set, they replace
+	// the search for programs.
 	Packages []string `yaml:"packages"`
 	// Platforms lists further platforms to build besides the release's architecture, each as GOOS/GOARCH.
 	Platforms []string `yaml:"platforms"`
-	// Toolchain replaces the toolchain line of go.mod, which cannot repeat the go line.
+	// Toolchain overrides the toolchain line of go.mod. That line cannot pin the same
+	// version as the go line.
 	Toolchain string `yaml:"toolchain"`
 	// SeriesAsToolchain reads the line "toolchain go1.24" as go1.24.0. Version 1 of the built-in rules refuses it.
 	SeriesAsToolchain bool `yaml:"-"`
@@ -94,10 +95,10 @@ type Options struct {
 
 var platformPattern = regexp.MustCompile(`^[a-z0-9]{1,16}/[a-z0-9]{1,16}$`)
 
-// maxPlatforms is more than Go has.
+// maxPlatforms exceeds the number of platforms that Go supports.
 const maxPlatforms = 64
 
-// Check refuses options that are wrong for every module.
+// Check validates the options without reading the module.
 func (o Options) Check() error {
 	if len(o.Packages) > maxPrograms || len(o.Platforms) > maxPlatforms {
 		return fmt.Errorf("go: more than %d packages or %d platforms", maxPrograms, maxPlatforms)

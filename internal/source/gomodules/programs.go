@@ -30,18 +30,20 @@ type Program struct {
 
 var plainPath = regexp.MustCompile(`^[A-Za-z0-9._~+/-]+$`)
 
-// developerDirs are names of directories whose programs are for a project's developers.
+// developerDirs are the names of directories whose programs are for a project's developers,
+// and are not released.
 var developerDirs = []string{
 	"bench", "benchmark", "benchmarks", "build", "ci", "contrib", "demo", "demos", "doc", "docs", "e2e", "example", "examples",
 	"gen", "hack", "integration", "internal", "misc", "node_modules", "sample", "samples", "script", "scripts",
 	"test", "testdata", "tests", "third_party", "tools", "vendor",
 }
 
-// developerDirsInCmd are the names in unreleased that are skipped below cmd too. Below cmd, the
-// other names in unreleased are names of programs.
+// developerDirsInCmd are the names in developerDirs that are skipped below cmd too. There,
+// the other names are names of real programs.
 var developerDirsInCmd = []string{"example", "examples", "internal", "testdata", "vendor"}
 
-// findPrograms returns the programs in dirs. Without dirs, it returns those that users expect.
+// findPrograms returns the programs in dirs, sorted by directory. If dirs is empty, it
+// searches with [findMainPackages].
 func findPrograms(tree fs.FS, dirs []string) ([]Program, error) {
 	goMod, err := modBudget().read(tree, "go.mod")
 	if err != nil {
@@ -85,7 +87,8 @@ func findPrograms(tree fs.FS, dirs []string) ([]Program, error) {
 
 const packagesAdvice = "list the programs to release as go.packages in .reprosign.yaml"
 
-// ProgramName is what go calls the program of a package: without the /v2 of a later major version.
+// ProgramName returns the name that go gives the executable of a package: the last element
+// of importPath, ignoring a major version suffix such as /v2.
 func ProgramName(importPath string) string {
 	if prefix, _, ok := module.SplitPathVersion(importPath); ok {
 		importPath = prefix
@@ -93,8 +96,9 @@ func ProgramName(importPath string) string {
 	return path.Base(importPath)
 }
 
-// findMainPackages returns the directories of the main packages at the top and below cmd. If
-// there are none, it returns all others.
+// findMainPackages returns the directories of the main packages at the top and below cmd.
+// If there are none, it returns those elsewhere in the module. It skips directories for
+// developers and those that go ignores.
 func findMainPackages(s *scanner) ([]string, error) {
 	var usual, others []string
 	err := fs.WalkDir(s.tree, ".", func(dir string, d fs.DirEntry, err error) error {
@@ -135,7 +139,7 @@ const (
 	maxScanned = 256 << 20 // read of all
 )
 
-// kind is what a directory or a source file gives on Linux.
+// kind tells whether a directory builds a program on Linux.
 type kind int
 
 const (
@@ -154,8 +158,8 @@ func newScanner(tree fs.FS) *scanner {
 	return &scanner{tree, budget{kind: "Go files that are searched for programs", limit: maxScanned}}
 }
 
-// kindOf reads the files of a directory until its kind is known. A file with errors is left to
-// the compiler, which explains them better.
+// kindOf returns the kind of dir, reading only as many files as necessary. It ignores
+// syntax errors, which the compiler explains better.
 func (s *scanner) kindOf(dir string) (kind, error) {
 	if info, err := fs.Stat(s.tree, dir); err != nil || !info.IsDir() {
 		return noProgram, nil //nolint:nilerr // the caller says that there is no program
@@ -196,8 +200,8 @@ func (s *scanner) kindOf(dir string) (kind, error) {
 	return found, nil
 }
 
-// matches reports whether a file's name and constraints select it. It asks for a fixed platform
-// and version of Go, so that the answer is the same on all machines.
+// matches reports whether the name and build constraints of a file select it. It assumes
+// linux/amd64 and every Go version, so that the result is the same on all machines.
 func matches(name string, header []byte, cgo bool) bool {
 	c := build.Context{
 		GOOS: "linux", GOARCH: "amd64", Compiler: "gc", CgoEnabled: cgo, ReleaseTags: releaseTags,

@@ -18,7 +18,7 @@ import (
 // publicKey is the key of sum.golang.org, as the go command has it built in.
 const publicKey = "sum.golang.org+033de0ae+Ac4zctda0e5eza+HJyk9SxEdh+s3Ux18htTTAD8OuAn8"
 
-// maxResponse bounds one answer of a checksum database, in bytes.
+// maxResponse limits one response of a checksum database, in bytes.
 const maxResponse = 1 << 20
 
 // database is a checksum database.
@@ -50,7 +50,7 @@ func (d Downloader) sumOf(ctx context.Context, m module.Version) (string, error)
 	if err != nil {
 		return "", err
 	}
-	// The database is append-only, so its answer is valid for ever.
+	// The database is append-only, so the result can be cached forever.
 	return d.store().Remember("sum "+db.key+" "+m.String(), func() (string, error) {
 		sum, err := d.lookUp(ctx, db, m)
 		if err != nil {
@@ -65,10 +65,10 @@ func (d Downloader) lookUp(ctx context.Context, db database, m module.Version) (
 	if err != nil {
 		return "", err
 	}
-	var lookupErr error // the client keeps only the text of an error
+	var lookupErr error // sumdb.Client does not wrap errors, so keep the original
 	read := func(path string) ([]byte, error) {
 		data, err := get(ctx, url+path)
-		if strings.HasPrefix(path, "/lookup/") { // asked once; tiles are read concurrently
+		if strings.HasPrefix(path, "/lookup/") { // requested once; tiles are read concurrently
 			lookupErr = err
 		}
 		return data, err
@@ -116,8 +116,8 @@ func get(ctx context.Context, url string) (data []byte, err error) {
 	return data, err
 }
 
-// lookup is the [sumdb.ClientOps] of one lookup, which stores nothing. The client verifies the
-// database's signature, and the proof that its log contains the answer.
+// lookup implements [sumdb.ClientOps] for a single lookup, without storing any state. The
+// client verifies the database's signature, and the proof that its log contains the record.
 type lookup struct {
 	key  string
 	read func(path string) ([]byte, error)

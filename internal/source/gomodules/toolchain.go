@@ -9,16 +9,17 @@ import (
 )
 
 const (
-	// defaultToolchain is what a publisher pins for a source that names no toolchain. It may be
-	// raised at any time, since rebuilders accept later ones.
+	// defaultToolchain is the toolchain that a publisher pins for a source that names none.
+	// It may be raised at any time, since rebuilders accept later toolchains.
 	defaultToolchain = "go1.27.5"
-	// oldestDefault is the oldest that a publisher may pin for such a source, so that it cannot
-	// choose one with old vulnerabilities. Raising it would refuse requests of older publishers.
+	// oldestDefault is the oldest toolchain that a publisher may pin for such a source, so
+	// that it cannot choose a release with old vulnerabilities. Raising it would reject the
+	// requests of older publishers.
 	oldestDefault = "go1.27.5"
 	// oldestMaintained is the series before defaultToolchain's series. Go fixes only its two newest series.
 	oldestMaintained = "go1.26"
-	// oldestToolchain is the first that was published as a module, and that builds the same
-	// bytes on every system.
+	// oldestToolchain is the first release that was published as a module and produces the
+	// same bytes on every system.
 	oldestToolchain = "go1.21.0"
 )
 
@@ -63,14 +64,15 @@ func (m *Module) setToolchain(w *workspace, o Options) error {
 	return checkRelease(m.Toolchain())
 }
 
-// Toolchain returns the release of Go that a new request pins, such as go1.27.5: the one that
-// the source names, or else a maintained one that satisfies its go line.
+// Toolchain returns the release of Go that a new request pins, such as go1.27.5. That is
+// the toolchain that the source names, or else the later of defaultToolchain and the
+// version in the go line.
 func (m *Module) Toolchain() string {
 	return cmp.Or(m.namedToolchain, later(m.minToolchain, defaultToolchain))
 }
 
-// CheckToolchain refuses a request's toolchain unless [Module.Toolchain] returns it, in this or
-// a later version of the program.
+// CheckToolchain returns an error unless pinned is a toolchain that [Module.Toolchain]
+// could return in this or a later version of reprosign.
 func (m *Module) CheckToolchain(pinned string) error {
 	if err := checkRelease(pinned); err != nil {
 		return err
@@ -86,8 +88,9 @@ func (m *Module) CheckToolchain(pinned string) error {
 	return nil
 }
 
-// ToolchainWarning returns what a maintainer should know about the toolchain of a request, or "".
-// go takes a toolchain line for a minimum, so nothing else shows that it is old.
+// ToolchainWarning returns a warning if toolchain is outdated, and "" otherwise. The go
+// command treats a toolchain line as a minimum, so maintainers do not notice an old line,
+// but releases are built with exactly that version.
 func ToolchainWarning(toolchain string) string {
 	const advice = "name a current Go release in the toolchain line of go.mod, or as go.toolchain in .reprosign.yaml, which takes precedence"
 	switch series := version.Lang(toolchain); {

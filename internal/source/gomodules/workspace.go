@@ -16,7 +16,8 @@ import (
 	"golang.org/x/mod/module"
 )
 
-// workspace is what go.work lists, or the one module of a tree without that file.
+// workspace is the set of modules that a go.work file lists, or a single module if there is
+// no such file.
 type workspace struct {
 	dir       string                   // of go.work, or else of the module
 	work      *modfile.WorkFile        // nil without go.work
@@ -95,8 +96,8 @@ func readGoMod(tree fs.FS, name string, b *budget) (*modfile.File, error) {
 	return f, nil
 }
 
-// budget bounds what is read of one kind of files, in bytes. Through links, a small tree can
-// have any number of large files.
+// budget limits the bytes that are read from one kind of files. With symlinks, a small tree
+// can appear to have any number of large files.
 type budget struct {
 	kind        string
 	limit, used int
@@ -129,7 +130,7 @@ func atLeast(line *modfile.Go, least string) bool {
 	return line != nil && version.Compare("go"+line.Version, least) >= 0
 }
 
-// vendored reports whether go takes all dependencies from the directory vendor.
+// vendored reports whether the go command reads all dependencies from the vendor directory.
 func (w *workspace) vendored(tree fs.FS) bool {
 	const mark = "## workspace"
 	start, err := modBudget().readStart(tree, path.Join(w.dir, "vendor/modules.txt"), len(mark))
@@ -178,12 +179,14 @@ func (w *workspace) dependencies(tree fs.FS) ([]File, error) {
 
 func (w *workspace) dirs() []string { return slices.Sorted(maps.Keys(w.modules)) }
 
-// sumFileOf returns the path of a module's sums file.
+// sumFileOf returns the path of the checksum file for the module in dir.
 func (w *workspace) sumFileOf(dir string) string {
 	return strings.TrimSuffix(w.modules[dir].Syntax.Name, ".mod") + ".sum"
 }
 
-// readSums joins all files of sums. A module without dependencies has none.
+// readSums merges the workspace's checksum files. The keys of the result have only Module
+// and Zip set. A missing file is not an error, since a module without dependencies has
+// none.
 func (w *workspace) readSums(tree fs.FS) (map[File]File, error) {
 	var names []string
 	for _, dir := range w.dirs() {

@@ -19,16 +19,20 @@ import (
 
 const maxName = 255 // bytes of one name in a path, as in Linux's file systems
 
-// filter reads a layer, and is itself a tar file with only those entries and attributes that
-// may reach the disk. It reads an entry only when its own reader has used up the one before, so
-// it can judge each against the directory as it is then.
+// filter is an [io.Reader] that sanitizes a layer for [archive.UnpackLayer]. It reads the
+// layer's tar stream, and produces a tar stream with only the entries and attributes that
+// may reach the disk. It reads an entry only after its consumer has read all of the
+// previous entry, so it can check each entry against the current state of the directory.
+//
+// A whiteout is an entry ".wh.NAME", which deletes NAME of a lower layer. An opaque
+// whiteout deletes all that lower layers have in a directory.
 type filter struct {
 	tree *tree
 	in   *tar.Reader
 	out  *tar.Writer
 	buf  bytes.Buffer // what out has written
 	left int64        // bytes of the current file that out still expects
-	err  error        // that ended the layer
+	err  error        // the error that ended the layer, or io.EOF
 
 	written map[string]bool // the entries of this layer
 	removed map[string]bool // directories that this layer has removed, or replaced by something else
@@ -51,7 +55,8 @@ func (f *filter) Read(p []byte) (int, error) {
 	return f.buf.Read(p)
 }
 
-// advance writes some more of the current file, or the next entry. It may use scratch.
+// advance writes the next part of the current file to f.out, or else processes the next
+// entry. It may overwrite scratch.
 func (f *filter) advance(scratch []byte) error {
 	if f.left > 0 {
 		n, err := io.ReadFull(f.in, scratch[:min(f.left, int64(len(scratch)))])
@@ -79,9 +84,9 @@ func (f *filter) advance(scratch []byte) error {
 	return f.filterEntry(h)
 }
 
-// filterEntry checks an entry, and writes what takes its place.
+// filterEntry validates the entry h, and writes its sanitized replacement, if any.
 func (f *filter) filterEntry(h *tar.Header) error {
-	if h.Typeflag == tar.TypeXGlobalHeader || path.Clean(h.Name) == "." || h.Name == "/" { // kaniko writes the last
+	if h.Typeflag == tar.TypeXGlobalHeader || path.Clean(h.Name) == "." || h.Name == "/" { // kaniko writes an entry "/"
 		return nil
 	}
 	name, err := localPath(h.Name)
@@ -99,7 +104,7 @@ func (f *filter) filterEntry(h *tar.Header) error {
 	case tar.TypeDir:
 		plain.Mode = dirMode(h.FileInfo().Mode())
 		return f.write(plain)
-	case tar.TypeReg, tar.TypeGNUSparse: // holes count, and are written
+	case tar.TypeReg, tar.TypeGNUSparse: // holes count as content, and are written out
 		plain.Typeflag = tar.TypeReg
 		plain.Size = h.Size
 	case tar.TypeSymlink: // its target is only text here, and is never followed
@@ -120,14 +125,16 @@ func (f *filter) filterEntry(h *tar.Header) error {
 	return f.write(plain)
 }
 
-// recordRemoval remembers if what is about to be removed or replaced is a directory.
+// recordRemoval adds name, which is about to be removed or replaced, to f.removed if it is
+// a directory.
 func (f *filter) recordRemoval(name string) {
 	if old, err := f.lstat(name); err == nil && old.IsDir() {
 		f.removed[name] = true
 	}
 }
 
-// localPath cleans the path of an entry. Its errors are the rest of a sentence.
+// localPath returns the cleaned path of an entry, or an error if the path is unsafe or too
+// long. Its errors are phrased to follow the entry's name.
 func localPath(name string) (string, error) {
 	names := strings.Split(path.Clean(name), "/")
 	switch {
@@ -145,16 +152,18 @@ func localPath(name string) (string, error) {
 	return path.Clean(name), nil
 }
 
-// filterWhiteout passes an entry that removes a file of a lower layer, or all in a directory.
+// filterWhiteout validates the whiteout entry name, and writes it unless it would have no
+// effect on the lower layers.
 func (f *filter) filterWhiteout(name string) error {
 	base := path.Base(name)
 	target := strings.TrimPrefix(base, archive.WhiteoutPrefix)
-	// The library would take the first three for the directory itself or its parent.
+	// UnpackLayer would resolve the targets "", "." and ".." to the directory itself or its
+	// parent.
 	if target == "" || target == "." || target == ".." || strings.HasPrefix(base, archive.WhiteoutMetaPrefix) && base != archive.WhiteoutOpaqueDir {
 		return refuse("whiteout %.100q names no file in its directory", name)
 	}
 	for dir := range parents(name) {
-		if f.removed[dir] { // umoci also lists what was in a directory that is now a link
+		if f.removed[dir] { // umoci also lists the contents of a directory that is now a symlink
 			return nil
 		}
 	}
@@ -162,7 +171,7 @@ func (f *filter) filterWhiteout(name string) error {
 		return err
 	}
 	target = path.Join(path.Dir(name), target)
-	if f.written[target] { // the library would remove this layer's files too
+	if f.written[target] { // UnpackLayer would remove this layer's files too
 		if info, err := f.lstat(target); err != nil || !info.IsDir() {
 			return nil // either way, nothing of a lower layer is left there
 		}
@@ -170,13 +179,14 @@ func (f *filter) filterWhiteout(name string) error {
 	} else {
 		f.recordRemoval(target)
 	}
-	if f.written[name] { // it changes nothing, and the library would search the directory again
+	if f.written[name] { // a repetition would only make UnpackLayer walk the directory again
 		return nil
 	}
 	return f.write(&tar.Header{Name: name, Typeflag: tar.TypeReg})
 }
 
-// resolveHardLink completes a hard link to a file that the image has.
+// resolveHardLink checks that to is another file of the image, and sets the target, mode
+// and time of link from it.
 func (f *filter) resolveHardLink(link *tar.Header, to string) error {
 	target, err := localPath(strings.TrimPrefix(to, "/")) // kaniko writes the slash
 	if err != nil {
@@ -200,8 +210,9 @@ func (f *filter) resolveHardLink(link *tar.Header, to string) error {
 	return nil
 }
 
-// writeParents writes the directories above an entry that the layer has not listed. The library
-// would let the umask decide their mode, and would remove them at a later opaque whiteout.
+// writeParents writes entries for the parent directories of name that the layer has not
+// listed. Otherwise UnpackLayer would let the umask decide their mode, and would remove
+// them at a later opaque whiteout.
 func (f *filter) writeParents(name string) error {
 	for dir := range parents(name) {
 		info, err := f.statParent(dir, name)
@@ -219,8 +230,9 @@ func (f *filter) writeParents(name string) error {
 	return nil
 }
 
-// statParent describes a directory on the path of an entry; nil if nothing is there. It refuses
-// a symbolic link wherever it leads, since container engines disagree on what that means.
+// statParent returns the file info of dir, a parent directory of entry, or nil if it does
+// not exist. It rejects anything but a directory, including a symlink with any target,
+// because container engines disagree on how to resolve that.
 func (f *filter) statParent(dir, entry string) (fs.FileInfo, error) {
 	info, err := f.lstat(dir)
 	switch {
@@ -236,12 +248,14 @@ func (f *filter) statParent(dir, entry string) (fs.FileInfo, error) {
 	return info, nil
 }
 
-// lstat requires that [filter.statParent] has accepted the parents of name.
+// lstat calls [os.Lstat] for name in the tree. [filter.statParent] must have accepted all
+// parents of name, so that no symlink is followed.
 func (f *filter) lstat(name string) (fs.FileInfo, error) {
 	return os.Lstat(filepath.Join(f.tree.dir, name))
 }
 
-// write counts an entry before any of its content is written.
+// write charges the entry h to the tree's limits, and writes its header. [filter.advance]
+// writes the content later.
 func (f *filter) write(h *tar.Header) error {
 	for _, bytes := range []int64{entryBytes, h.Size} {
 		if err := f.tree.charge(&f.tree.unpacked, bytes); err != nil {
@@ -270,8 +284,8 @@ func parents(name string) iter.Seq[string] {
 	}
 }
 
-// plainMode lets everybody do what the owner may, except write. Builds are not the user that
-// the image was made for.
+// plainMode returns 0755 for an executable file and 0644 otherwise. Everybody gets access,
+// because builds do not run as the user that the image was made for.
 func plainMode(m fs.FileMode) int64 {
 	if m&0o111 != 0 {
 		return 0o755
@@ -279,7 +293,8 @@ func plainMode(m fs.FileMode) int64 {
 	return 0o644
 }
 
-// dirMode keeps a directory open to everybody, so that the sandbox finds it.
+// dirMode returns 01777 for a world-writable directory and 0755 otherwise, so that the
+// sandbox can enter every directory.
 func dirMode(m fs.FileMode) int64 {
 	if m&0o002 != 0 {
 		return 0o1777

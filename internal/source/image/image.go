@@ -21,8 +21,8 @@ import (
 )
 
 var (
-	// ErrRefused is wrapped by errors about the image itself. Every machine of one architecture
-	// finds the same.
+	// ErrRefused is wrapped by errors about the image itself. They occur on every machine
+	// of the same architecture.
 	ErrRefused = errors.New("refused")
 	// ErrCredentials is wrapped by errors about [Client.Credentials].
 	ErrCredentials = errors.New("reading the credentials for registries")
@@ -50,7 +50,7 @@ type Reference struct {
 	Digest     attest.Digest // of a manifest, or of an index of manifests for several platforms
 }
 
-// dockerHub has the names of that registry.
+// dockerHub lists the host names of Docker Hub.
 var dockerHub = []string{"docker.io", "index.docker.io", "registry-1.docker.io"}
 
 // ParseReference reads REGISTRY/NAME[:TAG]@sha256:DIGEST, and ignores the tag. It returns the
@@ -92,14 +92,16 @@ type Image struct {
 	Env map[string]string `json:"env"`
 }
 
-// Unpack downloads an image and applies its layers to the empty directory dir. After an error
-// the caller removes dir. Layers are stored beside dir while they are needed.
+// Unpack downloads the image ref and applies its layers to the empty directory dir. After
+// an error the caller must remove dir. Layers are stored temporarily in the parent
+// directory of dir.
 //
-// All files belong to the caller, and everybody may read them. Devices, named pipes, extended
-// attributes and the bits setuid and setgid are left out. So the result does not depend on the
-// caller's privileges.
+// All files belong to the caller, and everybody may read them. Devices, named pipes,
+// extended attributes and the setuid and setgid bits are left out, so the result does not
+// depend on the caller's privileges.
 //
-// An error that wraps none of [ErrRefused], [DownloadError] and [ErrCredentials] is the machine's.
+// An error that wraps none of [ErrRefused], [DownloadError] and [ErrCredentials] is a local
+// failure.
 func (c Client) Unpack(ctx context.Context, ref Reference, dir string) (Image, error) {
 	from, err := c.connect(ref)
 	if err != nil {
@@ -130,7 +132,8 @@ func (c Client) Unpack(ctx context.Context, ref Reference, dir string) (Image, e
 	return Image{Manifest: digest, Env: env}, nil
 }
 
-// unpackLayer reads nothing of a layer before all of it has been checked against its digest.
+// unpackLayer downloads layer to a temporary file, verifies its digest, and only then
+// extracts it into the tree.
 func unpackLayer(ctx context.Context, from *repository, layer descriptor, to *tree) error {
 	blob, err := os.CreateTemp(filepath.Dir(to.dir), "layer-")
 	if err != nil {

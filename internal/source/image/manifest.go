@@ -11,10 +11,10 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Limits on what describes an image.
+// Limits on an image's metadata.
 const (
 	maxDocument = 4 << 20  // bytes of an index, a manifest or a configuration
-	maxIndexes  = 4        // that lead to a manifest
+	maxIndexes  = 4        // nested indexes before the manifest
 	maxLayers   = 128      // Docker runs no image with more
 	maxEnvBytes = 32 << 10 // of all environment variables
 	maxEnv      = 512      // environment variables
@@ -102,8 +102,9 @@ func (r *repository) resolve(ctx context.Context, d attest.Digest, architecture 
 	return d, manifest{}, refuse("more than %d indexes lead to its manifest", maxIndexes)
 }
 
-// parseManifest tells an index from a manifest by its content. The digest does not cover the
-// Content-Type, so a registry could use that to show two rebuilders different images.
+// parseManifest parses an index or a manifest, and distinguishes them by content alone. The
+// digest does not cover the Content-Type header, so a registry could use that header to
+// show two rebuilders different images.
 func parseManifest(data []byte) (manifest, error) {
 	var m manifest
 	if err := json.Unmarshal(data, &m); err != nil {
@@ -118,9 +119,9 @@ func parseManifest(data []byte) (manifest, error) {
 // baseline are the variants that every supported machine of an architecture can run.
 var baseline = map[string]string{"amd64": "v1", "arm": "v7", "arm64": "v8"}
 
-// choose returns an index's first manifest for the baseline of an architecture, else its first
-// for another variant, else its first without a platform. The processor has no say, or rebuilders
-// would build with different programs.
+// choose returns the digest of the index's first manifest for the baseline variant of
+// architecture, else of its first for another variant, else of its first without a
+// platform. The actual CPU is ignored, so that all rebuilders choose the same image.
 func (m manifest) choose(architecture string) (attest.Digest, error) {
 	for _, fits := range []func(*platform) bool{
 		func(p *platform) bool {
@@ -138,7 +139,8 @@ func (m manifest) choose(architecture string) (attest.Digest, error) {
 	return attest.Digest{}, refuse("its index has no image for linux/%s", architecture)
 }
 
-// checkImage refuses a manifest whose layers are not worth downloading.
+// checkImage checks the media types, count and total size of the layers in m, before they
+// are downloaded.
 func (m manifest) checkImage(maxBytes int64) error {
 	if !slices.Contains(configTypes, m.Config.MediaType) {
 		return refuse("it is not a container image: its configuration has the type %.100q", m.Config.MediaType)

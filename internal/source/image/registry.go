@@ -25,8 +25,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/httpclient"
 )
 
-// repository downloads the parts of one image, one at a time. Package fetch limits and retries
-// the downloads, and the library authenticates them.
+// repository downloads the parts of one image, and is not safe for concurrent use. The
+// fetch client limits and retries the downloads. Its transport is the repository itself,
+// which sends each request through auth.
 type repository struct {
 	url    string
 	fetch  fetch.Client
@@ -115,7 +116,7 @@ func (r *repository) get(ctx context.Context, kind string, d attest.Digest, limi
 	switch {
 	case err == nil, disk, ctx.Err() != nil:
 		return err
-	case r.denied: // registries do not reveal which of the two it is
+	case r.denied: // registries do not reveal whether a private image exists
 		return &DownloadError{"the registry has no such image, or requires credentials for it", err}
 	case errors.Is(err, fetch.ErrNotFound):
 		return &DownloadError{"the registry has no such image", err}
@@ -125,8 +126,9 @@ func (r *repository) get(ctx context.Context, kind string, d attest.Digest, limi
 	return &DownloadError{"the registry is unavailable", err}
 }
 
-// credential returns the most specific entry of the credentials for an image, or none. It
-// never runs the credential helpers that the file may name. Its errors quote no secret.
+// credential returns the most specific entry in c.Credentials for ref, or the empty
+// credential. It never runs the credential helpers that the file may name. Its errors quote
+// no secret.
 func (c Client) credential(ref Reference) (auth.Credential, error) {
 	if c.Credentials == nil {
 		return auth.EmptyCredential, nil

@@ -22,11 +22,12 @@ const (
 	maxDepth   = 64        // of a path, in names
 	maxPath    = 2048      // bytes of a path, or of a link's target
 
-	// Layers may grow by freeGrowth bytes and the factor maxGrowth. Real images grow by about 3,
-	// so a decompression bomb is refused long before it reaches the limit on the size.
+	// Layers may expand to freeGrowth bytes plus maxGrowth times their compressed size.
+	// Real images expand by a factor of about 3, so a decompression bomb is rejected long
+	// before it reaches the size limit.
 	freeGrowth = 128 << 20
 	maxGrowth  = 100
-	entryBytes = 4 << 10 // what an entry counts in addition to its content
+	entryBytes = 4 << 10 // charged for each entry in addition to its content
 )
 
 // tree is a directory to which layers are applied.
@@ -35,14 +36,15 @@ type tree struct {
 	maxBytes int64
 
 	compressed int64 // bytes of the layers so far
-	unpacked   int64 // bytes that their entries count
-	streamed   int64 // bytes after decompression; headers and padding are no entries
+	unpacked   int64 // bytes charged for their entries
+	streamed   int64 // bytes after decompression, including headers and padding
 	entries    int
 }
 
 func newTree(dir string, maxBytes int64) *tree { return &tree{dir: dir, maxBytes: maxBytes} }
 
-// charge adds bytes to one of the tree's counts, unless that exceeds a limit.
+// charge adds bytes to count, one of the tree's counters. It fails if that exceeds the
+// limit on the size or on the expansion.
 func (t *tree) charge(count *int64, bytes int64) error {
 	switch {
 	case bytes > t.maxBytes-*count:
@@ -54,8 +56,9 @@ func (t *tree) charge(count *int64, bytes int64) error {
 	return nil
 }
 
-// apply applies a layer. The library does that as Docker does, and cannot leave the directory.
-// It has no limits and keeps privileges, so it gets only what a [filter] has passed.
+// apply extracts layer into the tree with [archive.UnpackLayer], which behaves like Docker
+// and cannot leave the directory. UnpackLayer has no limits and preserves privileges, so
+// its input goes through a [filter].
 func (t *tree) apply(ctx context.Context, layer *io.SectionReader) error {
 	t.compressed += layer.Size()
 	stream, err := openLayer(layer)
@@ -89,10 +92,11 @@ func (t *tree) apply(ctx context.Context, layer *io.SectionReader) error {
 	return err
 }
 
-// entryErrnos are the errors of the kernel that entries can cause on any machine.
+// entryErrnos are the system errors that inconsistent entries can cause on any machine.
 var entryErrnos = []syscall.Errno{syscall.ENOENT, syscall.ENOTDIR, syscall.ELOOP, syscall.EMLINK, syscall.ENAMETOOLONG}
 
-// unreadable blames the image for an error of decompression or of the tar format.
+// unreadable wraps an error of decompression or of the tar format in [ErrRefused]. It
+// returns system errors unchanged.
 func unreadable(err error) error {
 	if _, disk := errors.AsType[syscall.Errno](err); disk || errors.Is(err, ErrRefused) {
 		return err
@@ -100,7 +104,8 @@ func unreadable(err error) error {
 	return refuse("it is not a tar file, plain or with gzip or zstd: %w", err)
 }
 
-// openLayer goes by the content, as container engines do: some tools write the wrong media type.
+// openLayer returns the decompressed layer. Like container engines, it detects the
+// compression from the content, because some tools write the wrong media type.
 func openLayer(layer io.Reader) (io.Reader, error) {
 	r := bufio.NewReaderSize(layer, 64<<10)
 	magic, err := r.Peek(4)

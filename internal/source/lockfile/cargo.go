@@ -15,15 +15,16 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// The public registry: as lock files name it, and where its files are.
+// The names of crates.io in lock files, and its download URL.
 const (
 	cratesSource       = "registry+https://github.com/rust-lang/crates.io-index"
 	cratesSparseSource = "sparse+https://index.crates.io/"
 	cratesFiles        = "https://static.crates.io/crates"
 )
 
-// ErrForeignCrate marks the [Refusal] of a crate that is not from the public registry. The caller says
-// how to vendor it, which is not the same for a Git tag and for a PKGBUILD.
+// ErrForeignCrate marks the [Refusal] of a crate that is not from the public registry. The
+// caller adds the advice on how to vendor it, which differs between a Git tag and a
+// PKGBUILD.
 var ErrForeignCrate = errors.New("a crate is not from the public registry")
 
 // maxRegistryConfig bounds config.json of a registry, in bytes.
@@ -75,7 +76,8 @@ func (r *downloadRun) crateFiles(ctx context.Context, crates []entry) []file {
 	return files
 }
 
-// crateTemplate returns the member dl of the registry's configuration.
+// crateTemplate returns the template for download URLs: the member dl of the mirror's
+// config.json, or the URL of crates.io if there is no mirror.
 func (r *downloadRun) crateTemplate(ctx context.Context) (string, error) {
 	if r.Mirrors.Cargo == "" {
 		return cratesFiles, nil

@@ -56,7 +56,7 @@ func (d digest) integrity() string {
 	return d.algorithm + "-" + base64.StdEncoding.EncodeToString([]byte(d.sum))
 }
 
-// String spells the digest as lock files usually do.
+// String formats the digest as lock files usually do.
 func (d digest) String() string {
 	if d.algorithm == "sha256" {
 		return "sha256:" + d.hex()

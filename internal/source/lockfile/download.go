@@ -29,7 +29,8 @@ const (
 // platform is an architecture as wheels and Node.js name it.
 type platform struct{ python, node string }
 
-// platforms are by Debian's names. Other architectures get only the files that suit all.
+// platforms maps Debian's architecture names to platforms. Other architectures get only
+// platform-independent files.
 var platforms = map[string]platform{
 	"amd64":   {"x86_64", "x64"},
 	"arm64":   {"aarch64", "arm64"},
@@ -41,7 +42,7 @@ var platforms = map[string]platform{
 	"s390x":   {"s390x", "s390x"},
 }
 
-// defaultHTTP keeps a connection for each download that runs at once.
+// defaultHTTP keeps enough idle connections for all concurrent downloads.
 var defaultHTTP = httpclient.New(httpclient.Options{
 	Proxy: true, Redirects: true, DialTimeout: 30 * time.Second, IdleTimeout: time.Minute, MaxIdleConns: download.Parallel,
 })
@@ -64,7 +65,8 @@ type Stored struct {
 	Path string // below the directory of the downloads
 }
 
-// file is an entry that a build gets.
+// file is a locked entry to download. path is relative to the download directory, and
+// locate is called only if the file is not cached.
 type file struct {
 	entry
 
@@ -72,7 +74,7 @@ type file struct {
 	locate func(context.Context) (url string, err error)
 }
 
-// downloadRun is one call of [Downloader.Download].
+// downloadRun holds the state of one call of [Downloader.Download].
 type downloadRun struct {
 	Downloader
 
@@ -81,8 +83,9 @@ type downloadRun struct {
 	dir      string
 }
 
-// Download writes the files that a build for an architecture can use into dir, all or with an error. That
-// is a *[Refusal] or a *[DownloadError], wraps [ErrMirror], or is this machine's.
+// Download writes the files of s that a build for architecture can use into dir. It fails
+// if any of them cannot be downloaded. The error is a *[Refusal] or a *[DownloadError],
+// wraps [ErrMirror], or is a local failure.
 func (d Downloader) Download(ctx context.Context, s *Set, architecture, dir string) ([]Stored, error) {
 	return d.download(ctx, s, architecture, dir, MaxBytes)
 }
@@ -91,7 +94,8 @@ func (d Downloader) download(ctx context.Context, s *Set, architecture, dir stri
 	if err := d.Mirrors.usedBy(s).Check(); err != nil || s.names == nil {
 		return nil, err
 	}
-	// The client opens no files, since URLs come from the tree and from mirrors.
+	// The client must not open file URLs, since URLs come from the source tree and from
+	// mirrors.
 	store := download.Store{Dir: d.Cache, Client: fetch.Client{HTTP: cmp.Or(d.HTTP, defaultHTTP)}}
 	defer func() {
 		if closeErr := store.Close(); err == nil {
@@ -123,7 +127,8 @@ func (d Downloader) download(ctx context.Context, s *Set, architecture, dir stri
 	return stored, r.writeURLs(npm)
 }
 
-// distinct returns the first file for each path.
+// distinct returns the first file for each path. It fails if files with the same path have
+// different digests, or if there are more than MaxFiles.
 func distinct(all []file) ([]file, error) {
 	var files []file
 	byPath := map[string]entry{}
@@ -171,8 +176,9 @@ func (r *downloadRun) save(ctx context.Context, f file) (buildenv.File, error) {
 	return r.store.Save(ctx, download.File{Name: f.String(), Key: key, Locate: locate, Limit: MaxFileBytes, Verify: f.digest.verify}, filepath.Join(r.dir, f.path))
 }
 
-// inParallel calls do with each number below n, and begins no further call once one has failed. It returns the error of
-// the lowest number, so that each try reports the same of several faults: a rebuilder signs a statement for each new reason.
+// inParallel calls do concurrently for each index below n, and stops starting calls once a
+// call has failed. It returns the error with the lowest index, so that retries report the
+// same error: a rebuilder signs a new statement for each new reason.
 func inParallel(ctx context.Context, n int, do func(context.Context, int) error) error {
 	errs := make([]error, n)
 	g, healthy := errgroup.WithContext(ctx)

@@ -25,8 +25,8 @@ type Object = map[string]any
 // ManifestType is the media type of what [Registry.Manifest] returns.
 const ManifestType = "application/vnd.oci.image.manifest.v1+json"
 
-// Registry behaves as public registries do: it requires a token, gives one to everybody, and
-// redirects to another server for blobs. Every repository has all content.
+// Registry behaves like a public registry: it requires a token, issues tokens to everybody,
+// and redirects to another server for blobs. It ignores repository names.
 type Registry struct {
 	// Host is the registry's address, with its port.
 	Host string
@@ -108,7 +108,7 @@ func (r *Registry) Put(mediaType string, content any) Object {
 	return Object{"mediaType": mediaType, "digest": digest, "size": len(data)}
 }
 
-// Replace has the registry send other bytes for a descriptor.
+// Replace makes the registry serve data under the digest of descriptor.
 func (r *Registry) Replace(descriptor Object, data []byte) {
 	r.content.Store(descriptor["digest"], data)
 }
