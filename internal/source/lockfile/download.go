@@ -135,7 +135,7 @@ func distinct(all []file) ([]file, error) {
 	for _, f := range all {
 		switch other, known := byPath[f.path]; {
 		case known && other.digest != f.digest:
-			return nil, f.place.refuse("%v has a different digest than in %v; %s", f.entry, other.place, lockAgain)
+			return nil, f.place.refuse("%v has a different digest than in %v; %s", f.entry, other.place, adviceLockAgain)
 		case known:
 		case len(files) == MaxFiles:
 			return nil, f.place.tooMany()
@@ -154,10 +154,10 @@ func (r *downloadRun) saveAll(ctx context.Context, files []file, limit int64) ([
 		f := files[i]
 		saved, err := r.save(ctx, f)
 		if err != nil {
-			return f.failed(err)
+			return f.explainError(err)
 		}
 		if total.Add(saved.Size) > limit {
-			return f.place.refuse("with %v, the locked files are larger than %d GiB together; %s", f.entry, limit>>30, lockLess)
+			return f.place.refuse("with %v, the locked files are larger than %d GiB together; %s", f.entry, limit>>30, adviceLockLess)
 		}
 		stored[i] = Stored{saved, f.path}
 		return nil

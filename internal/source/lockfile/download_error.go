@@ -13,8 +13,8 @@ var (
 	errNoRegistry = errors.New("the mirror does not serve the config.json of a sparse index")
 )
 
-// fixDigest is the next step after a digest that differs. A rebuilder cannot tell whose fault it is.
-const fixDigest = "find out whether the lock file or the server's file was changed, and fix the changed file (if a mirror was at fault, request the release again)"
+// adviceFixDigest is the next step after a digest that differs. A rebuilder cannot tell whose fault it is.
+const adviceFixDigest = "find out whether the lock file or the server's file was changed, and fix the changed file (if a mirror was at fault, request the release again)"
 
 // unlistedError says that no index has a link with a locked digest.
 type unlistedError struct {
@@ -42,8 +42,8 @@ func (e *DownloadError) Error() string { return e.err.Error() + "; " + e.Remedy 
 // Unwrap returns the error of the download.
 func (e *DownloadError) Unwrap() error { return e.err }
 
-// failed returns the *[Refusal] or *[DownloadError] for an error, unless that is the machine's.
-func (e entry) failed(err error) error {
+// explainError returns the *[Refusal] or *[DownloadError] for an error, unless that is the machine's.
+func (e entry) explainError(err error) error {
 	if !errors.Is(err, download.ErrFailed) {
 		return err
 	}
@@ -52,7 +52,7 @@ func (e entry) failed(err error) error {
 	remedy := "check that the machine that builds can download from the registry or its mirror"
 	switch unlisted, isUnlisted := errors.AsType[unlistedError](err); {
 	case unlisted.differs:
-		return e.place.refuse("%v: the index has a digest other than %.12s; %s", e, unlisted.digest.hex(), fixDigest)
+		return e.place.refuse("%v: the index has a digest other than %.12s; %s", e, unlisted.digest.hex(), adviceFixDigest)
 	case isUnlisted:
 		what = unlisted.Error()
 		remedy = "remove that hash if it is wrong or its file was deleted, or else use a mirror that lists all files with their SHA-256"
@@ -64,7 +64,7 @@ func (e entry) failed(err error) error {
 	case errors.Is(err, download.ErrNoFile):
 		what = download.ErrNoFile.Error()
 	case errors.Is(err, fetch.ErrMismatch):
-		return e.place.refuse("%v: the file has a different digest, or is larger than %d GiB; %s", e, MaxFileBytes>>30, fixDigest)
+		return e.place.refuse("%v: the file has a different digest, or is larger than %d GiB; %s", e, MaxFileBytes>>30, adviceFixDigest)
 	case errors.Is(err, fetch.ErrNotFound):
 		remedy = "if the package is private or was removed, add it to the repository or lock another version"
 	}

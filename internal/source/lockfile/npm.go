@@ -61,11 +61,11 @@ func (s *Set) readNPM(t *text) error {
 		return err
 	}
 	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
-		return t.at(int(syntax.ByteOffset)).refuse("invalid JSON: %s; %s", quote(syntax.Err.Error()), lockAgain)
+		return t.at(int(syntax.ByteOffset)).refuse("invalid JSON: %s; %s", quote(syntax.Err.Error()), adviceLockAgain)
 	}
 	switch {
 	case err != nil:
-		return r.place().refuse("a value is missing or has the wrong type; %s", lockAgain)
+		return r.place().refuse("a value is missing or has the wrong type; %s", adviceLockAgain)
 	case version < 1 || version > 4:
 		return Place{t.name, 1}.refuse("lockfileVersion is not 1, 2, 3 or 4; run npm install --package-lock-only --lockfile-version 3")
 	case version == 4: // It adds patches, which are files of the tree.
@@ -112,7 +112,7 @@ func (s *Set) addNPM(r npmRecord, version1 bool) error {
 	file, isFile := strings.CutPrefix(r.resolved, "file:")
 	switch {
 	case r.link && !r.place.inTree(r.resolved):
-		return r.place.refuse("%s is a directory outside the repository; %s", quote(name), usePublished)
+		return r.place.refuse("%s is a directory outside the repository; %s", quote(name), adviceUsePublished)
 	case r.link || len(folders) == 1: // the project or a workspace
 		return nil
 	case r.resolved == "" && r.integrity == "" && (r.bundled || r.extraneous): // in another package's file, or not installed
@@ -120,7 +120,7 @@ func (s *Set) addNPM(r npmRecord, version1 bool) error {
 	case isFile && r.place.isCommitted(file):
 		return s.checkRules3(r.place, committedFile)
 	case !npmNamePattern.MatchString(name), !versionPattern.MatchString(r.version) && (r.version != "" || r.resolved == ""):
-		return r.place.refuse("%s is not the name and version of a package; %s", quote(name+"@"+r.version), lockAgain)
+		return r.place.refuse("%s is not the name and version of a package; %s", quote(name+"@"+r.version), adviceLockAgain)
 	}
 	p := npmPackage{entry: entry{place: r.place, name: name, version: r.version}, lacksURL: r.resolved == "", lacksManifest: version1 && r.version != ""}
 	p.url = cmp.Or(r.resolved, npmRegistry+name+"/-/"+path.Base(name)+"-"+r.version+".tgz")

@@ -49,7 +49,7 @@ func (s *Set) readPylock(t *text) error {
 		return err
 	}
 	if !strings.HasPrefix(top.values["lock-version"], "1.") {
-		return top.place.refuse("lock-version is not 1.x; %s", lockAgain)
+		return top.place.refuse("lock-version is not 1.x; %s", adviceLockAgain)
 	}
 	for _, locked := range top.arrays["packages"] {
 		if dir, ok := locked.values["directory.path"]; ok && locked.place.inTree(dir) { // the project, or a member of its workspace
@@ -78,7 +78,7 @@ func pylockPackage(t *table) (PythonPackage, error) {
 	p := PythonPackage{Place: t.place, Name: policy.NormalName(t.values["name"]), Version: t.values["version"], Marker: t.values["marker"]}
 	p.indexes = []string{pythonIndex}
 	if !namePattern.MatchString(p.Name) || p.Version != "" && !versionPattern.MatchString(p.Version) {
-		return p, t.place.refuse("%s is not the name and version of a package; %s", quote(p.Name+" "+p.Version), lockAgain)
+		return p, t.place.refuse("%s is not the name and version of a package; %s", quote(p.Name+" "+p.Version), adviceLockAgain)
 	}
 	for _, prefix := range []string{"sdist.", "archive."} {
 		if t.values[prefix+"url"] == "" && t.values[prefix+"path"] == "" {
@@ -94,7 +94,7 @@ func pylockPackage(t *table) (PythonPackage, error) {
 		}
 	}
 	if p.files == nil && !p.committed {
-		return p, t.place.refuse("%s has no wheel or sdist, so it probably comes from Git or a local path; %s", p.Name, usePublished)
+		return p, t.place.refuse("%s has no wheel or sdist, so it probably comes from Git or a local path; %s", p.Name, adviceUsePublished)
 	}
 	return p, nil
 }
@@ -116,10 +116,10 @@ func (p *PythonPackage) addFile(t *table, prefix string) error {
 	var ok bool
 	f.digest, ok = parseSHA256(t.values[prefix+"hashes.sha256"])
 	if !ok {
-		return f.place.refuse("a file of %s has no valid sha256; %s", p.Name, lockAgain)
+		return f.place.refuse("a file of %s has no valid sha256; %s", p.Name, adviceLockAgain)
 	}
 	if !p.owns(f.filename) {
-		return f.place.refuse("%s is not the name of a wheel or an sdist of %s; %s", quote(f.filename), p.Name, usePublished)
+		return f.place.refuse("%s is not the name of a wheel or an sdist of %s; %s", quote(f.filename), p.Name, adviceUsePublished)
 	}
 	p.files = append(p.files, f)
 	return nil

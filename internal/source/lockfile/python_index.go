@@ -46,8 +46,8 @@ func (r *downloadRun) pythonFiles(ctx context.Context, packages []PythonPackage)
 func (r *downloadRun) filesOf(ctx context.Context, p PythonPackage) (files []file, err error) {
 	l := r.newListing(p)
 	if p.files == nil {
-		if p.files, err = l.name(ctx); err != nil {
-			return nil, p.entry().failed(err)
+		if p.files, err = l.resolveFilenames(ctx); err != nil {
+			return nil, p.entry().explainError(err)
 		}
 	}
 	for _, f := range p.files {
@@ -55,7 +55,7 @@ func (r *downloadRun) filesOf(ctx context.Context, p PythonPackage) (files []fil
 			continue
 		}
 		if f.size > MaxFileBytes {
-			return nil, f.place.refuse("%s is larger than %d GiB; %s", f.filename, MaxFileBytes>>30, lockLess)
+			return nil, f.place.refuse("%s is larger than %d GiB; %s", f.filename, MaxFileBytes>>30, adviceLockLess)
 		}
 		files = append(files, file{f.entry, pythonDir + "/" + f.filename, func(ctx context.Context) (string, error) {
 			// Mirrors have layouts of their own, so only their index tells where a public file is.
@@ -68,10 +68,10 @@ func (r *downloadRun) filesOf(ctx context.Context, p PythonPackage) (files []fil
 	return files, nil
 }
 
-// listing is what indexes say of the locked files of one package. They are asked when it is first required.
-type listing struct {
+// indexListing is what indexes say of the locked files of one package. They are asked when it is first required.
+type indexListing struct {
 	store download.Store
-	of    PythonPackage
+	pkg   PythonPackage
 	named map[string]bool // the files of pylock.toml
 	pages []string
 
@@ -82,8 +82,8 @@ type listing struct {
 	err     error
 }
 
-func (r *downloadRun) newListing(p PythonPackage) *listing {
-	l := &listing{store: r.store, of: p, named: map[string]bool{}, urls: map[digest]string{}}
+func (r *downloadRun) newListing(p PythonPackage) *indexListing {
+	l := &indexListing{store: r.store, pkg: p, named: map[string]bool{}, urls: map[digest]string{}}
 	for _, d := range p.digests {
 		l.urls[d] = ""
 	}
@@ -100,20 +100,20 @@ func (r *downloadRun) newListing(p PythonPackage) *listing {
 	return l
 }
 
-// name returns the file of every digest of a requirement. One that is not listed could be the wheel
+// resolveFilenames returns the file of every digest of a requirement. One that is not listed could be the wheel
 // that pip prefers at other rebuilders, so it is an error.
-func (l *listing) name(ctx context.Context) ([]pythonFile, error) {
-	answer, err := l.store.Remember(fmt.Sprint("names ", l.pages, l.of.digests), func() (string, error) {
+func (l *indexListing) resolveFilenames(ctx context.Context) ([]pythonFile, error) {
+	answer, err := l.store.Remember(fmt.Sprint("names ", l.pages, l.pkg.digests), func() (string, error) {
 		var names []string
 		taken := map[string]digest{}
-		for _, d := range l.of.digests {
+		for _, d := range l.pkg.digests {
 			address, err := l.find(ctx, d)
 			name := filenameOf(address)
 			if other, ok := taken[name]; ok && other != d {
 				err = errAmbiguous
 			}
 			if err != nil {
-				return "", fmt.Errorf("%w: %s: %w", download.ErrFailed, l.of.Name, err)
+				return "", fmt.Errorf("%w: %s: %w", download.ErrFailed, l.pkg.Name, err)
 			}
 			taken[name] = d
 			names = append(names, name)
@@ -122,15 +122,15 @@ func (l *listing) name(ctx context.Context) ([]pythonFile, error) {
 	})
 	var files []pythonFile
 	for i, name := range strings.Fields(answer) {
-		f := pythonFile{entry: l.of.entry(), filename: name}
-		f.digest = l.of.digests[i]
+		f := pythonFile{entry: l.pkg.entry(), filename: name}
+		f.digest = l.pkg.digests[i]
 		files = append(files, f)
 	}
 	return files, err
 }
 
 // find returns the URL of a locked file.
-func (l *listing) find(ctx context.Context, d digest) (string, error) {
+func (l *indexListing) find(ctx context.Context, d digest) (string, error) {
 	l.once.Do(func() {
 		for _, page := range l.pages {
 			if err := l.read(ctx, page); l.err == nil && !errors.Is(err, fetch.ErrNotFound) {
@@ -144,7 +144,7 @@ func (l *listing) find(ctx context.Context, d digest) (string, error) {
 	return l.urls[d], nil
 }
 
-func (l *listing) read(ctx context.Context, page string) error {
+func (l *indexListing) read(ctx context.Context, page string) error {
 	base, content, err := getPage(ctx, l.store.Client, page)
 	if err != nil {
 		return err
@@ -154,7 +154,7 @@ func (l *listing) read(ctx context.Context, page string) error {
 		earlier, locked := l.urls[d]
 		link, err := base.Parse(html.UnescapeString(string(m[1])))
 		switch {
-		case err != nil || !l.of.owns(filenameOf(link.String())):
+		case err != nil || !l.pkg.owns(filenameOf(link.String())):
 		case !locked:
 			l.differs = l.differs || l.covers(filenameOf(link.String()))
 		case earlier == "":
@@ -167,11 +167,11 @@ func (l *listing) read(ctx context.Context, page string) error {
 }
 
 // covers reports whether the lock is about a file of the package. Requirements are about all files of a version.
-func (l *listing) covers(filename string) bool {
-	if l.of.files != nil {
+func (l *indexListing) covers(filename string) bool {
+	if l.pkg.files != nil {
 		return l.named[filename]
 	}
-	return strings.Contains(sdistEnding.ReplaceAllString(filename, "-"), "-"+l.of.Version+"-")
+	return strings.Contains(sdistEnding.ReplaceAllString(filename, "-"), "-"+l.pkg.Version+"-")
 }
 
 // getPage returns a page, and its URL after redirects, to which its links are relative.

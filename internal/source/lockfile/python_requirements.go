@@ -14,8 +14,8 @@ import (
 const maxIndexes = 8
 
 const (
-	withHashes     = "write the file with pip-compile --generate-hashes --allow-unsafe"
-	withoutProject = "remove the line, as uv export --no-emit-workspace does, and install the project itself in the command"
+	adviceUseHashes   = "write the file with pip-compile --generate-hashes --allow-unsafe"
+	adviceOmitProject = "remove the line, as uv export --no-emit-workspace does, and install the project itself in the command"
 )
 
 var (
@@ -80,7 +80,7 @@ func (r *requirementsReader) readLine(at Place, line string) error {
 	for rest := line[len(requirement):]; rest != ""; {
 		m := option.FindStringSubmatch(rest)
 		if m == nil {
-			return at.refuse("expected an option such as --hash; %s", withHashes)
+			return at.refuse("expected an option such as --hash; %s", adviceUseHashes)
 		}
 		if err := r.readOption(&p, m[1], strings.Trim(m[2], `"'`)); err != nil {
 			return err
@@ -97,15 +97,15 @@ func (r *requirementsReader) readLine(at Place, line string) error {
 	case m == nil && file != nil && at.isCommitted(file[1]):
 		return r.checkRules3(at, committedFile)
 	case m == nil && file == nil && requirement[0] == '.':
-		return at.refuse("a requirement is a local directory; %s", withoutProject)
+		return at.refuse("a requirement is a local directory; %s", adviceOmitProject)
 	case m == nil && strings.ContainsAny(requirement, "@/"):
-		return at.refuse("a requirement comes from Git, a URL or a local path; %s", usePublished)
+		return at.refuse("a requirement comes from Git, a URL or a local path; %s", adviceUsePublished)
 	case m == nil || !namePattern.MatchString(m[1]) || !versionPattern.MatchString(m[2]):
-		return at.refuse("%s is not NAME==VERSION; %s", quote(requirement), withHashes)
+		return at.refuse("%s is not NAME==VERSION; %s", quote(requirement), adviceUseHashes)
 	case p.digests == nil && p.otherHash:
-		return at.refuse("%s has no --hash with sha256; %s", m[1], withHashes)
+		return at.refuse("%s has no --hash with sha256; %s", m[1], adviceUseHashes)
 	case p.digests == nil:
-		return at.refuse("%s has no --hash; %s", m[1], withHashes)
+		return at.refuse("%s has no --hash; %s", m[1], adviceUseHashes)
 	}
 	if err := r.checkRoom(at); err != nil {
 		return err
@@ -127,7 +127,7 @@ func (r *requirementsReader) readOption(p *PythonPackage, name, value string) er
 		hexadecimal, isSHA256 := strings.CutPrefix(value, "sha256:")
 		d, ok := parseSHA256(hexadecimal)
 		if !ok || !isSHA256 {
-			return at.refuse("a --hash is not sha256: with 64 hexadecimal digits; %s", withHashes)
+			return at.refuse("a --hash is not sha256: with 64 hexadecimal digits; %s", adviceUseHashes)
 		}
 		p.digests = append(p.digests, d)
 	case "-i", "--index-url":
@@ -144,7 +144,7 @@ func (r *requirementsReader) readOption(p *PythonPackage, name, value string) er
 			return at.refuse("it includes a file that is not in locks; add that file")
 		}
 	case "-e", "--editable":
-		return at.refuse("%s names Git, a URL or a local path; %s", name, withoutProject)
+		return at.refuse("%s names Git, a URL or a local path; %s", name, adviceOmitProject)
 	case "-f", "--find-links":
 		return at.refuse("%s names Git, a URL or a local path; remove the line, and pass the option to pip in the command", name)
 	}

@@ -95,7 +95,7 @@ func readText(tree fs.FS, name string, limit int) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case len(data) > limit:
-		return nil, fmt.Errorf("the lock files are larger than %d MiB together; %s", MaxText>>20, lockLess)
+		return nil, fmt.Errorf("the lock files are larger than %d MiB together; %s", MaxText>>20, adviceLockLess)
 	case !utf8.Valid(data) || bytes.IndexByte(data, 0) >= 0:
 		return nil, errors.New("it is not UTF-8 text; convert it")
 	}
@@ -104,9 +104,9 @@ func readText(tree fs.FS, name string, limit int) ([]byte, error) {
 
 // Next steps that several errors have.
 const (
-	lockLess     = "lock only what the build requires"
-	usePublished = "depend on a published version, or add the package to the repository"
-	lockAgain    = "write the lock file again"
+	adviceLockLess     = "lock only what the build requires"
+	adviceUsePublished = "depend on a published version, or add the package to the repository"
+	adviceLockAgain    = "write the lock file again"
 )
 
 // checkRoom refuses a further package if the set is full.
@@ -159,7 +159,7 @@ func (p Place) refuse(format string, args ...any) error {
 }
 
 func (p Place) tooMany() error {
-	return p.refuse("more than %d packages or files are locked; %s", MaxFiles, lockLess)
+	return p.refuse("more than %d packages or files are locked; %s", MaxFiles, adviceLockLess)
 }
 
 // quote makes any text fit for a message. With a semicolon, a source could write the next step.
@@ -209,7 +209,7 @@ var (
 func (e entry) checkURL() error {
 	switch {
 	case !strings.HasPrefix(e.url, "https://") && !strings.HasPrefix(e.url, "http://"):
-		return e.place.refuse("%s comes from Git or a local path; %s", e.name, usePublished)
+		return e.place.refuse("%s comes from Git or a local path; %s", e.name, adviceUsePublished)
 	case attest.CheckURL(e.url) != nil:
 		return e.place.refuse("the URL of %s has a user, a password, a fragment or invalid characters; remove them", e.name)
 	}

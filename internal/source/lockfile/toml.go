@@ -39,7 +39,7 @@ func (t *text) parseTOML() (*table, error) {
 		marks += bytes.Count(t.data, []byte{mark})
 	}
 	if marks > maxTOMLMarks {
-		return nil, fmt.Errorf("%s: more than %d commas, dots, equals signs and brackets; %s", t.name, maxTOMLMarks, lockLess)
+		return nil, fmt.Errorf("%s: more than %d commas, dots, equals signs and brackets; %s", t.name, maxTOMLMarks, adviceLockLess)
 	}
 	top := newTable(t.at(0))
 	current := cursor{table: top}
@@ -60,7 +60,7 @@ func (t *text) parseTOML() (*table, error) {
 	}
 	if syntax, ok := errors.AsType[*unstable.ParserError](p.Error()); ok {
 		offset := cap(t.data) - cap(syntax.Highlight) // it is a part of the data, or nil at their end
-		return nil, t.at(offset).refuse("invalid TOML: %s; %s", quote(syntax.Message), lockAgain)
+		return nil, t.at(offset).refuse("invalid TOML: %s; %s", quote(syntax.Message), adviceLockAgain)
 	}
 	return top, p.Error()
 }
@@ -81,7 +81,7 @@ func (t *text) follow(c cursor, n *unstable.Node) (cursor, error) {
 		c.place = t.at(int(parts.Node().Raw.Offset))
 		c.key = strings.TrimPrefix(c.key+"."+string(parts.Node().Data), ".")
 		if len(c.key) > maxTOMLKey {
-			return c, c.place.refuse("a key has more than %d bytes; %s", maxTOMLKey, lockAgain)
+			return c, c.place.refuse("a key has more than %d bytes; %s", maxTOMLKey, adviceLockAgain)
 		}
 	}
 	return c, nil
@@ -104,7 +104,7 @@ func (t *text) storePair(c cursor, pair *unstable.Node) error {
 		return err
 	default:
 		if _, twice := c.table.values[c.key]; twice {
-			return c.place.refuse("%s is given twice; %s", quote(c.key), lockAgain)
+			return c.place.refuse("%s is given twice; %s", quote(c.key), adviceLockAgain)
 		}
 		c.table.values[c.key] = string(value.Data)
 		return nil

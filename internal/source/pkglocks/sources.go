@@ -65,7 +65,7 @@ func (s *Sources) AddFile(ctx context.Context, source, file string) error {
 	if err != nil {
 		return err
 	}
-	return s.add(source, func(c *scan) error { return c.file(ctx, f, info.Size()) })
+	return s.add(source, func(c *scan) error { return c.readFile(ctx, f, info.Size()) })
 }
 
 // AddTar adds a source whose files write gives as a tar archive.
@@ -76,7 +76,7 @@ func (s *Sources) AddTar(ctx context.Context, source string, write func(context.
 		defer close(written)
 		w.CloseWithError(write(ctx, w))
 	}()
-	err := s.add(source, func(c *scan) error { return c.tar(ctx, r) })
+	err := s.add(source, func(c *scan) error { return c.readTar(ctx, r) })
 	_ = r.Close() // This ends a writer that has more to write.
 	<-written
 	return err
@@ -114,15 +114,15 @@ var decoders = map[string]func(io.Reader) (io.Reader, error){
 	"\x28\xb5\x2f\xfd": decompress.Files.Zstd,
 }
 
-func (c *scan) file(ctx context.Context, f *os.File, size int64) error {
+func (c *scan) readFile(ctx context.Context, f *os.File, size int64) error {
 	for _, name := range []string{cargoLock, npmLock} {
 		if strings.HasSuffix(c.source, name) {
-			return c.member(name, f)
+			return c.addMember(name, f)
 		}
 	}
 	r := bufio.NewReader(f)
 	if hasAt(r, 0, "PK\x03\x04") {
-		return c.zip(ctx, f, size)
+		return c.readZip(ctx, f, size)
 	}
 	for magic, decode := range decoders {
 		if !hasAt(r, 0, magic) {
@@ -139,7 +139,7 @@ func (c *scan) file(ctx context.Context, f *os.File, size int64) error {
 	if !hasAt(r, magicOffset, "ustar") {
 		return nil
 	}
-	return c.tar(ctx, r)
+	return c.readTar(ctx, r)
 }
 
 func hasAt(r *bufio.Reader, offset int, magic string) bool {
@@ -147,7 +147,7 @@ func hasAt(r *bufio.Reader, offset int, magic string) bool {
 	return err == nil && string(start[offset:]) == magic
 }
 
-func (c *scan) tar(ctx context.Context, r io.Reader) error {
+func (c *scan) readTar(ctx context.Context, r io.Reader) error {
 	archive := tar.NewReader(decompress.Limit(r, maxUnpacked))
 	for ctx.Err() == nil {
 		h, err := archive.Next()
@@ -160,14 +160,14 @@ func (c *scan) tar(ctx context.Context, r io.Reader) error {
 		if h.Typeflag != tar.TypeReg {
 			continue
 		}
-		if err := c.member(h.Name, archive); err != nil {
+		if err := c.addMember(h.Name, archive); err != nil {
 			return err
 		}
 	}
 	return context.Cause(ctx)
 }
 
-func (c *scan) zip(ctx context.Context, f io.ReaderAt, size int64) error {
+func (c *scan) readZip(ctx context.Context, f io.ReaderAt, size int64) error {
 	archive, err := zip.NewReader(f, size)
 	if err != nil {
 		return err
@@ -183,20 +183,20 @@ func (c *scan) zip(ctx context.Context, f io.ReaderAt, size int64) error {
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(c.member(member.Name, content), content.Close()); err != nil {
+		if err := errors.Join(c.addMember(member.Name, content), content.Close()); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// member keeps a regular file of an archive if its name matters.
-func (c *scan) member(name string, content io.Reader) error {
+// addMember keeps a regular file of an archive if its name matters.
+func (c *scan) addMember(name string, content io.Reader) error {
 	name = path.Clean(name)
 	if !fs.ValidPath(name) || len(name) > maxPath {
 		return nil
 	}
-	c.noteTop(name)
+	c.updateTop(name)
 	var limit int
 	switch path.Base(name) {
 	case cargoLock, npmLock, npmShrinkwrap, goMod, goSum, "go.work", "go.work.sum":
@@ -218,7 +218,7 @@ func (c *scan) member(name string, content io.Reader) error {
 	return nil
 }
 
-func (c *scan) noteTop(name string) {
+func (c *scan) updateTop(name string) {
 	first, _, inDirectory := strings.Cut(name, "/")
 	if !inDirectory || c.top != "" && c.top != first {
 		first = "."
