@@ -13,13 +13,15 @@ var (
 	errNoRegistry = errors.New("the mirror does not serve the config.json of a sparse index")
 )
 
-// adviceFixDigest is the next step after a digest that differs. A rebuilder cannot tell whose fault it is.
+// adviceFixDigest is the advice after a digest mismatch. A rebuilder cannot tell whether
+// the lock file or the server is at fault.
 const adviceFixDigest = "find out whether the lock file or the server's file was changed, and fix the changed file (if a mirror was at fault, request the release again)"
 
-// unlistedError says that no index has a link with a locked digest.
+// unlistedError reports that no Python index lists a file with a locked digest.
 type unlistedError struct {
 	digest digest
-	// differs says that an index has another digest in its place, and so does not merely lag.
+	// differs is true if an index lists the file with another digest, so the index is not
+	// merely out of date.
 	differs bool
 }
 
@@ -27,10 +29,11 @@ func (e unlistedError) Error() string {
 	return fmt.Sprintf("the index lists no file with the hash %.12s", e.digest.hex())
 }
 
-// DownloadError says that no server gave a locked file. The lock file may be wrong, but a mirror may
-// also be unavailable or lag.
+// DownloadError reports that a locked file could not be downloaded. The lock file may be
+// wrong, but a mirror may also be unavailable or out of date.
 type DownloadError struct {
-	// Found has the place and what happened, and Remedy the next step. They name no server, so they may be published.
+	// Found gives the place in the lock file and describes the failure. Remedy is the
+	// advice. They name no server, so they may be published.
 	Found, Remedy string
 
 	err error
@@ -42,7 +45,8 @@ func (e *DownloadError) Error() string { return e.err.Error() + "; " + e.Remedy 
 // Unwrap returns the error of the download.
 func (e *DownloadError) Unwrap() error { return e.err }
 
-// explainError returns the *[Refusal] or *[DownloadError] for an error, unless that is the machine's.
+// explainError converts a failed download of e to a *[Refusal] if the digests differ, and
+// otherwise to a *[DownloadError]. It returns local errors unchanged.
 func (e entry) explainError(err error) error {
 	if !errors.Is(err, download.ErrFailed) {
 		return err

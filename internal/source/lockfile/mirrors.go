@@ -17,7 +17,8 @@ type Mirrors struct {
 // ErrMirror means that a mirror has no usable URL.
 var ErrMirror = errors.New("expected an https or http URL without query and fragment")
 
-// Check returns an error that wraps [ErrMirror] and shows no URL, or nil.
+// Check validates the mirrors' URLs. Its error wraps [ErrMirror] and does not quote a URL,
+// which may contain a password.
 func (m Mirrors) Check() error {
 	return errors.Join(checkMirror("python", m.Python), checkMirror("npm", m.NPM), checkMirror("cargo", m.cargoIndex()))
 }
@@ -30,7 +31,7 @@ func checkMirror(name, address string) error {
 	return fmt.Errorf("the mirror for %s: %w", name, ErrMirror)
 }
 
-// usedBy leaves out the mirrors of which a set requires nothing.
+// usedBy returns m with only the mirrors that s needs.
 func (m Mirrors) usedBy(s *Set) Mirrors {
 	if s.python == nil {
 		m.Python = ""
@@ -48,7 +49,8 @@ func (m Mirrors) cargoIndex() string { return strings.TrimPrefix(m.Cargo, "spars
 
 func joinURL(dir, name string) string { return strings.TrimRight(dir, "/") + "/" + name }
 
-// withCredentials gives a URL that a mirror has named the mirror's user and password, if it is on the same server.
+// withCredentials adds the user and password of mirror to address, if address has the same
+// scheme and host, and no user of its own.
 func withCredentials(address, mirror string) string {
 	u, addressErr := url.Parse(address)
 	m, mirrorErr := url.Parse(mirror)

@@ -20,7 +20,8 @@ const npmName = `(?:@[\w~-][\w.~-]{0,213}/)?[\w~-][\w.~-]{0,213}`
 
 var (
 	npmNamePattern = regexp.MustCompile(`\A` + npmName + `\z`)
-	// npmPublicURL finds the path of a file of the public registry. A lock that was converted from Yarn's has its host, and a fragment.
+	// npmPublicURL matches the URL of a file in the public registry, and captures its path.
+	// A lock file that was converted from Yarn's has Yarn's host and a fragment.
 	npmPublicURL = regexp.MustCompile(`\Ahttps?://registry\.(?:npmjs\.(?:org|com)|yarnpkg\.com)/(` + npmName + `/-/[\w.+~-]+\.tgz)(?:#\w*)?\z`)
 )
 
@@ -29,11 +30,13 @@ type npmPackage struct {
 	entry
 
 	os, cpu npmPlatforms // only of an optional package
-	// What npm asks the registry for, because the lock file does not have it.
+	// lacksURL and lacksManifest are true if the lock file omits the package's URL or the
+	// content of its package.json. npm would then query the registry.
 	lacksURL, lacksManifest bool
 }
 
-// npmRecord is an element of packages, or in version 1 of dependencies.
+// npmRecord is an entry of the lock file's member "packages", or of "dependencies" in
+// lockfileVersion 1.
 type npmRecord struct {
 	place                               Place
 	key                                 string
@@ -84,7 +87,8 @@ func (s *Set) readNPM(t *text) error {
 	return nil
 }
 
-// upgraded returns a record of version 1 as later versions have it. There, version also holds aliases, URLs and paths.
+// upgraded converts a record of lockfileVersion 1 to the form of later versions. In version
+// 1, the member "version" can also hold an alias, a URL or a path.
 func (r npmRecord) upgraded() npmRecord {
 	r.key = "node_modules/" + r.key
 	alias, isAlias := strings.CutPrefix(r.version, "npm:")
@@ -149,7 +153,7 @@ func (s *Set) addNPM(r npmRecord, version1 bool) error {
 	return nil
 }
 
-// npmReader reads JSON token by token, and so knows the lines.
+// npmReader reads JSON token by token, to keep track of line numbers.
 type npmReader struct {
 	text *text
 	json *jsontext.Decoder
@@ -157,7 +161,8 @@ type npmReader struct {
 
 func (r npmReader) place() Place { return r.text.at(int(r.json.InputOffset())) }
 
-// members reads an object. read must consume the value of each member.
+// members reads a JSON object and calls read with the name of each member. read must
+// consume the member's value.
 func (r npmReader) members(read func(name string) error) error {
 	token, err := r.json.ReadToken()
 	if err != nil {
@@ -177,11 +182,12 @@ func (r npmReader) members(read func(name string) error) error {
 	}
 }
 
-// records appends the members of an object to all. nested says that their dependencies are records too.
+// records reads a JSON object and appends its members to all. If nested is true, it also
+// appends their "dependencies", recursively.
 func (r npmReader) records(all *[]npmRecord, nested bool) error {
 	return r.members(func(key string) error {
 		n := npmRecord{place: r.place(), key: key}
-		if len(*all) > MaxFiles { // one is the project
+		if len(*all) > MaxFiles { // one record is the project itself
 			return n.place.tooMany()
 		}
 		fields := map[string]any{
@@ -218,7 +224,8 @@ func (l npmPlatforms) allow(name string) bool {
 	return !slices.Contains(l, "!"+name) && (!allowsSome || slices.Contains(l, name) || slices.Contains(l, "any"))
 }
 
-// npmFor leaves out the optional packages that npm does not install on a platform.
+// npmFor returns the npm packages of s, without the optional packages that npm does not
+// install on the given platform.
 func (s *Set) npmFor(on platform) []npmPackage {
 	return slices.DeleteFunc(slices.Clone(s.npm), func(p npmPackage) bool { return !p.os.allow("linux") || !p.cpu.allow(on.node) })
 }

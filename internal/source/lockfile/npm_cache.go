@@ -21,13 +21,14 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
-// npm gets its packages as a filled cache, in the layout of its library cacache. So the lock file
-// need not be changed, which would make the checkout dirty.
+// The packages are given to npm as a prefilled cache, in the layout of its library cacache.
+// That avoids rewriting the lock file, which would make the checkout dirty.
 
 // maxManifests bounds the package.json files of the versions of one package together, in bytes.
 const maxManifests = 4 << 20
 
-// The header Accept of npm's requests, which a cached answer must repeat: for the two forms of a packument, and for a package.
+// The Accept headers of npm's requests, which a cached response must match: for the two
+// forms of a packument, and for a package.
 const (
 	acceptShort = "application/vnd.npm.install-v1+json; q=1.0, application/json; q=0.8, */*"
 	acceptFull  = "application/json"
@@ -41,8 +42,9 @@ func npmCachePath(dir string, d digest) string {
 
 func npmContentPath(d digest) string { return npmCachePath("content-v2/"+d.algorithm, d) }
 
-// writePackuments adds to the cache what npm would ask the registry about packages. No digest fixes
-// a registry's answers, so they are made from the locked files.
+// writePackuments caches a packument, the registry's metadata document, for each package
+// that npm would query the registry for. No digest pins the registry's responses, so the
+// packuments are generated from the locked files.
 func (r *downloadRun) writePackuments(ctx context.Context, packages []npmPackage) error {
 	byName := map[string][]npmPackage{}
 	for _, p := range packages {
@@ -67,7 +69,8 @@ func (r *downloadRun) writePackuments(ctx context.Context, packages []npmPackage
 	return nil
 }
 
-// writeURLs lets npm find by their URLs the files that the lock has no URL for. The others it finds by digest.
+// writeURLs adds cache entries by URL for the packages that have no URL in the lock file.
+// npm finds the other packages by digest.
 func (r *downloadRun) writeURLs(packages []npmPackage) error {
 	byURL := map[string][]digest{}
 	for _, p := range packages {
@@ -86,11 +89,13 @@ func (r *downloadRun) writeURLs(packages []npmPackage) error {
 // manifestReader reads package.json from verified packages. It writes nothing of them to the disk.
 type manifestReader struct {
 	dir string
-	// These count what is read of all packages, and of the manifests of the current one.
+	// These readers limit the decompressed bytes of all packages, and the package.json
+	// files of the current package's versions.
 	unpacked, manifests io.LimitedReader
 }
 
-// packument describes versions of one package as a registry does.
+// packument returns the registry metadata for packages, which are versions of the same
+// package.
 func (m *manifestReader) packument(ctx context.Context, packages []npmPackage) ([]byte, error) {
 	m.manifests.N = maxManifests
 	versions := map[string]map[string]any{}
@@ -115,7 +120,8 @@ func (m *manifestReader) packument(ctx context.Context, packages []npmPackage) (
 	return json.Marshal(map[string]any{"name": packages[0].name, "versions": versions}, json.Deterministic(true))
 }
 
-// manifest returns the members of package.json, or none if the lock file has them.
+// manifest returns the members of p's package.json, or an empty map if the lock file
+// already has them.
 func (m *manifestReader) manifest(p npmPackage) (map[string]any, error) {
 	manifest := map[string]any{}
 	if !p.lacksManifest {
@@ -155,7 +161,9 @@ func (m *manifestReader) find(packed io.Reader) (_ []byte, err error) {
 	}
 }
 
-// writeResponse makes a file of the cache the answer to requests. It may have digests of several algorithms.
+// writeResponse writes the cache's index entries that make a stored file the response to
+// url, one for each header in accepts. digests are the file's digests, possibly of several
+// algorithms.
 func (r *downloadRun) writeResponse(url string, digests []digest, accepts ...string) error {
 	content, err := os.Stat(filepath.Join(r.dir, npmContentPath(digests[0])))
 	if err != nil {

@@ -8,15 +8,17 @@ import (
 const fillNPMCache = `cp -R "$1/` + npmDir + `" "$npm_config_cache"
 `
 
-// checkNPM12 stops an earlier npm, which would accept the lock file and silently leave out its patches.
+// checkNPM12 fails for npm before version 12, which would accept the lock file and silently
+// leave out its patches.
 const checkNPM12 = `case $(npm --version 2>/dev/null) in [0-9].* | 1[01].*)
 	echo 'lockfileVersion 4 requires npm 12 or later; name an image that has it in the build file' >&2
 	exit 1
 esac
 `
 
-// unpackCrates makes $into a directory source of the crates whose sums it reads. Of each it unpacks only
-// its own directory, and it writes through no link that a crate has.
+// unpackCrates reads lines of sha256sum's output, and unpacks each crate into $into as a
+// Cargo directory source. It extracts only the crate's own top directory, and removes any
+// .cargo-checksum.json first, so that it does not write through a symlink.
 const unpackCrates = `while read -r sum file; do
 	dir=$into/${file%.crate}
 	mkdir "$dir"
@@ -25,7 +27,8 @@ const unpackCrates = `while read -r sum file; do
 	printf '{"files":{},"package":"%s"}' "$sum" >"$dir/.cargo-checksum.json"
 done`
 
-// vendorCrates has cargo use the crates in place of the public registry.
+// vendorCrates unpacks the crates, and configures cargo to use them in place of the public
+// registry.
 const vendorCrates = `into=$CARGO_HOME/vendor
 mkdir -p "$into"
 cd "$1/` + cargoDir + `"
@@ -37,9 +40,12 @@ source.locks.directory = ".cargo/vendor"
 END
 `
 
-// Offline returns the variables with which the tools of a build use the downloads, and a script for
-// sh -e that must run before them, which may be empty. Its argument is the directory of the downloads.
-// The build sees that as downloads, and may write to scratch, which is above the checkout.
+// Offline returns the environment variables that make a build's tools use the downloaded
+// files, and a setup script for sh -e, which may be empty. The script must run before the
+// tools, with the download directory as its argument.
+//
+// downloads is the path at which the build sees that directory. scratch is a writable
+// directory above the checkout.
 func (s *Set) Offline(downloads, scratch string) (env map[string]string, script string) {
 	env = map[string]string{}
 	if s.python != nil {
@@ -48,7 +54,7 @@ func (s *Set) Offline(downloads, scratch string) (env map[string]string, script 
 	}
 	if s.npm != nil {
 		env["npm_config_cache"] = path.Join(scratch, ".npm")
-		env["npm_config_registry"] = npmRegistry // whose answers the cache has
+		env["npm_config_registry"] = npmRegistry // the cached responses are stored under this URL
 		env["npm_config_offline"] = "true"
 		env["npm_config_audit"] = "false"
 		env["npm_config_update_notifier"] = "false"

@@ -22,11 +22,13 @@ type PythonPackage struct {
 	// Marker is the condition of PEP 508 under which it is installed, or empty. It is not checked.
 	Marker string
 
-	// pylock.toml names files. Requirements have only their digests, and indexes tell the rest.
+	// pylock.toml provides files. A requirements file provides only digests, whose names
+	// and URLs are looked up in indexes.
 	files   []pythonFile
 	digests []digest
 	indexes []string
-	// committed says that a file of the package is in the repository, and otherHash that a requirement has a hash besides SHA-256.
+	// committed is true if a file of the package is in the repository. otherHash is true if
+	// a requirement has a hash other than SHA-256.
 	committed, otherHash bool
 }
 
@@ -99,7 +101,7 @@ func pylockPackage(t *table) (PythonPackage, error) {
 	return p, nil
 }
 
-// addFile adds the file that the keys with a prefix describe.
+// addFile adds the file that is described by the keys of t that begin with prefix.
 func (p *PythonPackage) addFile(t *table, prefix string) error {
 	if t.values[prefix+"url"] == "" && t.place.isCommitted(t.values[prefix+"path"]) {
 		p.committed = true
@@ -137,7 +139,7 @@ var (
 	linuxTag       = regexp.MustCompile(`\A(?:many|musl)?linux(?:\d+|_\d+_\d+)?_(\w+)\z`)
 )
 
-// owns reports whether a file of the package can have this name.
+// owns reports whether filename is a valid name for a wheel or an sdist of p.
 func (p PythonPackage) owns(filename string) bool {
 	return pythonFilename.MatchString(filename) && strings.HasPrefix(policy.NormalName(filename), p.Name+"-")
 }

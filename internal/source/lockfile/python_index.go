@@ -58,7 +58,8 @@ func (r *downloadRun) filesOf(ctx context.Context, p PythonPackage) (files []fil
 			return nil, f.place.refuse("%s is larger than %d GiB; %s", f.filename, MaxFileBytes>>30, adviceLockLess)
 		}
 		files = append(files, file{f.entry, pythonDir + "/" + f.filename, func(ctx context.Context) (string, error) {
-			// Mirrors have layouts of their own, so only their index tells where a public file is.
+			// A mirror has its own layout, so the URL of a public file must be looked up in
+			// its index.
 			if f.url == "" || r.Mirrors.Python != "" && strings.HasPrefix(f.url, pythonFiles) {
 				return l.find(ctx, f.digest)
 			}
@@ -68,7 +69,8 @@ func (r *downloadRun) filesOf(ctx context.Context, p PythonPackage) (files []fil
 	return files, nil
 }
 
-// indexListing is what indexes say of the locked files of one package. They are asked when it is first required.
+// indexListing finds the URLs of one package's locked files in Python indexes. It downloads
+// the index pages once, when a URL is first needed.
 type indexListing struct {
 	store download.Store
 	pkg   PythonPackage
@@ -77,7 +79,8 @@ type indexListing struct {
 
 	once sync.Once
 	urls map[digest]string // empty for a file that is not listed
-	// differs says that a file that should be locked is listed with a digest that is not.
+	// differs is true if an index lists a file that the lock file should cover, but with a
+	// digest that is not locked.
 	differs bool
 	err     error
 }
@@ -100,8 +103,9 @@ func (r *downloadRun) newListing(p PythonPackage) *indexListing {
 	return l
 }
 
-// resolveFilenames returns the file of every digest of a requirement. One that is not listed could be the wheel
-// that pip prefers at other rebuilders, so it is an error.
+// resolveFilenames returns a named file for each digest of a requirement, and caches the
+// names. A digest that no index lists is an error, because it could belong to the wheel
+// that pip prefers on other rebuilders.
 func (l *indexListing) resolveFilenames(ctx context.Context) ([]pythonFile, error) {
 	answer, err := l.store.Remember(fmt.Sprint("names ", l.pages, l.pkg.digests), func() (string, error) {
 		var names []string
@@ -166,7 +170,8 @@ func (l *indexListing) read(ctx context.Context, page string) error {
 	return nil
 }
 
-// covers reports whether the lock is about a file of the package. Requirements are about all files of a version.
+// covers reports whether the lock file should have a digest for filename. pylock.toml
+// covers the files that it names, and a requirement covers all files of its version.
 func (l *indexListing) covers(filename string) bool {
 	if l.pkg.files != nil {
 		return l.named[filename]

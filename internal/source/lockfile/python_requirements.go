@@ -26,7 +26,8 @@ var (
 	fileRequirement = regexp.MustCompile(`\A([^\s;]+\.(?:whl|tar\.(?:gz|bz2|xz)|tgz|zip))(?:\[[^\]]*\])?\s*(?:;.*)?\z`)
 	// longerHash is a value of --hash that pip accepts besides SHA-256.
 	longerHash = regexp.MustCompile(`\Asha(?:384:[[:xdigit:]]{96}|512:[[:xdigit:]]{128})\z`)
-	// firstOption ends a requirement, and option is one with its value.
+	// firstOption matches the start of the options after a requirement. option matches one
+	// option with its value.
 	firstOption = regexp.MustCompile(`(?:\A|\s)-`)
 	option      = regexp.MustCompile(`\A\s*(--[a-z-]+|-[A-Za-z])(?:=|\s*)([^\s-]\S*)?`)
 )

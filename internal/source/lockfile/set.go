@@ -22,7 +22,7 @@ const (
 	MaxBytes     = 8 << 30  // of these together
 )
 
-// Set is what lock files list. The zero value lists nothing.
+// Set holds the packages that lock files list. The zero value is empty.
 type Set struct {
 	names  []string
 	npm    []npmPackage
@@ -56,8 +56,8 @@ func Known(name string) bool { return readerFor(name) != nil }
 // the tree could not be read.
 func Read(tree fs.FS, names []string) (Set, error) { return Set{names: names}.read(tree) }
 
-// ReadByRules2 is [Read] for version 2 of the built-in rules. It refuses what released rebuilders refuse,
-// and [Set.Offline] returns only the variables that they set.
+// ReadByRules2 is [Read] for version 2 of the built-in rules. It rejects the entries that
+// require later rules, and [Set.Offline] then returns only the variables of version 2.
 func ReadByRules2(tree fs.FS, names []string) (Set, error) {
 	return Set{names: names, rules2: true}.read(tree)
 }
@@ -102,7 +102,7 @@ func readText(tree fs.FS, name string, limit int) ([]byte, error) {
 	return bytes.TrimPrefix(data, []byte("\ufeff")), nil
 }
 
-// Next steps that several errors have.
+// Advice that several errors share.
 const (
 	adviceLockLess     = "lock only what the build requires"
 	adviceUsePublished = "depend on a published version, or add the package to the repository"
@@ -117,7 +117,8 @@ func (s *Set) checkRoom(at Place) error {
 	return nil
 }
 
-// checkRules3 refuses an entry that came with version 3 of the built-in rules, if an earlier version applies.
+// checkRules3 records that an entry requires version 3 of the built-in rules, or returns an
+// error if s is read by version 2. what describes the entry.
 func (s *Set) checkRules3(at Place, what string) error {
 	if s.rules2 {
 		return at.refuse("%s requires version 3 of the built-in rules; leave out --rules", what)
@@ -138,22 +139,24 @@ type Place struct {
 	Line int // from 1
 }
 
-// String returns the place as errors begin with it.
+// String formats the place as the prefix of an error message.
 func (p Place) String() string { return fmt.Sprintf("%s: line %d", p.File, p.Line) }
 
-// Refusal is a fault of a lock file, or a file that contradicts it. Waiting does not cure it.
+// Refusal is the error for an invalid lock file, or for a file that contradicts it.
+// Retrying does not help.
 type Refusal struct {
 	place  Place
 	reason string
 }
 
-// Error implements error. What follows a semicolon is the next step.
+// Error implements error. The text after a semicolon is advice for the user.
 func (r *Refusal) Error() string { return r.place.String() + ": " + r.reason }
 
 // File returns the path of the lock file.
 func (r *Refusal) File() string { return r.place.File }
 
-// refuse returns a *[Refusal]. Text of the lock file must be checked, or go through [quote].
+// refuse returns a *[Refusal] at p. Arguments from the lock file must be validated or
+// passed through [quote].
 func (p Place) refuse(format string, args ...any) error {
 	return &Refusal{p, fmt.Sprintf(format, args...)}
 }
@@ -162,7 +165,8 @@ func (p Place) tooMany() error {
 	return p.refuse("more than %d packages or files are locked; %s", MaxFiles, adviceLockLess)
 }
 
-// quote makes any text fit for a message. With a semicolon, a source could write the next step.
+// quote shortens and quotes untrusted text for a message. It replaces semicolons, with
+// which a lock file could inject its own advice.
 func quote(s string) string { return fmt.Sprintf("%.80q", strings.ReplaceAll(s, ";", ",")) }
 
 // inTree reports whether a path, relative to the lock file, stays in the repository.
@@ -170,8 +174,8 @@ func (p Place) inTree(relative string) bool {
 	return !path.IsAbs(relative) && fs.ValidPath(path.Join(path.Dir(p.File), relative))
 }
 
-// isCommitted reports whether a dependency's location is a path in the repository, and not a URL.
-// The tools take ~ for the home directory.
+// isCommitted reports whether a dependency's location is a path in the repository, and not
+// a URL. A leading ~ is excluded, because the tools expand it to the home directory.
 func (p Place) isCommitted(location string) bool {
 	return location != "" && location[0] != '~' && !strings.Contains(location, ":") && p.inTree(location)
 }
@@ -180,7 +184,7 @@ func (p Place) isCommitted(location string) bool {
 type text struct {
 	name string
 	data []byte
-	// The first counted bytes have this many line breaks.
+	// breaks is the number of line breaks in data[:counted].
 	counted, breaks int
 }
 
@@ -196,7 +200,7 @@ func (t *text) at(offset int) Place {
 type entry struct {
 	place         Place
 	name, version string // of its package
-	url           string // empty if only a registry can tell
+	url           string // empty if it must be looked up in a registry
 	digest        digest
 }
 
@@ -205,7 +209,8 @@ var (
 	versionPattern = regexp.MustCompile(`\A\w[\w.+!-]{0,127}\z`)
 )
 
-// checkURL allows what the inputs of a build file may have. It quotes no URL, which may hold a password.
+// checkURL applies the rules for a build file's input URLs to e.url. Its errors do not
+// quote the URL, which may hold a password.
 func (e entry) checkURL() error {
 	switch {
 	case !strings.HasPrefix(e.url, "https://") && !strings.HasPrefix(e.url, "http://"):

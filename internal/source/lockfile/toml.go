@@ -15,11 +15,13 @@ const (
 	maxTOMLKey   = 512     // bytes of a key, including the names of the tables that contain it
 )
 
-// table is the document, or an element of an array of tables. The library's decoder is not used,
-// because it tells no lines, and its time grows with the square of the number of keys.
+// table is the TOML document, or an element of an array of tables. It is built from
+// go-toml's parser. That library's decoder is not used, because it reports no line numbers
+// and takes quadratic time in the number of keys.
 type table struct {
 	place Place
-	// Both have dotted keys, which pass through plain tables. Arrays of scalars are left out.
+	// values holds scalars, and arrays holds arrays of tables. Nested plain tables are
+	// flattened into dotted keys. Arrays of scalars are left out.
 	values map[string]string
 	arrays map[string][]*table
 }
@@ -59,20 +61,21 @@ func (t *text) parseTOML() (*table, error) {
 		}
 	}
 	if syntax, ok := errors.AsType[*unstable.ParserError](p.Error()); ok {
-		offset := cap(t.data) - cap(syntax.Highlight) // it is a part of the data, or nil at their end
+		offset := cap(t.data) - cap(syntax.Highlight) // Highlight is a subslice of the data, or nil at the end
 		return nil, t.at(offset).refuse("invalid TOML: %s; %s", quote(syntax.Message), adviceLockAgain)
 	}
 	return top, p.Error()
 }
 
-// cursor is a dotted key in a table, and where it stands.
+// cursor is a dotted key in a table, with its place in the file.
 type cursor struct {
 	table *table
 	key   string
 	place Place
 }
 
-// follow moves along the key of a header or a pair. The way through an array leads to its last element.
+// follow advances c by the key of n, a table header or a key-value pair. As in TOML, a key
+// that passes through an array of tables refers to its last element.
 func (t *text) follow(c cursor, n *unstable.Node) (cursor, error) {
 	for parts := n.Key(); parts.Next(); {
 		if array := c.table.arrays[c.key]; array != nil {

@@ -9,12 +9,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// A PKGBUILD was written for a machine with a network, and chooses where the tools keep their downloads.
-// Those paths get into the packages. So a script of the tool's name puts the locked files where
-// the tool would have put them, and then runs the tool.
+// A PKGBUILD expects a network, and chooses where the tools keep their downloads. Those
+// paths end up in the built packages. So a wrapper script with the tool's name copies the
+// locked files to where the tool would have put them, and then runs the real tool.
 
 const (
-	// WrapperDir is below the directory of the downloads. It must be first in the build's PATH.
+	// WrapperDir is the subdirectory of the download directory that holds the wrappers. It
+	// must be first in the build's PATH.
 	WrapperDir = "bin"
 	// CargoConfigDir must be writable in a build with crates. cargo reads it from any working directory and with any
 	// home, and a project's own configuration takes precedence.
@@ -26,8 +27,9 @@ const wrapperStart = `set -e
 tool=$(PATH=${PATH//"$downloads/` + WrapperDir + `:"/} command -v "${0##*/}")
 `
 
-// cargoWrapper names the directory of the crates as each version of cargo does. A link would not do,
-// since the compiler records its real working directory.
+// cargoWrapper unpacks the crates into the directory that the installed version of cargo
+// would use. A symlink would not work, since the compiler records its real working
+// directory.
 const cargoWrapper = `read -r _ version _ < <("$tool" --version)
 IFS=. read -r _ minor _ <<<"$version"
 if ((minor >= 85)); then
@@ -83,8 +85,9 @@ func (s *Set) Empty() bool { return s.npm == nil && s.crates == nil && s.python 
 // HasCrates reports whether the lock files list a package for cargo.
 func (s *Set) HasCrates() bool { return s.crates != nil }
 
-// WriteWrappers writes scripts for bash into dir, the directory of the downloads, with which cargo and npm work as
-// if they had a network. The build sees that directory as downloads.
+// WriteWrappers writes bash scripts into [WrapperDir] below dir, the download directory,
+// that make cargo and npm work as if they had a network. downloads is the path at which the
+// build sees dir.
 func (s *Set) WriteWrappers(dir, downloads string) error {
 	start := "#!/bin/bash\ndownloads=" + words.ShellQuote(downloads) + "\n" + wrapperStart
 	files := map[string]string{}

@@ -15,11 +15,12 @@ import (
 // tool is a program that downloads what a lock file lists.
 type tool struct {
 	name     string
-	packages []string // of Arch Linux, which have it
-	files    []string // the names that mark one of its projects
-	vendored string   // the name of a file that vendored dependencies have
-	// These match a PKGBUILD that runs the tool with the project's dependencies, that has it download them
-	// even if they are vendored, and that cannot work without a lock file.
+	packages []string // the Arch Linux packages that provide it
+	files    []string // file names that mark a project of this tool
+	vendored string   // a file name that shows that dependencies are vendored
+	// These patterns match commands in a PKGBUILD. runs matches those that use the
+	// project's dependencies, ignoresVendored those that download them even if they are
+	// vendored, and requiresLock those that cannot work without a lock file.
 	runs, ignoresVendored, requiresLock *regexp.Regexp
 }
 
@@ -43,7 +44,8 @@ var tools = []tool{
 	},
 }
 
-// Directories whose lock files a package is not built with.
+// Lock files in these directories are ignored. They belong to tests and examples, or to
+// bundled third-party code.
 var (
 	notBuilt = []string{"bench", "benches", "benchmarks", "example", "examples", "fixtures", "fuzz", "test", "testdata", "tests", "testsuite"}
 	bundled  = []string{"node_modules", "third_party", "vendor"}
@@ -51,7 +53,7 @@ var (
 
 var comment = regexp.MustCompile(`(?m)(^|[ \t])#.*`)
 
-// Build is what the publisher knows of a build without running it.
+// Build describes a build as far as the publisher knows it without running it.
 type Build struct {
 	PKGBUILD  string
 	Installed []string // names of packages
@@ -72,7 +74,8 @@ func (b Build) matches(pattern *regexp.Regexp) bool { return pattern.MatchString
 // Choice is the lock files for a recipe.
 type Choice struct {
 	Names []string
-	// LeftOut says why other lock files, which the build may not require, cannot be used.
+	// LeftOut has an error for each lock file that cannot be used, but that the build may
+	// not need.
 	LeftOut []error
 }
 
@@ -118,15 +121,17 @@ func (s *Sources) chooseFor(t tool, b Build, c *Choice) error {
 	return nil
 }
 
-// vendorAdvice needs no change of the PKGBUILD's functions. makepkg unpacks the archive above the other
-// sources, and cargo reads the configuration in every directory above a project.
+// vendorAdvice describes a fix that needs no change to the PKGBUILD's functions. makepkg
+// unpacks the archive above the other sources, and cargo reads the configuration in every
+// directory above a project.
 const vendorAdvice = "the packager runs `cargo vendor --locked cargo-vendor >cargo-vendor.toml && " +
 	"tar -czf cargo-vendor.tar.gz --transform 's,^cargo-vendor.toml$,.cargo/config.toml,' cargo-vendor cargo-vendor.toml` " +
 	"beside that Cargo.lock, adds cargo-vendor.tar.gz to the sources of the PKGBUILD, and builds the package again"
 
 func isForeignCrate(err error) bool { return errors.Is(err, lockfile.ErrForeignCrate) }
 
-// addTo adds a lock file to a choice, if it lists something and rebuilders can read it together with the others.
+// addTo adds the lock file name to c, unless it lists no packages. It fails if rebuilders
+// could not read the file together with those already in c.
 func (s *Sources) addTo(c *Choice, name string) error {
 	names := append(slices.Clone(c.Names), name)
 	if err := CheckNames(names); err != nil {
@@ -143,7 +148,8 @@ func (s *Sources) addTo(c *Choice, name string) error {
 	return nil
 }
 
-// lockOf returns the lock file for the file that marks a project. A go.mod may lack its go.sum, which is then a fault.
+// lockOf returns the path of the lock file that belongs to name: the go.sum next to a
+// go.mod, and otherwise name itself. It does not check that the file exists.
 func lockOf(name string) string {
 	if path.Base(name) == goMod {
 		return path.Join(path.Dir(name), goSum)

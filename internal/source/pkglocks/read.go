@@ -15,10 +15,11 @@ import (
 // Parameter is the parameter of a recipe that names the lock files, separated by one space.
 const Parameter = "locks"
 
-// plainPath admits the paths that can stand in the parameter and in a message as they are.
+// plainPath matches paths that need no quoting in the parameter or in a message.
 var plainPath = regexp.MustCompile(`\A[!-:<-~]{1,250}\z`)
 
-// CheckNames refuses a value of [Parameter] that is wrong for any sources.
+// CheckNames checks the number and the syntax of the lock file names in a [Parameter]. It
+// does not check that they exist.
 func CheckNames(names []string) error {
 	if len(names) > MaxLocks {
 		return fmt.Errorf("it names %d lock files, at most %d allowed", len(names), MaxLocks)
@@ -32,13 +33,13 @@ func CheckNames(names []string) error {
 	return nil
 }
 
-// SourceOf returns the source that has a lock file.
+// SourceOf returns the SOURCE part of a lock file's name, SOURCE/PATH.
 func SourceOf(name string) string {
 	source, _, _ := strings.Cut(name, "/")
 	return source
 }
 
-// Locked is what lock files list.
+// Locked holds the dependencies that a set of lock files pins.
 type Locked struct {
 	Packages lockfile.Set
 	// Go is nil if the lock files list no Go module.

@@ -1,7 +1,8 @@
 // Package pkglocks finds the lock files of Cargo, Go and npm in the sources of a PKGBUILD.
 //
-// The publisher chooses among them with [Sources.Choose], and names them in the recipe. Rebuilders
-// read the named files from the pinned sources with [Sources.Read], so they all offer the same.
+// The publisher chooses among them with [Sources.Choose], and names them in the recipe.
+// Rebuilders read the named files from the pinned sources with [Sources.Read], so they all
+// give the build the same dependencies.
 package pkglocks
 
 import (
@@ -28,12 +29,12 @@ const (
 	MaxLocks = 16 // lock files that a recipe names
 
 	maxUnpacked  = 32 << 30  // bytes of one tar archive
-	maxKept      = 65_536    // files with one of the names that matter
+	maxKept      = 65_536    // files that are kept in memory
 	maxKeptBytes = 256 << 20 // of these together
-	maxPath      = 1 << 10   // bytes of a path; longer ones are passed over
+	maxPath      = 1 << 10   // bytes of a path; longer paths are skipped
 )
 
-// Names of the files that matter.
+// Names of the files that are searched for.
 const (
 	cargoLock     = "Cargo.lock"
 	npmLock       = "package-lock.json"
@@ -49,7 +50,8 @@ const (
 type Sources struct {
 	files memoryFS
 	bytes int
-	// tops has the directory of each source that contains all its files.
+	// tops maps each source to its top directory: SOURCE/DIR if one directory holds all its
+	// files, and otherwise SOURCE.
 	tops map[string]string
 }
 
@@ -68,7 +70,7 @@ func (s *Sources) AddFile(ctx context.Context, source, file string) error {
 	return s.add(source, func(c *scan) error { return c.readFile(ctx, f, info.Size()) })
 }
 
-// AddTar adds a source whose files write gives as a tar archive.
+// AddTar adds a source whose content write produces as a tar archive.
 func (s *Sources) AddTar(ctx context.Context, source string, write func(context.Context, io.Writer) error) error {
 	r, w := io.Pipe()
 	written := make(chan struct{})
@@ -102,11 +104,12 @@ type scan struct {
 	source               string
 	files                memoryFS
 	filesLeft, bytesLeft int
-	// top is the first part of all paths so far, or a dot if they differ.
+	// top is the first element of all paths so far, or "." if they have no common
+	// directory.
 	top string
 }
 
-// decoders are by the bytes with which a compressed file begins.
+// decoders maps the magic bytes of a compression format to its decompressor.
 var decoders = map[string]func(io.Reader) (io.Reader, error){
 	"\x1f\x8b":         decompress.Gzip,
 	"BZh":              decompress.Bzip2,
@@ -190,7 +193,8 @@ func (c *scan) readZip(ctx context.Context, f io.ReaderAt, size int64) error {
 	return nil
 }
 
-// addMember keeps a regular file of an archive if its name matters.
+// addMember keeps a regular file of an archive if it is a lock file or a related file, such
+// as go.mod.
 func (c *scan) addMember(name string, content io.Reader) error {
 	name = path.Clean(name)
 	if !fs.ValidPath(name) || len(name) > maxPath {
@@ -200,7 +204,7 @@ func (c *scan) addMember(name string, content io.Reader) error {
 	var limit int
 	switch path.Base(name) {
 	case cargoLock, npmLock, npmShrinkwrap, goMod, goSum, "go.work", "go.work.sum":
-		limit = lockfile.MaxText + 1 // so that the file's reader refuses it
+		limit = lockfile.MaxText + 1 // one byte too many, so that parsing rejects a larger file
 	case cargoVendored, goVendored:
 	default:
 		return nil
