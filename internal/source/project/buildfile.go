@@ -197,11 +197,11 @@ func (f *buildFile) readGo(n ast.Node) error {
 		return boolean(&f.golang)(n)
 	}
 	f.golang = new(true)
-	later := func(string) error { return nil }
+	checkedLater := func(string) error { return nil }
 	err := members(map[string]reader{
-		"packages":  texts("packages", &f.goOptions.Packages, later),
-		"platforms": texts("platforms", &f.goOptions.Platforms, later),
-		"toolchain": text(&f.goOptions.Toolchain, later),
+		"packages":  texts("packages", &f.goOptions.Packages, checkedLater),
+		"platforms": texts("platforms", &f.goOptions.Platforms, checkedLater),
+		"toolchain": text(&f.goOptions.Toolchain, checkedLater),
 	})(n)
 	if err != nil {
 		return err

@@ -42,7 +42,7 @@ func (p *Project) HasOutputs() bool { return p.outputs != nil }
 // regular file, or a link to one, and their last elements differ. built must refuse links that leave it, as
 // the file system of an [os.Root] does. Apart from the error of ctx, every error is the fault of the source.
 func (p *Project) FindOutputs(ctx context.Context, built fs.FS, name, version string) ([]string, error) {
-	metered := &meter{ctx: ctx, tree: built}
+	metered := &meteredFS{ctx: ctx, tree: built}
 	found, err := p.findOutputs(metered, name, version)
 	if metered.err != nil {
 		return nil, fmt.Errorf("matching the outputs of %s: %w", FileName, metered.err)
@@ -59,7 +59,7 @@ func (p *Project) findOutputs(built fs.FS, name, version string) ([]string, erro
 			return nil, err
 		}
 		if len(matches) == 0 {
-			if err := p.otherVersion(built, pattern, name, version); err != nil {
+			if err := p.checkOtherVersion(built, pattern, name, version); err != nil {
 				return nil, err
 			}
 			return nil, fmt.Errorf("the output %.100q matches no file after the build; fix outputs or command in %s", pattern, FileName)

@@ -10,9 +10,9 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 )
 
-// otherVersion returns a *[packaging.Contradiction] if a pattern that matches nothing would match
+// checkOtherVersion returns a *[packaging.Contradiction] if a pattern that matches nothing would match
 // with another version, and else nil. Tools name their files after the version that they put inside.
-func (p *Project) otherVersion(built fs.FS, pattern, name, version string) error {
+func (p *Project) checkOtherVersion(built fs.FS, pattern, name, version string) error {
 	const mark = "\x00" // no file name has it
 	marked := path.Clean(expandPattern(pattern, name, mark))
 	before, after, found := strings.Cut(path.Base(marked), mark)

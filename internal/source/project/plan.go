@@ -74,7 +74,7 @@ func NewPlan(ctx context.Context, src *gitsource.Source, o Options) (*Plan, erro
 		Source:       cmp.Or(o.Source, p.Name(), src.Name),
 		Version:      cmp.Or(o.Version, versionOf(src.Tag, p.tagSuffix)),
 		Architecture: o.Architecture,
-		Image:        p.Image, Packages: p.Packages(), Builds: p.builds(), project: p,
+		Image:        p.Image, Packages: p.Packages(), Builds: p.describeBuilds(), project: p,
 		Recipe: attest.Recipe{
 			Backend:    attest.GitBackend,
 			Parameters: map[string]string{"repository": src.Repository, "tag": src.Tag, "commit": src.Commit, ParamRules: p.Rules.String()},

@@ -71,7 +71,7 @@ func ReadIn(ctx context.Context, top fs.FS, subdirectory string, rules Rules) (*
 	if subdirectory != "" && rules == Rules1 {
 		return nil, fmt.Errorf("version %v of the built-in rules builds only the top of a repository", rules)
 	}
-	metered := &meter{ctx: ctx, tree: top}
+	metered := &meteredFS{ctx: ctx, tree: top}
 	p, err := read(metered, subdirectory, rules)
 	if metered.err != nil {
 		return nil, fmt.Errorf("finding out how the tree is built: %w", metered.err)
@@ -142,8 +142,8 @@ func (f buildFile) wants(setting *bool) bool {
 	return f.command == ""
 }
 
-// nameBy takes a file's name for the project, unless an earlier file had one.
-func (p *Project) nameBy(file, name string) {
+// setNameIfUnset takes a file's name for the project, unless an earlier file had one.
+func (p *Project) setNameIfUnset(file, name string) {
 	if p.name == "" && CheckName(name) == nil {
 		p.name = name
 		p.namedIn = file
@@ -163,7 +163,7 @@ func (p *Project) addPython(tree fs.FS, f buildFile) error {
 	case found == nil:
 		return nil
 	}
-	p.nameBy(found.namedIn, found.name)
+	p.setNameIfUnset(found.namedIn, found.name)
 	p.likelyName = found.likelyName
 	p.sdistName = true
 	p.pythonRequires = found.requires
@@ -192,7 +192,7 @@ func (p *Project) addGo(top fs.FS, f buildFile) error {
 	}
 	withoutMajor, _, _ := module.SplitPathVersion(modfile.ModulePath(data))
 	if p.likelyName == "" {
-		p.nameBy("go.mod", path.Base(withoutMajor))
+		p.setNameIfUnset("go.mod", path.Base(withoutMajor))
 	}
 	if f.golang == nil && f.command != "" && f.image != "" {
 		return nil // the command uses the image's own tools
@@ -225,8 +225,8 @@ func (p *Project) CheckRelease(source, version string) error {
 		return fmt.Errorf("version %.100q cannot be a part of a file name: expected letters, digits and . _ + ~ -", version)
 	}
 	// Python's tools take all spellings of a name for the same.
-	respelt := p.sdistName && policy.NormalName(source) == policy.NormalName(p.name)
-	if p.name != "" && source != p.name && !respelt {
+	sameNormalName := p.sdistName && policy.NormalName(source) == policy.NormalName(p.name)
+	if p.name != "" && source != p.name && !sameNormalName {
 		return &packaging.Contradiction{File: p.namedIn, What: "source", Requested: source, Found: p.name}
 	}
 	switch py := p.python; {
@@ -246,12 +246,12 @@ func (p *Project) CheckRecipe(parameters map[string]string, inputs []attest.Sour
 		return fmt.Errorf("the request's image is not the image that %s names: %s", FileName, cmp.Or(p.Image, "none"))
 	}
 	for _, in := range p.Inputs {
-		if !slices.ContainsFunc(inputs, in.is) {
+		if !slices.ContainsFunc(inputs, in.matches) {
 			return fmt.Errorf("the request does not have the input %s with the URL and SHA-256 that %s names", in.Name, FileName)
 		}
 	}
 	for _, s := range inputs {
-		if !slices.ContainsFunc(p.Inputs, func(in Input) bool { return in.is(s) }) {
+		if !slices.ContainsFunc(p.Inputs, func(in Input) bool { return in.matches(s) }) {
 			return fmt.Errorf("the request has the input %s, which %s does not name", s.Name, FileName)
 		}
 	}
@@ -264,6 +264,6 @@ func (p *Project) CheckRecipe(parameters map[string]string, inputs []attest.Sour
 	return nil
 }
 
-func (in Input) is(s attest.Source) bool {
+func (in Input) matches(s attest.Source) bool {
 	return s.Name == in.Name && s.SHA256 == in.SHA256 && slices.Equal(s.URLs, []string{in.URL})
 }

@@ -78,13 +78,13 @@ func readPython(tree fs.FS) (*python, error) {
 
 // What usual files setup.py contain.
 var (
-	setupImport    = regexp.MustCompile(`\b(setuptools|distutils|skbuild)\b`)
-	setupName      = regexp.MustCompile(`(?s)\bsetup\s*\(.*?\bname\s*=\s*["']([\w.-]+)["']`)
-	setupRequires  = regexp.MustCompile(`\bsetup_requires\s*=\s*[\[(]((?:\s|,|#.*|"[^"]*"|'[^']*')*)`)
-	quotedOrRemark = regexp.MustCompile(`#.*|"([^"]*)"|'([^']*)'`)
-	setupPBR       = regexp.MustCompile(`\bpbr\s*=\s*True\b`)
-	setupSCM       = regexp.MustCompile(`\buse_scm_version\s*=`)
-	setupExtension = regexp.MustCompile(`\b(ext_modules|cffi_modules)\b`)
+	setupImport     = regexp.MustCompile(`\b(setuptools|distutils|skbuild)\b`)
+	setupName       = regexp.MustCompile(`(?s)\bsetup\s*\(.*?\bname\s*=\s*["']([\w.-]+)["']`)
+	setupRequires   = regexp.MustCompile(`\bsetup_requires\s*=\s*[\[(]((?:\s|,|#.*|"[^"]*"|'[^']*')*)`)
+	quotedOrComment = regexp.MustCompile(`#.*|"([^"]*)"|'([^']*)'`)
+	setupPBR        = regexp.MustCompile(`\bpbr\s*=\s*True\b`)
+	setupSCM        = regexp.MustCompile(`\buse_scm_version\s*=`)
+	setupExtension  = regexp.MustCompile(`\b(ext_modules|cffi_modules)\b`)
 )
 
 func parsePython(pyprojectTOML []byte, setupCfg, setupPy string) (*python, error) {
@@ -159,7 +159,7 @@ func requiredBySetup(setupCfg, setupPy string) []string {
 		requires = append(requires, strings.TrimSpace(line))
 	}
 	if m := setupRequires.FindStringSubmatch(setupPy); m != nil {
-		for _, quoted := range quotedOrRemark.FindAllStringSubmatch(m[1], -1) {
+		for _, quoted := range quotedOrComment.FindAllStringSubmatch(m[1], -1) {
 			requires = append(requires, cmp.Or(quoted[1], quoted[2]))
 		}
 	}

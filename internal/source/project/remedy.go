@@ -61,7 +61,7 @@ func (p *Project) AdviseLock(err error, step string, further ...string) error {
 
 // AdviseOnPackages adds the next steps to an error that says why the plan's packages cannot be installed.
 func (p *Plan) AdviseOnPackages(err error) error {
-	named := func(r requirement) bool { return r.asked != "" && strings.Contains(err.Error(), r.name) }
+	named := func(r requirement) bool { return r.spec != "" && strings.Contains(err.Error(), r.name) }
 	if slices.ContainsFunc(p.project.requirements, named) {
 		return p.project.AdviseLock(err, p.project.NewerTools())
 	}

@@ -14,8 +14,8 @@ import (
 // requirement is a Debian package that the build environment must have.
 type requirement struct {
 	name string
-	// least is the oldest upstream version that will do, or empty. asked is the text that it comes from.
-	least, asked string
+	// minVersion is the oldest upstream version that will do, or empty. asked is the text that it comes from.
+	minVersion, spec string
 }
 
 // debianNames are the Python projects whose Debian package is not python3-NAME.
@@ -56,18 +56,18 @@ func (p *python) requirements(withCommand bool) []requirement {
 		all = append(all, requirement{name: "python3-build"}, requirement{name: "python3-wheel"})
 	}
 	compiles := p.compiles
-	for _, asked := range p.requires {
-		m := pythonRequirement.FindStringSubmatch(asked)
+	for _, spec := range p.requires {
+		m := pythonRequirement.FindStringSubmatch(spec)
 		if m == nil {
 			continue
 		}
 		project := policy.NormalName(m[1])
-		r := requirement{name: debianNames[project], asked: strings.Join(strings.Fields(m[1]+m[2]), "")}
+		r := requirement{name: debianNames[project], spec: strings.Join(strings.Fields(m[1]+m[2]), "")}
 		if r.name == "" {
 			r.name = "python3-" + strings.TrimPrefix(project, "python-")
 		}
 		if bound := lowerBound.FindStringSubmatch(m[2]); bound != nil {
-			r.least = bound[1]
+			r.minVersion = bound[1]
 		}
 		if p.wheels[project] == 0 {
 			all = append(all, r)
@@ -96,12 +96,12 @@ func (p *Project) Packages() []string {
 func (p *Project) CheckVersions(list buildenv.List) error {
 	for _, r := range p.requirements {
 		at := slices.IndexFunc(list.Packages, func(have buildenv.Package) bool { return have.Name == r.name })
-		if at < 0 || r.least == "" {
+		if at < 0 || r.minVersion == "" {
 			continue
 		}
 		have := list.Packages[at].Version
-		if packaging.CompareVersions(have[strings.IndexByte(have, ':')+1:], r.least) < 0 {
-			return p.AdviseLock(fmt.Errorf("the project requires %.60s, but %s %s of the build environment is too old", r.asked, r.name, have), p.NewerTools())
+		if packaging.CompareVersions(have[strings.IndexByte(have, ':')+1:], r.minVersion) < 0 {
+			return p.AdviseLock(fmt.Errorf("the project requires %.60s, but %s %s of the build environment is too old", r.spec, r.name, have), p.NewerTools())
 		}
 	}
 	return nil

@@ -50,8 +50,8 @@ func (p *Project) Steps(source, version string, submodules []string) []Step {
 	return steps
 }
 
-// builds says what is built, for people.
-func (p *Project) builds() string {
+// describeBuilds says what is built, for people.
+func (p *Project) describeBuilds() string {
 	var parts []string
 	if p.tarball {
 		parts = append(parts, "a source tarball")

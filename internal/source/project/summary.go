@@ -22,7 +22,7 @@ type Summary struct {
 // Summary returns what is built.
 func (p *Project) Summary() Summary {
 	return Summary{
-		Builds: p.builds(), Tarball: p.tarball, Python: p.python != nil, GoPrograms: p.GoPrograms,
+		Builds: p.describeBuilds(), Tarball: p.tarball, Python: p.python != nil, GoPrograms: p.GoPrograms,
 		CompiledWheel: p.python != nil && slices.Contains(p.Packages(), "python3-dev"), Chosen: p.chosen,
 	}
 }
@@ -37,8 +37,8 @@ func (f buildFile) chooses() bool {
 // PythonTools returns the normalized names of what a Python project always requires to be built.
 func (p *Project) PythonTools() []string {
 	var names []string
-	for _, asked := range p.pythonRequires {
-		if m := pythonRequirement.FindStringSubmatch(asked); m != nil && !strings.Contains(asked, ";") {
+	for _, spec := range p.pythonRequires {
+		if m := pythonRequirement.FindStringSubmatch(spec); m != nil && !strings.Contains(spec, ";") {
 			names = append(names, policy.NormalName(m[1]))
 		}
 	}

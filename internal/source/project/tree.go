@@ -46,17 +46,17 @@ const (
 	maxReadNames = 1 << 22
 )
 
-// meter is a file system that fails for good once a limit is passed, its context has ended, or a
+// meteredFS is a file system that fails for good once a limit is passed, its context has ended, or a
 // link was to be followed out of the tree.
 // Readers may take that for a missing file, so whoever made the meter must check err afterwards.
-type meter struct {
+type meteredFS struct {
 	ctx          context.Context // the methods of fs.FS take none
 	tree         fs.FS
 	bytes, names int
 	err          error
 }
 
-func (m *meter) spend(bytes, names int) error {
+func (m *meteredFS) spend(bytes, names int) error {
 	m.bytes += bytes
 	m.names += names
 	switch {
@@ -71,10 +71,10 @@ func (m *meter) spend(bytes, names int) error {
 	return m.err
 }
 
-func (m *meter) lookUp(name string) error { return m.spend(0, 1+strings.Count(name, "/")) }
+func (m *meteredFS) spendLookup(name string) error { return m.spend(0, 1+strings.Count(name, "/")) }
 
-// note keeps an error that is about an unsafe link.
-func (m *meter) note(err error) error {
+// recordUnsafeLink keeps an error that is about an unsafe link.
+func (m *meteredFS) recordUnsafeLink(err error) error {
 	if m.err == nil && errors.Is(err, gitsource.ErrMalformed) {
 		m.err = err
 	}
@@ -82,42 +82,42 @@ func (m *meter) note(err error) error {
 }
 
 // Open implements [fs.FS]. Only [meter.ReadDir] lists a directory.
-func (m *meter) Open(name string) (fs.File, error) {
-	if err := m.lookUp(name); err != nil {
+func (m *meteredFS) Open(name string) (fs.File, error) {
+	if err := m.spendLookup(name); err != nil {
 		return nil, err
 	}
 	f, err := m.tree.Open(name)
 	if err != nil {
-		return nil, m.note(err)
+		return nil, m.recordUnsafeLink(err)
 	}
 	return meteredFile{f, m}, nil
 }
 
 // Stat implements [fs.StatFS], so that a named pipe is not opened.
-func (m *meter) Stat(name string) (fs.FileInfo, error) {
-	if err := m.lookUp(name); err != nil {
+func (m *meteredFS) Stat(name string) (fs.FileInfo, error) {
+	if err := m.spendLookup(name); err != nil {
 		return nil, err
 	}
 	info, err := fs.Stat(m.tree, name)
-	return info, m.note(err)
+	return info, m.recordUnsafeLink(err)
 }
 
 // ReadDir implements [fs.ReadDirFS].
-func (m *meter) ReadDir(name string) ([]fs.DirEntry, error) {
-	if err := m.lookUp(name); err != nil {
+func (m *meteredFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	if err := m.spendLookup(name); err != nil {
 		return nil, err
 	}
 	entries, err := fs.ReadDir(m.tree, name)
 	if err := m.spend(0, len(entries)); err != nil {
 		return nil, err
 	}
-	return entries, m.note(err)
+	return entries, m.recordUnsafeLink(err)
 }
 
 type meteredFile struct {
 	fs.File
 
-	meter *meter
+	meter *meteredFS
 }
 
 // Read implements [io.Reader].

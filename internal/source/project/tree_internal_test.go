@@ -40,7 +40,7 @@ func TestTheWorkOnATreeIsBounded(t *testing.T) {
 	tree := newCrowded(t)
 	_, reading := Read(t.Context(), tree, NewestRules)
 	_, finding := (&Project{outputs: []string{"*/none"}}).FindOutputs(t.Context(), tree, "hello", "1")
-	_, nearLimit := fs.ReadFile(&meter{ctx: t.Context(), tree: tree, bytes: maxReadBytes - 1}, "go.mod")
+	_, nearLimit := fs.ReadFile(&meteredFS{ctx: t.Context(), tree: tree, bytes: maxReadBytes - 1}, "go.mod")
 	for i, err := range []error{reading, finding, nearLimit} {
 		if err == nil || !strings.Contains(err.Error(), "would have to be read") {
 			t.Errorf("%d: %v", i, err)

@@ -55,8 +55,8 @@ func fromDSC(path string, o DebianOptions) (attest.Recipe, packaging.SourcePacka
 		return fail(err)
 	}
 	r := attest.Recipe{Backend: "debian", Parameters: map[string]string{}}
-	set(r.Parameters, "build", o.Build)
-	set(r.Parameters, "build_options", o.Options)
+	setIfNotEmpty(r.Parameters, "build", o.Build)
+	setIfNotEmpty(r.Parameters, "build_options", o.Options)
 	base := o.URLBase
 	if base == "" {
 		base, err = directoryURL(filepath.Dir(path), dsc.Files)

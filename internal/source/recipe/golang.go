@@ -46,10 +46,10 @@ func Golang(m GoModule, check Checker) (attest.Recipe, error) {
 	r := attest.Recipe{Backend: "golang", Sources: []attest.Source{source}, Parameters: map[string]string{
 		"module": m.Path, "version": m.Version, "packages": strings.Join(m.Packages, " "),
 	}}
-	set(r.Parameters, "goos", m.GOOS)
-	set(r.Parameters, "goarch", m.GOARCH)
-	set(r.Parameters, "tags", m.Tags)
-	set(r.Parameters, "names", m.Names)
+	setIfNotEmpty(r.Parameters, "goos", m.GOOS)
+	setIfNotEmpty(r.Parameters, "goarch", m.GOARCH)
+	setIfNotEmpty(r.Parameters, "tags", m.Tags)
+	setIfNotEmpty(r.Parameters, "names", m.Names)
 	request := attest.Request{Recipe: r}
 	fillFromModule(&request)
 	if err := check(request); err != nil {

@@ -86,8 +86,8 @@ func Parse(data []byte) (attest.Recipe, error) {
 	return r, r.Check()
 }
 
-// set sets a parameter unless it is empty.
-func set(parameters map[string]string, name, value string) {
+// setIfNotEmpty sets a parameter unless it is empty.
+func setIfNotEmpty(parameters map[string]string, name, value string) {
 	if value != "" {
 		parameters[name] = value
 	}
