@@ -32,7 +32,7 @@ const (
 	MaxEntries = 128      // of each of its lists; see also [gitsource.MaxInputs]
 )
 
-// buildFile is what the file says. The zero value stands for a tree without one.
+// buildFile is a parsed build file. The zero value stands for a tree without a build file.
 type buildFile struct {
 	name      string
 	tagSuffix string
@@ -43,7 +43,8 @@ type buildFile struct {
 	inputs    []Input
 	checksums string
 	normalize []string
-	// The setting locks has both: goLocks are the sums files of Go.
+	// The entries of the setting locks are split: goLocks are Go's checksum files, and
+	// locks are the rest.
 	locks, goLocks []string
 	// These turn a built-in rule on or off. They are nil if the file does not have them.
 	tarball, python, golang *bool
@@ -54,9 +55,10 @@ type buildFile struct {
 	skipSubmodules []string
 	subdirectories map[string]string // by the normal name of the source
 
-	// converted says that the file was saved in a form that only version 4 of the rules reads, such as UTF-16.
+	// converted is true if the file was saved in a form that requires version 4 of the
+	// rules, such as UTF-16.
 	converted bool
-	// isBlank says that the file exists, but has not even a comment.
+	// isBlank is true if the file exists, but contains only white space.
 	isBlank bool
 }
 
@@ -72,7 +74,7 @@ func readBuildFile(tree fs.FS, rules Rules) (buildFile, error) {
 	if err != nil {
 		return buildFile{}, err
 	}
-	// To pass over a misspelt file would release other files than its author meant.
+	// Ignoring a misnamed build file would release other files than its author intended.
 	for _, other := range []string{".reprosign.yml", "reprosign.yml"} {
 		if !found && exists(tree, other) {
 			return buildFile{}, fmt.Errorf("the build file is named %s; rename it to %s", other, FileName)
@@ -92,7 +94,7 @@ func readBuildFile(tree fs.FS, rules Rules) (buildFile, error) {
 
 func parseBuildFile(data []byte, rules Rules) (buildFile, error) {
 	f := buildFile{goOptions: gomodules.Options{SeriesAsToolchain: rules != Rules1}}
-	// A shell would take a carriage return for a part of the command.
+	// A shell would treat a carriage return as part of the command.
 	text := strings.ReplaceAll(strings.TrimPrefix(string(data), "\ufeff"), "\r\n", "\n")
 	if rules >= Rules4 {
 		normal := string(savedtext.Normalize(data))
@@ -118,7 +120,8 @@ func parseBuildFile(data []byte, rules Rules) (buildFile, error) {
 	return f, err
 }
 
-// settings returns the readers of the settings that a version of the rules has.
+// settings returns the readers, by key, for the settings that exist in the given version of
+// the rules. They store their values in f.
 func (f *buildFile) settings(rules Rules) map[string]reader {
 	known := map[string]reader{
 		"name":     text(&f.name, CheckName),
@@ -211,7 +214,8 @@ func (f *buildFile) readGo(n ast.Node) error {
 
 var namePattern = regexp.MustCompile(`\A[A-Za-z0-9][A-Za-z0-9._+-]{0,99}\z`)
 
-// CheckName admits the names of sources that can begin a file name. No project has another name.
+// CheckName returns an error unless s is a valid name for a project. Such a name is safe at
+// the start of a file name.
 func CheckName(s string) error {
 	if !namePattern.MatchString(s) {
 		return fmt.Errorf("%.100q is not a name: expected a letter or digit, then at most 99 letters, digits and . _ + -", s)
@@ -235,7 +239,8 @@ func checkInputName(s string) error {
 	return CheckName(s)
 }
 
-// checkInputURL refuses file URLs, by which a tree could probe the files of whoever builds it.
+// checkInputURL accepts only https and http URLs. With a file URL, a tree could probe the
+// files of the machine that builds it.
 func checkInputURL(s string) error {
 	if attest.CheckURL(s) != nil || strings.HasPrefix(s, "file:") {
 		return errors.New("expected an https or http URL without user, password and fragment")

@@ -7,8 +7,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Checksums returns the name of the list of checksums that the rebuilder writes, or "" for none.
-// A leading * stands for the name of each file, which then has a list of its own.
+// Checksums returns the name of the checksum file that the rebuilder writes, or "" for
+// none. A leading * stands for the name of each released file, which then gets its own
+// checksum file.
 func (p *Project) Checksums(source, version string) string {
 	if p.checksums == "" {
 		return ""

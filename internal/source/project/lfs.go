@@ -11,8 +11,8 @@ import (
 //go:embed rules/lfs.sh
 var lfsScript string
 
-// LFSStep returns what puts inputs in place of the Git LFS pointers of a checkout. It must be the first
-// step. submodules are their paths.
+// LFSStep returns the step that replaces the Git LFS pointers for objects with the matching
+// inputs. It must run first. submodules are the paths of the checkout's submodules.
 func (p *Project) LFSStep(objects []gitsource.LFSObject, submodules []string) Step {
 	names := map[attest.Digest]string{}
 	for _, in := range p.Inputs {

@@ -16,10 +16,11 @@ import (
 	"github.com/reprosign/reprosign/internal/source/lockfile"
 )
 
-// lockPath admits the paths that can stand in a message as they are.
+// lockPath matches paths that need no quoting in a message.
 var lockPath = regexp.MustCompile(`\A[^\x00-\x1f\x7f-\x9f;*?]{1,200}\z`)
 
-// otherLocks are the commands that write a known lock file for the users of other tools.
+// otherLocks maps unsupported lock files to the command that produces a supported lock
+// file.
 var otherLocks = map[string]string{
 	"uv.lock":        "uv export --format pylock.toml -o pylock.toml",
 	"pdm.lock":       "pdm export --format pylock -o pylock.toml",
@@ -46,8 +47,9 @@ func (f *buildFile) addLock(name string) error {
 	return nil
 }
 
-// resolveLocks makes the paths of the lock files begin at the top of the repository. The lock file
-// of a workspace is in a directory above the workspace's members.
+// resolveLocks makes the paths of the lock files relative to the top of the repository.
+// They may leave subdirectory, because the lock file of a workspace is above the
+// workspace's members.
 func (f *buildFile) resolveLocks(subdirectory string) error {
 	for _, names := range [][]string{f.locks, f.goLocks} {
 		for i, name := range names {
@@ -79,8 +81,9 @@ func adviseOnCrates(err error, top fs.FS) error {
 	return failure.Advise(err, "run `%s` at the top of the repository, remove %s from locks in %s, and commit", command, refusal.File(), FileName)
 }
 
-// LockPaths returns the lock files that a build file in a subdirectory names, and the module file beside each
-// Go lock file. The paths begin at the top. It returns none for an invalid build file, which [Read] refuses.
+// LockPaths returns the lock files that buildFile in subdirectory names, and the module
+// file of each Go checksum file. The paths are relative to the top of the repository. It
+// returns nil for an invalid build file, which [Read] rejects.
 func LockPaths(buildFile []byte, subdirectory string) []string {
 	f, err := parseBuildFile(buildFile, NewestRules)
 	if err != nil || f.resolveLocks(subdirectory) != nil {
@@ -93,7 +96,8 @@ func LockPaths(buildFile []byte, subdirectory string) []string {
 	return paths
 }
 
-// addGoLocks adds the modules of further sums files to the modules of the top go.mod, if that file exists.
+// addGoLocks adds the modules that the checksum files in f.goLocks pin. It sets p.GoModules
+// if the build brings its own toolchain, and otherwise extends or creates p.Go.
 func (p *Project) addGoLocks(tree fs.FS, f buildFile) error {
 	if f.goLocks == nil {
 		return nil

@@ -13,7 +13,8 @@ import (
 //go:embed rules/normalize.py
 var normalizeArchives string
 
-// normalizeRequirements has zstd too, since a pattern does not tell how its files are compressed.
+// normalizeRequirements always includes zstd, since a pattern does not show how its files
+// are compressed.
 var normalizeRequirements = []requirement{{name: "python3"}, {name: "zstd"}}
 
 // unlikeInPython finds syntax that means one thing in Python's patterns and another in output patterns.
@@ -26,9 +27,9 @@ func checkNormalizePattern(pattern string) error {
 	return checkPattern(pattern)
 }
 
-// normalizeStep rewrites the archives that the setting normalize names.
+// normalizeStep returns the step that rewrites the archives in the setting normalize.
 func (p *Project) normalizeStep(source, version string) Step {
-	// With -I, no file of the checkout replaces a module.
+	// With -I, a file in the checkout cannot shadow a Python module.
 	step := Step{Script: `python3 -I -c "$@"`, Args: []string{normalizeArchives}}
 	for _, pattern := range p.normalize {
 		step.Args = append(step.Args, expandPattern(pattern, source, version))

@@ -38,9 +38,11 @@ func expandPattern(pattern, name, version string) string {
 // HasOutputs reports whether the build file names outputs.
 func (p *Project) HasOutputs() bool { return p.outputs != nil }
 
-// FindOutputs returns the paths in the built checkout that the build file's outputs match, sorted. Each is a
-// regular file, or a link to one, and their last elements differ. built must refuse links that leave it, as
-// the file system of an [os.Root] does. Apart from the error of ctx, every error is the fault of the source.
+// FindOutputs returns the sorted paths in built, the checkout after the build, that match
+// the build file's outputs. Each is a regular file or a symlink to a regular file, and
+// their base names are unique. built must refuse symlinks that leave it, as the file system
+// of an [os.Root] does. Apart from the error of ctx, every error is the fault of the
+// source.
 func (p *Project) FindOutputs(ctx context.Context, built fs.FS, name, version string) ([]string, error) {
 	metered := &meteredFS{ctx: ctx, tree: built}
 	found, err := p.findOutputs(metered, name, version)
@@ -87,8 +89,9 @@ func (p *Project) findOutputs(built fs.FS, name, version string) ([]string, erro
 // would multiply them with each element.
 const maxMatches = 1 << 16
 
-// glob matches as a shell in the project does, so a wildcard passes over names that begin with a dot: tools leave
-// a .gitignore in their output directory.
+// glob returns the paths in built that match pattern, which is relative to the project's
+// directory. As in a shell, a wildcard skips names that begin with a dot, because tools
+// leave a .gitignore in their output directory.
 func (p *Project) glob(built fs.FS, pattern string) ([]string, error) {
 	matches := []string{path.Clean(p.Subdirectory)}
 	for element := range strings.SplitSeq(pattern, "/") {

@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 )
 
-// checkOtherVersion returns a *[packaging.Contradiction] if a pattern that matches nothing would match
-// with another version, and else nil. Tools name their files after the version that they put inside.
+// checkOtherVersion diagnoses a pattern that matches no file. Its error wraps a
+// *[packaging.Contradiction] if the pattern would match with another version. Tools name
+// their files after the version inside them, so the project then has the wrong version.
 func (p *Project) checkOtherVersion(built fs.FS, pattern, name, version string) error {
 	const mark = "\x00" // no file name has it
 	marked := path.Clean(expandPattern(pattern, name, mark))

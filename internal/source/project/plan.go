@@ -31,19 +31,21 @@ const (
 // MaxInput is the size limit of each input of a build file, in bytes.
 const MaxInput = 4 << 30
 
-// Options are what a publisher adds to a source.
+// Options are the publisher's choices for [NewPlan].
 type Options struct {
-	// Source and Version may be empty. They then are the tree's or else the repository's name, and the tag's version.
+	// Source defaults to the name that the tree declares, or else the repository's name.
+	// Version defaults to the tag's version.
 	Source, Version string
 	// Architecture is the architecture of the machines that build; see [Architecture].
 	Architecture string
-	// If Rules are zero, the recipe names the earliest version that builds the tree as the newest does.
+	// Rules is the version of the built-in rules. If it is zero, the recipe names the
+	// earliest version that builds the tree as the newest version does.
 	Rules Rules
 	// Fetch downloads the inputs.
 	Fetch fetch.Client
 }
 
-// Plan is all that a request says about a source from Git.
+// Plan holds the content of a release request for a Git source.
 type Plan struct {
 	Source, Version, Architecture string
 	// Recipe has no build environment until [Plan.SetEnvironment] adds one.
@@ -51,14 +53,15 @@ type Plan struct {
 	// Image is the container image that the tree names. Without one, the build requires Packages.
 	Image    string
 	Packages []string
-	// Builds says what is built, such as "a source tarball, an sdist and a wheel".
+	// Builds describes the outputs, such as "a source tarball, an sdist and a wheel".
 	Builds string
 
 	project *Project
 }
 
-// NewPlan makes the request for a source, and refuses what the rebuilders would refuse in its tree. It
-// downloads each input to check its digest and learn its size. Errors have a [failure] status.
+// NewPlan plans the request for src, and fails if the rebuilders would reject its tree. It
+// downloads each input to check its digest and learn its size. Errors have a [failure]
+// status.
 func NewPlan(ctx context.Context, src *gitsource.Source, o Options) (*Plan, error) {
 	p, err := ReadIn(ctx, src, src.Subdirectory, cmp.Or(o.Rules, NewestRules))
 	if err != nil {
@@ -118,7 +121,8 @@ func adviseOnContradiction(err error, tag string) error {
 	return failure.Advise(err, "leave out --source, or change the name in %s", c.File)
 }
 
-// measure downloads an input, and keeps nothing of it.
+// measure downloads the input without storing it, verifies its digest, and returns it as a
+// recipe source with its size.
 func (in Input) measure(ctx context.Context, client fetch.Client) (attest.Source, error) {
 	source := attest.Source{Name: in.Name, URLs: []string{in.URL}}
 	err := client.Get(ctx, source.URLs, MaxInput, func(_ string, body io.Reader) (err error) {
@@ -149,8 +153,9 @@ func (p *Plan) add(s attest.Source) {
 	archive.SortSources(p.Recipe.Sources)
 }
 
-// SetEnvironment adds a list that was made for the plan's packages to the recipe. It fails if one
-// of them is too old for the project. Call it at most once, and not for a plan with an image.
+// SetEnvironment adds list, the build environment for p.Packages, to the recipe. It fails
+// if a package is too old for the project. Call it at most once, and not for a plan with an
+// image.
 func (p *Plan) SetEnvironment(list buildenv.List) error {
 	if err := p.project.CheckVersions(list); err != nil {
 		return failure.New(failure.Usage, err)
@@ -163,17 +168,18 @@ func (p *Plan) SetEnvironment(list buildenv.List) error {
 	return nil
 }
 
-// Architecture returns the architecture of a request for which the user has named none: the
-// machine's if enough of the suite's operators build for it, else the first for which they do.
+// Architecture returns the default architecture of a request in suite s. That is machine if
+// enough operators to reach the threshold build for it, and otherwise the first
+// architecture for which that holds. If there is none, it returns machine.
 //
-// It is never "all". A tarball and a pure wheel are built on some machine too, in an environment
-// for that machine, and are accepted under every architecture.
+// It never chooses "all". A tarball and a pure wheel are also built on some machine, in an
+// environment for that machine, and are accepted under every architecture.
 func Architecture(p *policy.Policy, s *policy.Suite, machine string) string {
 	var listed []string
 	for _, r := range p.Rebuilders {
 		listed = append(listed, r.Architectures...)
 	}
-	// Rebuilders may have another name for the machine's, such as x86_64.
+	// Rebuilders may use another name for the machine's architecture, such as x86_64.
 	elsewhere := func(name string) bool { return packaging.Architecture(name) != packaging.Architecture(machine) }
 	for _, name := range slices.Concat(slices.DeleteFunc(slices.Clone(listed), elsewhere), listed) {
 		operators := map[string]bool{}

@@ -21,18 +21,19 @@ import (
 	"github.com/reprosign/reprosign/internal/source/lockfile"
 )
 
-// Project is how a tree is built.
+// Project describes how a tree is built.
 type Project struct {
 	Rules Rules
 	// Subdirectory is the path of the project in the repository, or empty for its top.
 	Subdirectory string
-	// FullHistory says that the build sees the files of earlier commits, except in submodules.
+	// FullHistory is true if the build sees the files of earlier commits, except in
+	// submodules.
 	FullHistory bool
 	// Image is the container image to build in, as NAME@sha256:DIGEST, or empty.
 	Image  string
 	Inputs []Input
 	// Go is the module for which the build gets a toolchain and the dependencies, or nil.
-	// GoPrograms says that the built-in rule builds its programs.
+	// GoPrograms is true if the built-in rule builds its programs.
 	Go         *gomodules.Module
 	GoPrograms bool
 	// GoModules is set in place of Go for a build that gets locked modules, and has its own toolchain.
@@ -40,7 +41,8 @@ type Project struct {
 	// Locks are the locked dependencies, apart from Go's.
 	Locks lockfile.Set
 
-	// name is what the tree calls itself, in the file namedIn. Without one, likelyName may be a guess.
+	// name is the project's name as declared in the file namedIn. likelyName is a guess
+	// from setup.py, which is used if name is empty.
 	name, namedIn, likelyName string
 
 	tagSuffix string // as in [buildFile]
@@ -51,7 +53,8 @@ type Project struct {
 	python    *python // nil unless the built-in rule builds it
 	// pythonRequires are the build requirements of a Python project, even if a command builds it.
 	pythonRequires []string
-	// sdistName says that NAME-VERSION.tar.gz is the name of the project's sdist.
+	// sdistName is true for a Python project, whose sdist takes the file name
+	// NAME-VERSION.tar.gz.
 	sdistName    bool
 	command      string
 	outputs      []string
@@ -66,7 +69,8 @@ func Read(ctx context.Context, tree fs.FS, rules Rules) (*Project, error) {
 	return ReadIn(ctx, tree, "", rules)
 }
 
-// ReadIn is [Read] for the project in a subdirectory of a tree, which is empty for its top.
+// ReadIn is like [Read], but reads the project in subdirectory of top. An empty
+// subdirectory means top itself.
 func ReadIn(ctx context.Context, top fs.FS, subdirectory string, rules Rules) (*Project, error) {
 	if subdirectory != "" && rules == Rules1 {
 		return nil, fmt.Errorf("version %v of the built-in rules builds only the top of a repository", rules)
@@ -131,10 +135,12 @@ func read(top fs.FS, subdirectory string, rules Rules) (*Project, error) {
 	return p, nil
 }
 
-// Name returns what the tree calls itself, or is likely to be called. It is empty if nothing says so.
+// Name returns the name that the project declares, or else a guess, or "" if there is
+// neither.
 func (p *Project) Name() string { return cmp.Or(p.name, p.likelyName) }
 
-// wants reports whether a built-in rule applies. Unless its setting says otherwise, a command replaces it.
+// wants reports whether the built-in rule with the given setting applies. If the setting is
+// absent, the rule applies unless the build file has a command.
 func (f buildFile) wants(setting *bool) bool {
 	if setting != nil {
 		return *setting
@@ -142,7 +148,8 @@ func (f buildFile) wants(setting *bool) bool {
 	return f.command == ""
 }
 
-// setNameIfUnset takes a file's name for the project, unless an earlier file had one.
+// setNameIfUnset records name, declared in file, as the project's name, unless it is
+// invalid or a name is set already.
 func (p *Project) setNameIfUnset(file, name string) {
 	if p.name == "" && CheckName(name) == nil {
 		p.name = name
@@ -215,8 +222,9 @@ func (p *Project) addGo(top fs.FS, f buildFile) error {
 
 var versionPattern = regexp.MustCompile(`\A[A-Za-z0-9][A-Za-z0-9._+~-]{0,99}\z`)
 
-// CheckRelease returns an error if the tree cannot be released under this name and version. If it
-// names others, the error is a *[packaging.Contradiction].
+// CheckRelease returns an error if the tree cannot be released under the name source and
+// version. If the tree declares another name or version, the error is a
+// *[packaging.Contradiction].
 func (p *Project) CheckRelease(source, version string) error {
 	if err := CheckName(source); err != nil {
 		return fmt.Errorf("source name: %w; write a name into %s", err, FileName)
@@ -224,7 +232,7 @@ func (p *Project) CheckRelease(source, version string) error {
 	if !versionPattern.MatchString(version) {
 		return fmt.Errorf("version %.100q cannot be a part of a file name: expected letters, digits and . _ + ~ -", version)
 	}
-	// Python's tools take all spellings of a name for the same.
+	// Python's tools treat names as equal if their normalized forms are equal.
 	sameNormalName := p.sdistName && policy.NormalName(source) == policy.NormalName(p.name)
 	if p.name != "" && source != p.name && !sameNormalName {
 		return &packaging.Contradiction{File: p.namedIn, What: "source", Requested: source, Found: p.name}
@@ -239,8 +247,9 @@ func (p *Project) CheckRelease(source, version string) error {
 	return nil
 }
 
-// CheckRecipe returns an error unless a recipe has the tree's image and inputs, and a Go toolchain
-// that suits the tree. inputs are its sources apart from the packs and the list of packages.
+// CheckRecipe returns an error unless a recipe has the tree's image and inputs, and a Go
+// toolchain that suits the tree. parameters are the recipe's parameters, and inputs its
+// sources other than the packs and the build environment.
 func (p *Project) CheckRecipe(parameters map[string]string, inputs []attest.Source) error {
 	if image := parameters["image"]; image != p.Image {
 		return fmt.Errorf("the request's image is not the image that %s names: %s", FileName, cmp.Or(p.Image, "none"))

@@ -24,18 +24,19 @@ const (
 	maxRequirement = 1024
 )
 
-// python is what the files of a Python project say without being run.
+// python is the metadata of a Python project that can be read without running its files.
 type python struct {
 	// name and version are empty if only the build can tell them. namedIn is the file that has them.
 	name, version, namedIn string
-	// likelyName is what setup.py seems to say. It is a program, so only the built files can contradict a request.
+	// likelyName is the name that a pattern found in setup.py. It is only a guess, because
+	// setup.py is a program, so it cannot contradict a request.
 	likelyName string
 	requires   []string // to build, as in PEP 508
 	compiles   bool
 	pyproject  []byte
 
 	// From version 2 of the rules on, see [Project.preparePython]:
-	wheels map[string]int // how often the locks and inputs have a project, by its normal name
+	wheels map[string]int // number of locked versions and input wheels, by normalized name
 	rule   []byte         // an encoded [pythonRule]
 }
 
@@ -62,8 +63,8 @@ type pyproject struct {
 	} `toml:"tool"`
 }
 
-// readPython returns nil for a tree that is no Python project. Many have pyproject.toml or
-// setup.cfg only to configure a linter.
+// readPython reads the Python metadata of tree. It returns nil if tree is not a Python
+// project: many trees have pyproject.toml or setup.cfg only to configure a linter.
 func readPython(tree fs.FS) (*python, error) {
 	files := map[string][]byte{}
 	for _, name := range []string{"pyproject.toml", "setup.cfg", "setup.py"} {
@@ -76,7 +77,7 @@ func readPython(tree fs.FS) (*python, error) {
 	return parsePython(files["pyproject.toml"], string(files["setup.cfg"]), string(files["setup.py"]))
 }
 
-// What usual files setup.py contain.
+// Patterns for the usual contents of setup.py.
 var (
 	setupImport     = regexp.MustCompile(`\b(setuptools|distutils|skbuild)\b`)
 	setupName       = regexp.MustCompile(`(?s)\bsetup\s*\(.*?\bname\s*=\s*["']([\w.-]+)["']`)
@@ -131,7 +132,8 @@ func parsePyproject(data []byte) (pyproject, error) {
 	return t, err
 }
 
-// ParseTOML reads a project's metadata, within limits. An error has the line, if it is known.
+// ParseTOML decodes data into the value that into points to, and rejects documents that
+// could be nested too deeply. An error includes the line number, if it is known.
 func ParseTOML(data []byte, into any) error {
 	if n := bytes.Count(data, []byte("[")) + bytes.Count(data, []byte("{")) + bytes.Count(data, []byte(".")); n > maxTOMLMarks {
 		return fmt.Errorf("%d dots and brackets, at most %d allowed", n, maxTOMLMarks)
@@ -151,7 +153,8 @@ func explainTOML(err error) error {
 	return errors.New(reason)
 }
 
-// requiredBySetup returns what setuptools would download before it builds.
+// requiredBySetup returns the build requirements in setup.cfg and setup.py, which
+// setuptools would download before it builds.
 func requiredBySetup(setupCfg, setupPy string) []string {
 	var requires []string
 	for line := range strings.Lines(iniValue(setupCfg, "options", "setup_requires")) {

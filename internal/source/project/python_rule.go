@@ -30,7 +30,9 @@ var (
 // maxPythonRule bounds an encoded [pythonRule], in bytes. It becomes one argument of a program.
 const maxPythonRule = 120 << 10
 
-// pythonRule is what rules/python_build.py is told about a project. Older versions of Python cannot read TOML.
+// pythonRule is the description of a project that is passed to rules/python_build.py as
+// JSON. The script cannot read pyproject.toml itself, because older versions of Python have
+// no TOML parser.
 type pythonRule struct {
 	Backend     string   `json:"backend"`
 	BackendPath []string `json:"backendPath"`
@@ -53,7 +55,8 @@ type alternative struct {
 // wheelName is NAME-VERSION[-BUILD]-PYTHON-ABI-PLATFORM.whl.
 var wheelName = regexp.MustCompile(`\A([^-]+)(?:-[^-]+){4,5}\.whl\z`)
 
-// preparePython completes p.python for version 2 of the rules.
+// preparePython sets p.python.wheels and p.python.rule, which version 2 and later of the
+// rules need.
 func (p *Project) preparePython() error {
 	py := p.python
 	rule, err := py.readBackend()

@@ -13,11 +13,12 @@ import (
 const (
 	// PythonLock is the file that [Project.LockCommand] writes.
 	PythonLock = "pylock.build.toml"
-	// maxRemedy is how many bytes of a next step a rebuilder's statement carries to the publisher.
+	// maxRemedy is the maximum length in bytes of the advice that a rebuilder's statement
+	// carries to the publisher.
 	maxRemedy = 256
 )
 
-// NewerTools says how the build gets newer tools than it has.
+// NewerTools returns advice on how to get newer build tools.
 func (p *Project) NewerTools() string {
 	if p.Image != "" {
 		return "name another image in " + FileName
@@ -45,8 +46,9 @@ func (p *Project) LockCommand(further ...string) string {
 	return `printf '%s\n' ` + words.Shell(all...) + " | uv pip compile - --universal --python-version 3.11 -o " + PythonLock
 }
 
-// AdviseLock adds two next steps to an error about Python's tools, after a semicolon: the given
-// one, and to lock the tools. further is as for [Project.LockCommand].
+// AdviseLock appends advice to err, an error about Python's build tools, after a semicolon.
+// The advice is step, and as an alternative to lock the tools, if there are any to lock.
+// further is passed to [Project.LockCommand].
 func (p *Project) AdviseLock(err error, step string, further ...string) error {
 	command := p.LockCommand(further...)
 	if command == "" {
@@ -59,7 +61,8 @@ func (p *Project) AdviseLock(err error, step string, further ...string) error {
 	return failure.Advise(fmt.Errorf("%w; %s the command that reprosign build prints", err, step), "to write the lock, run: %s", command)
 }
 
-// AdviseOnPackages adds the next steps to an error that says why the plan's packages cannot be installed.
+// AdviseOnPackages adds advice to err, the reason why the plan's packages cannot be
+// installed.
 func (p *Plan) AdviseOnPackages(err error) error {
 	named := func(r requirement) bool { return r.spec != "" && strings.Contains(err.Error(), r.name) }
 	if slices.ContainsFunc(p.project.requirements, named) {

@@ -14,7 +14,8 @@ import (
 // requirement is a Debian package that the build environment must have.
 type requirement struct {
 	name string
-	// minVersion is the oldest upstream version that will do, or empty. asked is the text that it comes from.
+	// minVersion is the oldest acceptable upstream version, or empty. spec is the Python
+	// requirement that the package stands for, or empty.
 	minVersion, spec string
 }
 
@@ -37,22 +38,25 @@ var debianNames = map[string]string{
 var compilerUsers = []string{"cffi", "cython", "meson-python", "nanobind", "pybind11", "scikit-build", "scikit-build-core"}
 
 var (
-	// pythonRequirement is a name, its extras and its versions. It does not match one with a marker
-	// or a URL: only the environment's Python can tell whether that applies, and the rule checks it there.
+	// pythonRequirement matches a name with optional extras and versions. It does not match
+	// a requirement with a marker or a URL. Only the build environment's Python can
+	// evaluate those, so the built-in rule checks them there.
 	pythonRequirement = regexp.MustCompile(`\A\s*([A-Za-z0-9][\w.-]{0,80})\s*(?:\[[^\]]*\])?([\s\w.*+!~<=>,()-]*)\z`)
-	// lowerBound finds the least version, without its trailing zeros, which Debian's order would count.
+	// lowerBound captures the minimum version without trailing zeros, because Debian orders
+	// 1.0 after 1.
 	lowerBound = regexp.MustCompile(`(?:>=?|==|~=)\s*(\d+(?:\.\d+)*?)(?:\.0+)*(?:\.\*)?\s*(?:[,)]|\z)`)
 )
 
-// requirements returns the packages with which the built-in rule builds the project.
-// A command that follows the rule may count on python3 -m build.
+// requirements returns the Debian packages that the built-in rule needs to build the
+// project. withCommand is true if the build file's command runs after the rule; that
+// command may rely on python3 -m build.
 func (p *python) requirements(withCommand bool) []requirement {
 	var all []requirement
 	if len(p.wheels) > 0 {
 		all = append(all, requirement{name: "python3-pip"})
 	}
 	if len(p.wheels) == 0 || withCommand {
-		// Older versions of setuptools ask for wheel only while they build.
+		// Older versions of setuptools declare their need for wheel only during the build.
 		all = append(all, requirement{name: "python3-build"}, requirement{name: "python3-wheel"})
 	}
 	compiles := p.compiles

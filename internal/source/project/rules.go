@@ -8,10 +8,11 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// Rules is a version of the built-in rules, which every recipe names. Whatever makes the same tree
-// and environment give other files requires a new one: a rebuilder that lacks it then says so, and
-// does not vote for a different result. Earlier versions never change, so that their releases can
-// be built again. docs/spec/git-backend.md lists the differences.
+// Rules is a version of the built-in rules, which every Git recipe names. Any change that
+// makes the same tree and environment produce different files requires a new version. A
+// rebuilder that lacks the version then reports that, instead of voting for a different
+// result. Earlier versions never change, so that their releases can be rebuilt.
+// docs/spec/git-backend.md lists the differences.
 type Rules int
 
 // The versions of the built-in rules.
@@ -27,7 +28,7 @@ const (
 // String returns the value of [ParamRules].
 func (r Rules) String() string { return strconv.Itoa(int(r)) }
 
-// Check returns an error unless this program has these rules.
+// Check returns an error unless this program supports version r.
 func (r Rules) Check() error {
 	if r < Rules1 || r > NewestRules {
 		return fmt.Errorf("version %v of the built-in rules is required, and this program has versions %v to %v", r, Rules1, NewestRules)
@@ -35,8 +36,8 @@ func (r Rules) Check() error {
 	return nil
 }
 
-// sufficientRules returns the rules for a publisher who names none. It returns version 2, which more
-// rebuilders have, unless the project uses something that came later.
+// sufficientRules returns the default version of the rules for p. That is version 2, which
+// more rebuilders support, unless the project uses a later feature.
 func (p *Project) sufficientRules(top *gitsource.Tree, version string) Rules {
 	// For a signed tag, rebuilders also read the build file at the top, and report its faults.
 	atTop, _ := readBuildFile(top, NewestRules)

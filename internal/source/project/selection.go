@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// Selector returns what tells package gitsource which submodules, histories and inputs the project
-// in a subdirectory requires. That is empty for the top of the tree. Zero rules are the newest.
+// Selector returns the [gitsource.Selector] that reads from the build file which
+// submodules, histories and inputs a project requires. subdirectory is the project's path,
+// or empty for the top of the tree. If rules is zero, the newest rules apply.
 func Selector(rules Rules, subdirectory string) gitsource.Selector {
 	if rules == Rules1 {
 		return nil
@@ -25,7 +26,8 @@ func Selector(rules Rules, subdirectory string) gitsource.Selector {
 	}
 }
 
-// SelectorOf is [Selector] for the text of a build file that is not committed.
+// SelectorOf is like [Selector], but uses the text buildFile instead of the committed build
+// file.
 func SelectorOf(buildFile []byte, rules Rules, subdirectory string) gitsource.Selector {
 	if rules == Rules1 {
 		return nil

@@ -16,13 +16,15 @@ import (
 type Choices struct {
 	Source, Version, Tag string
 	Subdirectory         string
-	// OnHosts says that the recipe has neither a list of packages nor an image.
+	// OnHosts is true if the recipe has neither a list of packages nor an image, so the
+	// build uses the rebuilders' own tools.
 	OnHosts bool
 }
 
-// CheckSignedRelease refuses the choices by which a publisher could release something that the
-// tag's signer did not mean. Publishers and rebuilders call it for a source that has tag keys.
-// archives are the suite's archives. CheckSignedRelease does not check the signature.
+// CheckSignedRelease returns an error if c could release something that the tag's signer
+// did not intend, such as another source or version. Publishers and rebuilders call it for
+// a source that has tag keys. archives are the suite's archives. It does not verify the
+// signature.
 func CheckSignedRelease(c Choices, archives []policy.Archive) error {
 	version := gitsource.TagVersion(c.Tag)
 	short, _ := SplitTagSuffix(version) // RestrictSignedTree allows only one of the two
@@ -37,12 +39,13 @@ func CheckSignedRelease(c Choices, archives []policy.Archive) error {
 	return nil
 }
 
-// plainVersion matches versions that have no room for words.
+// plainVersion matches versions that cannot carry arbitrary text.
 var plainVersion = regexp.MustCompile(`(?i)\A\d{1,8}([._-]\d{1,8}){0,4}([._-]?(a|b|c|p|rc|alpha|beta|pre|post|dev)[._-]?\d{0,8}){0,2}\z`)
 
-// RestrictSignedTree is the part of [CheckSignedRelease] that requires the tree. It refuses a
-// directory or a version that the tree does not give the source. Of earlier tags that none of keys has signed,
-// it leaves only version numbers. It returns the results of [gitsource.Tree.RestrictTags].
+// RestrictSignedTree complements [CheckSignedRelease] with the checks that need the tree.
+// It returns an error unless the tree assigns c.Subdirectory and c.Version to the source.
+// It then hides the earlier tags that none of keys has signed, except plain version tags of
+// this source, and returns the results of [gitsource.Tree.RestrictTags].
 func RestrictSignedTree(ctx context.Context, tree *gitsource.Tree, rules Rules, c Choices, keys []policy.TagKey) (hidden, blanked []string, err error) {
 	if err := checkSignedDirectory(tree, rules, c.Source, c.Subdirectory); err != nil {
 		return nil, nil, err
@@ -66,8 +69,8 @@ func (c Choices) isOwnTag(tag string) bool {
 
 var tagSeparators = strings.NewReplacer("/", "-", "@", "-")
 
-// isTagOf reports whether a tag ends in its version, and has nothing before it but the source's
-// name and words that name no project. One key often signs the tags of several projects.
+// isTagOf reports whether tag ends in version, preceded by nothing but the name source and
+// generic words such as "release". One key often signs the tags of several projects.
 func isTagOf(source, tag, version string) bool {
 	prefix := tag[:len(tag)-len(version)]
 	end := tag[len(tag)-len(version):]

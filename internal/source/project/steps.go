@@ -13,9 +13,8 @@ var (
 	pythonScript string
 	//go:embed rules/check_requirements.py
 	checkRequirements string
-	// Unlike normalizeArchives, it renames the top directory, copies hard links and gives symbolic
-	// links the mode 755. Version 1 of the rules requires those bytes.
-	//
+	// Unlike normalizeArchives, normalizeSdist renames the top directory, copies hard links
+	// and gives symlinks the mode 755. Version 1 of the rules requires exactly that output.
 	//go:embed rules/normalize_sdist.py
 	normalizeSdist string
 )
@@ -27,8 +26,8 @@ type Step struct {
 	Args   []string
 }
 
-// Steps returns what builds the project, in order, but for its Go programs. submodules are their
-// paths, parents first.
+// Steps returns the steps that build the project, in order. They do not build its Go
+// programs. submodules are the paths of the checkout's submodules, parents first.
 func (p *Project) Steps(source, version string, submodules []string) []Step {
 	var steps []Step
 	if p.tarball {
@@ -50,7 +49,7 @@ func (p *Project) Steps(source, version string, submodules []string) []Step {
 	return steps
 }
 
-// describeBuilds says what is built, for people.
+// describeBuilds lists the project's outputs for a message.
 func (p *Project) describeBuilds() string {
 	var parts []string
 	if p.tarball {

@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// within returns a subdirectory of a tree, or the tree for an empty one.
+// within returns the file system of subdirectory in top. An empty subdirectory means top
+// itself.
 func within(top fs.FS, subdirectory string) (fs.FS, error) {
 	return fs.Sub(top, cmp.Or(subdirectory, "."))
 }
@@ -44,8 +45,9 @@ func (f *buildFile) readSubdirectories(n ast.Node) error {
 	return nil
 }
 
-// checkSignedDirectory requires the directory that the build file at the top gives a source, or
-// else the top. A name in the directory itself is not enough: examples and test data have names too.
+// checkSignedDirectory returns an error unless subdirectory is the directory that the top
+// build file assigns to source, or is the top if it assigns none. A name declared in the
+// directory itself is not enough, because examples and test data declare names too.
 func checkSignedDirectory(top fs.FS, rules Rules, source, subdirectory string) error {
 	f, err := readBuildFile(top, rules)
 	switch signed := f.subdirectories[policy.NormalName(source)]; {

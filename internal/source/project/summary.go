@@ -7,15 +7,16 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Summary tells those who advise a maintainer what is built.
+// Summary describes what a project builds, for code that advises its maintainer.
 type Summary struct {
 	// Builds is as in [Plan].
 	Builds string
-	// These say which built-in rules apply.
+	// These fields report which built-in rules apply.
 	Tarball, Python, GoPrograms bool
-	// CompiledWheel says that the wheel is likely to have compiled code.
+	// CompiledWheel is true if the wheel is likely to contain compiled code.
 	CompiledWheel bool
-	// Chosen says that the build file has a command, or turns on the rule for the tarball or for Python.
+	// Chosen is true if the build file has a command, or explicitly turns on the rule for
+	// the tarball or for Python.
 	Chosen bool
 }
 
@@ -34,7 +35,8 @@ func (f buildFile) chooses() bool {
 	return f.command != "" || f.tarball != nil && *f.tarball || f.python != nil && *f.python
 }
 
-// PythonTools returns the normalized names of what a Python project always requires to be built.
+// PythonTools returns the normalized names of a Python project's unconditional build
+// requirements.
 func (p *Project) PythonTools() []string {
 	var names []string
 	for _, spec := range p.pythonRequires {

@@ -11,7 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// readFile reads a file of at most limit bytes. It is no error if there is none.
+// readFile reads the file name, and fails if it has more than limit bytes. If the file does
+// not exist, found is false and err is nil.
 func readFile(tree fs.FS, name string, limit int64) (data []byte, found bool, err error) {
 	f, err := tree.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -38,17 +39,19 @@ func exists(tree fs.FS, name string) bool {
 	return err == nil
 }
 
-// Limits of the work to read a project, and again of that to find its outputs. The size of a tree
-// does not bound that work: many links can lead to one large file, or to their own directory.
+// Limits on the work to read a project. They apply separately to finding its outputs. The
+// size of a tree does not bound that work, because many symlinks can lead to one large
+// file, or to their own directory.
 const (
 	maxReadBytes = 1 << 30
 	// maxReadNames counts the entries of each listed directory, and the elements of each path that is looked up.
 	maxReadNames = 1 << 22
 )
 
-// meteredFS is a file system that fails for good once a limit is passed, its context has ended, or a
-// link was to be followed out of the tree.
-// Readers may take that for a missing file, so whoever made the meter must check err afterwards.
+// meteredFS is a file system that limits the work done through it. It fails permanently
+// once a limit is exceeded, its context is done, or an unsafe symlink is reached. Callers
+// may mistake that failure for a missing file, so the creator of a meteredFS must check err
+// afterwards.
 type meteredFS struct {
 	ctx          context.Context // the methods of fs.FS take none
 	tree         fs.FS
@@ -73,7 +76,8 @@ func (m *meteredFS) spend(bytes, names int) error {
 
 func (m *meteredFS) spendLookup(name string) error { return m.spend(0, 1+strings.Count(name, "/")) }
 
-// recordUnsafeLink keeps an error that is about an unsafe link.
+// recordUnsafeLink stores err in m.err if it reports an unsafe symlink and no error is
+// stored yet. It returns err.
 func (m *meteredFS) recordUnsafeLink(err error) error {
 	if m.err == nil && errors.Is(err, gitsource.ErrMalformed) {
 		m.err = err
@@ -81,7 +85,8 @@ func (m *meteredFS) recordUnsafeLink(err error) error {
 	return err
 }
 
-// Open implements [fs.FS]. Only [meter.ReadDir] lists a directory.
+// Open implements [fs.FS]. The returned file cannot list a directory; use
+// [meteredFS.ReadDir].
 func (m *meteredFS) Open(name string) (fs.File, error) {
 	if err := m.spendLookup(name); err != nil {
 		return nil, err

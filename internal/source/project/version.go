@@ -27,7 +27,8 @@ func checkTagSuffix(s string) error {
 	return nil
 }
 
-// dropsSuffix reports whether version is the version of a tag without its suffix.
+// dropsSuffix reports whether tagged ends in -RELEASE or -final, and equals version without
+// that suffix.
 func dropsSuffix(tagged, version string) bool {
 	short, suffix := SplitTagSuffix(tagged)
 	return suffix != "" && pep440.Equal(short, version)
@@ -41,13 +42,14 @@ func CheckTagVersion(rules Rules, tag, version string) error {
 	return gitsource.CheckVersion(tag, version)
 }
 
-// versionOf returns the version of a tag in a project with this setting tag_suffix, which may be empty.
+// versionOf returns the version in tag, without tagSuffix, which may be empty.
 func versionOf(tag, tagSuffix string) string {
 	return strings.TrimSuffix(gitsource.TagVersion(tag), tagSuffix)
 }
 
-// checkSignedVersion requires the one version that the signed tree gives its tag. Otherwise a publisher
-// could release the tag 1.0-final twice, or in the place of the tag 1.0.
+// checkSignedVersion returns an error unless c.Version is exactly the version of the tag,
+// after the build file's tag_suffix is removed. Otherwise a publisher could release the tag
+// 1.0-final twice, or in place of the tag 1.0.
 func checkSignedVersion(top fs.FS, rules Rules, c Choices) error {
 	tree, err := within(top, c.Subdirectory)
 	if err != nil {

@@ -49,11 +49,11 @@ func errorAt(n ast.Node, format string, args ...any) error {
 	return &lineError{n.GetToken().Position.Line, fmt.Errorf(format, args...)}
 }
 
-// reader checks and stores one value. The readers accept only what a value shows: no anchors,
-// aliases, tags or merge keys.
+// reader validates and stores one YAML value. The readers accept only literal values: no
+// anchors, aliases, tags or merge keys.
 type reader func(ast.Node) error
 
-// read calls r, and gives its error the place and name of the value unless it has a closer one.
+// read calls r for n. It adds name and the line of n to an error that has no line yet.
 func (r reader) read(name string, n ast.Node) error {
 	err := r(n)
 	if _, placed := errors.AsType[*lineError](err); placed || err == nil {
@@ -62,7 +62,7 @@ func (r reader) read(name string, n ast.Node) error {
 	return errorAt(n, "%s: %w", name, err)
 }
 
-// members reads a mapping that may have these keys.
+// members returns a reader for a mapping, which rejects keys that are not in known.
 func members(known map[string]reader) reader {
 	return func(n ast.Node) error {
 		expected := words.Or(slices.Sorted(maps.Keys(known)))
@@ -83,7 +83,8 @@ func members(known map[string]reader) reader {
 	}
 }
 
-// list reads at most limit items. A single item needs no brackets.
+// list returns a reader for a sequence of at most limit items. It also accepts a single
+// item without brackets.
 func list(name string, limit int, item reader) reader {
 	return func(n ast.Node) error {
 		sequence, ok := n.(*ast.SequenceNode)
@@ -102,7 +103,8 @@ func list(name string, limit int, item reader) reader {
 	}
 }
 
-// scalar reads a value as it was typed, even if it looks like a number, as a digest can.
+// scalar returns a reader that passes a nonempty scalar to use. It keeps the text as it was
+// typed, even if it looks like a number, as a digest can.
 func scalar(use func(string) error) reader {
 	return func(n ast.Node) error {
 		var s string
@@ -123,7 +125,7 @@ func scalar(use func(string) error) reader {
 	}
 }
 
-// text stores a scalar that check accepts.
+// text returns a reader that stores a scalar in to and validates it with check.
 func text(to *string, check func(string) error) reader {
 	return scalar(func(s string) error {
 		*to = s
@@ -131,7 +133,7 @@ func text(to *string, check func(string) error) reader {
 	})
 }
 
-// texts stores a list of scalars that check accepts.
+// texts is like [text] for a list of scalars.
 func texts(name string, to *[]string, check func(string) error) reader {
 	return list(name, MaxEntries, scalar(func(s string) error {
 		*to = append(*to, s)

@@ -20,15 +20,15 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// Checker reports why every rebuilder would refuse the recipe of a request. Only the back-ends
-// know that, and this package does not import them.
+// Checker returns an error if every rebuilder would reject the recipe of a request. The
+// caller supplies it, because the checks are in the back-ends, which this package does not
+// import.
 type Checker func(attest.Request) error
 
 // maxFile bounds a recipe as people write it, with comments and spaces.
 const maxFile = 4 * attest.MaxRecipe
 
-// read reads a recipe in JSON or YAML; "-" is standard input. Sources
-// may stand in any order.
+// read reads and parses the recipe file at path; "-" is standard input.
 func read(path string) (attest.Recipe, error) {
 	data, err := userfile.ReadFile(path, maxFile)
 	if err != nil {
@@ -41,8 +41,8 @@ func read(path string) (attest.Recipe, error) {
 	return r, nil
 }
 
-// document is a recipe as people write it. A source without size would
-// read as an empty file, so there the number may be missing, and is then asked for.
+// document is the syntax of a handwritten recipe. Size is a pointer, so that a missing size
+// can be reported instead of being read as an empty file.
 type document struct {
 	Backend    string            `json:"backend"`
 	Parameters map[string]string `json:"parameters"`
@@ -86,7 +86,6 @@ func Parse(data []byte) (attest.Recipe, error) {
 	return r, r.Check()
 }
 
-// setIfNotEmpty sets a parameter unless it is empty.
 func setIfNotEmpty(parameters map[string]string, name, value string) {
 	if value != "" {
 		parameters[name] = value
@@ -96,7 +95,7 @@ func setIfNotEmpty(parameters map[string]string, name, value string) {
 // maxYAMLTokens is twice what the largest recipe needs.
 const maxYAMLTokens = 16 << 10
 
-// jsonOfYAML returns the JSON that a recipe in YAML spells.
+// jsonOfYAML converts a recipe from YAML to JSON.
 func jsonOfYAML(data []byte) ([]byte, error) {
 	if err := checkTokens(string(data)); err != nil {
 		return nil, err
@@ -117,8 +116,8 @@ func jsonOfYAML(data []byte) ([]byte, error) {
 	return nil, fmt.Errorf("it contains %d YAML documents, separated by lines of ---; put each recipe into a file of its own", documents)
 }
 
-// checkTokens refuses octal numbers and aliases. A few lines of aliases can stand for more than
-// fits into memory.
+// checkTokens rejects octal numbers and aliases. A few lines of aliases can expand to more
+// than fits into memory.
 func checkTokens(text string) error {
 	for _, w := range lexer.Tokenize(text) {
 		switch w.Type {
