@@ -69,7 +69,7 @@ func newHistory(t *testing.T, format policy.IndexFormat) *history {
 	h.strangerKey = h.newKey("stranger")
 	h.solo = h.packed("world", 2)
 	h.rebuildAlone(h.solo)
-	h.succeed(func(p *policy.Policy) {
+	h.enactPolicy(func(p *policy.Policy) {
 		p.Suites[0].Threshold = h.Options.Threshold
 		p.Insecure = false
 		for i, key := range h.Rebuilders {

@@ -25,7 +25,7 @@ func comparePacmanMachines(t *testing.T, damages []damage, cases int) {
 	testkit.Require(t, testkit.Mount)
 	archive := newPacmanArchive(t)
 	compareTwins(t, cases, func(w *twins) {
-		c := &pacmanComparison{twins: w, archive: archive, site: newWebServer(w.t)}
+		c := &pacmanComparison{twins: w, archive: archive, site: newFileServer(w.t)}
 		c.serveRepositories()
 		c.drawMachine()
 		c.plain = c.startCopy()
@@ -46,7 +46,7 @@ type pacmanComparison struct {
 	*twins
 
 	archive *pacmanArchive
-	site    *site // has all repositories and mirrors
+	site    *fileServer // has all repositories and mirrors
 	machine pacmanMachine
 	edition int // that the site now serves
 }

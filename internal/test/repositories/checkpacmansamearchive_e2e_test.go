@@ -58,9 +58,9 @@ func newPacmanArchive(t *testing.T) *pacmanArchive {
 	a.publishEdition(hello, tool, firmware, a.rebuilt("world", 1, "depend = libc"), a.rebuilt("newcomer", 1))
 	a.repoAdd(homeRepository, "tar.xz", a.indexKey(), hello)
 
-	a.succeed(func(*policy.Policy) {})
+	a.enactPolicy(func(*policy.Policy) {})
 	a.publishEdition(a.rebuilt("hello", 2), a.rebuilt("world", 2, "depend = tool"))
-	a.succeed(func(*policy.Policy) {})
+	a.enactPolicy(func(*policy.Policy) {})
 	a.publishEdition(a.rebuilt("hello", 3), a.rebuilt("successor", 1, "replaces = firmware", "conflict = firmware"))
 
 	a.publishOthers(tool)

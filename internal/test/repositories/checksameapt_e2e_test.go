@@ -35,7 +35,7 @@ func compareAptMachines(t *testing.T, damages []damage, cases int, later ...int)
 	testkit.Require(t, testkit.Mount)
 	archive := newAptArchive(t)
 	play := func(w *twins) {
-		c := &aptComparison{twins: w, archive: archive, site: newWebServer(w.t)}
+		c := &aptComparison{twins: w, archive: archive, site: newFileServer(w.t)}
 		c.startMachines(c.drawSources())
 		c.enableAndUpdate()
 		for range stepsOfComparison {
@@ -54,7 +54,7 @@ type aptComparison struct {
 	*twins
 
 	archive *aptArchive
-	site    *site // has all repositories and mirrors
+	site    *fileServer // has all repositories and mirrors
 	machine *randomMachine
 
 	edition int      // that the site now serves

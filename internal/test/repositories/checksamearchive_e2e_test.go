@@ -96,7 +96,7 @@ func (a *aptArchive) publishFirstEdition() {
 // publishSecondEdition publishes an edition under a new policy, with upgrades that add and
 // remove packages.
 func (a *aptArchive) publishSecondEdition() {
-	a.succeed(func(*policy.Policy) {})
+	a.enactPolicy(func(*policy.Policy) {})
 	stable := a.newBuild(evidencetest.Suite, 2)
 	stable.pack("hello", "amd64")
 	stable.pack("world", "amd64", field{"Depends", "newcomer"})

@@ -146,7 +146,7 @@ func onEachDebian(t *testing.T, play func(w *twins, release string)) {
 }
 
 func (a *aptArchive) compareDamagedMachines(w *twins, release string, damages []damage) {
-	c := &aptComparison{twins: w, archive: a, site: newWebServer(w.t)}
+	c := &aptComparison{twins: w, archive: a, site: newFileServer(w.t)}
 	c.serveEdition(0)
 	url := c.site.URL + "/" + mainServer
 	setup := machineSetup{programs: a.programs, sources: []source{c.sourceAt(url, evidencetest.Suite)}, installed: a.pathsOf(a.preinstalled...)}
@@ -163,7 +163,7 @@ func (a *aptArchive) compareDamagedMachines(w *twins, release string, damages []
 }
 
 func (a *pacmanArchive) compareDamagedMachines(w *twins, release string, damages []damage) {
-	c := &pacmanComparison{twins: w, archive: a, site: newWebServer(w.t)}
+	c := &pacmanComparison{twins: w, archive: a, site: newFileServer(w.t)}
 	c.serveEdition(0)
 	// Without signatures, pacman needs less of a machine.
 	config := "[options]\nArchitecture = x86_64\nSigLevel = Never\n[" + a.indexName() + "]\nServer = " + c.site.URL + "/" + mainServer + "\n"

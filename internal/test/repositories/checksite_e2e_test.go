@@ -16,7 +16,7 @@ import (
 
 // webServer serves the files in dir on loopback. It omits Last-Modified, so that clients
 // notice changes that happen within the same second.
-type site struct {
+type fileServer struct {
 	*httptest.Server
 
 	dir string
@@ -24,9 +24,9 @@ type site struct {
 	hidesMissing atomic.Bool
 }
 
-func newWebServer(t *testing.T) *site {
+func newFileServer(t *testing.T) *fileServer {
 	t.Helper()
-	s := &site{dir: t.TempDir()}
+	s := &fileServer{dir: t.TempDir()}
 	// With a file: URL, apt reads the directory as a user of its own.
 	testkit.Check(t, os.Chmod(filepath.Dir(s.dir), 0o755))
 	s.Server = httptest.NewServer(http.HandlerFunc(s.serveFile))
@@ -34,7 +34,7 @@ func newWebServer(t *testing.T) *site {
 	return s
 }
 
-func (s *site) serveFile(w http.ResponseWriter, r *http.Request) {
+func (s *fileServer) serveFile(w http.ResponseWriter, r *http.Request) {
 	f, err := http.Dir(s.dir).Open(r.URL.Path)
 	if err != nil && s.hidesMissing.Load() {
 		w.WriteHeader(http.StatusForbidden)

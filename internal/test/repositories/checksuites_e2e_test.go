@@ -29,7 +29,7 @@ var enableCommand = regexp.MustCompile(`reprosign-verify enable [^\r\n]*`)
 // publishNextSuite adds nextSuite to the stage released. That suite has its own build of hello, with the same
 // version, and a newcomer.
 func (h *history) publishNextSuite() {
-	h.succeed(func(p *policy.Policy) {
+	h.enactPolicy(func(p *policy.Policy) {
 		next := p.Suites[0]
 		next.Name = nextSuite
 		p.Suites = slices.Insert(p.Suites, 0, next) // suites are sorted by name

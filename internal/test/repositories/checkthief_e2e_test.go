@@ -44,7 +44,7 @@ type thief struct {
 
 // newThief returns a thief that writes the apt suite or pacman database name, in the
 // directory dir of s.
-func (h *history) newThief(t *testing.T, s *site, dir, name string, key repositoryKey) *thief {
+func (h *history) newThief(t *testing.T, s *fileServer, dir, name string, key repositoryKey) *thief {
 	t.Helper()
 	return &thief{
 		history:  h,

@@ -27,9 +27,9 @@ type checkFixture struct {
 	userMachine
 
 	manager packageManager
-	site    *site  // serves all repositories
-	other   *thief // has libc, and a key of its own
-	second  *thief // a further source, or nil
+	site    *fileServer // serves all repositories
+	other   *thief      // has libc, and a key of its own
+	second  *thief      // a further source, or nil
 }
 
 // newCheckFixture returns a fixture that serves the stage released, and whose machine has
@@ -46,7 +46,7 @@ func (h *history) newCheckFixture(t *testing.T, manager packageManager, flags ..
 // yet.
 func (h *history) prepareCheckFixture(t *testing.T) *checkFixture {
 	t.Helper()
-	c := &checkFixture{site: newWebServer(t)}
+	c := &checkFixture{site: newFileServer(t)}
 	c.thief = h.newThief(t, c.site, "repo", h.indexName(), h.indexKey())
 	c.other = h.newThief(t, c.site, "repo-other", "other", h.otherKey) // its URL begins like ours
 	c.serve(released)

@@ -183,11 +183,11 @@ func (l *repoFixture) submitAndAwait(q bus.WithdrawRequest) {
 }
 
 func (l *repoFixture) nextPolicy(change func(*policy.Index)) {
-	l.succeed(func(p *policy.Policy) { change(&p.Suites[0].Indexes[0]) })
+	l.enactPolicy(func(p *policy.Policy) { change(&p.Suites[0].Indexes[0]) })
 }
 
 // changePolicy submits the next policy with change applied, and waits until it is in force.
-func (l *repoFixture) succeed(change func(*policy.Policy)) {
+func (l *repoFixture) enactPolicy(change func(*policy.Policy)) {
 	l.Envelope = l.Successor(l.t, change)
 	l.SubmitPolicy(l.t, l.Envelope)
 	<-l.Admitted

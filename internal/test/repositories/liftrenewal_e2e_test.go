@@ -87,6 +87,6 @@ func (l *repoFixture) replaceSecondAdmin(name string) {
 	key := evidencetest.Ed25519Key(l.t, "admin", name)
 	l.must(config.WriteKey(l.in(name+".pem"), evidencetest.Ed25519("admin "+name)))
 	l.Admins = append(l.Admins, key)
-	l.succeed(func(p *policy.Policy) { p.Admins.Keys[1] = key.VerifierKey })
+	l.enactPolicy(func(p *policy.Policy) { p.Admins.Keys[1] = key.VerifierKey })
 	l.Admins = append(l.Admins[:1], key)
 }

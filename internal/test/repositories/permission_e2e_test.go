@@ -52,7 +52,7 @@ func TestE2EAPermissionToGoBackIsServedFromItsLastSignatureUntilATheft(t *testin
 	l.replaceSecondAdmin("carol")
 	l.wantPermissions(1)
 	for _, declared := range [][]policy.Stolen{{{Key: stolen}}, nil} {
-		l.succeed(func(p *policy.Policy) { p.Stolen = declared })
+		l.enactPolicy(func(p *policy.Policy) { p.Stolen = declared })
 		l.wantPermissions(0)
 	}
 	if err := l.PublisherConn.SubmitApproval(t.Context(), evidencetest.Permit(t, l.Admins, r)); bus.KindOf(err) != bus.KindConflict {
