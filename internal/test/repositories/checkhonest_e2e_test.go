@@ -110,7 +110,7 @@ func replaceRebuilderKeys(t *testing.T, p *policy.Policy, word string) (keys []a
 	return keys
 }
 
-// rebuildAlone is [life.rebuild] under the first policy, with one vote.
+// rebuildAlone is like [repoFixture.rebuild], but under the first policy and with one vote.
 func (h *history) rebuildAlone(f *packageFile) {
 	request, built := h.build(f)
 	f.release = h.Submit(h.t, bus.SubmitRequest{Request: testkit.Must(request.Seal(h.Publisher))})

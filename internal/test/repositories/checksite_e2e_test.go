@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// webServer serves the files in dir on loopback. It omits Last-Modified, so that clients
+// fileServer serves the files in dir on loopback. It omits Last-Modified, so that clients
 // notice changes that happen within the same second.
 type fileServer struct {
 	*httptest.Server

@@ -186,7 +186,7 @@ func (l *repoFixture) nextPolicy(change func(*policy.Index)) {
 	l.enactPolicy(func(p *policy.Policy) { change(&p.Suites[0].Indexes[0]) })
 }
 
-// changePolicy submits the next policy with change applied, and waits until it is in force.
+// enactPolicy submits the next policy with change applied, and waits until it is in force.
 func (l *repoFixture) enactPolicy(change func(*policy.Policy)) {
 	l.Envelope = l.Successor(l.t, change)
 	l.SubmitPolicy(l.t, l.Envelope)
