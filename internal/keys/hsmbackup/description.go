@@ -108,7 +108,7 @@ type Copies map[string][]byte
 
 // Add stores content under name. It ignores names that do not belong to a backup.
 func (c Copies) Add(name string, content io.Reader) (err error) {
-	if ownName.MatchString(name) {
+	if backupFileName.MatchString(name) {
 		c[name], err = io.ReadAll(io.LimitReader(content, maxSize+1))
 	}
 	return err

@@ -42,8 +42,8 @@ const (
 	timeLayout = "20060102T150405Z"
 )
 
-// ownName matches the files of a backup, and what an interrupted one of an earlier version has left.
-var ownName = regexp.MustCompile(`^(\d{6,9})-(\d{8}T\d{6}Z)(-change)?(\.bkp|\.json)(\.new)?$`)
+// backupFileName matches the files of a backup, and what an interrupted one of an earlier version has left.
+var backupFileName = regexp.MustCompile(`^(\d{6,9})-(\d{8}T\d{6}Z)(-change)?(\.bkp|\.json)(\.new)?$`)
 
 // Dir is a directory with the backups of one signer's device. Other files may be in it.
 type Dir string
@@ -55,7 +55,7 @@ type Stored struct {
 
 	afterChange bool
 	number      int
-	complete    bool // it is the device's file, and no description or unfinished file
+	isBackup    bool // it is the device's file, and no description or unfinished file
 }
 
 // Files returns the paths of the backup's description and of the backup.
@@ -66,7 +66,7 @@ func (d Dir) list() ([]Stored, error) {
 	entries, err := os.ReadDir(string(d))
 	var list []Stored
 	for _, e := range entries {
-		m := ownName.FindStringSubmatch(e.Name())
+		m := backupFileName.FindStringSubmatch(e.Name())
 		if m == nil {
 			continue
 		}
@@ -85,7 +85,7 @@ func (d Dir) list() ([]Stored, error) {
 func (d Dir) Newest() (Stored, error) {
 	list, err := d.list()
 	if err == nil {
-		if i := slices.IndexFunc(list, func(s Stored) bool { return s.complete }); i >= 0 {
+		if i := slices.IndexFunc(list, func(s Stored) bool { return s.isBackup }); i >= 0 {
 			return list[i], nil
 		}
 		err = fs.ErrNotExist
@@ -101,7 +101,7 @@ func (d Dir) NewestIntact(skipped func(error)) (Stored, error) {
 		return Stored{}, fmt.Errorf("looking for a backup of the HSM in %s: %w", d, err)
 	}
 	for _, s := range list {
-		if !s.complete {
+		if !s.isBackup {
 			continue
 		}
 		err = s.Check()
@@ -146,7 +146,7 @@ func (d Dir) Store(ctx context.Context, b Backup, afterChange bool, keep int) (S
 	if err != nil {
 		return Stored{}, err
 	}
-	s := Stored{Time: b.Time.UTC().Truncate(time.Second), afterChange: afterChange, number: 1, complete: true}
+	s := Stored{Time: b.Time.UTC().Truncate(time.Second), afterChange: afterChange, number: 1, isBackup: true}
 	if len(before) > 0 {
 		s.number += before[0].number
 	}
@@ -169,19 +169,19 @@ func (d Dir) Store(ctx context.Context, b Backup, afterChange bool, keep int) (S
 }
 
 // prune gets the files that were there before the newest backup.
-func prune(before []Stored, afterChange bool, keep int) error {
+func prune(existing []Stored, afterChange bool, keep int) error {
 	var stay []string
 	others := 0
-	for _, s := range before {
-		if s.complete && s.afterChange == afterChange {
+	for _, s := range existing {
+		if s.isBackup && s.afterChange == afterChange {
 			others++
 		}
-		if s.complete && (s.afterChange != afterChange || keep == 0 || others < keep) {
+		if s.isBackup && (s.afterChange != afterChange || keep == 0 || others < keep) {
 			stay = append(stay, s.Files()...)
 		}
 	}
 	var err error
-	for _, s := range before {
+	for _, s := range existing {
 		if !slices.Contains(stay, s.File) {
 			err = errors.Join(err, os.Remove(s.File))
 		}
@@ -215,7 +215,7 @@ const ShrunkAdvice = "unless a restore or the deletion of a key or a user explai
 // A device leaves out what it cannot read from its store, and still marks the backup as complete.
 func (d Dir) Shrunk() string {
 	list, _ := d.list() // Newest reports that error
-	list = slices.DeleteFunc(list, func(s Stored) bool { return !s.complete })
+	list = slices.DeleteFunc(list, func(s Stored) bool { return !s.isBackup })
 	if len(list) < 2 {
 		return ""
 	}

@@ -48,12 +48,12 @@ const (
 // Guard permits one try at a time, among all processes that use its directory. It is safe for
 // concurrent use.
 type Guard struct {
-	directory string
-	turn      chan struct{} // full during a try; guards the fields below
-	mark      string        // stands for the file if there is no directory
-	accepted  []byte        // the PIN of the last try that was checked, if it was right
-	wrong     []byte        // the last PIN that was refused
-	excused   *Try          // the last try, if it got no answer and left no mark
+	directory      string
+	turn           chan struct{} // full during a try; guards the fields below
+	mark           string        // stands for the file if there is no directory
+	accepted       []byte        // the PIN of the last try that was checked, if it was right
+	wrong          []byte        // the last PIN that was refused
+	lastUnanswered *Try          // the last try, if it got no answer and left no mark
 }
 
 // NewGuard returns a guard that keeps its mark in directory, which it creates when needed. With an
@@ -64,10 +64,10 @@ func NewGuard(directory string) *Guard {
 
 // Try is the permission to send one PIN once.
 type Try struct {
-	guard   *Guard
-	pin     []byte
-	left    int
-	release func()
+	guard     *Guard
+	pin       []byte
+	triesLeft int
+	release   func()
 }
 
 // Begin waits until no other try is running, and stores the mark. After an error the PIN must not
@@ -76,7 +76,7 @@ type Try struct {
 //
 // left is a number that falls when the device counts a wrong PIN, such as its remaining tries. For a
 // device that does not tell, it is always the same.
-func (g *Guard) Begin(ctx context.Context, pin []byte, left int) (*Try, error) {
+func (g *Guard) Begin(ctx context.Context, pin []byte, triesLeft int) (*Try, error) {
 	release, err := g.lock(ctx)
 	if err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ func (g *Guard) Begin(ctx context.Context, pin []byte, left int) (*Try, error) {
 	err = g.check(pin)
 	switch {
 	case err != nil:
-	case g.excused != nil && left < g.excused.left && same(g.excused.pin, pin):
+	case g.lastUnanswered != nil && triesLeft < g.lastUnanswered.triesLeft && samePIN(g.lastUnanswered.pin, pin):
 		err = g.refuse(pin)
 	default:
 		err = g.store(unanswered)
@@ -93,7 +93,7 @@ func (g *Guard) Begin(ctx context.Context, pin []byte, left int) (*Try, error) {
 		release()
 		return nil, err
 	}
-	return &Try{guard: g, pin: bytes.Clone(pin), left: left, release: release}, nil
+	return &Try{guard: g, pin: bytes.Clone(pin), triesLeft: triesLeft, release: release}, nil
 }
 
 // End records the outcome, and must be called exactly once. It returns nil if a PIN may be sent
@@ -104,8 +104,8 @@ func (g *Guard) Begin(ctx context.Context, pin []byte, left int) (*Try, error) {
 func (t *Try) End(outcome Outcome) error {
 	defer t.release()
 	g := t.guard
-	known := same(g.accepted, t.pin)
-	g.excused = nil
+	known := samePIN(g.accepted, t.pin)
+	g.lastUnanswered = nil
 	switch outcome {
 	case Accepted:
 		g.accepted = t.pin
@@ -115,9 +115,9 @@ func (t *Try) End(outcome Outcome) error {
 	case Unknown:
 		g.accepted = nil
 		if !known {
-			return g.withheld()
+			return g.checkNoMark()
 		}
-		g.excused = t
+		g.lastUnanswered = t
 	}
 	return g.clear()
 }
@@ -135,8 +135,8 @@ func (g *Guard) Check(ctx context.Context, pin []byte) error {
 }
 
 func (g *Guard) check(pin []byte) error {
-	err := g.withheld()
-	if err == nil && same(g.wrong, pin) {
+	err := g.checkNoMark()
+	if err == nil && samePIN(g.wrong, pin) {
 		return fmt.Errorf("the device refused the PIN, and it has not changed; %w: correct the PIN, or restart the program if the file is right now", ErrWithheld)
 	}
 	return err
@@ -145,16 +145,18 @@ func (g *Guard) check(pin []byte) error {
 // refuse records a wrong PIN. Its result is never nil.
 func (g *Guard) refuse(pin []byte) error {
 	g.accepted = nil
-	g.excused = nil
+	g.lastUnanswered = nil
 	g.wrong = bytes.Clone(pin)
 	return errors.Join(g.store(refused), g.check(pin))
 }
 
-func same(known, pin []byte) bool { return known != nil && subtle.ConstantTimeCompare(known, pin) == 1 }
+func samePIN(known, pin []byte) bool {
+	return known != nil && subtle.ConstantTimeCompare(known, pin) == 1
+}
 
 func (g *Guard) path() string { return filepath.Join(g.directory, MarkFile) }
 
-func (g *Guard) withheld() error {
+func (g *Guard) checkNoMark() error {
 	mark := g.mark
 	step := "run the command again"
 	if g.directory != "" {

@@ -147,14 +147,14 @@ func (s *Search) revocationsOf(c *openpgp.Published) (all []Revocation) {
 			continue
 		}
 		r := Revocation{Revocation: says, Certificate: c.Certificate(), Key: key, Signature: found.packet, Source: found.source}
-		if r.fitsLogEntry() && !slices.ContainsFunc(all, r.saysTheSame) {
+		if r.fitsLogEntry() && !slices.ContainsFunc(all, r.isEquivalent) {
 			all = append(all, r)
 		}
 	}
 	return all
 }
 
-func (r Revocation) saysTheSame(other Revocation) bool {
+func (r Revocation) isEquivalent(other Revocation) bool {
 	return r.Key == other.Key && r.Reason == other.Reason && r.Created.Equal(other.Created)
 }
 

@@ -31,7 +31,7 @@ func (f *File) DecryptShare(key *PrivateKey) (holder string, line []byte, err er
 	holder = f.Holders[i].Name
 	line, err = decrypt(f.shares[i], key.identities...)
 	if err == nil {
-		err = f.isShareOf(holder, line)
+		err = f.checkShareOf(holder, line)
 	}
 	if err != nil {
 		clear(line)
@@ -48,7 +48,7 @@ func (f *File) CheckShare(path string) (holder string, err error) {
 		return "", err
 	}
 	c := newCollection(f)
-	defer c.forget()
+	defer c.wipe()
 	c.read(path)
 	if len(c.bad) > 0 {
 		return "", failure.New(failure.Denied, errors.Join(c.bad...))
@@ -59,8 +59,8 @@ func (f *File) CheckShare(path string) (holder string, err error) {
 	return f.Holders[slices.Collect(maps.Keys(c.good))[0]].Name, nil
 }
 
-// isShareOf returns an error unless the text is the holder's share.
-func (f *File) isShareOf(holder string, text []byte) error {
+// checkShareOf returns an error unless the text is the holder's share.
+func (f *File) checkShareOf(holder string, text []byte) error {
 	index, value, err := f.verify(bytes.TrimSpace(text))
 	if err != nil {
 		return err

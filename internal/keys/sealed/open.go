@@ -39,7 +39,7 @@ func (f *File) Open(ctx context.Context, from Shares) (*Opened, error) {
 		return nil, err
 	}
 	c := newCollection(f)
-	defer c.forget()
+	defer c.wipe()
 	for _, path := range from.Files {
 		c.read(path)
 		if err := ctx.Err(); err != nil { // reading a pipe can take long
@@ -52,7 +52,7 @@ func (f *File) Open(ctx context.Context, from Shares) (*Opened, error) {
 		}
 	}
 	if len(c.good) < f.Threshold {
-		return nil, c.tooFew()
+		return nil, c.tooFewError()
 	}
 	if from.Warn != nil {
 		for _, err := range c.bad {
@@ -160,14 +160,14 @@ func (c *collection) missing() []string {
 	return names
 }
 
-func (c *collection) tooFew() error {
+func (c *collection) tooFewError() error {
 	err := fmt.Errorf("%w for %q: %d of %d; %d more required, from %s", ErrTooFewShares, c.file.Label,
 		len(c.good), c.file.Threshold, c.file.Threshold-len(c.good), words.Or(c.missing()))
 	return failure.Advise(failure.New(failure.Denied, errors.Join(append(c.bad, err)...)),
 		"holders run reprosign share decrypt with a current copy of the sealed file on their own machines; pass each result with --share FILE")
 }
 
-func (c *collection) forget() {
+func (c *collection) wipe() {
 	for _, value := range c.good {
 		clear(value)
 	}

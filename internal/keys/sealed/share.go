@@ -70,9 +70,9 @@ func parseShare(line []byte) (share, bool) {
 	return s, true
 }
 
-// unreadable says what is wrong with a line that is no share. It quotes nothing: after a typing error,
+// unreadableShareError says what is wrong with a line that is no share. It quotes nothing: after a typing error,
 // any part may be the secret one.
-func (f *File) unreadable(line []byte) error {
+func (f *File) unreadableShareError(line []byte) error {
 	for _, name := range f.Names() {
 		if bytes.Contains(line, []byte(":"+name+":")) {
 			return fmt.Errorf("the share of %s is mistyped or incomplete", name)
@@ -89,7 +89,7 @@ func (f *File) unreadable(line []byte) error {
 func (f *File) verify(line []byte) (index int, value []byte, err error) {
 	s, ok := parseShare(line)
 	if !ok {
-		return 0, nil, f.unreadable(line)
+		return 0, nil, f.unreadableShareError(line)
 	}
 	index = slices.Index(f.Names(), s.holder)
 	switch {

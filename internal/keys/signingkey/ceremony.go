@@ -69,9 +69,9 @@ func (y Ceremony) versions(c Certificate) ([]Certificate, error) {
 	return list, err
 }
 
-// current reads a certificate and adds what the signer's versions have, because the file may be an
+// readMerged reads a certificate and adds what the signer's versions have, because the file may be an
 // old copy from before an extension or a revocation.
-func (y Ceremony) current(file string) (Certificate, error) {
+func (y Ceremony) readMerged(file string) (Certificate, error) {
 	c, err := Read(file)
 	if err != nil {
 		return Certificate{}, err
@@ -96,8 +96,8 @@ type deviceKey struct {
 	id string
 }
 
-// key opens the signing key of a certificate.
-func (y Ceremony) key(ctx context.Context, c Certificate) (deviceKey, error) {
+// openKey opens the signing key of a certificate.
+func (y Ceremony) openKey(ctx context.Context, c Certificate) (deviceKey, error) {
 	k, _, found := Find(y.Keys, c.Fingerprint())
 	if y.KeyID != "" {
 		k.ID = y.KeyID
@@ -131,8 +131,8 @@ func (y Ceremony) Record(id, purpose string) error {
 	return err
 }
 
-// use returns a key that records each signature before it makes it.
-func (y Ceremony) use(k deviceKey, purpose string) crypto.Signer {
+// recordingKey returns a key that records each signature before it makes it.
+func (y Ceremony) recordingKey(k deviceKey, purpose string) crypto.Signer {
 	return Recording(k, func() error { return y.Record(k.id, purpose) })
 }
 
@@ -153,9 +153,9 @@ func (r recordingSigner) Sign(random io.Reader, digest []byte, opts crypto.Signe
 	return r.Signer.Sign(random, digest, opts)
 }
 
-// install returns the command that gives the signer a version of a certificate, or "" if the
+// installCommand returns the command that gives the signer a version of a certificate, or "" if the
 // file is the signer's already.
-func (y Ceremony) install(c Certificate) string {
+func (y Ceremony) installCommand(c Certificate) string {
 	k, _, found := Find(y.Keys, c.Fingerprint())
 	if !found {
 		return fmt.Sprintf("cp %s FILE    # on the signer's machine; FILE is the certificate in its settings", words.Shell(c.File))
@@ -173,7 +173,7 @@ const exportCommand = "reprosign trust export --dir trust"
 
 // advisePublishing prints how a new version of a certificate reaches the signer and its users.
 func (y Ceremony) advisePublishing(c Certificate) {
-	if command := y.install(c); command != "" {
+	if command := y.installCommand(c); command != "" {
 		y.notef("Give it to the signer, which loads it within seconds:\n  %s", command)
 	} else {
 		y.notef("The signer loads it within seconds.")

@@ -35,11 +35,11 @@ func (y Ceremony) Certify(ctx context.Context, n CertifyOptions) (string, error)
 		return "", err
 	}
 	k := deviceKey{signer, n.ID}
-	c, err := openpgp.Certify(openpgp.NewCertificate{UserID: n.UserID, Created: y.Now, Lifetime: n.Lifetime}, y.use(k, "certificate"))
+	c, err := openpgp.Certify(openpgp.NewCertificate{UserID: n.UserID, Created: y.Now, Lifetime: n.Lifetime}, y.recordingKey(k, "certificate"))
 	if err != nil {
 		return "", err
 	}
-	revocation, err := RevocationCertificate(c, y.use(k, "revocation"))
+	revocation, err := RevocationCertificate(c, y.recordingKey(k, "revocation"))
 	if err != nil {
 		return "", err
 	}

@@ -22,7 +22,7 @@ func (y Ceremony) Extend(ctx context.Context, file string, until time.Time, out 
 	if until.Unix() > math.MaxUint32 {
 		return fmt.Errorf("--until %s is too late: OpenPGP has only dates between 1970 and 2106", date(until))
 	}
-	c, err := y.current(file)
+	c, err := y.readMerged(file)
 	if err != nil {
 		return err
 	}
@@ -39,12 +39,12 @@ func (y Ceremony) Extend(ctx context.Context, file string, until time.Time, out 
 	if err != nil {
 		return err
 	}
-	k, err := y.key(ctx, c)
+	k, err := y.openKey(ctx, c)
 	if err != nil {
 		return err
 	}
 	extended := Certificate{File: out}
-	extended.Published, err = c.Extend(y.use(k, "extension"), y.Now, until)
+	extended.Published, err = c.Extend(y.recordingKey(k, "extension"), y.Now, until)
 	if err != nil {
 		return err
 	}

@@ -77,7 +77,7 @@ func (y Ceremony) Merge(m MergeOptions) error {
 // It does so only if c.File is the signer's own file, because working on a copy must not
 // pass a revocation to the signer.
 func (y Ceremony) keepSubkeys(c Certificate, additions [][]byte) (bool, error) {
-	if len(additions) == 0 || y.install(c) != "" {
+	if len(additions) == 0 || y.installCommand(c) != "" {
 		return false, nil
 	}
 	k, _, _ := Find(y.Keys, c.Fingerprint())

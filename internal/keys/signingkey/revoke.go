@@ -25,7 +25,7 @@ type RevokeOptions struct {
 // Revoke writes a certificate with its revocation to a private file, and lists what the key signed.
 // The revocation has no effect until that file is given to the signer and to users.
 func (y Ceremony) Revoke(ctx context.Context, r RevokeOptions) error {
-	c, err := y.current(r.Certificate)
+	c, err := y.readMerged(r.Certificate)
 	if err != nil {
 		return err
 	}
@@ -174,11 +174,11 @@ func (y Ceremony) obtainRevocation(ctx context.Context, c Certificate, r RevokeO
 Then, here:
   reprosign-signer key revoke %[1]s --revocation revocation.asc --out %[4]s`, words.Shell(c.File), c.primaryFingerprint(), c.Fingerprint(), words.Shell(r.Out))
 	}
-	k, err := y.key(ctx, c)
+	k, err := y.openKey(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	return openpgp.Revoke(c.Certificate(), y.use(k, "revocation"), openpgp.Revocation{Created: y.Now, Reason: r.Reason})
+	return openpgp.Revoke(c.Certificate(), y.recordingKey(k, "revocation"), openpgp.Revocation{Created: y.Now, Reason: r.Reason})
 }
 
 func consequences(reason openpgp.Reason) string {

@@ -90,14 +90,14 @@ func (y Ceremony) Rotate(ctx context.Context, oldFile, newFile, dir string) erro
 }
 
 func (y Ceremony) openRotationKey(ctx context.Context, file string) (p rotationKey, err error) {
-	p.Certificate, err = y.current(file)
+	p.Certificate, err = y.readMerged(file)
 	if err != nil {
 		return p, err
 	}
 	if err := p.checkValid(y.Now); err != nil {
 		return p, err
 	}
-	p.key, err = y.key(ctx, p.Certificate)
+	p.key, err = y.openKey(ctx, p.Certificate)
 	return p, err
 }
 
@@ -121,14 +121,14 @@ func (y Ceremony) addCertification(subject, by rotationKey) (*openpgp.Published,
 	if by.hasOfflinePrimary() || by.primaryFingerprint() == subject.primaryFingerprint() {
 		return subject.Published, nil
 	}
-	return subject.AddCertification(by.Published.Certificate(), y.use(by.key, "certification"), y.Now)
+	return subject.AddCertification(by.Published.Certificate(), y.recordingKey(by.key, "certification"), y.Now)
 }
 
 func (y Ceremony) signAnnouncement(old, next rotationKey) ([]byte, error) {
 	text := Announcement(old.Published.Certificate(), next.Published.Certificate(), y.Now)
 	var signatures []byte
 	for _, p := range []rotationKey{old, next} {
-		signature, err := openpgp.SignText(p.Published.Certificate(), y.use(p.key, "announcement"), text, openpgp.Options{Created: y.Now})
+		signature, err := openpgp.SignText(p.Published.Certificate(), y.recordingKey(p.key, "announcement"), text, openpgp.Options{Created: y.Now})
 		if err != nil {
 			return nil, err
 		}

@@ -166,7 +166,7 @@ func (y Ceremony) CertifyX509(ctx context.Context, n CertifyX509Options) error {
 	if n.Request {
 		return y.requestX509(k, n)
 	}
-	c, err := SelfSign(y.use(k, "certificate"), n.Subject, y.Now)
+	c, err := SelfSign(y.recordingKey(k, "certificate"), n.Subject, y.Now)
 	if err != nil {
 		return err
 	}
@@ -181,7 +181,7 @@ func (y Ceremony) CertifyX509(ctx context.Context, n CertifyX509Options) error {
 
 func (y Ceremony) requestX509(k deviceKey, n CertifyX509Options) error {
 	template := &x509.CertificateRequest{Subject: pkix.Name{CommonName: n.Subject}, SignatureAlgorithm: x509.SHA256WithRSA}
-	der, err := x509.CreateCertificateRequest(rand.Reader, template, y.use(k, "certificate request"))
+	der, err := x509.CreateCertificateRequest(rand.Reader, template, y.recordingKey(k, "certificate request"))
 	if err != nil {
 		return fmt.Errorf("signing the request: %w", err)
 	}
