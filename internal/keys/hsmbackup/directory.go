@@ -42,7 +42,8 @@ const (
 	timeLayout = "20060102T150405Z"
 )
 
-// backupFileName matches the files of a backup, and what an interrupted one of an earlier version has left.
+// backupFileName matches the files of a backup, and the temporary files that an interrupted
+// backup by an earlier version may have left.
 var backupFileName = regexp.MustCompile(`^(\d{6,9})-(\d{8}T\d{6}Z)(-change)?(\.bkp|\.json)(\.new)?$`)
 
 // Dir is a directory with the backups of one signer's device. Other files may be in it.
@@ -55,7 +56,7 @@ type Stored struct {
 
 	afterChange bool
 	number      int
-	isBackup    bool // it is the device's file, and no description or unfinished file
+	isBackup    bool // File is a finished .bkp file, not a description or a temporary file
 }
 
 // Files returns the paths of the backup's description and of the backup.
@@ -80,8 +81,8 @@ func (d Dir) list() ([]Stored, error) {
 	return list, err
 }
 
-// Newest returns the last backup. It reads only names, which every user may. If there is no
-// backup, the error wraps [fs.ErrNotExist].
+// Newest returns the latest backup. It reads only file names, so any user can call it. If
+// there is no backup, the error wraps [fs.ErrNotExist].
 func (d Dir) Newest() (Stored, error) {
 	list, err := d.list()
 	if err == nil {
@@ -93,8 +94,8 @@ func (d Dir) Newest() (Stored, error) {
 	return Stored{}, fmt.Errorf("looking for a backup of the HSM in %s: %w", d, err)
 }
 
-// NewestIntact returns the last backup that passes [Stored.Check], or zero if none does. It calls
-// skipped with the error of each newer one.
+// NewestIntact returns the latest backup that passes [Stored.Check], or the zero value if
+// none does. It calls skipped with the error of each newer backup.
 func (d Dir) NewestIntact(skipped func(error)) (Stored, error) {
 	list, err := d.list()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -113,8 +114,9 @@ func (d Dir) NewestIntact(skipped func(error)) (Stored, error) {
 	return Stored{}, nil
 }
 
-// Check returns an error if [Read] refuses the backup, or if it is not in regular files: root
-// checks here what the timer's user wrote.
+// Check returns an error if [Read] rejects the backup, or if one of its files is not a
+// regular file. The latter matters because root checks files that the backup timer's user
+// wrote.
 func (s Stored) Check() error {
 	for _, file := range s.Files() {
 		if info, err := os.Lstat(file); err == nil && !info.Mode().IsRegular() {
@@ -125,9 +127,12 @@ func (s Stored) Check() error {
 	return err
 }
 
-// Store adds a backup, unless it is incomplete, and returns when it is on the disk. It then deletes
-// all but the newest keep backups of the same kind; zero keeps all. So the daily backups of a device
-// that has lost a key never displace the one that was made when the key was new.
+// Store writes b durably to the directory, or fails if b is incomplete. afterChange marks a
+// backup that was made at the end of a change, as opposed to a routine backup.
+//
+// It then deletes all but the newest keep backups of the same kind; zero keeps all. Because
+// the kinds are counted separately, the daily backups of a device that has lost a key never
+// displace the backup that was made when the key was new.
 func (d Dir) Store(ctx context.Context, b Backup, afterChange bool, keep int) (Stored, error) {
 	if err := checkComplete(b.Data); err != nil {
 		return Stored{}, err
@@ -141,7 +146,7 @@ func (d Dir) Store(ctx context.Context, b Backup, afterChange bool, keep int) (S
 		return Stored{}, err
 	}
 	defer lock.Close()
-	_ = durable.RemovePartial(string(d)) // one that root left must not stop the timer's backups
+	_ = durable.RemovePartial(string(d)) // a partial file that root left must not stop the timer's backups
 	before, err := d.list()
 	if err != nil {
 		return Stored{}, err
@@ -168,7 +173,9 @@ func (d Dir) Store(ctx context.Context, b Backup, afterChange bool, keep int) (S
 	return s, nil
 }
 
-// prune gets the files that were there before the newest backup.
+// prune deletes old backups of the kind afterChange, so that keep remain including the new
+// backup, which existing does not list. It also deletes temporary files and orphaned
+// descriptions.
 func prune(existing []Stored, afterChange bool, keep int) error {
 	var stay []string
 	others := 0
@@ -189,10 +196,10 @@ func prune(existing []Stored, afterChange bool, keep int) error {
 	return err
 }
 
-// lock creates the directory, and waits until nobody else writes in it. The lock is on the
-// directory itself, because root and the timer's user could not share a file.
+// lock creates the directory and locks it, waiting up to a minute. The lock is on the
+// directory itself, because root and the timer's user could not share a lock file.
 func (d Dir) lock(ctx context.Context) (*durable.Locked, error) {
-	if err := durable.InstallDirectory(string(d), 0o755); err != nil { // everybody may see the names, for doctor
+	if err := durable.InstallDirectory(string(d), 0o755); err != nil { // world-readable, so that doctor can list the names
 		return nil, err
 	}
 	if err := durable.SyncDirectory(filepath.Dir(string(d))); err != nil {
@@ -208,11 +215,12 @@ func (d Dir) lock(ctx context.Context) (*durable.Locked, error) {
 	return lock, nil
 }
 
-// ShrunkAdvice says what to do about a result of [Dir.Shrunk].
+// ShrunkAdvice is the advice that accompanies a warning from [Dir.Shrunk].
 const ShrunkAdvice = "unless a restore or the deletion of a key or a user explains this, read the device's log, and keep a copy of the earlier backup"
 
-// Shrunk returns a sentence if the newest backup has fewer entries than the one before, and else "".
-// A device leaves out what it cannot read from its store, and still marks the backup as complete.
+// Shrunk returns a warning if the newest backup has fewer entries than the previous backup,
+// and otherwise "". A device omits entries that it cannot read from its store, and still
+// marks the backup as complete.
 func (d Dir) Shrunk() string {
 	list, _ := d.list() // Newest reports that error
 	list = slices.DeleteFunc(list, func(s Stored) bool { return !s.isBackup })
@@ -227,7 +235,8 @@ func (d Dir) Shrunk() string {
 	return fmt.Sprintf("%s has %d entries, and %s had %d", list[0].File, newest, filepath.Base(list[1].File), before)
 }
 
-// entries returns the number in the backup's description, or 0 if it is not known.
+// entries returns the number of entries that the backup's description records, or 0 if it
+// is unknown.
 func (s Stored) entries() int {
 	file := descriptionPath(s.File)
 	if info, err := os.Lstat(file); err != nil || !info.Mode().IsRegular() { // as in [Stored.Check]

@@ -9,8 +9,8 @@ import (
 // maxSize is the largest size of a backup, in bytes.
 const maxSize = 256 << 20
 
-// A backup is the header, one byte with the version, and fields, each after its length. Some
-// fields describe the backup, and each later one is a key, a user or a setting.
+// A backup consists of the header, a version byte, and length-prefixed fields. The first
+// few fields describe the backup, and each later field is a key, a user or a setting.
 const (
 	header     = "_NETHSM_BACKUP_"
 	lengthSize = 3
@@ -27,8 +27,9 @@ var formats = []struct {
 
 var errDamaged = errors.New("the backup is truncated or damaged")
 
-// checkComplete checks all that can be checked without the backup passphrase. An unknown version
-// passes: after an update of the firmware, an unchecked backup is better than none.
+// checkComplete checks the structure of a backup, as far as that is possible without the
+// backup passphrase. An unknown version passes: after a firmware update, an unchecked
+// backup is better than none.
 func checkComplete(data []byte) error {
 	_, err := countEntries(data)
 	return err

@@ -1,11 +1,13 @@
-// Package pin keeps a program from trying a wrong PIN twice. Most cards and tokens lock after
-// three wrong PINs, and a service that retries or restarts would use them up in seconds.
+// Package pin keeps a program from trying a wrong PIN twice. Most cards and tokens lock
+// after three wrong PINs, and a service that retries or restarts would use them up in
+// seconds.
 //
-// Call [Guard.Begin] before a PIN goes to a device, and [Try.End] with the device's answer.
+// Call [Guard.Begin] before sending a PIN to a device, and [Try.End] with the outcome.
 //
-// A mark is stored before each try and removed when the PIN has proved harmless, so a crash leaves
-// the mark. While it exists, no PIN is sent. A person corrects the PIN and removes the file. The mark
-// holds nothing that is derived from the PIN: a hash of six digits would give them away.
+// A marker file, the mark, is written before each try and removed once the try is known to
+// be harmless, so a crash leaves it in place. While it exists, no PIN is sent. A person
+// must correct the PIN and remove the file. The mark contains nothing that is derived from
+// the PIN, because a hash of six digits would reveal them.
 package pin
 
 import (
@@ -30,11 +32,11 @@ const (
 	refused    = "refused"
 )
 
-// ErrWithheld says that no PIN is sent until a person has acted. Errors that wrap it say why, and
-// what to do.
+// ErrWithheld means that no PIN is sent until a person intervenes. Errors that wrap it give
+// the reason and the remedy.
 var ErrWithheld = errors.New("reprosign does not retry by itself")
 
-// Outcome is what a device did with a PIN.
+// Outcome is the result of sending a PIN to a device.
 type Outcome int
 
 // The outcomes of a try.
@@ -49,8 +51,8 @@ const (
 // concurrent use.
 type Guard struct {
 	directory      string
-	turn           chan struct{} // full during a try; guards the fields below
-	mark           string        // stands for the file if there is no directory
+	turn           chan struct{} // semaphore, held during a try; guards the fields below
+	mark           string        // replaces the mark file if there is no directory
 	accepted       []byte        // the PIN of the last try that was checked, if it was right
 	wrong          []byte        // the last PIN that was refused
 	lastUnanswered *Try          // the last try, if it got no answer and left no mark
@@ -70,12 +72,13 @@ type Try struct {
 	release   func()
 }
 
-// Begin waits until no other try is running, and stores the mark. After an error the PIN must not
-// be sent. The error wraps [ErrWithheld] in the same cases as in [Guard.Check], and in one more
-// case: the last try got no answer, and the device has counted a wrong PIN since.
+// Begin waits until no other try is running, and stores the mark. After an error the PIN
+// must not be sent. The error wraps [ErrWithheld] in the same cases as in [Guard.Check],
+// and in one more: the last try of this PIN got no answer, and the device has counted a
+// wrong PIN since.
 //
-// left is a number that falls when the device counts a wrong PIN, such as its remaining tries. For a
-// device that does not tell, it is always the same.
+// triesLeft is a counter that decreases when the device counts a wrong PIN. For a device
+// that reports no such counter, pass a constant.
 func (g *Guard) Begin(ctx context.Context, pin []byte, triesLeft int) (*Try, error) {
 	release, err := g.lock(ctx)
 	if err != nil {
@@ -96,11 +99,13 @@ func (g *Guard) Begin(ctx context.Context, pin []byte, triesLeft int) (*Try, err
 	return &Try{guard: g, pin: bytes.Clone(pin), triesLeft: triesLeft, release: release}, nil
 }
 
-// End records the outcome, and must be called exactly once. It returns nil if a PIN may be sent
-// again. The error wraps [ErrWithheld] after [Refused]. It also does after [Unknown], unless the
-// device accepted the same PIN at this guard's previous try: a card that is pulled out while it
-// checks a known PIN then needs no further step. If the PIN was changed meanwhile, [Guard.Begin]
-// learns that from the device's count.
+// End records the outcome, and must be called exactly once. It returns nil if a PIN may be
+// sent again.
+//
+// The error wraps [ErrWithheld] after [Refused]. It also does after [Unknown], unless the
+// device accepted the same PIN at this guard's previous try, so that pulling out a card
+// while it checks a known PIN needs no manual step. If the PIN was changed meanwhile,
+// [Guard.Begin] detects that from the device's counter.
 func (t *Try) End(outcome Outcome) error {
 	defer t.release()
 	g := t.guard
@@ -122,9 +127,10 @@ func (t *Try) End(outcome Outcome) error {
 	return g.clear()
 }
 
-// Check returns an error that wraps [ErrWithheld] if an earlier try has left its mark, or if the
-// device has refused this guard the same PIN: under systemd, a corrected file takes effect only at a
-// restart. pin is nil if it is not known.
+// Check returns an error that wraps [ErrWithheld] if an earlier try has left its mark, or
+// if the device has already refused pin during this guard's lifetime. The second case
+// exists because under systemd, a corrected PIN file takes effect only at a restart. pin is
+// nil if it is not known.
 func (g *Guard) Check(ctx context.Context, pin []byte) error {
 	release, err := g.lock(ctx)
 	if err != nil {

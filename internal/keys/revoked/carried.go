@@ -15,7 +15,8 @@ import (
 // fileMode lets the users of the services read what root has written. The revocations are public.
 const fileMode = 0o644
 
-// ReadCarried returns what [Carry] has stored in a directory. Most have nothing.
+// ReadCarried returns the revocations that [Carry] has stored in directory. Usually there
+// are none.
 func ReadCarried(directory string) ([]Revocation, error) {
 	var s Search
 	if err := s.AddCarried(directory); err != nil {
@@ -24,7 +25,8 @@ func ReadCarried(directory string) ([]Revocation, error) {
 	return s.Revocations(s.Keys()), nil
 }
 
-// AddCarried adds what [Carry] has stored in a directory.
+// AddCarried adds the certificates and revocations that [Carry] has stored in directory, if
+// any.
 func (s *Search) AddCarried(directory string) error {
 	path := filepath.Join(directory, signingkey.CarriedFile)
 	data, err := userfile.ReadFile(path, openpgp.MaxPublishedFile)

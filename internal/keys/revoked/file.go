@@ -10,10 +10,12 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// ErrNotOneCertificate says that [AddToFile] has left a file alone that it cannot rewrite.
+// ErrNotOneCertificate means that [AddToFile] left a file unchanged because it cannot
+// rewrite it safely.
 var ErrNotOneCertificate = errors.New("cannot be read as one certificate")
 
-// AddToFile adds to the armored certificate in a file those revocations that are about it.
+// AddToFile updates the armored certificate at path with those of revocations that apply to
+// it.
 func AddToFile(path string, revocations []Revocation) error {
 	for _, r := range revocations {
 		if err := addToFile(path, r); err != nil {

@@ -1,9 +1,10 @@
-// Package revoked finds the revocations of an installation's OpenPGP keys in files, and keeps them
-// for the log that a restore begins.
+// Package revoked finds the revocations of an installation's OpenPGP keys in files, and
+// stores them for the new log that a restore begins.
 //
-// Only the holder of a primary key can make a revocation, so no file has to be trusted. But admins
-// also prepare revocations that they may never use, and a revocation cannot be undone. So a
-// revocation certificate alone counts for nothing here: it must be part of its certificate.
+// Only the holder of a primary key can make a revocation, so no file has to be trusted. But
+// admins also prepare revocations that they may never use, and a revocation cannot be
+// undone. So a standalone revocation certificate is ignored: the revocation must be part of
+// its certificate.
 package revoked
 
 import (
@@ -41,7 +42,8 @@ type signature struct {
 	source string
 }
 
-// IsKeyFile reports whether a path is named as reprosign trust export or gpg name files with certificates.
+// IsKeyFile reports whether path follows the naming that reprosign trust export or gpg use
+// for certificate files.
 func IsKeyFile(path string) bool {
 	extension := filepath.Ext(path)
 	switch filepath.Base(filepath.Dir(path)) {
@@ -134,8 +136,9 @@ func (s *Search) certificate(fingerprint string) *openpgp.Published {
 	return nil
 }
 
-// revocationsOf returns each revocation once. Anybody can make further signatures from one that is
-// published, by changing its unsigned part, and those must not fill the log.
+// revocationsOf returns the valid revocations of c, without duplicates. Anybody can derive
+// further signatures from a published revocation by changing its unsigned part, and those
+// must not fill the log.
 func (s *Search) revocationsOf(c *openpgp.Published) (all []Revocation) {
 	for _, found := range s.signatures {
 		says, isRevoked := c.WithRevocations(openpgp.Revocations{found.packet}).Revocation()
@@ -158,7 +161,8 @@ func (r Revocation) isEquivalent(other Revocation) bool {
 	return r.Key == other.Key && r.Reason == other.Reason && r.Created.Equal(other.Created)
 }
 
-// fitsLogEntry is false for a padded copy, which a coordinator would refuse at each start.
+// fitsLogEntry reports whether r is valid as a log entry. A copy that was padded is not,
+// and a coordinator would reject it at each start.
 func (r Revocation) fitsLogEntry() bool {
 	return attest.Revocation{Coordinator: "any", Certificate: r.Certificate.Binary(), Signature: r.Signature}.Check() == nil
 }

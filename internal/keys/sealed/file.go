@@ -34,14 +34,15 @@ const (
 
 var validID = regexp.MustCompile(`^[0-9a-f]{16}$`)
 
-// File is a sealed file. Nothing in it is secret. Anyone can write one, so its fields say nothing
-// until [File.Open] has succeeded with the shares of trusted holders, or the fingerprint was compared.
+// File is a sealed file. Nothing in it is secret. Anyone can write such a file, so its
+// fields are untrusted until [File.Open] has succeeded with the shares of trusted holders,
+// or its fingerprint has been compared.
 type File struct {
 	// ID is random, and the same in all generations.
 	ID string
 	// Generation counts the keys that the file has had, from 1.
 	Generation int
-	// Label says what the content is.
+	// Label describes the content.
 	Label string
 	Group
 
@@ -79,7 +80,8 @@ func (f *File) Bytes() []byte {
 	return append(fmt.Appendf(b, "content %x\n", sha256.Sum256(f.content)), f.content...)
 }
 
-// Parse reads what [File.Bytes] returns, and nothing else. The file keeps parts of data.
+// Parse parses the output of [File.Bytes], and rejects any other encoding. The result
+// retains parts of data.
 func Parse(data []byte) (*File, error) {
 	if err := checkFormat(data); err != nil {
 		return nil, err
@@ -108,7 +110,8 @@ func Parse(data []byte) (*File, error) {
 	return f, nil
 }
 
-// check returns the first fault of a file that was read from data.
+// check validates a file that was parsed from data. reading is the parser's error, if any,
+// and checksum is the stated SHA-256 of the content.
 func (f *File) check(reading error, checksum, data []byte) error {
 	if reading != nil {
 		return reading
@@ -130,7 +133,8 @@ func (f *File) check(reading error, checksum, data []byte) error {
 	return nil
 }
 
-// checkFormat says what data is, if it is no sealed file of this version.
+// checkFormat returns an error unless data begins like a sealed file of this version. The
+// error identifies common mistakes, such as passing a share.
 func checkFormat(data []byte) error {
 	switch first, _, complete := bytes.Cut(data, []byte("\n")); {
 	case len(data) > MaxFile:
@@ -154,21 +158,23 @@ func checkLabel(label string) error {
 	return nil
 }
 
-// isControl does not ask package unicode, whose answers may change while a file is stored.
+// isControl reports whether r is an ASCII control character. It avoids package unicode,
+// whose tables may change during the lifetime of a file.
 func isControl(r rune) bool { return r < ' ' || r == 0x7f }
 
-// reader takes a sealed file apart. After the first error it returns only zero values.
+// reader parses a sealed file. After the first error it returns only zero values.
 type reader struct {
 	rest []byte
 	err  error
 }
 
-// at reports whether the next line has the name.
+// at reports whether the next line begins with the word name.
 func (r *reader) at(name string) bool {
 	return r.err == nil && bytes.HasPrefix(r.rest, []byte(name+" "))
 }
 
-// expect keeps the first error.
+// expect records an error about what if ok is false and there is no earlier error. It
+// reports whether r is still free of errors.
 func (r *reader) expect(ok bool, what string) bool {
 	if !ok && r.err == nil {
 		r.err = fmt.Errorf("%s is missing or not valid", what)
@@ -200,7 +206,7 @@ func (r *reader) digest(name string) []byte {
 	return b
 }
 
-// armored reads an age file without looking into it.
+// armored reads an armored age file without decoding it.
 func (r *reader) armored() []byte {
 	const end = "\n" + armor.Footer + "\n"
 	n := bytes.Index(r.rest, []byte(end))

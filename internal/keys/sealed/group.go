@@ -22,11 +22,12 @@ var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`)
 // Holder is a person who has one share.
 type Holder struct {
 	Name string
-	// Keys are public keys as age takes them, without comments. Each alone decrypts the share.
+	// Keys are public keys in the syntax of age recipients, without comments. Any one of
+	// them can decrypt the share.
 	Keys []string
 }
 
-// Group says who can open a file: any Threshold of the Holders.
+// Group defines who can open a file: any Threshold of the Holders.
 type Group struct {
 	Threshold int
 	Holders   []Holder

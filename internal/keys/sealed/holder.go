@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// EncryptedShare returns a holder's share as an armored age file. Nothing shows that it is
-// one before it is decrypted and passes [File.CheckShare].
+// EncryptedShare returns the share of holder as an armored age file. Its content is
+// unauthenticated until it is decrypted and passes [File.CheckShare].
 func (f *File) EncryptedShare(holder string) ([]byte, error) {
 	if _, err := f.Holder(holder); err != nil {
 		return nil, err
@@ -41,8 +41,8 @@ func (f *File) DecryptShare(key *PrivateKey) (holder string, line []byte, err er
 	return holder, line, nil
 }
 
-// CheckShare returns whose share a file contains, or what is wrong with it. The file is named as in
-// [Shares].
+// CheckShare verifies the single share in the file at path, and returns the name of its
+// holder. path has the same syntax as [Shares].Files.
 func (f *File) CheckShare(path string) (holder string, err error) {
 	if err := forbidCoreDumps(); err != nil {
 		return "", err

@@ -14,20 +14,22 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// ErrTooFewShares says that fewer good shares were given than the threshold.
+// ErrTooFewShares means that fewer valid shares were given than the threshold requires.
 var ErrTooFewShares = errors.New("too few shares")
 
-// Shares says where the shares for [File.Open] come from.
+// Shares specifies the sources of the shares for [File.Open].
 type Shares struct {
-	// Files are named as for [config.ReadSecretFile]. Each has one share or several, one on a line.
+	// Files are paths in the syntax of [config.ReadSecretFile]. Each file has one or more
+	// shares, one per line.
 	Files []string
-	// Ask asks a person for a share if the files have too few. An empty answer or
-	// [prompt.ErrNoTerminal] ends the asking. It may be nil.
+	// Ask prompts a person for a share if the files have too few. An empty answer or
+	// [prompt.ErrNoTerminal] ends the prompting. It may be nil.
 	Ask func(ctx context.Context, question string) ([]byte, error)
-	// Warn is told of each bad share that is not named in a question or an error. It may be nil.
+	// Warn is called for each invalid share that no prompt or error reports. It may be nil.
 	Warn func(format string, args ...any)
-	// Opened is told of the file that the shares have opened. Show its fingerprint and threshold: one
-	// holder can write another file that their share opens alone. It may be nil.
+	// Opened is called with the file once the shares have opened it. It should show the
+	// fingerprint and threshold, because a single holder can write another file that their
+	// share alone opens. It may be nil.
 	Opened func(*File)
 }
 
@@ -66,7 +68,7 @@ func (f *File) Open(ctx context.Context, from Shares) (*Opened, error) {
 	return o, err
 }
 
-// collection is the shares that were given for a file.
+// collection accumulates the shares that were given for a file.
 type collection struct {
 	file *File
 	good map[int][]byte // values, by the holder's index
@@ -94,7 +96,7 @@ func (c *collection) read(path string) {
 	case IsEncrypted(text):
 		c.bad = append(c.bad, fmt.Errorf("%s: still encrypted; decrypt it with age -d", path))
 	case !bytes.Contains(text, []byte(sharePrefix)):
-		c.add(path, text) // one complaint, not one for each line
+		c.add(path, text) // report one error, not one per line
 	default:
 		for line := range bytes.Lines(text) {
 			line = bytes.TrimSpace(line)
@@ -132,14 +134,15 @@ func (c *collection) ask(ctx context.Context, ask func(context.Context, string) 
 		if len(line) == 0 {
 			return nil
 		}
-		c.bad = nil // the question named them
+		c.bad = nil // the prompt has reported them
 		c.add("what you entered", line)
 		clear(answer)
 	}
 	return nil
 }
 
-// question asks for the next share, after saying why the last ones did not count.
+// question returns the prompt for the next share, preceded by a warning for each rejected
+// share.
 func (c *collection) question() string {
 	var q strings.Builder
 	for _, err := range c.bad {

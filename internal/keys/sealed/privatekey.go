@@ -22,19 +22,19 @@ import (
 
 const ageAdvice = "let age decrypt the share: reprosign share export SEALED HOLDER | age -d -i KEY"
 
-// PrivateKey is what a holder's key file contains: an SSH key, or one or more age keys.
+// PrivateKey is the content of a holder's key file: an SSH key, or one or more age keys.
 type PrivateKey struct {
 	identities []age.Identity
 	public     []string // of each identity, as in [Holder.Keys]
 }
 
-// ReadPrivateKey reads a holder's key file, which is named as for [config.ReadSecretFile]. It calls
-// passphrase once if it is an SSH key that has one.
+// ReadPrivateKey reads a holder's key file. path has the syntax of [config.ReadSecretFile].
+// If the file is an encrypted SSH key, it calls passphrase once.
 func ReadPrivateKey(path string, passphrase func() ([]byte, error)) (*PrivateKey, error) {
 	if isPrivate(path) {
 		return nil, failure.Usagef("a private key was given in place of its file; replace that key, because others can see arguments")
 	}
-	if strings.HasSuffix(path, ".pub") { // before the complaint that others can read it
+	if strings.HasSuffix(path, ".pub") { // check this first, or the error would be about the file's permissions
 		return nil, failure.Usagef("%s is a public key; name the private key", path)
 	}
 	if err := forbidCoreDumps(); err != nil {
@@ -52,7 +52,7 @@ func ReadPrivateKey(path string, passphrase func() ([]byte, error)) (*PrivateKey
 	return key, nil
 }
 
-// Decrypt returns the content of what [Holder.Encrypt] made.
+// Decrypt decrypts the output of [Holder.Encrypt].
 func (k *PrivateKey) Decrypt(armored []byte) ([]byte, error) {
 	plain, err := decrypt(armored, k.identities...)
 	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
@@ -83,7 +83,7 @@ func parseAgeKeys(text []byte) (*PrivateKey, error) {
 		return nil, failure.Advise(failure.Usagef("it requires a plugin of age"), ageAdvice)
 	}
 	identities, err := age.ParseIdentities(bytes.NewReader(text))
-	if err != nil { // it may quote a part of the key
+	if err != nil { // omit err, which may quote a part of the key
 		return nil, failure.Usagef("it is not a private key of age or OpenSSH, or it is damaged")
 	}
 	key := &PrivateKey{identities: identities}
@@ -119,7 +119,7 @@ func parseSSHKey(text []byte, passphrase func() ([]byte, error)) (*PrivateKey, e
 	if err != nil {
 		return nil, failure.Advise(failure.Usagef("it is not an SSH key that can decrypt: %w", err), keyAdvice)
 	}
-	if pointer, ok := private.(*ed25519.PrivateKey); ok { // which one depends on the file's format
+	if pointer, ok := private.(*ed25519.PrivateKey); ok { // pointer or value, depending on the file's format
 		private = *pointer
 	}
 	var identity age.Identity

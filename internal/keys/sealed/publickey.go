@@ -25,7 +25,8 @@ const keyAdvice = "a holder requires an age key (age-keygen), or an SSH key of t
 // keyStart matches the beginning of a public key.
 var keyStart = regexp.MustCompile(`(^|\s)age1\w{50}|ssh-(ed25519|rsa) AAAA`)
 
-// unusableError is about a well-formed SSH key that cannot hold a share.
+// unusableError is the error for a well-formed SSH key that cannot be used to encrypt a
+// share.
 type unusableError struct{ error }
 
 // ReadHolder reads a holder's public keys from a file, one on each line: age recipients, and SSH keys
@@ -53,7 +54,8 @@ func ReadHolder(name, keyFile string, warn func(format string, args ...any)) (Ho
 	if err := h.check(); err != nil {
 		return Holder{}, failure.New(failure.Usage, err)
 	}
-	// A missing plugin, or keys that age does not mix, are found before anyone has given a share.
+	// Encrypt once now, so that a missing plugin or keys that age cannot combine are
+	// detected before anyone enters a share.
 	if _, err := h.Encrypt(nil); err != nil {
 		return Holder{}, failure.Usagef("encrypting to the keys of %s in %s: %w", name, keyFile, err)
 	}
@@ -117,7 +119,8 @@ func parseKeys(text string) (keys []string, unusable []error, err error) {
 	return keys, unusable, nil
 }
 
-// parseKey returns the key of a line in the one form in which it is stored and compared.
+// parseKey returns the public key in line, in the canonical form in which it is stored and
+// compared.
 func parseKey(line string) (string, error) {
 	line = strings.TrimPrefix(line, "Public key: ") // as age-keygen prints it
 	if len(keyStart.FindAllString(line, 2)) > 1 {   // the second would be taken for a comment
@@ -156,8 +159,8 @@ func sshLine(key ssh.PublicKey) string {
 	return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key)))
 }
 
-// recipient tells the kinds of keys apart as the age program does. A plugin runs only when something
-// is encrypted to its key.
+// recipient parses a public key, distinguishing the key types as the age program does. For
+// a plugin's key, the plugin runs only when something is encrypted.
 func recipient(key string) (age.Recipient, error) {
 	switch {
 	case strings.HasPrefix(key, "ssh-"):

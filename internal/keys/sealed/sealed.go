@@ -36,11 +36,12 @@ type Opened struct {
 	Content []byte
 
 	key    group.Scalar
-	stored *File // what Save expects to replace; nil for a new file
+	stored *File // the version that Save expects to replace; nil for a new file
 }
 
-// Seal makes a new sealed file with a copy of the content, which has at most [MaxContent] bytes. The
-// label is one line that says what the content is. It is not encrypted.
+// Seal creates a sealed file in memory for the group g, with a copy of content, which may
+// have at most [MaxContent] bytes. label is one line that describes the content. It is not
+// encrypted.
 func Seal(label string, content []byte, g Group) (*Opened, error) {
 	if err := checkLabel(label); err != nil {
 		return nil, failure.New(failure.Usage, err)
@@ -54,11 +55,12 @@ func Seal(label string, content []byte, g Group) (*Opened, error) {
 	return o, nil
 }
 
-// Reseal seals the content with a new key for the group, as the file's next generation. Earlier
-// shares do not open the result. They still open earlier copies of the file.
+// Reseal seals content with a new key for g, as the file's next generation. Earlier shares
+// do not open the result, but they still open earlier copies of the file.
 //
-// Take holders who stay from o.File, never from another reading of the file: their keys get the
-// content and name the plugins that run, and only o.File is authenticated.
+// To keep existing holders, take them from o.File, never from another read of the file.
+// Their keys can decrypt the shares and determine which age plugins run, and only o.File is
+// authenticated.
 func (o *Opened) Reseal(content []byte, g Group) error {
 	if err := g.Check(); err != nil {
 		return err
@@ -141,8 +143,9 @@ func (f *File) decryptContent(key group.Scalar) ([]byte, error) {
 	return decrypt(f.content, identity)
 }
 
-// passphrase returns the age passphrase of the content. Unlike a recipient, it is needed to encrypt
-// too, and it depends on the header. So only the key lets anyone change content or holders.
+// passphrase derives the age passphrase of the content from key and the header. Unlike a
+// public key, a passphrase is also needed to encrypt, so nobody can change the content or
+// the holders without key.
 func (f *File) passphrase(key group.Scalar) (string, error) {
 	secret, err := key.MarshalBinary()
 	if err != nil {
@@ -174,7 +177,8 @@ func encrypt(plain []byte, to ...age.Recipient) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// decrypt returns the whole content of an armored age file, or nothing.
+// decrypt returns the plaintext of an armored age file. After an error it returns no
+// partial plaintext.
 func decrypt(armored []byte, with ...age.Identity) ([]byte, error) {
 	r, err := age.Decrypt(armor.NewReader(bytes.NewReader(armored)), with...)
 	if err != nil {
@@ -189,8 +193,9 @@ func decrypt(armored []byte, with ...age.Identity) ([]byte, error) {
 	return plain.Bytes(), nil
 }
 
-// forbidCoreDumps keeps the memory of this process out of core dumps, and away from the user's other
-// processes. A limit on the size would not do: Linux ignores it if dumps go to a program.
+// forbidCoreDumps keeps the memory of this process out of core dumps, and away from the
+// user's other processes. A core size limit would not suffice, because Linux ignores it if
+// dumps are piped to a program.
 func forbidCoreDumps() error {
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
 		return fmt.Errorf("turning off core dumps: %w", err)

@@ -22,7 +22,8 @@ const (
 	checksumSize = 4   // bytes
 )
 
-// share is a holder's part of the key, with what is needed to say where it belongs.
+// share is a holder's part of the key, with the fields that identify its file and its
+// holder.
 type share struct {
 	id          string
 	generation  int
@@ -39,10 +40,11 @@ func (s share) line() []byte {
 	return hex.AppendEncode(b, sum[:checksumSize])
 }
 
-// digest returns what the header records of the share. It leaves out the fingerprint, which depends on it.
+// digest returns the hash of the share that the header stores. It omits the fingerprint,
+// which depends on this hash.
 //
-// The commitments of package secretsharing would also identify a wrong share, but they are points on
-// a curve, from which a quantum computer gets the key.
+// The commitments of package secretsharing would also identify a wrong share, but they are
+// curve points, from which a quantum computer could recover the key.
 func (s share) digest() []byte {
 	b := fmt.Appendf(make([]byte, 0, maxShare), "%s%s:%d:%s:", digestPrefix, s.id, s.generation, s.holder)
 	b = hex.AppendEncode(b, s.value)
@@ -51,14 +53,14 @@ func (s share) digest() []byte {
 	return sum[:]
 }
 
-// parseShare reads what line returns, and nothing else.
+// parseShare parses the output of share.line, and rejects any other encoding.
 func parseShare(line []byte) (share, bool) {
 	parts := bytes.SplitN(bytes.TrimPrefix(line, []byte(sharePrefix)), []byte(":"), 6)
 	if len(parts) != 6 || len(line) > maxShare || !validID.Match(parts[0]) || !validName.Match(parts[3]) {
 		return share{}, false
 	}
 	s := share{id: string(parts[0]), fingerprint: string(parts[2]), holder: string(parts[3])}
-	// If one of these fails, so does the comparison.
+	// A parse error here makes the comparison below fail.
 	s.generation, _ = strconv.Atoi(string(parts[1]))
 	s.value, _ = hex.AppendDecode(make([]byte, 0, maxShare), parts[4])
 	again := s.line()
@@ -70,8 +72,8 @@ func parseShare(line []byte) (share, bool) {
 	return s, true
 }
 
-// unreadableShareError says what is wrong with a line that is no share. It quotes nothing: after a typing error,
-// any part may be the secret one.
+// unreadableShareError returns the error for a line that is not a valid share. It quotes
+// nothing from line, because after a typing error any part of it may be secret.
 func (f *File) unreadableShareError(line []byte) error {
 	for _, name := range f.Names() {
 		if bytes.Contains(line, []byte(":"+name+":")) {
@@ -110,19 +112,21 @@ func (f *File) verify(line []byte) (index int, value []byte, err error) {
 	return 0, nil, fmt.Errorf("the share of %s %w", s.holder, err)
 }
 
-// field is the group whose scalars are keys and shares. Of circl's groups it alone works in constant
-// time. No point of the group is used.
+// field is the group whose scalars are keys and shares. It is the only group of circl that
+// works in constant time. No point of the group is used.
 var field = group.Ristretto255
 
 // degree returns the degree of the polynomial, which circl calls the threshold.
 func (g Group) degree() uint { return uint(g.Threshold - 1) }
 
-// position returns where the polynomial is evaluated for the holder with the index. At 0 is the key.
+// position returns the x coordinate of the share of the holder at index. The key is the
+// value at 0.
 func position(index int) group.Scalar {
 	return field.NewScalar().SetUint64(uint64(index + 1))
 }
 
-// split gives a new file the digests and the encrypted shares of a key.
+// split divides key into Shamir shares, and stores their digests and their encrypted forms
+// in f, which must be new.
 func (f *File) split(key group.Scalar) error {
 	sharing := secretsharing.New(rand.Reader, f.degree(), key)
 	shares := make([]share, len(f.Holders))
@@ -153,7 +157,8 @@ func (f *File) split(key group.Scalar) error {
 	return nil
 }
 
-// combine returns the key for the values of enough shares, by the index of their holders.
+// combine recovers the key from values, which holds at least Threshold shares keyed by
+// holder index.
 func (f *File) combine(values map[int][]byte) (group.Scalar, error) {
 	var shares []secretsharing.Share
 	defer func() {

@@ -26,9 +26,9 @@ func Read(path string) (*File, error) {
 	return f, nil
 }
 
-// Save writes the sealed file with mode 0600, whole or not at all, and returns when it is on the
-// disk. It replaces only the version that was opened or last saved, so two commands cannot undo each
-// other's changes. A replaced file keeps its owner and mode.
+// Save writes the sealed file atomically and durably. It replaces only the version that was
+// opened or last saved, so two commands cannot undo each other's changes. A new file has
+// mode 0600, and a replaced file keeps its owner and mode.
 func (o *Opened) Save(path string) error {
 	if err := o.save(path); err != nil {
 		return fmt.Errorf("writing %s: %w", path, err)
@@ -38,7 +38,7 @@ func (o *Opened) Save(path string) error {
 }
 
 func (o *Opened) save(path string) error {
-	path = durable.Target(path) // or the old generation would stay there
+	path = durable.Target(path) // resolve a symlink, or its target would keep the old generation
 	// The lock is on the directory, because the file is replaced. Some file systems have no locks.
 	// The comparison then still finds all but simultaneous changes.
 	lock, err := durable.TryLock(filepath.Dir(path), durable.Directory)

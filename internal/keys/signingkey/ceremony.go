@@ -30,23 +30,25 @@ type Ceremony struct {
 	State    State
 	// KeyID is the key in the device for a certificate that the settings do not list, or empty.
 	KeyID string
-	// Open opens a key in the signer's device. It is called only if there are settings.
+	// Open opens a key in the signer's device. It is called only if Settings is not empty.
 	Open func(ctx context.Context, id string) (crypto.Signer, error)
 	// OpenSecureBoot is Open for a key that signs over SHA-256.
 	OpenSecureBoot func(ctx context.Context, id string) (crypto.Signer, error)
-	// Policy returns the newest one that the signer knows, or an empty one. It is only for advice.
+	// Policy returns the newest policy that the signer knows, or an empty policy. It is
+	// used only for advice.
 	Policy func() *policy.Policy
-	// Facts hands each entry in the signer's copy of the log to take, oldest first.
+	// Facts calls take for each entry in the signer's copy of the log, oldest first.
 	Facts func(take func(translog.Fact) error) error
 
 	Now   time.Time // whole seconds
-	Out   io.Writer // gets lists
-	Notes io.Writer // gets results, warnings and next steps
+	Out   io.Writer // receives listings
+	Notes io.Writer // receives results, warnings and next steps
 }
 
 func (y Ceremony) notef(format string, args ...any) { fmt.Fprintf(y.Notes, format+"\n", args...) }
 
-// Find returns the table that has a certificate with this fingerprint, and the version in its file.
+// Find returns the element of keys whose certificate has fingerprint, and the certificate
+// as read from its file. It skips unreadable files.
 func Find(keys []Key, fingerprint string) (Key, Certificate, bool) {
 	for _, k := range keys {
 		if c, err := Read(k.File); err == nil && c.Fingerprint() == fingerprint {
@@ -69,8 +71,8 @@ func (y Ceremony) versions(c Certificate) ([]Certificate, error) {
 	return list, err
 }
 
-// readMerged reads a certificate and adds what the signer's versions have, because the file may be an
-// old copy from before an extension or a revocation.
+// readMerged reads the certificate in file, and merges in the signer's versions and
+// revocations, because file may be an old copy from before an extension or a revocation.
 func (y Ceremony) readMerged(file string) (Certificate, error) {
 	c, err := Read(file)
 	if err != nil {
@@ -120,8 +122,8 @@ func (y Ceremony) openKey(ctx context.Context, c Certificate) (deviceKey, error)
 	return deviceKey{signer, k.ID}, nil
 }
 
-// Record is [State.Record], with a warning in place of [ErrNoState]: the signer has never run, or
-// runs elsewhere.
+// Record is like [State.Record], but prints a warning instead of returning [ErrNoState],
+// which means that the signer has never run, or runs elsewhere.
 func (y Ceremony) Record(id, purpose string) error {
 	err := y.State.Record(id, purpose, y.Now)
 	if errors.Is(err, ErrNoState) {
@@ -153,8 +155,8 @@ func (r recordingSigner) Sign(random io.Reader, digest []byte, opts crypto.Signe
 	return r.Signer.Sign(random, digest, opts)
 }
 
-// installCommand returns the command that gives the signer a version of a certificate, or "" if the
-// file is the signer's already.
+// installCommand returns the shell command that installs c as the signer's certificate, or
+// "" if c.File already is the signer's file.
 func (y Ceremony) installCommand(c Certificate) string {
 	k, _, found := Find(y.Keys, c.Fingerprint())
 	if !found {

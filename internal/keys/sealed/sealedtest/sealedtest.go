@@ -1,4 +1,4 @@
-// Package sealedtest plays the holders of sealed files in tests.
+// Package sealedtest simulates the holders of sealed files in tests.
 package sealedtest
 
 import (
