@@ -103,7 +103,7 @@ func TestE2ETheNextJobDeliversTheRPMsThatADeadJobHasGivenANewKeysSignature(t *te
 	t.Parallel()
 	device := &harness.Device{Private: evidencetest.Ed25519("next key for packages")}
 	next := testkit.Must(openpgp.Certify(openpgp.NewCertificate{UserID: "next", Created: keysCreated}, device.Private))
-	v := giveBranch(newMixedVendor(t, attest.IndexAll, signer.Certificate{Certificate: next, Key: device}), "1.0")
+	v := addBranch(newMixedVendor(t, attest.IndexAll, signer.Certificate{Certificate: next, Key: device}), "1.0")
 	v.shell(failure.OK, job("1.0"))
 	v.download()
 	v.shell(failure.OK, "cp -r www old")
@@ -167,7 +167,7 @@ func TestE2EARefusedIndexHoldsBackTheOtherIndexUntilItIsNamed(t *testing.T) {
 	v := newBranchVendor(t, "1.0", "1.1")
 	v.shell(failure.OK, job("1.0"))
 	v.Write(t, "1.1/other-1-1.noarch.rpm", string(repotest.SignAsOther(t, rpmtest.Pack(rpmtest.Package{Name: "other", Version: "1"}))))
-	out := v.refuse(job("1.1"), "no decision in the log names it")
+	out := v.wantPublishRefused(job("1.1"), "no decision in the log names it")
 	v.shell(failure.OK, v.hintedCommand(out, "to publish only index apt"), "hello: 1.0 -> 1.1 (amd64)")
 	v.wantPackageFiles("hello_1.0_amd64.deb", "hello_1.1_amd64.deb", "hello-1.0-1.x86_64.rpm")
 }
@@ -177,9 +177,9 @@ func TestE2EAJobTakesWithdrawnPackagesOffTheHost(t *testing.T) {
 	v := newBranchVendor(t, "1.0", "1.1", "1.2")
 	v.shell(failure.OK, job("1.[01]"))
 	v.shell(failure.OK, "reprosign withdraw hello=1.1 --as publisher --reason crashes --yes")
-	v.refuse(`reprosign publish --remote "$REMOTE"`, "if the newest published version is bad", "hello=1.1", "list --rests-on publisher")
+	v.wantPublishRefused(`reprosign publish --remote "$REMOTE"`, "if the newest published version is bad", "hello=1.1", "list --rests-on publisher")
 	v.shell(failure.OK, job("1.2"), "hello_1.1_amd64.deb leaves the repository, because publisher has withdrawn it: crashes")
-	v.refuse(`reprosign publish --remote "$REMOTE" 1.1/*.deb`, "a withdrawn file cannot be published again")
+	v.wantPublishRefused(`reprosign publish --remote "$REMOTE" 1.1/*.deb`, "a withdrawn file cannot be published again")
 	v.wantServed("1.0 1.2")
 	v.wantPackageFiles("hello_1.0_amd64.deb", "hello_1.2_amd64.deb", "hello-1.0-1.x86_64.rpm", "hello-1.2-1.x86_64.rpm")
 }
@@ -200,13 +200,13 @@ func TestE2EAJobRefusesABranchThatAnotherToolHasReplaced(t *testing.T) {
 	v.shell(failure.OK, job("1.0")+" --field Origin=Example")
 	v.download() // These rebuilders keep no files.
 	v.shell(failure.OK, "git -C host.git branch -D pages")
-	v.refuse(job("1.1"), "clients would lose hello 1.0, hello-data 1.0 and the field Origin", "#restore-a-lost-repository")
+	v.wantPublishRefused(job("1.1"), "clients would lose hello 1.0, hello-data 1.0 and the field Origin", "#restore-a-lost-repository")
 	v.shell(failure.OK, job("1.1")+" --restore www", "has no index to compare with")
 	v.wantServed("1.0 1.1")
 	v.shell(failure.OK, "grep -x 'Origin: Example' www/dists/stable/InRelease")
 
 	v.shell(failure.OK, "git -C host.git branch -D pages")
-	v.refuse(job("1.1"))
+	v.wantPublishRefused(job("1.1"))
 	v.shell(failure.OK, job("1.1")+" --supersede")
 	v.wantServed("1.1")
 
@@ -221,7 +221,7 @@ func TestE2EAJobNamesTheRestoreForABranchThatWasReset(t *testing.T) {
 	v.shell(failure.OK, job("1.0")+" && "+job("1.1"))
 	v.download() // These rebuilders keep no files.
 	v.shell(failure.OK, "git -C host.git branch -f pages pages~2")
-	out := v.refuse(job("tool"), "a higher version was signed")
+	out := v.wantPublishRefused(job("tool"), "a higher version was signed")
 	v.shell(failure.OK, v.hintedCommand(out, "bring it back")+" www")
 	v.wantServed("1.0 1.1")
 }

@@ -36,11 +36,11 @@ type branchVendor struct{ *mixedVendor }
 
 func newBranchVendor(t *testing.T, versions ...string) branchVendor {
 	t.Helper()
-	return giveBranch(newMixedVendor(t, attest.IndexAll), versions...)
+	return addBranch(newMixedVendor(t, attest.IndexAll), versions...)
 }
 
-// giveBranch gives a vendor an empty Git repository, and has some versions released.
-func giveBranch(mixed *mixedVendor, versions ...string) branchVendor {
+// addBranch gives a vendor an empty Git repository, and has some versions released.
+func addBranch(mixed *mixedVendor, versions ...string) branchVendor {
 	t := mixed.t
 	t.Helper()
 	v := branchVendor{mixed}
@@ -113,8 +113,8 @@ func (v branchVendor) wantPackageFiles(want ...string) {
 	}
 }
 
-// refuse wants command to be refused without a signature or a push, and returns its output.
-func (v branchVendor) refuse(command string, texts ...string) string {
+// wantPublishRefused wants command to be refused without a signature or a push, and returns its output.
+func (v branchVendor) wantPublishRefused(command string, texts ...string) string {
 	v.t.Helper()
 	signatures := v.IndexDevice.Made.Load()
 	before := v.Run(v.t, failure.OK, "git", "-C", "host.git", "for-each-ref")

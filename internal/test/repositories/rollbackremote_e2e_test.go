@@ -59,7 +59,7 @@ func TestE2EARollbackWithdrawsAReleaseThatNoIndexHasListed(t *testing.T) {
 
 	v.shell(failure.OK, rollBackRemote("hello=1.1"), "index apt of suite stable lists no bad version", "this withdraws release")
 	v.wantWithdrawn("1.1")
-	v.refuse(job("1.1"), "withdrawn")
+	v.wantPublishRefused(job("1.1"), "withdrawn")
 	v.wantServed("1.0")
 	v.shell(failure.OK, `reprosign rollback hello=1.1 --remote "$REMOTE"`, "does not list hello=1.1")
 }
@@ -125,7 +125,7 @@ func TestE2EOneRollbackUnblocksTheJobsAfterAThiefHasListedAPreRelease(t *testing
 			v := newBranchVendor(t, "1.0", "1.1", "1.2", "2.0~rc1")
 			v.shell(failure.OK, job("1.[01]"))
 			v.asThief(theft)
-			v.refuse(job("1.2"), "reprosign rollback")
+			v.wantPublishRefused(job("1.2"), "reprosign rollback")
 			v.shell(failure.Usage, rollBackRemote("hello"), "is the bad version, run `reprosign rollback hello=1.1", "hello=2.0~rc1")
 
 			printed := v.output(failure.OK, rollBackRemote("'hello=2.0~rc1'"))
@@ -164,7 +164,7 @@ func TestE2EARollbackThatAThiefsVersionOfAnotherPackageBlocksNamesBothVersions(t
 	v.shell(failure.OK, job("1.[01]")+" tool1.0/*")
 	v.asThief("reprosign publish private tool2.0~rc1/*")
 
-	refused := v.refuse(rollBackRemote("hello"), "`reprosign rollback hello=1.1 'tool10=2.0~rc1' --remote")
+	refused := v.wantPublishRefused(rollBackRemote("hello"), "`reprosign rollback hello=1.1 'tool10=2.0~rc1' --remote")
 	v.wantWithdrawn()
 	v.shell(failure.OK, v.hintedCommand(refused, "must go back in the same index"))
 	v.wantServed("1.0")

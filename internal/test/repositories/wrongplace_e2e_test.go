@@ -65,9 +65,9 @@ func TestE2EARemoteWithoutTheRepositoryIsNamedAsTheCause(t *testing.T) {
 	v.shell(failure.OK, job("1.0")+" && "+job("1.1"))
 	const elsewhere = `REMOTE="$REMOTE-of-tool"; `
 
-	wantWrongPlace(t, v.refuse(elsewhere+job("tool")), wrongRemote)
-	wantWrongPlace(t, v.refuse(elsewhere+`reprosign publish --remote "$REMOTE" 1.1/*.rpm`), wrongRemote)
-	wantWrongPlace(t, v.refuse("reprosign publish typo 1.0/*.rpm"), wrongDirectory)
+	wantWrongPlace(t, v.wantPublishRefused(elsewhere+job("tool")), wrongRemote)
+	wantWrongPlace(t, v.wantPublishRefused(elsewhere+`reprosign publish --remote "$REMOTE" 1.1/*.rpm`), wrongRemote)
+	wantWrongPlace(t, v.wantPublishRefused("reprosign publish typo 1.0/*.rpm"), wrongDirectory)
 	wantWrongPlace(t, v.output(failure.Usage, elsewhere+`reprosign publish --remote "$REMOTE"`), wrongRemote)
 	wantWrongPlace(t, v.output(failure.Usage, elsewhere+`reprosign rollback hello --remote "$REMOTE"`+bothAdmins), wrongRemote)
 
@@ -86,8 +86,8 @@ func TestE2EARepositoryOfAnotherInstallationIsNeitherContinuedNorRolledBack(t *t
 	// Another tool writes neither evidence nor lists by hash.
 	v.shell(failure.OK, "mkdir -p plain/dists && cp -rL other/dists/stable plain/dists && cd plain/dists/stable && rm -r InRelease* main/*/by-hash && sed -i /By-Hash/d Release")
 
-	wantWrongPlace(t, v.refuse("reprosign rollback hello --index apt --dir other"+bothAdmins, "it has another repository"), wrongDirectory)
-	wantWrongPlace(t, v.refuse("reprosign rollback hello --index apt --remote bucket"+bothAdmins, "it has another repository"), wrongRemote)
-	wantWrongPlace(t, v.refuse("reprosign publish plain 1.1/*.deb", "it has another repository"), wrongDirectory)
+	wantWrongPlace(t, v.wantPublishRefused("reprosign rollback hello --index apt --dir other"+bothAdmins, "it has another repository"), wrongDirectory)
+	wantWrongPlace(t, v.wantPublishRefused("reprosign rollback hello --index apt --remote bucket"+bothAdmins, "it has another repository"), wrongRemote)
+	wantWrongPlace(t, v.wantPublishRefused("reprosign publish plain 1.1/*.deb", "it has another repository"), wrongDirectory)
 	v.wantWithdrawn()
 }

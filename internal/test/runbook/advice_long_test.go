@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// paste runs the command that a message advises, as it stands. See [result.command] for the arguments.
-func (m *machine) paste(t *testing.T, message result, firstWords string, fill ...string) result {
+// runAdvised runs the command that a message advises, as it stands. See [result.command] for the arguments.
+func (m *machine) runAdvised(t *testing.T, message result, firstWords string, fill ...string) result {
 	t.Helper()
 	return m.try(t, message.command(t, firstWords, fill...))
 }

@@ -6,7 +6,7 @@ import "testing"
 
 func TestLongADamagedOutputIsNamed(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	const cause = "is damaged, or is no valid deb file"
 	const cutOff = `printf '\t@truncate -s 200 ../hello_1.0_all.deb\n' >>debian/rules`
 
@@ -19,7 +19,7 @@ func TestLongADamagedOutputIsNamed(t *testing.T) {
 
 func TestLongAReleaseWithADeadURLIsReplaced(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	dsc := s.writeSource(t, "hello", "1.0")
 	dead := "reprosign submit " + dsc + " --suite stable --url-base " + dashboard + "/none --no-source-check --wait --timeout 1s"
 

@@ -9,7 +9,7 @@ import (
 
 func TestLongGeneratedPagesDoNotHideAPlantedFile(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{ciPublisher: true, confirmedBuilds: true})
+	s := newTestInstallation(t, options{ciPublisher: true, confirmedBuilds: true})
 	dsc := s.writeSource(t, "hello", "1.0")
 	deb := s.buildInCI(t, "hello", "1.0")
 	s.publisher.Run(t, "dpkg-deb --raw-extract "+deb+` tampered

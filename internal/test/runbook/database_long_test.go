@@ -14,7 +14,7 @@ const (
 
 func TestLongADamagedDatabaseIsReplacedFromTheBackup(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	s.release(t, "hello", "1.0")
 	s.server.backUp(t)
 	s.editPolicy(t, "--renew")
@@ -23,13 +23,13 @@ func TestLongADamagedDatabaseIsReplacedFromTheBackup(t *testing.T) {
 
 	found := s.server.await(t, "reprosign doctor", 1, damagedText, "pg_control", "!network", "!TLS certificate, and")
 	s.server.await(t, "curl -s "+dashboard+"/releases", 0, "reprosign doctor", "!No data is lost")
-	s.server.paste(t, found, "reprosign restore /").want(t, 1, "is running", "nothing was changed")
+	s.server.runAdvised(t, found, "reprosign restore /").want(t, 1, "is running", "nothing was changed")
 
 	s.server.Interrupt(t)
 	s.server.Run(t, `reprosign init --name other.example.org --user-id Other --hsm software --dir /srv/other
 reprosign backup other.age --dir /srv/other --recipient $(age-keygen -y identity.txt)`)
-	s.server.paste(t, found, "reprosign restore /", "nightly.age", "other.age").want(t, 2, "does not follow policy 1 of other.example.org")
-	s.server.paste(t, found, "reprosign restore /").want(t, 0, "adds the changes up to policy 2", "the next log begins with")
+	s.server.runAdvised(t, found, "reprosign restore /", "nightly.age", "other.age").want(t, 2, "does not follow policy 1 of other.example.org")
+	s.server.runAdvised(t, found, "reprosign restore /").want(t, 0, "adds the changes up to policy 2", "the next log begins with")
 	s.server.start(t)
 	s.server.await(t, "reprosign doctor", 0)
 	s.server.try(t, "reprosign status hello=1.0").want(t, 0, "signed")
@@ -38,7 +38,7 @@ reprosign backup other.age --dir /srv/other --recipient $(age-keygen -y identity
 
 func TestLongADamagedDatabaseWithoutABackupIsLeftBehind(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	s.editPolicy(t, "--renew")
 	s.release(t, "hello", "1.0")
 	s.server.Interrupt(t)
@@ -49,8 +49,8 @@ func TestLongADamagedDatabaseWithoutABackupIsLeftBehind(t *testing.T) {
 	s.server.await(t, "reprosign doctor", 1, damagedText, found.command(t, "mv /"))
 
 	s.server.Interrupt(t)
-	s.server.paste(t, found, "mv /").want(t, 0)
-	s.server.paste(t, found, "reprosign restore --in-place").want(t, 0, "policy 2", "the next log begins with")
+	s.server.runAdvised(t, found, "mv /").want(t, 0)
+	s.server.runAdvised(t, found, "reprosign restore --in-place").want(t, 0, "policy 2", "the next log begins with")
 	s.server.start(t)
 	s.server.await(t, "reprosign doctor", 0)
 	s.release(t, "hello", "1.1")
@@ -59,7 +59,7 @@ func TestLongADamagedDatabaseWithoutABackupIsLeftBehind(t *testing.T) {
 
 func TestLongARestoreThatWaitsForAnAdminReportsTheSameLossEachTime(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{secondAdmin: true})
+	s := newTestInstallation(t, options{secondAdmin: true})
 	s.server.backUp(t)
 	s.release(t, "hello", "1.0")
 	s.server.Interrupt(t)

@@ -24,7 +24,7 @@ func (r result) after(words string) result {
 }
 
 // tamperedBuild returns the command with which a compromised CI submits hello 1.1.
-func (s *site) tamperedBuild(t *testing.T) string {
+func (s *testInstallation) tamperedBuild(t *testing.T) string {
 	t.Helper()
 	dsc := s.writeSource(t, "hello", "1.1", pausable)
 	s.publisher.plant(t)
@@ -32,21 +32,21 @@ func (s *site) tamperedBuild(t *testing.T) string {
 }
 
 // releaseFromCleanCI follows the advice of a refusal, after somebody has cleaned the publisher's machine.
-func (s *site) releaseFromCleanCI(t *testing.T, refusal result) {
+func (s *testInstallation) releaseFromCleanCI(t *testing.T, refusal result) {
 	t.Helper()
 	s.publisher.clean(t)
 	refusal = refusal.after("to build it as the rebuilders do")
-	s.publisher.paste(t, refusal, "reprosign build").want(t, 0)
-	s.publisher.paste(t, refusal, "reprosign submit").want(t, 0, "signed, verified")
+	s.publisher.runAdvised(t, refusal, "reprosign build").want(t, 0)
+	s.publisher.runAdvised(t, refusal, "reprosign submit").want(t, 0, "signed, verified")
 }
 
 // endWarningOfSuspect follows doctor's advice about a machine that differs.
-func (s *site) endWarningOfSuspect(t *testing.T, diagnosis string) {
+func (s *testInstallation) endWarningOfSuspect(t *testing.T, diagnosis string) {
 	t.Helper()
 	warning := s.server.await(t, "reprosign doctor", 7, diagnosis).after(diagnosis)
 	s.server.await(t, "curl -s "+dashboard+"/", 0, "<b>Suspected machine</b>")
-	s.server.paste(t, warning, "reprosign explain").want(t, 0, diagnosis)
-	s.server.paste(t, warning, "reprosign withdraw", "ADMIN-KEY", adminKey).want(t, 0)
+	s.server.runAdvised(t, warning, "reprosign explain").want(t, 0, diagnosis)
+	s.server.runAdvised(t, warning, "reprosign withdraw", "ADMIN-KEY", adminKey).want(t, 0)
 	s.server.await(t, "reprosign doctor", 0)
 	s.server.await(t, "curl -s "+dashboard+"/", 0, "!Suspected machine")
 }
@@ -56,7 +56,7 @@ func TestLongATamperedCIBuildIsBlamedOnCIInEachOrderOfVotes(t *testing.T) {
 	for _, last := range []string{"server", "gamma", "neither"} {
 		t.Run(last+" votes late", func(t *testing.T) {
 			t.Parallel()
-			s := newSite(t, options{secondOperator: true, ciPublisher: true, confirmedBuilds: true})
+			s := newTestInstallation(t, options{secondOperator: true, ciPublisher: true, confirmedBuilds: true})
 			command := s.tamperedBuild(t)
 			slow := map[string]*machine{"server": s.server, "gamma": s.gamma}[last]
 			if slow != nil {
@@ -85,7 +85,7 @@ func TestLongATamperedCIBuildIsBlamedOnCIInEachOrderOfVotes(t *testing.T) {
 
 func TestLongAVoteThatComesMuchLaterShowsWhoDiffers(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{secondOperator: true, ciPublisher: true, confirmedBuilds: true})
+	s := newTestInstallation(t, options{secondOperator: true, ciPublisher: true, confirmedBuilds: true})
 	s.gamma.Interrupt(t)
 
 	refusal := s.publisher.try(t, s.tamperedBuild(t)).want(t, 3, "too few to tell", "no answer yet from gamma", plantedMember, "!not reproducible")
@@ -97,7 +97,7 @@ func TestLongAVoteThatComesMuchLaterShowsWhoDiffers(t *testing.T) {
 
 func TestLongATamperedCIBuildIsRaisedWithOneRebuilderToo(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{ciPublisher: true, confirmedBuilds: true})
+	s := newTestInstallation(t, options{ciPublisher: true, confirmedBuilds: true})
 	const diagnosis = "one of these machines has another toolchain or is compromised"
 
 	refusal := s.publisher.try(t, s.tamperedBuild(t)).want(t, 3, diagnosis, plantedMember, "!not reproducible")
@@ -108,14 +108,14 @@ func TestLongATamperedCIBuildIsRaisedWithOneRebuilderToo(t *testing.T) {
 
 func TestLongARebuilderThatDiffersFromAllOthersIsNamed(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{secondOperator: true, ciPublisher: true, confirmedBuilds: true})
+	s := newTestInstallation(t, options{secondOperator: true, ciPublisher: true, confirmedBuilds: true})
 	const diagnosis = "The rebuilder of gamma differs from all others, because example and the publisher built the same files"
 	dsc := s.writeSource(t, "hello", "1.1")
 	s.gamma.plant(t)
 
 	refusal := s.publisher.try(t, submit(dsc)+" --claim "+s.buildInCI(t, "hello", "1.1")).want(t, 3, diagnosis, "compromised", "!not reproducible")
 	s.gamma.clean(t)
-	s.publisher.paste(t, refusal, "reprosign retry").want(t, 0)
+	s.publisher.runAdvised(t, refusal, "reprosign retry").want(t, 0)
 
 	s.publisher.try(t, refusal.script).want(t, 0, "continuing with the retry", "dist/hello_1.1_all.deb: stored")
 	s.endWarningOfSuspect(t, diagnosis)
@@ -123,7 +123,7 @@ func TestLongARebuilderThatDiffersFromAllOthersIsNamed(t *testing.T) {
 
 func TestLongABuildThatVariesIsCalledNotReproducible(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{secondOperator: true, confirmedBuilds: true})
+	s := newTestInstallation(t, options{secondOperator: true, confirmedBuilds: true})
 	const stamped = `sed -i 's|^\tdpkg-gencontrol|\tdate +%s%N >debian/tmp/usr/bin/built-at\n&|' debian/rules`
 	dsc := s.writeSource(t, "hello", "1.1", stamped)
 
@@ -137,19 +137,19 @@ func TestLongABuildThatVariesIsCalledNotReproducible(t *testing.T) {
 
 func TestLongPackagesAreRebuiltForAHigherThresholdUnderConfirmedBuilds(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{confirmedBuilds: true})
+	s := newTestInstallation(t, options{confirmedBuilds: true})
 	s.release(t, "hello", "1.0")
 	s.addOperator(t, newMachine(s.server.Guide, "gamma", gammaDir), false)
 
 	warning := s.publisher.try(t, "reprosign publish apt").want(t, anyStatus, "--again")
-	s.publisher.paste(t, warning, "reprosign submit", "SOURCE", "hello_1.0.dsc").want(t, 0, "signed, verified")
+	s.publisher.runAdvised(t, warning, "reprosign submit", "SOURCE", "hello_1.0.dsc").want(t, 0, "signed, verified")
 
 	s.publisher.try(t, "reprosign publish apt").want(t, 0, "!--again")
 }
 
 func TestLongNobodyShipsATamperedFileWithoutAWarning(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{secondAdmin: true, ciPublisher: true, confirmedBuilds: true})
+	s := newTestInstallation(t, options{secondAdmin: true, ciPublisher: true, confirmedBuilds: true})
 	s.publisher.try(t, s.tamperedBuild(t)).want(t, 3, publisherDiffers)
 	const warning = "was claimed for hello 1.1 amd64 (stable), and no rebuilder built this file. " + publisherDiffers
 
@@ -157,5 +157,5 @@ func TestLongNobodyShipsATamperedFileWithoutAWarning(t *testing.T) {
 	s.server.try(t, `reprosign index exempt hello_1.1_all.deb --until "$(date -I -d '9 days')" --reason urgent --out e.json --key `+adminKey).want(t, anyStatus, warning)
 	s.gamma.try(t, "reprosign countersign e.json --key "+gammaAdminKey).want(t, anyStatus, warning)
 
-	s.publisher.paste(t, refusal.after(warning), "reprosign explain").want(t, 0, publisherDiffers)
+	s.publisher.runAdvised(t, refusal.after(warning), "reprosign explain").want(t, 0, publisherDiffers)
 }

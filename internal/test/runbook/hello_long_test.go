@@ -49,7 +49,7 @@ chmod +x debian/rules
 // writeSource writes the source package NAME_VERSION.dsc, and returns that file name. The edits are
 // shell commands that first change the source's directory. A line that they append to debian/rules
 // runs at the end of the build.
-func (s *site) writeSource(t *testing.T, name, version string, edits ...string) string {
+func (s *testInstallation) writeSource(t *testing.T, name, version string, edits ...string) string {
 	t.Helper()
 	s.publisher.Run(t, fmt.Sprintf(`name=%s version=%s
 rm -rf $name-$version
@@ -63,7 +63,7 @@ dpkg-source --build $name-$version`, name, version, helloSource, strings.Join(ed
 
 // buildInCI builds a source that [site.writeSource] has written, on the publisher's machine. It
 // returns the name of the package file.
-func (s *site) buildInCI(t *testing.T, name, version string) string {
+func (s *testInstallation) buildInCI(t *testing.T, name, version string) string {
 	t.Helper()
 	s.publisher.Run(t, fmt.Sprintf("cd %s-%s\ndpkg-buildpackage --build=binary --no-sign", name, version))
 	return name + "_" + version + "_all.deb"
@@ -87,7 +87,7 @@ func submit(dsc string) string {
 }
 
 // release has a new version of a package signed, and publishes it in the directory apt.
-func (s *site) release(t *testing.T, name, version string) {
+func (s *testInstallation) release(t *testing.T, name, version string) {
 	t.Helper()
 	command := submit(s.writeSource(t, name, version))
 	if s.confirmedBuilds {
@@ -108,7 +108,7 @@ export APT_CONFIG=/srv/client/apt.conf
 `
 
 // aptGet has a customer's apt read the repository, and download a package.
-func (s *site) aptGet(t *testing.T, name string) result {
+func (s *testInstallation) aptGet(t *testing.T, name string) result {
 	t.Helper()
 	r := s.publisher.execute(t, freshApt+"apt-get update --error-on=any\napt-get download "+name+"\nls *.deb")
 	r.script = "apt-get update && apt-get download " + name
@@ -117,7 +117,7 @@ func (s *site) aptGet(t *testing.T, name string) result {
 }
 
 // wantOffered ends the test unless customers get this version of a package.
-func (s *site) wantOffered(t *testing.T, name, version string) {
+func (s *testInstallation) wantOffered(t *testing.T, name, version string) {
 	t.Helper()
 	s.aptGet(t, name).want(t, 0, name+"_"+version+"_all.deb")
 }

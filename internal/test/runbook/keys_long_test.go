@@ -12,7 +12,7 @@ func (m *machine) backUp(t *testing.T) {
 
 func TestLongAPublisherWithRetiredKeysDoesNotGetThemBack(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{ciPublisher: true})
+	s := newTestInstallation(t, options{ciPublisher: true})
 	ci := s.publisher
 	s.release(t, "hello", "1.0")
 	s.server.Run(t, "reprosign join publisher.json --role publisher --name ci --dir other-job")
@@ -29,10 +29,10 @@ func TestLongAPublisherWithRetiredKeysDoesNotGetThemBack(t *testing.T) {
 	s.server.try(t, "reprosign policy edit --add "+oldRequest).want(t, 2, retired, "!--replace-key")
 	s.server.try(t, "reprosign policy edit --dry-run --replace-key "+oldRequest).want(t, 0, "warning: policy 4 brings back a retired key: "+retired)
 
-	s.server.paste(t, refused, "reprosign invite").want(t, 0)
-	ci.paste(t, refused, "reprosign join").want(t, 0)
+	s.server.runAdvised(t, refused, "reprosign invite").want(t, 0)
+	ci.runAdvised(t, refused, "reprosign join").want(t, 0)
 	// The request travels from CI's machine to the admin.
-	s.server.paste(t, refused, "reprosign policy edit --replace-key", "KEY", adminKey, ciDir, ci.hostPath("")).want(t, 0, "!retired")
+	s.server.runAdvised(t, refused, "reprosign policy edit --replace-key", "KEY", adminKey, ciDir, ci.hostPath("")).want(t, 0, "!retired")
 	ci.Env = []string{"REPROSIGN_CONFIG=" + ciDir + "-new/config.toml"}
 	s.release(t, "hello", "1.1")
 	s.wantOffered(t, "hello", "1.1")
@@ -41,27 +41,27 @@ func TestLongAPublisherWithRetiredKeysDoesNotGetThemBack(t *testing.T) {
 func TestLongAnAdminWhoRemovedTheirOwnPublisherSubmitsThroughAnother(t *testing.T) {
 	t.Parallel()
 	const edit = "reprosign policy edit --key " + adminKey
-	s := newSite(t, options{ciPublisher: true})
+	s := newTestInstallation(t, options{ciPublisher: true})
 	s.server.try(t, edit+" --remove-publisher ci --dry-run").want(t, 0, "!as which you connect")
 	s.server.try(t, edit+" --remove-publisher publisher --out removal.json").want(t, 0, "removes publisher publisher, as which you connect")
 	s.server.await(t, "! reprosign list", 0, "replaced or removed")
 
 	s.server.Run(t, "reprosign join publisher.json --role publisher --name laptop --dir ./laptop")
 	failed := s.server.try(t, edit+" --add laptop/publisher-request.txt --policy removal.json").want(t, anyStatus, "has enough signatures")
-	s.publisher.paste(t, failed, "reprosign policy edit policy-").want(t, 0, "is accepted")
+	s.publisher.runAdvised(t, failed, "reprosign policy edit policy-").want(t, 0, "is accepted")
 	s.server.await(t, "reprosign --config laptop/config.toml list", 0)
 }
 
 func TestLongALostPublisherKeyIsReplaced(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{ciPublisher: true})
+	s := newTestInstallation(t, options{ciPublisher: true})
 	ci := s.publisher
 	ci.Run(t, "rm "+ciDir+"/private/publisher/publisher.pem")
 
 	failed := ci.try(t, submit(s.writeSource(t, "hello", "1.0"))).want(t, anyStatus, "no such file")
-	s.server.paste(t, failed, "reprosign invite").want(t, 0)
-	ci.paste(t, failed, "reprosign join").want(t, 0)
-	s.server.paste(t, failed, "reprosign policy edit --replace-key", "KEY", adminKey, ciDir, ci.hostPath("")).want(t, 0)
+	s.server.runAdvised(t, failed, "reprosign invite").want(t, 0)
+	ci.runAdvised(t, failed, "reprosign join").want(t, 0)
+	s.server.runAdvised(t, failed, "reprosign policy edit --replace-key", "KEY", adminKey, ciDir, ci.hostPath("")).want(t, 0)
 
 	ci.Env = []string{"REPROSIGN_CONFIG=" + ciDir + "-new/config.toml"}
 	s.release(t, "hello", "1.0")
@@ -69,7 +69,7 @@ func TestLongALostPublisherKeyIsReplaced(t *testing.T) {
 
 func TestLongAnAdminConnectsAgainAfterTheRebuildersKeysWereReplaced(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{secondOperator: true, secondAdmin: true})
+	s := newTestInstallation(t, options{secondOperator: true, secondAdmin: true})
 	s.release(t, "hello", "1.0")
 	s.server.Run(t, "reprosign invite >new-invitation.json")
 	s.gamma.Run(t, "reprosign join new-invitation.json --name gamma --dir gamma-new")
@@ -85,7 +85,7 @@ const renew = "reprosign policy edit --renew --key "
 
 func TestLongALostAdminKeyComesBackFromTheBackup(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	s.server.backUp(t)
 	s.server.Run(t, "rm -r "+serverDir+"/private/admin\nreprosign keygen --role admin --name example --out other.pem")
 
@@ -93,7 +93,7 @@ func TestLongALostAdminKeyComesBackFromTheBackup(t *testing.T) {
 	foreign := s.server.try(t, renew+"other.pem").want(t, 1, "does not belong to an admin")
 	foreign.want(t, 1, missing.command(t, "age -d"))
 
-	s.server.paste(t, missing, "age -d").want(t, 0)
+	s.server.runAdvised(t, missing, "age -d").want(t, 0)
 	s.server.try(t, renew+adminKey).want(t, 0, "policy 2 is accepted")
 }
 
@@ -106,7 +106,7 @@ export EDITOR='sh editor'
 
 func TestLongAnotherAdminReplacesALostAdminKey(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	// Either of the two admins may sign alone.
 	s.gamma = newMachine(s.server.Guide, "gamma", gammaDir)
 	s.server.Run(t, "reprosign invite >invitation.json")
@@ -118,7 +118,7 @@ func TestLongAnotherAdminReplacesALostAdminKey(t *testing.T) {
 	missing := s.server.try(t, renew+adminKey).want(t, 1, "another admin (gamma)")
 	s.server.Run(t, missing.command(t, "reprosign keygen")+" >example.pub")
 	signed := s.gamma.try(t, replaceInEditor+missing.command(t, "reprosign policy edit", "KEY", gammaAdminKey)).want(t, 0)
-	s.server.paste(t, signed, "reprosign policy edit").want(t, 0)
+	s.server.runAdvised(t, signed, "reprosign policy edit").want(t, 0)
 
 	s.server.try(t, renew+"example-new.pem").want(t, 0, "is accepted")
 }
@@ -126,7 +126,7 @@ func TestLongAnotherAdminReplacesALostAdminKey(t *testing.T) {
 // The message leads to the manual, and these are the manual's steps.
 func TestLongAllPartiesPinAPolicyWithANewAdminKey(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	s.release(t, "hello", "1.0")
 	s.server.Run(t, "rm "+adminKey)
 

@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/keyservices"
 )
 
-// newVaultSite is [newSite] with the signing keys in Vault.
-func newVaultSite(t *testing.T) (*site, *keyservices.Vault) {
+// newVaultSite is [newTestInstallation] with the signing keys in Vault.
+func newVaultSite(t *testing.T) (*testInstallation, *keyservices.Vault) {
 	t.Helper()
 	server := newMachine(harness.NewGuide(t, "server"), "server", serverDir)
 	keyservices.InstallPrograms(t, server.Machine)
@@ -20,7 +20,7 @@ func newVaultSite(t *testing.T) (*site, *keyservices.Vault) {
 		` --hsm "program:/usr/lib/reprosign/vault-transit --address $VAULT_ADDR" --hsm-pin `+vault.Prepare(t))
 	server.Run(t, "cp "+serverDir+"/certificates/stable.apt.asc /home")
 	server.start(t)
-	return &site{server: server, publisher: server}, vault
+	return &testInstallation{server: server, publisher: server}, vault
 }
 
 func TestLongASealedVaultIsUnsealed(t *testing.T) {
@@ -64,7 +64,7 @@ func TestLongARetiredVersionOfAKeyIsAllowedAgain(t *testing.T) {
 	s.server.startFailing(t, "cannot sign with the key of certificate stable.apt.asc")
 
 	found := s.server.await(t, "reprosign doctor", 1, reason)
-	s.server.paste(t, found, "vault write").want(t, 0)
+	s.server.runAdvised(t, found, "vault write").want(t, 0)
 	s.server.await(t, "reprosign doctor", 0)
 	s.release(t, "hello", "1.0")
 	s.wantOffered(t, "hello", "1.0")

@@ -10,7 +10,7 @@ import (
 
 func TestLongAStoppedServerIsStarted(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	s.server.Interrupt(t)
 
 	failed := s.server.try(t, "reprosign list --nats-patience 0s").want(t, 5, "the installation is not running")
@@ -23,7 +23,7 @@ func TestLongAStoppedServerIsStarted(t *testing.T) {
 
 func TestLongAStoppedRebuilderIsFoundAndStarted(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{secondOperator: true})
+	s := newTestInstallation(t, options{secondOperator: true})
 	s.gamma.Interrupt(t)
 	command := submit(s.writeSource(t, "hello", "1.0"))
 	s.publisher.await(t, command+" --timeout 1s", 124, "waiting for gamma")
@@ -31,8 +31,8 @@ func TestLongAStoppedRebuilderIsFoundAndStarted(t *testing.T) {
 	onServer := s.server.await(t, "reprosign doctor", 1, "offline or without a valid key: gamma", "ask their operators")
 	// The operator works in the directory from which it has joined.
 	s.gamma.Run(t, "ln -s "+gammaDir+" gamma")
-	unnamed := s.gamma.paste(t, onServer, "reprosign doctor").want(t, 2, "there is an installation nearby")
-	onGamma := s.gamma.paste(t, unnamed, "reprosign doctor").want(t, 1, "no process of the installation runs")
+	unnamed := s.gamma.runAdvised(t, onServer, "reprosign doctor").want(t, 2, "there is an installation nearby")
+	onGamma := s.gamma.runAdvised(t, unnamed, "reprosign doctor").want(t, 1, "no process of the installation runs")
 	s.gamma.Start(t, onGamma.command(t, "reprosign run"))
 
 	s.publisher.try(t, command).want(t, 0, "signed, verified")
@@ -40,7 +40,7 @@ func TestLongAStoppedRebuilderIsFoundAndStarted(t *testing.T) {
 
 func TestLongAKilledDatabaseRestartsByItself(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	s.release(t, "hello", "1.0")
 	s.server.Run(t, "kill -KILL $(head -n 1 "+serverDir+"/state/coordinator/postgresql/data/postmaster.pid)")
 
@@ -51,7 +51,7 @@ func TestLongAKilledDatabaseRestartsByItself(t *testing.T) {
 
 func TestLongSigningResumesWhenAFullDiskHasRoomAgain(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	s.server.Interrupt(t)
 	disk := harness.MemoryDir(t)
 	s.server.Run(t, "mount -o remount,size=200m "+disk+"\ncp -a "+serverDir+"/. "+disk)
@@ -68,7 +68,7 @@ func TestLongSigningResumesWhenAFullDiskHasRoomAgain(t *testing.T) {
 
 func TestLongARebuilderWorksAfterItsStateWasDeleted(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	s.release(t, "hello", "1.0")
 	s.server.Interrupt(t)
 	s.server.Run(t, "rm -r "+serverDir+"/state/rebuilder")
@@ -87,7 +87,7 @@ func (m *machine) startFailing(t *testing.T, text string) result {
 
 func TestLongTheProgramThatHasTheDashboardsPortIsFound(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	s.server.Interrupt(t)
 	other := &machine{Machine: &harness.Machine{Guide: s.server.Guide, Name: "ci", Namespace: s.server.Namespace}}
 	t.Cleanup(func() { other.Interrupt(t) })
@@ -95,7 +95,7 @@ func TestLongTheProgramThatHasTheDashboardsPortIsFound(t *testing.T) {
 	other.Ready(t)
 
 	failed := s.server.startFailing(t, "address already in use")
-	s.server.paste(t, failed, "ss -ltnp").want(t, 0, "python3")
+	s.server.runAdvised(t, failed, "ss -ltnp").want(t, 0, "python3")
 	other.Interrupt(t)
 
 	s.server.Ready(t)
@@ -104,31 +104,31 @@ func TestLongTheProgramThatHasTheDashboardsPortIsFound(t *testing.T) {
 
 func TestLongServerAndPublisherFollowANewAddress(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{ciPublisher: true})
+	s := newTestInstallation(t, options{ciPublisher: true})
 	s.server.Interrupt(t)
 	s.server.Run(t, "ip address del 192.0.2.1/24 dev eth0\nip address add 192.0.2.9/24 dev eth0")
 
 	failed := s.server.startFailing(t, "starting the NATS server").want(t, 0, "this machine does not have that address", "!its last lines")
-	moved := s.server.paste(t, failed, "reprosign address").want(t, 0)
+	moved := s.server.runAdvised(t, failed, "reprosign address").want(t, 0)
 	s.server.Interrupt(t)
 	s.server.Start(t, moved.command(t, "reprosign run"))
 	s.server.Ready(t)
 
 	cutOff := s.publisher.try(t, "reprosign list --nats-patience 0s").want(t, 5, "if the server has a new address")
-	s.server.paste(t, cutOff, "reprosign invite").want(t, 0)
-	s.publisher.paste(t, cutOff, "reprosign join").want(t, 0)
+	s.server.runAdvised(t, cutOff, "reprosign invite").want(t, 0)
+	s.publisher.runAdvised(t, cutOff, "reprosign join").want(t, 0)
 
 	s.release(t, "hello", "1.0")
 }
 
 func TestLongAMovedInstallationIsMovedBack(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	s.server.Interrupt(t)
 	s.server.Run(t, "mv "+serverDir+" '/srv/new place'")
 
 	failed := s.server.try(t, "unset REPROSIGN_CONFIG\nreprosign run '/srv/new place'").want(t, 1, "was moved from "+serverDir)
-	s.server.paste(t, failed, "mv -T").want(t, 0)
+	s.server.runAdvised(t, failed, "mv -T").want(t, 0)
 	s.server.Start(t, failed.command(t, "reprosign run"))
 	s.server.Ready(t)
 
@@ -137,7 +137,7 @@ func TestLongAMovedInstallationIsMovedBack(t *testing.T) {
 
 func TestLongACopiedDatabaseGetsItsOwnerBack(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	s.release(t, "hello", "1.0")
 	s.server.Interrupt(t)
 	s.server.Run(t, "mv "+serverDir+" /srv/original\ncp -R /srv/original "+serverDir)
@@ -145,7 +145,7 @@ func TestLongACopiedDatabaseGetsItsOwnerBack(t *testing.T) {
 	// A restore would lose everything that was signed since the last backup.
 	s.server.startFailing(t, "belong to another user").want(t, 0, "!reprosign restore")
 	found := s.server.await(t, "reprosign doctor", 1, "belong to another user", "!reprosign restore")
-	s.server.paste(t, found, "chown -R").want(t, 0)
+	s.server.runAdvised(t, found, "chown -R").want(t, 0)
 	s.server.Ready(t)
 
 	s.release(t, "hello", "1.1")

@@ -6,14 +6,14 @@ import "testing"
 
 func TestLongALostTrustFileIsReplaced(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{ciPublisher: true})
+	s := newTestInstallation(t, options{ciPublisher: true})
 	command := submit(s.writeSource(t, "hello", "1.0"))
 	s.publisher.Run(t, "rm "+ciDir+"/policy.json")
 
 	s.publisher.try(t, "reprosign doctor").want(t, 1, "the trust file is missing")
 	failed := s.publisher.try(t, command).want(t, 1, "the trust file is missing")
-	s.server.paste(t, failed, "reprosign trust export").want(t, 0)
-	s.publisher.paste(t, failed, "cp trust/trust.json").want(t, 0)
+	s.server.runAdvised(t, failed, "reprosign trust export").want(t, 0)
+	s.publisher.runAdvised(t, failed, "cp trust/trust.json").want(t, 0)
 
 	s.publisher.try(t, command).want(t, 0, "signed, verified")
 	s.publisher.try(t, "reprosign doctor").want(t, 0)
@@ -21,19 +21,19 @@ func TestLongALostTrustFileIsReplaced(t *testing.T) {
 
 func TestLongOneCommandProtectsAllKeysAfterACopy(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{ciPublisher: true})
+	s := newTestInstallation(t, options{ciPublisher: true})
 	command := submit(s.writeSource(t, "hello", "1.0"))
 	s.publisher.Run(t, "mv "+ciDir+" /srv/stored\ncp -R --no-preserve=mode /srv/stored "+ciDir)
 
 	failed := s.publisher.try(t, command).want(t, 1, "others can read several keys")
-	s.publisher.paste(t, failed, "chmod -R").want(t, 0)
+	s.publisher.runAdvised(t, failed, "chmod -R").want(t, 0)
 
 	s.publisher.try(t, command).want(t, 0, "signed, verified")
 }
 
 func TestLongADamagedOrEmptyConfigurationIsNamed(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{ciPublisher: true})
+	s := newTestInstallation(t, options{ciPublisher: true})
 	command := submit(s.writeSource(t, "hello", "1.0"))
 	const file = ciDir + "/config.toml"
 	s.publisher.Run(t, "cp "+file+" /srv/stored.toml")
@@ -49,7 +49,7 @@ func TestLongADamagedOrEmptyConfigurationIsNamed(t *testing.T) {
 
 func TestLongAnAdminsKeyInPlaceOfThePublishersIsNamed(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	command := submit(s.writeSource(t, "hello", "1.0"))
 
 	const rightKey = "private/publisher/publisher.pem"
@@ -60,7 +60,7 @@ func TestLongAnAdminsKeyInPlaceOfThePublishersIsNamed(t *testing.T) {
 
 func TestLongTheMountOfAReadOnlyRepositoryIsFound(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	s.release(t, "hello", "1.0")
 	s.publisher.Run(t, submit(s.writeSource(t, "hello", "1.1")))
 	const publish = "reprosign publish apt dist/hello_1.1_all.deb"
@@ -68,7 +68,7 @@ func TestLongTheMountOfAReadOnlyRepositoryIsFound(t *testing.T) {
 	s.publisher.Mounts += "mount --bind -o ro /home/apt /home/apt\n"
 
 	failed := s.publisher.try(t, publish).want(t, 1, "read-only file system")
-	s.publisher.paste(t, failed, "findmnt --target").want(t, 0, "/home/apt", " ro,")
+	s.publisher.runAdvised(t, failed, "findmnt --target").want(t, 0, "/home/apt", " ro,")
 	s.publisher.Mounts = writable
 
 	s.publisher.try(t, publish).want(t, 0)
@@ -77,7 +77,7 @@ func TestLongTheMountOfAReadOnlyRepositoryIsFound(t *testing.T) {
 
 func TestLongAKilledPublishLeavesTheRepositoryUsableAndIsRepeated(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	s.release(t, "hello", "1.0")
 	s.publisher.Run(t, submit(s.writeSource(t, "hello", "1.1")))
 	const publish = "reprosign publish apt dist/hello_1.1_all.deb"

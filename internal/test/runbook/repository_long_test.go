@@ -6,7 +6,7 @@ import "testing"
 
 func TestLongALostRepositoryIsRestoredFromTheServer(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	s.release(t, "hello", "1.0")
 	s.release(t, "world", "1.0")
 	s.wantOffered(t, "hello", "1.0")
@@ -30,7 +30,7 @@ func TestLongALostRepositoryIsRestoredFromTheServer(t *testing.T) {
 
 func TestLongYesterdaysRepositoryIsBroughtUpToDate(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	s.release(t, "hello", "1.0")
 	s.publisher.Run(t, "cp -a apt yesterday")
 	s.release(t, "hello", "1.1")
@@ -39,20 +39,20 @@ func TestLongYesterdaysRepositoryIsBroughtUpToDate(t *testing.T) {
 
 	s.publisher.Run(t, "rm -r apt dist; mv yesterday apt")
 	r := s.publisher.try(t, "reprosign publish apt").want(t, 3, "this copy lacks hello 1.1, world 1.0")
-	s.publisher.paste(t, r, "reprosign publish").want(t, 0)
+	s.publisher.runAdvised(t, r, "reprosign publish").want(t, 0)
 	s.wantOffered(t, "hello", "1.1")
 	s.wantOffered(t, "world", "1.0")
 }
 
 func TestLongMissingAndDamagedPackageFilesComeBack(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	s.release(t, "hello", "1.0")
 	s.release(t, "world", "1.0")
 
 	s.publisher.Run(t, "rm -r dist apt/pool/stable/hello_*; truncate -s 100 apt/pool/stable/world_*")
 	r := s.publisher.try(t, "reprosign publish apt").want(t, 0, "hello_1.0_", "world_1.0_")
-	s.publisher.paste(t, r, "reprosign publish").want(t, 0, "restored 2 package files")
+	s.publisher.runAdvised(t, r, "reprosign publish").want(t, 0, "restored 2 package files")
 	s.wantOffered(t, "hello", "1.0")
 	s.wantOffered(t, "world", "1.0")
 }

@@ -9,15 +9,15 @@ import (
 
 func TestLongABadReleaseIsRolledBack(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	s.release(t, "hello", "1.2")
 	s.release(t, "hello", "1.3")
 	// The old file must come from the server.
 	s.server.Run(t, "reprosign publish apt --prune 0 && rm dist/hello_1.2_all.deb")
 
 	withdrawn := s.server.try(t, "reprosign withdraw hello=1.3 --reason 'loses data' --as admin --key "+adminKey).want(t, 0, "clients can still install it")
-	signed := s.server.paste(t, withdrawn, "reprosign rollback").want(t, 0, "from 1.3 to 1.2", "nothing is published yet")
-	s.server.paste(t, signed, "reprosign rollback").want(t, 0, "machines that have installed 1.3 do not downgrade")
+	signed := s.server.runAdvised(t, withdrawn, "reprosign rollback").want(t, 0, "from 1.3 to 1.2", "nothing is published yet")
+	s.server.runAdvised(t, signed, "reprosign rollback").want(t, 0, "machines that have installed 1.3 do not downgrade")
 	s.wantOffered(t, "hello", "1.2")
 	s.server.await(t, "reprosign doctor", 0)
 
@@ -27,33 +27,33 @@ func TestLongABadReleaseIsRolledBack(t *testing.T) {
 
 func TestLongAnAdminBeginsARollbackAndCIFinishesItWithoutTheKey(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{ciPublisher: true})
+	s := newTestInstallation(t, options{ciPublisher: true})
 	s.release(t, "hello", "1.2")
 	s.release(t, "hello", "1.3")
 
 	const rollback = "reprosign rollback hello --key " + adminKey
 	s.server.try(t, rollback+" --dir on-ci").want(t, 2, "suite stable\nhint: if the repository is on another machine")
 	signed := s.server.try(t, rollback).want(t, 0, "nothing is published yet")
-	s.publisher.paste(t, signed, "reprosign rollback", "REPOSITORY", "apt").want(t, 0, "apt now offers hello 1.2")
+	s.publisher.runAdvised(t, signed, "reprosign rollback", "REPOSITORY", "apt").want(t, 0, "apt now offers hello 1.2")
 	s.wantOffered(t, "hello", "1.2")
 }
 
 func TestLongTwoAdminsRollBackARelease(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{secondOperator: true, secondAdmin: true})
+	s := newTestInstallation(t, options{secondOperator: true, secondAdmin: true})
 	s.release(t, "hello", "1.2")
 	s.release(t, "hello", "1.3")
 
 	refused := s.server.try(t, "reprosign publish apt dist/hello_1.2_all.deb").want(t, 3)
-	begun := s.server.paste(t, refused, "reprosign rollback").want(t, 124, "needs 1 more signature from gamma")
+	begun := s.server.runAdvised(t, refused, "reprosign rollback").want(t, 124, "needs 1 more signature from gamma")
 	s.countersign(t, begun).want(t, 0, "hello 1.2")
-	s.server.paste(t, begun, "reprosign rollback").want(t, 0)
+	s.server.runAdvised(t, begun, "reprosign rollback").want(t, 0)
 	s.wantOffered(t, "hello", "1.2")
 }
 
 func TestLongARollbackWithdrawsNoGoodReleaseIfARestoreHasLostTheBadRelease(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{})
+	s := newTestInstallation(t, options{})
 	s.release(t, "hello", "1.1")
 	s.release(t, "hello", "1.2")
 	s.server.backUp(t)
@@ -63,21 +63,21 @@ func TestLongARollbackWithdrawsNoGoodReleaseIfARestoreHasLostTheBadRelease(t *te
 	s.server.start(t)
 
 	stopped := s.server.try(t, "reprosign rollback hello --dir apt").want(t, 3, "apt lists hello_1.3_all.deb", "nothing was changed")
-	s.server.paste(t, stopped, "reprosign publish apt").want(t, 3, "hello_1.3_all.deb")
-	s.server.paste(t, stopped, "reprosign publish apt --remove").want(t, 0)
+	s.server.runAdvised(t, stopped, "reprosign publish apt").want(t, 3, "hello_1.3_all.deb")
+	s.server.runAdvised(t, stopped, "reprosign publish apt --remove").want(t, 0)
 	s.wantOffered(t, "hello", "1.2")
 }
 
 func TestLongAFurtherAdminSignsEverythingWithOneCommand(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, options{secondOperator: true, secondAdmin: true})
+	s := newTestInstallation(t, options{secondOperator: true, secondAdmin: true})
 	s.release(t, "hello", "1.0")
 
 	s.editPolicy(t, "--renew --out late.json")
 	enabled := s.server.try(t, "reprosign approvals enable --suite stable --files --key "+adminKey).want(t, 0)
 	signed := s.countersign(t, enabled).want(t, 0, "only a publisher can submit it")
 	s.gamma.Run(t, "reprosign countersign late.json --key "+gammaAdminKey)
-	s.server.paste(t, signed, "reprosign policy edit").want(t, 0, "is accepted")
+	s.server.runAdvised(t, signed, "reprosign policy edit").want(t, 0, "is accepted")
 	// Only one of two policies with the same serial can come into force.
 	s.server.try(t, "reprosign countersign late.json").want(t, 1, "delete late.json")
 	s.server.try(t, "reprosign submit --policy late.json").want(t, 4, "delete late.json")
@@ -102,11 +102,11 @@ func TestLongAFurtherAdminSignsEverythingWithOneCommand(t *testing.T) {
 	command := strings.Replace(restored.command(t, "reprosign countersign", "KEY", gammaAdminKey), serverDir+"/", "", 1) // Gamma signs a copy.
 	s.gamma.try(t, command).want(t, 0, "finishes the restore")
 	s.server.Run(t, "cp next-policy.json "+serverDir)
-	s.server.paste(t, restored, "reprosign restore --in-place").want(t, 0, "ends that log")
+	s.server.runAdvised(t, restored, "reprosign restore --in-place").want(t, 0, "ends that log")
 }
 
 // countersign has gamma's admin run the command that a message asks for, with nothing but the key.
-func (s *site) countersign(t *testing.T, asked result) result {
+func (s *testInstallation) countersign(t *testing.T, asked result) result {
 	t.Helper()
 	return s.gamma.try(t, "unset REPROSIGN_CONFIG; "+asked.command(t, "reprosign countersign", "KEY", gammaAdminKey))
 }

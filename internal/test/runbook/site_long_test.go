@@ -29,9 +29,9 @@ type options struct {
 	confirmedBuilds bool
 }
 
-// site is a vendor's running installation. It has the software HSM, the suite stable, and an apt
+// testInstallation is a vendor's running installation. It has the software HSM, the suite stable, and an apt
 // repository with the rule all. Each machine has a network of its own, so the ports are the defaults.
-type site struct {
+type testInstallation struct {
 	options
 
 	server    *machine
@@ -39,11 +39,11 @@ type site struct {
 	publisher *machine // the server, unless the site has a CI publisher
 }
 
-// newSite installs a site with the commands of the manual, and waits until it is ready.
-func newSite(t *testing.T, o options) *site {
+// newTestInstallation installs a site with the commands of the manual, and waits until it is ready.
+func newTestInstallation(t *testing.T, o options) *testInstallation {
 	t.Helper()
 	guide := harness.NewGuide(t, "server", "gamma", "ci")
-	s := &site{options: o, server: newMachine(guide, "server", serverDir)}
+	s := &testInstallation{options: o, server: newMachine(guide, "server", serverDir)}
 	s.publisher = s.server
 
 	install := "reprosign init --name log.example.org --user-id Example --hsm software --repository apt --rule all --address 192.0.2.1 --dir " + serverDir
@@ -63,7 +63,7 @@ func newSite(t *testing.T, o options) *site {
 	return s
 }
 
-func (s *site) addPublisher(t *testing.T, ci *machine) {
+func (s *testInstallation) addPublisher(t *testing.T, ci *machine) {
 	t.Helper()
 	s.publisher = ci
 	s.server.Run(t, "reprosign invite publisher >publisher.json")
@@ -73,7 +73,7 @@ func (s *site) addPublisher(t *testing.T, ci *machine) {
 	ci.await(t, "reprosign list", 0)
 }
 
-func (s *site) addOperator(t *testing.T, gamma *machine, asAdmin bool) {
+func (s *testInstallation) addOperator(t *testing.T, gamma *machine, asAdmin bool) {
 	t.Helper()
 	s.gamma = gamma
 	join := "reprosign join invitation.json --name gamma --dir " + gammaDir
@@ -91,7 +91,7 @@ func (s *site) addOperator(t *testing.T, gamma *machine, asAdmin bool) {
 }
 
 // editPolicy changes the policy with the key of the first admin.
-func (s *site) editPolicy(t *testing.T, flags string) {
+func (s *testInstallation) editPolicy(t *testing.T, flags string) {
 	t.Helper()
 	s.server.Run(t, "reprosign policy edit --key "+adminKey+" "+flags)
 }

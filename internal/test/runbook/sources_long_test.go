@@ -16,7 +16,7 @@ const buildProject = "reprosign build --no-environment --out out project"
 
 func TestLongAFileInGitLFSGetsItsInput(t *testing.T) {
 	t.Parallel()
-	m := newSite(t, options{}).server
+	m := newTestInstallation(t, options{}).server
 	m.Run(t, inProject+`git init -q && git lfs install --local && git lfs track '*.png'
 echo picture >logo.png
 git add . && git commit -q -m Begin && git tag -a -m 1.0 v1.0`)
@@ -37,7 +37,7 @@ http.server.HTTPServer(('127.0.0.1', 8000), http.server.SimpleHTTPRequestHandler
 
 func TestLongACrateFromGitIsVendored(t *testing.T) {
 	t.Parallel()
-	m := newSite(t, options{}).server
+	m := newTestInstallation(t, options{}).server
 	m.Run(t, inProject+`cargo new -q --lib --vcs git ../library
 git -C ../library add . && git -C ../library commit -q -m Begin
 cargo init -q --name hello --vcs git

@@ -11,9 +11,9 @@ import (
 	"github.com/reprosign/reprosign/signer"
 )
 
-// shortTime is how long a short exemption lasts. The signers' clock skips to its end, and must then
+// shortExemption is how long a short exemption lasts. The signers' clock skips to its end, and must then
 // still be close enough to the database's clock, which a test cannot set.
-const shortTime = signer.MaxClockSkew - time.Minute
+const shortExemption = signer.MaxClockSkew - time.Minute
 
 // clock lets time pass for the two decisions that depend on it: the signers judge the end of an
 // exemption, and the coordinator judges the deadline of an attempt.
@@ -31,7 +31,7 @@ func (c *clock) now() time.Time {
 // endOfShortExemption returns the time to which the clock will skip next.
 func (c *clock) endOfShortExemption() attest.Time {
 	if c.shortEnd == 0 {
-		c.shortEnd = max(attest.At(time.Now().Add(shortTime)), attest.At(c.now())+1)
+		c.shortEnd = max(attest.At(time.Now().Add(shortExemption)), attest.At(c.now())+1)
 	}
 	return c.shortEnd
 }

@@ -45,9 +45,9 @@ import (
 type installation struct {
 	*harness.Repository
 
-	t     *testing.T
-	began attest.Time
-	made  int // counts keys, requests and reasons, so that each differs from the earlier ones
+	t       *testing.T
+	began   attest.Time
+	counter int // counts keys, requests and reasons, so that each differs from the earlier ones
 
 	dir             string // of the coordinator
 	logKey          attest.SigningKey
@@ -185,8 +185,8 @@ func (in *installation) listCertificates(p *policy.Policy) {
 
 // unique returns a word that it has not returned before.
 func (in *installation) unique(prefix string) string {
-	in.made++
-	return fmt.Sprintf("%s-%d", prefix, in.made)
+	in.counter++
+	return fmt.Sprintf("%s-%d", prefix, in.counter)
 }
 
 func (in *installation) newCertificate() certificate {

@@ -36,7 +36,7 @@ type model struct {
 // ledger is what the coordinator's database knows. A restore puts it back to an earlier state.
 type ledger struct {
 	releases   map[int]release // by the number of the step that submitted them
-	files      map[file]standing
+	files      map[file]withdrawalState
 	ballots    []ballot
 	exemptions []exemption // the oldest comes first
 	repository repository
@@ -64,11 +64,11 @@ type file struct {
 
 func (f file) String() string { return f.name + "/" + f.variant }
 
-// standing says whether a file is withdrawn. In these tests, only admins withdraw.
-type standing int
+// withdrawalState says whether a file is withdrawn. In these tests, only admins withdraw.
+type withdrawalState int
 
 const (
-	neverWithdrawn standing = iota
+	neverWithdrawn withdrawalState = iota
 	withdrawn
 	lifted
 	// A restore loses lifts. So a lifted file is withdrawn again if some signer has the withdrawal
@@ -133,7 +133,7 @@ func strictest(parts ...judgement) judgement {
 
 func newModel() *model {
 	m := &model{
-		ledger: ledger{releases: map[int]release{}, files: map[file]standing{}, repository: newRepository()},
+		ledger: ledger{releases: map[int]release{}, files: map[file]withdrawalState{}, repository: newRepository()},
 		names:  map[string]file{}, stolen: map[key]bool{}, revoked: map[policy.Use]bool{}, signed: map[policy.Use][]file{},
 		perhapsDecided: map[file]bool{},
 	}

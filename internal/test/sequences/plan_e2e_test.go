@@ -21,9 +21,9 @@ var weights = map[kind]int{
 	backUp: 6, restore: 3, restoreWithoutSigners: 2, resume: 10, stopSigner: 2, startSigner: 4, addSigner: 4,
 }
 
-// sequels returns the kinds that mostly follow a step. Most faults need a history of several related
+// followUps returns the kinds that mostly follow a step. Most faults need a history of several related
 // steps, and the weights alone would hardly ever give one.
-func (p *planner) sequels(last step) []kind {
+func (p *planner) followUps(last step) []kind {
 	switch last.kind {
 	case submit:
 		if slices.ContainsFunc(last.request.files, p.differsFromListed) {
@@ -110,7 +110,7 @@ func (p *planner) drawKind(kinds []kind) kind {
 	if p.timePasses > 0 && len(p.steps) >= p.timePasses {
 		return passTime
 	}
-	sequels := p.sequels(p.lastStep())
+	sequels := p.followUps(p.lastStep())
 	if len(sequels) > 0 && !p.onceIn(4) {
 		return pick(p, sequels)
 	}

@@ -19,8 +19,8 @@ func (in *installation) index(entries []entry, want verdict) verdict {
 	for _, e := range entries {
 		packages = append(packages, evidencetest.Package{Name: e.name, Version: versionText(e.version), File: e.file.name, Content: e.file.content()})
 	}
-	in.made++
-	date := in.began - 1000 + attest.Time(in.made) // each index must be newer than the index before
+	in.counter++
+	date := in.began - 1000 + attest.Time(in.counter) // each index must be newer than the index before
 	text, list := evidencetest.Repository(date, packages...)
 	x := harness.Index{Release: text, List: list}
 	if want != refuse {
