@@ -39,7 +39,7 @@ func newBranchVendor(t *testing.T, versions ...string) branchVendor {
 	return addBranch(newMixedVendor(t, attest.IndexAll), versions...)
 }
 
-// addBranch gives a vendor an empty Git repository, and has some versions released.
+// addBranch gives mixed an empty Git repository to publish to, and releases versions.
 func addBranch(mixed *mixedVendor, versions ...string) branchVendor {
 	t := mixed.t
 	t.Helper()
@@ -53,7 +53,8 @@ func addBranch(mixed *mixedVendor, versions ...string) branchVendor {
 	return v
 }
 
-// releaseTool has the second product tool10 signed, which has only debs. It leaves them in the directory tool.
+// releaseTool gets a second product, tool10, signed. It has only debs, which are copied to
+// the directory "tool".
 func (v branchVendor) releaseTool() {
 	v.t.Helper()
 	dir := v.t.TempDir()
@@ -113,7 +114,8 @@ func (v branchVendor) wantPackageFiles(want ...string) {
 	}
 }
 
-// wantPublishRefused wants command to be refused without a signature or a push, and returns its output.
+// wantPublishRefused checks that command is refused and prints texts, and that nothing is
+// signed or pushed. It returns the output.
 func (v branchVendor) wantPublishRefused(command string, texts ...string) string {
 	v.t.Helper()
 	signatures := v.IndexDevice.Made.Load()

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// runAdvised runs the command that a message advises, as it stands. See [result.command] for the arguments.
+// runAdvised runs the command that message advises, exactly as printed. See
+// [result.command] for the arguments.
 func (m *machine) runAdvised(t *testing.T, message result, firstWords string, fill ...string) result {
 	t.Helper()
 	return m.try(t, message.command(t, firstWords, fill...))
@@ -17,12 +18,13 @@ func (m *machine) runAdvised(t *testing.T, message result, firstWords string, fi
 // placeholder matches what a reader would have to replace, such as KEY or an ellipsis.
 var placeholder = regexp.MustCompile(`\b[A-Z]{2,}\b|…`)
 
-// command returns the first printed command that begins with some words, such as "reprosign retry".
-// The flag --config may follow the program's name. The command stands between backquotes, or it is
-// the rest of a line.
+// command returns the first command in the output that begins with firstWords, such as
+// "reprosign retry". The flag --config may follow the program's name. The command is either
+// enclosed in backquotes or is the rest of a line.
 //
-// Only the user knows some values, such as the place of an admin's key. For these, fill has pairs of
-// a placeholder and its value. The test ends if any other placeholder remains.
+// Some values are known only to the user, such as the path of an admin's key. For these,
+// fill has pairs of a placeholder and its value. The test fails if any other placeholder
+// remains.
 func (r result) command(t *testing.T, firstWords string, fill ...string) string {
 	t.Helper()
 	program, arguments, _ := strings.Cut(firstWords, " ")

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// helloSource writes the directory of a package that builds in a second. If the building machine has
-// files in /usr/src, the package gets them too.
+// helloSource is a script that writes the source tree of a package that builds in a second.
+// The package also includes any files in the building machine's /usr/src.
 const helloSource = `mkdir -p debian/source
 echo '3.0 (native)' >debian/source/format
 echo "echo $name $version" >program
@@ -61,8 +61,8 @@ dpkg-source --build $name-$version`, name, version, helloSource, strings.Join(ed
 	return name + "_" + version + ".dsc"
 }
 
-// buildInCI builds a source that [site.writeSource] has written, on the publisher's machine. It
-// returns the name of the package file.
+// buildInCI builds a source that [testInstallation.writeSource] has written, on the
+// publisher's machine. It returns the name of the package file.
 func (s *testInstallation) buildInCI(t *testing.T, name, version string) string {
 	t.Helper()
 	s.publisher.Run(t, fmt.Sprintf("cd %s-%s\ndpkg-buildpackage --build=binary --no-sign", name, version))
@@ -86,7 +86,7 @@ func submit(dsc string) string {
 	return "reprosign submit " + dsc + " --suite stable --wait --out dist"
 }
 
-// release has a new version of a package signed, and publishes it in the directory apt.
+// release gets a version of a package signed, and publishes it in the directory apt.
 func (s *testInstallation) release(t *testing.T, name, version string) {
 	t.Helper()
 	command := submit(s.writeSource(t, name, version))
@@ -97,7 +97,8 @@ func (s *testInstallation) release(t *testing.T, name, version string) {
 	s.publisher.try(t, fmt.Sprintf("reprosign publish apt dist/%s_%s_all.deb", name, version)).want(t, 0)
 }
 
-// freshApt prepares a shell in which apt knows only the site's repository, and has no lists yet.
+// freshApt prepares a shell in which apt knows only the installation's repository, and has
+// no lists yet.
 const freshApt = `rm -rf /srv/client
 mkdir -p /srv/client/etc/apt/apt.conf.d /srv/client/etc/apt/preferences.d /srv/client/var/lib/apt/lists/partial /srv/client/var/cache/apt
 cd /srv/client
@@ -107,7 +108,7 @@ echo 'Dir "/srv/client"; Dir::State::status "/srv/client/status"; APT::Sandbox::
 export APT_CONFIG=/srv/client/apt.conf
 `
 
-// aptGet has a customer's apt read the repository, and download a package.
+// aptGet runs apt-get update and downloads the package name, as a customer would.
 func (s *testInstallation) aptGet(t *testing.T, name string) result {
 	t.Helper()
 	r := s.publisher.execute(t, freshApt+"apt-get update --error-on=any\napt-get download "+name+"\nls *.deb")

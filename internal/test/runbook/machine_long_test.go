@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// machine is a machine of a site. REPROSIGN_CONFIG names the config.toml in its directory.
+// machine is a machine of a testInstallation. REPROSIGN_CONFIG names the config.toml in its
+// directory.
 type machine struct {
 	*harness.Machine
 
@@ -24,7 +25,8 @@ type machine struct {
 func newMachine(guide *harness.Guide, name, dir string) *machine {
 	m := &machine{Machine: guide.Machines[name], dir: dir}
 	m.Env = []string{"REPROSIGN_CONFIG=" + dir + "/config.toml"}
-	// Builds see /usr. With a /usr/src of its own, one machine can build something else than the others.
+	// Builds see /usr. With its own /usr/src, one machine can build different files than
+	// the others.
 	m.Mounts = "mkdir -p /srv/src\nmount --bind /srv/src /usr/src\n"
 	return m
 }
@@ -36,7 +38,7 @@ func (m *machine) start(t *testing.T) {
 	m.Ready(t)
 }
 
-// result is what a script has printed on both outputs, and its exit status.
+// result is the combined output and the exit status of a script.
 type result struct {
 	script string
 	output string

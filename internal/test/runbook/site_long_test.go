@@ -21,7 +21,7 @@ const (
 	dashboard = "http://192.0.2.1:8080"
 )
 
-// options say what a site has besides its server.
+// options selects what a testInstallation has besides its server.
 type options struct {
 	secondOperator  bool // gamma runs a rebuilder, and both operators must agree
 	secondAdmin     bool // gamma is an operator and an admin, and both admins must sign
@@ -29,17 +29,19 @@ type options struct {
 	confirmedBuilds bool
 }
 
-// testInstallation is a vendor's running installation. It has the software HSM, the suite stable, and an apt
-// repository with the rule all. Each machine has a network of its own, so the ports are the defaults.
+// testInstallation is a vendor's running installation. It has the software HSM, the suite
+// "stable", and an apt repository with the rule "all". Each machine has its own network, so
+// the ports are the defaults.
 type testInstallation struct {
 	options
 
 	server    *machine
 	gamma     *machine // nil without a second operator
-	publisher *machine // the server, unless the site has a CI publisher
+	publisher *machine // the server, unless there is a CI publisher
 }
 
-// newTestInstallation installs a site with the commands of the manual, and waits until it is ready.
+// newTestInstallation sets up an installation with the commands of the manual, and waits
+// until it is ready.
 func newTestInstallation(t *testing.T, o options) *testInstallation {
 	t.Helper()
 	guide := harness.NewGuide(t, "server", "gamma", "ci")

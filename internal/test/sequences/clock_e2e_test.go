@@ -11,12 +11,12 @@ import (
 	"github.com/reprosign/reprosign/signer"
 )
 
-// shortExemption is how long a short exemption lasts. The signers' clock skips to its end, and must then
-// still be close enough to the database's clock, which a test cannot set.
+// shortExemption is how long a short exemption lasts. The signers' clock skips to its end,
+// and must then still be close enough to the database's clock, which a test cannot set.
 const shortExemption = signer.MaxClockSkew - time.Minute
 
-// clock lets time pass for the two decisions that depend on it: the signers judge the end of an
-// exemption, and the coordinator judges the deadline of an attempt.
+// clock simulates time for the two decisions that depend on it: the signers check the end
+// of an exemption, and the coordinator checks the deadline of an attempt.
 type clock struct {
 	skippedTo atomic.Int64 // in Unix time
 	shortEnd  attest.Time  // of all short exemptions that last now

@@ -47,7 +47,7 @@ type installation struct {
 
 	t       *testing.T
 	began   attest.Time
-	counter int // counts keys, requests and reasons, so that each differs from the earlier ones
+	counter int // makes each key, request and reason unique
 
 	dir             string // of the coordinator
 	logKey          attest.SigningKey
@@ -155,7 +155,8 @@ func (in *installation) setUpAdmins() {
 	in.Use(in.t, in.Seal(in.t, first))
 }
 
-// newAdminKey returns the key that follows from a word and a name, and a file with that key.
+// newAdminKey returns the key that is derived from word and name, and the path of a file
+// that contains it.
 func (in *installation) newAdminKey(word, name string) (key attest.SigningKey, file string) {
 	der := testkit.Must(x509.MarshalPKCS8PrivateKey(evidencetest.Ed25519(word + " " + name)))
 	file = in.write(in.t.TempDir(), "admin.pem", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
@@ -208,7 +209,7 @@ func (in *installation) setUpSigner(m *signerMachine) {
 	in.write(m.dir, "signer.toml", fmt.Appendf(nil, "policy = %q\nstate = %q\n", in.writeTrust(m.dir), m.state()))
 }
 
-// newMachine returns a directory that package setup takes for an installation.
+// newMachine returns a directory that package setup recognizes as an installation.
 func newMachine(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -233,7 +234,8 @@ func readSettings(dir string) setup.Existing {
 	return testkit.Must(setup.ReadExisting(setup.Place{Dir: dir}))
 }
 
-// startCoordinator does what reprosign-coordinator does, and returns when the coordinator answers.
+// startCoordinator starts the coordinator as reprosign-coordinator does, and waits until it
+// responds.
 func (in *installation) startCoordinator() {
 	t, ctx, log := in.t, in.t.Context(), harness.Logger(in.t)
 	trust := testkit.Must(config.LoadPolicy(readSettings(in.dir).Pinned))
@@ -277,7 +279,8 @@ func (in *installation) startCoordinator() {
 	})
 }
 
-// startSigner does what reprosign-signer does, and returns when the signer has read the log.
+// startSigner starts a signer as reprosign-signer does, and waits until it has read the
+// log.
 func (in *installation) startSigner(m *signerMachine) {
 	t, log := in.t, harness.Logger(in.t)
 	settings := readSettings(m.dir)
@@ -315,7 +318,8 @@ func (in *installation) startSigner(m *signerMachine) {
 	in.awaitRead(m)
 }
 
-// hold gives a signer a certificate. A file that the signer has already stays, because it may be revoked.
+// hold loads the certificate c into a signer. It does not overwrite an existing certificate
+// file, which may contain a revocation.
 func (in *installation) hold(m *signerMachine, c certificate) {
 	if !osfile.Exists(filepath.Join(m.dir, c.fileName())) {
 		in.write(m.dir, c.fileName(), c.Armor())
@@ -352,7 +356,8 @@ func (in *installation) runningSigners() (running []*signerMachine) {
 	return running
 }
 
-// stopAll lets the running signers read all that has happened, and then stops them and the coordinator.
+// stopAll waits until the running signers have read the whole log, and then stops them and
+// the coordinator.
 func (in *installation) stopAll() {
 	harness.Settle(in.t, in.DSN)
 	for _, m := range in.runningSigners() {

@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// kind is what happens in a step.
+// kind is the type of a step.
 type kind string
 
 const (
@@ -49,7 +49,7 @@ const (
 	addSigner             kind = "add a signer in place of the stopped signer"
 )
 
-// step has the members that its kind needs.
+// step is one action of a test sequence. Only the fields that its kind needs are set.
 type step struct {
 	kind      kind
 	release   int
@@ -65,7 +65,7 @@ type step struct {
 	signer    int // 1 or 2
 }
 
-// answer returns what the operators of a step say.
+// answer returns how the operators of s vote.
 func (s step) answer() answer {
 	if s.kind == dissent || s.kind == dissentLate {
 		return differs

@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// model says what may be signed. It states the manual's promises, and uses no code of the product.
-// It knows nothing of signers, because every signer must give the same answer.
+// model predicts what may be signed. It encodes the manual's guarantees, and uses no code
+// of the product. It does not model individual signers, because every signer must give the
+// same answer.
 type model struct {
 	ledger
 
@@ -33,7 +34,8 @@ type model struct {
 	perhapsDecided map[file]bool
 }
 
-// ledger is what the coordinator's database knows. A restore puts it back to an earlier state.
+// ledger models the state of the coordinator's database. A restore resets it to an earlier
+// state.
 type ledger struct {
 	releases   map[int]release // by the number of the step that submitted them
 	files      map[file]withdrawalState
@@ -56,7 +58,7 @@ func (l ledger) clone() ledger {
 	}
 }
 
-// file stands for a content. All spellings of a name are one name to the model.
+// file identifies a file's content. The model treats all spellings of a name as one name.
 type file struct {
 	name    string
 	variant string
@@ -64,7 +66,8 @@ type file struct {
 
 func (f file) String() string { return f.name + "/" + f.variant }
 
-// withdrawalState says whether a file is withdrawn. In these tests, only admins withdraw.
+// withdrawalState records whether a file is withdrawn. In these tests, only admins
+// withdraw.
 type withdrawalState int
 
 const (
@@ -91,7 +94,7 @@ type key struct {
 	generation int
 }
 
-// verdict is what must follow from a request.
+// verdict is the outcome that the model requires for a request.
 type verdict string
 
 const (
@@ -172,7 +175,7 @@ func (m *model) judgeApproval(image file, approvers int) judgement {
 	return m.judgeFiles([]file{image}, policy.UseApproved)
 }
 
-// judgeFiles has the rules that hold for every kind of signature.
+// judgeFiles applies the rules that hold for every kind of signature.
 func (m *model) judgeFiles(files []file, use policy.Use) judgement {
 	// Such a request needs no new signature. It may get the stored signatures, or wait for the next certificate.
 	isNew := func(f file) bool { return !slices.Contains(m.signed[use], f) }
@@ -259,7 +262,8 @@ func (m *model) changePolicy(s step) {
 	m.changeReleases(m.endAttempt)
 }
 
-// declareStolen gives a party a new key. The old key has never counted.
+// declareStolen marks the key k as stolen from the start, and replaces it with the party's
+// next key.
 func (m *model) declareStolen(k *key) {
 	m.stolen[*k] = true
 	k.generation++

@@ -84,7 +84,8 @@ func (m *model) judgeMixedExemptions(e entry) judgement {
 	return notPromised
 }
 
-// lastingExemption returns the number of the exemption that lasts for a subject now. Only the newest exemption counts.
+// lastingExemption returns the index in m.exemptions of the newest exemption for s, and
+// whether it is currently valid. Older exemptions do not count.
 func (m *model) lastingExemption(s subject) (number int, isExempt bool) {
 	for number, x := range slices.Backward(m.exemptions) {
 		if x.subject == s {
@@ -120,7 +121,7 @@ func (m *model) exemptionsOf(e entry) []exemption {
 	return slices.DeleteFunc(since, func(x exemption) bool { return !slices.Contains(e.subjects(), x.subject) })
 }
 
-// judgeKeeping says whether an entry may stay in the index without an exemption that lasts.
+// judgeKeeping judges whether e may stay in the index although it has no current exemption.
 func (m *model) judgeKeeping(e entry) judgement {
 	if !m.repository.lists(e) {
 		return refusal("%v is neither covered nor exempt, and the last index did not list it", e)

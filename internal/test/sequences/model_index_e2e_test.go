@@ -33,7 +33,7 @@ func (e entry) String() string {
 	return fmt.Sprintf("%v as %s %d.0", e.file, e.name, e.version)
 }
 
-// subjects returns all that the admins can exempt to let the entry in.
+// subjects returns the subjects whose exemption would admit e to an index.
 func (e entry) subjects() []subject {
 	if !e.isTruthful() {
 		return []subject{{file: e.file}}
@@ -41,7 +41,7 @@ func (e entry) subjects() []subject {
 	return []subject{{file: e.file}, {name: e.name}}
 }
 
-// repository is what the signed indexes have listed. It does not matter whether anybody has served them.
+// repository models the history of the signed indexes, whether or not they were served.
 type repository struct {
 	// listed is the last signed index. Each entry has the number of the oldest exemption that can have let it in.
 	listed      map[entry]int

@@ -16,7 +16,7 @@ const quota = 2
 type request struct {
 	source    string
 	version   int
-	files     []file // that an honest build gives
+	files     []file // the outputs of an honest build
 	qualified bool   // the names have the spelling of the Git back-end's rules 2
 	claim     claim
 	urgent    bool
@@ -88,7 +88,8 @@ func (m *model) submit(s step, result verdict) {
 	}
 }
 
-// submitAgain puts a request that has expired in the queue back there, with the publisher's present key.
+// submitAgain requeues a request that expired in the queue, with the publisher's current
+// key.
 func (m *model) submitAgain(number int) {
 	r := m.releases[number]
 	r.expired = false
@@ -140,7 +141,8 @@ func (m *model) changeReleases(change func(*release)) {
 	}
 }
 
-// releasesThat returns the numbers of some releases, in the order of their submission.
+// releasesThat returns the numbers of the releases for which holds is true, in the order of
+// their submission.
 func (m *model) releasesThat(holds func(release) bool) []int {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.releases)), func(number int) bool { return !holds(m.releases[number]) })
 }

@@ -10,7 +10,8 @@ import (
 // This part of the model follows "Versions" in docs/spec/coverage.md. The promise is that the version which a client would
 // choose goes down only if the admins have signed something about that very package.
 
-// mark is left by every entry of a signed index. While a mark holds, no lower version may become the newest.
+// mark records that a signed index has listed an entry. Unless the mark is waived, no lower
+// version may become the newest.
 type mark struct {
 	isWaived bool
 	waivedBy int // the number of the exemption with which the admins have rolled back below the mark
@@ -49,7 +50,7 @@ func (m *model) isPerhapsDropped(e entry) bool {
 
 func (m *model) hasUnknownVersion(e entry) bool { return m.repository.hasLeft(e) && !m.isCovered(e) }
 
-// moveMarks follows a signed index.
+// moveMarks updates the marks for a newly signed index that lists entries.
 func (m *model) moveMarks(entries []entry) {
 	for e, k := range m.repository.marks {
 		newest, isListed := newestOf(e.name, entries)
@@ -126,7 +127,8 @@ func (m *model) judgeOlderVersion(e entry) judgement {
 	return notPromised
 }
 
-// judgeGoingDown has the refusals of a newest version that is not exempt.
+// judgeGoingDown applies the rules against downgrades to e, the newest version of its
+// package, which is not exempt.
 func (m *model) judgeGoingDown(e entry) judgement {
 	last, _ := newestOf(e.name, m.repository.entries())
 	floor := m.floor(e.name)

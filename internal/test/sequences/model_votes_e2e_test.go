@@ -99,7 +99,8 @@ func (m *model) judgeVotes(r release) judgement {
 	return m.judgeAgreedFiles(r.files)
 }
 
-// judgeAtDeadline no longer waits for an earlier dissenter.
+// judgeAtDeadline judges r at its deadline, when it no longer waits for an earlier
+// dissenter.
 func (m *model) judgeAtDeadline(r release) judgement {
 	if r.count(agrees) < quorum || r.isHeld() {
 		return judgement{wait, "the next attempt begins"}
@@ -145,7 +146,8 @@ func (m *model) vote(s step, result verdict) {
 	m.releases[s.release] = m.conclude(r, result)
 }
 
-// voteLate changes nothing about the signed release. In particular, the vote cannot replace a stolen key's vote.
+// voteLate records a late vote, which does not affect the signature. In particular, it
+// cannot replace a stolen key's vote.
 func (m *model) voteLate(s step) {
 	m.keepBallots(s, true)
 	m.releases[s.release] = m.releases[s.release].withVotes(s)
@@ -165,7 +167,7 @@ func (m *model) passDeadline(number int, result verdict) {
 	m.releases[number] = m.conclude(r, result)
 }
 
-// conclude returns a release as a verdict leaves it, and notes what was signed.
+// conclude returns r updated for result, and records the signed files in the model.
 func (m *model) conclude(r release, result verdict) release {
 	if result == refuse {
 		r.withdrawn = true // its publisher gives up

@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// weights say how often a kind is tried.
+// weights are the relative frequencies with which the planner tries each kind.
 var weights = map[kind]int{
 	submit: 16, submitAgain: 6, vote: 20, voteAgain: 4, dissent: 3, voteLate: 3, dissentLate: 3, passDeadline: 2,
 	index: 24, exempt: 8, endExemption: 4, passTime: 2, approve: 3,
@@ -21,8 +21,8 @@ var weights = map[kind]int{
 	backUp: 6, restore: 3, restoreWithoutSigners: 2, resume: 10, stopSigner: 2, startSigner: 4, addSigner: 4,
 }
 
-// followUps returns the kinds that mostly follow a step. Most faults need a history of several related
-// steps, and the weights alone would hardly ever give one.
+// followUps returns the kinds that the planner prefers after the step last. Most bugs need
+// several related steps, which the weights alone would hardly ever produce.
 func (p *planner) followUps(last step) []kind {
 	switch last.kind {
 	case submit:
@@ -66,7 +66,7 @@ func (p *planner) followUps(last step) []kind {
 // maxShortSteps is how many steps a short exemption lasts at most. So the real time never reaches its end.
 const maxShortSteps = 8
 
-// There are few files, so that the steps often meet at one of them.
+// There are only a few files, so that steps often affect the same file.
 var (
 	packages = []string{"lib", "kern"}
 	versions = []int{1, 2, 3}
@@ -88,7 +88,7 @@ type planner struct {
 	timePasses int // the number of steps after which time must pass, or 0
 }
 
-// plans generates at least so many steps.
+// plans returns a generator of plans with at least length steps.
 func plans(length int) *rapid.Generator[[]step] {
 	var kinds []kind
 	for _, k := range slices.Sorted(maps.Keys(weights)) {
@@ -127,7 +127,8 @@ func (p *planner) lastStep() (last step) {
 	return p.steps[len(p.steps)-1]
 }
 
-// pick returns any element, or the zero value if there is none. rapid.SampledFrom would prefer the first.
+// pick returns a random element of list, or the zero value if list is empty.
+// rapid.SampledFrom would favor the first.
 func pick[E any](p *planner, list []E) (chosen E) {
 	if len(list) == 0 {
 		return chosen
@@ -142,7 +143,8 @@ func pick[E any](p *planner, list []E) (chosen E) {
 	return list[number%len(list)]
 }
 
-// prefer mostly returns an element that is wanted, if the list has one.
+// prefer returns a random element of list, usually one for which isWanted is true if there
+// is any.
 func prefer[E any](p *planner, list []E, isWanted func(E) bool) E {
 	wanted := slices.DeleteFunc(slices.Clone(list), func(e E) bool { return !isWanted(e) })
 	if len(wanted) > 0 && !p.onceIn(5) {
@@ -155,8 +157,9 @@ func (p *planner) coin() bool { return rapid.Bool().Draw(p.t, "coin") }
 
 func (p *planner) onceIn(times int) bool { return pick(p, append(make([]bool, times-1), true)) }
 
-// add leaves out a step whose result the manual does not promise, unless it requests an index. The planner
-// assumes that such an index is signed. If it is not, only the verdicts on later indexes change.
+// add appends s to the plan and applies it to the model. It skips a step whose result the
+// manual does not guarantee, unless the step requests an index. The planner assumes that
+// such an index is signed. If it is not, only the verdicts on later indexes change.
 func (p *planner) add(s step) {
 	result := p.judge(s).verdict
 	if result == unknown && s.kind != index {
@@ -182,7 +185,8 @@ func (p *planner) add(s step) {
 	}
 }
 
-// finish removes what makes releases wait, so that all which are allowed must be signed in the end.
+// finish appends steps that unblock waiting releases, so that every allowed release must be
+// signed in the end.
 func (p *planner) finish() {
 	p.add(step{kind: resume})
 	if p.revoked[policy.UseArtifacts] {
@@ -288,7 +292,8 @@ func (p *planner) liftable() []file {
 	return slices.DeleteFunc(sortedKeys(p.files), isFree)
 }
 
-// sortedKeys keeps the order of a map from changing a plan.
+// sortedKeys returns the keys of m in sorted order, so that map iteration cannot change a
+// plan.
 func sortedKeys[K interface {
 	comparable
 	String() string
