@@ -85,26 +85,26 @@ func (w archiveWriter) file(name string, mode fs.FileMode, changed time.Time, si
 	return err
 }
 
-// pieces writes a stream of unknown length as files. Call flush at its end.
-type pieces struct {
+// pieceWriter writes a stream of unknown length as files. Call flush at its end.
+type pieceWriter struct {
 	archiveWriter
 
-	held    []byte
+	buffer  []byte
 	written int
 }
 
 // Write implements [io.Writer].
-func (p *pieces) Write(data []byte) (int, error) {
-	p.held = append(p.held, data...)
-	if len(p.held) >= pieceSize {
+func (p *pieceWriter) Write(data []byte) (int, error) {
+	p.buffer = append(p.buffer, data...)
+	if len(p.buffer) >= pieceSize {
 		return len(data), p.flush()
 	}
 	return len(data), nil
 }
 
-func (p *pieces) flush() error {
-	err := p.file(pieceName(p.written), private, p.now, int64(len(p.held)), bytes.NewReader(p.held))
-	p.held = p.held[:0]
+func (p *pieceWriter) flush() error {
+	err := p.file(pieceName(p.written), private, p.now, int64(len(p.buffer)), bytes.NewReader(p.buffer))
+	p.buffer = p.buffer[:0]
 	p.written++
 	return err
 }

@@ -64,7 +64,7 @@ func TestADumpOfAnyLengthIsReadAsItWasWritten(t *testing.T) {
 	for _, size := range []int{1, pieceSize, pieceSize + 1} {
 		var out, got bytes.Buffer
 		dump := bytes.Repeat([]byte{'x'}, size)
-		w := &pieces{archiveWriter: archiveWriter{tar: tar.NewWriter(&out)}}
+		w := &pieceWriter{archiveWriter: archiveWriter{tar: tar.NewWriter(&out)}}
 		_, err := io.Copy(w, io.LimitReader(bytes.NewReader(dump), int64(size)))
 		if err := errors.Join(err, w.flush(), w.finish(manifest{Schema: schema, Postgres: 15})); err != nil {
 			t.Fatal(err)

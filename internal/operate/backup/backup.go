@@ -73,7 +73,7 @@ type Written struct {
 // Write makes a backup. The file is complete, or is as it was before.
 func Write(ctx context.Context, o Options) (w Written, err error) {
 	b := &writer{Options: o, manifest: manifest{Schema: schema, Time: time.Now().UTC(), MoveTo: o.MoveTo}}
-	recipients, err := b.check()
+	recipients, err := b.prepare()
 	if err != nil {
 		return w, err
 	}
@@ -86,7 +86,7 @@ func Write(ctx context.Context, o Options) (w Written, err error) {
 		return w, err
 	}
 	defer func() { err = errors.Join(err, b.database.close()) }()
-	if err := b.guardMove(ctx); err != nil {
+	if err := b.blockForMove(ctx); err != nil {
 		return w, err
 	}
 	w.Time = b.manifest.Time.Truncate(time.Second)
@@ -109,17 +109,17 @@ func Write(ctx context.Context, o Options) (w Written, err error) {
 type writer struct {
 	Options
 
-	in       setup.Existing
-	target   target
-	database database
-	manifest manifest
-	policies *policy.Chain
-	promised int64            // size of the signer's promises before the dump, in bytes
-	device   hsmbackup.Stored // zero if the HSM has no intact backup
+	in           setup.Existing
+	target       target
+	database     database
+	manifest     manifest
+	policies     *policy.Chain
+	promisesSize int64            // size of the signer's promises before the dump, in bytes
+	device       hsmbackup.Stored // zero if the HSM has no intact backup
 }
 
-// check refuses bad options before anything changes.
-func (b *writer) check() ([]age.Recipient, error) {
+// prepare refuses bad options before anything changes.
+func (b *writer) prepare() ([]age.Recipient, error) {
 	place, err := locate(b.Dir)
 	if err != nil {
 		return nil, err
@@ -146,9 +146,9 @@ func (b *writer) check() ([]age.Recipient, error) {
 	return b.recipients(place)
 }
 
-// guardMove blocks an installation that moves, before anything is read: an interrupted command
+// blockForMove blocks an installation that moves, before anything is read: an interrupted command
 // must not leave both a backup that continues the log and an installation that does.
-func (b *writer) guardMove(ctx context.Context) error {
+func (b *writer) blockForMove(ctx context.Context) error {
 	blocked := checkBlocked(b.in)
 	repeatsMove := b.MoveTo != "" && reason.MoveTicket(blocked) == b.MoveTo
 	if blocked != nil && !repeatsMove {
@@ -171,7 +171,7 @@ func (b *writer) encrypt(ctx context.Context, file io.Writer, recipients []age.R
 	digest := sha256.New()
 	archive := archiveWriter{tar: tar.NewWriter(io.MultiWriter(encrypted, digest)), now: b.manifest.Time}
 	if info, err := os.Lstat(filepath.Join(b.in.Data.Signer, promisesName)); err == nil {
-		b.promised = info.Size()
+		b.promisesSize = info.Size()
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -209,7 +209,7 @@ func (b *writer) addDatabase(ctx context.Context, archive archiveWriter) (err er
 		return err
 	}
 	if b.manifest.Postgres > 0 {
-		dump := &pieces{archiveWriter: archive}
+		dump := &pieceWriter{archiveWriter: archive}
 		// If the disk is full, pg_dump only sees a closed pipe. The flush then has the cause.
 		if err := errors.Join(b.database.dump(ctx, dump), dump.flush()); err != nil {
 			return err
@@ -293,7 +293,7 @@ func (b *writer) addArea(ctx context.Context, archive archiveWriter, a area) err
 		// Files are replaced in one step, or grow by lines, of which readers drop an incomplete last one.
 		size := info.Size()
 		if a.name == signerArea && name == promisesName {
-			size = min(size, b.promised)
+			size = min(size, b.promisesSize)
 		}
 		return archive.file(a.name+"/"+name, info.Mode(), info.ModTime(), size, file)
 	})

@@ -80,14 +80,14 @@ func loadPrivate(ctx context.Context, dir string, dump io.Reader) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, cluster.Close()) }()
-	if _, err := privateDatabase(cluster, "postgres").rows(ctx, createDatabase); err != nil {
+	if _, err := privateDatabase(cluster, "postgres").query(ctx, createDatabase); err != nil {
 		return err
 	}
 	db := privateDatabase(cluster, databaseName)
 	if err := db.load(ctx, dump); err != nil {
 		return err
 	}
-	_, err = db.rows(ctx, afterLoad)
+	_, err = db.query(ctx, afterLoad)
 	return err
 }
 
@@ -113,7 +113,7 @@ func (d database) load(ctx context.Context, dump io.Reader) error {
 	return d.run(ctx, dump, nil, "pg_restore", "--single-transaction", "--no-owner", "--no-tablespaces")
 }
 
-func (d database) rows(ctx context.Context, query string) ([]string, error) {
+func (d database) query(ctx context.Context, query string) ([]string, error) {
 	if d.isMissing() {
 		return nil, nil
 	}
@@ -125,8 +125,8 @@ func (d database) rows(ctx context.Context, query string) ([]string, error) {
 	return strings.FieldsFunc(out.String(), isLineEnd), nil
 }
 
-func (d database) number(ctx context.Context, query string) (int64, error) {
-	rows, err := d.rows(ctx, query)
+func (d database) queryNumber(ctx context.Context, query string) (int64, error) {
+	rows, err := d.query(ctx, query)
 	if len(rows) == 0 {
 		return 0, err
 	}
@@ -135,24 +135,24 @@ func (d database) number(ctx context.Context, query string) (int64, error) {
 
 // major returns the major version of the server.
 func (d database) major(ctx context.Context) (int, error) {
-	n, err := d.number(ctx, `SELECT current_setting('server_version_num')::int / 10000`)
+	n, err := d.queryNumber(ctx, `SELECT current_setting('server_version_num')::int / 10000`)
 	return int(n), err
 }
 
 // entries returns the size of the log.
 func (d database) entries(ctx context.Context) (int64, error) {
-	return d.number(ctx, `SELECT size FROM reprosign.log_state`)
+	return d.queryNumber(ctx, `SELECT size FROM reprosign.log_state`)
 }
 
 // coordinators returns the addresses from which coordinators are connected.
 func (d database) coordinators(ctx context.Context) ([]string, error) {
-	return d.rows(ctx, `SELECT DISTINCT COALESCE(host(client_addr), 'unknown') FROM pg_stat_activity
+	return d.query(ctx, `SELECT DISTINCT COALESCE(host(client_addr), 'unknown') FROM pg_stat_activity
 		WHERE datname = current_database() AND application_name LIKE 'reprosign-coordinator%'`)
 }
 
 // policies returns the stored policies, oldest first.
 func (d database) policies(ctx context.Context) ([]*attest.Envelope, error) {
-	rows, err := d.rows(ctx, `SELECT encode(envelope, 'hex') FROM reprosign.policies ORDER BY serial`)
+	rows, err := d.query(ctx, `SELECT encode(envelope, 'hex') FROM reprosign.policies ORDER BY serial`)
 	if err != nil {
 		return nil, err
 	}
@@ -169,20 +169,20 @@ func (d database) policies(ctx context.Context) ([]*attest.Envelope, error) {
 	return policies, nil
 }
 
-// unsigned returns the releases that are decided and not signed, each as its id, a space and its title.
-func (d database) unsigned(ctx context.Context) ([]string, error) {
-	return d.rows(ctx, `SELECT concat_ws(' ', encode(r.id, 'hex'), q.source, q.version, q.architecture)
+// unsignedReleases returns the releases that are decided and not signed, each as its id, a space and its title.
+func (d database) unsignedReleases(ctx context.Context) ([]string, error) {
+	return d.query(ctx, `SELECT concat_ws(' ', encode(r.id, 'hex'), q.source, q.version, q.architecture)
 		FROM reprosign.releases r JOIN reprosign.openings o ON o.id = r.id JOIN reprosign.requests q ON q.digest = o.request
 		WHERE r.state IN ('agreed', 'logged') ORDER BY r.decided_at`)
 }
 
-// logged returns which of these bodies the log has, by their hexadecimal digests.
-func (d database) logged(ctx context.Context, bodies []attest.Digest) (map[string]bool, error) {
+// loggedBodies returns which of these bodies the log has, by their hexadecimal digests.
+func (d database) loggedBodies(ctx context.Context, bodies []attest.Digest) (map[string]bool, error) {
 	list := make([]string, len(bodies))
 	for i, body := range bodies {
 		list[i] = body.String()
 	}
-	rows, err := d.rows(ctx, `SELECT body FROM string_to_table('`+strings.Join(list, " ")+`', ' ') AS body
+	rows, err := d.query(ctx, `SELECT body FROM string_to_table('`+strings.Join(list, " ")+`', ' ') AS body
 		WHERE EXISTS (SELECT FROM reprosign.log_bodies WHERE digest = decode(body, 'hex'))`)
 	found := map[string]bool{}
 	for _, row := range rows {

@@ -53,19 +53,19 @@ type Lost struct {
 	replaced []string // evidence files of lost indexes that a later index has replaced
 }
 
-func (l *Lost) saw(c translog.Checkpoint, by string) {
+func (l *Lost) recordCheckpoint(c translog.Checkpoint, by string) {
 	if c.Size > l.Size {
 		l.Size = c.Size
 		l.SeenBy = by
 	}
 }
 
-// sawEvidence ignores a checkpoint of a log that had ended before these policies. An earlier restore
+// recordEvidenceCheckpoint ignores a checkpoint of a log that had ended before these policies. An earlier restore
 // has reported that loss.
-func (l *Lost) sawEvidence(decision *evidence.Sigstore, policies []*policy.Version, file string) {
+func (l *Lost) recordEvidenceCheckpoint(decision *evidence.Sigstore, policies []*policy.Version, file string) {
 	for _, p := range policies {
 		if c, err := checkpointOf(decision, p); err == nil {
-			l.saw(c, file)
+			l.recordCheckpoint(c, file)
 			return
 		}
 	}
@@ -86,10 +86,10 @@ func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db data
 	newest := policies[len(policies)-1]
 	for _, w := range newest.Witnesses.Keys {
 		name := w.Key.Name()
-		if c, err := askWitness(ctx, newest, cmp.Or(in.Witnesses[name], w.URL)); err != nil {
+		if c, err := fetchWitnessCheckpoint(ctx, newest, cmp.Or(in.Witnesses[name], w.URL)); err != nil {
 			o.Warn("witness %s does not say how large the log was: %v", name, err)
 		} else {
-			lost.saw(c, "witness "+name)
+			lost.recordCheckpoint(c, "witness "+name)
 		}
 	}
 	o.warnOfNewerPolicy(newest)
@@ -106,12 +106,12 @@ func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db data
 		files = append(files, file)
 		lost.Titles[file] = words.Plain(title)
 		decisions = append(decisions, translog.BodyDigest(decision.Envelope))
-		lost.sawEvidence(decision, policies, file)
+		lost.recordEvidenceCheckpoint(decision, policies, file)
 		if index, err := attest.ParseIndexDecision(decision.Envelope.Payload); err == nil {
 			indexes[file] = index
 		}
 	}
-	logged, err := db.logged(ctx, decisions)
+	logged, err := db.loggedBodies(ctx, decisions)
 	if err != nil {
 		return lost, err
 	}
@@ -124,7 +124,7 @@ func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db data
 			lost.Evidence = append(lost.Evidence, file)
 		}
 	}
-	unsigned, err := db.unsigned(ctx)
+	unsigned, err := db.unsignedReleases(ctx)
 	for _, row := range unsigned {
 		id, title, _ := strings.Cut(row, " ")
 		lost.Unsigned = append(lost.Unsigned, id)
@@ -153,7 +153,7 @@ func (o RestoreOptions) carryOver(ctx context.Context, r *Restored, db database,
 	if r.Revocations, err = o.carryRevocations(r.Existing, fingerprintsIn(chain)); err != nil {
 		return err
 	}
-	found := o.inEvidence(slices.Concat(r.Lost.Evidence, r.Lost.replaced), chain) // A replaced index has signed names too.
+	found := o.collectFromEvidence(slices.Concat(r.Lost.Evidence, r.Lost.replaced), chain) // A replaced index has signed names too.
 	if err := keepForSigner(r.Existing, found); err != nil {
 		return err
 	}
@@ -165,7 +165,7 @@ func (o RestoreOptions) carryOver(ctx context.Context, r *Restored, db database,
 	all := lostnames.Merge(found, own)
 	decisions := readLostDecisions(r.Lost, chain)
 	r.Lost.Withdrawn = withdrawnEvidence(decisions, all.Withdrawals)
-	lost, err := db.lacks(ctx, all)
+	lost, err := db.filterMissing(ctx, all)
 	if err != nil {
 		return err
 	}
@@ -189,8 +189,8 @@ func keepForSigner(in setup.Existing, found attest.Lost) error {
 	return lostnames.AddLost(in.Data.Signer, attest.Lost{Withdrawals: found.Withdrawals})
 }
 
-// inEvidence returns the names in these evidence files, and the withdrawals in all notices.
-func (o RestoreOptions) inEvidence(files []string, chain *policy.Chain) (found attest.Lost) {
+// collectFromEvidence returns the names in these evidence files, and the withdrawals in all notices.
+func (o RestoreOptions) collectFromEvidence(files []string, chain *policy.Chain) (found attest.Lost) {
 	policies := chain.Since(0)
 	for _, file := range files {
 		names, err := lostnames.InEvidence(file, policies)
@@ -212,10 +212,10 @@ func (o RestoreOptions) inEvidence(files []string, chain *policy.Chain) (found a
 	return found
 }
 
-// lacks returns the items that the database does not have. An index also lists the packages from
+// filterMissing returns the items that the database does not have. An index also lists the packages from
 // before the backup, and notices have all withdrawals.
-func (d database) lacks(ctx context.Context, found attest.Lost) (attest.Lost, error) {
-	rows, err := d.rows(ctx, `SELECT encode(digest, 'hex') FROM reprosign.withdrawals
+func (d database) filterMissing(ctx context.Context, found attest.Lost) (attest.Lost, error) {
+	rows, err := d.query(ctx, `SELECT encode(digest, 'hex') FROM reprosign.withdrawals
 		UNION ALL SELECT suite || '/' || name FROM reprosign.names WHERE bound`)
 	if err != nil {
 		return attest.Lost{}, err
@@ -229,7 +229,7 @@ func (d database) lacks(ctx context.Context, found attest.Lost) (attest.Lost, er
 	return found, nil
 }
 
-func askWitness(ctx context.Context, p *policy.Version, address string) (translog.Checkpoint, error) {
+func fetchWitnessCheckpoint(ctx context.Context, p *policy.Version, address string) (translog.Checkpoint, error) {
 	if !strings.Contains(address, "://") {
 		return translog.Checkpoint{}, errors.New("its address is not known")
 	}

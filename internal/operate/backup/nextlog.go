@@ -64,9 +64,9 @@ func (o RestoreOptions) checkAdminOptions(chain *policy.Chain) error {
 	return checkExist(o.Evidence)
 }
 
-// nextLog gives a coordinator's machine the next log, and completes the result. server is empty,
+// beginNextLog gives a coordinator's machine the next log, and completes the result. server is empty,
 // or says as [RestoreOptions].Database where its separate database is now.
-func (o RestoreOptions) nextLog(ctx context.Context, r *Restored, server string) (err error) {
+func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, server string) (err error) {
 	in := r.Existing
 	db, use, err := openRecovered(ctx, in, server)
 	if err != nil {
@@ -118,7 +118,7 @@ func (o RestoreOptions) nextLog(ctx context.Context, r *Restored, server string)
 	if err := errors.Join(use(), pin(in.Place, chain)); err != nil { // the next call may lack --database and --trust
 		return err
 	}
-	r.Next, err = o.change(ctx, in, chain)
+	r.Next, err = o.signNextPolicy(ctx, in, chain)
 	return err
 }
 
@@ -145,8 +145,8 @@ func (o RestoreOptions) examine(ctx context.Context, r *Restored, db database) (
 	return chain, err
 }
 
-// change signs the next policy, and brings it into force if it has enough signatures.
-func (o RestoreOptions) change(ctx context.Context, in setup.Existing, chain *policy.Chain) (next NextLog, err error) {
+// signNextPolicy signs the next policy, and brings it into force if it has enough signatures.
+func (o RestoreOptions) signNextPolicy(ctx context.Context, in setup.Existing, chain *policy.Chain) (next NextLog, err error) {
 	before := policyedit.Draft{Policy: chain.Newest().Policy, Envelope: chain.Newest().Envelope}
 	draft, err := nextDraft(ctx, in.Place, chain.Newest())
 	if err != nil {
@@ -178,12 +178,12 @@ func (o RestoreOptions) change(ctx context.Context, in setup.Existing, chain *po
 	if err := storeDraft(next.File, draft); err != nil {
 		return next, err
 	}
-	return next, commit(in, chain, before.Log.Origin)
+	return next, commitNextLog(in, chain, before.Log.Origin)
 }
 
-// commit prepares the processes for the newest policy. The coordinator logs a pinned policy before
+// commitNextLog prepares the processes for the newest policy. The coordinator logs a pinned policy before
 // it signs a checkpoint, and no longer has the old key.
-func commit(in setup.Existing, chain *policy.Chain, ended string) error {
+func commitNextLog(in setup.Existing, chain *policy.Chain, ended string) error {
 	key, err := os.ReadFile(workFile(in.Place, nextKeyName))
 	if err != nil {
 		return err

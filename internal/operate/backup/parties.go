@@ -32,14 +32,14 @@ func endLedger(in setup.Existing, origin string) error {
 		if name == ledgerName {
 			ended = lostnames.EndedLog(origin)
 		}
-		if err := renameOfSigner(in, name, ended); err != nil {
+		if err := renameSignerFile(in, name, ended); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func renameOfSigner(in setup.Existing, from, to string) error {
+func renameSignerFile(in setup.Existing, from, to string) error {
 	return osfile.IgnoreMissing(os.Rename(filepath.Join(in.Data.Signer, from), filepath.Join(in.Data.Signer, to)))
 }
 
@@ -78,7 +78,7 @@ func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) error {
 	if err := checkStopped(ctx, in, database{}); err != nil {
 		return err
 	}
-	if err := o.tellSigner(r); err != nil {
+	if err := o.updateSigner(r); err != nil {
 		return err
 	}
 	if !blocked && r.Follows == "" {
@@ -95,10 +95,10 @@ func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) error {
 	return release(in)
 }
 
-// tellSigner leaves for the machine's signer what was lost, and confirms the next log in the trust
+// updateSigner leaves for the machine's signer what was lost, and confirms the next log in the trust
 // files, if there is one. The signer's copy of the log stays, so that a second call lets no
 // coordinator hide entries.
-func (o RestoreOptions) tellSigner(r *Restored) (err error) {
+func (o RestoreOptions) updateSigner(r *Restored) (err error) {
 	in := r.Existing
 	if !in.RunsSigner() {
 		return nil
@@ -127,13 +127,13 @@ func (o RestoreOptions) tellSigner(r *Restored) (err error) {
 		return err
 	}
 	// Only the database shows which of them are lost. The others are taken anyway.
-	if err := keepForSigner(in, o.inEvidence(o.evidenceFiles(), chain)); err != nil {
+	if err := keepForSigner(in, o.collectFromEvidence(o.evidenceFiles(), chain)); err != nil {
 		return err
 	}
 	if r.Follows == "" || r.Follows == in.ConfirmedLog() {
 		return nil
 	}
-	if err := renameOfSigner(in, forkedName, forkedName+endedSuffix); err != nil {
+	if err := renameSignerFile(in, forkedName, forkedName+endedSuffix); err != nil {
 		return err
 	}
 	return in.ConfirmLog(r.Follows)

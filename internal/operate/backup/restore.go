@@ -322,12 +322,12 @@ func (r *restore) finish(ctx context.Context) error {
 	}
 	switch {
 	case !in.RunsCoordinator():
-		if err := r.tellSigner(&r.result); err != nil {
+		if err := r.updateSigner(&r.result); err != nil {
 			return err
 		}
 		return release(in)
 	case in.PrivateDatabase() || r.progress.Loads:
-		return r.nextLog(ctx, &r.result, "")
+		return r.beginNextLog(ctx, &r.result, "")
 	default:
 		return r.rejoin(ctx, in)
 	}
@@ -367,7 +367,7 @@ func RestoreInPlace(ctx context.Context, o RestoreOptions) (Restored, error) {
 	defer lock.Close()
 	result := Restored{Existing: in, Made: begun.Backup, Units: units(in, begun)}
 	if in.RunsCoordinator() {
-		err = o.nextLog(ctx, &result, o.Database)
+		err = o.beginNextLog(ctx, &result, o.Database)
 	} else {
 		err = o.repairParty(ctx, &result)
 	}

@@ -41,7 +41,7 @@ func Resume(ctx context.Context, o RestoreOptions) (_ []Resumed, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, db.close()) }()
-	stored, err := db.number(ctx, `SELECT COALESCE(max(serial), 0) FROM reprosign.policies`)
+	stored, err := db.queryNumber(ctx, `SELECT COALESCE(max(serial), 0) FROM reprosign.policies`)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func (d database) resume(ctx context.Context, dryRun bool) (all []Resumed, _ err
 	if dryRun {
 		paused = `SELECT request, withdrawn FROM reprosign.request_progress WHERE paused`
 	}
-	rows, err := d.rows(ctx, `WITH p AS (`+paused+`)
+	rows, err := d.query(ctx, `WITH p AS (`+paused+`)
 		SELECT concat_ws(' ', q.suite, q.source, q.version) FROM p JOIN reprosign.requests q ON q.digest = p.request
 		 WHERE NOT p.withdrawn ORDER BY q.stored_at`)
 	for _, row := range rows {

@@ -116,7 +116,7 @@ func (r *restore) loadSeparate(ctx context.Context, in setup.Existing) error {
 	if err := r.admin.Migrate(ctx, &said); err != nil {
 		return fmt.Errorf("%w: %s", err, said.String())
 	}
-	if _, err := db.rows(ctx, afterLoad); err != nil {
+	if _, err := db.query(ctx, afterLoad); err != nil {
 		return err
 	}
 	// A private database that has moved would fork the log, if old settings started it again.
