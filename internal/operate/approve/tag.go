@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// Tag says which tag is to be made.
+// Tag describes the Git tag to create.
 type Tag struct {
 	Name    string
 	Commit  string // a revision, such as HEAD
@@ -23,7 +23,7 @@ type Tag struct {
 	Source  string // the project; by default the one that a release from Git would have
 }
 
-// setTag makes a an approval of a tag in a repository.
+// setTag turns a into an approval of the tag t in repository.
 func (a *Approval) setTag(ctx context.Context, repository *gitsource.Local, t Tag) error {
 	if err := attest.CheckTagName(t.Name); err != nil {
 		return failure.New(failure.Usage, err)
@@ -50,7 +50,7 @@ func (a *Approval) setTag(ctx context.Context, repository *gitsource.Local, t Ta
 // sourceOf returns the name that reprosign submit gives to the project.
 func sourceOf(ctx context.Context, repository *gitsource.Local) (string, error) {
 	if !repository.Bare {
-		root, err := os.OpenRoot(repository.Dir) // its links may lead anywhere
+		root, err := os.OpenRoot(repository.Dir) // confine reads, since its symlinks may lead anywhere
 		if err != nil {
 			return "", err
 		}
@@ -63,11 +63,11 @@ func sourceOf(ctx context.Context, repository *gitsource.Local) (string, error) 
 	return repository.Name(ctx)
 }
 
-// sameAsExisting returns the text of the tag that was signed by approval already, if it differs from a
-// new text only in its tagger and time. Otherwise it returns the new text.
+// sameAsExisting returns the text of the existing tag if that was signed by approval and
+// differs from text only in its tagger and time. Otherwise it returns text.
 func sameAsExisting(ctx context.Context, repository *gitsource.Local, text string) string {
 	tag, _ := attest.ParseTag(text)                // the caller reports an invalid text
-	object, _ := repository.ReadTag(ctx, tag.Name) // and checkTag an unreadable tag
+	object, _ := repository.ReadTag(ctx, tag.Name) // checkTag reports an unreadable tag
 	existing, signature := gitsource.SplitTag(object)
 	old, err := attest.ParseTag(string(existing))
 	if err == nil && old.Name == tag.Name && old.Commit == tag.Commit && old.Message == tag.Message && isByApproval(signature) {

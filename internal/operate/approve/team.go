@@ -18,7 +18,9 @@ import (
 // from its policy.
 const unknownApprover = "approver"
 
-// team returns who may approve, and nil if that is not known.
+// team returns the people who may approve a, or nil if that is unknown. If the policy does
+// not permit a, that is an error only if the policy is known to be the newest, and
+// otherwise a warning.
 func (p Approver) team(a *Approval) (*policy.Admins, error) {
 	if p.Policy == nil {
 		return nil, nil
@@ -44,7 +46,8 @@ func (a *Approval) tally(team *policy.Admins) *policyedit.Tally {
 	return new(policyedit.Count(*team, a.Envelope))
 }
 
-// loadKeys reads the person's keys, and refuses one that would not count.
+// loadKeys reads the approver's private keys. It fails for a key that may not approve a, or
+// that has already signed it.
 func (p Approver) loadKeys(a *Approval, team *policy.Admins) ([]attest.SigningKey, error) {
 	var keys []attest.SigningKey
 	for _, file := range p.Keys {

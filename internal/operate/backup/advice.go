@@ -9,10 +9,12 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// identityName is what the manual calls the file with the age identity. No machine records it.
+// identityName is the manual's name for the file with the age identity. It is a placeholder
+// in advice, because no machine records the real name.
 const identityName = "identity.txt"
 
-// lastFile returns the last backup of a place for a shell, or a placeholder if none is recorded.
+// lastFile returns the shell-quoted path of the last backup of p, or a placeholder if none
+// is recorded.
 func lastFile(p setup.Place) string {
 	last, err := Last(p)
 	if err != nil {
@@ -29,8 +31,8 @@ func ExtractCommand(p setup.Place, file string) string {
 	return fmt.Sprintf("age -d -i %s %s | tar -xf - -C %s --strip-components=1 %s", identityName, lastFile(p), words.Shell(dir), words.Shell(member))
 }
 
-// DamagedDatabaseAdvice says how to go on if the private database in a coordinator's state
-// directory is damaged.
+// DamagedDatabaseAdvice returns the recovery steps for a damaged private database in the
+// coordinator's state directory state.
 func DamagedDatabaseAdvice(p setup.Place, state string) string {
 	dirFlag := ""
 	if !p.System() {

@@ -49,20 +49,21 @@ const (
 // errDamaged is wrapped by errors about the content of a backup.
 var errDamaged = errors.New("the backup is truncated or damaged")
 
-// manifest says what a backup is. It is the last file of the archive.
+// manifest describes a backup. It is the last file of the archive.
 type manifest struct {
 	Schema string    `json:"schema"`
 	Time   time.Time `json:"time"`         // when the backup began
 	Dir    string    `json:"dir,omitzero"` // of the installation; empty under systemd
 	// Postgres is the major version that wrote the dump; zero if there is none.
 	Postgres int                `json:"postgres,omitzero"`
-	Entries  int64              `json:"entries"`         // the log has at least so many
+	Entries  int64              `json:"entries"`         // lower bound on the size of the log
 	Policies []*attest.Envelope `json:"policies"`        // oldest first
 	MoveTo   string             `json:"moveTo,omitzero"` // the ticket, as an age recipient
-	// Units were enabled. Without any, the backup has no drop-ins either.
+	// Units are the systemd units that were enabled. If there are none, the backup has no
+	// drop-ins either.
 	Units []string `json:"units,omitempty"`
 
-	// These are found out when the archive is read.
+	// These fields are computed when the archive is read.
 	digest   attest.Digest      // of the whole archive
 	signedBy attest.VerifierKey // zero if it has no signature
 }
@@ -74,7 +75,7 @@ type archiveWriter struct {
 }
 
 func (w archiveWriter) file(name string, mode fs.FileMode, changed time.Time, size int64, content io.Reader) error {
-	// A backup that cannot be restored must fail now.
+	// Reject a name that a restore would reject, so that the backup fails now.
 	if _, _, err := splitName(name); err != nil {
 		return err
 	}
@@ -85,7 +86,8 @@ func (w archiveWriter) file(name string, mode fs.FileMode, changed time.Time, si
 	return err
 }
 
-// pieceWriter writes a stream of unknown length as files. Call flush at its end.
+// pieceWriter writes a stream of unknown length as a series of archive files. Call flush at
+// the end of the stream.
 type pieceWriter struct {
 	archiveWriter
 
@@ -131,8 +133,9 @@ type entry struct {
 	content    io.Reader
 }
 
-// splitName refuses names that would leave the directory of their area, or reach what only
-// this machine may write.
+// splitName splits an archive member's name into its area and the path within that area. It
+// rejects names that would escape the area's directory, or that refer to files which a
+// backup must not supply.
 func splitName(name string) (area, path string, err error) {
 	if name == manifestName {
 		return "", name, nil
@@ -147,18 +150,19 @@ func splitName(name string) (area, path string, err error) {
 	return area, path, nil
 }
 
-// archiveReader reads an archive that anybody may have written: age does not say who encrypted
-// a file. It yields no links, and no more bytes than the archive has.
+// archiveReader reads an untrusted archive; age does not authenticate the sender. It
+// rejects links and sparse files, so it yields no more bytes than the archive has.
 type archiveReader struct {
 	source io.Reader
-	hash   hash.Hash // of what tar has read, which never reads ahead
+	hash   hash.Hash // hashes the bytes that tar has read; tar never reads ahead
 	tar    *tar.Reader
 	header *tar.Header // of the current file
 	pieces int
 }
 
-// readArchive passes the dump, if there is one, and each other file to a function, which need not
-// read it. The archive is complete only if the error is nil.
+// readArchive reads an archive from source and returns its manifest. It passes the database
+// dump, if there is one, to database, and each other file to file. The callbacks need not
+// consume their input. The archive is complete only if the error is nil.
 func readArchive(source io.Reader, database func(dump io.Reader) error, file func(entry) error) (manifest, error) {
 	r := &archiveReader{source: source, hash: sha256.New()}
 	r.tar = tar.NewReader(io.TeeReader(source, r.hash))
@@ -202,7 +206,8 @@ func (r *archiveReader) next() (err error) {
 	return nil
 }
 
-// Read returns the dump. It ends at the first file that is not the next piece.
+// Read reads the database dump, concatenating its pieces. It returns io.EOF at the first
+// file that is not the next piece.
 func (r *archiveReader) Read(data []byte) (int, error) {
 	for r.header != nil && r.header.Name == pieceName(r.pieces) {
 		n, err := r.tar.Read(data)

@@ -12,11 +12,13 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// errContradicts marks a backup that the trust file speaks against. Other unverified backups merely lack a proof.
+// errContradicts marks a backup that contradicts the trust file. Other unverified backups
+// merely lack proof of their author.
 var errContradicts = errors.New("it contradicts the trust file")
 
-// checkAuthor verifies who has written the backup. If that is not possible, it has the person
-// confirm whatever is dangerous.
+// checkAuthor verifies who has written the backup. An unverified backup is rejected if
+// r.SignedBy is set. Otherwise it causes a warning, and requires confirmation if it would
+// install programs or contradicts the trust file.
 func (r *restore) checkAuthor() error {
 	trusted, err := r.trustedPolicy()
 	if err != nil {
@@ -85,7 +87,9 @@ func (r *restore) trustedPolicy() (*policy.Version, error) {
 	return newest.Newest(), nil
 }
 
-// findAuthor returns the role and the name of who has signed the backup. Its error says why nobody is known.
+// findAuthor returns the role and the name of the party that has signed the backup,
+// according to trusted, which may be nil. An error explains why the author cannot be
+// verified.
 func (r *restore) findAuthor(trusted *policy.Version) (string, error) {
 	party, _ := r.result.Party()
 	key := r.manifest.signedBy
@@ -110,7 +114,8 @@ func (r *restore) findAuthor(trusted *policy.Version) (string, error) {
 	if r.SignedBy != "" && r.SignedBy != name {
 		return "", fmt.Errorf("it is signed by %s, not by %s", author, r.SignedBy)
 	}
-	// Other operators hold such keys. They could put a backup of their own in the place of any other.
+	// Keys of the other roles belong to outside operators, who could substitute their own
+	// backup for any other. So the user must name the expected party.
 	if r.SignedBy == "" && party != setup.CoordinatorParty && party != setup.SignerParty {
 		return "", fmt.Errorf("it is signed by %s; if that is the machine that you restore, add --signed-by %s", author, name)
 	}

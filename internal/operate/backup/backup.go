@@ -41,19 +41,20 @@ const (
 // promisesName is the signer's file of promises.
 const promisesName = "promises.jsonl"
 
-// Options say what [Write] does.
+// Options configure [Write].
 type Options struct {
 	Dir string // of the installation, as in [setup.InitOptions]
-	// File is replaced if it is an earlier backup. If it is a directory, the backup gets a name
-	// with the time there, and only the newest Keep of those stay; zero keeps all.
+	// File is the path of the backup. An earlier backup at that path is replaced. If File
+	// is a directory, the backup gets a timestamped name in it, and only the newest Keep
+	// backups there stay; zero keeps all.
 	File string
 	Keep int
 	// Recipients are age public keys, and RecipientFiles contain one on each line.
 	Recipients, RecipientFiles []string
-	// MoveTo is what [Prepare] returned at another place. The installation must be stopped, and
-	// does not start again.
+	// MoveTo is the ticket that [Prepare] returned at the destination of a move. If it is
+	// set, the installation must be stopped, and is blocked from starting again.
 	MoveTo string
-	// Warn gets what is missing from the backup. It is required.
+	// Warn reports anything that is missing from the backup. It is required.
 	Warn func(format string, args ...any)
 }
 
@@ -62,7 +63,7 @@ type Written struct {
 	Record
 
 	Log     string `json:"log"`     // origin; empty on a machine without a coordinator
-	Entries int64  `json:"entries"` // the backup has at least so many of the log
+	Entries int64  `json:"entries"` // lower bound on the log entries in the backup
 	Bytes   int64  `json:"bytes"`
 	// Device is the address of an HSM whose keys are not in the backup.
 	Device string `json:"device,omitzero"`
@@ -70,7 +71,8 @@ type Written struct {
 	DeviceBackup time.Time `json:"device_backup,omitzero"`
 }
 
-// Write makes a backup. The file is complete, or is as it was before.
+// Write creates an encrypted backup of the installation in o.Dir. The file is replaced
+// atomically.
 func Write(ctx context.Context, o Options) (w Written, err error) {
 	b := &writer{Options: o, manifest: manifest{Schema: schema, Time: time.Now().UTC(), MoveTo: o.MoveTo}}
 	recipients, err := b.prepare()
@@ -105,7 +107,7 @@ func Write(ctx context.Context, o Options) (w Written, err error) {
 	return w, errors.Join(w.store(b.in.Data), b.target.prune(o.Keep))
 }
 
-// writer is a backup while it is written.
+// writer holds the state of one call of [Write].
 type writer struct {
 	Options
 
@@ -118,7 +120,8 @@ type writer struct {
 	device       hsmbackup.Stored // zero if the HSM has no intact backup
 }
 
-// prepare refuses bad options before anything changes.
+// prepare reads the installation's settings, validates the options, and returns the
+// recipients. It changes nothing on disk.
 func (b *writer) prepare() ([]age.Recipient, error) {
 	place, err := locate(b.Dir)
 	if err != nil {
@@ -146,8 +149,10 @@ func (b *writer) prepare() ([]age.Recipient, error) {
 	return b.recipients(place)
 }
 
-// blockForMove blocks an installation that moves, before anything is read: an interrupted command
-// must not leave both a backup that continues the log and an installation that does.
+// blockForMove blocks the installation if it is being moved. This happens before any data
+// is read: an interrupted command must not leave both a backup and an installation that can
+// continue the log. It fails if the installation is already blocked, unless the same move
+// is repeated.
 func (b *writer) blockForMove(ctx context.Context) error {
 	blocked := checkBlocked(b.in)
 	repeatsMove := b.MoveTo != "" && reason.MoveTicket(blocked) == b.MoveTo
@@ -163,6 +168,8 @@ func (b *writer) blockForMove(ctx context.Context) error {
 	return b.in.Block(movedReason(b.MoveTo, b.in.Place))
 }
 
+// encrypt writes the archive and its signature to file, encrypted to recipients. The
+// package comment explains the order of the steps.
 func (b *writer) encrypt(ctx context.Context, file io.Writer, recipients []age.Recipient) error {
 	encrypted, err := age.Encrypt(file, recipients...)
 	if err != nil {
@@ -215,7 +222,7 @@ func (b *writer) addDatabase(ctx context.Context, archive archiveWriter) (err er
 			return err
 		}
 	}
-	// After the dump, so that none of its policies is missing.
+	// Read the policies after the dump, so that they include all policies in it.
 	if b.policies, _, err = knownPolicies(ctx, b.in, b.database); err != nil {
 		return err
 	}
@@ -229,10 +236,11 @@ type area struct {
 	omit      func(path string) bool
 }
 
-// areas returns them in the order that the package comment explains.
+// areas returns the directories to back up, in the order that the package comment explains.
 func (b *writer) areas() []area {
 	moves := b.MoveTo != ""
-	// Only a private database is sure to be restored with the files, and so to be of their age.
+	// Only a private database is certain to be restored together with the files, and thus
+	// to match their age.
 	whole := b.in.PrivateDatabase()
 	list := []area{
 		{settingsArea, b.in.Public(""), omittedSetting},
@@ -255,14 +263,16 @@ func (b *writer) areas() []area {
 	return list
 }
 
-// omittedSetting reports whether a path below the directory of the settings is in no backup.
+// omittedSetting reports whether name, a path below the settings directory, is excluded
+// from backups.
 func omittedSetting(name string) bool {
 	return path.Base(name) == config.BlockFile ||
 		slices.ContainsFunc([]string{"state/", workDir + "/"}, func(dir string) bool { return strings.HasPrefix(name+"/", dir) })
 }
 
-// addArea follows no links: root reads here what the users of the services wrote. Files may vanish
-// meanwhile, and a process that runs elsewhere has no directory.
+// addArea adds the regular files below a.dir to the archive. It follows no symlinks,
+// because root reads here files that the services' users wrote. It ignores files that
+// vanish meanwhile, and a missing directory, whose service runs on another machine.
 func (b *writer) addArea(ctx context.Context, archive archiveWriter, a area) error {
 	root, err := box.OpenState(a.dir)
 	if err != nil {
@@ -290,7 +300,8 @@ func (b *writer) addArea(ctx context.Context, archive archiveWriter, a area) err
 		if err != nil {
 			return err
 		}
-		// Files are replaced in one step, or grow by lines, of which readers drop an incomplete last one.
+		// Copying a file that is in use is safe: files are replaced atomically or grow by
+		// lines, and readers drop an incomplete last line.
 		size := info.Size()
 		if a.name == signerArea && name == promisesName {
 			size = min(size, b.promisesSize)

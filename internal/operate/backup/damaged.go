@@ -18,9 +18,9 @@ import (
 // damagedSuffix ends the name under which a damaged private database is kept.
 const damagedSuffix = ".damaged"
 
-// findDamaged decides whether the restore replaces only the private database of an installation that
-// is at the place. It does so only for a database that does not start, because any other database may be
-// newer than the backup.
+// findDamaged sets r.replacesDatabase if the restore should replace only the private
+// database of the installation at place. That requires a database that does not start,
+// because a working database may be newer than the backup.
 func (r *restore) findDamaged(ctx context.Context, place setup.Place) error {
 	if r.DryRun || r.Database != "" {
 		return nil
@@ -40,7 +40,9 @@ func (r *restore) findDamaged(ctx context.Context, place setup.Place) error {
 	return err
 }
 
-// failsToStart tries the database once more, because the cause may have been a full disk.
+// failsToStart reports whether the private database has a recorded start failure and still
+// does not start. It tries again because the cause may have been temporary, such as a full
+// disk.
 func failsToStart(ctx context.Context, in setup.Existing) (bool, error) {
 	dir := in.Data.Database()
 	if box.StartFailure(dir) == "" {
@@ -81,7 +83,8 @@ func (r *restore) checkHasDump(here setup.Existing) error {
 	return failure.Advise(failure.Usagef("the backup contains no database"), "use a backup of the coordinator in %s; nothing was changed", here.Public(""))
 }
 
-// replacePrivate loads the backup's database in place of the damaged one, which it keeps.
+// replacePrivate renames the damaged private database, and loads the backup's database in
+// its place.
 func (r *restore) replacePrivate(ctx context.Context, in setup.Existing) error {
 	dir := in.Data.Database()
 	kept := dir + damagedSuffix + "-" + time.Now().UTC().Format(stampLayout)

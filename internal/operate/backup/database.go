@@ -15,8 +15,9 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// The statements here run on the schema of whichever version wrote the backup, before the
-// coordinator migrates it. So they use only what all versions have, and not package store.
+// The SQL statements in this file run on the schema of whichever version wrote the backup,
+// before the coordinator migrates it. So they use only tables and columns that all versions
+// have, and not package store.
 
 const databaseName = "reprosign"
 
@@ -26,7 +27,8 @@ CREATE ROLE reprosign_dashboard NOLOGIN;
 CREATE ROLE reprosign_coordinator NOLOGIN IN ROLE reprosign_dashboard;
 CREATE DATABASE ` + databaseName
 
-// afterLoad has the tasks of open releases sent again, because the bus no longer has them.
+// afterLoad marks the tasks of open releases for sending again, because the bus no longer
+// has them.
 const afterLoad = `
 UPDATE reprosign.releases SET announced_at = NULL WHERE state IN ('building', 'held');
 ANALYZE`
@@ -34,7 +36,7 @@ ANALYZE`
 // database is the coordinator's database. The zero value stands for a machine without a
 // coordinator, or with a private database that has never run.
 type database struct {
-	// run runs a client program of PostgreSQL with it.
+	// run runs a PostgreSQL client program that is connected to this database.
 	run     func(ctx context.Context, in io.Reader, out io.Writer, program string, args ...string) error
 	cluster *box.Cluster // nil unless it is private
 }
@@ -101,9 +103,10 @@ func (d database) close() error {
 	return d.cluster.Close()
 }
 
-// dump writes one snapshot, while others use the database. It leaves out the artifacts on their way
-// to publishers: they can be built again, and would add gigabytes to every backup. A separate
-// server may have more schemas, which are not ours.
+// dump writes a consistent snapshot to w, while others may use the database. It omits the
+// artifacts that await delivery to publishers: they can be built again, and would add
+// gigabytes to every backup. It dumps only reprosign's schemas, since a separate server may
+// have others.
 func (d database) dump(ctx context.Context, w io.Writer) error {
 	return d.run(ctx, nil, w, "pg_dump", "--format=custom", "--schema=reprosign", "--schema=public_face", "--exclude-table-data=reprosign.delivery_*")
 }
@@ -113,6 +116,8 @@ func (d database) load(ctx context.Context, dump io.Reader) error {
 	return d.run(ctx, dump, nil, "pg_restore", "--single-transaction", "--no-owner", "--no-tablespaces")
 }
 
+// query runs query with psql and returns one string per row. It returns no rows if d is the
+// zero value.
 func (d database) query(ctx context.Context, query string) ([]string, error) {
 	if d.isMissing() {
 		return nil, nil
@@ -176,7 +181,8 @@ func (d database) unsignedReleases(ctx context.Context) ([]string, error) {
 		WHERE r.state IN ('agreed', 'logged') ORDER BY r.decided_at`)
 }
 
-// loggedBodies returns which of these bodies the log has, by their hexadecimal digests.
+// loggedBodies returns the set of those digests in bodies that the log contains, in
+// hexadecimal.
 func (d database) loggedBodies(ctx context.Context, bodies []attest.Digest) (map[string]bool, error) {
 	list := make([]string, len(bodies))
 	for i, body := range bodies {

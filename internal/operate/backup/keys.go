@@ -25,7 +25,8 @@ const RecipientsFile = "backup-recipients.txt"
 // maxRecipients is the largest size of a file with recipients, in bytes.
 const maxRecipients = 1 << 20
 
-// recipients returns who can decrypt the backup.
+// recipients returns the age recipients that the backup is encrypted to. If o names none,
+// they come from [RecipientsFile].
 func (o Options) recipients(place setup.Place) ([]age.Recipient, error) {
 	texts := slices.Clone(o.Recipients)
 	files := o.RecipientFiles
@@ -81,7 +82,8 @@ func readIdentities(file string) ([]age.Identity, error) {
 	return identities, nil
 }
 
-// hasRecipients reports whether a file has public keys. It leaves a pipe unread.
+// hasRecipients reports whether file contains age public keys. It does not read a pipe, and
+// returns false for it.
 func hasRecipients(file string) bool {
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
 		return false
@@ -94,7 +96,7 @@ func hasRecipients(file string) bool {
 	return err == nil
 }
 
-// decrypt returns the archive in a backup, from its beginning.
+// decrypt rewinds file and returns a reader for the archive in it.
 func decrypt(file *os.File, identities []age.Identity) (io.Reader, error) {
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return nil, failure.Usagef("the backup is read twice, and must be a regular file: %w", err)

@@ -30,10 +30,11 @@ import (
 // witnessTimeout is how long a restore waits for one witness.
 const witnessTimeout = 10 * time.Second
 
-// Lost is what a restored installation is known to lack. More may be lost that nobody has shown.
+// Lost describes the data that a restored installation is known to lack. More may be lost
+// for which no witness or evidence was available.
 type Lost struct {
-	// Size is the size of the largest checkpoint of the ended log that SeenBy has. SeenBy is a witness
-	// or an evidence file. Size is zero if nobody has shown a checkpoint.
+	// Size is the tree size of the largest checkpoint of the ended log that was found, or
+	// zero. SeenBy names the witness or the evidence file that had it.
 	Size   int64  `json:"size,omitzero"`
 	SeenBy string `json:"seen_by,omitzero"`
 	// Evidence are files whose decisions are not in the restored log. An index is left out if other
@@ -45,7 +46,8 @@ type Lost struct {
 	Withdrawals []string `json:"-"`
 	// Unsigned are the ids of releases that were decided in the ended log, and now get no signature.
 	Unsigned []string `json:"unsigned,omitempty"`
-	// Titles say what each of Evidence and Unsigned is about, such as "hello 1.7".
+	// Titles maps each element of Evidence and Unsigned to its subject, such as "hello
+	// 1.7".
 	Titles map[string]string `json:"-"`
 	// CarriedOver counts the names and withdrawals with which the next log begins.
 	CarriedOver int `json:"-"`
@@ -60,8 +62,9 @@ func (l *Lost) recordCheckpoint(c translog.Checkpoint, by string) {
 	}
 }
 
-// recordEvidenceCheckpoint ignores a checkpoint of a log that had ended before these policies. An earlier restore
-// has reported that loss.
+// recordEvidenceCheckpoint records the checkpoint in decision if the log key of one of
+// policies has signed it. It ignores a checkpoint of a log that had ended before these
+// policies, because an earlier restore has reported that loss.
 func (l *Lost) recordEvidenceCheckpoint(decision *evidence.Sigstore, policies []*policy.Version, file string) {
 	for _, p := range policies {
 		if c, err := checkpointOf(decision, p); err == nil {
@@ -80,8 +83,9 @@ func checkExist(paths []string) error {
 	return nil
 }
 
-// findLost compares the database with what others have. Policies are the database's newest policy
-// and all later ones. They have several logs if the same backup was restored before.
+// findLost compares the database with the witnesses' checkpoints and with the evidence
+// files in o. policies are the database's newest policy and all later policies. They span
+// several logs if the same backup was restored before.
 func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db database, policies []*policy.Version) (lost Lost, err error) {
 	newest := policies[len(policies)-1]
 	for _, w := range newest.Witnesses.Keys {
@@ -147,8 +151,8 @@ func isReplacedIndex(file string, indexes map[string]attest.IndexDecision) bool 
 	return false
 }
 
-// carryOver leaves for the coordinator the lost names, withdrawals and revocations that this machine
-// can find. The coordinator begins the next log with them.
+// carryOver stores the lost names, withdrawals and revocations that this machine can find,
+// so that the coordinator begins the next log with them.
 func (o RestoreOptions) carryOver(ctx context.Context, r *Restored, db database, chain *policy.Chain) (err error) {
 	if r.Revocations, err = o.carryRevocations(r.Existing, fingerprintsIn(chain)); err != nil {
 		return err
@@ -177,8 +181,9 @@ func (o RestoreOptions) carryOver(ctx context.Context, r *Restored, db database,
 	return lostnames.AddLost(r.Public(""), lost)
 }
 
-// keepForSigner has this machine's signer obey what the evidence shows, whatever a coordinator logs.
-// The signer reports to the log what that lacks.
+// keepForSigner stores found in the state directory of this machine's signer, if there is
+// one. The signer then enforces these items whatever a coordinator logs, and reports those
+// that the log lacks.
 func keepForSigner(in setup.Existing, found attest.Lost) error {
 	if !osfile.Exists(in.Data.Signer) { // it runs elsewhere
 		return nil
@@ -212,8 +217,9 @@ func (o RestoreOptions) collectFromEvidence(files []string, chain *policy.Chain)
 	return found
 }
 
-// filterMissing returns the items that the database does not have. An index also lists the packages from
-// before the backup, and notices have all withdrawals.
+// filterMissing returns the items of found that the database does not have. found contains
+// more than was lost: an index also lists the packages from before the backup, and notices
+// have all withdrawals.
 func (d database) filterMissing(ctx context.Context, found attest.Lost) (attest.Lost, error) {
 	rows, err := d.query(ctx, `SELECT encode(digest, 'hex') FROM reprosign.withdrawals
 		UNION ALL SELECT suite || '/' || name FROM reprosign.names WHERE bound`)
@@ -246,7 +252,8 @@ func (o RestoreOptions) evidenceFiles() []string {
 	return slices.DeleteFunc(o.filesInEvidence(isEvidence), hasNone)
 }
 
-// filesInEvidence returns the files that were named, and the wanted files in the directories.
+// filesInEvidence returns the files that o.Evidence names directly, and the files below its
+// directories for which isWanted returns true.
 func (o RestoreOptions) filesInEvidence(isWanted func(file string) bool) (files []string) {
 	for _, top := range o.Evidence {
 		if info, err := os.Stat(top); err != nil || !info.IsDir() {
@@ -269,8 +276,8 @@ func isEvidence(file string) bool {
 	return strings.HasSuffix(file, ".evidence.json") || lostnames.IsServedEvidence(file) || lostnames.IsNotices(file)
 }
 
-// readDecision returns the decision in the evidence of a release, an index or an approval, and says
-// what it is about. Nothing is verified.
+// readDecision returns the decision in the evidence of a release, an index or an approval,
+// and a title for its subject. Nothing is verified.
 func readDecision(file string) (decision *evidence.Sigstore, title string, err error) {
 	data, err := userfile.ReadSaved(file, evidence.MaxBundle)
 	if err != nil {

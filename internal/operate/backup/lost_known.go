@@ -13,15 +13,16 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// knownLoss is what a restore that waits for the admins has learned. The call that finishes it
-// need not repeat --evidence, and still reports the same loss.
+// knownLoss stores the findings of a restore that waits for the admins' signatures. The
+// call that finishes the restore can then report the same loss without repeating
+// --evidence.
 type knownLoss struct {
 	Size     int64    `json:"size"` // as in [Lost]
 	SeenBy   string   `json:"seenBy"`
 	Evidence []string `json:"evidence"` // absolute paths
 }
 
-// readKnownLoss returns the zero value unless a restore is unfinished.
+// readKnownLoss returns the knownLoss of an unfinished restore at p, or the zero value.
 func readKnownLoss(p setup.Place) (known knownLoss, _ error) {
 	file := workFile(p, knownLossName)
 	data, err := os.ReadFile(file)
@@ -50,7 +51,8 @@ func storeKnownLoss(p setup.Place, lost Lost, evidence []string) error {
 	return durable.Replace(workFile(p, knownLossName), data, private)
 }
 
-// withEvidence returns the given paths, and the earlier ones that still exist.
+// withEvidence returns given, plus the paths in k.Evidence that still exist and are not
+// duplicates.
 func (k knownLoss) withEvidence(given []string) []string {
 	all := slices.Clone(given)
 	for _, path := range k.Evidence {
@@ -66,7 +68,8 @@ func (k knownLoss) withEvidence(given []string) []string {
 	return all
 }
 
-// addTo keeps the earlier checkpoint if nobody shows a larger one now.
+// addTo copies k's checkpoint into lost, unless lost already has one that is at least as
+// large.
 func (k knownLoss) addTo(lost *Lost) {
 	if k.Size > lost.Size {
 		lost.Size = k.Size

@@ -23,7 +23,8 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// The next policy, beside the settings, until enough admins have signed it.
+// The files, beside the settings, that hold the next policy until enough admins have signed
+// it.
 const (
 	unsignedDraft = "next-policy.yaml"
 	signedDraft   = "next-policy.json"
@@ -37,14 +38,15 @@ type NextLog struct {
 	policy.Policy
 
 	File string
-	// Missing says which signatures it lacks, and is empty if it is in force. The admins then sign
-	// File, with the policy in Previous before it, and store the result as Signed.
+	// Missing describes the signatures that the policy lacks, and is empty if it is in
+	// force. If it is not empty, the admins must sign File, whose predecessor is in the
+	// file Previous, and store the result as Signed.
 	Missing          string
 	Previous, Signed string
 }
 
-// checkAdminOptions adds the given policies to a chain, and checks that the given keys are of its
-// newest admins.
+// checkAdminOptions adds the policies in o.Trust to chain. It checks that o.Keys belong to
+// admins of the newest policy, and that the paths in o.Evidence exist.
 func (o RestoreOptions) checkAdminOptions(chain *policy.Chain) error {
 	if err := addTrust(chain, o.Trust); err != nil {
 		return err
@@ -64,8 +66,12 @@ func (o RestoreOptions) checkAdminOptions(chain *policy.Chain) error {
 	return checkExist(o.Evidence)
 }
 
-// beginNextLog gives a coordinator's machine the next log, and completes the result. server is empty,
-// or says as [RestoreOptions].Database where its separate database is now.
+// beginNextLog ends the log on a coordinator's machine, prepares the next log, and
+// completes r. It determines what was lost, carries that over, and signs the next policy.
+// If signatures are missing, the installation stays blocked.
+//
+// server is empty, or names the new location of a separate database, like
+// [RestoreOptions].Database.
 func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, server string) (err error) {
 	in := r.Existing
 	db, use, err := openRecovered(ctx, in, server)
@@ -122,7 +128,8 @@ func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, server st
 	return err
 }
 
-// examine adds to a result what the database has and is known to lack, and returns all known policies.
+// examine fills in r's policies, log size and known losses from db, and returns all known
+// policies.
 func (o RestoreOptions) examine(ctx context.Context, r *Restored, db database) (*policy.Chain, error) {
 	chain, stored, err := knownPolicies(ctx, r.Existing, db)
 	if err != nil {
@@ -140,12 +147,14 @@ func (o RestoreOptions) examine(ctx context.Context, r *Restored, db database) (
 			return nil, err
 		}
 	}
-	// After the witnesses have answered, because another coordinator may add entries.
+	// Read the size after querying the witnesses, because another coordinator may add
+	// entries meanwhile.
 	r.Entries, err = db.entries(ctx)
 	return chain, err
 }
 
-// signNextPolicy signs the next policy, and brings it into force if it has enough signatures.
+// signNextPolicy signs the next policy with the available admin keys, and brings it into
+// force if it has enough signatures.
 func (o RestoreOptions) signNextPolicy(ctx context.Context, in setup.Existing, chain *policy.Chain) (next NextLog, err error) {
 	before := policyedit.Draft{Policy: chain.Newest().Policy, Envelope: chain.Newest().Envelope}
 	draft, err := nextDraft(ctx, in.Place, chain.Newest())
@@ -181,8 +190,9 @@ func (o RestoreOptions) signNextPolicy(ctx context.Context, in setup.Existing, c
 	return next, commitNextLog(in, chain, before.Log.Origin)
 }
 
-// commitNextLog prepares the processes for the newest policy. The coordinator logs a pinned policy before
-// it signs a checkpoint, and no longer has the old key.
+// commitNextLog installs the new log key, pins the newest policy, and unblocks the
+// installation. ended is the origin of the old log. The coordinator logs a pinned policy
+// before it signs a checkpoint, and no longer has the old key.
 func commitNextLog(in setup.Existing, chain *policy.Chain, ended string) error {
 	key, err := os.ReadFile(workFile(in.Place, nextKeyName))
 	if err != nil {
@@ -204,8 +214,9 @@ func commitNextLog(in setup.Existing, chain *policy.Chain, ended string) error {
 	return release(in)
 }
 
-// nextDraft returns the policy that an earlier call has written and admins may have signed, or
-// else writes one.
+// nextDraft returns the draft of the next policy from an earlier call, which admins may
+// have signed since. If there is no usable draft, it generates a new log key and creates
+// one.
 func nextDraft(ctx context.Context, p setup.Place, before *policy.Version) (policyedit.Draft, error) {
 	if key, err := config.LoadKey(workFile(p, nextKeyName), "next"); err == nil {
 		for _, name := range []string{signedDraft, unsignedDraft} {
@@ -231,8 +242,9 @@ func nextDraft(ctx context.Context, p setup.Place, before *policy.Version) (poli
 	return result.Draft, err
 }
 
-// beginLog gives the next policy a log key, and a serial and an origin that no lost policy has.
-// Two policies with one serial would halt everybody who knows the lost one.
+// beginLog gives the policy next the log key key, and a serial and an origin that no lost
+// policy has. Two policies with the same serial would halt every party that knows the lost
+// policy.
 func beginLog(next *policy.Policy, key crypto.PublicKey) error {
 	stamp, err := strconv.ParseUint(next.Issued.Time().UTC().Format(stampLayout), 10, 64)
 	if err != nil {
@@ -244,14 +256,15 @@ func beginLog(next *policy.Policy, key crypto.PublicKey) error {
 	return err
 }
 
-// loadKeys returns the keys that sign the policy of the next log, and says whose they are.
+// loadKeys returns the admin keys that sign the policy of the next log, and reports their
+// owners through o.Note.
 func (o RestoreOptions) loadKeys(p setup.Place, before policyedit.Draft) ([]attest.SigningKey, error) {
 	return before.LoadKeys(slices.Concat(adminKeys(p, before.Admins), o.Keys), &before, o.Note)
 }
 
 // adminKeys returns the files of the installation that have the key of one of these admins.
 func adminKeys(p setup.Place, admins policy.Admins) []string {
-	entries, _ := os.ReadDir(p.Private("admin", "")) // the manual says to move it away
+	entries, _ := os.ReadDir(p.Private("admin", "")) // it may be missing: the manual advises moving it away
 	var files []string
 	for _, e := range entries {
 		file := p.Private("admin", e.Name())

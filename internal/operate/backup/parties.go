@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// The signer's copy of the log, and what belongs to it.
+// The files of the signer's copy of the log.
 const (
 	ledgerName = "log.jsonl"
 	forkedName = "forked.txt"
@@ -24,8 +24,9 @@ var ledgerFiles = []string{ledgerName, "awaited.json", forkedName}
 // endedSuffix marks files about an ended log that are kept only as evidence.
 const endedSuffix = ".ended"
 
-// endLedger has the signer beside a coordinator read the next log from its first entry. Its copy of
-// the ended log tells it which names and promises belong to lost decisions.
+// endLedger renames the signer's copy of the log with this origin, so that the signer
+// beside a coordinator reads the next log from its first entry. The signer uses the renamed
+// copy to find the names and promises that belong to lost decisions.
 func endLedger(in setup.Existing, origin string) error {
 	for _, name := range ledgerFiles {
 		ended := name + endedSuffix
@@ -45,7 +46,8 @@ func renameSignerFile(in setup.Existing, from, to string) error {
 
 const onlyForSigners = "--evidence, and --trust with --in-place, are for the machine of a coordinator or a signer"
 
-// checkWithoutCoordinator refuses options that would have no effect on such a machine.
+// checkWithoutCoordinator validates o for a machine without a coordinator, and rejects
+// options that would have no effect there.
 func (o RestoreOptions) checkWithoutCoordinator(in setup.Existing) error {
 	if o.Database != "" || len(o.Keys) > 0 {
 		return failure.Usagef("--database and --key are for a coordinator's machine")
@@ -95,9 +97,9 @@ func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) error {
 	return release(in)
 }
 
-// updateSigner leaves for the machine's signer what was lost, and confirms the next log in the trust
-// files, if there is one. The signer's copy of the log stays, so that a second call lets no
-// coordinator hide entries.
+// updateSigner stores the lost names, withdrawals and revocations for this machine's
+// signer. If the trust files begin a next log, it confirms that log. It keeps the signer's
+// copy of the log, so that a second call does not let a coordinator hide entries.
 func (o RestoreOptions) updateSigner(r *Restored) (err error) {
 	in := r.Existing
 	if !in.RunsSigner() {
@@ -126,7 +128,8 @@ func (o RestoreOptions) updateSigner(r *Restored) (err error) {
 	if r.Revocations, err = o.carryRevocations(in, fingerprintsIn(chain)); err != nil {
 		return err
 	}
-	// Only the database shows which of them are lost. The others are taken anyway.
+	// Keep all names, because only the database shows which are lost. The others are
+	// already reserved anyway.
 	if err := keepForSigner(in, o.collectFromEvidence(o.evidenceFiles(), chain)); err != nil {
 		return err
 	}

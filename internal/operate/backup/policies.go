@@ -61,7 +61,8 @@ func withPinned(in setup.Existing, stored []*attest.Envelope) (*policy.Chain, er
 	return chain, nil
 }
 
-// chainOf returns the last of some policies, with those before it that it names by digest.
+// chainOf returns the chain that ends in the last of policies, and includes the earlier
+// policies that are linked to it by digest.
 func chainOf(policies []*attest.Envelope) (*policy.Chain, error) {
 	if len(policies) == 0 || slices.Contains(policies, nil) {
 		return nil, errors.New("the policies are missing")
@@ -73,8 +74,9 @@ func chainOf(policies []*attest.Envelope) (*policy.Chain, error) {
 	return trust.Chain()
 }
 
-// addTrust adds the policies in trust files that were issued after the backup. None may be missing
-// between them: the log must contain each policy that a later one names.
+// addTrust adds to chain the policies in files that were issued after the backup. They must
+// form an unbroken sequence, because the log must contain each policy that a later policy
+// names.
 func addTrust(chain *policy.Chain, files []string) error {
 	var given []*policy.Version
 	for _, file := range files {
