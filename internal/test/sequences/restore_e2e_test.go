@@ -68,7 +68,7 @@ func (in *installation) restore(signersSurvive bool) {
 
 	for _, machine := range []*signerMachine{in.signers[1], in.signers[2]} {
 		if signersSurvive {
-			in.tellSigner(machine, pinned)
+			in.restoreSigner(machine, pinned)
 		} else {
 			in.setUpSigner(machine)
 			in.startSigner(machine)
@@ -77,8 +77,8 @@ func (in *installation) restore(signersSurvive bool) {
 	harness.Settle(in.t, in.DSN)
 }
 
-// tellSigner starts a signer in the next log, and waits until it has reported what the restore has lost.
-func (in *installation) tellSigner(m *signerMachine, pinned string) {
+// restoreSigner starts a signer in the next log, and waits until it has reported what the restore has lost.
+func (in *installation) restoreSigner(m *signerMachine, pinned string) {
 	o := in.restoreOptions(m.dir)
 	o.Trust = []string{pinned}
 	_, err := backup.RestoreInPlace(in.t.Context(), o)

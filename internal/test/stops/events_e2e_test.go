@@ -21,52 +21,52 @@ import (
 // event is something that happens while a request is on its way.
 type event struct {
 	name   string
-	happen func(s *scene, j *job)
+	happen func(s *fixture, j *job)
 	// lasts says that the same thing cannot simply be requested again afterwards.
 	lasts bool
 }
 
 func events() []event {
 	all := []event{
-		{"withdrawn", func(s *scene, j *job) { s.withdraw(j.sha256) }, true},
+		{"withdrawn", func(s *fixture, j *job) { s.withdraw(j.sha256) }, true},
 		{"tag withdrawn", withdrawTag, false},
-		inPolicy("tag key removed", func(_ *scene, p *policy.Policy) { p.Suites[0].Tags[0].Keys = p.Suites[0].Tags[0].Keys[1:] }),
+		inPolicy("tag key removed", func(_ *fixture, p *policy.Policy) { p.Suites[0].Tags[0].Keys = p.Suites[0].Tags[0].Keys[1:] }),
 	}
 	for _, r := range roles() {
-		all = append(all, inPolicy(r.name+" stolen", func(s *scene, p *policy.Policy) {
+		all = append(all, inPolicy(r.name+" stolen", func(s *fixture, p *policy.Policy) {
 			for _, key := range r.replace(s, p) {
 				p.Stolen = append(p.Stolen, policy.Stolen{Key: key})
 			}
 		}))
 	}
 	for _, r := range roles() {
-		all = append(all, inPolicy(r.name+" removed", func(s *scene, p *policy.Policy) { r.replace(s, p) }))
+		all = append(all, inPolicy(r.name+" removed", func(s *fixture, p *policy.Policy) { r.replace(s, p) }))
 	}
 	return append(all,
-		atSigner("certificate revoked", func(s *scene, c *signer.Certificate) {
+		atSigner("certificate revoked", func(s *fixture, c *signer.Certificate) {
 			s.AppendRevocation(s.t, c.Certificate, evidencetest.Revoke(s.t, c.Certificate, c.Key.(device).private))
 		}),
-		atSigner("revocation not yet logged", func(_ *scene, c *signer.Certificate) { c.Revoked = true }),
-		atSigner("certificate expired", func(s *scene, c *signer.Certificate) {
+		atSigner("revocation not yet logged", func(_ *fixture, c *signer.Certificate) { c.Revoked = true }),
+		atSigner("certificate expired", func(s *fixture, c *signer.Certificate) {
 			s.clock += 10
 			c.Certificate = recertify(c, c.Certificate.KeyCreated(), s.clock.Time())
 		}),
-		atSigner("certificate not yet valid", func(s *scene, c *signer.Certificate) {
+		atSigner("certificate not yet valid", func(s *fixture, c *signer.Certificate) {
 			c.Certificate = recertify(c, (s.clock + 1800).Time(), (s.clock + day).Time())
 		}),
-		inPolicy("certificate removed", func(s *scene, p *policy.Policy) {
+		inPolicy("certificate removed", func(s *fixture, p *policy.Policy) {
 			old, suite := s.certificate(), &p.Suites[0]
 			rotate(s, p)
 			suite.SecureBoot = slices.DeleteFunc(suite.SecureBoot, func(c string) bool { return c == old })
 			suite.Certificates = slices.DeleteFunc(suite.Certificates, func(c policy.Certificate) bool { return c.Fingerprint == old })
 		}),
 		inPolicy("certificate rotated", rotate),
-		inPolicy("policy renewed", func(_ *scene, p *policy.Policy) { p.Expires += day }),
-		event{"policy expired", func(s *scene, _ *job) {
+		inPolicy("policy renewed", func(_ *fixture, p *policy.Policy) { p.Expires += day }),
+		event{"policy expired", func(s *fixture, _ *job) {
 			s.clock = s.Policy.Expires
 			s.Log.Now = s.clock
 		}, true},
-		inPolicy("restore", func(s *scene, p *policy.Policy) {
+		inPolicy("restore", func(s *fixture, p *policy.Policy) {
 			p.Log.Origin = "restored." + p.Log.Origin
 			s.Log.Key = evidencetest.Ed25519Key(s.t, "log", p.Log.Origin)
 			p.Log.Key = s.Log.Key.VerifierKey
@@ -74,13 +74,13 @@ func events() []event {
 	)
 }
 
-func inPolicy(name string, change func(*scene, *policy.Policy)) event {
-	return event{name: name, happen: func(s *scene, _ *job) { s.next(func(p *policy.Policy) { change(s, p) }) }}
+func inPolicy(name string, change func(*fixture, *policy.Policy)) event {
+	return event{name: name, happen: func(s *fixture, _ *job) { s.changePolicy(func(p *policy.Policy) { change(s, p) }) }}
 }
 
 // atSigner changes an OpenPGP certificate. One for Secure Boot has no revocation, and firmware ignores its dates.
-func atSigner(name string, change func(*scene, *signer.Certificate)) event {
-	return event{name: name, lasts: true, happen: func(s *scene, _ *job) {
+func atSigner(name string, change func(*fixture, *signer.Certificate)) event {
+	return event{name: name, lasts: true, happen: func(s *fixture, _ *job) {
 		if c, held := s.held[s.certificate()]; held {
 			change(s, c)
 		}
@@ -105,14 +105,14 @@ func recertify(c *signer.Certificate, from, until time.Time) *openpgp.Certificat
 	}
 }
 
-func (s *scene) withdraw(sha256 attest.Digest) {
+func (s *fixture) withdraw(sha256 attest.Digest) {
 	s.LogWithdrawal(s.t, s.Admins[0], attest.Withdrawal{Role: attest.RoleAdmin, File: sha256})
 }
 
-func withdrawTag(s *scene, _ *job) { s.withdraw(cmp.Or(s.tag, s.NewApprovedTag()).Approval.SHA256) }
+func withdrawTag(s *fixture, _ *job) { s.withdraw(cmp.Or(s.tag, s.NewApprovedTag()).Approval.SHA256) }
 
 // rotate adds the next certificate behind the one that signs.
-func rotate(s *scene, p *policy.Policy) {
+func rotate(s *fixture, p *policy.Policy) {
 	suite := &p.Suites[0]
 	i := slices.IndexFunc(suite.Certificates, func(c policy.Certificate) bool { return c.Fingerprint == s.certificate() })
 	if i < 0 {
@@ -128,42 +128,44 @@ func rotate(s *scene, p *policy.Policy) {
 // role is a party whose keys can be replaced. replace returns the old ones.
 type role struct {
 	name    string
-	replace func(s *scene, p *policy.Policy) []attest.VerifierKey
+	replace func(s *fixture, p *policy.Policy) []attest.VerifierKey
 }
 
 func roles() []role {
 	return []role{
-		{"needed rebuilder", func(s *scene, p *policy.Policy) []attest.VerifierKey {
+		{"needed rebuilder", func(s *fixture, p *policy.Policy) []attest.VerifierKey {
 			return append(s.replace(&s.Rebuilders[0], &p.Rebuilders[0].Key), s.replace(&s.Rebuilders[1], &p.Rebuilders[1].Key)...)
 		}},
-		{"spare rebuilder", func(s *scene, p *policy.Policy) []attest.VerifierKey {
+		{"spare rebuilder", func(s *fixture, p *policy.Policy) []attest.VerifierKey {
 			return s.replace(&s.Rebuilders[0], &p.Rebuilders[0].Key)
 		}},
-		{"publisher", func(s *scene, p *policy.Policy) []attest.VerifierKey {
+		{"publisher", func(s *fixture, p *policy.Policy) []attest.VerifierKey {
 			return s.replace(&s.Publisher, &p.Publishers[0].Key)
 		}},
-		{"coordinator", func(s *scene, p *policy.Policy) []attest.VerifierKey {
+		{"coordinator", func(s *fixture, p *policy.Policy) []attest.VerifierKey {
 			return s.replace(&s.Coordinator, &p.Coordinators[0].Key)
 		}},
-		{"signer", func(s *scene, p *policy.Policy) []attest.VerifierKey { return s.replace(&s.Signer, &p.Signers[0].Key) }},
-		{"log key", func(s *scene, p *policy.Policy) []attest.VerifierKey { return s.replace(&s.Log.Key, &p.Log.Key) }},
-		{"witness", func(s *scene, p *policy.Policy) []attest.VerifierKey {
+		{"signer", func(s *fixture, p *policy.Policy) []attest.VerifierKey {
+			return s.replace(&s.Signer, &p.Signers[0].Key)
+		}},
+		{"log key", func(s *fixture, p *policy.Policy) []attest.VerifierKey { return s.replace(&s.Log.Key, &p.Log.Key) }},
+		{"witness", func(s *fixture, p *policy.Policy) []attest.VerifierKey {
 			old := p.Witnesses.Keys[0].Key
 			s.Log.Witnesses = []attest.SigningKey{evidencetest.WitnessKey(s.t, "next"), s.Witnesses[1]}
 			p.Witnesses = evidencetest.WitnessesOf(s.Log.Witnesses...)
 			return []attest.VerifierKey{old}
 		}},
-		{"approver", func(s *scene, p *policy.Policy) []attest.VerifierKey {
+		{"approver", func(s *fixture, p *policy.Policy) []attest.VerifierKey {
 			return s.replace(&s.Approvers[0], &p.Approvers[0])
 		}},
-		{"admin", func(s *scene, p *policy.Policy) []attest.VerifierKey {
+		{"admin", func(s *fixture, p *policy.Policy) []attest.VerifierKey {
 			return s.replace(&s.Admins[0], &p.Admins.Keys[0])
 		}},
 	}
 }
 
 // replace gives a party another key under the same name.
-func (s *scene) replace(private *attest.SigningKey, public *attest.VerifierKey) []attest.VerifierKey {
+func (s *fixture) replace(private *attest.SigningKey, public *attest.VerifierKey) []attest.VerifierKey {
 	old, create := *public, evidencetest.Ed25519Key
 	if old.Algorithm() == attest.ECDSAP256 {
 		create = evidencetest.P256Key

@@ -36,7 +36,7 @@ type kind struct {
 	derived attest.Derivation
 	format  policy.IndexFormat
 	// request makes a request under the policy in force. Round 1 is for the same thing after an event.
-	request func(s *scene, round int) *job
+	request func(s *fixture, round int) *job
 }
 
 // job is a request on its way to a signature.
@@ -74,7 +74,7 @@ func kinds(t *testing.T) []kind {
 }
 
 // release is built from a tag that was signed by approval. The second round has the same files from another commit.
-func release(s *scene, round int) *job {
+func release(s *fixture, round int) *job {
 	from := evidencetest.Git()
 	from.Tag = evidencetest.TagName
 	from.Commit = strings.Repeat(strconv.Itoa(round+1), 40)
@@ -102,14 +102,14 @@ func release(s *scene, round int) *job {
 		sign: func(signer bus.Signer, d evidence.Logged) bus.SignReply {
 			return signer.Sign(s.t.Context(), bus.SignRequest{
 				Decision: d.Envelope, Opening: r.Opening, Request: r.Request, Claim: r.Claim, Votes: r.Votes, Artifacts: r.Artifacts, States: r.States,
-				Certificate: certificate, Only: []string{name}, Proof: shown(d.Proof), OpeningProof: shown(opened),
+				Certificate: certificate, Only: []string{name}, Proof: busProof(d.Proof), OpeningProof: busProof(opened),
 			})
 		},
 		evidence: func(policies []*attest.Envelope, d evidence.Logged, signed bus.SignReply) []byte {
 			p := evidence.Parts{Policies: policies, Request: r.Request, Opening: r.Opening, OpeningProof: opened, Claim: r.Claim, Votes: r.Votes, Artifacts: r.Artifacts, Decision: d}
 			for _, signature := range signed.Signatures {
 				p.Signatures = []evidence.Signature{{Artifact: name, Certificate: certificate, Kind: attest.SignatureKindOf(certificate), Signature: signature}}
-				p.Earlier = s.named(signature, d.Proof.Index)
+				p.Earlier = s.namedDecision(signature, d.Proof.Index)
 				if !attest.IsX509(certificate) {
 					p.Certificates = []*openpgp.Certificate{testkit.Must(openpgp.ParseCertificate(signed.Certificate))}
 				}
@@ -119,8 +119,8 @@ func release(s *scene, round int) *job {
 	}
 }
 
-// named returns the decision that a signature names, if it is before an entry.
-func (s *scene) named(signature []byte, before int64) []evidence.Logged {
+// namedDecision returns the decision that a signature names, if it is before an entry.
+func (s *fixture) namedDecision(signature []byte, before int64) []evidence.Logged {
 	for _, e := range s.Log.Entries[:before] {
 		if bytes.Contains(signature, []byte(e.Envelope.Digest().String())) {
 			return []evidence.Logged{{Envelope: e.Envelope, Proof: s.Log.Prove(s.t, e.Index)}}
@@ -129,7 +129,7 @@ func (s *scene) named(signature []byte, before int64) []evidence.Logged {
 	return nil
 }
 
-func shown(p translog.Proof) bus.LogProof {
+func busProof(p translog.Proof) bus.LogProof {
 	out := bus.LogProof{Index: p.Index, Checkpoint: p.Checkpoint}
 	for _, h := range p.Hashes {
 		out.Hashes = append(out.Hashes, attest.Digest(h))
@@ -138,7 +138,7 @@ func shown(p translog.Proof) bus.LogProof {
 }
 
 // index lists one package, which the admins have exempted.
-func index(s *scene, round int) *job {
+func index(s *fixture, round int) *job {
 	p := evidencetest.Package{Name: "old", Version: "1-1", Content: "not rebuilt"}
 	if s.kind.format == policy.IndexRPM {
 		p.Content = string(repotest.SignAsOther(s.t, rpmtest.Pack(rpmtest.Package{Name: p.Name, Version: p.Version})))
@@ -182,7 +182,7 @@ func index(s *scene, round int) *job {
 }
 
 // writeIndex returns an index of one package, and the other files that the signer reads.
-func writeIndex(s *scene, at attest.Time, p evidencetest.Package) ([]byte, map[string][]byte) {
+func writeIndex(s *fixture, at attest.Time, p evidencetest.Package) ([]byte, map[string][]byte) {
 	if s.kind.format == policy.IndexRPM {
 		return repotest.NewIndex(at.Time(), []byte(p.Content)).Files()
 	}
@@ -206,8 +206,8 @@ func database(t *testing.T, at attest.Time, p evidencetest.Package) []byte {
 }
 
 // approval has two of three approvers. The second round has other bytes.
-func approval(k attest.ApprovedKind) func(*scene, int) *job {
-	return func(s *scene, round int) *job {
+func approval(k attest.ApprovedKind) func(*fixture, int) *job {
+	return func(s *fixture, round int) *job {
 		x := s.NewApprovedTag()
 		var state attest.State
 		var err error

@@ -27,9 +27,9 @@ import (
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
-// scene is an installation with a real signer, verifier and monitor. The test is its coordinator,
+// fixture is an installation with a real signer, verifier and monitor. The test is its coordinator,
 // and asks for whatever it can.
-type scene struct {
+type fixture struct {
 	*evidencetest.World
 
 	t      *testing.T
@@ -37,20 +37,20 @@ type scene struct {
 	served *monitortest.Log
 	clock  attest.Time
 
-	policies []*attest.Envelope
-	records  []int64                        // the entry of each policy
-	held     map[string]*signer.Certificate // by fingerprint
-	files    map[attest.Digest][]byte       // of repositories
-	tag      *evidencetest.Approved         // that releases are built from
-	state    string                         // the signer's promises
-	asked    atomic.Int64                   // signatures that the device has made
+	policies   []*attest.Envelope
+	records    []int64                        // the entry of each policy
+	held       map[string]*signer.Certificate // by fingerprint
+	files      map[attest.Digest][]byte       // of repositories
+	tag        *evidencetest.Approved         // that releases are built from
+	state      string                         // the signer's promises
+	signatures atomic.Int64                   // signatures that the device has made
 }
 
 const day = 24 * 60 * 60
 
-func newScene(t *testing.T, k kind) *scene {
+func newFixture(t *testing.T, k kind) *fixture {
 	t.Helper()
-	s := &scene{t: t, kind: k, clock: evidencetest.Opened + 300, state: t.TempDir(), held: map[string]*signer.Certificate{}, files: map[attest.Digest][]byte{}}
+	s := &fixture{t: t, kind: k, clock: evidencetest.Opened + 300, state: t.TempDir(), held: map[string]*signer.Certificate{}, files: map[attest.Digest][]byte{}}
 	git := evidencetest.FromGit(evidencetest.TagRule(evidencetest.Source, "ann", "bob"))
 	s.World = evidencetest.New(t, evidencetest.Options{
 		Witnesses: 2, Artifacts: 1, Approvals: true, Derived: k.derived != "", Index: k.format,
@@ -63,7 +63,7 @@ func newScene(t *testing.T, k kind) *scene {
 	})
 	for _, holder := range []string{evidencetest.Suite, evidencetest.IndexName, evidencetest.ApprovedHolder, evidencetest.NextHolder} {
 		c := s.Certify(t, holder)
-		s.held[c.Fingerprint()] = &signer.Certificate{Certificate: c, Key: device{evidencetest.Ed25519("openpgp " + holder), &s.asked}}
+		s.held[c.Fingerprint()] = &signer.Certificate{Certificate: c, Key: device{evidencetest.Ed25519("openpgp " + holder), &s.signatures}}
 	}
 	s.served = monitortest.New(t, s.World)
 	s.Log.Now = s.clock
@@ -72,13 +72,13 @@ func newScene(t *testing.T, k kind) *scene {
 }
 
 // record logs the world's policy.
-func (s *scene) record() {
+func (s *fixture) record() {
 	s.policies = append(s.policies, s.Envelope)
 	s.records = append(s.records, s.Log.Record(s.t, attest.RecordPolicy, s.Coordinator, s.Envelope))
 }
 
-// next puts the next policy in force. The change may give the world new keys.
-func (s *scene) next(change func(p *policy.Policy)) {
+// changePolicy puts the next policy in force. The change may give the world new keys.
+func (s *fixture) changePolicy(change func(p *policy.Policy)) {
 	p, admins := testkit.Must(policy.Parse(s.Envelope.Payload)), slices.Clone(s.Admins)
 	p.Serial++
 	p.Previous = s.Version.Digest
@@ -94,7 +94,7 @@ func (s *scene) next(change func(p *policy.Policy)) {
 }
 
 // certificate returns the fingerprint of the first certificate that signs the scene's kind.
-func (s *scene) certificate() string {
+func (s *fixture) certificate() string {
 	suite := &s.Policy.Suites[0]
 	if s.kind.derived == attest.DeriveAuthenticode {
 		return suite.SecureBoot[0]
@@ -103,20 +103,20 @@ func (s *scene) certificate() string {
 }
 
 type device struct {
-	private ed25519.PrivateKey
-	asked   *atomic.Int64
+	private    ed25519.PrivateKey
+	signatures *atomic.Int64
 }
 
 func (d device) Public() crypto.PublicKey { return d.private.Public() }
 
 func (d device) Sign(_ context.Context, digest []byte) ([]byte, error) {
-	d.asked.Add(1)
+	d.signatures.Add(1)
 	return ed25519.Sign(d.private, digest), nil
 }
 
-// ask starts a signer with the promises in a directory and the keys of now, for one request. A refusal
+// callSigner starts a signer with the promises in a directory and the keys of now, for one request. A refusal
 // must not have reached the device.
-func (s *scene) ask(state string, request func(bus.Signer) bus.SignReply) bus.SignReply {
+func (s *fixture) callSigner(state string, request func(bus.Signer) bus.SignReply) bus.SignReply {
 	trust := testkit.Must(policy.Pin(s.policies[0]))
 	memory := testkit.Must(ledger.Open(ledger.Config{Directory: s.t.TempDir(), Trust: trust, Reader: s}))
 	defer memory.Close()
@@ -126,8 +126,8 @@ func (s *scene) ask(state string, request func(bus.Signer) bus.SignReply) bus.Si
 	for _, c := range s.held {
 		testkit.Check(s.t, service.Hold(*c))
 	}
-	counts := []*atomic.Int64{&s.asked}
-	s.asked.Store(0)
+	counts := []*atomic.Int64{&s.signatures}
+	s.signatures.Store(0)
 	for number := range 2 {
 		c, key := evidencetest.SecureBoot(s.t, number)
 		testkit.Check(s.t, service.HoldSecureBoot(c, key))
@@ -145,34 +145,34 @@ func (s *scene) ask(state string, request func(bus.Signer) bus.SignReply) bus.Si
 
 // Read, Policies and Piece serve the signer, and Get and String the monitor.
 
-func (s *scene) Read(_ context.Context, from int64, _ time.Duration) ([]byte, []translog.Entry, error) {
+func (s *fixture) Read(_ context.Context, from int64, _ time.Duration) ([]byte, []translog.Entry, error) {
 	return s.Log.Checkpoint(s.t), s.Log.Entries[from:], nil
 }
 
-func (s *scene) Policies(context.Context) ([]*attest.Envelope, error) { return s.policies, nil }
+func (s *fixture) Policies(context.Context) ([]*attest.Envelope, error) { return s.policies, nil }
 
-func (s *scene) Piece(_ context.Context, p bus.PieceOf) ([]byte, error) {
+func (s *fixture) Piece(_ context.Context, p bus.PieceOf) ([]byte, error) {
 	return s.files[p.File.SHA256], nil
 }
 
 // VotesOf is never called, because the index lists only an exempted package.
-func (s *scene) VotesOf(context.Context, []int64) ([]bus.DecidedVotes, error) { return nil, nil }
+func (s *fixture) VotesOf(context.Context, []int64) ([]bus.DecidedVotes, error) { return nil, nil }
 
-func (s *scene) Get(_ context.Context, path string, _ int64) ([]byte, error) {
+func (s *fixture) Get(_ context.Context, path string, _ int64) ([]byte, error) {
 	if data := s.served.File(path); data != nil {
 		return data, nil
 	}
 	return nil, monitor.ErrMissing
 }
 
-func (s *scene) String() string { return evidencetest.Origin }
+func (s *fixture) String() string { return evidencetest.Origin }
 
-func (s *scene) trust() evidence.Trust {
+func (s *fixture) trust() evidence.Trust {
 	return evidence.Trust{Policy: s.Envelope, History: s.policies[:len(s.policies)-1]}
 }
 
 // verify returns the verdict with the newest trust file, after reprosign evidence update if that is required.
-func (s *scene) verify(data []byte) string {
+func (s *fixture) verify(data []byte) string {
 	f := testkit.Must(evidencefile.Parse(data))
 	err := f.VerifyInTime(s.trust())
 	if errors.Is(err, evidence.ErrNeedsProof) {
@@ -190,8 +190,8 @@ func (s *scene) verify(data []byte) string {
 	return "valid"
 }
 
-// watch returns whether a monitor raises an alarm about the log.
-func (s *scene) watch() string {
+// runMonitor returns whether a monitor raises an alarm about the log.
+func (s *fixture) runMonitor() string {
 	s.served.Publish(s.t)
 	report, err := monitor.Verify(s.t.Context(), monitor.NewLog(s), s.trust(), monitor.VerifyOptions{Now: s.clock.Time})
 	if err != nil && report.Broken == 0 {

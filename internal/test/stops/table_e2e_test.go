@@ -21,7 +21,7 @@ import (
 // moments are the columns of the table.
 var moments = []struct {
 	name string
-	play func(s *scene, j *job, happen func()) (signer, verifier string)
+	play func(s *fixture, j *job, happen func()) (signer, verifier string)
 }{
 	{"Before the decision", beforeTheDecision}, {"Before the signature", beforeTheSignature}, {"After it", afterTheSignature},
 }
@@ -37,10 +37,10 @@ func TestE2EEveryEventStopsWhatTheThreatModelSays(t *testing.T) {
 				var got []string
 				for _, m := range moments {
 					t.Log(m.name)
-					s := newScene(t, k)
+					s := newFixture(t, k)
 					j := k.request(s, 0)
 					signer, verifier := m.play(s, j, func() { e.happen(s, j) })
-					got = append(got, signer+", "+verifier+", "+s.watch())
+					got = append(got, signer+", "+verifier+", "+s.runMonitor())
 					if !e.lasts && signer != signs {
 						s.requestAgain()
 					}
@@ -116,18 +116,18 @@ func word(reply bus.SignReply) string {
 type progress struct {
 	*job
 
-	s        *scene
+	s        *fixture
 	policies []*attest.Envelope // up to the decision's policy
 	key      attest.VerifierKey // of the signer that was asked last
 	decision evidence.Logged
 }
 
-func (s *scene) begin(j *job) *progress { return &progress{job: j, s: s} }
+func (s *fixture) begin(j *job) *progress { return &progress{job: j, s: s} }
 
 func (p *progress) askDecision() bus.SignReply {
 	p.policies = p.s.policies
 	p.key = p.s.Signer.VerifierKey
-	return p.s.ask(p.s.state, p.decide)
+	return p.s.callSigner(p.s.state, p.decide)
 }
 
 // logDecision has the decision's checkpoint signed and cosigned as by a log, which may be an earlier one.
@@ -146,7 +146,7 @@ func (p *progress) logDecision(reply bus.SignReply, as evidencetest.Log) {
 
 func (p *progress) askSignature(state string) bus.SignReply {
 	p.key = p.s.Signer.VerifierKey
-	return p.s.ask(state, func(signer bus.Signer) bus.SignReply { return p.sign(signer, p.decision) })
+	return p.s.callSigner(state, func(signer bus.Signer) bus.SignReply { return p.sign(signer, p.decision) })
 }
 
 // logSignature returns the evidence.
@@ -162,7 +162,7 @@ func (p *progress) logSignature(reply bus.SignReply) []byte {
 
 // beforeTheDecision logs a refused decision all the same, from a signer that missed the event. The
 // other signer must not sign on it.
-func beforeTheDecision(s *scene, j *job, happen func()) (signer, verifier string) {
+func beforeTheDecision(s *fixture, j *job, happen func()) (signer, verifier string) {
 	missed, log := s.begin(j), *s.Log
 	early := missed.askDecision()
 	happen()
@@ -184,7 +184,7 @@ func beforeTheDecision(s *scene, j *job, happen func()) (signer, verifier string
 }
 
 // beforeTheSignature logs the signature of a signer that missed the event, whatever the other one does.
-func beforeTheSignature(s *scene, j *job, happen func()) (signer, verifier string) {
+func beforeTheSignature(s *fixture, j *job, happen func()) (signer, verifier string) {
 	p := s.begin(j)
 	p.logDecision(p.askDecision(), *s.Log)
 	missed := *p
@@ -195,7 +195,7 @@ func beforeTheSignature(s *scene, j *job, happen func()) (signer, verifier strin
 }
 
 // afterTheSignature asks for the same signature again.
-func afterTheSignature(s *scene, j *job, happen func()) (signer, verifier string) {
+func afterTheSignature(s *fixture, j *job, happen func()) (signer, verifier string) {
 	p := s.begin(j)
 	p.logDecision(p.askDecision(), *s.Log)
 	first := p.askSignature(s.state)
@@ -209,7 +209,7 @@ func afterTheSignature(s *scene, j *job, happen func()) (signer, verifier string
 }
 
 // requestAgain requires that a new request with the keys of now gets a signature that verifies.
-func (s *scene) requestAgain() {
+func (s *fixture) requestAgain() {
 	s.t.Log("A new request")
 	p := s.begin(s.kind.request(s, 1))
 	p.logDecision(p.askDecision(), *s.Log)

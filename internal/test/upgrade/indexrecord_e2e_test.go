@@ -18,7 +18,7 @@ import (
 func (r *rolling) readRecord(t *testing.T, index bus.IndexName) ([]indexrecord.Span, error) {
 	t.Helper()
 	conn, err := bus.Connect(t.Context(), bus.Config{
-		URL: "nats://" + r.now(thenBus), SeedFile: r.path("publisher/nats.seed"),
+		URL: "nats://" + r.mapAddress(thenBus), SeedFile: r.path("publisher/nats.seed"),
 		Identity: bus.Identity{Role: bus.RolePublisher, Name: "example"}, Patience: testkit.Patience,
 	})
 	testkit.Check(t, err)

@@ -23,18 +23,18 @@ func TestE2EWhatInitOfAReleasedVersionInstalledGoesOn(t *testing.T) {
 	today := t.TempDir()
 	harness.BuildPrograms(t, today)
 	eachWith(t, "init", func(t *testing.T, then released) {
-		u := layState(t, then, "config.toml")
+		u := layOutState(t, then, "config.toml")
 		u.prepare(t, then, today)
 		u.placeAnswers(t)
-		if said := u.types(t, "reprosign", "init", "--dir", u.dir); !strings.Contains(said, "Nothing to do") {
+		if said := u.runProgram(t, "reprosign", "init", "--dir", u.dir); !strings.Contains(said, "Nothing to do") {
 			t.Errorf("init again: %s", said)
 		}
 		run := harness.StartUnit(t, u.dir, "run", "reprosign", "run", u.dir)
 		u.reprosign(t, "wait", "sample/reprosign-sample_1.0_all.deb", "--timeout=0")
 
 		// One day the policy and the certificate of then will have expired.
-		u.fetch(t, "http://"+u.now("127.0.0.1:8443")+"/api/v1/health/ready")
-		fingerprint := u.types(t, "reprosign-signer", "certify", "--config", "signer.toml",
+		u.fetch(t, "http://"+u.mapAddress("127.0.0.1:8443")+"/api/v1/health/ready")
+		fingerprint := u.runProgram(t, "reprosign-signer", "certify", "--config", "signer.toml",
 			"--key", "stable", "--user-id", "Example <packages@example.org>", "--out", "certificates/next.asc")
 		u.write(t, "signer.toml", fmt.Appendf(u.read(t, "signer.toml"),
 			"[[certificate]]\nfile = %q\nkey = \"stable\"\n", u.path("certificates/next.asc")))
@@ -45,10 +45,10 @@ func TestE2EWhatInitOfAReleasedVersionInstalledGoesOn(t *testing.T) {
 		harness.Succeed(t, u.path("sample"), nil, "sh", "-ec", nextSample)
 		u.reprosign(t, "submit", "sample/reprosign-sample_1.1.dsc", "--suite", "stable", "--wait", "--timeout", testkit.Patience.String())
 
-		u.types(t, "reprosign", "address", "127.0.0.24", "--dir", u.dir)
+		u.runProgram(t, "reprosign", "address", "127.0.0.24", "--dir", u.dir)
 		run.Restart(t)
 		u.reprosign(t, "wait", "sample/reprosign-sample_1.0_all.deb", "--timeout", testkit.Patience.String())
-		dashboard := "http://" + strings.Replace(u.now("127.0.0.1:8080"), "127.0.0.1", "127.0.0.24", 1)
+		dashboard := "http://" + strings.Replace(u.mapAddress("127.0.0.1:8080"), "127.0.0.1", "127.0.0.24", 1)
 		u.fetch(t, dashboard+"/log")
 		u.reprosign(t, "log", "verify", dashboard)
 	})
@@ -58,7 +58,7 @@ func TestE2EWhatInitOfAReleasedVersionInstalledGoesOn(t *testing.T) {
 func (u *upgraded) placeAnswers(t *testing.T) {
 	t.Helper()
 	u.write(t, "init.toml", regexp.MustCompile(`(?m)\b\d+$`).ReplaceAllFunc(u.read(t, "init.toml"), func(port []byte) []byte {
-		return []byte(strings.TrimPrefix(u.now("127.0.0.1:"+string(port)), "127.0.0.1:"))
+		return []byte(strings.TrimPrefix(u.mapAddress("127.0.0.1:"+string(port)), "127.0.0.1:"))
 	}))
 }
 

@@ -17,14 +17,14 @@ func TestE2EEachSignerOfAReleasedVersionGoesOnAlone(t *testing.T) {
 	today := t.TempDir()
 	harness.BuildPrograms(t, today)
 	eachWith(t, "machines", func(t *testing.T, then released) {
-		s := site{vendor{upgraded: layState(t, then, siteSettings), today: today, outside: then.outside(t)}}
+		s := site{vendor{upgraded: layOutState(t, then, siteSettings), today: today, outside: then.outside(t)}}
 		s.machine("coordinator").prepare(t, then, today)
 		s.startAllButSigners(t)
 		s.shell(t, submitAgain)
 		c := servedClient(t, then, today, s.outside)
 		s.wantDelivered(t, c, "signer1", "2.0")
 		s.wantDelivered(t, c, "signer2", "2.1")
-		s.shell(t, verifyReleases, "http://"+s.now("127.0.0.1:8080"))
+		s.shell(t, verifyReleases, "http://"+s.mapAddress("127.0.0.1:8080"))
 	})
 }
 
@@ -35,12 +35,12 @@ func TestE2EBackupsOfAReleasedVersionReplaceEveryMachine(t *testing.T) {
 	eachWith(t, "machines", func(t *testing.T, then released) {
 		s := site{vendor{upgraded: &upgraded{dir: installationDir(t), settings: siteSettings}, today: today, outside: then.outside(t)}}
 		s.shell(t, restoreMachines, testkit.Must(filepath.Abs(filepath.Join(then.dir, "backups"))))
-		s.now = s.place(t)
+		s.mapAddress = s.relocate(t)
 		s.startAllButSigners(t)
 		c := servedClient(t, then, today, s.outside)
 		s.wantDelivered(t, c, "signer1", "2.0")
 		s.wantDelivered(t, c, "signer2", "2.1")
-		s.shell(t, verifyReleases, "http://"+s.now("127.0.0.1:8080"))
+		s.shell(t, verifyReleases, "http://"+s.mapAddress("127.0.0.1:8080"))
 	})
 }
 
@@ -108,8 +108,8 @@ func (s site) run(t *testing.T, name string) {
 func (s site) startAllButSigners(t *testing.T) {
 	t.Helper()
 	testkit.Check(t, os.Symlink(s.today, s.path("bin")))
-	serve(t, s.now(thenMirror), filepath.Join(s.outside, "www"))
-	s.startHSM(t, s.now(thenHSM), "hsm.state")
+	serve(t, s.mapAddress(thenMirror), filepath.Join(s.outside, "www"))
+	s.startHSM(t, s.mapAddress(thenHSM), "hsm.state")
 	s.shell(t, extendOnBothSigners, time.Now().AddDate(10, 0, 0).Format(time.DateOnly))
 	s.run(t, "coordinator")
 	s.reprosign(t, "policy", "edit", "--renew", "--key", "coordinator/private/admin/example.pem")

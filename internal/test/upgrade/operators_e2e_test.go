@@ -132,7 +132,7 @@ func (u *upgraded) renew(t *testing.T, then released, rule attest.IndexRule) {
 	t.Helper()
 	u.awaitCutOffBuilds(t, then)
 	u.makeKey(t, "next")
-	fingerprint := u.types(t, "reprosign-signer", "certify", "--config", "signer/certify.toml",
+	fingerprint := u.runProgram(t, "reprosign-signer", "certify", "--config", "signer/certify.toml",
 		"--key", "next", "--user-id", "stable <stable@example.org>", "--out", "signer/next.asc")
 	u.write(t, "signer/config.toml", fmt.Appendf(u.read(t, "signer/config.toml"),
 		"[[certificate]]\nfile = %q\nkey = \"next\"\n", u.path("signer/next.asc")))
@@ -166,7 +166,7 @@ func (u *upgraded) nextPolicy(t *testing.T, file, fingerprint string) policy.Pol
 		p.Rebuilders[i].ValidFrom, p.Rebuilders[i].ValidUntil = p.Issued, p.Expires
 	}
 	for i := range p.Archives {
-		p.Archives[i].URLs = []string{"http://" + u.now(thenArchive)}
+		p.Archives[i].URLs = []string{"http://" + u.mapAddress(thenArchive)}
 	}
 	p.Suites, p.Publishers[0].Suites = p.Suites[:1], []string{p.Suites[0].Name}
 	p.Suites[0].Certificates[0].Fingerprint = fingerprint

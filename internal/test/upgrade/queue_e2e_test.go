@@ -20,7 +20,7 @@ func TestE2EQueueAndExemptNamesOfAReleasedVersionGoOn(t *testing.T) {
 	today := t.TempDir()
 	harness.BuildPrograms(t, today)
 	eachWith(t, "queue", func(t *testing.T, then released) {
-		b := busy{vendor{upgraded: layState(t, then, "config.toml"), today: today, outside: then.outside(t)}}
+		b := busy{vendor{upgraded: layOutState(t, then, "config.toml"), today: today, outside: then.outside(t)}}
 		b.prepare(t, then, today)
 		b.run(t)
 		b.wantRequestsSigned(t)
@@ -36,10 +36,10 @@ func TestE2EASignedBackupOfAReleasedVersionRestoresItsQueueAndExemptNames(t *tes
 		b := busy{vendor{upgraded: &upgraded{dir: installationDir(t), settings: "config.toml"}, today: today, outside: then.outside(t)}}
 		b.shell(t, restoreSigned, testkit.Must(filepath.Abs(filepath.Join(then.dir, "backup.age"))))
 		testkit.Check(t, os.Symlink(today, b.path("bin")))
-		b.now = b.place(t)
+		b.mapAddress = b.relocate(t)
 		b.run(t)
 		b.wantQueued(t, "1.1", "1.2")
-		b.types(t, "reprosign", "restore", "--resume", "--dir", b.dir)
+		b.runProgram(t, "reprosign", "restore", "--resume", "--dir", b.dir)
 		b.wantRequestsSigned(t)
 		b.wantExemptNameKnown(t)
 	})

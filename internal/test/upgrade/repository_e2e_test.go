@@ -19,11 +19,11 @@ import (
 
 // storedRepository is a directory that publish of a released version wrote.
 type storedRepository struct {
-	dir    string
-	index  string // what clients read first
-	list   string // where the packages are named
-	ending string // of the packages' files
-	joint  string // between name and version in them
+	dir       string
+	index     string // what clients read first
+	list      string // where the packages are named
+	ending    string // of the packages' files
+	separator string // between name and version in them
 }
 
 var storedRepositories = []storedRepository{
@@ -33,7 +33,7 @@ var storedRepositories = []storedRepository{
 
 // file returns the file name of a package such as "tool 1.0-1".
 func (r storedRepository) file(pkg string) string {
-	return strings.Replace(pkg, " ", r.joint, 1) + r.ending
+	return strings.Replace(pkg, " ", r.separator, 1) + r.ending
 }
 
 // arguments returns the arguments of publish. Words with a blank are packages.
@@ -67,7 +67,7 @@ func (u *upgraded) wantRefused(t *testing.T, pkg string, words ...string) {
 	t.Helper()
 	for _, r := range storedRepositories {
 		var verdict struct{ Problems []string }
-		out := u.typesFor(t, statusRefused, "reprosign", append(r.arguments(words...), "-o", "json", "--config", u.settings)...)
+		out := u.runProgramWithStatus(t, statusRefused, "reprosign", append(r.arguments(words...), "-o", "json", "--config", u.settings)...)
 		if err := json.Unmarshal([]byte(out), &verdict); err != nil {
 			t.Fatalf("publish %q in %s: %v\n%s", words, r.dir, err, out)
 		}
@@ -121,7 +121,7 @@ func (u *upgraded) wantRepositoriesContinued(t *testing.T) {
 // request then, and finds the end of the release that it had left open.
 func (u *upgraded) wantImportContinued(t *testing.T) {
 	t.Helper()
-	serve(t, u.now(thenArchive), u.path("archive"))
+	serve(t, u.mapAddress(thenArchive), u.path("archive"))
 
 	var done struct {
 		Requested, Failed int

@@ -42,7 +42,7 @@ func TestE2ERepositoriesOfAReleasedVersionRollBackAndGoOn(t *testing.T) {
 		// The apt repository still keeps two versions, although nobody passes --keep again.
 		s.shell(t, deliver, "2.0", testkit.Patience.String())
 		c.wantOffered(t, "1.0", "2.0")
-		s.reprosign(t, "log", "verify", "http://"+s.now("127.0.0.1:8080"))
+		s.reprosign(t, "log", "verify", "http://"+s.mapAddress("127.0.0.1:8080"))
 	})
 }
 
@@ -50,7 +50,7 @@ func TestE2ERepositoriesOfAReleasedVersionRollBackAndGoOn(t *testing.T) {
 // signer uses a key program. It renews the policy, which one day will have expired.
 func startRolledBack(t *testing.T, then released, today string) site {
 	t.Helper()
-	s := site{vendor{upgraded: layState(t, then, siteSettings), today: today, outside: then.outside(t)}}
+	s := site{vendor{upgraded: layOutState(t, then, siteSettings), today: today, outside: then.outside(t)}}
 	testkit.Check(t, os.Symlink(today, s.path("bin")))
 	s.machine("coordinator").prepare(t, then, today)
 	s.run(t, "coordinator")

@@ -65,14 +65,14 @@ type rolling struct {
 // startReleased starts a released version, whose programs are in the directory before.
 func startReleased(t *testing.T, then released, before, today string) *rolling {
 	t.Helper()
-	r := &rolling{upgraded: lay(t, then), today: today, postgres: boxtest.Postgres(t), units: map[string]*harness.Unit{}, ready: map[string]string{}}
+	r := &rolling{upgraded: layOut(t, then), today: today, postgres: boxtest.Postgres(t), units: map[string]*harness.Unit{}, ready: map[string]string{}}
 	testkit.Check(t, os.Mkdir(r.path("bin"), 0o755))
 	r.install(t, filepath.Join(before, "reprosign"), "reprosign")
 	r.install(t, filepath.Join(before, "reprosign-signer"), "reprosign-signer")
 	r.startServers(t, then)
 	// An earlier version may have recorded the database.
 	r.install(t, filepath.Join(before, "reprosign-coordinator"), "reprosign-migrate")
-	r.types(t, "reprosign-migrate", "migrate", "--owner", "owner.dsn")
+	r.runProgram(t, "reprosign-migrate", "migrate", "--owner", "owner.dsn")
 	board := boxtest.Address(t)
 	r.url = "http://" + board
 	for name, args := range map[string][]string{
@@ -104,15 +104,15 @@ func (r *rolling) startServers(t *testing.T, then released) {
 	r.secret(t, "dashboard.dsn", r.postgres.DSN(harness.ReleasedDatabase, "reprosign_dashboard_login"))
 
 	nats, err := natsbox.Start(t.Context(), r.reprosign(t, "nats-config", "policy-2.json"),
-		natsbox.Options{Dir: r.path("state/coordinator/nats"), Listen: r.now(thenBus)})
+		natsbox.Options{Dir: r.path("state/coordinator/nats"), Listen: r.mapAddress(thenBus)})
 	testkit.Check(t, err)
 	t.Cleanup(nats.Shutdown)
 	// Then the coordinator ran both itself.
-	settings := strings.Replace(string(r.read(t, "coordinator/config.toml")), `listen = "`+r.now(thenBus), `url = "nats://`+r.now(thenBus), 1)
+	settings := strings.Replace(string(r.read(t, "coordinator/config.toml")), `listen = "`+r.mapAddress(thenBus), `url = "nats://`+r.mapAddress(thenBus), 1)
 	r.write(t, "coordinator/config.toml", fmt.Appendf(nil, "%s[database]\ndsn = %q\n", settings, r.postgres.DSN(harness.ReleasedDatabase, "reprosign_coordinator_login")))
 
 	r.install(t, filepath.Join(r.today, "reprosign-softhsm"), "reprosign-softhsm")
-	harness.StartUnit(t, r.dir, "softhsm", "reprosign-softhsm", "--state", r.path("hsm/state"), "--listen", r.now(thenHSM))
+	harness.StartUnit(t, r.dir, "softhsm", "reprosign-softhsm", "--state", r.path("hsm/state"), "--listen", r.mapAddress(thenHSM))
 }
 
 func (r *rolling) secret(t *testing.T, name, text string) {
@@ -182,7 +182,7 @@ func (r *rolling) replace(t *testing.T, name string) {
 	t.Helper()
 	r.install(t, filepath.Join(r.today, programOf(name)), name)
 	if name == "reprosign-migrate" {
-		r.types(t, name, "migrate", "--owner", "owner.dsn")
+		r.runProgram(t, name, "migrate", "--owner", "owner.dsn")
 	}
 	u := r.units[name]
 	if u == nil {
@@ -202,7 +202,7 @@ func (r *rolling) awaitReady(t *testing.T, name string) {
 func (r *rolling) wantNoAlarm(t *testing.T) {
 	t.Helper()
 	r.awaitCheckpoint(t) // the monitor gets no time to wait for the signatures
-	r.types(t, "reprosign", "log", "monitor", "--once", "--state", "monitor", "--trust", "policy.json",
+	r.runProgram(t, "reprosign", "log", "monitor", "--once", "--state", "monitor", "--trust", "policy.json",
 		"--hsm-count", "http://"+r.ready["reprosign-signer"], "--patience-hsm", "1ms", r.url)
 }
 

@@ -18,10 +18,10 @@ func TestE2ESuitesOfAReleasedVersionGoOnSigning(t *testing.T) {
 	today := t.TempDir()
 	harness.BuildPrograms(t, today)
 	eachWith(t, "suites", func(t *testing.T, then released) {
-		v := vendor{upgraded: layState(t, then, "config.toml"), today: today, outside: then.outside(t)}
+		v := vendor{upgraded: layOutState(t, then, "config.toml"), today: today, outside: then.outside(t)}
 		v.prepare(t, then, today)
 		v.placeAnswers(t)
-		v.startHSM(t, v.now(thenHSM), "hsm.state")
+		v.startHSM(t, v.mapAddress(thenHSM), "hsm.state")
 		v.start(t)
 		v.shell(t, signAgain)
 		v.wantContinued(t)
@@ -36,7 +36,7 @@ func TestE2EBackupsOfAReleasedVersionReplaceMachineAndHSM(t *testing.T) {
 		v := vendor{upgraded: &upgraded{dir: installationDir(t), settings: "config.toml"}, today: today, outside: then.outside(t)}
 		v.shell(t, restoreMachine, testkit.Must(filepath.Abs(filepath.Join(then.dir, "backup.age"))))
 		testkit.Check(t, os.Symlink(today, v.path("bin")))
-		v.now = v.place(t)
+		v.mapAddress = v.relocate(t)
 		v.placeAnswers(t)
 		spare := boxtest.Address(t)
 		v.shell(t, restoreHSM, "https://"+spare, v.startHSM(t, spare, "spare.state"))
@@ -120,7 +120,7 @@ func (v vendor) shell(t *testing.T, script string, args ...string) (output strin
 func (v vendor) startHSM(t *testing.T, address, state string) (pin string) {
 	t.Helper()
 	harness.StartUnit(t, v.dir, "softhsm", "reprosign-softhsm", "--state", filepath.Join(v.outside, state), "--listen", address)
-	return v.types(t, "reprosign", "hsm", "pin", "https://"+address)
+	return v.runProgram(t, "reprosign", "hsm", "pin", "https://"+address)
 }
 
 // start starts the installation, and renews certificates and policy, which one day will have expired.
@@ -137,5 +137,5 @@ func (v vendor) wantContinued(t *testing.T) {
 	t.Helper()
 	v.shell(t, releaseNext, testkit.Patience.String())
 	v.shell(t, verifyWithOtherTools)
-	v.shell(t, verifyWithNewestTrust, "http://"+v.now("127.0.0.1:8080"))
+	v.shell(t, verifyWithNewestTrust, "http://"+v.mapAddress("127.0.0.1:8080"))
 }

@@ -30,12 +30,12 @@ import (
 // upgraded is the installation of a released version with today's programs
 // running on it.
 type upgraded struct {
-	dir      string
-	settings string // of the publisher
-	url      string // of the dashboard
-	signer   *harness.Unit
-	now      func(then string) string // the address that a process has for the one it had
-	promised []byte                   // what the signer had promised then
+	dir        string
+	settings   string // of the publisher
+	url        string // of the dashboard
+	signer     *harness.Unit
+	mapAddress func(then string) string // the address that a process has for the one it had
+	promised   []byte                   // what the signer had promised then
 }
 
 const promisesFile = "state/signer/promises.jsonl"
@@ -44,13 +44,13 @@ const promisesFile = "state/signer/promises.jsonl"
 // the directory today on it.
 func upgrade(t *testing.T, then released, today string) *upgraded {
 	t.Helper()
-	u := lay(t, then)
+	u := layOut(t, then)
 	u.prepare(t, then, today)
 
 	start := func(name, program string) *harness.Unit {
 		return harness.StartUnit(t, u.dir, name, program, "--config", u.path(name+"/config.toml"))
 	}
-	harness.StartUnit(t, u.dir, "softhsm", "reprosign-softhsm", "--state", u.path("hsm/state"), "--listen", u.now(thenHSM))
+	harness.StartUnit(t, u.dir, "softhsm", "reprosign-softhsm", "--state", u.path("hsm/state"), "--listen", u.mapAddress(thenHSM))
 	start("coordinator", "reprosign-coordinator")
 	u.signer = start("signer", "reprosign-signer")
 	for _, name := range []string{"alpha", "beta", "gamma"} {
@@ -79,23 +79,23 @@ const (
 	thenArchive = "127.0.0.1:28481"
 )
 
-// lay lays out the installation with three rebuilders.
-func lay(t *testing.T, then released) *upgraded {
+// layOut lays out the installation with three rebuilders.
+func layOut(t *testing.T, then released) *upgraded {
 	t.Helper()
-	u := layState(t, then, "publisher/config.toml")
+	u := layOutState(t, then, "publisher/config.toml")
 	u.promised = u.read(t, promisesFile)
 	// What was built then is published long since; the agents clear their spools.
 	testkit.Check(t, os.CopyFS(u.path("published"), os.DirFS(u.path("alpha/spool"))))
 	return u
 }
 
-// layState lays out the files that a released version stored.
-func layState(t *testing.T, then released, settings string) *upgraded {
+// layOutState lays out the files that a released version stored.
+func layOutState(t *testing.T, then released, settings string) *upgraded {
 	t.Helper()
 	dir := installationDir(t)
 	then.unpack(t, "state.tar.gz", dir)
 	u := &upgraded{dir: dir, settings: settings}
-	u.now = u.place(t)
+	u.mapAddress = u.relocate(t)
 	return u
 }
 
@@ -110,9 +110,9 @@ func installationDir(t *testing.T) string {
 	return dir
 }
 
-// place fills in where the installation lies now, and gives each process a free
+// relocate fills in where the installation lies now, and gives each process a free
 // port for the one that it had.
-func (u *upgraded) place(t *testing.T) (now func(then string) string) {
+func (u *upgraded) relocate(t *testing.T) (now func(then string) string) {
 	t.Helper()
 	goCommand, err := exec.LookPath("go")
 	testkit.Check(t, err)
@@ -163,27 +163,27 @@ const (
 	statusUnreachable = 5
 )
 
-// types runs a program in the installation's directory and returns what it printed.
-func (u *upgraded) types(t *testing.T, program string, args ...string) string {
+// runProgram runs a program in the installation's directory and returns what it printed.
+func (u *upgraded) runProgram(t *testing.T, program string, args ...string) string {
 	t.Helper()
-	return u.typesFor(t, 0, program, args...)
+	return u.runProgramWithStatus(t, 0, program, args...)
 }
 
-// typesFor is [upgraded.types] for a program that must end with this status. Nobody
+// runProgramWithStatus is [upgraded.runProgram] for a program that must end with this status. Nobody
 // there to answer is no failure: processes are on their way up.
-func (u *upgraded) typesFor(t *testing.T, status int, program string, args ...string) string {
+func (u *upgraded) runProgramWithStatus(t *testing.T, status int, program string, args ...string) string {
 	t.Helper()
-	var out, told bytes.Buffer
+	var out, stderr bytes.Buffer
 	testkit.Await(t, "the exit status", func() error {
 		out.Reset()
-		told.Reset()
+		stderr.Reset()
 		cmd := exec.CommandContext(t.Context(), u.path("bin/"+program), args...)
-		cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = u.dir, []string{"HOME=" + u.dir}, &out, &told
+		cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = u.dir, []string{"HOME=" + u.dir}, &out, &stderr
 		err := cmd.Run()
 		if cmd.ProcessState.ExitCode() == status {
 			return nil
 		}
-		err = errors.Join(fmt.Errorf("%s %s, want status %d:\n%s%s", program, strings.Join(args, " "), status, &out, &told), err)
+		err = errors.Join(fmt.Errorf("%s %s, want status %d:\n%s%s", program, strings.Join(args, " "), status, &out, &stderr), err)
 		if cmd.ProcessState.ExitCode() != statusUnreachable {
 			t.Fatal(err)
 		}
@@ -195,7 +195,7 @@ func (u *upgraded) typesFor(t *testing.T, status int, program string, args ...st
 // reprosign runs the publisher's command with the settings that he had.
 func (u *upgraded) reprosign(t *testing.T, args ...string) string {
 	t.Helper()
-	return u.types(t, "reprosign", append(args, "--config", u.settings)...)
+	return u.runProgram(t, "reprosign", append(args, "--config", u.settings)...)
 }
 
 // get gets something from the dashboard.
