@@ -20,7 +20,8 @@ func stateOf(t *testing.T, s *scene) string {
 	return string(data)
 }
 
-// fileOf returns the path of a file in the memory of a scene's log.
+// fileOf returns the path of the file name in the monitor's state directory for the log of
+// s.
 func fileOf(t *testing.T, s *scene, name string) string {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(s.config.Dir, "*", name))
@@ -32,7 +33,8 @@ func fileOf(t *testing.T, s *scene, name string) string {
 
 func encoded(data []byte) string { return base64.StdEncoding.EncodeToString(data) }
 
-// handler answers posts.
+// handler returns an HTTP handler that passes the body of each JSON POST request to answer,
+// and rejects other requests.
 func handler(answer func(w http.ResponseWriter, body string)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)

@@ -21,7 +21,7 @@ func rebuiltEntries() (all []entry) {
 	return all
 }
 
-// isAvailable reports whether an index could list an entry, if its version were no obstacle.
+// isAvailable reports whether an index could list e, ignoring the rules about versions.
 func (p *planner) isAvailable(e entry) bool {
 	return strictest(p.judgeEntry(e), p.judgeQuorum(e.file)).verdict != refuse && p.files[e.file] != withdrawn
 }
@@ -64,7 +64,8 @@ func (p *planner) drawEntries() []entry {
 	}
 }
 
-// change changes an index with an entry that is wanted, and rarely with any entry. It returns nil if no entry is wanted.
+// change applies with to entries and a random entry, which almost always satisfies
+// isWanted. It returns nil if there is no candidate.
 func (p *planner) change(entries []entry, with func([]entry, entry) []entry, isWanted func(entry) bool) []entry {
 	candidates := allEntries()
 	if !p.onceIn(15) {
@@ -83,7 +84,8 @@ func (p *planner) isRollback(e entry) bool {
 // hasOlderVersion reports whether a publisher has a file with which it could try to roll a package back.
 func (p *planner) hasOlderVersion() bool { return slices.ContainsFunc(allEntries(), p.isRollback) }
 
-// misname lists an exempt file as a package that it is not, mostly with a version below all others.
+// misname lists an exempt file under the package name of victim, usually with a version
+// below all others.
 func (p *planner) misname(entries []entry, victim entry) []entry {
 	isExempt := func(e entry) bool { return p.isExempt(subject{file: e.file}) }
 	others := slices.DeleteFunc(allEntries(), func(e entry) bool { return e.name == victim.name })
@@ -118,7 +120,9 @@ func (p *planner) drawExemption() step {
 	return s
 }
 
-// drawEnd mostly has the other admin end an exemption that the index needs, as if its second key was a thief's.
+// drawEnd returns a step that ends an exemption early, and whether there is one to end. It
+// prefers an exemption that the index needs, ended by the admin who did not sign it, as if
+// its second key were a thief's.
 func (p *planner) drawEnd() (step, bool) {
 	canEnd := func(x exemption) bool {
 		number, isExempt := p.lastingExemption(x.subject)

@@ -11,7 +11,8 @@ import (
 // tool is the source that is released from Git. The name of its file has two spellings.
 const tool = evidencetest.Source
 
-// drawSubmit returns a package or a tool. The first package may have a file that all its versions share.
+// drawSubmit returns a step that submits a package or the tool. The first package may have
+// a file that all its versions share.
 func (p *planner) drawSubmit() step {
 	e := p.drawPackage()
 	if p.coin() {
@@ -34,32 +35,37 @@ func (p *planner) drawSubmit() step {
 	return step{kind: submit, release: len(p.steps) + 1, request: q}
 }
 
-// isNextRelease holds for an unsigned version of the first package, so that this package soon has several versions.
+// isNextRelease reports whether e is an unsigned version of the first package. Preferring
+// these soon gives that package several versions.
 func (p *planner) isNextRelease(e entry) bool {
 	_, isTaken := p.names[e.file.name]
 	return !isTaken && e.name == packages[0] && e.file.variant == variants[0]
 }
 
-// differsFromListed holds for the rebuild of an exempt package that does not reproduce.
+// differsFromListed reports whether f is a rebuild of a listed exempt package that does not
+// reproduce it.
 func (p *planner) differsFromListed(f file) bool {
 	return slices.ContainsFunc(p.repository.entries(), func(e entry) bool {
 		return e.file.name == f.name && e.file != f && !p.isDecided(e.file)
 	})
 }
 
-// drawSubmitAgain needs room, because the manual does not say which place the request would get in the queue.
+// drawSubmitAgain returns a step that resubmits an expired request. It is possible only if
+// the quota has room, because the manual does not say which place the request would get in
+// the queue.
 func (p *planner) drawSubmitAgain() (step, bool) {
 	number := p.drawRelease(func(r release) bool { return r.expired && r.queued && !r.withdrawn && !p.lacksClaim(r.request) })
 	return step{kind: submitAgain, release: number}, number > 0 && p.hasRoom() && !p.anyRelease(release.isPaused)
 }
 
-// drawRelease mostly returns the release of the last step, if that release is suitable. It returns 0 if none is.
+// drawRelease returns the number of a suitable release, preferring that of the last step.
+// It returns 0 if none is suitable.
 func (p *planner) drawRelease(isSuitable func(release) bool) int {
 	return prefer(p, p.releasesThat(isSuitable), func(number int) bool { return number == p.lastStep().release })
 }
 
-// drawVote also chooses releases that a restore has paused, or whose withdrawal it has lost: rebuilders build
-// whatever the coordinator opens.
+// drawVote returns a voting step. It sometimes chooses a release that a restore has paused,
+// or whose withdrawal it has lost, because rebuilders build whatever the coordinator opens.
 func (p *planner) drawVote() (step, bool) {
 	number := p.drawRelease(func(r release) bool { return r.takesVotes() && !r.isHeld() })
 	if stopped := p.releasesThat(func(r release) bool { return r.isPaused() || r.isWithdrawnOnlyInLostLog }); len(stopped) > 0 && p.onceIn(3) {

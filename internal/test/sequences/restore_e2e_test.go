@@ -19,7 +19,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// onServer runs statements as the server's admin. In them, %[1]s is the installation's database.
+// onServer runs SQL statements as the database server's admin. In them, %[1]s is the
+// installation's database.
 func (in *installation) onServer(statements ...string) {
 	ctx := context.WithoutCancel(in.t.Context()) // a cleanup calls this too
 	server := testkit.Must(pgx.ParseConfig(in.DSN))
@@ -77,13 +78,14 @@ func (in *installation) restore(signersSurvive bool) {
 	harness.Settle(in.t, in.DSN)
 }
 
-// restoreSigner starts a signer in the next log, and waits until it has reported what the restore has lost.
+// restoreSigner moves a surviving signer to the next log, starts it, and waits until it has
+// reported what the restore has lost.
 func (in *installation) restoreSigner(m *signerMachine, pinned string) {
 	o := in.restoreOptions(m.dir)
 	o.Trust = []string{pinned}
 	_, err := backup.RestoreInPlace(in.t.Context(), o)
 	testkit.Check(in.t, err)
-	// A signer that has nothing to report stays silent. With this name, it always reports.
+	// A signer that has nothing to report stays silent. This marker makes it always report.
 	marker := lostnames.Name{Suite: evidencetest.Suite, Source: evidencetest.Source, Name: in.unique("marker"), SHA256: attest.SHA256(nil)}
 	testkit.Check(in.t, lostnames.Add(m.state(), []lostnames.Name{marker}))
 	in.startSigner(m)

@@ -12,10 +12,11 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// signatures records the answers of all signers. A signature counts from the moment that it leaves a
-// signer, whether or not the coordinator stores it.
+// signatures records the responses of all signers. A signature counts from the moment that
+// it leaves a signer, whether or not the coordinator stores it.
 //
-// A subject is the digest of a release's opening, of an index's request, or of an approved file's hash state.
+// A subject is the digest of a release's opening, of an index's request, or of an approved
+// file's hash state.
 type signatures struct {
 	allowed sync.Map // of subjects
 	made    sync.Map // from a subject to the signer and the kind of signature
@@ -39,7 +40,7 @@ func (s *signatures) check(t *testing.T) {
 	}
 }
 
-// watchedSigner passes every request on, and records the answer.
+// watchedSigner forwards requests to a signer, and records its signatures and refusals.
 type watchedSigner struct {
 	bus.Signer
 
@@ -57,7 +58,8 @@ func (w watchedSigner) Decide(ctx context.Context, q bus.DecideRequest) bus.Deci
 	return reply
 }
 
-// isRefusal is false for the errors of a signer that is catching up with the log.
+// isRefusal reports whether e is a final refusal. It is false for the errors of a signer
+// that is catching up with the log.
 func isRefusal(e *bus.Error) bool {
 	if e == nil {
 		return false

@@ -19,8 +19,9 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// take takes a step, and returns the step's result as soon as it has one. The result is the wanted
-// verdict, unless that is unknown. The model is in its state before the step.
+// take executes s on the installation, fails the test if the outcome contradicts want, and
+// returns the outcome. That is want, unless want is unknown. m is the model in its state
+// before the step.
 func (in *installation) take(s step, m *model, want verdict) verdict {
 	switch s.kind {
 	case submit:
@@ -89,6 +90,8 @@ func (in *installation) hash(f file, name, kind string) (attest.Artifact, attest
 
 func versionText(version int) string { return fmt.Sprintf("%d.0", version) }
 
+// compare fails the test if a forbidden signature has been made, or if isSigned contradicts
+// want. reason is the coordinator's explanation.
 func (in *installation) compare(want verdict, isSigned bool, reason string) {
 	in.signatures.check(in.t)
 	if want == unknown {
@@ -152,7 +155,7 @@ func (in *installation) withdraw(target attest.Digest, q admin.Withdrawal) {
 	testkit.Check(in.t, err)
 }
 
-// lift frees one file.
+// lift lifts the withdrawal of f. It ignores an error unless the model has f as withdrawn.
 func (in *installation) lift(f file, m *model) {
 	_, err := in.admins().Lift(in.t.Context(), f.sha256().String(), in.unique("lift"), in.adminKeys)
 	if m.files[f] == withdrawn {
@@ -181,7 +184,7 @@ func (in *installation) stealRebuilderKey(operator int) {
 	})
 }
 
-// stealAdminKey does the same for an admin.
+// stealAdminKey is like stealRebuilderKey for an admin.
 func (in *installation) stealAdminKey(number int) {
 	old := in.Admins[number]
 	in.Admins[number], in.adminKeys[number] = in.newAdminKey(in.unique("admin"), old.Name())

@@ -37,7 +37,8 @@ func (in *installation) index(entries []entry, want verdict) verdict {
 	return refuse
 }
 
-// exempt has the first admin and the step's admin sign an exemption, and returns when the log has it.
+// exempt submits an exemption signed by the first admin and the step's admin, and waits
+// until it is in the log.
 func (in *installation) exempt(s step) {
 	// Of two exemptions with the same time, the shorter one would count, and not the later one.
 	at := max(attest.At(time.Now()), in.lastExemption+1)

@@ -158,7 +158,8 @@ func (in *installation) voteLate(s step, r release) {
 	in.castVote(in.newestAttempt(s.release).Release, s.operators[0], s, r)
 }
 
-// castVote returns when the coordinator has answered an operator's vote.
+// castVote publishes an operator's vote, and waits for the coordinator's receipt or
+// rejection.
 func (in *installation) castVote(id attest.Digest, operator int, s step, r release) {
 	rebuilder := in.Rebuilders[operator]
 	flaw := ""
@@ -178,8 +179,9 @@ func (in *installation) castVote(id attest.Digest, operator int, s step, r relea
 	})
 }
 
-// checkStillOpen waits until the coordinator has judged the votes that could decide a release, and
-// fails the test if the coordinator has closed them. No status says whether a release has been judged.
+// checkStillOpen waits until the coordinator has evaluated the release's votes, and fails
+// the test if it has closed voting. It queries the database, because no status shows
+// whether a release has been evaluated.
 func (in *installation) checkStillOpen(id attest.Digest) {
 	var isDue, isClosed bool
 	testkit.Eventually(in.t, "the verdict on the votes", func() bool {
@@ -200,7 +202,8 @@ func (in *installation) query(statement string, id attest.Digest, row ...any) {
 	testkit.Check(in.t, conn.QueryRow(ctx, statement, id[:]).Scan(row...))
 }
 
-// passDeadline has the coordinator judge a release as it does at the attempt's deadline.
+// passDeadline makes the coordinator evaluate a release as it does at the attempt's
+// deadline, and compares the result with want.
 func (in *installation) passDeadline(number int, want verdict) {
 	id := in.newestAttempt(number).Release
 	if want == sign {
@@ -217,7 +220,8 @@ func (in *installation) passDeadline(number int, want verdict) {
 
 // awaitResult waits until a release is signed or refused.
 func (in *installation) awaitResult(id attest.Digest, want verdict) {
-	// The coordinator asks a signer that refuses again, for most of a minute. One refusal is enough here.
+	// The coordinator retries a signer that refuses for most of a minute. One refusal is
+	// enough here.
 	result := in.Await(in.t, id, "to be signed or refused", func(s *harness.Status) bool {
 		hasEnded := s.Final || s.State == string(coordinator.Expired)
 		return hasEnded || want == refuse && in.signatures.isRefused(id)

@@ -18,11 +18,11 @@ import (
 	"github.com/reprosign/reprosign/signer"
 )
 
-// event is something that happens while a request is on its way.
+// event is something that happens while a request is being processed.
 type event struct {
 	name   string
 	happen func(s *fixture, j *job)
-	// lasts says that the same thing cannot simply be requested again afterwards.
+	// lasts is true if the same thing cannot simply be requested again after the event.
 	lasts bool
 }
 
@@ -74,11 +74,13 @@ func events() []event {
 	)
 }
 
+// inPolicy returns an event that puts a new policy, with change applied, in force.
 func inPolicy(name string, change func(*fixture, *policy.Policy)) event {
 	return event{name: name, happen: func(s *fixture, _ *job) { s.changePolicy(func(p *policy.Policy) { change(s, p) }) }}
 }
 
-// atSigner changes an OpenPGP certificate. One for Secure Boot has no revocation, and firmware ignores its dates.
+// atSigner returns an event that changes the signer's OpenPGP certificate. It does nothing
+// to a Secure Boot certificate, which has no revocation and whose dates firmware ignores.
 func atSigner(name string, change func(*fixture, *signer.Certificate)) event {
 	return event{name: name, lasts: true, happen: func(s *fixture, _ *job) {
 		if c, held := s.held[s.certificate()]; held {
@@ -100,7 +102,7 @@ func recertify(c *signer.Certificate, from, until time.Time) *openpgp.Certificat
 		}
 		const signature = 2
 		if p.Tag != signature || !bytes.Contains(first.Binary(), p.Contents) {
-			_ = p.Serialize(&out) // a buffer takes all
+			_ = p.Serialize(&out) // writing to a buffer cannot fail
 		}
 	}
 }
@@ -111,7 +113,7 @@ func (s *fixture) withdraw(sha256 attest.Digest) {
 
 func withdrawTag(s *fixture, _ *job) { s.withdraw(cmp.Or(s.tag, s.NewApprovedTag()).Approval.SHA256) }
 
-// rotate adds the next certificate behind the one that signs.
+// rotate adds a successor certificate to p, after the certificate that currently signs.
 func rotate(s *fixture, p *policy.Policy) {
 	suite := &p.Suites[0]
 	i := slices.IndexFunc(suite.Certificates, func(c policy.Certificate) bool { return c.Fingerprint == s.certificate() })
@@ -125,7 +127,7 @@ func rotate(s *fixture, p *policy.Policy) {
 	suite.Certificates = append(suite.Certificates, next)
 }
 
-// role is a party whose keys can be replaced. replace returns the old ones.
+// role is a kind of party whose keys can be replaced. replace returns the old keys.
 type role struct {
 	name    string
 	replace func(s *fixture, p *policy.Policy) []attest.VerifierKey

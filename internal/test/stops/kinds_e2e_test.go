@@ -31,24 +31,26 @@ import (
 // kind is a kind of signature.
 type kind struct {
 	name    string
-	family  string // the table's word for this kind and its like
+	family  string // the table's name for this group of kinds
 	use     policy.Use
 	derived attest.Derivation
 	format  policy.IndexFormat
-	// request makes a request under the policy in force. Round 1 is for the same thing after an event.
+	// request creates a request under the policy in force. round is 0 at first, and 1 when
+	// the request is repeated after an event.
 	request func(s *fixture, round int) *job
 }
 
 // job is a request on its way to a signature.
 type job struct {
-	sha256   attest.Digest                  // that an admin withdraws to stop it
+	sha256   attest.Digest                  // the digest that an admin withdraws to stop the job
 	path     string                         // of its evidence
 	decide   func(bus.Signer) bus.SignReply // with the decision in Made
 	sign     func(bus.Signer, evidence.Logged) bus.SignReply
 	evidence func(policies []*attest.Envelope, decision evidence.Logged, signed bus.SignReply) []byte // nil if there is none yet
 }
 
-// kinds takes the kinds from the product, so that a new one is missing in the table.
+// kinds derives the kinds of signature from the product's own lists, so that the test
+// notices a new kind that the table lacks.
 func kinds(t *testing.T) []kind {
 	t.Helper()
 	byMethod := map[string][]kind{"Sign": {{name: "file", family: "release", use: policy.UseArtifacts, request: release}}}
@@ -73,7 +75,8 @@ func kinds(t *testing.T) []kind {
 	return slices.Concat(byMethod["Sign"], byMethod["SignIndex"], byMethod["SignApproved"])
 }
 
-// release is built from a tag that was signed by approval. The second round has the same files from another commit.
+// release returns a job for a release that is built from a tag that was signed by approval.
+// Round 1 has the same files from another commit.
 func release(s *fixture, round int) *job {
 	from := evidencetest.Git()
 	from.Tag = evidencetest.TagName
@@ -83,7 +86,7 @@ func release(s *fixture, round int) *job {
 		s.tag.SetTag(from.Commit)
 		s.served.SignApproved(s.t, s.tag)
 	}
-	draft := *s.World // which would log a decision of its own
+	draft := *s.World // a copy, because Release logs a decision of its own
 	draft.Log = &evidencetest.Log{Key: s.Log.Key}
 	draft.Options.Recipe = evidencetest.GitRecipe(from)
 	r := draft.Release(s.t, 1)
@@ -119,7 +122,8 @@ func release(s *fixture, round int) *job {
 	}
 }
 
-// namedDecision returns the decision that a signature names, if it is before an entry.
+// namedDecision returns the decision that signature names, if its log index is less than
+// before.
 func (s *fixture) namedDecision(signature []byte, before int64) []evidence.Logged {
 	for _, e := range s.Log.Entries[:before] {
 		if bytes.Contains(signature, []byte(e.Envelope.Digest().String())) {
@@ -137,7 +141,7 @@ func busProof(p translog.Proof) bus.LogProof {
 	return out
 }
 
-// index lists one package, which the admins have exempted.
+// index returns a job for an index that lists one package, which the admins have exempted.
 func index(s *fixture, round int) *job {
 	p := evidencetest.Package{Name: "old", Version: "1-1", Content: "not rebuilt"}
 	if s.kind.format == policy.IndexRPM {
@@ -205,7 +209,8 @@ func database(t *testing.T, at attest.Time, p evidencetest.Package) []byte {
 	return out.Bytes()
 }
 
-// approval has two of three approvers. The second round has other bytes.
+// approval returns a function that creates jobs for approvals of kind k, signed by two of
+// three approvers. Each round has different bytes.
 func approval(k attest.ApprovedKind) func(*fixture, int) *job {
 	return func(s *fixture, round int) *job {
 		x := s.NewApprovedTag()

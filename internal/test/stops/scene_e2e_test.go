@@ -27,8 +27,8 @@ import (
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
-// fixture is an installation with a real signer, verifier and monitor. The test is its coordinator,
-// and asks for whatever it can.
+// fixture is an installation with a real signer, verifier and monitor. The test plays the
+// coordinator, and requests signatures whether or not they are allowed.
 type fixture struct {
 	*evidencetest.World
 
@@ -41,8 +41,8 @@ type fixture struct {
 	records    []int64                        // the entry of each policy
 	held       map[string]*signer.Certificate // by fingerprint
 	files      map[attest.Digest][]byte       // of repositories
-	tag        *evidencetest.Approved         // that releases are built from
-	state      string                         // the signer's promises
+	tag        *evidencetest.Approved         // the tag from which releases are built
+	state      string                         // directory of the signer's promises
 	signatures atomic.Int64                   // signatures that the device has made
 }
 
@@ -71,13 +71,14 @@ func newFixture(t *testing.T, k kind) *fixture {
 	return s
 }
 
-// record logs the world's policy.
+// record logs the current policy.
 func (s *fixture) record() {
 	s.policies = append(s.policies, s.Envelope)
 	s.records = append(s.records, s.Log.Record(s.t, attest.RecordPolicy, s.Coordinator, s.Envelope))
 }
 
-// changePolicy puts the next policy in force. The change may give the world new keys.
+// changePolicy puts the next policy, with change applied, in force. change may also replace
+// the fixture's keys.
 func (s *fixture) changePolicy(change func(p *policy.Policy)) {
 	p, admins := testkit.Must(policy.Parse(s.Envelope.Payload)), slices.Clone(s.Admins)
 	p.Serial++
@@ -93,7 +94,8 @@ func (s *fixture) changePolicy(change func(p *policy.Policy)) {
 	s.record()
 }
 
-// certificate returns the fingerprint of the first certificate that signs the scene's kind.
+// certificate returns the fingerprint of the first certificate that signs the fixture's
+// kind.
 func (s *fixture) certificate() string {
 	suite := &s.Policy.Suites[0]
 	if s.kind.derived == attest.DeriveAuthenticode {
@@ -114,8 +116,9 @@ func (d device) Sign(_ context.Context, digest []byte) ([]byte, error) {
 	return ed25519.Sign(d.private, digest), nil
 }
 
-// callSigner starts a signer with the promises in a directory and the keys of now, for one request. A refusal
-// must not have reached the device.
+// callSigner starts a signer with the current keys and the promises in the directory state,
+// and passes it to request. It fails the test if the signer returns an error after it has
+// used the device.
 func (s *fixture) callSigner(state string, request func(bus.Signer) bus.SignReply) bus.SignReply {
 	trust := testkit.Must(policy.Pin(s.policies[0]))
 	memory := testkit.Must(ledger.Open(ledger.Config{Directory: s.t.TempDir(), Trust: trust, Reader: s}))
@@ -171,7 +174,9 @@ func (s *fixture) trust() evidence.Trust {
 	return evidence.Trust{Policy: s.Envelope, History: s.policies[:len(s.policies)-1]}
 }
 
-// verify returns the verdict with the newest trust file, after reprosign evidence update if that is required.
+// verify verifies the evidence in data with the newest trust file, and returns "valid" or
+// "invalid". If the evidence needs a further proof, verify adds it as reprosign evidence
+// update does.
 func (s *fixture) verify(data []byte) string {
 	f := testkit.Must(evidencefile.Parse(data))
 	err := f.VerifyInTime(s.trust())
@@ -190,7 +195,7 @@ func (s *fixture) verify(data []byte) string {
 	return "valid"
 }
 
-// runMonitor returns whether a monitor raises an alarm about the log.
+// runMonitor runs a monitor over the log, and returns "alarm" or "quiet".
 func (s *fixture) runMonitor() string {
 	s.served.Publish(s.t)
 	report, err := monitor.Verify(s.t.Context(), monitor.NewLog(s), s.trust(), monitor.VerifyOptions{Now: s.clock.Time})

@@ -23,7 +23,7 @@ const (
 // row is a row of a table, by column.
 type row map[string]any
 
-// rows returns what the tables that meet a condition hold, by name.
+// rows returns the rows of the tables that meet condition, by table name.
 func rows(t *testing.T, postgres *box.Postgres, condition string) map[string][]row {
 	t.Helper()
 	text, err := postgres.Query(t.Context(), harness.ReleasedDatabase, `
@@ -42,7 +42,7 @@ func rows(t *testing.T, postgres *box.Postgres, condition string) map[string][]r
 	return tables
 }
 
-// wantKept checks that tables hold all rows that they held. New columns do not count.
+// wantKept checks that now contains every row of before, ignoring new columns.
 func wantKept(t *testing.T, before, now map[string][]row) {
 	t.Helper()
 	for table, stored := range before {

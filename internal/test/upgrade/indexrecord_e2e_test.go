@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// readRecord asks for the spans of the package spare, with the credentials that the released version made.
+// readRecord requests the index record's spans of the package "spare", with the credentials
+// that the released version created.
 func (r *rolling) readRecord(t *testing.T, index bus.IndexName) ([]indexrecord.Span, error) {
 	t.Helper()
 	conn, err := bus.Connect(t.Context(), bus.Config{
@@ -40,8 +41,9 @@ func (r *rolling) wantNoRecordWithoutItsTable(t *testing.T) {
 	}
 }
 
-// wantRecordGoesOn removes the listed package spare from both repositories. The record would forget the
-// package if it took the removal, or pacman's second database, for a gap.
+// wantRecordGoesOn removes the listed package "spare" from both repositories, and checks
+// that the index records still have it, as no longer listed. A record would forget the
+// package if it mistook the removal, or pacman's second database, for a gap.
 func (r *rolling) wantRecordGoesOn(t *testing.T) {
 	t.Helper()
 	r.publish(t, "--remove", "spare 1.0-1")

@@ -20,10 +20,10 @@ import (
 // storedRepository is a directory that publish of a released version wrote.
 type storedRepository struct {
 	dir       string
-	index     string // what clients read first
-	list      string // where the packages are named
+	index     string // the file that clients read first
+	list      string // the file that lists the packages
 	ending    string // of the packages' files
-	separator string // between name and version in them
+	separator string // between name and version in file names
 }
 
 var storedRepositories = []storedRepository{
@@ -36,7 +36,8 @@ func (r storedRepository) file(pkg string) string {
 	return strings.Replace(pkg, " ", r.separator, 1) + r.ending
 }
 
-// arguments returns the arguments of publish. Words with a blank are packages.
+// arguments returns the arguments of publish. A word that contains a space names a package,
+// such as "tool 1.0-1".
 func (r storedRepository) arguments(words ...string) []string {
 	args := []string{"publish", r.dir, "--timeout", testkit.Patience.String()}
 	for _, word := range words {
@@ -101,8 +102,9 @@ func (u *upgraded) wantListed(t *testing.T, packages ...string) {
 	}
 }
 
-// wantRepositoriesContinued checks that publish goes on in the directories of then,
-// and that the signer remembers what they listed and what was exempt.
+// wantRepositoriesContinued checks that publish can continue in the directories that the
+// released version wrote, and that the signer remembers which files they listed and which
+// were exempt.
 func (u *upgraded) wantRepositoriesContinued(t *testing.T) {
 	t.Helper()
 	// It was listed before, so the rule would let it stay if it had never been exempt.
@@ -117,8 +119,8 @@ func (u *upgraded) wantRepositoriesContinued(t *testing.T) {
 	u.wantListed(t, "order 1.10-1", "spare 1.0-1", "tool 1.2-1")
 }
 
-// wantImportContinued checks that import requests only the source that it did not
-// request then, and finds the end of the release that it had left open.
+// wantImportContinued checks that import requests only the source that the released version
+// had not requested, and notices that the release that it had left open has ended.
 func (u *upgraded) wantImportContinued(t *testing.T) {
 	t.Helper()
 	serve(t, u.mapAddress(thenArchive), u.path("archive"))

@@ -27,21 +27,21 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
-// upgraded is the installation of a released version with today's programs
+// upgraded is an installation that a released version created, with the current programs
 // running on it.
 type upgraded struct {
 	dir        string
 	settings   string // of the publisher
 	url        string // of the dashboard
 	signer     *harness.Unit
-	mapAddress func(then string) string // the address that a process has for the one it had
-	promised   []byte                   // what the signer had promised then
+	mapAddress func(then string) string // maps a recorded address to the address in use now
+	promised   []byte                   // the signer's promises before the upgrade
 }
 
 const promisesFile = "state/signer/promises.jsonl"
 
-// upgrade lays out what a released version stored and starts the programs in
-// the directory today on it.
+// upgrade unpacks the state that the released version then stored, and starts the programs
+// in the directory today on it.
 func upgrade(t *testing.T, then released, today string) *upgraded {
 	t.Helper()
 	u := layOut(t, then)
@@ -62,7 +62,8 @@ func upgrade(t *testing.T, then released, today string) *upgraded {
 	return u
 }
 
-// prepare installs today's programs, and puts the database where a coordinator keeps its own.
+// prepare installs the programs in the directory today, and restores the recorded database
+// where a coordinator keeps its own PostgreSQL.
 func (u *upgraded) prepare(t *testing.T, then released, today string) {
 	t.Helper()
 	testkit.Check(t, os.Symlink(today, u.path("bin")))
@@ -72,24 +73,26 @@ func (u *upgraded) prepare(t *testing.T, then released, today string) {
 	testkit.Check(t, postgres.Stop())
 }
 
-// Addresses in the settings of then.
+// Addresses in the recorded settings of released versions.
 const (
 	thenHSM     = "127.0.0.1:28443"
 	thenBus     = "127.0.0.1:28422"
 	thenArchive = "127.0.0.1:28481"
 )
 
-// layOut lays out the installation with three rebuilders.
+// layOut unpacks the recorded installation with three rebuilders.
 func layOut(t *testing.T, then released) *upgraded {
 	t.Helper()
 	u := layOutState(t, then, "publisher/config.toml")
 	u.promised = u.read(t, promisesFile)
-	// What was built then is published long since; the agents clear their spools.
+	// Keep a copy of the earlier builds as the published files, because the rebuilders
+	// clear their spools.
 	testkit.Check(t, os.CopyFS(u.path("published"), os.DirFS(u.path("alpha/spool"))))
 	return u
 }
 
-// layOutState lays out the files that a released version stored.
+// layOutState unpacks the files that the released version then stored, and adapts their
+// paths and ports.
 func layOutState(t *testing.T, then released, settings string) *upgraded {
 	t.Helper()
 	dir := installationDir(t)
@@ -99,8 +102,8 @@ func layOutState(t *testing.T, then released, settings string) *upgraded {
 	return u
 }
 
-// installationDir returns an empty directory that builds and PostgreSQL can pass through, which
-// run as other users.
+// installationDir returns an empty directory that other users can traverse, because builds
+// and PostgreSQL run as other users.
 func installationDir(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "reprosign-released-") //nolint:usetesting // the parent of t.TempDir is private
@@ -110,8 +113,8 @@ func installationDir(t *testing.T) string {
 	return dir
 }
 
-// relocate fills in where the installation lies now, and gives each process a free
-// port for the one that it had.
+// relocate rewrites the settings for the installation's current directory, and replaces
+// each recorded address with a free one. It returns the mapping of addresses.
 func (u *upgraded) relocate(t *testing.T) (now func(then string) string) {
 	t.Helper()
 	goCommand, err := exec.LookPath("go")
@@ -133,7 +136,8 @@ func (u *upgraded) relocate(t *testing.T) (now func(then string) string) {
 
 func (u *upgraded) path(name string) string { return filepath.Join(u.dir, name) }
 
-// find returns the names of the files that match the patterns. There must be one.
+// find returns the names of the files that match patterns. It fails the test if there are
+// none.
 func (u *upgraded) find(t *testing.T, patterns ...string) (names []string) {
 	t.Helper()
 	for _, pattern := range patterns {
@@ -163,14 +167,16 @@ const (
 	statusUnreachable = 5
 )
 
-// runProgram runs a program in the installation's directory and returns what it printed.
+// runProgram runs a program in the installation's directory and returns its standard
+// output.
 func (u *upgraded) runProgram(t *testing.T, program string, args ...string) string {
 	t.Helper()
 	return u.runProgramWithStatus(t, 0, program, args...)
 }
 
-// runProgramWithStatus is [upgraded.runProgram] for a program that must end with this status. Nobody
-// there to answer is no failure: processes are on their way up.
+// runProgramWithStatus is like [upgraded.runProgram] for a program that must exit with
+// status. It retries while the program reports that a server is unreachable, because the
+// processes may still be starting.
 func (u *upgraded) runProgramWithStatus(t *testing.T, status int, program string, args ...string) string {
 	t.Helper()
 	var out, stderr bytes.Buffer
@@ -192,19 +198,19 @@ func (u *upgraded) runProgramWithStatus(t *testing.T, status int, program string
 	return strings.TrimSpace(out.String())
 }
 
-// reprosign runs the publisher's command with the settings that he had.
+// reprosign runs reprosign with the publisher's recorded settings.
 func (u *upgraded) reprosign(t *testing.T, args ...string) string {
 	t.Helper()
 	return u.runProgram(t, "reprosign", append(args, "--config", u.settings)...)
 }
 
-// get gets something from the dashboard.
+// get fetches path from the dashboard.
 func (u *upgraded) get(t *testing.T, path string) []byte {
 	t.Helper()
 	return u.fetch(t, u.url+"/"+path)
 }
 
-// fetch asks for something until it is there.
+// fetch retries a GET request until the status is 200, and returns the body.
 func (u *upgraded) fetch(t *testing.T, url string) (data []byte) {
 	t.Helper()
 	client := &http.Client{Timeout: harness.RequestTimeout}
@@ -228,7 +234,7 @@ func (u *upgraded) fetch(t *testing.T, url string) (data []byte) {
 	return data
 }
 
-// device returns how a user reaches the HSM.
+// device returns the configuration with which user connects to the HSM.
 func (u *upgraded) device(t *testing.T, user, passphrase string) nethsm.Config {
 	t.Helper()
 	var settings struct {
@@ -240,7 +246,7 @@ func (u *upgraded) device(t *testing.T, user, passphrase string) nethsm.Config {
 	return nethsm.Config{URL: settings.NetHSM.URL, Trust: trust, User: user, Passphrase: func() (string, error) { return passphrase, nil }}
 }
 
-// makeKey has the HSM make a key for the signer.
+// makeKey generates a key for the signer in the HSM.
 func (u *upgraded) makeKey(t *testing.T, id string) {
 	t.Helper()
 	login := strings.Fields(string(u.read(t, "hsm/ns.netrc"))) // machine, login and password, each before its value
@@ -263,7 +269,7 @@ func (u *upgraded) wantSignatures(t *testing.T, id string, want uint64) {
 	}
 }
 
-// shownRelease is what scripts read from reprosign status.
+// shownRelease is the part of the JSON output of reprosign status that the tests read.
 type shownRelease struct {
 	Newest attest.Digest
 	State  string
@@ -271,7 +277,7 @@ type shownRelease struct {
 	Votes  []struct{ Rebuilder, View string }
 }
 
-// votes returns how the votes are shown, by the rebuilder's name.
+// votes returns the view of each vote, in the order of the output.
 func (s shownRelease) votes() (views []string) {
 	for _, v := range s.Votes {
 		views = append(views, v.View)
@@ -286,7 +292,7 @@ func (u *upgraded) status(t *testing.T, release attest.Digest) shownRelease {
 	return s
 }
 
-// await asks for a release until it is as wanted.
+// await polls the status of release until ok returns true.
 func (u *upgraded) await(t *testing.T, release attest.Digest, what string, ok func(shownRelease) bool) (s shownRelease) {
 	t.Helper()
 	testkit.Await(t, "the state of a release", func() error {
