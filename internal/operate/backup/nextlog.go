@@ -211,7 +211,7 @@ func commitNextLog(in setup.Existing, chain *policy.Chain, ended string) error {
 	if err := removeDrafts(in.Place); err != nil {
 		return err
 	}
-	return release(in)
+	return unblock(in)
 }
 
 // nextDraft returns the draft of the next policy from an earlier call, which admins may

@@ -94,7 +94,7 @@ func (o RestoreOptions) repairParty(ctx context.Context, r *Restored) error {
 			return err
 		}
 	}
-	return release(in)
+	return unblock(in)
 }
 
 // updateSigner stores the lost names, withdrawals and revocations for this machine's

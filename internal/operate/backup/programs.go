@@ -61,9 +61,9 @@ func (r *restore) showPrograms() (shown bool) {
 	}
 	show := func(f keptFile, what string, lines []string) {
 		shown = true
-		r.Warn("%s %s", visible(f.area+"/"+f.path), what)
+		r.Warn("%s %s", quoteIfUnprintable(f.area+"/"+f.path), what)
 		for _, line := range lines {
-			r.Warn("    %s", visible(line))
+			r.Warn("    %s", quoteIfUnprintable(line))
 		}
 	}
 	from := setup.Place{Dir: r.manifest.Dir}
@@ -84,8 +84,8 @@ func (r *restore) showPrograms() (shown bool) {
 	return shown
 }
 
-// visible quotes a line that could hide a part of itself on a terminal. systemd also ends a line at a carriage return.
-func visible(line string) string {
+// quoteIfUnprintable quotes a line that could hide a part of itself on a terminal. systemd also ends a line at a carriage return.
+func quoteIfUnprintable(line string) string {
 	if strings.ContainsFunc(line, func(r rune) bool { return !strconv.IsPrint(r) }) {
 		return strconv.Quote(line)
 	}

@@ -109,7 +109,7 @@ type restore struct {
 
 	file       *os.File
 	identities []age.Identity
-	chunks     []attest.Digest // see [steadyReader]
+	chunks     []attest.Digest // see [repeatableReader]
 	manifest   manifest
 	kept       keptFiles
 	policies   *policy.Chain
@@ -276,7 +276,7 @@ func (r *restore) read(ctx context.Context, database func(io.Reader) error, file
 	}
 	stop := context.AfterFunc(ctx, func() { _ = r.file.Close() }) // ends the reading
 	defer stop()
-	m, err := readArchive(&steadyReader{source: archive, digests: &r.chunks}, database, file)
+	m, err := readArchive(&repeatableReader{source: archive, digests: &r.chunks}, database, file)
 	if ctx.Err() != nil {
 		return m, ctx.Err()
 	}
@@ -316,16 +316,16 @@ func (r *restore) finish(ctx context.Context) error {
 		}
 	}
 	r.result.Existing = in
-	r.result.Units = units(in, r.progress)
+	r.result.Units = unitsToStart(in, r.progress)
 	if r.result.Moved {
-		return release(in)
+		return unblock(in)
 	}
 	switch {
 	case !in.RunsCoordinator():
 		if err := r.updateSigner(&r.result); err != nil {
 			return err
 		}
-		return release(in)
+		return unblock(in)
 	case in.PrivateDatabase() || r.progress.Loads:
 		return r.beginNextLog(ctx, &r.result, "")
 	default:
@@ -333,8 +333,8 @@ func (r *restore) finish(ctx context.Context) error {
 	}
 }
 
-// release lets the installation start.
-func release(in setup.Existing) error {
+// unblock lets the installation start.
+func unblock(in setup.Existing) error {
 	if err := in.Unblock(); err != nil {
 		return err
 	}
@@ -365,7 +365,7 @@ func RestoreInPlace(ctx context.Context, o RestoreOptions) (Restored, error) {
 		return Restored{}, err
 	}
 	defer lock.Close()
-	result := Restored{Existing: in, Made: begun.Backup, Units: units(in, begun)}
+	result := Restored{Existing: in, Made: begun.Backup, Units: unitsToStart(in, begun)}
 	if in.RunsCoordinator() {
 		err = o.beginNextLog(ctx, &result, o.Database)
 	} else {

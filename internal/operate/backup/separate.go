@@ -112,9 +112,9 @@ func (r *restore) loadSeparate(ctx context.Context, in setup.Existing) error {
 			return err
 		}
 	}
-	var said strings.Builder
-	if err := r.admin.Migrate(ctx, &said); err != nil {
-		return fmt.Errorf("%w: %s", err, said.String())
+	var output strings.Builder
+	if err := r.admin.Migrate(ctx, &output); err != nil {
+		return fmt.Errorf("%w: %s", err, output.String())
 	}
 	if _, err := db.query(ctx, afterLoad); err != nil {
 		return err
@@ -147,7 +147,7 @@ func (r *restore) rejoin(ctx context.Context, in setup.Existing) error {
 		r.Warn("the log's key has changed since the backup; join with a new invitation from another coordinator, or, if there is none, stop this one and run %s", inPlaceCommand(in.Place))
 	}
 	r.result.Lost = Lost{}
-	return release(in)
+	return unblock(in)
 }
 
 // openRecovered opens the database of the settings, or its copy on the server in an admin's file.

@@ -82,8 +82,8 @@ func inPlaceCommand(p setup.Place) string {
 	return "reprosign restore --in-place --dir " + words.ShellQuote(p.Dir)
 }
 
-// units returns what systemd is to start after a restore.
-func units(in setup.Existing, begun progress) []string {
+// unitsToStart returns what systemd is to start after a restore.
+func unitsToStart(in setup.Existing, begun progress) []string {
 	if !in.System() {
 		return nil
 	}

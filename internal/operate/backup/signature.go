@@ -80,9 +80,9 @@ func readSignature(rest io.Reader, archive attest.Digest) (attest.VerifierKey, e
 // errChanged says that somebody has written to the file during the restore.
 var errChanged = errors.New("the backup has changed since it was checked")
 
-// steadyReader makes each reading of a backup yield the bytes of the first. A restore writes files
+// repeatableReader makes each reading of a backup yield the bytes of the first. A restore writes files
 // while it reads, so a digest at the end would come too late.
-type steadyReader struct {
+type repeatableReader struct {
 	source  io.Reader
 	digests *[]attest.Digest // of the chunks; the first reading fills it
 	chunks  int              // read so far
@@ -92,7 +92,7 @@ type steadyReader struct {
 }
 
 // Read implements [io.Reader].
-func (s *steadyReader) Read(data []byte) (int, error) {
+func (s *repeatableReader) Read(data []byte) (int, error) {
 	if s.err == nil && s.unread.Len() == 0 && !s.ended {
 		s.err = s.readChunk()
 	}
@@ -103,7 +103,7 @@ func (s *steadyReader) Read(data []byte) (int, error) {
 }
 
 // readChunk also reads the last chunk, which is short or empty, so the length cannot change either.
-func (s *steadyReader) readChunk() error {
+func (s *repeatableReader) readChunk() error {
 	n, err := s.unread.ReadFrom(io.LimitReader(s.source, chunkSize))
 	if err != nil {
 		return err

@@ -20,10 +20,10 @@ type Proxy struct {
 	ended    chan struct{} // closed by Close
 	running  sync.WaitGroup
 
-	mu     sync.Mutex
-	silent chan struct{} // closed when it stops answering
-	last   []byte        // what is passed on last
-	open   []net.Conn
+	mu        sync.Mutex
+	hung      chan struct{} // closed when it stops answering
+	hangAfter []byte        // what is passed on last
+	open      []net.Conn
 }
 
 // address finds the server's socket in what [box.Postgres.DSN] returns.
@@ -43,7 +43,7 @@ func Proxies(t testing.TB, dsn string, n int) (string, []*Proxy) {
 		testkit.Check(t, err)
 		p := &Proxy{
 			listener: listener, socket: server[1] + "/.s.PGSQL." + server[2],
-			ended: make(chan struct{}), silent: make(chan struct{}),
+			ended: make(chan struct{}), hung: make(chan struct{}),
 		}
 		p.running.Go(p.accept)
 		t.Cleanup(p.Close)
@@ -68,14 +68,14 @@ func (p *Proxy) Hang() {
 func (p *Proxy) HangAfter(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.last = []byte(text)
+	p.hangAfter = []byte(text)
 }
 
 func (p *Proxy) hang() {
 	select {
-	case <-p.silent:
+	case <-p.hung:
 	default:
-		close(p.silent)
+		close(p.hung)
 	}
 }
 
@@ -85,21 +85,21 @@ func (p *Proxy) accept() {
 		if err != nil {
 			return // closed
 		}
-		if !p.keep(client) || !p.passes(nil) {
+		if !p.track(client) || !p.shouldForward(nil) {
 			continue
 		}
 		server, err := net.Dial("unix", p.socket)
-		if err != nil || !p.keep(server) {
+		if err != nil || !p.track(server) {
 			client.Close() // the server is down
 			continue
 		}
-		p.running.Go(func() { p.copy(server, client, p.passes) })
-		p.running.Go(func() { p.copy(client, server, func([]byte) bool { return p.passes(nil) }) })
+		p.running.Go(func() { p.copy(server, client, p.shouldForward) })
+		p.running.Go(func() { p.copy(client, server, func([]byte) bool { return p.shouldForward(nil) }) })
 	}
 }
 
-// keep has a connection closed at the end of the test. It reports whether that is still to come.
-func (p *Proxy) keep(c net.Conn) bool {
+// track has a connection closed at the end of the test. It reports whether that is still to come.
+func (p *Proxy) track(c net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	select {
@@ -112,16 +112,16 @@ func (p *Proxy) keep(c net.Conn) bool {
 	}
 }
 
-// passes reports whether what a client sent is still passed on.
-func (p *Proxy) passes(sent []byte) bool {
+// shouldForward reports whether what a client sent is still passed on.
+func (p *Proxy) shouldForward(sent []byte) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	select {
-	case <-p.silent:
+	case <-p.hung:
 		return false
 	default:
 	}
-	if len(p.last) > 0 && bytes.Contains(sent, p.last) {
+	if len(p.hangAfter) > 0 && bytes.Contains(sent, p.hangAfter) {
 		p.hang()
 	}
 	return true
