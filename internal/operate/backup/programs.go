@@ -10,20 +10,21 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// keptFile is a file of a backup that may have a program run, perhaps as root.
+// keptFile is a file of a backup that can cause a program to run, perhaps as root. It is
+// kept in memory so that it can be checked and shown before the restore.
 type keptFile struct {
 	area, path string
 	executable bool
 	text       []byte // of drop-ins and settings only
 }
 
-// keptFiles are those files, as far as they fit into [maxSettings].
+// keptFiles is a list of keptFile whose total size is limited by [maxSettings].
 type keptFiles struct {
 	list []keptFile
 	size int // in bytes, with the names
 }
 
-// add keeps a file of the settings or of systemd, if it is of that kind.
+// add keeps e if it is a systemd drop-in, a settings file or an executable.
 func (k *keptFiles) add(e entry) (err error) {
 	f := keptFile{area: e.area, path: e.path, executable: e.mode&0o111 != 0}
 	isText := e.area == unitsArea || setup.IsSettings(path.Base(e.path)) // A further rebuilder has a directory of its own.
@@ -54,7 +55,8 @@ func (k *keptFiles) settings() map[string][]byte {
 	return texts
 }
 
-// showPrograms shows all that the restore would install and that can run commands. It reports whether there is any.
+// showPrograms prints a warning for each file that the restore would install and that can
+// run commands. It reports whether there is any.
 func (r *restore) showPrograms() (shown bool) {
 	if r.keepsFiles {
 		return false
@@ -84,7 +86,8 @@ func (r *restore) showPrograms() (shown bool) {
 	return shown
 }
 
-// quoteIfUnprintable quotes a line that could hide a part of itself on a terminal. systemd also ends a line at a carriage return.
+// quoteIfUnprintable quotes line if it has characters that could hide a part of it on a
+// terminal. That includes a carriage return, which systemd treats as the end of a line.
 func quoteIfUnprintable(line string) string {
 	if strings.ContainsFunc(line, func(r rune) bool { return !strconv.IsPrint(r) }) {
 		return strconv.Quote(line)

@@ -23,7 +23,7 @@ import (
 // workDir, below the directory of the settings, exists from the start of a restore to its end.
 const workDir = "private/restore"
 
-// Its files.
+// The files in workDir.
 const (
 	ticketName    = "ticket.txt"    // age identity for one move
 	progressName  = "progress.json" // see [progress]
@@ -40,7 +40,8 @@ func makeWorkDir(p setup.Place) error {
 	return durable.InstallDirectory(workFile(p, ""), privateDir)
 }
 
-// removeWorkDir deletes the progress last: without it, a ticket could be used again.
+// removeWorkDir deletes workDir. It durably deletes the ticket first, because a ticket
+// without the progress file could be used again.
 func removeWorkDir(p setup.Place) error {
 	if err := osfile.IgnoreMissing(os.Remove(workFile(p, ticketName))); err != nil {
 		return err
@@ -51,23 +52,25 @@ func removeWorkDir(p setup.Place) error {
 	return os.RemoveAll(workFile(p, ""))
 }
 
-// progress says how far a restore has come. Its zero value says that none has begun.
+// progress records how far a restore has come. The zero value means that no restore has
+// begun.
 type progress struct {
-	Backup time.Time `json:"backup"` // identifies it
-	// Unpacked says that the files are complete. They are never written again, because the
+	Backup time.Time `json:"backup"` // the backup's time, which identifies it
+	// Unpacked is true once the files are complete. They are not written again, because the
 	// installation may have run since.
 	Unpacked bool `json:"unpacked"`
 	Moved    bool `json:"moved"` // the log continues; never set again once it is false
-	// Loads says that the dump goes to a separate server, and KeepsFiles that nothing else is
-	// restored, because the machine has survived.
+	// Loads is true if the dump is loaded into a separate server. KeepsFiles is true if
+	// only the database is restored, because the machine has survived.
 	Loads      bool `json:"loads,omitzero"`
 	KeepsFiles bool `json:"keepsFiles,omitzero"`
 	// Units lists the backup's units, so that a restore can be finished without the backup file.
 	Units []string `json:"units,omitempty"`
 }
 
-// allowsMove reports whether a backup may continue the log. The ticket counts only until the
-// restore has begun: a later call may lack the policy that showed that the move was given up.
+// allowsMove reports whether the backup m may continue the log. ticket is checked only
+// before the restore has begun. Afterwards the recorded s.Moved applies, because a later
+// call may lack the policy that showed that the move was abandoned.
 func (s progress) allowsMove(m manifest, ticket string) bool {
 	if s.Backup.IsZero() {
 		return ticket != "" && ticket == m.MoveTo
@@ -104,9 +107,10 @@ func (s progress) store(p setup.Place) error {
 	return durable.Replace(workFile(p, progressName), data, private)
 }
 
-// Prepare makes an empty place ready for a machine that moves there, and returns the value for
-// [Options].MoveTo. A second call returns the same. With [RestoreOptions].Database, the place may
-// have the coordinator already, and only its private database moves.
+// Prepare creates a ticket at an empty place to which a machine will move, and returns the
+// value for [Options].MoveTo. A second call returns the same value. With
+// [RestoreOptions].Database, the place may have the coordinator already, and only its
+// private database moves.
 func Prepare(ctx context.Context, o RestoreOptions) (string, error) {
 	place, err := locate(o.Dir)
 	if err != nil {
@@ -141,7 +145,7 @@ func Prepare(ctx context.Context, o RestoreOptions) (string, error) {
 	return ticket.Recipient().String(), nil
 }
 
-// readTicket returns nil if the place has none.
+// readTicket returns the ticket that [Prepare] stored at p, or nil if there is none.
 func readTicket(p setup.Place) (*age.X25519Identity, error) {
 	data, err := config.ReadSecretFile(workFile(p, ticketName))
 	if err != nil {
@@ -150,7 +154,8 @@ func readTicket(p setup.Place) (*age.X25519Identity, error) {
 	return age.ParseX25519Identity(string(data))
 }
 
-// checkEmpty fails if a place has any part of an installation, or one of some settings files.
+// checkEmpty returns an error if p contains data of an installation, or one of the files
+// named in settings.
 func checkEmpty(p setup.Place, settings ...string) error {
 	data := p.DefaultData()
 	paths := []string{p.Public(setup.AnswersFile), p.Public("policy.json"), p.Private("coordinator", ""), data.Coordinator, data.Signer, data.Spool, data.HSM}

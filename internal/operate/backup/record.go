@@ -16,7 +16,7 @@ import (
 
 const recordName = "last.json"
 
-// Record says when the last backup of an installation was made.
+// Record holds the time and the path of an installation's last backup.
 type Record struct {
 	Time time.Time `json:"time"`
 	File string    `json:"file"`

@@ -21,13 +21,13 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// ErrNoIdentity says that a restore was given no key to decrypt the backup.
+// ErrNoIdentity means that a restore was given no key to decrypt the backup.
 var ErrNoIdentity = errors.New("the backup is encrypted: name the file with its age identity with --identity")
 
 // maxSettings is the largest size of all settings files and drop-ins of a machine, in bytes, with their names.
 const maxSettings = 16 << 20
 
-// RestoreOptions say what [Restore] and [RestoreInPlace] do.
+// RestoreOptions configure [Restore] and [RestoreInPlace].
 type RestoreOptions struct {
 	Dir        string   // as in [setup.InitOptions]
 	Identities []string // files with age identities
@@ -37,15 +37,16 @@ type RestoreOptions struct {
 	// Database is a file with the connection string of a PostgreSQL server's admin. [Restore] loads
 	// the backup's database there, and [RestoreInPlace] finds a recovered copy there.
 	Database string
-	// SignedBy is the name of a party in the policy. If it is set, [Restore] takes only a backup
-	// that this party has signed.
+	// SignedBy is the name of a party in the policy. If it is set, [Restore] accepts only a
+	// backup that this party has signed.
 	SignedBy string
-	// AcceptUnverified is the digest that [Restore] has asked for, to confirm a backup that it cannot verify.
+	// AcceptUnverified confirms a backup that cannot be verified. It must be the digest
+	// that an earlier call of [Restore] reported.
 	AcceptUnverified string
 	// DryRun checks the backup and the options, and changes nothing.
 	DryRun bool
-	// Note gets the step that begins, Hint what the person may do next, and Warn what could not be
-	// found out. All three are required.
+	// Note reports each step as it begins, Hint suggests next steps to the user, and Warn
+	// reports problems that do not stop the restore. All three are required.
 	Note, Hint, Warn func(format string, args ...any)
 }
 
@@ -59,24 +60,25 @@ type Restored struct {
 	Before    *policy.Version // the newest policy from before the restore; nil without a coordinator
 	Entries   int64           // of the log
 	OwnPolicy uint64          // serial of the newest policy in the backup or the database; Before may be newer
-	// Moved says that the log continues, and nothing was lost. The fields below are then empty,
-	// as they are after a dry run.
+	// Moved is true if the log continues and nothing was lost. The fields below are then
+	// empty, as they are after a dry run.
 	Moved bool
 
 	Next NextLog // zero if the log goes on
 	Lost Lost
-	// Revocations are all that were found, whether or not the backup has them.
+	// Revocations are all revocations that were found, whether or not the backup has them.
 	Revocations []Revocation
-	// Follows is the origin of the next log that this machine's signer was told of.
+	// Follows is the origin of the next log that this machine's signer is to follow, or "".
 	Follows string
 }
 
-// Restore makes a machine from a backup, at an empty place; a coordinator that has survived gets
-// only its database back, if that is separate or does not start. It checks the whole file and all options before it changes
-// anything. After an interruption the same call continues.
+// Restore recreates a machine at an empty place from the backup in file. If the coordinator
+// at that place has survived, only its database is restored, provided that the database is
+// separate or does not start.
 //
-// If [NextLog].Missing is set, the installation does not start until [RestoreInPlace] finds the
-// signatures.
+// It checks the whole file and all options before it changes anything. After an
+// interruption, the same call resumes the restore. If [NextLog].Missing is set, the
+// installation does not start until [RestoreInPlace] finds the signatures.
 func Restore(ctx context.Context, file string, o RestoreOptions) (Restored, error) {
 	r := &restore{RestoreOptions: o}
 	var err error
@@ -103,7 +105,7 @@ func Restore(ctx context.Context, file string, o RestoreOptions) (Restored, erro
 	return r.result, failure.Advise(err, "run the same command again, and it continues")
 }
 
-// restore is a restore while it happens.
+// restore holds the state of one call of [Restore].
 type restore struct {
 	RestoreOptions
 
@@ -118,13 +120,14 @@ type restore struct {
 	result     Restored
 
 	admin      pgserver.Admin // of the server that gets the database
-	loaded     bool           // an interrupted call has loaded it
+	loaded     bool           // an interrupted call has already loaded the database
 	keepsFiles bool           // as in [progress]
 
 	replacesDatabase bool // the machine's private database is damaged, and nothing else is restored
 }
 
-// check reads the whole backup, and refuses whatever would fail later.
+// check reads the whole backup and validates it together with the options and the place, so
+// that problems surface before anything is written. It fills in the fields of r.
 func (r *restore) check(ctx context.Context) error {
 	place, err := locate(r.Dir)
 	if err != nil {
@@ -186,16 +189,17 @@ func (r *restore) checkPolicies() (err error) {
 		return err
 	}
 	r.result.Before = r.policies.Newest()
-	// A later policy shows that the move was given up, and the old installation went on. And no
-	// ticket stops other coordinators from going on with a separate database that is copied.
+	// Treat a move as an ordinary restore in two cases. A later policy shows that the move
+	// was abandoned and the old installation continued. And if a separate database is
+	// copied, no ticket stops other coordinators from continuing with the original.
 	if r.result.Before != own || r.Database != "" && !r.result.PrivateDatabase() {
 		r.result.Moved = false
 	}
 	return nil
 }
 
-// checkPlace refuses a place where the backup, which has these settings files, would replace
-// something or could not run.
+// checkPlace returns an error if the backup would overwrite something at the place, or
+// could not run there. settings are the names of the backup's settings files.
 func (r *restore) checkPlace(ctx context.Context, settings []string) error {
 	in := r.result.Existing
 	begun := !r.progress.Backup.IsZero()
@@ -215,12 +219,14 @@ func (r *restore) checkPlace(ctx context.Context, settings []string) error {
 	return in.CheckInstalled(setup.Place{Dir: r.manifest.Dir}, r.manifest.Units)
 }
 
-// mustUnpack is also true if an earlier call has found that the separate database is lost too.
+// mustUnpack reports whether the backup still has to be unpacked. That includes a call that
+// adds --database after an earlier call has found that the separate database is lost too.
 func (r *restore) mustUnpack() bool {
 	return !r.progress.Unpacked || r.Database != "" && !r.progress.Loads
 }
 
-// readIdentities returns the ticket of the place as a recipient, or "" if it has none.
+// readIdentities loads r.Identities and the ticket of place into r.identities. It returns
+// the ticket as an age recipient, or "" if there is none.
 func (r *restore) readIdentities(place setup.Place) (string, error) {
 	for _, file := range r.Identities {
 		identities, err := readIdentities(file)
@@ -263,7 +269,7 @@ func (r *restore) verify(ctx context.Context) (texts map[string][]byte, err erro
 	if err != nil {
 		return nil, err
 	}
-	if err := device.Check(); err != nil { // the rest is of use as long as the HSM works
+	if err := device.Check(); err != nil { // the rest of the backup is still useful as long as the HSM works
 		r.Warn("the HSM cannot be restored from this backup: %v; run reprosign hsm backup while the HSM works, or use an earlier backup", err)
 	}
 	return r.kept.settings(), nil
@@ -305,6 +311,8 @@ func (r *restore) lock() (io.Closer, error) {
 	return lock, nil
 }
 
+// finish completes a restore after unpacking. It unblocks the installation, begins the next
+// log, or rejoins a surviving database, depending on the machine's role.
 func (r *restore) finish(ctx context.Context) error {
 	in, err := setup.ReadExisting(r.result.Place)
 	if err != nil {
@@ -333,7 +341,7 @@ func (r *restore) finish(ctx context.Context) error {
 	}
 }
 
-// unblock lets the installation start.
+// unblock lets the installation start, and removes the working directory of the restore.
 func unblock(in setup.Existing) error {
 	if err := in.Unblock(); err != nil {
 		return err
@@ -341,9 +349,10 @@ func unblock(in setup.Existing) error {
 	return removeWorkDir(in.Place)
 }
 
-// RestoreInPlace continues a stopped installation in a next log. It is for one whose files are an
-// old copy, whose move has failed, or whose restore waits for the admins' signatures. On a
-// machine without a coordinator it has the signer follow a next log, or ends a failed move.
+// RestoreInPlace continues a stopped installation in a next log. It is for an installation
+// whose files are an old copy, whose move has failed, or whose restore waits for the
+// admins' signatures. On a machine without a coordinator, it makes the signer follow a next
+// log, or ends a failed move.
 func RestoreInPlace(ctx context.Context, o RestoreOptions) (Restored, error) {
 	place, err := locate(o.Dir)
 	if err != nil {

@@ -18,8 +18,8 @@ type Resumed struct {
 	Version string `json:"version"`
 }
 
-// Resume lets the coordinator open the releases again that were unfinished in a restored backup, and
-// returns them. With DryRun it only returns them.
+// Resume unpauses the releases that were unfinished in a restored backup, so that the
+// coordinator opens them again, and returns them. With DryRun it only returns them.
 func Resume(ctx context.Context, o RestoreOptions) (_ []Resumed, err error) {
 	place, err := locate(o.Dir)
 	if err != nil {
@@ -51,7 +51,9 @@ func Resume(ctx context.Context, o RestoreOptions) (_ []Resumed, err error) {
 	return db.resume(ctx, o.DryRun)
 }
 
-// resume requires the schema of this version, which a coordinator that has run has checked.
+// resume unpauses the paused requests unless dryRun is set, and returns those that are not
+// withdrawn. It requires this version's schema, which the coordinator has checked when it
+// started.
 func (d database) resume(ctx context.Context, dryRun bool) (all []Resumed, _ error) {
 	paused := `UPDATE reprosign.request_progress SET paused = false WHERE paused RETURNING request, withdrawn`
 	if dryRun {

@@ -27,10 +27,12 @@ type Revocation struct {
 // certificatesDir has an installation's certificates, beside its policy.
 const certificatesDir = "certificates"
 
-// besideTrust are the directories beside a trust file in which an export or an installation has all its certificates.
+// besideTrust are the directories, relative to a trust file, in which an export or an
+// installation stores its certificates.
 var besideTrust = []string{"primary-keys", "approved/primary-keys", certificatesDir}
 
-// rescueRevocations keeps the revocations in the files that unpacking the backup may overwrite.
+// rescueRevocations saves the revocations from this machine's files in workDir, because
+// unpacking the backup may overwrite those files.
 func (o RestoreOptions) rescueRevocations(in setup.Existing) error {
 	var s revoked.Search
 	if err := o.searchMachine(&s, in); err != nil { // An interrupted call may have unpacked only a part of a file.
@@ -39,15 +41,17 @@ func (o RestoreOptions) rescueRevocations(in setup.Existing) error {
 	return revoked.Carry(workFile(in.Place, ""), s.Revocations(s.Keys()))
 }
 
-// carryRevocations leaves every revocation that this machine can find for its coordinator, which
-// logs them before it asks for a signature, and for its signer, which obeys them whatever is logged.
-// It looks for revocations of the machine's own certificates, and of the certificates with the named fingerprints.
+// carryRevocations collects the revocations of the machine's own certificates, and of the
+// certificates with the fingerprints in named. It stores them for the machine's
+// coordinator, which logs them before it requests a signature, and for its signer, which
+// enforces them whatever is logged.
 func (o RestoreOptions) carryRevocations(in setup.Existing, named []string) ([]Revocation, error) {
 	var s revoked.Search
 	if err := o.searchMachine(&s, in); err != nil {
 		return nil, err
 	}
-	// Other directories also have the keys of strangers, such as a distribution's keyring.
+	// Collect the relevant keys before searching other directories, which also have
+	// unrelated keys, such as a distribution's keyring.
 	own := slices.Concat(s.Keys(), named)
 	o.searchPublished(&s)
 	found := s.Revocations(own)
@@ -85,8 +89,8 @@ func (o RestoreOptions) revokeCertificateFiles(in setup.Existing, found []revoke
 	return nil
 }
 
-// searchMachine adds the installation's certificates, all that its signer knows, and what earlier
-// calls have carried over.
+// searchMachine adds to s the installation's certificates, the certificates and revocations
+// that its signer knows, and those that earlier calls have carried over.
 func (o RestoreOptions) searchMachine(s *revoked.Search, in setup.Existing) error {
 	o.searchFiles(s, armoredIn(in.Public(certificatesDir)))
 	keys := in.SigningKeys()
@@ -131,8 +135,9 @@ func (o RestoreOptions) searchFiles(s *revoked.Search, files []string) {
 	}
 }
 
-// isPrivate reports whether only its owner can read a file. With that mode, key revoke writes a
-// revoked certificate that the admins may never put into force.
+// isPrivate reports whether only its owner can read file. reprosign key revoke uses that
+// mode for a revoked certificate that is only prepared, and that the admins may never put
+// into force.
 func isPrivate(file string) bool {
 	const readableByOthers = 0o044
 	info, err := os.Stat(file)

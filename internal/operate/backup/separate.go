@@ -17,7 +17,8 @@ import (
 
 const lostDatabaseAdvice = "if the database is lost, run reprosign restore FILE --database admin.dsn, which names an empty server"
 
-// checkDatabase refuses a server, or this machine's PostgreSQL, that cannot take the dump.
+// checkDatabase returns an error if the separate server, or this machine's PostgreSQL,
+// cannot load the dump. It sets r.loaded if an interrupted call has loaded it already.
 func (r *restore) checkDatabase(ctx context.Context) (err error) {
 	switch in := r.result.Existing; {
 	case !r.mustUnpack():
@@ -78,7 +79,8 @@ func checkMajor(who string, major, dumpMajor int) error {
 	return failure.Advise(fmt.Errorf("the backup is of PostgreSQL %d, and %s has version %d", dumpMajor, who, major), "install version %d or a newer one", dumpMajor)
 }
 
-// checkSurvivor accepts a coordinator that keeps its files, and gets only the database from the backup.
+// checkSurvivor checks that the existing coordinator here can keep its files and get only
+// the database from the backup, and configures r for that.
 func (r *restore) checkSurvivor(ctx context.Context, here setup.Existing) error {
 	if r.replacesDatabase {
 		r.result.Moved = false
@@ -100,7 +102,8 @@ func (r *restore) checkSurvivor(ctx context.Context, here setup.Existing) error 
 	return checkStopped(ctx, here, database{}, "dashboard")
 }
 
-// loadSeparate gives the admin's server the database of the backup, and has the machine use it.
+// loadSeparate loads the backup's database into the server of r.admin, and configures the
+// machine to use it.
 func (r *restore) loadSeparate(ctx context.Context, in setup.Existing) error {
 	db := separateDatabase(r.admin.Owner())
 	if !r.loaded {
@@ -128,8 +131,8 @@ func (r *restore) loadSeparate(ctx context.Context, in setup.Existing) error {
 	return nil
 }
 
-// rejoin lets a coordinator go on with a separate database that has outlived it. It never ends the
-// log: a newer copy of that database may exist.
+// rejoin reconnects a restored coordinator to a separate database that has outlived it. It
+// never ends the log, because a newer copy of that database may exist.
 func (r *restore) rejoin(ctx context.Context, in setup.Existing) error {
 	db, err := openDatabase(ctx, in)
 	if err != nil {
@@ -150,8 +153,9 @@ func (r *restore) rejoin(ctx context.Context, in setup.Existing) error {
 	return unblock(in)
 }
 
-// openRecovered opens the database of the settings, or its copy on the server in an admin's file.
-// use makes the settings name that copy.
+// openRecovered opens the installation's database. If server is not empty, it is a file
+// with an admin's connection string, and the recovered copy on that server is opened
+// instead. Calling use then points the settings to that copy.
 func openRecovered(ctx context.Context, in setup.Existing, server string) (_ database, use func() error, _ error) {
 	if server == "" {
 		db, err := openDatabase(ctx, in)

@@ -17,13 +17,15 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// locate returns the place of a whole machine, also for the directory of one of its further rebuilders.
+// locate returns the place of the whole machine, even if dir belongs to one of its further
+// rebuilders.
 func locate(dir string) (setup.Place, error) {
 	place, err := setup.Locate(dir)
 	return setup.Place{Dir: place.Dir}, err
 }
 
-// checkBlocked also looks into a state directory that the settings have moved.
+// checkBlocked returns an error if the installation is blocked. It also checks the
+// coordinator's state directory, which the settings may have moved.
 func checkBlocked(in setup.Existing) error {
 	if err := in.CheckBlocked(); err != nil {
 		return err
@@ -31,16 +33,18 @@ func checkBlocked(in setup.Existing) error {
 	return config.CheckBlocked(in.Data.Coordinator)
 }
 
-// movedReason says why a machine that has moved is blocked. Programs of all versions read the sentence
-// up to the ticket, as [reason.MoveTicket] does, so these words must stay.
+// movedReason returns the reason why a machine that has moved is blocked. Programs of all
+// versions parse the sentence up to the ticket, as [reason.MoveTicket] does, so those words
+// must not change.
 func movedReason(ticket string, place setup.Place) string {
 	return fmt.Sprintf("this installation has moved (ticket %s) and does not start again; if the move failed, run %s", ticket, inPlaceCommand(place))
 }
 
 func hasMoved(in setup.Existing) bool { return reason.MoveTicket(checkBlocked(in)) != "" }
 
-// checkStopped fails if this machine runs a coordinator, a signer, a rebuilder, or one of some
-// further processes. The locks on their data also show those that a person has started.
+// checkStopped returns an error if this machine runs a coordinator, a signer, a rebuilder,
+// or one of the services in further. It also tests the locks on their data, to detect
+// processes that were started by hand.
 func checkStopped(ctx context.Context, in setup.Existing, db database, further ...string) error {
 	locks := []string{filepath.Join(in.Data.Signer, promisesName), filepath.Join(in.Data.Spool, "lock")}
 	if slices.Contains(further, "witness") {
@@ -52,7 +56,7 @@ func checkStopped(ctx context.Context, in setup.Existing, db database, further .
 	return failure.Advise(fmt.Errorf("the installation in %s is running", in.Public("")), "stop it first: %s; nothing was changed", stopAdvice(in.Place))
 }
 
-// stopAdvice says how a person stops all processes of a place.
+// stopAdvice returns the instruction for stopping all processes at p.
 func stopAdvice(p setup.Place) string {
 	if p.System() {
 		return "systemctl stop 'reprosign-*.service'"
@@ -60,8 +64,8 @@ func stopAdvice(p setup.Place) string {
 	return "press Ctrl-C in reprosign run"
 }
 
-// checkAlone fails if a coordinator of another machine uses the database. It has the key of the
-// log that is to end.
+// checkAlone returns an error if any coordinator is connected to the database. Such a
+// coordinator has the key of the log that is about to end.
 func checkAlone(ctx context.Context, db database) error {
 	addresses, err := db.coordinators(ctx)
 	if err != nil || len(addresses) == 0 {
@@ -82,7 +86,7 @@ func inPlaceCommand(p setup.Place) string {
 	return "reprosign restore --in-place --dir " + words.ShellQuote(p.Dir)
 }
 
-// unitsToStart returns what systemd is to start after a restore.
+// unitsToStart returns the systemd units to start after a restore.
 func unitsToStart(in setup.Existing, begun progress) []string {
 	if !in.System() {
 		return nil

@@ -34,8 +34,9 @@ func signedMessage(archive attest.Digest) []byte {
 	return (&attest.Envelope{PayloadType: signedType, Payload: archive[:]}).PAE()
 }
 
-// sign writes the signature of an archive. A backup without one is better than none, so a key that
-// cannot be read is only a warning.
+// sign writes the signature over the digest archive to w. An unsigned backup is better than
+// none, so it writes nothing if the machine has no usable key, and only warns if the key
+// cannot be read.
 func (b *writer) sign(w io.Writer, archive attest.Digest) error {
 	party, file := b.in.Party()
 	if file == "" || config.AgentKey(file) != nil { // Nobody is there to unlock an agent for the timer.
@@ -53,10 +54,11 @@ func (b *writer) sign(w io.Writer, archive attest.Digest) error {
 	return json.MarshalWrite(w, signature{key.VerifierKey, sig})
 }
 
-// readSignature reads what follows an archive, and returns the key that has signed it. The key is
-// zero if nothing follows. It says nothing yet about who has written the backup.
+// readSignature reads the data after an archive, verifies the signature in it, and returns
+// the signing key. The key is zero if there is no signature. The caller must still check
+// whether the key is trusted.
 func readSignature(rest io.Reader, archive attest.Digest) (attest.VerifierKey, error) {
-	// age verifies the end of the file only when that is read.
+	// Read to the end, because age authenticates the final chunk only when it is read.
 	data, err := io.ReadAll(io.LimitReader(rest, maxSignature+1))
 	if err != nil {
 		return attest.VerifierKey{}, err
@@ -77,11 +79,12 @@ func readSignature(rest io.Reader, archive attest.Digest) (attest.VerifierKey, e
 	return s.Key, nil
 }
 
-// errChanged says that somebody has written to the file during the restore.
+// errChanged means that the backup file was modified during the restore.
 var errChanged = errors.New("the backup has changed since it was checked")
 
-// repeatableReader makes each reading of a backup yield the bytes of the first. A restore writes files
-// while it reads, so a digest at the end would come too late.
+// repeatableReader ensures that each pass over a backup yields the same bytes as the first
+// pass. It compares chunk by chunk, because a restore writes files while it reads, so a
+// digest at the end would come too late.
 type repeatableReader struct {
 	source  io.Reader
 	digests *[]attest.Digest // of the chunks; the first reading fills it
@@ -102,7 +105,8 @@ func (s *repeatableReader) Read(data []byte) (int, error) {
 	return s.unread.Read(data)
 }
 
-// readChunk also reads the last chunk, which is short or empty, so the length cannot change either.
+// readChunk reads the next chunk, and records or compares its digest. The last chunk is
+// short or empty and is compared too, so the length cannot change either.
 func (s *repeatableReader) readChunk() error {
 	n, err := s.unread.ReadFrom(io.LimitReader(s.source, chunkSize))
 	if err != nil {

@@ -19,13 +19,14 @@ import (
 // datedName is the name of a backup in a directory, as a layout of package time.
 const datedName = "reprosign-20060102T150405Z.age"
 
-// dated matches these names, and what an interrupted backup of an earlier version has left.
+// dated matches names in the layout datedName, and the temporary files that an interrupted
+// backup by an earlier version may have left.
 var dated = regexp.MustCompile(`^reprosign-\d{8}T\d{6}Z\.age(\.new)?$`)
 
 // ageMagic begins every file that age has encrypted.
 const ageMagic = "age-encryption.org/"
 
-// target is where a backup goes.
+// target is the destination of a backup.
 type target struct {
 	file  string // absolute
 	dated bool
@@ -64,7 +65,7 @@ func encrypted(file string) bool {
 	return err == nil && string(start) == ageMagic
 }
 
-// write stores what fill writes, completely or not at all, and returns its size in bytes.
+// write atomically replaces t.file with the output of fill, and returns its size in bytes.
 func (t target) write(fill func(io.Writer) error) (int64, error) {
 	_ = durable.RemovePartial(filepath.Dir(t.file)) // in a shared directory they may be another user's
 	err := durable.File{Path: t.file, Mode: private, Fill: func(f *os.File) error { return fill(f) }}.Write()
@@ -78,8 +79,8 @@ func (t target) write(fill func(io.Writer) error) (int64, error) {
 	return info.Size(), nil
 }
 
-// prune deletes all but the newest backups in the directory. The one that was just written stays,
-// even if the clock was set back.
+// prune deletes all but the newest keep backups in the directory; zero keeps all. The
+// backup that was just written stays, even if the clock was set back.
 func (t target) prune(keep int) error {
 	if keep == 0 {
 		return nil

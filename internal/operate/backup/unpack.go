@@ -17,7 +17,8 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// unpack writes the content of the backup to its place. Nothing can start there meanwhile.
+// unpack writes the content of the backup to its place. It first blocks the installation,
+// so that no service can start meanwhile.
 func (r *restore) unpack(ctx context.Context) error {
 	in := r.result.Existing
 	r.progress = progress{Backup: r.manifest.Time, Moved: r.result.Moved, Loads: r.Database != "", KeepsFiles: r.keepsFiles}
@@ -49,7 +50,8 @@ func (r *restore) unpack(ctx context.Context) error {
 	return r.progress.store(in.Place)
 }
 
-// unpackFiles also restores a private database.
+// unpackFiles extracts the backup's files, loads a private database, and adapts the
+// configuration to this machine.
 func (r *restore) unpackFiles(ctx context.Context, in setup.Existing) error {
 	dirs := map[string]string{
 		settingsArea: in.Public(""), hsmArea: in.Data.HSM, deviceArea: string(in.Data.HSMBackups), signerArea: in.Data.Signer,
@@ -104,7 +106,8 @@ func (r *restore) unpackFiles(ctx context.Context, in setup.Existing) error {
 
 func skipDump(io.Reader) error { return nil }
 
-// readAgain reads the backup that was checked.
+// readAgain makes another pass over the backup after it was checked. It fails if the
+// content has changed.
 func (r *restore) readAgain(ctx context.Context, database func(io.Reader) error, file func(entry) error) error {
 	if _, err := r.read(ctx, database, file); err != nil {
 		return fmt.Errorf("restoring: %w", err)
@@ -112,8 +115,8 @@ func (r *restore) readAgain(ctx context.Context, database func(io.Reader) error,
 	return nil
 }
 
-// extract writes a file below a directory. Only settings can be readable by others, and nothing
-// is writable by them.
+// extract writes e below dir. Only settings and systemd drop-ins can be readable by other
+// users, and no file is writable by them.
 func (e entry) extract(dir string) error {
 	mode := private
 	dirMode := privateDir
@@ -121,7 +124,7 @@ func (e entry) extract(dir string) error {
 		mode = e.mode&publicDir | private
 		dirMode = publicDir
 	}
-	if e.area == deviceArea { // everybody may see when the last one was made
+	if e.area == deviceArea { // any user may list it, to see when the HSM was last backed up
 		dirMode = publicDir
 	}
 	if err := durable.InstallDirectory(dir, dirMode); err != nil {
@@ -145,11 +148,12 @@ func (e entry) extract(dir string) error {
 		return err
 	}
 	_, err = io.Copy(file, e.content)
-	// The rebuilder deletes old statements by this time.
+	// Restore the modification time, which the rebuilder uses to delete old statements.
 	return errors.Join(err, file.Chmod(mode), file.Close(), root.Chtimes(e.path, e.changed, e.changed))
 }
 
-// syncFilesystem is much faster than a sync of each file of a spool.
+// syncFilesystem flushes the whole file system that contains dir. That is much faster than
+// syncing each file of a spool.
 func syncFilesystem(dir string) error {
 	file, err := os.Open(dir)
 	if err != nil {

@@ -7,9 +7,9 @@ import (
 	"syscall"
 )
 
-// ReserveAddress returns a TCP address on 127.0.0.1 for a server that starts later, or more than
-// once. Until ctx ends, the kernel gives its port only to those who ask for it by number.
-// Connections are refused while no server listens.
+// ReserveAddress returns a TCP address on 127.0.0.1 for a server that starts later, or more
+// than once. Until ctx ends, the kernel does not assign its port to other sockets, unless
+// they bind to it explicitly. Connections are refused while no server listens.
 //
 // The server must set SO_REUSEADDR, as all Go programs do.
 func ReserveAddress(ctx context.Context) (string, error) {

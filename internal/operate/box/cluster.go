@@ -15,14 +15,15 @@ import (
 	"syscall"
 )
 
-// ErrNoCluster says that a directory has no PostgreSQL cluster yet.
+// ErrNoCluster means that a directory has no PostgreSQL cluster yet.
 var ErrNoCluster = errors.New("no PostgreSQL cluster")
 
 // Cluster is a private cluster that a maintenance command uses, whether its server runs or not.
 // Root runs PostgreSQL's programs as the owner of the cluster.
 type Cluster struct {
 	p *Postgres
-	// Shared says that another process runs the server. Otherwise nobody else can until Close.
+	// Shared is true if another process runs the server. Otherwise this Cluster holds the
+	// directory's lock until Close.
 	Shared bool
 }
 

@@ -9,11 +9,12 @@ import (
 	"syscall"
 )
 
-// For a backup, root works in directories of the services' users. They can put a link or a pipe in
-// the place of any file.
+// For a backup, root works in directories that belong to the services' users. Those users
+// can replace any file with a symlink or a named pipe.
 
-// OpenState opens a directory with the data of a service. It may be a link only in a directory of
-// root or of this user: elsewhere, the service's user could have made it.
+// OpenState opens dir, a directory with the data of a service. dir may be a symlink only if
+// its parent belongs to root or to the current user, because otherwise the service's user
+// could have created the symlink.
 func OpenState(dir string) (*os.Root, error) {
 	dir = filepath.Clean(dir)
 	root, err := os.OpenRoot(dir + "/") // with the slash, a pipe is not opened
@@ -37,7 +38,8 @@ func idsOf(info fs.FileInfo) (uid, gid uint32) {
 	return stat.Uid, stat.Gid
 }
 
-// remove deletes a file from a directory of the account. A link in the path leads to no other's.
+// remove deletes the file name from dir. It checks that the opened directory belongs to a,
+// so a symlink in the path cannot redirect the deletion to another user's directory.
 func (a account) remove(dir, name string) error {
 	root, err := os.OpenRoot(dir + "/")
 	if err != nil {

@@ -12,18 +12,18 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
-// Reader lets a process of another system user into a private cluster, with one login to one
-// database. The zero value lets nobody in.
+// Reader grants a process of another system user access to a private cluster, with one
+// login to one database. The zero value grants no access.
 type Reader struct {
 	// Dir is an existing directory for a second socket. Its permissions decide who can use the login.
 	Dir             string
 	Database, Login string
 }
 
-// PostgreSQL does not know by which socket a client came. So with a second socket, all other
-// logins require that the kernel names the client as the cluster's own user or as root. The
-// reader's login cannot be checked like this: in a unit with PrivateUsers=yes, every other user
-// appears as nobody.
+// PostgreSQL's access rules cannot distinguish between sockets. So with a second socket,
+// all other logins use peer authentication, and require the cluster's own user or root. The
+// reader's login cannot use that: in a unit with PrivateUsers=yes, every other user appears
+// as nobody.
 const (
 	accessRules = `# Written by reprosign at each start.
 local "%s" "%s" trust
@@ -34,7 +34,8 @@ owner "%s" ` + superuser + `
 owner root ` + superuser + "\n"
 )
 
-// access returns the server's arguments that say who can connect, and writes the files that they name.
+// configureAccess returns the server arguments that control who can connect, and writes the
+// files that they name.
 func (p *Postgres) access() ([]string, error) {
 	r := p.reader
 	if r.Dir == "" {
@@ -59,8 +60,8 @@ func (p *Postgres) access() ([]string, error) {
 	}, nil
 }
 
-// write makes a file that the account can read. The account's directory may hold a link in its
-// place, which root must not follow.
+// write creates a file at path that the account can read. It replaces the file instead of
+// opening it, because the account may have put a symlink there, which root must not follow.
 func (a account) write(path, text string) error {
 	fill := func(f *os.File) error {
 		_, err := f.WriteString(text)

@@ -30,8 +30,8 @@ func StartFailure(dir string) string {
 	return strings.Join(strings.Fields(string(text)), " ")
 }
 
-// recordStart stores the result of a start for [StartFailure]. A coordinator without its database
-// exits, so nobody could ask it.
+// recordStart stores the result of a start for [StartFailure]. A file is needed because a
+// coordinator without its database exits, and cannot be queried.
 func (p *Postgres) recordStart(ctx context.Context, failed error) {
 	file := filepath.Join(p.dir, startFailureName)
 	var err error
@@ -48,8 +48,9 @@ func (p *Postgres) recordStart(ctx context.Context, failed error) {
 	}
 }
 
-// OwnerAdvice says how to repair the cluster in a directory if its data belongs to another user than the
-// directory, which each start gives to PostgreSQL's user. Otherwise it returns "".
+// OwnerAdvice returns repair instructions if the data of the cluster in dir has a different
+// owner than dir itself, which each start assigns to PostgreSQL's user. Otherwise it
+// returns "".
 func OwnerAdvice(dir string) string {
 	data := filepath.Join(dir, "data")
 	outer, outerErr := os.Stat(dir)

@@ -12,20 +12,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// noChecksumsMajor is the first version whose clusters have checksums unless
-// told otherwise.
+// noChecksumsMajor is the first version of PostgreSQL that enables data checksums by
+// default, and so needs --no-data-checksums to disable them.
 const noChecksumsMajor = 18
 
-// upgrade moves the data to a newer major version, as an operating system's new
-// release brings it. The data of before stays beside it, under the name of an
-// unfinished cluster, until the new one runs (see cleanUpUpgrade). If anything fails, all
-// is as it was. No server runs before or after. The caller holds p.mu.
+// upgrade migrates the data to the newer major version, which an upgrade of the operating
+// system may have installed. The old data stays in p.unfinished() until the new server runs
+// (see cleanUpUpgrade). If a step fails, the old data stays in use. No server runs before
+// or after the call. The caller must hold p.mu.
 func (p *Postgres) upgrade(ctx context.Context, newer programs) error {
 	old := p.programs
 	p.logger.InfoContext(ctx, "upgrading the private database to a newer version of PostgreSQL",
 		slog.String("dir", p.dir), slog.Int("major", old.major), slog.Int("newer", newer.major))
-	// pg_upgrade takes only data that a server has closed, and into a cluster
-	// with the same kind of pages.
+	// pg_upgrade requires that the old server was shut down cleanly, and that both clusters
+	// have the same checksum setting.
 	if err := p.run(ctx); err != nil {
 		return err
 	}
@@ -62,7 +62,7 @@ func (p *Postgres) upgrade(ctx context.Context, newer programs) error {
 	return nil
 }
 
-// copyInto fills the unfinished cluster of a newer version with the data.
+// copyInto runs pg_upgrade to copy the data into the new cluster in p.unfinished().
 func (p *Postgres) copyInto(ctx context.Context, newer programs) error {
 	upgrading, err := lockUpgrade(p.dir, unix.LOCK_EX)
 	if err != nil {
@@ -80,7 +80,7 @@ func (p *Postgres) copyInto(ctx context.Context, newer programs) error {
 	if err := upgrade.wait(ctx); err != nil {
 		return errors.Join(fmt.Errorf("pg_upgrade: %w\n%s", err, p.output.Last()), p.stopLeftOver(p.programs, p.data()), p.stopLeftOver(newer, p.unfinished()))
 	}
-	// It would remove the directory that the data is about to have.
+	// pg_upgrade's script would delete the path that the new data is about to get.
 	return os.Remove(filepath.Join(p.unfinished(), "delete_old_cluster.sh"))
 }
 
@@ -97,8 +97,8 @@ func (p *Postgres) stopLeftOver(of programs, data string) error {
 	return stop.err
 }
 
-// exchange swaps the data directory and the unfinished one, so that there is a
-// whole one under the name at any moment.
+// exchange atomically swaps the data directory and p.unfinished(), so that a complete
+// cluster is at the data path at any moment.
 func (p *Postgres) exchange() error {
 	if err := unix.Renameat2(unix.AT_FDCWD, p.unfinished(), unix.AT_FDCWD, p.data(), unix.RENAME_EXCHANGE); err != nil {
 		return fmt.Errorf("exchanging %s and %s: %w", p.unfinished(), p.data(), err)
@@ -106,8 +106,9 @@ func (p *Postgres) exchange() error {
 	return nil
 }
 
-// cleanUpUpgrade removes what an upgrade or an interrupted start left beside the data,
-// once the server runs. An upgrade leaves the planner without statistics.
+// cleanUpUpgrade removes the directory that an upgrade or an interrupted start left beside
+// the data. It first analyzes the databases, because an upgrade leaves the planner without
+// statistics, so the server must be running.
 func (p *Postgres) cleanUpUpgrade(ctx context.Context) error {
 	if _, err := os.Stat(p.unfinished()); errors.Is(err, fs.ErrNotExist) {
 		return nil

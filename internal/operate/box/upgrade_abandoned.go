@@ -38,9 +38,9 @@ func stopAbandonedUpgrade(dir string) error {
 	return nil
 }
 
-// findUpgradeServer returns the server that pg_upgrade has started on a data directory. The number
-// in postmaster.pid may belong to another process by now, so that process must also work in the
-// directory, and have the option -b, which only pg_upgrade gives.
+// findUpgradeServer returns the process id of the server that pg_upgrade has started on the
+// directory data. The id in postmaster.pid may have been reused, so the process must also
+// have data as its working directory, and the option -b, which only pg_upgrade passes.
 func findUpgradeServer(data string) (pid int, found bool) {
 	text, err := osfile.ReadSmall(filepath.Join(data, "postmaster.pid"))
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Proxy is a TCP address of a PostgreSQL server for tests. It can behave like a machine that
-// hangs: connections stay open, but there are no answers.
+// Proxy is a TCP proxy for a PostgreSQL server in tests. It can simulate a machine that
+// hangs: connections stay open, but get no responses.
 type Proxy struct {
 	listener net.Listener
 	socket   string        // of the server
@@ -22,7 +22,7 @@ type Proxy struct {
 
 	mu        sync.Mutex
 	hung      chan struct{} // closed when it stops answering
-	hangAfter []byte        // what is passed on last
+	hangAfter []byte        // the client data after which the proxy hangs
 	open      []net.Conn
 }
 
@@ -63,8 +63,8 @@ func (p *Proxy) Hang() {
 	p.hang()
 }
 
-// HangAfter lets a connection hang after the client has sent text. The server still gets the
-// text, but the client does not get the answer.
+// HangAfter makes the proxy hang after a client has sent text. The server still gets the
+// text, but the client does not get the response.
 func (p *Proxy) HangAfter(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -98,7 +98,8 @@ func (p *Proxy) accept() {
 	}
 }
 
-// track has a connection closed at the end of the test. It reports whether that is still to come.
+// track registers c to be closed by Close. If the proxy is already closed, it closes c at
+// once and returns false.
 func (p *Proxy) track(c net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -112,7 +113,8 @@ func (p *Proxy) track(c net.Conn) bool {
 	}
 }
 
-// shouldForward reports whether what a client sent is still passed on.
+// shouldForward reports whether the proxy still forwards data. If sent contains the text of
+// HangAfter, it returns true one last time and starts hanging.
 func (p *Proxy) shouldForward(sent []byte) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -11,11 +11,12 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/box"
 )
 
-// maxRefusedKeys bounds the memory for refused keys, which anybody can make up.
+// maxRefusedKeys limits the number of refused keys that are remembered, since anybody can
+// make up keys.
 const maxRefusedKeys = 100
 
-// natsLog brings the server's log lines to slog, errors and warnings at their
-// levels and all else at debug level.
+// natsLog forwards the server's log lines to slog: errors and warnings at their levels, and
+// everything else at debug level.
 type natsLog struct {
 	*box.Output
 
@@ -63,11 +64,11 @@ func (l *natsLog) repeatsRefusal(line string) bool {
 	return false
 }
 
-// Fatalf only logs: the server gives up by itself after it, and Start
-// reports that with this line.
+// Fatalf only logs. The server shuts down by itself afterwards, and Start reports the
+// failure with this line.
 func (l *natsLog) Fatalf(format string, v ...any) { l.Errorf(format, v...) }
 
-// line cannot fail, as Output.Write does not.
+// line writes one log line. It ignores the result, because Output.Write cannot fail.
 func (l *natsLog) line(format string, v []any) {
 	_, _ = l.Write([]byte(strings.ReplaceAll(fmt.Sprintf(format, v...), "\n", " ") + "\n"))
 }
