@@ -24,15 +24,15 @@ func withoutRetries(p *policy.Policy) { p.Suites[0].Retries = 0 }
 
 func TestE2EABuildIsCutOffBeforeItsReleasesDeadline(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, withoutRetries)
-	p := h.party(t)
+	h := newFixture(t, withoutRetries)
+	p := h.newAgent(t)
 	begun, open := p.quick.gate()
 	p.start(t)
-	first := h.sent(t) // so that the agent's start does not use up the time
+	first := h.sendNew(t) // so that the agent's start does not use up the time
 	<-begun
 	open <- struct{}{}
 	h.wantOutcome(t, first, attest.Built)
-	o := h.sent(t, func(o *order) { o.opening.Deadline = o.opening.Opened + 6 })
+	o := h.sendNew(t, func(o *testTask) { o.opening.Deadline = o.opening.Opened + 6 })
 	h.wantOutcome(t, o, attest.TimedOut)
 	if !p.log.has("build ended", "deadline is near") {
 		t.Error("the operator does not learn why")
@@ -56,7 +56,7 @@ func (h hurried) Build(ctx context.Context, job backend.Job, site *backend.Site,
 
 func TestE2EEveryEndOfABuildIsRecordedAndSignedBesideOthers(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	w := h.workshop(t)
 	keyFile := filepath.Join(t.TempDir(), "attestation.pem")
 	key, err := config.GenerateKey(attest.Ed25519)
@@ -69,7 +69,7 @@ func TestE2EEveryEndOfABuildIsRecordedAndSignedBesideOthers(t *testing.T) {
 	pid := os.Getpid()
 	forever := fmt.Sprint("sleep ", 1_000_000+pid) // as nobody else on the machine sleeps
 	orders := map[string]struct {
-		*order
+		*testTask
 
 		outcome attest.Outcome
 	}{
@@ -81,26 +81,26 @@ func TestE2EEveryEndOfABuildIsRecordedAndSignedBesideOthers(t *testing.T) {
 		"reads the key": {w.script(t, "reads-the-key", fmt.Sprintf(
 			`for f in %s %s /proc/%d/mem /proc/%d/environ %s; do if cat $f >$REPROSIGN_OUT/loot 2>&1 || ls $f/* >$REPROSIGN_OUT/loot; then exit 0; fi; done; rm -f $REPROSIGN_OUT/loot; exit 9`,
 			keyFile, filepath.Join(w.spool, "lock"), pid, pid, w.spool)), attest.BuildFailed},
-		"source gone": {w.script(t, "source-gone", `true`, func(o *order) {
+		"source gone": {w.script(t, "source-gone", `true`, func(o *testTask) {
 			o.request.Recipe.Sources[0].URLs = []string{"file://" + filepath.Join(w.dir, "gone")}
 		}), attest.FetchFailed},
-		"unknown back-end": {h.order(t, func(o *order) { o.request.Recipe.Backend = "unknown" }), attest.InfraError},
+		"unknown back-end": {h.newTask(t, func(o *testTask) { o.request.Recipe.Backend = "unknown" }), attest.InfraError},
 		"names of a spool": {w.script(t, "names-of-a-spool", `cd $REPROSIGN_OUT; for f in evidence inputs.json task.json vote.json log out; do echo x > $f; done`), attest.Built},
-		"other executable": {w.script(t, "not-pinned", `true`, func(o *order) { o.request.Recipe.Parameters["sha256"] = strings.Repeat("0", 64) }), attest.InfraError},
+		"other executable": {w.script(t, "not-pinned", `true`, func(o *testTask) { o.request.Recipe.Parameters["sha256"] = strings.Repeat("0", 64) }), attest.InfraError},
 	}
 	w.Slots, w.Timeout = 3, time.Hour
 	w.Backends[1] = hurried{w.Backends[1], "never-ends"}
 	w.start(t)
 	for _, o := range orders {
-		h.send(t, o.order)
+		h.send(t, o.testTask)
 	}
 	for what, o := range orders {
-		if r := h.statement(t, o.order); r.Outcome != o.outcome {
+		if r := h.statement(t, o.testTask); r.Outcome != o.outcome {
 			t.Errorf("%s: got %s, want %s", what, r.Outcome, o.outcome)
 		}
 	}
 
-	good := orders["good"].order
+	good := orders["good"].testTask
 	if got := string(w.file(t, good, "out", "thing")); got != "source" {
 		t.Errorf("kept output: %q", got)
 	}
@@ -111,7 +111,7 @@ func TestE2EEveryEndOfABuildIsRecordedAndSignedBesideOthers(t *testing.T) {
 	if got := attest.SHA256(w.file(t, good, "inputs.json")); got != r.Inputs || r.Inputs.IsZero() {
 		t.Errorf("kept input manifest has digest %v, the statement says %v", got, r.Inputs)
 	}
-	bomb := orders["endless log"].order
+	bomb := orders["endless log"].testTask
 	log := w.file(t, bomb, "log")
 	if len(log) < 9<<20 || len(log) > 10<<20 || attest.SHA256(log) != h.statement(t, bomb).Log {
 		t.Errorf("kept log of %d bytes is not what the statement says", len(log))
@@ -123,9 +123,9 @@ func TestE2EEveryEndOfABuildIsRecordedAndSignedBesideOthers(t *testing.T) {
 
 func TestE2EABuildThatHasBarelyBegunAtTheDeadlineIsNotReported(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, withoutRetries)
-	p := h.party(t)
-	late := h.order(t, func(o *order) { o.opening.Opened, o.opening.Deadline = o.opening.Opened-100, o.opening.Opened+8 })
+	h := newFixture(t, withoutRetries)
+	p := h.newAgent(t)
+	late := h.newTask(t, func(o *testTask) { o.opening.Opened, o.opening.Deadline = o.opening.Opened-100, o.opening.Opened+8 })
 	p.quick.during = func(ctx context.Context, job backend.Job, _ *backend.Site) error {
 		if job.Version == late.request.Version {
 			<-ctx.Done()

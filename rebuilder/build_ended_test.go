@@ -14,16 +14,16 @@ import (
 
 // states is a bus that tells the states of releases. It does not answer about others.
 type states struct {
-	*line
+	*faultyBus
 
 	of      sync.Map
 	asked   atomic.Int64
 	handled atomic.Int64 // tasks
 }
 
-func (p *party) withStates() *states {
-	s := &states{line: p.line}
-	p.line.handled = func(bus.TaskMessage) { s.handled.Add(1) }
+func (p *testAgent) withStates() *states {
+	s := &states{faultyBus: p.faults}
+	p.faults.handled = func(bus.TaskMessage) { s.handled.Add(1) }
 	p.Bus = s
 	return s
 }
@@ -39,9 +39,9 @@ func (s *states) Status(_ context.Context, q bus.StatusRequest) (bus.StatusReply
 
 // wantNothingAbout fails if there is a statement about a release. It builds another release first,
 // which shows that the slot is free, and that what was published before has arrived.
-func (h *house) wantNothingAbout(t *testing.T, orders ...*order) {
+func (h *fixture) wantNothingAbout(t *testing.T, orders ...*testTask) {
 	t.Helper()
-	h.wantOutcome(t, h.sent(t), attest.Built)
+	h.wantOutcome(t, h.sendNew(t), attest.Built)
 	for _, o := range orders {
 		if said := h.statements(t, o.release); len(said) > 0 {
 			t.Errorf("%s was reported about %s", said[0].Outcome, o.request.Version)
@@ -51,10 +51,10 @@ func (h *house) wantNothingAbout(t *testing.T, orders ...*order) {
 
 func TestAReleaseThatEndsIsCutOffOrNeverBuiltAndNoFailureIsReported(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
 	s := p.withStates()
-	running, queued, failing := h.order(t), h.order(t), h.order(t)
+	running, queued, failing := h.newTask(t), h.newTask(t), h.newTask(t)
 	p.quick.during = func(ctx context.Context, job backend.Job, _ *backend.Site) error {
 		switch job.Version {
 		case running.request.Version:
@@ -75,20 +75,20 @@ func TestAReleaseThatEndsIsCutOffOrNeverBuiltAndNoFailureIsReported(t *testing.T
 		t.Errorf("%d builds of the queued release; left in the spool: %t, %t", n, p.has(running), p.has(failing))
 	}
 	testkit.Eventually(t, "all tasks ended", func() bool {
-		b, err := p.line.Bus.(*bus.Conn).Backlog(t.Context(), name)
+		b, err := p.faults.Bus.(*bus.Conn).Backlog(t.Context(), name)
 		return err == nil && b == bus.Backlog{}
 	})
 }
 
 func TestABuildGoesOnWhileItsVoteMayCountOrBeShown(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
 	s := p.withStates()
 	begun, open := p.quick.gate()
 	p.start(t)
 	for _, state := range []string{"", "held", "signed", "conflict"} {
-		o := h.order(t)
+		o := h.newTask(t)
 		if state != "" {
 			s.of.Store(o.release, state)
 		}
@@ -103,18 +103,18 @@ func TestABuildGoesOnWhileItsVoteMayCountOrBeShown(t *testing.T) {
 
 func TestAReleaseThatEndedWhileTheAgentWasStoppedIsNeitherRetriedNorReported(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	first := h.party(t)
-	first.Retry = moment
-	first.line.publish = func(bus.EncodedVote, func() error) error { return bus.Errorf(bus.KindUnavailable, "no bus") }
+	h := newFixture(t, nil)
+	first := h.newAgent(t)
+	first.Retry = shortPause
+	first.faults.publish = func(bus.EncodedVote, func() error) error { return bus.Errorf(bus.KindUnavailable, "no bus") }
 	first.quick.during = func(context.Context, backend.Job, *backend.Site) error { return fault(attest.CauseDisk, "free space") }
 	s := first.withStates()
-	o := h.sent(t)
+	o := h.sendNew(t)
 	first.start(t)
 	testkit.Eventually(t, "a failed try", func() bool { return s.handled.Load() > 0 })
 	first.stop()
 
-	second := h.partyOf(t, first.spool)
+	second := h.newAgentWithSpool(t, first.spool)
 	second.withStates().of.Store(o.release, "withdrawn")
 	second.start(t)
 	testkit.Eventually(t, "the report is dropped", func() bool { return !second.has(o) })

@@ -18,7 +18,7 @@ import (
 )
 
 // failing makes a back-end's builds of one release fail, in order, and then succeed.
-func (q *quick) failing(o *order, faults ...error) {
+func (q *quickBackend) failing(o *testTask, faults ...error) {
 	q.during = func(_ context.Context, job backend.Job, _ *backend.Site) error {
 		q.mu.Lock()
 		defer q.mu.Unlock()
@@ -35,10 +35,10 @@ func fault(cause attest.Cause, remedy string) error {
 
 func TestAReleaseIsBuiltAsSoonAsTheMachineIsInOrderAndTheFaultReportedOnce(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
-	p.Retry = moment
-	o := h.order(t)
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
+	p.Retry = shortPause
+	o := h.newTask(t)
 	missing := fault(attest.CauseDependencies, "install libnobody-dev")
 	p.quick.failing(o, missing, missing, missing)
 	p.start(t)
@@ -62,13 +62,13 @@ func TestAReleaseIsBuiltAsSoonAsTheMachineIsInOrderAndTheFaultReportedOnce(t *te
 
 func TestAMissingBackEndIsRecordedLikeAnyOtherFault(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
-	o := h.order(t, func(o *order) { o.request.Recipe.Backend = "unknown" })
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
+	o := h.newTask(t, func(o *testTask) { o.request.Recipe.Backend = "unknown" })
 	p.start(t)
 	h.send(t, o)
 	h.wantOutcome(t, o, attest.InfraError)
-	h.wantOutcome(t, h.sent(t), attest.Built) // the next task, so the first one is done
+	h.wantOutcome(t, h.sendNew(t), attest.Built) // the next task, so the first one is done
 	if tries := string(p.file(t, o, "tries.json")); !strings.Contains(tries, `"failed":1,`) {
 		t.Errorf("recorded %s", tries)
 	}
@@ -79,10 +79,10 @@ func TestAMissingBackEndIsRecordedLikeAnyOtherFault(t *testing.T) {
 
 func TestAFaultThatChangesIsReportedAFewTimesAtMost(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
 	p.Retry = 1
-	o := h.order(t)
+	o := h.newTask(t)
 	var faults []error
 	for range 5 {
 		faults = append(faults, fault(attest.CauseDisk, "free space"), fault(attest.CauseMemory, "add memory"))
@@ -102,15 +102,15 @@ func TestAFaultThatChangesIsReportedAFewTimesAtMost(t *testing.T) {
 
 func TestAReleaseThatWaitsForTheMachineKeepsNoSlot(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t) // of one slot
-	o := h.order(t)
+	h := newFixture(t, nil)
+	p := h.newAgent(t) // of one slot
+	o := h.newTask(t)
 	p.quick.failing(o, fault(attest.CauseDisk, "free space"))
 	p.start(t)
 	h.send(t, o)
 	h.wantOutcome(t, o, attest.InfraError)
 	for range 3 {
-		h.wantOutcome(t, h.sent(t), attest.Built)
+		h.wantOutcome(t, h.sendNew(t), attest.Built)
 	}
 	if n := p.quick.count(o); n != 1 {
 		t.Errorf("built %d times within the first minute", n)
@@ -119,10 +119,10 @@ func TestAReleaseThatWaitsForTheMachineKeepsNoSlot(t *testing.T) {
 
 func TestAnotherAgentOfTheRebuilderTakesOverWhatOneCannotBuild(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	broken, sound := h.party(t), h.party(t)
-	broken.Retry = moment
-	o := h.order(t)
+	h := newFixture(t, nil)
+	broken, sound := h.newAgent(t), h.newAgent(t)
+	broken.Retry = shortPause
+	o := h.newTask(t)
 	broken.quick.failing(o, slices.Repeat([]error{fault(attest.CauseConfiguration, "configure it")}, 10_000)...)
 	broken.start(t)
 	h.send(t, o)
@@ -136,16 +136,16 @@ func TestAnotherAgentOfTheRebuilderTakesOverWhatOneCannotBuild(t *testing.T) {
 
 func TestFailuresOfTheSourceAndTimeOutsAreTheLastWord(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	for _, outcome := range []attest.Outcome{attest.BuildFailed, attest.TimedOut} {
-		p := h.party(t)
+		p := h.newAgent(t)
 		p.Retry = 1
-		o := h.order(t)
+		o := h.newTask(t)
 		p.quick.failing(o, &backend.Failure{Outcome: outcome, Err: errors.New("for the test")})
 		p.start(t)
 		h.send(t, o)
 		h.wantOutcome(t, o, outcome)
-		h.wantOutcome(t, h.sent(t), attest.Built) // the next task, so the first one is done
+		h.wantOutcome(t, h.sendNew(t), attest.Built) // the next task, so the first one is done
 		if all := h.statements(t, o.release); len(all) != 1 || !all[0].Again().IsZero() || p.quick.count(o) != 1 {
 			t.Errorf("%s: %d statements on %d builds", outcome, len(all), p.quick.count(o))
 		}
@@ -158,15 +158,15 @@ func TestFailuresOfTheSourceAndTimeOutsAreTheLastWord(t *testing.T) {
 
 func TestNoTryBeginsWhenTheFailedOnesTookAsLongAsABuildMay(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
 	p.Retry, p.Timeout = 1, 1
-	o := h.order(t)
+	o := h.newTask(t)
 	p.quick.failing(o, fault(attest.CauseDisk, "free space"))
 	p.start(t)
 	h.send(t, o)
 	h.wantOutcome(t, o, attest.InfraError)
-	h.wantOutcome(t, h.sent(t), attest.Built)
+	h.wantOutcome(t, h.sendNew(t), attest.Built)
 	if all := h.statements(t, o.release); len(all) != 1 || !all[0].Again().IsZero() || p.quick.count(o) != 1 {
 		t.Errorf("%d statements on %d builds, again at %v", len(all), p.quick.count(o), all[0].Again())
 	}
@@ -174,11 +174,11 @@ func TestNoTryBeginsWhenTheFailedOnesTookAsLongAsABuildMay(t *testing.T) {
 
 func TestAReceiptForAReportIsNotTakenForThatOfTheVote(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	for _, early := range []bool{true, false} {
-		p := h.party(t)
-		o := h.order(t)
-		p.Retry = moment
+		p := h.newAgent(t)
+		o := h.newTask(t)
+		p.Retry = shortPause
 		begun, goOn := make(chan struct{}), make(chan struct{})
 		p.quick.during = func(_ context.Context, job backend.Job, _ *backend.Site) error {
 			if job.Version != o.request.Version {
@@ -196,16 +196,16 @@ func TestAReceiptForAReportIsNotTakenForThatOfTheVote(t *testing.T) {
 		report := digest(t, h.statement(t, o))
 		<-begun
 		if early {
-			h.push(t, h.receipt(t, report))
+			h.publishReceipt(t, h.receipt(t, report))
 			testkit.Eventually(t, "receipt for the report", func() bool { return p.has(o, "receipt.json") })
 		}
 		close(goOn)
 		h.awaitOutcome(t, o, attest.Built)
 		vote := digest(t, h.outcomes(t, o, attest.Built)[0])
-		h.push(t, h.receipt(t, report))
+		h.publishReceipt(t, h.receipt(t, report))
 		// Receipts come in order: when the next one has worked, that one has been read.
-		next := h.sent(t)
-		h.push(t, h.receipt(t, digest(t, h.statement(t, next))))
+		next := h.sendNew(t)
+		h.publishReceipt(t, h.receipt(t, digest(t, h.statement(t, next))))
 		testkit.Eventually(t, "next receipt", func() bool { return p.has(next, "receipt.json") })
 		if !p.Spool.Waiting(vote) || p.has(o, "receipt.json") {
 			t.Errorf("the agent takes its vote for received (receipt for the report early: %v)", early)
@@ -217,21 +217,21 @@ func TestAReceiptForAReportIsNotTakenForThatOfTheVote(t *testing.T) {
 func TestAnAgentWhoseSpoolIsFullSaysSoAndBuildsWhenThereIsRoom(t *testing.T) {
 	t.Parallel()
 	testkit.Require(t, testkit.Mount)
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	disk := t.TempDir()
 	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, "size=1m"); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = unix.Unmount(disk, unix.MNT_DETACH) })
-	p := h.partyOf(t, filepath.Join(disk, "spool"))
-	p.Retry = moment
+	p := h.newAgentWithSpool(t, filepath.Join(disk, "spool"))
+	p.Retry = shortPause
 	p.start(t)
-	testkit.Eventually(t, "the agent's first files", func() bool { return h.questions() > 0 })
+	testkit.Eventually(t, "the agent's first files", func() bool { return h.policyRequestCount() > 0 })
 	ballast := filepath.Join(disk, "ballast")
 	if err := os.WriteFile(ballast, make([]byte, 2<<20), 0o600); !errors.Is(err, unix.ENOSPC) {
 		t.Fatal(err)
 	}
-	o := h.sent(t)
+	o := h.sendNew(t)
 	if r := h.statement(t, o); r.Outcome != attest.InfraError || r.Cause() != attest.CauseDisk || !strings.Contains(r.Environment[attest.EnvironmentRemedy], "free space") {
 		t.Errorf("got %s %v", r.Outcome, r.Environment)
 	}
@@ -247,10 +247,10 @@ func TestAnAgentWhoseSpoolIsFullSaysSoAndBuildsWhenThereIsRoom(t *testing.T) {
 // As when the disk fails after the file of a statement got its name.
 func TestALastWordThatTheAgentTookForUnwrittenIsSent(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
-	p.Retry = moment
-	o := h.order(t)
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
+	p.Retry = shortPause
+	o := h.newTask(t)
 	last := encoded(t, bus.Vote{Envelope: seal(t, h.Rebuilders[0], attest.Rebuild{
 		Release: o.release, Rebuilder: name, Outcome: attest.TimedOut, Isolation: attest.IsolationBwrap,
 		Source: attest.SHA256([]byte("source")), Started: o.opening.Opened, Finished: o.opening.Opened,
@@ -269,14 +269,14 @@ func TestALastWordThatTheAgentTookForUnwrittenIsSent(t *testing.T) {
 // The spool is as agents left it that never repeated a build.
 func TestABuildThatWasInterruptedIsReportedAndDoneAgain(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
-	o := h.order(t)
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
+	o := h.newTask(t)
 	left := open(t, p.spool)
 	if err := errors.Join(left.Start(o.release, o.Task), left.Close()); err != nil {
 		t.Fatal(err)
 	}
-	p.Retry = moment
+	p.Retry = shortPause
 	p.start(t)
 	if r := h.statement(t, o); r.Outcome != attest.InfraError || r.Cause() != attest.CauseRestart || r.Again().IsZero() {
 		t.Errorf("got %s %v", r.Outcome, r.Environment)

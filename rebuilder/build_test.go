@@ -22,17 +22,17 @@ import (
 // workshop is an agent with the command back-end, whose executables are the
 // scripts of a test.
 type workshop struct {
-	*party
+	*testAgent
 
-	house       *house
+	house       *fixture
 	dir         string
 	source      attest.Source
 	executables map[string]backend.Executable
 }
 
-func (h *house) workshop(t *testing.T) *workshop {
+func (h *fixture) workshop(t *testing.T) *workshop {
 	t.Helper()
-	w := &workshop{party: h.party(t), house: h, dir: sandboxtest.Dir(t), executables: map[string]backend.Executable{}}
+	w := &workshop{testAgent: h.newAgent(t), house: h, dir: sandboxtest.Dir(t), executables: map[string]backend.Executable{}}
 	w.Sandbox = sandboxtest.Shared(t)
 	file := filepath.Join(w.dir, "thing.tar")
 	if err := os.WriteFile(file, []byte("source"), 0o644); err != nil {
@@ -44,7 +44,7 @@ func (h *house) workshop(t *testing.T) *workshop {
 }
 
 // script makes an order to run a script, which the agent has installed.
-func (w *workshop) script(t *testing.T, name, script string, changes ...func(*order)) *order {
+func (w *workshop) script(t *testing.T, name, script string, changes ...func(*testTask)) *testTask {
 	t.Helper()
 	content := []byte("#!/bin/sh\nset -e\n" + script)
 	path := filepath.Join(w.dir, name)
@@ -52,13 +52,13 @@ func (w *workshop) script(t *testing.T, name, script string, changes ...func(*or
 		t.Fatal(err)
 	}
 	w.executables[name] = backend.Executable{Path: path, SHA256: attest.SHA256(content)}
-	recipe := func(o *order) {
+	recipe := func(o *testTask) {
 		o.request.Recipe = attest.Recipe{
 			Backend: "command", Sources: []attest.Source{w.source},
 			Parameters: map[string]string{"command": name, "sha256": attest.SHA256(content).String()},
 		}
 	}
-	return w.house.order(t, append([]func(*order){recipe}, changes...)...)
+	return w.house.newTask(t, append([]func(*testTask){recipe}, changes...)...)
 }
 
 // processesOf counts the processes with a command line.
@@ -79,8 +79,8 @@ func processesOf(t *testing.T, commandLine string) int {
 
 func TestSlotsBuildAtTheSameTimeAndNoMoreThanThereAre(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
 	p.Slots = 3
 	begun, open := make(chan string, 100), make(chan struct{})
 	var now, most atomic.Int64
@@ -94,9 +94,9 @@ func TestSlotsBuildAtTheSameTimeAndNoMoreThanThereAre(t *testing.T) {
 		return nil
 	}
 	p.start(t)
-	var orders []*order
+	var orders []*testTask
 	for range 9 {
-		orders = append(orders, h.sent(t))
+		orders = append(orders, h.sendNew(t))
 	}
 	for range 3 {
 		<-begun // none of them could go on without the others
@@ -112,15 +112,15 @@ func TestSlotsBuildAtTheSameTimeAndNoMoreThanThereAre(t *testing.T) {
 
 func TestAStoppedAgentFinishesAndPublishesWhatItBegan(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
 	begun, open := p.quick.gate()
 	p.start(t)
-	o := h.sent(t)
+	o := h.sendNew(t)
 	<-begun
 	stopped := make(chan struct{})
 	go func() { p.stop(); close(stopped) }()
-	late := h.sent(t) // for whoever comes next
+	late := h.sendNew(t) // for whoever comes next
 	close(open)
 	<-stopped
 	h.wantOutcome(t, o, attest.Built)
@@ -131,9 +131,9 @@ func TestAStoppedAgentFinishesAndPublishesWhatItBegan(t *testing.T) {
 
 func TestWhatRunsOnAfterTheDrainTimeIsReportedAsInfraError(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	w := h.workshop(t)
-	w.Drain = moment
+	w.Drain = shortPause
 	o := w.script(t, "endless", `echo started > $REPROSIGN_EVIDENCE/x; echo begun; exec sleep 1234`)
 	w.start(t)
 	h.send(t, o)
@@ -169,13 +169,13 @@ func (b *twice) Tasks(ctx context.Context, name string, slots int, handle func(c
 
 func TestAReleaseIsNotBuiltBesideItself(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
 	begun, open := p.quick.gate()
 	refused := make(chan struct{}, 1)
-	p.line.Bus = &twice{Bus: p.line.Bus, begun: begun, refused: refused}
+	p.faults.Bus = &twice{Bus: p.faults.Bus, begun: begun, refused: refused}
 	p.start(t)
-	o := h.sent(t)
+	o := h.sendNew(t)
 	<-refused
 	close(open)
 	h.wantOutcome(t, o, attest.Built)
@@ -186,14 +186,14 @@ func TestAReleaseIsNotBuiltBesideItself(t *testing.T) {
 
 func TestAnOutcomeThatCannotBeSignedIsReportedAsInfraError(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
 	p.quick.toolchain = map[string]string{}
 	for i := range 40 { // more than a statement holds
 		p.quick.toolchain[fmt.Sprintf("tool-%d", i)] = "1.0"
 	}
 	p.start(t)
-	o := h.sent(t)
+	o := h.sendNew(t)
 	h.wantOutcome(t, o, attest.InfraError)
 	if !p.log.has("outcome cannot be signed", o.release.String()) {
 		t.Error("the operator does not learn why")
@@ -203,8 +203,8 @@ func TestAnOutcomeThatCannotBeSignedIsReportedAsInfraError(t *testing.T) {
 func TestAnAgentWithoutABuildUserReportsInfraError(t *testing.T) {
 	t.Parallel()
 	testkit.Require(t, testkit.Root)
-	h := newHouse(t, nil)
-	p := h.party(t)
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
 	p.Sandbox = sandboxtest.Open(t, sandbox.Config{WorkDir: sandboxtest.Dir(t), UIDBase: sandboxtest.ReserveUIDs(t), UIDCount: sandboxtest.ReservedUIDs})
 	for range sandboxtest.ReservedUIDs {
 		slot, err := p.Sandbox.Acquire(t.Context())
@@ -214,7 +214,7 @@ func TestAnAgentWithoutABuildUserReportsInfraError(t *testing.T) {
 		defer slot.Close()
 	}
 	p.start(t)
-	o := h.sent(t)
+	o := h.sendNew(t)
 	h.wantOutcome(t, o, attest.InfraError)
 	if !p.log.has("build ended", "build uids") {
 		t.Error("the operator does not learn why")
@@ -223,9 +223,9 @@ func TestAnAgentWithoutABuildUserReportsInfraError(t *testing.T) {
 
 func TestNobodyHearsOfAVoteThatIsNotDurable(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
-	broken := h.order(t)
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
+	broken := h.newTask(t)
 	p.quick.during = func(_ context.Context, job backend.Job, _ *backend.Site) error {
 		if job.Version != broken.request.Version {
 			return nil
@@ -235,7 +235,7 @@ func TestNobodyHearsOfAVoteThatIsNotDurable(t *testing.T) {
 	p.start(t)
 	h.send(t, broken)
 	h.wantOutcome(t, broken, attest.InfraError)
-	h.wantOutcome(t, h.sent(t), attest.Built) // the agent goes on
+	h.wantOutcome(t, h.sendNew(t), attest.Built) // the agent goes on
 	if all := h.statements(t, broken.release); len(all) != 1 || !p.log.has("level=ERROR", "cannot be signed or stored", broken.release.String()) {
 		t.Errorf("statements: %v", all)
 	}
@@ -243,7 +243,7 @@ func TestNobodyHearsOfAVoteThatIsNotDurable(t *testing.T) {
 
 func TestAnAgentIsRefusedSettingsThatCouldNotWork(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	for what, change := range map[string]func(*rebuilder.Config){
 		"another's key":   func(c *rebuilder.Config) { c.Key = h.Rebuilders[1] },
 		"no slot":         func(c *rebuilder.Config) { c.Slots = 0 },
@@ -252,7 +252,7 @@ func TestAnAgentIsRefusedSettingsThatCouldNotWork(t *testing.T) {
 		"no back-end":     func(c *rebuilder.Config) { c.Backends = nil },
 		"negative timing": func(c *rebuilder.Config) { c.Timeout = -1 },
 	} {
-		p := h.party(t)
+		p := h.newAgent(t)
 		change(&p.Config)
 		if _, err := rebuilder.New(p.Config); err == nil {
 			t.Errorf("%s: accepted", what)
@@ -268,9 +268,9 @@ head -c 200 a.deb >"$REPROSIGN_OUT/a.deb"`
 
 func TestTheReportAndTheLogOfASilentBuildSayWhatIsWrongWithItsOutputs(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	w := h.workshop(t)
-	causes := map[*order]string{
+	causes := map[*testTask]string{
 		w.script(t, "damaged", truncatedDeb):                 `output "a.deb" is damaged`,
 		w.script(t, "directory", `mkdir "$REPROSIGN_OUT/a"`): `output "a" is not a regular file`,
 		w.script(t, "nothing", "true"):                       attest.ErrNoArtifacts.Error(),

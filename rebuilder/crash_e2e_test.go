@@ -106,7 +106,7 @@ func (d doom) live() error {
 			die()
 		}
 	}
-	q := &quick{during: func(ctx context.Context, _ backend.Job, site *backend.Site) error {
+	q := &quickBackend{during: func(ctx context.Context, _ backend.Job, site *backend.Site) error {
 		if d.Point != whileBuild {
 			return nil
 		}
@@ -116,7 +116,7 @@ func (d doom) live() error {
 		})
 		return err
 	}}
-	l := &line{
+	l := &faultyBus{
 		Bus:       conn,
 		delivered: func(m bus.TaskMessage) { task.Store(&m); at(beforeStart) },
 		handled:   func(bus.TaskMessage) { at(afterAck) },
@@ -149,7 +149,7 @@ func (f writerFunc) Write(p []byte) (int, error) {
 var _ io.Writer = writerFunc(nil)
 
 // kill runs an agent on the spool until it dies at a point, with o in hand.
-func (h *house) kill(t *testing.T, at point, spool string) {
+func (h *fixture) kill(t *testing.T, at point, spool string) {
 	t.Helper()
 	sandboxtest.RequireIsolation(t)
 	dir := t.TempDir()
@@ -202,18 +202,18 @@ func TestE2EACrashAtAnyPointLeadsToOneVoteThatIsNeverLost(t *testing.T) {
 	} {
 		t.Run(string(at), func(t *testing.T) {
 			t.Parallel()
-			h := newHouse(t, nil)
+			h := newFixture(t, nil)
 			spool := filepath.Join(t.TempDir(), "spool")
-			o := h.sent(t)
+			o := h.sendNew(t)
 			h.kill(t, at, spool)
 			if want.before > 0 {
 				h.statement(t, o)
 			}
 
-			p := h.partyOf(t, spool)
-			p.Retry = moment
+			p := h.newAgentWithSpool(t, spool)
+			p.Retry = shortPause
 			handled := make(chan struct{}, 100)
-			p.line.handled = func(bus.TaskMessage) { handled <- struct{}{} }
+			p.faults.handled = func(bus.TaskMessage) { handled <- struct{}{} }
 			p.start(t)
 			var votes []attest.Rebuild
 			testkit.Eventually(t, "vote after the crash", func() bool {
@@ -237,7 +237,7 @@ func TestE2EACrashAtAnyPointLeadsToOneVoteThatIsNeverLost(t *testing.T) {
 				}
 			}
 
-			h.push(t, h.receipt(t, digest(t, votes[0])))
+			h.publishReceipt(t, h.receipt(t, digest(t, votes[0])))
 			testkit.Eventually(t, "end of the duty", func() bool { return len(p.Spool.Pending(0)) == 0 && p.has(o, "receipt.json") })
 		})
 	}
@@ -245,12 +245,12 @@ func TestE2EACrashAtAnyPointLeadsToOneVoteThatIsNeverLost(t *testing.T) {
 
 func TestE2EAnInterruptedReleaseIsReportedOnceHoweverOftenTheAgentRestarts(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	spool := filepath.Join(t.TempDir(), "spool")
-	o := h.sent(t)
+	o := h.sendNew(t)
 	h.kill(t, whileBuild, spool)
 	for range 3 {
-		p := h.partyOf(t, spool).start(t)
+		p := h.newAgentWithSpool(t, spool).start(t)
 		seen := len(h.statements(t, o.release))
 		testkit.Eventually(t, "statement after a restart", func() bool { return len(h.statements(t, o.release)) > seen })
 		p.stop()
@@ -265,13 +265,13 @@ func TestE2EAnInterruptedReleaseIsReportedOnceHoweverOftenTheAgentRestarts(t *te
 
 func TestE2EATaskThatAnotherAgentDroppedIsBuilt(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	o := h.sent(t)
+	h := newFixture(t, nil)
+	o := h.sendNew(t)
 	crashed := filepath.Join(t.TempDir(), "spool")
 	h.kill(t, whileBuild, crashed)
-	p := h.party(t)
+	p := h.newAgent(t)
 	redelivered := make(chan bool, 1)
-	p.line.delivered = func(m bus.TaskMessage) { redelivered <- m.Redelivered }
+	p.faults.delivered = func(m bus.TaskMessage) { redelivered <- m.Redelivered }
 	p.start(t)
 	h.wantOutcome(t, o, attest.Built)
 	if !<-redelivered {
@@ -279,7 +279,7 @@ func TestE2EATaskThatAnotherAgentDroppedIsBuilt(t *testing.T) {
 	}
 
 	// The one that had begun it says so all the same, though no task reminds it.
-	h.partyOf(t, crashed).start(t)
+	h.newAgentWithSpool(t, crashed).start(t)
 	testkit.Eventually(t, "report of the crashed agent", func() bool { return len(h.statements(t, o.release)) >= 2 })
 	if r := h.statements(t, o.release)[1]; r.Outcome != attest.InfraError {
 		t.Errorf("got %s, want infra-error", r.Outcome)

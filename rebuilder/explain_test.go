@@ -29,7 +29,7 @@ type curious struct {
 	missing map[string]string // the first reasons, by the name of the file
 }
 
-func (h *house) WantedFiles(_ context.Context, _ string, releases []attest.Digest, _ bool) (wanted []bus.BuildFile, _ *bus.Error) {
+func (h *fixture) WantedFiles(_ context.Context, _ string, releases []attest.Digest, _ bool) (wanted []bus.BuildFile, _ *bus.Error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, release := range releases {
@@ -40,21 +40,21 @@ func (h *house) WantedFiles(_ context.Context, _ string, releases []attest.Diges
 	return wanted, nil
 }
 
-func (h *house) UploadBuildPiece(_ context.Context, _ string, p bus.BuildPiece) *bus.Error {
+func (h *fixture) UploadBuildPiece(_ context.Context, _ string, p bus.BuildPiece) *bus.Error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.curious.got[p.File] = append(h.curious.got[p.File], p.Data...)
 	return nil
 }
 
-func (h *house) ReportMissingFile(_ context.Context, _ string, m bus.MissingFile) *bus.Error {
+func (h *fixture) ReportMissingFile(_ context.Context, _ string, m bus.MissingFile) *bus.Error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.curious.missing[m.File.Name] = cmp.Or(h.curious.missing[m.File.Name], m.Reason)
 	return nil
 }
 
-func (h *house) Heartbeat(_ context.Context, _ string, w bus.Working) *bus.Error {
+func (h *fixture) Heartbeat(_ context.Context, _ string, w bus.Working) *bus.Error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, release := range w.Releases {
@@ -67,7 +67,7 @@ func (h *house) Heartbeat(_ context.Context, _ string, w bus.Working) *bus.Error
 }
 
 // uploaded returns a file that was wanted, once it is there.
-func (h *house) uploaded(t *testing.T, kind, name string) []byte {
+func (h *fixture) uploaded(t *testing.T, kind, name string) []byte {
 	t.Helper()
 	var content []byte
 	testkit.Eventually(t, kind+" "+name+" uploaded", func() bool {
@@ -86,9 +86,9 @@ func (h *house) uploaded(t *testing.T, kind, name string) []byte {
 
 func TestAgentBringsTheLogsAndOutputsThatAreWantedAndNothingElse(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	w := h.workshop(t)
-	w.Explainer, w.ExplainPause = w.line.Bus.(*bus.Conn), moment
+	w.Explainer, w.ExplainPause = w.faults.Bus.(*bus.Conn), shortPause
 	// 16 bytes a line, more of them than a log keeps.
 	long := w.script(t, "long", `seq 100000000000001 100000001000000; echo the reason; exit 1`)
 	good := w.script(t, "good", `echo fine; echo content > $REPROSIGN_OUT/thing`)
@@ -159,7 +159,7 @@ func TestAgentDownloadsPublishedFilesSoonAfterItsStatementOrSaysWhyNot(t *testin
 		_, _ = io.WriteString(w, content)
 	}))
 	t.Cleanup(mirror.Close)
-	h := newHouse(t, func(p *policy.Policy) {
+	h := newFixture(t, func(p *policy.Policy) {
 		p.Archives = []policy.Archive{{
 			Name: "old", Format: policy.IndexApt, Release: "old", Components: []string{"main"}, Keys: []string{strings.Repeat("A1", 20)}, URLs: []string{mirror.URL},
 			Snapshots: mirror.URL + "/snapshots",
@@ -177,7 +177,7 @@ func TestAgentDownloadsPublishedFilesSoonAfterItsStatementOrSaysWhyNot(t *testin
 		return append(wanted, bus.BuildFile{Release: release, Kind: bus.FileBuildInfo, Name: name})
 	}
 	w := h.workshop(t)
-	w.Explainer = w.line.Bus.(*bus.Conn) // with the usual pause of ten minutes
+	w.Explainer = w.faults.Bus.(*bus.Conn) // with the usual pause of ten minutes
 	const script = `mkdir -p -m 755 /tmp/p/DEBIAN
 for p in there gone other removed; do
 	printf 'Package: %s\nSource: thing\nVersion: 1.1\nArchitecture: all\nMaintainer: <p@example.org>\nDescription: p\n' $p >/tmp/p/DEBIAN/control
@@ -191,9 +191,9 @@ for p in listed stored; do
 	echo 'format = 2' >.BUILDINFO
 	tar --zstd -cf $REPROSIGN_OUT/$p-1-1-any.pkg.tar.zst .BUILDINFO .PKGINFO
 done`
-	public := func(o *order) { o.request.Claim, o.request.ClaimPublic = attest.Digest{1}, true }
+	public := func(o *testTask) { o.request.Claim, o.request.ClaimPublic = attest.Digest{1}, true }
 	o := w.script(t, "good", script, public)
-	ofPacman := w.script(t, "pacman", pacman, public, func(o *order) { o.request.Version = "1-1" })
+	ofPacman := w.script(t, "pacman", pacman, public, func(o *testTask) { o.request.Version = "1-1" })
 	w.start(t)
 	h.send(t, o)
 
@@ -224,11 +224,11 @@ done`
 
 func TestSpoolRemovesTheOutputsOfTheOldestBuildsFirst(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t).start(t)
-	first, second := h.sent(t), (*order)(nil)
+	h := newFixture(t, nil)
+	p := h.newAgent(t).start(t)
+	first, second := h.sendNew(t), (*testTask)(nil)
 	h.statement(t, first)
-	second = h.sent(t)
+	second = h.sendNew(t)
 	h.statement(t, second)
 	earlier := first.opening.Opened.Time().Add(-rebuilder.KeepOutputs)
 	if err := os.Chtimes(p.path(first, "vote.json"), earlier, earlier); err != nil {
@@ -249,9 +249,9 @@ func TestSpoolRemovesTheOutputsOfTheOldestBuildsFirst(t *testing.T) {
 
 func TestAgentSaysWhatItBuilds(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	w := h.workshop(t)
-	w.Explainer, w.Drain = w.line.Bus.(*bus.Conn), moment
+	w.Explainer, w.Drain = w.faults.Bus.(*bus.Conn), shortPause
 	long := w.script(t, "long", `sleep 60`) // the end of the test ends it
 	w.start(t)
 	h.send(t, long)

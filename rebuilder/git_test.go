@@ -20,7 +20,7 @@ import (
 // The publisher's program checks the tag too, but a publisher may use another program.
 func TestAnAgentItselfAppliesThePolicysRulesForTags(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, func(p *policy.Policy) {
+	h := newFixture(t, func(p *policy.Policy) {
 		p.Suites[0].Backends = []string{attest.GitBackend}
 		p.Suites[0].Tags = []policy.TagRule{evidencetest.TagRule("thing", "ann")}
 	})
@@ -36,7 +36,7 @@ func TestAnAgentItselfAppliesThePolicysRulesForTags(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := h.party(t)
+	p := h.newAgent(t)
 	p.Backends = append(p.Backends, backend.Git(backend.GitConfig{Fetcher: backend.Fetcher{
 		Open: func(_ context.Context, s attest.Source) (io.ReadCloser, error) {
 			return os.Open(filepath.Join(dir, s.Name))
@@ -44,7 +44,7 @@ func TestAnAgentItselfAppliesThePolicysRulesForTags(t *testing.T) {
 	}}))
 	p.start(t)
 	for source, cause := range map[string]string{"thing": "not signed", "other": "is reserved"} {
-		o := h.sent(t, func(o *order) {
+		o := h.sendNew(t, func(o *testTask) {
 			o.request.Source, o.request.Version, o.request.Recipe = source, plan.Version, plan.Recipe
 		})
 		if said := h.statement(t, o); said.Outcome != attest.BuildFailed || !strings.Contains(said.Environment[attest.EnvironmentFound], cause) {

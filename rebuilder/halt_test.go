@@ -17,21 +17,21 @@ import (
 )
 
 // later is the next policy, with a member that only a later program knows.
-func (h *house) later(t *testing.T) *attest.Envelope {
+func (h *fixture) later(t *testing.T) *attest.Envelope {
 	t.Helper()
 	next := h.Policy
 	next.Serial, next.Previous = next.Serial+1, h.Version.Digest
 	return h.SealLater(t, next, evidencetest.LaterFormat())
 }
 
-func (h *house) serve(policies ...*attest.Envelope) {
+func (h *fixture) serve(policies ...*attest.Envelope) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.policies = policies
 }
 
 // wantHalted checks what an operator sees of an agent that has halted.
-func (p *party) wantHalted(t *testing.T) {
+func (p *testAgent) wantHalted(t *testing.T) {
 	t.Helper()
 	next := evidencetest.LaterAdvice()
 	if err := p.agent.Ready(t.Context()); !errors.Is(err, policy.ErrUnreadable) || !strings.Contains(err.Error(), next) {
@@ -53,12 +53,12 @@ func (p *party) wantHalted(t *testing.T) {
 
 func TestAnAgentHaltsAtAPolicyThatItCannotReadUntilALaterProgramDoes(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
-	p.Patience, p.Drain, p.Retry = moment, time.Hour, moment
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
+	p.Patience, p.Drain, p.Retry = shortPause, time.Hour, shortPause
 	begun, _ := p.quick.gate()
 	p.start(t)
-	building := h.sent(t)
+	building := h.sendNew(t)
 	<-begun
 	h.serve(h.later(t))
 	testkit.Eventually(t, "halt", func() bool { return p.agent.Ready(t.Context()) != nil })
@@ -71,9 +71,9 @@ func TestAnAgentHaltsAtAPolicyThatItCannotReadUntilALaterProgramDoes(t *testing.
 
 	// A coordinator that tells it less does not bring it back to work.
 	h.serve()
-	p = h.partyOf(t, p.spool).start(t)
+	p = h.newAgentWithSpool(t, p.spool).start(t)
 	p.wantHalted(t)
-	old := h.sent(t)
+	old := h.sendNew(t)
 	p.stop() // an agent that works reports first what was cut off
 	if p.has(building, "vote.json") || p.quick.count(old) != 0 || len(h.statements(t, building.release)) != 0 {
 		t.Error("an agent that has halted goes on")
@@ -89,8 +89,8 @@ func TestAnAgentHaltsAtAPolicyThatItCannotReadUntilALaterProgramDoes(t *testing.
 	if err := os.WriteFile(file, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p = h.partyOf(t, p.spool).start(t)
-	h.wantOutcome(t, h.sent(t, func(o *order) { o.opening.Policy, o.opening.PolicySerial = successor.Digest(), 2 }), attest.Built)
+	p = h.newAgentWithSpool(t, p.spool).start(t)
+	h.wantOutcome(t, h.sendNew(t, func(o *testTask) { o.opening.Policy, o.opening.PolicySerial = successor.Digest(), 2 }), attest.Built)
 	for _, release := range []attest.Digest{building.release, old.release} {
 		testkit.Eventually(t, "refusal", func() bool { return p.log.has("task refused", release.String(), "superseded by policy 2") })
 	}
@@ -101,15 +101,15 @@ func TestAnAgentHaltsAtAPolicyThatItCannotReadUntilALaterProgramDoes(t *testing.
 
 func TestNobodyHaltsAnAgentWithAPolicyOfTheirOwn(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
-	p.Patience = moment
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
+	p.Patience = shortPause
 	p.start(t)
 	alone := h.later(t)
 	alone.Signatures = alone.Signatures[:1]
 	h.serve(alone)
 	testkit.Eventually(t, "refusal", func() bool { return p.log.has("refreshing policies failed", "too few admins signed the policy") })
-	h.wantOutcome(t, h.sent(t), attest.Built)
+	h.wantOutcome(t, h.sendNew(t), attest.Built)
 	if err := p.agent.Ready(t.Context()); err != nil {
 		t.Errorf("halted: %v", err)
 	}
@@ -118,7 +118,7 @@ func TestNobodyHaltsAnAgentWithAPolicyOfTheirOwn(t *testing.T) {
 // Its admins of before had signed, those that it brings had not: nobody could see that.
 func TestAPolicyThatProvesToBeADraftIsForgotten(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	dir := filepath.Join(t.TempDir(), "spool")
 	spool, trust := open(t, dir), pin(t, h.Envelope)
 	if err := errors.Join(spool.Recall(trust), spool.Learn(trust, h.later(t)), spool.Close()); !errors.Is(err, policy.ErrUnreadable) {
@@ -144,7 +144,7 @@ func TestAPolicyThatProvesToBeADraftIsForgotten(t *testing.T) {
 
 func TestANewerPinnedPolicySupersedesOneThatCannotBeRead(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	dir := filepath.Join(t.TempDir(), "spool")
 	spool, trust := open(t, dir), pin(t, h.Envelope)
 	if err := errors.Join(spool.Recall(trust), spool.Learn(trust, h.later(t)), spool.Close()); !errors.Is(err, policy.ErrUnreadable) {

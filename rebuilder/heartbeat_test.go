@@ -12,7 +12,7 @@ import (
 
 // listener is a bus that keeps heartbeats, and takes nothing else of that subject.
 type listener struct {
-	*line
+	*faultyBus
 
 	older bool // refuses the agent's state, as a released coordinator does
 
@@ -38,11 +38,11 @@ func (l *listener) all() []bus.Working {
 
 func TestAnAgentSaysWhatItIsAndThatItStopsUnderOneNameAcrossRestarts(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	spool := t.TempDir()
 	run := func(older bool) []bus.Working {
-		p := h.partyOf(t, spool)
-		l := &listener{line: p.line, older: older}
+		p := h.newAgentWithSpool(t, spool)
+		l := &listener{faultyBus: p.faults, older: older}
 		p.Bus, p.Version, p.Slots = l, "v1.2.3", 2 // without an Explainer: it shares no logs
 		p.start(t)
 		testkit.Eventually(t, "heartbeat", func() bool { return len(l.all()) > 0 })

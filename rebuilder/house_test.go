@@ -30,56 +30,56 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// patience is for timeouts that no test reaches.
-const patience = testkit.Patience
+// longTimeout is for timeouts that no test reaches.
+const longTimeout = testkit.Patience
 
-// unanswered is nil. It stands for the requests that no agent sends, and has a type of its own
+// unimplemented is nil. It stands for the requests that no agent sends, and has a type of its own
 // because a World has a Coordinator too.
-type unanswered interface{ bus.Coordinator }
+type unimplemented interface{ bus.Coordinator }
 
-// house is a real bus under a policy with real keys, and a coordinator on it
+// fixture is a real bus under a policy with real keys, and a coordinator on it
 // that keeps what it is sent and answers as the test says.
-type house struct {
+type fixture struct {
 	*evidencetest.World
-	unanswered
+	unimplemented
 	bustest.Bus
 
 	conn *bus.Conn // the coordinator's
 
-	mu       sync.Mutex
-	messages []bus.Message
-	verified []attest.Rebuild // the statements of the first messages
-	asked    []attest.Digest
-	answers  map[attest.Digest]*attest.Envelope   // receipts to give when asked
-	answer   func(attest.Digest) *attest.Envelope // for those not in answers
-	policies []*attest.Envelope
-	polled   int // questions for policies
-	mute     int // how many of the next ones get no policy
-	serial   int // for versions
+	mu              sync.Mutex
+	messages        []bus.Message
+	verified        []attest.Rebuild // the statements of the first messages
+	receiptRequests []attest.Digest
+	receipts        map[attest.Digest]*attest.Envelope   // receipts to give when asked
+	defaultReceipt  func(attest.Digest) *attest.Envelope // for those not in answers
+	policies        []*attest.Envelope
+	policyRequests  int // questions for policies
+	policyFailures  int // how many of the next ones get no policy
+	serial          int // for versions
 
 	deposits map[attest.Digest][]byte // the first one for each release
 
-	complaints []bus.ComplainRequest // taken
-	deaf       *bus.Error            // the answer to complaints, if not nil
+	complaints   []bus.ComplainRequest // taken
+	complaintErr *bus.Error            // the answer to complaints, if not nil
 
-	note   []byte              // the published checkpoint of World.Log
-	edge   []tlog.Hash         // of the tree before its last entry, from right to left
-	doctor func(*bus.LogReply) // changes what those hear who read the log
-	reads  []bus.LogRequest    // that were answered with entries
-	grown  chan struct{}       // closed when the log has grown
+	note      []byte              // the published checkpoint of World.Log
+	edge      []tlog.Hash         // of the tree before its last entry, from right to left
+	tamperLog func(*bus.LogReply) // changes what those hear who read the log
+	reads     []bus.LogRequest    // that were answered with entries
+	grown     chan struct{}       // closed when the log has grown
 
 	curious curious
 }
 
 var (
-	_ bus.Coordinator = (*house)(nil)
+	_ bus.Coordinator = (*fixture)(nil)
 	// The first rebuilder's name, which agents have if a test says nothing else.
 	name = "rebuilder-1"
 )
 
-func newHouse(t *testing.T, change func(*policy.Policy)) *house {
+func newFixture(t *testing.T, change func(*policy.Policy)) *fixture {
 	t.Helper()
-	h := &house{answers: map[attest.Digest]*attest.Envelope{}, deposits: map[attest.Digest][]byte{}, grown: make(chan struct{})}
+	h := &fixture{receipts: map[attest.Digest]*attest.Envelope{}, deposits: map[attest.Digest][]byte{}, grown: make(chan struct{})}
 	now := attest.At(time.Now())
 	h.World = evidencetest.New(t, evidencetest.Options{Change: func(p *policy.Policy) {
 		p.Issued, p.Expires = now-3600, now+30*24*3600
@@ -113,24 +113,24 @@ func newHouse(t *testing.T, change func(*policy.Policy)) *house {
 
 // awaitAPI returns when the house answers. An agent that asked earlier would ask again only
 // when its patience ends.
-func (h *house) awaitAPI(t *testing.T) {
+func (h *fixture) awaitAPI(t *testing.T) {
 	t.Helper()
 	h.AwaitCoordinator(t, bus.Identity{Role: bus.RoleRebuilder, Name: name})
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.polled = 0
+	h.policyRequests = 0
 }
 
 // collect is the coordinator's side of votes.
-func (h *house) collect(_ context.Context, batch []bus.Message) error {
+func (h *fixture) collect(_ context.Context, batch []bus.Message) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.messages = append(h.messages, batch...)
 	return nil
 }
 
-// order is one task with its digests.
-type order struct {
+// testTask is one task with its digests.
+type testTask struct {
 	bus.Task
 
 	release attest.Digest
@@ -138,15 +138,15 @@ type order struct {
 	opening attest.Opening
 }
 
-// order makes a task for a recipe of back-end quick, signed as it should be
+// newTask makes a task for a recipe of back-end quick, signed as it should be
 // unless a change says otherwise. It is not sent.
-func (h *house) order(t *testing.T, changes ...func(*order)) *order {
+func (h *fixture) newTask(t *testing.T, changes ...func(*testTask)) *testTask {
 	t.Helper()
 	h.mu.Lock()
 	h.serial++
 	version := fmt.Sprintf("1.%d", h.serial)
 	h.mu.Unlock()
-	o := &order{request: attest.Request{
+	o := &testTask{request: attest.Request{
 		Publisher: h.Publisher.Name(), Suite: evidencetest.Suite, Source: "thing", Version: version, Architecture: evidencetest.Architecture,
 		Recipe: attest.Recipe{
 			Backend: "quick", Parameters: map[string]string{},
@@ -175,7 +175,7 @@ func (h *house) order(t *testing.T, changes ...func(*order)) *order {
 }
 
 // send publishes tasks.
-func (h *house) send(t *testing.T, orders ...*order) {
+func (h *fixture) send(t *testing.T, orders ...*testTask) {
 	t.Helper()
 	for _, o := range orders {
 		if err := h.conn.PublishTask(t.Context(), evidencetest.Suite, o.Task); err != nil {
@@ -184,10 +184,10 @@ func (h *house) send(t *testing.T, orders ...*order) {
 	}
 }
 
-// sent makes a task and publishes it.
-func (h *house) sent(t *testing.T, changes ...func(*order)) *order {
+// sendNew makes a task and publishes it.
+func (h *fixture) sendNew(t *testing.T, changes ...func(*testTask)) *testTask {
 	t.Helper()
-	o := h.order(t, changes...)
+	o := h.newTask(t, changes...)
 	h.send(t, o)
 	return o
 }
@@ -216,7 +216,7 @@ func encoded(t *testing.T, v bus.Vote) bus.EncodedVote {
 
 // statements returns the verified statements on a release, one for each time
 // that it was sent.
-func (h *house) statements(t *testing.T, release attest.Digest) []attest.Rebuild {
+func (h *fixture) statements(t *testing.T, release attest.Digest) []attest.Rebuild {
 	t.Helper()
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -241,26 +241,26 @@ func (h *house) statements(t *testing.T, release attest.Digest) []attest.Rebuild
 }
 
 // statement waits for the statement on a release.
-func (h *house) statement(t *testing.T, o *order) attest.Rebuild {
+func (h *fixture) statement(t *testing.T, o *testTask) attest.Rebuild {
 	t.Helper()
 	testkit.Eventually(t, "statement on "+o.request.Version, func() bool { return len(h.statements(t, o.release)) > 0 })
 	return h.statements(t, o.release)[0]
 }
 
 // outcomes returns the statements on a release with an outcome.
-func (h *house) outcomes(t *testing.T, o *order, want attest.Outcome) []attest.Rebuild {
+func (h *fixture) outcomes(t *testing.T, o *testTask, want attest.Outcome) []attest.Rebuild {
 	t.Helper()
 	return slices.DeleteFunc(h.statements(t, o.release), func(r attest.Rebuild) bool { return r.Outcome != want })
 }
 
 // awaitOutcome waits for a statement with an outcome. It does not count them, because an agent
 // sends a statement again until it has a receipt.
-func (h *house) awaitOutcome(t *testing.T, o *order, want attest.Outcome) {
+func (h *fixture) awaitOutcome(t *testing.T, o *testTask, want attest.Outcome) {
 	t.Helper()
 	testkit.Eventually(t, "statement with the outcome "+string(want), func() bool { return len(h.outcomes(t, o, want)) > 0 })
 }
 
-func (h *house) wantOutcome(t *testing.T, o *order, want attest.Outcome) {
+func (h *fixture) wantOutcome(t *testing.T, o *testTask, want attest.Outcome) {
 	t.Helper()
 	if r := h.statement(t, o); r.Outcome != want {
 		t.Errorf("outcome of %s: got %s, want %s", o.request.Version, r.Outcome, want)
@@ -277,14 +277,14 @@ func digest(t *testing.T, r attest.Rebuild) attest.Digest {
 	return attest.SHA256(payload)
 }
 
-func (h *house) receipt(t *testing.T, statements ...attest.Digest) *attest.Envelope {
+func (h *fixture) receipt(t *testing.T, statements ...attest.Digest) *attest.Envelope {
 	t.Helper()
 	return seal(t, h.Coordinator, attest.Receipt{
 		Coordinator: h.Coordinator.Name(), Rebuilder: name, Issued: attest.At(time.Now()), Counted: statements,
 	})
 }
 
-func (h *house) push(t *testing.T, e *attest.Envelope) {
+func (h *fixture) publishReceipt(t *testing.T, e *attest.Envelope) {
 	t.Helper()
 	if err := h.conn.PublishReceipt(t.Context(), name, e); err != nil {
 		t.Fatal(err)
@@ -292,11 +292,11 @@ func (h *house) push(t *testing.T, e *attest.Envelope) {
 }
 
 // Withdraw hides the World's method of this name.
-func (h *house) Withdraw(ctx context.Context, q bus.WithdrawRequest) bus.WithdrawReply {
-	return h.unanswered.Withdraw(ctx, q)
+func (h *fixture) Withdraw(ctx context.Context, q bus.WithdrawRequest) bus.WithdrawReply {
+	return h.unimplemented.Withdraw(ctx, q)
 }
 
-func (h *house) Deposit(_ context.Context, _ string, d bus.Deposit) (bus.Deposited, *bus.Error) {
+func (h *fixture) Deposit(_ context.Context, _ string, d bus.Deposit) (bus.Deposited, *bus.Error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.deposits[d.Release] == nil {
@@ -306,32 +306,32 @@ func (h *house) Deposit(_ context.Context, _ string, d bus.Deposit) (bus.Deposit
 }
 
 // Status knows no release. A test that needs states uses [party.withStates].
-func (*house) Status(context.Context, bus.StatusRequest) bus.StatusReply {
+func (*fixture) Status(context.Context, bus.StatusRequest) bus.StatusReply {
 	return bus.StatusReply{Error: bus.Errorf(bus.KindNotFound, "no such release")}
 }
 
 // RequestedReleases waits in vain, because no publisher asks for outputs.
-func (*house) RequestedReleases(ctx context.Context, _ int) ([]attest.Digest, *bus.Error) {
+func (*fixture) RequestedReleases(ctx context.Context, _ int) ([]attest.Digest, *bus.Error) {
 	<-ctx.Done()
 	return nil, nil
 }
 
-func (h *house) Complain(_ context.Context, rebuilder string, q bus.ComplainRequest) bus.ComplainReply {
+func (h *fixture) Complain(_ context.Context, rebuilder string, q bus.ComplainRequest) bus.ComplainReply {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.deaf != nil {
-		return bus.ComplainReply{Error: h.deaf}
+	if h.complaintErr != nil {
+		return bus.ComplainReply{Error: h.complaintErr}
 	}
 	h.complaints = append(h.complaints, q)
 	return bus.ComplainReply{Complaint: q.Complaint.Digest()}
 }
 
-func (h *house) Policies(_ context.Context, q bus.PolicyRequest) bus.PolicyReply {
+func (h *fixture) Policies(_ context.Context, q bus.PolicyRequest) bus.PolicyReply {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.polled++
-	if h.mute > 0 {
-		h.mute--
+	h.policyRequests++
+	if h.policyFailures > 0 {
+		h.policyFailures--
 		return bus.PolicyReply{Error: bus.Errorf(bus.KindUnavailable, "database is away")}
 	}
 	reply := bus.PolicyReply{Policies: []*attest.Envelope{}}
@@ -343,15 +343,15 @@ func (h *house) Policies(_ context.Context, q bus.PolicyRequest) bus.PolicyReply
 	return reply
 }
 
-func (h *house) Receipts(_ context.Context, _ string, q bus.ReceiptsRequest) bus.ReceiptsReply {
+func (h *fixture) Receipts(_ context.Context, _ string, q bus.ReceiptsRequest) bus.ReceiptsReply {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.asked = append(h.asked, q.Statements...)
+	h.receiptRequests = append(h.receiptRequests, q.Statements...)
 	reply := bus.ReceiptsReply{Envelopes: []*attest.Envelope{}}
 	for _, d := range q.Statements {
-		e := h.answers[d]
-		if e == nil && h.answer != nil {
-			e = h.answer(d)
+		e := h.receipts[d]
+		if e == nil && h.defaultReceipt != nil {
+			e = h.defaultReceipt(d)
 		}
 		if e != nil {
 			reply.Envelopes = append(reply.Envelopes, e)
@@ -360,20 +360,20 @@ func (h *house) Receipts(_ context.Context, _ string, q bus.ReceiptsRequest) bus
 	return reply
 }
 
-func (h *house) wasAsked(d attest.Digest) bool {
+func (h *fixture) wasAsked(d attest.Digest) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return slices.Contains(h.asked, d)
+	return slices.Contains(h.receiptRequests, d)
 }
 
-func (h *house) questions() int {
+func (h *fixture) policyRequestCount() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.polled
+	return h.policyRequests
 }
 
 // ReadLog serves World.Log as far as it was published.
-func (h *house) ReadLog(ctx context.Context, q bus.LogRequest) bus.LogReply {
+func (h *fixture) ReadLog(ctx context.Context, q bus.LogRequest) bus.LogReply {
 	for {
 		h.mu.Lock()
 		reply, grown := bus.LogReply{Checkpoint: h.note}, h.grown
@@ -390,8 +390,8 @@ func (h *house) ReadLog(ctx context.Context, q bus.LogRequest) bus.LogReply {
 		if news {
 			h.reads = append(h.reads, q)
 		}
-		if news && h.doctor != nil {
-			h.doctor(&reply)
+		if news && h.tamperLog != nil {
+			h.tamperLog(&reply)
 		}
 		h.mu.Unlock()
 		if news || q.WaitSeconds == 0 {
@@ -406,7 +406,7 @@ func (h *house) ReadLog(ctx context.Context, q bus.LogRequest) bus.LogReply {
 }
 
 // log changes the log and publishes a checkpoint.
-func (h *house) log(t *testing.T, change func(l *evidencetest.Log)) {
+func (h *fixture) log(t *testing.T, change func(l *evidencetest.Log)) {
 	t.Helper()
 	h.mu.Lock()
 	defer h.mu.Unlock()

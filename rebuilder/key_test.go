@@ -13,7 +13,7 @@ import (
 )
 
 // keyInAgent moves the party's key to an ssh-agent that is not running. back starts that.
-func (p *party) keyInAgent(t *testing.T) (agent *sshagenttest.Agent, back func()) {
+func (p *testAgent) keyInAgent(t *testing.T) (agent *sshagenttest.Agent, back func()) {
 	t.Helper()
 	private := evidencetest.Ed25519("rebuilder " + name)
 	agent = sshagenttest.New(t)
@@ -33,12 +33,12 @@ func (p *party) keyInAgent(t *testing.T) (agent *sshagenttest.Agent, back func()
 
 func TestAVoteAndAComplaintWaitForTheSSHAgent(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
-	p.Patience = moment
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
+	p.Patience = shortPause
 	agent, back := p.keyInAgent(t)
 	p.start(t)
-	o := h.sent(t)
+	o := h.sendNew(t)
 	testkit.Eventually(t, "the reason", func() bool { return p.log.has("waiting for ssh-agent", "start ssh-agent") })
 	back()
 	vote := h.statement(t, o)
@@ -47,7 +47,7 @@ func TestAVoteAndAComplaintWaitForTheSSHAgent(t *testing.T) {
 	}
 
 	agent.Stop()
-	h.push(t, h.receipt(t, digest(t, vote)))
+	h.publishReceipt(t, h.receipt(t, digest(t, vote)))
 	h.decide(t, o)
 	testkit.Eventually(t, "the reason", func() bool { return p.log.has("waiting for ssh-agent to sign a complaint") })
 	back()
@@ -56,16 +56,16 @@ func TestAVoteAndAComplaintWaitForTheSSHAgent(t *testing.T) {
 
 func TestASingleRunFailsIfItCannotSignAComplaint(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
-	p.Patience = moment
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
+	p.Patience = shortPause
 	agent, back := p.keyInAgent(t)
 	back()
 	p.start(t)
-	o := h.sent(t)
+	o := h.sendNew(t)
 	vote := h.statement(t, o)
 	agent.Stop()
-	h.push(t, h.receipt(t, digest(t, vote)))
+	h.publishReceipt(t, h.receipt(t, digest(t, vote)))
 	h.decide(t, o)
 	testkit.Eventually(t, "the reason", func() bool { return p.log.has("waiting for ssh-agent to sign a complaint") })
 	p.stop()

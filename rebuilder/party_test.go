@@ -24,9 +24,9 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// quick is a back-end that builds one small file, at once or when a test lets it.
+// quickBackend is a back-end that builds one small file, at once or when a test lets it.
 // No two builds give the same, so that a second vote would be for another set.
-type quick struct {
+type quickBackend struct {
 	mu     sync.Mutex
 	builds map[string]int // by version
 	during func(ctx context.Context, job backend.Job, site *backend.Site) error
@@ -34,13 +34,13 @@ type quick struct {
 	toolchain map[string]string
 }
 
-func (q *quick) Name() string            { return "quick" }
-func (q *quick) Check(backend.Job) error { return nil }
-func (q *quick) Fetch(context.Context, backend.Job, *backend.Site) (backend.Inputs, error) {
+func (q *quickBackend) Name() string            { return "quick" }
+func (q *quickBackend) Check(backend.Job) error { return nil }
+func (q *quickBackend) Fetch(context.Context, backend.Job, *backend.Site) (backend.Inputs, error) {
 	return backend.Inputs{{Name: "thing.tar", SHA256: attest.SHA256([]byte("source")), Size: 6}}, nil
 }
 
-func (q *quick) Build(ctx context.Context, job backend.Job, site *backend.Site, _ io.Writer) (sandbox.Result, error) {
+func (q *quickBackend) Build(ctx context.Context, job backend.Job, site *backend.Site, _ io.Writer) (sandbox.Result, error) {
 	q.mu.Lock()
 	if q.builds == nil {
 		q.builds = map[string]int{}
@@ -58,11 +58,11 @@ func (q *quick) Build(ctx context.Context, job backend.Job, site *backend.Site, 
 	return sandbox.Result{}, os.WriteFile(filepath.Join(site.Out, "thing-"+job.Version), []byte(rand.Text()), 0o644)
 }
 
-func (q *quick) Toolchain(context.Context, backend.Job) (map[string]string, error) {
+func (q *quickBackend) Toolchain(context.Context, backend.Job) (map[string]string, error) {
 	return q.toolchain, nil
 }
 
-func (q *quick) count(o *order) int {
+func (q *quickBackend) count(o *testTask) int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.builds[o.request.Version]
@@ -70,7 +70,7 @@ func (q *quick) count(o *order) int {
 
 // gate makes a back-end's builds wait: each sends its version, and goes on when
 // something is received or the build is cut off.
-func (q *quick) gate() (begun chan string, open chan struct{}) {
+func (q *quickBackend) gate() (begun chan string, open chan struct{}) {
 	begun, open = make(chan string, 100), make(chan struct{})
 	q.during = func(ctx context.Context, job backend.Job, _ *backend.Site) error {
 		begun <- job.Version
@@ -84,8 +84,8 @@ func (q *quick) gate() (begun chan string, open chan struct{}) {
 	return begun, open
 }
 
-// line is a bus with faults: nil hooks are none.
-type line struct {
+// faultyBus is a bus with faults: nil hooks are none.
+type faultyBus struct {
 	rebuilder.Bus
 
 	delivered func(bus.TaskMessage) // before the agent sees the task
@@ -93,7 +93,7 @@ type line struct {
 	publish   func(v bus.EncodedVote, send func() error) error
 }
 
-func (l *line) Tasks(ctx context.Context, name string, slots int, handle func(context.Context, bus.TaskMessage)) error {
+func (l *faultyBus) Tasks(ctx context.Context, name string, slots int, handle func(context.Context, bus.TaskMessage)) error {
 	return l.Bus.Tasks(ctx, name, slots, func(ctx context.Context, m bus.TaskMessage) {
 		if l.delivered != nil {
 			l.delivered(m)
@@ -105,7 +105,7 @@ func (l *line) Tasks(ctx context.Context, name string, slots int, handle func(co
 	})
 }
 
-func (l *line) PublishVote(ctx context.Context, name string, votes ...bus.EncodedVote) error {
+func (l *faultyBus) PublishVote(ctx context.Context, name string, votes ...bus.EncodedVote) error {
 	if l.publish == nil {
 		return l.Bus.PublishVote(ctx, name, votes...)
 	}
@@ -117,32 +117,32 @@ func (l *line) PublishVote(ctx context.Context, name string, votes ...bus.Encode
 	return nil
 }
 
-// party is one agent with everything of its own.
-type party struct {
+// testAgent is one agent with everything of its own.
+type testAgent struct {
 	rebuilder.Config
 
-	agent *rebuilder.Agent // once it was started
-	quick *quick
-	line  *line
-	spool string
-	log   *journal
-	stop  func() // ends the agent as an operator does, and waits
-	ended chan error
+	agent  *rebuilder.Agent // once it was started
+	quick  *quickBackend
+	faults *faultyBus
+	spool  string
+	log    *logBuffer
+	stop   func() // ends the agent as an operator does, and waits
+	ended  chan error
 }
 
-// journal is a log that can be read while it is written.
-type journal struct {
+// logBuffer is a log that can be read while it is written.
+type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (j *journal) Write(p []byte) (int, error) {
+func (j *logBuffer) Write(p []byte) (int, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.text.Write(p)
 }
 
-func (j *journal) has(words ...string) bool {
+func (j *logBuffer) has(words ...string) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for line := range strings.Lines(j.text.String()) {
@@ -157,30 +157,30 @@ func (j *journal) has(words ...string) bool {
 	return false
 }
 
-func (j *journal) String() string {
+func (j *logBuffer) String() string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.text.String()
 }
 
-// party prepares an agent; start runs it.
-func (h *house) party(t *testing.T) *party {
+// newAgent prepares an agent; start runs it.
+func (h *fixture) newAgent(t *testing.T) *testAgent {
 	t.Helper()
-	return h.partyOf(t, filepath.Join(t.TempDir(), "spool"))
+	return h.newAgentWithSpool(t, filepath.Join(t.TempDir(), "spool"))
 }
 
-// partyOf prepares an agent with a spool that an earlier one may have left.
-func (h *house) partyOf(t *testing.T, spool string) *party {
+// newAgentWithSpool prepares an agent with a spool that an earlier one may have left.
+func (h *fixture) newAgentWithSpool(t *testing.T, spool string) *testAgent {
 	t.Helper()
 	trust, err := policy.Pin(h.Envelope)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &party{quick: &quick{}, spool: spool, log: &journal{}, ended: make(chan error, 1)}
-	p.line = &line{Bus: h.Connect(t, bus.Identity{Role: bus.RoleRebuilder, Name: name})}
+	p := &testAgent{quick: &quickBackend{}, spool: spool, log: &logBuffer{}, ended: make(chan error, 1)}
+	p.faults = &faultyBus{Bus: h.Connect(t, bus.Identity{Role: bus.RoleRebuilder, Name: name})}
 	p.Config = rebuilder.Config{
-		Name: name, Key: h.Rebuilders[0], Trust: trust, Bus: p.line, Slots: 1, Sandbox: noSandbox(t),
-		Backends: []backend.Backend{p.quick}, Drain: patience, Log: slog.New(slog.NewTextHandler(p.log, nil)),
+		Name: name, Key: h.Rebuilders[0], Trust: trust, Bus: p.faults, Slots: 1, Sandbox: noSandbox(t),
+		Backends: []backend.Backend{p.quick}, Drain: longTimeout, Log: slog.New(slog.NewTextHandler(p.log, nil)),
 	}
 	p.stop = func() {}
 	t.Cleanup(func() {
@@ -191,7 +191,7 @@ func (h *house) partyOf(t *testing.T, spool string) *party {
 	return p
 }
 
-func (p *party) start(t *testing.T) *party {
+func (p *testAgent) start(t *testing.T) *testAgent {
 	t.Helper()
 	spool, err := rebuilder.OpenSpool(p.spool)
 	if err != nil {
@@ -203,8 +203,8 @@ func (p *party) start(t *testing.T) *party {
 	if err != nil {
 		t.Fatal(err)
 	}
-	agent.ResubscribeAfter(moment)
-	agent.AskStatusEvery(moment)
+	agent.ResubscribeAfter(shortPause)
+	agent.AskStatusEvery(shortPause)
 	p.agent = agent
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() { p.ended <- agent.Run(ctx) }()
@@ -228,7 +228,7 @@ func noSandbox(t *testing.T) *sandbox.Sandbox {
 }
 
 // file returns the content of a file of a release in the spool.
-func (p *party) file(t *testing.T, o *order, name ...string) []byte {
+func (p *testAgent) file(t *testing.T, o *testTask, name ...string) []byte {
 	t.Helper()
 	data, err := os.ReadFile(p.path(o, name...))
 	if err != nil {
@@ -237,13 +237,13 @@ func (p *party) file(t *testing.T, o *order, name ...string) []byte {
 	return data
 }
 
-func (p *party) path(o *order, name ...string) string {
+func (p *testAgent) path(o *testTask, name ...string) string {
 	return filepath.Join(append([]string{p.spool, o.release.String()}, name...)...)
 }
 
-func (p *party) has(o *order, name ...string) bool {
+func (p *testAgent) has(o *testTask, name ...string) bool {
 	_, err := os.Lstat(p.path(o, name...))
 	return err == nil
 }
 
-const moment = 50 * time.Millisecond
+const shortPause = 50 * time.Millisecond

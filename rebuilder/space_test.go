@@ -39,21 +39,21 @@ func writeMiB(path string, size int) error {
 }
 
 // outputOf asks a [cramped] agent for an output of a size in MiB.
-func outputOf(size int) func(*order) {
-	return func(o *order) { o.request.Recipe.Parameters["size"] = strconv.Itoa(size) }
+func outputOf(size int) func(*testTask) {
+	return func(o *testTask) { o.request.Recipe.Parameters["size"] = strconv.Itoa(size) }
 }
 
 // cramped is an agent with the default limits, whose spool and caches share a small disk.
 type cramped struct {
-	*party
+	*testAgent
 
-	house *house
+	house *fixture
 	bus   *fetching
 }
 
-func (h *house) cramped(t *testing.T, disk, workDisk string) cramped {
+func (h *fixture) cramped(t *testing.T, disk, workDisk string) cramped {
 	t.Helper()
-	p := h.partyOf(t, filepath.Join(disk, "spool"))
+	p := h.newAgentWithSpool(t, filepath.Join(disk, "spool"))
 	p.Directories = []string{workDisk}
 	p.Sandbox = sandboxtest.Open(t, sandbox.Config{WorkDir: workDisk, Level: attest.IsolationNone, Insecure: true})
 	p.Backends = append(p.Backends,
@@ -68,15 +68,15 @@ func (h *house) cramped(t *testing.T, disk, workDisk string) cramped {
 }
 
 // release builds a release, which must succeed without a report of a fault, and gives it a state.
-func (c cramped) release(t *testing.T, size int, state string) *order {
+func (c cramped) release(t *testing.T, size int, state string) *testTask {
 	t.Helper()
-	o := c.house.sent(t, outputOf(size))
+	o := c.house.sendNew(t, outputOf(size))
 	c.house.wantOutcome(t, o, attest.Built)
 	c.bus.of.Store(o.release, state)
 	return o
 }
 
-func (c cramped) wantOutputs(t *testing.T, want map[*order]bool) {
+func (c cramped) wantOutputs(t *testing.T, want map[*testTask]bool) {
 	t.Helper()
 	for o, kept := range want {
 		if got := c.has(o, "out", "large"); got != kept {
@@ -110,7 +110,7 @@ func (f *fetching) Explain(_ context.Context, _ string, q bus.ExplainRequest) (r
 	return reply, nil
 }
 
-func (c cramped) fetch(t *testing.T, o *order) {
+func (c cramped) fetch(t *testing.T, o *testTask) {
 	t.Helper()
 	content := c.file(t, o, "out", "large")
 	piece := &bus.ArtifactPiece{Release: o.release, Name: "large"}
@@ -123,10 +123,10 @@ func (c cramped) fetch(t *testing.T, o *order) {
 func TestASmallDiskBuildsManyReleasesAndNoneTwiceAfterARestart(t *testing.T) {
 	t.Parallel()
 	disk := smallDisk(t)
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	c := h.cramped(t, disk, disk)
 	c.start(t)
-	var done []*order
+	var done []*testTask
 	for _, size := range []int{5, 5, 5, 5, 5, 5, 1, 14, 3, 3, 3, 3} {
 		done = append(done, c.release(t, size, "signed"))
 	}
@@ -155,7 +155,7 @@ func TestASmallDiskBuildsManyReleasesAndNoneTwiceAfterARestart(t *testing.T) {
 func TestAShortDiskLosesCachesThenUploadedOutputsThenTheOldest(t *testing.T) {
 	t.Parallel()
 	disk := smallDisk(t)
-	c := newHouse(t, nil).cramped(t, disk, smallDisk(t))
+	c := newFixture(t, nil).cramped(t, disk, smallDisk(t))
 	c.start(t)
 	caches := map[string]bool{"downloads/module": false, "compiled/uid-1/package": false, "compiled/foreign": true}
 	for file := range caches {
@@ -173,17 +173,17 @@ func TestAShortDiskLosesCachesThenUploadedOutputsThenTheOldest(t *testing.T) {
 			t.Errorf("%s is kept: %t, want %t", file, got, want)
 		}
 	}
-	c.wantOutputs(t, map[*order]bool{oldest: true, uploaded: true})
+	c.wantOutputs(t, map[*testTask]bool{oldest: true, uploaded: true})
 	c.release(t, 5, "signed")
-	c.wantOutputs(t, map[*order]bool{oldest: true, uploaded: false})
+	c.wantOutputs(t, map[*testTask]bool{oldest: true, uploaded: false})
 	c.release(t, 5, "signed")
-	c.wantOutputs(t, map[*order]bool{undecided: true, oldest: false, newer: true})
+	c.wantOutputs(t, map[*testTask]bool{undecided: true, oldest: false, newer: true})
 }
 
 func TestTwoBuildsThatFillTheDiskTogetherAreBothRepeated(t *testing.T) {
 	t.Parallel()
 	disk := smallDisk(t)
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	c := h.cramped(t, disk, disk)
 	c.Slots = 2
 	build := c.quick.during
@@ -205,23 +205,23 @@ func TestTwoBuildsThatFillTheDiskTogetherAreBothRepeated(t *testing.T) {
 	}
 	c.start(t)
 	c.release(t, 12, "signed")
-	for _, o := range []*order{h.sent(t, outputOf(1)), h.sent(t, outputOf(1))} {
+	for _, o := range []*testTask{h.sendNew(t, outputOf(1)), h.sendNew(t, outputOf(1))} {
 		h.wantOutcome(t, o, attest.Built)
 	}
 }
 
 func TestABuildThatCannotFitIsReportedAndCostsNothingOnAnotherDisk(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	c := h.cramped(t, smallDisk(t), smallDisk(t))
 	c.start(t)
 	earlier := c.release(t, 10, "signed")
-	if cause := h.statement(t, h.sent(t, outputOf(33))).Cause(); cause != attest.CauseDisk {
+	if cause := h.statement(t, h.sendNew(t, outputOf(33))).Cause(); cause != attest.CauseDisk {
 		t.Errorf("the cause is %q, want a full disk", cause)
 	}
-	c.wantOutputs(t, map[*order]bool{earlier: true})
+	c.wantOutputs(t, map[*testTask]bool{earlier: true})
 
 	// This build fills only the disk of the spool.
 	c.release(t, 25, "signed")
-	c.wantOutputs(t, map[*order]bool{earlier: false})
+	c.wantOutputs(t, map[*testTask]bool{earlier: false})
 }

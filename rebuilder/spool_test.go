@@ -19,11 +19,11 @@ const day = 24 * time.Hour
 
 // filled is a spool of one release that was built, sent and receipted, and of
 // one without receipt.
-func filled(t *testing.T, h *house) (p *party, receipted, owed *order) {
+func filled(t *testing.T, h *fixture) (p *testAgent, receipted, owed *testTask) {
 	t.Helper()
-	p = h.party(t).start(t)
-	receipted, owed = h.sent(t), h.sent(t)
-	h.push(t, h.receipt(t, digest(t, h.statement(t, receipted))))
+	p = h.newAgent(t).start(t)
+	receipted, owed = h.sendNew(t), h.sendNew(t)
+	h.publishReceipt(t, h.receipt(t, digest(t, h.statement(t, receipted))))
 	h.statement(t, owed)
 	testkit.Eventually(t, "receipt", func() bool { return p.has(receipted, "receipt.json") })
 	p.stop()
@@ -42,7 +42,7 @@ func open(t *testing.T, dir string) *rebuilder.Spool {
 
 func TestASpoolKeepsEachThingAsLongAsItMust(t *testing.T) {
 	t.Parallel()
-	p, receipted, owed := filled(t, newHouse(t, nil))
+	p, receipted, owed := filled(t, newFixture(t, nil))
 	s := open(t, p.spool)
 	deadline := receipted.opening.Deadline.Time()
 	clean := func(now time.Time) {
@@ -98,7 +98,7 @@ func TestASpoolServesOneAgentAtATime(t *testing.T) {
 
 func TestNobodyElseCanEnterASpool(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	dir := filepath.Join(t.TempDir(), "spool")
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		t.Fatal(err)
@@ -106,8 +106,8 @@ func TestNobodyElseCanEnterASpool(t *testing.T) {
 	if err := os.Chmod(dir, 0o777); err != nil { // whatever an operator made of it
 		t.Fatal(err)
 	}
-	p := h.partyOf(t, dir).start(t)
-	o := h.sent(t)
+	p := h.newAgentWithSpool(t, dir).start(t)
+	o := h.sendNew(t)
 	h.statement(t, o)
 	for name, want := range map[string]fs.FileMode{
 		dir: fs.ModeDir | 0o700, p.path(o): fs.ModeDir | 0o700, p.path(o, "out"): fs.ModeDir | 0o700,
@@ -121,7 +121,7 @@ func TestNobodyElseCanEnterASpool(t *testing.T) {
 
 func TestADamagedFileIsAnErrorThatNamesItsRelease(t *testing.T) {
 	t.Parallel()
-	p, receipted, owed := filled(t, newHouse(t, nil))
+	p, receipted, owed := filled(t, newFixture(t, nil))
 	vote, task := p.file(t, owed, "vote.json"), p.file(t, owed, "task.json")
 	for what, damage := range map[string]struct {
 		file string
@@ -160,7 +160,7 @@ func TestADamagedFileIsAnErrorThatNamesItsRelease(t *testing.T) {
 // As agents of before have spelled theirs.
 func TestAStatementKeptInAnotherSpellingIsSentInTheUsualOne(t *testing.T) {
 	t.Parallel()
-	p, _, owed := filled(t, newHouse(t, nil))
+	p, _, owed := filled(t, newFixture(t, nil))
 	usual := p.file(t, owed, "vote.json")
 	v, err := bus.DecodeVote(usual)
 	if err != nil {
@@ -185,7 +185,7 @@ func TestAStatementKeptInAnotherSpellingIsSentInTheUsualOne(t *testing.T) {
 
 func TestCleaningGoesOnBesideADamagedRelease(t *testing.T) {
 	t.Parallel()
-	p, receipted, _ := filled(t, newHouse(t, nil))
+	p, receipted, _ := filled(t, newFixture(t, nil))
 	s := open(t, p.spool)
 	damaged := strings.Repeat("0", 64) // the first to be cleaned
 	if err := os.Mkdir(filepath.Join(p.spool, damaged), 0o700); err != nil {
@@ -205,7 +205,7 @@ func TestCleaningGoesOnBesideADamagedRelease(t *testing.T) {
 
 func TestAReleaseHasOneTaskAndOneStatement(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	p, receipted, owed := filled(t, h)
 	s := open(t, p.spool)
 	if err := s.Start(owed.release, owed.Task); err == nil {
@@ -225,7 +225,7 @@ func TestAReleaseHasOneTaskAndOneStatement(t *testing.T) {
 
 func TestHalvesOfACrashAreRemovedAndNeverTakenForInterruptedBuilds(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	p, receipted, owed := filled(t, h)
 	// A crash while the release was removed, and one before its task was durable.
 	half := filepath.Join(p.spool, ".removed-"+receipted.release.String())

@@ -12,12 +12,12 @@ import (
 
 func TestATaskOfAnotherArchitectureIsPassedOverWithoutAWarning(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, func(p *policy.Policy) {
+	h := newFixture(t, func(p *policy.Policy) {
 		p.Rebuilders[1].Architectures = []string{"amd64", "s390x"}
 		p.Rebuilders[2].Architectures = []string{"amd64", "s390x"}
 	})
-	p := h.party(t).start(t)
-	foreign := h.sent(t, func(o *order) { o.request.Architecture = "s390x" })
+	p := h.newAgent(t).start(t)
+	foreign := h.sendNew(t, func(o *testTask) { o.request.Architecture = "s390x" })
 	testkit.Eventually(t, "the task", func() bool { return p.log.has("task passed over", foreign.release.String(), "s390x") })
 	if p.quick.count(foreign) != 0 {
 		t.Error("the release was built")
@@ -28,9 +28,9 @@ func TestATaskOfAnotherArchitectureIsPassedOverWithoutAWarning(t *testing.T) {
 func TestANewKeyDoesNotBuildAReleaseThatWasOpenedBeforeItsTime(t *testing.T) {
 	t.Parallel()
 	rotated := attest.At(time.Now())
-	h := newHouse(t, func(p *policy.Policy) { p.Rebuilders[0].ValidFrom = rotated })
-	p := h.party(t).start(t)
-	o := h.sent(t, func(o *order) {
+	h := newFixture(t, func(p *policy.Policy) { p.Rebuilders[0].ValidFrom = rotated })
+	p := h.newAgent(t).start(t)
+	o := h.sendNew(t, func(o *testTask) {
 		earlier := o.opening.Opened - rotated + 1
 		o.opening.Opened -= earlier
 		o.opening.Deadline -= earlier
@@ -43,7 +43,7 @@ func TestANewKeyDoesNotBuildAReleaseThatWasOpenedBeforeItsTime(t *testing.T) {
 
 func TestANewRebuilderPassesOverTheTasksFromBeforeItWasAdded(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil) // the bus takes its parties from this first policy
+	h := newFixture(t, nil) // the bus takes its parties from this first policy
 	without := h.successor(t, func(p *policy.Policy) {
 		p.Rebuilders = p.Rebuilders[1:]
 		p.Suites = slices.Clone(p.Suites)
@@ -52,16 +52,16 @@ func TestANewRebuilderPassesOverTheTasksFromBeforeItWasAdded(t *testing.T) {
 		}
 	})
 	h.serve(without, h.successor(t, func(p *policy.Policy) { p.Serial, p.Previous = 3, without.Digest() }))
-	p := h.party(t).start(t)
-	old := h.sent(t, func(o *order) { o.opening.Policy, o.opening.PolicySerial = without.Digest(), 2 })
+	p := h.newAgent(t).start(t)
+	old := h.sendNew(t, func(o *testTask) { o.opening.Policy, o.opening.PolicySerial = without.Digest(), 2 })
 	testkit.Eventually(t, "the task", func() bool { return p.log.has("task passed over", old.release.String(), "has no rebuilder") })
 }
 
 func TestATaskOfAnotherSuiteIsPassedOverWithoutAWarning(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, func(p *policy.Policy) { p.Suites[0].Rebuilders = p.Suites[0].Rebuilders[1:] })
-	p := h.party(t).start(t)
-	foreign := h.sent(t)
+	h := newFixture(t, func(p *policy.Policy) { p.Suites[0].Rebuilders = p.Suites[0].Rebuilders[1:] })
+	p := h.newAgent(t).start(t)
+	foreign := h.sendNew(t)
 	testkit.Eventually(t, "the task", func() bool { return p.log.has("task passed over", foreign.release.String(), "does not vote on amd64") })
 	if p.quick.count(foreign) != 0 {
 		t.Error("the release was built")

@@ -34,13 +34,13 @@ func recalled(t *testing.T, dir string, trust *policy.Chain) error {
 
 func TestARestartedAgentKnowsThePoliciesThatItLearned(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t).start(t)
-	old, successor := h.order(t), h.successor(t, nil)
+	h := newFixture(t, nil)
+	p := h.newAgent(t).start(t)
+	old, successor := h.newTask(t), h.successor(t, nil)
 	h.mu.Lock()
 	h.policies = []*attest.Envelope{successor}
 	h.mu.Unlock()
-	o := h.sent(t, func(o *order) { o.opening.Policy, o.opening.PolicySerial = successor.Digest(), 2 })
+	o := h.sendNew(t, func(o *testTask) { o.opening.Policy, o.opening.PolicySerial = successor.Digest(), 2 })
 	h.wantOutcome(t, o, attest.Built)
 	p.stop()
 
@@ -48,7 +48,7 @@ func TestARestartedAgentKnowsThePoliciesThatItLearned(t *testing.T) {
 	h.mu.Lock()
 	h.policies = nil
 	h.mu.Unlock()
-	again := h.partyOf(t, p.spool).start(t)
+	again := h.newAgentWithSpool(t, p.spool).start(t)
 	h.send(t, old)
 	testkit.Eventually(t, "refusal", func() bool {
 		return again.log.has("task refused", old.release.String(), "superseded by policy 2")
@@ -60,7 +60,7 @@ func TestARestartedAgentKnowsThePoliciesThatItLearned(t *testing.T) {
 
 func TestAnAgentRefusesToBePinnedBack(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	first, second := h.Envelope, h.successor(t, nil)
 	rival := h.successor(t, func(p *policy.Policy) { p.Publishers[0].Quota++ })
 	third := h.successor(t, func(p *policy.Policy) { p.Serial, p.Previous = 3, second.Digest() })
@@ -94,7 +94,7 @@ func TestAnAgentRefusesToBePinnedBack(t *testing.T) {
 
 func TestAPolicyIsDurableBeforeItIsInForce(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	second := h.successor(t, nil)
 	dir := filepath.Join(t.TempDir(), "spool")
 	spool := open(t, dir)
@@ -130,7 +130,7 @@ func TestAPolicyIsDurableBeforeItIsInForce(t *testing.T) {
 
 func TestADamagedPolicyOfTheSpoolIsNotSkipped(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	dir := filepath.Join(t.TempDir(), "spool")
 	if err := recalled(t, dir, pin(t, h.successor(t, nil))); err != nil {
 		t.Fatal(err)

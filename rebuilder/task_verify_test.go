@@ -16,7 +16,7 @@ import (
 
 func TestTasksThatCouldNeverBeDecidedAreRefusedAndNothingIsBuilt(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, func(p *policy.Policy) {
+	h := newFixture(t, func(p *policy.Policy) {
 		// The publisher may not use this further suite.
 		foreign := p.Suites[0]
 		foreign.Name = "foreign"
@@ -28,47 +28,47 @@ func TestTasksThatCouldNeverBeDecidedAreRefusedAndNothingIsBuilt(t *testing.T) {
 	impostor := evidencetest.P256Key(t, "impostor", h.Coordinator.Name())
 	stranger := evidencetest.Ed25519Key(t, "stranger", h.Publisher.Name())
 	cases := map[string]struct {
-		change func(*order)
+		change func(*testTask)
 		why    string
 	}{
-		"coordinator that the policy does not know": {func(o *order) {
+		"coordinator that the policy does not know": {func(o *testTask) {
 			o.opening.Coordinator, o.Request = other.Name(), seal(t, h.Publisher, o.request)
 			o.opening.Request = o.Request.Digest()
 			o.Opening = seal(t, other, o.opening)
 		}, "coordinator \\\"other\\\""},
-		"foreign key under the coordinator's name": {func(o *order) {
+		"foreign key under the coordinator's name": {func(o *testTask) {
 			o.Request = seal(t, h.Publisher, o.request)
 			o.opening.Request = o.Request.Digest()
 			o.Opening = seal(t, impostor, o.opening)
 		}, "signature"},
-		"foreign key under the publisher's name": {func(o *order) { o.Request = seal(t, stranger, o.request) }, "signature"},
-		"opening of another request":             {func(o *order) { o.opening.Request = attest.SHA256([]byte("other")) }, "opening names a different request"},
-		"request instead of an opening":          {func(o *order) { o.Opening = seal(t, h.Publisher, o.request) }, "opening"},
-		"policy that does not follow": {func(o *order) {
+		"foreign key under the publisher's name": {func(o *testTask) { o.Request = seal(t, stranger, o.request) }, "signature"},
+		"opening of another request":             {func(o *testTask) { o.opening.Request = attest.SHA256([]byte("other")) }, "opening names a different request"},
+		"request instead of an opening":          {func(o *testTask) { o.Opening = seal(t, h.Publisher, o.request) }, "opening"},
+		"policy that does not follow": {func(o *testTask) {
 			o.opening.Policy = attest.SHA256([]byte("policy"))
 		}, "does not follow from the pinned policy"},
-		"back-end not admitted":     {func(o *order) { o.request.Recipe.Backend = "debian" }, "does not build with back-end"},
-		"suite not the publisher's": {func(o *order) { o.request.Suite = "foreign" }, "may not request releases of suite"},
-		"architecture of nobody":    {func(o *order) { o.request.Architecture = "s390x" }, "s390x"},
-		"deadline passed": {func(o *order) {
+		"back-end not admitted":     {func(o *testTask) { o.request.Recipe.Backend = "debian" }, "does not build with back-end"},
+		"suite not the publisher's": {func(o *testTask) { o.request.Suite = "foreign" }, "may not request releases of suite"},
+		"architecture of nobody":    {func(o *testTask) { o.request.Architecture = "s390x" }, "s390x"},
+		"deadline passed": {func(o *testTask) {
 			o.opening.Opened, o.opening.Deadline = o.opening.Opened-100, o.opening.Opened-1
 		}, "has passed"},
-		"deadline later than the suite's": {func(o *order) { o.opening.Deadline += 2 }, "is later than suite"},
+		"deadline later than the suite's": {func(o *testTask) { o.opening.Deadline += 2 }, "is later than suite"},
 	}
-	p := h.party(t)
+	p := h.newAgent(t)
 	var mu sync.Mutex
 	deliveries := map[attest.Digest]int{}
-	p.line.delivered = func(m bus.TaskMessage) {
+	p.faults.delivered = func(m bus.TaskMessage) {
 		mu.Lock()
 		defer mu.Unlock()
 		deliveries[m.Opening.Digest()]++
 	}
 	p.start(t)
-	orders := map[string]*order{}
+	orders := map[string]*testTask{}
 	for what, c := range cases {
-		orders[what] = h.sent(t, c.change)
+		orders[what] = h.sendNew(t, c.change)
 	}
-	last := h.sent(t)
+	last := h.sendNew(t)
 	h.wantOutcome(t, last, attest.Built)
 	for what, c := range cases {
 		o := orders[what]
@@ -85,7 +85,7 @@ func TestTasksThatCouldNeverBeDecidedAreRefusedAndNothingIsBuilt(t *testing.T) {
 }
 
 // successor signs a changed policy that follows the house's.
-func (h *house) successor(t *testing.T, change func(*policy.Policy)) *attest.Envelope {
+func (h *fixture) successor(t *testing.T, change func(*policy.Policy)) *attest.Envelope {
 	t.Helper()
 	next := h.Policy
 	next.Serial, next.Previous = next.Serial+1, h.Version.Digest
@@ -97,19 +97,19 @@ func (h *house) successor(t *testing.T, change func(*policy.Policy)) *attest.Env
 
 func TestAnUnknownPolicyIsAskedForUntilItIsKnownAndThenTheOnlyOne(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
-	p.Patience = patience
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
+	p.Patience = longTimeout
 	p.start(t)
-	testkit.Eventually(t, "the agent's first question for policies", func() bool { return h.questions() > 0 })
-	before, successor := h.order(t), h.successor(t, nil)
+	testkit.Eventually(t, "the agent's first question for policies", func() bool { return h.policyRequestCount() > 0 })
+	before, successor := h.newTask(t), h.successor(t, nil)
 	h.mu.Lock()
-	h.policies, h.mute = []*attest.Envelope{successor}, 1
+	h.policies, h.policyFailures = []*attest.Envelope{successor}, 1
 	h.mu.Unlock()
-	o := h.sent(t, func(o *order) { o.opening.Policy, o.opening.PolicySerial = successor.Digest(), 2 })
+	o := h.sendNew(t, func(o *testTask) { o.opening.Policy, o.opening.PolicySerial = successor.Digest(), 2 })
 	h.wantOutcome(t, o, attest.Built)
-	if !p.log.has("task postponed", o.release.String(), "database is away") || h.questions() < 3 {
-		t.Errorf("%d questions for policies", h.questions())
+	if !p.log.has("task postponed", o.release.String(), "database is away") || h.policyRequestCount() < 3 {
+		t.Errorf("%d questions for policies", h.policyRequestCount())
 	}
 
 	// What the old policy's keys open is void from now on.
@@ -122,8 +122,8 @@ func TestAnUnknownPolicyIsAskedForUntilItIsKnownAndThenTheOnlyOne(t *testing.T) 
 
 func TestATaskWaitsWhileItsPolicyCannotBeStored(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t).start(t)
+	h := newFixture(t, nil)
+	p := h.newAgent(t).start(t)
 	// A directory in the place of the file stands for a full disk.
 	file := filepath.Join(p.spool, "policies", "2.json")
 	if err := os.Mkdir(file, 0o700); err != nil {
@@ -131,7 +131,7 @@ func TestATaskWaitsWhileItsPolicyCannotBeStored(t *testing.T) {
 	}
 	successor := h.successor(t, nil)
 	h.serve(successor)
-	o := h.sent(t, func(o *order) { o.opening.Policy, o.opening.PolicySerial = successor.Digest(), 2 })
+	o := h.sendNew(t, func(o *testTask) { o.opening.Policy, o.opening.PolicySerial = successor.Digest(), 2 })
 	testkit.Eventually(t, "the postponed task", func() bool { return p.log.has("task postponed", o.release.String(), "storing policy") })
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
@@ -151,9 +151,9 @@ func TestAnAgentRefusesWhatItsOwnKeyCannotVoteOn(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
-			h := newHouse(t, c.change)
-			p := h.party(t).start(t)
-			o := h.sent(t)
+			h := newFixture(t, c.change)
+			p := h.newAgent(t).start(t)
+			o := h.sendNew(t)
 			testkit.Eventually(t, "refusal", func() bool { return p.log.has("task refused", o.release.String(), c.why) })
 			if p.quick.count(o) != 0 {
 				t.Error("built all the same")
@@ -164,17 +164,17 @@ func TestAnAgentRefusesWhatItsOwnKeyCannotVoteOn(t *testing.T) {
 
 func TestAnAgentWithAReplacedKeySaysSoAndBuildsTheTaskWithTheNewOne(t *testing.T) {
 	t.Parallel()
-	h, key := newHouse(t, nil), evidencetest.Ed25519Key(t, "new", name)
+	h, key := newFixture(t, nil), evidencetest.Ed25519Key(t, "new", name)
 	successor := h.successor(t, func(p *policy.Policy) { p.Rebuilders[0].Key = key.VerifierKey })
 	h.serve(successor)
-	old := h.party(t).start(t)
-	o := h.sent(t, func(o *order) { o.opening.Policy, o.opening.PolicySerial = successor.Digest(), 2 })
+	old := h.newAgent(t).start(t)
+	o := h.sendNew(t, func(o *testTask) { o.opening.Policy, o.opening.PolicySerial = successor.Digest(), 2 })
 	testkit.Eventually(t, "the postponed task", func() bool {
 		return old.log.has("task postponed", o.release.String(), key.VerifierKey.String()+" for rebuilder "+name)
 	})
 	old.stop() // at once: after a second delivery, the task would wait for long
 
-	fixed := h.party(t) // it has yet to learn of the policy
+	fixed := h.newAgent(t) // it has yet to learn of the policy
 	fixed.Key = key
 	fixed.start(t)
 	if err := fixed.agent.CheckKey(t.Context()); err != nil {
@@ -182,8 +182,8 @@ func TestAnAgentWithAReplacedKeySaysSoAndBuildsTheTaskWithTheNewOne(t *testing.T
 	}
 	testkit.Eventually(t, "the build", func() bool { return fixed.quick.count(o) == 1 })
 
-	again := h.partyOf(t, old.spool)
-	l := &listener{line: again.line}
+	again := h.newAgentWithSpool(t, old.spool)
+	l := &listener{faultyBus: again.faults}
 	again.Bus = l
 	again.start(t)
 	testkit.Eventually(t, "a heartbeat", func() bool { return len(l.all()) > 0 })

@@ -21,7 +21,7 @@ import (
 )
 
 // decision is what a signer might decide on an order, with the votes given.
-func (h *house) decision(t *testing.T, o *order, votes ...attest.Digest) *attest.Envelope {
+func (h *fixture) decision(t *testing.T, o *testTask, votes ...attest.Digest) *attest.Envelope {
 	t.Helper()
 	a, _, err := attest.HashArtifact(bytes.NewReader([]byte("decided")), "thing.deb", "deb")
 	if err != nil {
@@ -41,7 +41,7 @@ func (h *house) decision(t *testing.T, o *order, votes ...attest.Digest) *attest
 }
 
 // decide logs a decision on an order, with the votes given.
-func (h *house) decide(t *testing.T, o *order, votes ...attest.Digest) *attest.Envelope {
+func (h *fixture) decide(t *testing.T, o *testTask, votes ...attest.Digest) *attest.Envelope {
 	t.Helper()
 	e := h.decision(t, o, votes...)
 	h.log(t, func(l *evidencetest.Log) { l.Append(t, e, h.Signer.VerifierKey) })
@@ -49,14 +49,14 @@ func (h *house) decide(t *testing.T, o *order, votes ...attest.Digest) *attest.E
 }
 
 // complained returns the complaints that came, each time that they came.
-func (h *house) complained() []bus.ComplainRequest {
+func (h *fixture) complained() []bus.ComplainRequest {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return slices.Clone(h.complaints)
 }
 
 // hasRead waits until the agent has read and confirmed the whole log.
-func (p *party) hasRead(t *testing.T, h *house) {
+func (p *testAgent) hasRead(t *testing.T, h *fixture) {
 	t.Helper()
 	testkit.Eventually(t, "the log read", func() bool {
 		h.mu.Lock()
@@ -67,7 +67,7 @@ func (p *party) hasRead(t *testing.T, h *house) {
 }
 
 // place is how far the agent says it has read, -1 if it does not say.
-func (p *party) place(t *testing.T) int64 {
+func (p *testAgent) place(t *testing.T) int64 {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(p.spool, "place.json"))
 	if err != nil {
@@ -81,7 +81,7 @@ func (p *party) place(t *testing.T) int64 {
 }
 
 // judge says whether a complaint about an order is justified.
-func (h *house) judge(o *order, decision *attest.Envelope, q bus.ComplainRequest) error {
+func (h *fixture) judge(o *testTask, decision *attest.Envelope, q bus.ComplainRequest) error {
 	_, err := policy.Dispute{
 		Policy: h.Version, Opening: o.Opening, Request: o.Request, Decision: decision,
 		Complaint: q.Complaint, Receipt: q.Receipt, Statement: q.Statement,
@@ -91,15 +91,15 @@ func (h *house) judge(o *order, decision *attest.Envelope, q bus.ComplainRequest
 
 func TestADecisionWithoutACountedVoteIsComplainedAboutUntilTheLogShowsIt(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	h.log(t, func(l *evidencetest.Log) { l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope) })
-	p := h.party(t)
-	p.Patience = moment
+	p := h.newAgent(t)
+	p.Patience = shortPause
 	p.start(t)
 	p.hasRead(t, h)
-	o := h.sent(t)
+	o := h.sendNew(t)
 	statement := digest(t, h.statement(t, o))
-	h.push(t, h.receipt(t, statement))
+	h.publishReceipt(t, h.receipt(t, statement))
 	testkit.Eventually(t, "receipt", func() bool { return p.has(o, "receipt.json") })
 	decision := h.decide(t, o)
 	testkit.Eventually(t, "complaints, repeated", func() bool { return len(h.complained()) >= 3 })
@@ -112,8 +112,8 @@ func TestADecisionWithoutACountedVoteIsComplainedAboutUntilTheLogShowsIt(t *test
 	}
 	p.stop()
 
-	p = h.partyOf(t, p.spool)
-	p.Patience = moment
+	p = h.newAgentWithSpool(t, p.spool)
+	p.Patience = shortPause
 	before := len(h.complained())
 	p.start(t)
 	testkit.Eventually(t, "the complaint again", func() bool { return len(h.complained()) > before })
@@ -138,7 +138,7 @@ func TestADecisionWithoutACountedVoteIsComplainedAboutUntilTheLogShowsIt(t *test
 	})
 	testkit.Eventually(t, "the complaint found in the log", func() bool { return p.has(o, "published.json") && len(p.Spool.Unheard()) == 0 })
 	p.stop()
-	p = h.partyOf(t, p.spool).start(t)
+	p = h.newAgentWithSpool(t, p.spool).start(t)
 	p.hasRead(t, h)
 	if n := len(p.Spool.Unheard()); n != 0 {
 		t.Errorf("%d complaints unpublished after a restart", n)
@@ -147,23 +147,23 @@ func TestADecisionWithoutACountedVoteIsComplainedAboutUntilTheLogShowsIt(t *test
 
 func TestDecisionsInOrderAreNotComplainedAbout(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	h.log(t, func(l *evidencetest.Log) { l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope) })
-	p := h.party(t).start(t)
+	p := h.newAgent(t).start(t)
 	p.hasRead(t, h)
-	listed, late, rejected, unanswered := h.sent(t), h.sent(t), h.sent(t), h.sent(t)
+	listed, late, rejected, unanswered := h.sendNew(t), h.sendNew(t), h.sendNew(t), h.sendNew(t)
 	statement := digest(t, h.statement(t, listed))
-	h.push(t, h.receipt(t, statement))
-	h.push(t, seal(t, h.Coordinator, attest.Receipt{
+	h.publishReceipt(t, h.receipt(t, statement))
+	h.publishReceipt(t, seal(t, h.Coordinator, attest.Receipt{
 		Coordinator: h.Coordinator.Name(), Rebuilder: name, Issued: attest.At(time.Now()), Late: []attest.Digest{digest(t, h.statement(t, late))},
 	}))
-	h.push(t, h.rejection(t, name, digest(t, h.statement(t, rejected))))
+	h.publishReceipt(t, h.rejection(t, name, digest(t, h.statement(t, rejected))))
 	h.statement(t, unanswered)
 	testkit.Eventually(t, "receipts", func() bool {
 		return p.has(listed, "receipt.json") && p.has(late, "receipt.json") && p.has(rejected, "receipt.json")
 	})
 	h.decide(t, listed, statement)
-	for _, o := range []*order{late, rejected, unanswered, h.order(t)} { // the last one nobody has built
+	for _, o := range []*testTask{late, rejected, unanswered, h.newTask(t)} { // the last one nobody has built
 		h.decide(t, o)
 	}
 	// One that no signer made lists nothing of anybody.
@@ -177,7 +177,7 @@ func TestDecisionsInOrderAreNotComplainedAbout(t *testing.T) {
 	if !p.log.has("level=ERROR", "log entry is invalid", listed.release.String()) {
 		t.Error("a forged decision was passed over in silence")
 	}
-	for _, o := range []*order{listed, late, rejected, unanswered} {
+	for _, o := range []*testTask{listed, late, rejected, unanswered} {
 		if p.has(o, "complaint.json") {
 			t.Errorf("complaint about %s", o.request.Version)
 		}
@@ -192,16 +192,16 @@ func TestDecisionsInOrderAreNotComplainedAbout(t *testing.T) {
 
 func TestAReceiptThatComesAfterTheDecisionIsEnoughToComplain(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	h.log(t, func(l *evidencetest.Log) { l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope) })
-	p := h.party(t).start(t)
+	p := h.newAgent(t).start(t)
 	p.hasRead(t, h)
-	o, second := h.sent(t), h.sent(t)
+	o, second := h.sendNew(t), h.sendNew(t)
 	receipts := []*attest.Envelope{h.receipt(t, digest(t, h.statement(t, o))), h.receipt(t, digest(t, h.statement(t, second)))}
 	decision := h.decide(t, o)
 	h.decide(t, second)
 	p.hasRead(t, h)
-	h.push(t, receipts[0])
+	h.publishReceipt(t, receipts[0])
 	testkit.Eventually(t, "complaint", func() bool { return len(h.complained()) == 1 })
 	if err := h.judge(o, decision, h.complained()[0]); err != nil {
 		t.Error(err)
@@ -215,21 +215,21 @@ func TestAReceiptThatComesAfterTheDecisionIsEnoughToComplain(t *testing.T) {
 	if err := os.WriteFile(p.path(second, "receipt.json"), data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p = h.partyOf(t, p.spool).start(t)
+	p = h.newAgentWithSpool(t, p.spool).start(t)
 	testkit.Eventually(t, "second complaint", func() bool { return p.has(second, "complaint.json") })
 }
 
 func TestASuppressedComplaintStaysForItsOperatorToPublish(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	h.deaf = bus.Errorf(bus.KindDenied, "nobody complains here")
+	h := newFixture(t, nil)
+	h.complaintErr = bus.Errorf(bus.KindDenied, "nobody complains here")
 	h.log(t, func(l *evidencetest.Log) { l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope) })
-	p := h.party(t)
-	p.Patience = moment
+	p := h.newAgent(t)
+	p.Patience = shortPause
 	p.start(t)
 	p.hasRead(t, h)
-	o := h.sent(t)
-	h.push(t, h.receipt(t, digest(t, h.statement(t, o))))
+	o := h.sendNew(t)
+	h.publishReceipt(t, h.receipt(t, digest(t, h.statement(t, o))))
 	testkit.Eventually(t, "receipt", func() bool { return p.has(o, "receipt.json") })
 	decision := h.decide(t, o)
 	testkit.Eventually(t, "the refusal in the log", func() bool {
@@ -265,13 +265,13 @@ func TestASuppressedComplaintStaysForItsOperatorToPublish(t *testing.T) {
 
 func TestAnAgentBeginsAtTheNewestEntryAndGoesOnWhereItStopped(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	h.log(t, func(l *evidencetest.Log) {
 		for range 300 { // more than a tile
 			l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope)
 		}
 	})
-	p := h.party(t).start(t)
+	p := h.newAgent(t).start(t)
 	p.hasRead(t, h)
 	for range 3 {
 		h.log(t, func(l *evidencetest.Log) { l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope) })
@@ -279,7 +279,7 @@ func TestAnAgentBeginsAtTheNewestEntryAndGoesOnWhereItStopped(t *testing.T) {
 	}
 	p.stop()
 	h.log(t, func(l *evidencetest.Log) { l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope) })
-	p = h.partyOf(t, p.spool).start(t)
+	p = h.newAgentWithSpool(t, p.spool).start(t)
 	p.hasRead(t, h)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -296,8 +296,8 @@ func TestAnAgentBeginsAtTheNewestEntryAndGoesOnWhereItStopped(t *testing.T) {
 
 func TestAnEmptyLogIsReadFromItsFirstEntry(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t).start(t)
+	h := newFixture(t, nil)
+	p := h.newAgent(t).start(t)
 	testkit.Eventually(t, "the beginning", func() bool { return p.log.has("reading the log", "entry=0") })
 	h.log(t, func(l *evidencetest.Log) { l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope) })
 	p.hasRead(t, h)
@@ -305,7 +305,7 @@ func TestAnEmptyLogIsReadFromItsFirstEntry(t *testing.T) {
 
 func TestALogThatNoHonestCoordinatorServesIsAnAlarm(t *testing.T) {
 	t.Parallel()
-	other := func(t *testing.T, h *house) *evidencetest.Log { // another history of the same log
+	other := func(t *testing.T, h *fixture) *evidencetest.Log { // another history of the same log
 		t.Helper()
 		l := &evidencetest.Log{Key: h.Log.Key}
 		for range len(h.Log.Entries) {
@@ -314,47 +314,47 @@ func TestALogThatNoHonestCoordinatorServesIsAnAlarm(t *testing.T) {
 		return l
 	}
 	for name, test := range map[string]struct {
-		doctor    func(t *testing.T, h *house, r *bus.LogReply)
+		doctor    func(t *testing.T, h *fixture, r *bus.LogReply)
 		want      string
 		confirmed int64 // entries that are in order all the same
 	}{
-		"other entries than signed": {func(t *testing.T, h *house, r *bus.LogReply) {
+		"other entries than signed": {func(t *testing.T, h *fixture, r *bus.LogReply) {
 			l := other(t, h)
 			for i := range r.Entries {
 				r.Entries[i] = l.Entries[r.Entries[i].Index]
 			}
 		}, "does not match the entries", 0},
-		"two histories": {func(t *testing.T, h *house, r *bus.LogReply) {
+		"two histories": {func(t *testing.T, h *fixture, r *bus.LogReply) {
 			r.Checkpoint = other(t, h).Checkpoint(t)
 		}, "does not match the entries", 0},
-		"a log that shrinks": {func(t *testing.T, h *house, r *bus.LogReply) {
+		"a log that shrinks": {func(t *testing.T, h *fixture, r *bus.LogReply) {
 			l := &evidencetest.Log{Key: h.Log.Key}
 			l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope)
 			r.Checkpoint, r.Entries = l.Checkpoint(t), nil
 		}, "shrunk from 3 entries to 1", 0},
-		"no checkpoint any more": {func(_ *testing.T, _ *house, r *bus.LogReply) {
+		"no checkpoint any more": {func(_ *testing.T, _ *fixture, r *bus.LogReply) {
 			r.Checkpoint, r.Entries = nil, nil
 		}, "log without checkpoint", 0},
-		"a missing envelope": {func(_ *testing.T, _ *house, r *bus.LogReply) {
+		"a missing envelope": {func(_ *testing.T, _ *fixture, r *bus.LogReply) {
 			r.Entries[0].Envelope = nil
 		}, "is missing, or a different one was served", 0},
-		"another envelope": {func(_ *testing.T, h *house, r *bus.LogReply) {
+		"another envelope": {func(_ *testing.T, h *fixture, r *bus.LogReply) {
 			r.Entries[0].Envelope = h.Log.Entries[0].Envelope
 		}, "is missing, or a different one was served", 0},
-		"a gap": {func(_ *testing.T, _ *house, r *bus.LogReply) {
+		"a gap": {func(_ *testing.T, _ *fixture, r *bus.LogReply) {
 			r.Entries = r.Entries[1:]
 		}, "received entry 4, expected entry 3", 0},
-		"entries beyond the checkpoint": {func(_ *testing.T, _ *house, r *bus.LogReply) {
+		"entries beyond the checkpoint": {func(_ *testing.T, _ *fixture, r *bus.LogReply) {
 			r.Entries = append(r.Entries, translog.Entry{Index: 5, Leaf: []byte("leaf")})
 		}, "received entry 5, expected", 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h := newHouse(t, nil)
+			h := newFixture(t, nil)
 			grow := func(n int) {
 				var decisions []*attest.Envelope
 				for range n {
-					decisions = append(decisions, h.decision(t, h.order(t)))
+					decisions = append(decisions, h.decision(t, h.newTask(t)))
 				}
 				h.log(t, func(l *evidencetest.Log) {
 					for _, d := range decisions {
@@ -363,10 +363,10 @@ func TestALogThatNoHonestCoordinatorServesIsAnAlarm(t *testing.T) {
 				})
 			}
 			grow(3)
-			p := h.party(t).start(t)
+			p := h.newAgent(t).start(t)
 			p.hasRead(t, h)
 			h.mu.Lock()
-			h.doctor = func(r *bus.LogReply) { test.doctor(t, h, r) } // under the lock
+			h.tamperLog = func(r *bus.LogReply) { test.doctor(t, h, r) } // under the lock
 			h.mu.Unlock()
 			grow(2)
 			testkit.Eventually(t, "alarm", func() bool { return p.log.has("level=ERROR", "the log is inconsistent", test.want) })
@@ -374,7 +374,7 @@ func TestALogThatNoHonestCoordinatorServesIsAnAlarm(t *testing.T) {
 				t.Errorf("the agent went on to entry %d", at)
 			}
 			h.mu.Lock()
-			h.doctor = nil
+			h.tamperLog = nil
 			h.mu.Unlock()
 			p.hasRead(t, h) // a fault that is mended
 		})
@@ -383,12 +383,12 @@ func TestALogThatNoHonestCoordinatorServesIsAnAlarm(t *testing.T) {
 
 func TestACheckpointOfAnotherKeyIsNotRead(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	h.log(t, func(l *evidencetest.Log) { l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope) })
 	forger := &evidencetest.Log{Key: evidencetest.Ed25519Key(t, "impostor", evidencetest.Origin)}
 	forger.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope)
-	h.doctor = func(r *bus.LogReply) { r.Checkpoint = forger.Checkpoint(t) }
-	p := h.party(t).start(t)
+	h.tamperLog = func(r *bus.LogReply) { r.Checkpoint = forger.Checkpoint(t) }
+	p := h.newAgent(t).start(t)
 	testkit.Eventually(t, "refusal", func() bool { return p.log.has("level=WARN", "subscription=log", "signature") })
 	if p.place(t) != -1 {
 		t.Error("an agent read a log of another key")
@@ -398,12 +398,12 @@ func TestACheckpointOfAnotherKeyIsNotRead(t *testing.T) {
 func TestWitnessesThatThePolicyNamesMustHaveCosigned(t *testing.T) {
 	t.Parallel()
 	witnesses := []attest.SigningKey{evidencetest.WitnessKey(t, "witness-1"), evidencetest.WitnessKey(t, "witness-2")}
-	h := newHouse(t, func(p *policy.Policy) {
+	h := newFixture(t, func(p *policy.Policy) {
 		p.Log.Operator, p.Witnesses = "log-operator", evidencetest.WitnessesOf(witnesses...)
 	})
 	h.Log.Witnesses, h.Log.Now = witnesses[:1], attest.At(time.Now())
 	h.log(t, func(l *evidencetest.Log) { l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope) })
-	p := h.party(t).start(t)
+	p := h.newAgent(t).start(t)
 	testkit.Eventually(t, "refusal", func() bool { return p.log.has("level=WARN", "subscription=log", "not cosigned by enough witnesses") })
 	h.log(t, func(l *evidencetest.Log) {
 		l.Witnesses = witnesses
@@ -414,16 +414,16 @@ func TestWitnessesThatThePolicyNamesMustHaveCosigned(t *testing.T) {
 
 func TestALogThatAdminsReplaceIsReadFromItsFirstEntry(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	h.log(t, func(l *evidencetest.Log) {
 		for range 3 {
 			l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope)
 		}
 	})
-	p := h.party(t).start(t)
+	p := h.newAgent(t).start(t)
 	p.hasRead(t, h)
-	o := h.sent(t)
-	h.push(t, h.receipt(t, digest(t, h.statement(t, o))))
+	o := h.sendNew(t)
+	h.publishReceipt(t, h.receipt(t, digest(t, h.statement(t, o))))
 	testkit.Eventually(t, "receipt", func() bool { return p.has(o, "receipt.json") })
 	decision := h.decision(t, o)
 	next := evidencetest.Ed25519Key(t, "log", "log-2.example.org")
@@ -446,13 +446,13 @@ func TestALogThatAdminsReplaceIsReadFromItsFirstEntry(t *testing.T) {
 
 func TestEachAgentOfARebuilderComplainsAboutItsOwnStatementAlone(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	h.log(t, func(l *evidencetest.Log) { l.Record(t, attest.RecordPolicy, h.Coordinator, h.Envelope) })
-	o := h.order(t)
-	var agents []*party
+	o := h.newTask(t)
+	var agents []*testAgent
 	var said []attest.Digest
 	for i := range 2 {
-		p := h.party(t)
+		p := h.newAgent(t)
 		spool := open(t, p.spool)
 		r := attest.Rebuild{
 			Release: o.release, Rebuilder: name, Outcome: attest.BuildFailed, Source: attest.SHA256([]byte("source")), Isolation: attest.IsolationUID,
@@ -464,9 +464,9 @@ func TestEachAgentOfARebuilderComplainsAboutItsOwnStatementAlone(t *testing.T) {
 		}
 		said = append(said, e.Digest())
 		h.mu.Lock()
-		h.answers[e.Digest()] = h.receipt(t, said...) // the second one names both
+		h.receipts[e.Digest()] = h.receipt(t, said...) // the second one names both
 		h.mu.Unlock()
-		p.Patience = moment
+		p.Patience = shortPause
 		agents = append(agents, p.start(t))
 	}
 	for _, p := range agents {

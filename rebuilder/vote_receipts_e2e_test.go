@@ -11,10 +11,10 @@ import (
 
 func TestE2EALostVoteIsSentAgainBeforePatienceEnds(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
-	p.Patience = patience + time.Second
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
+	p.Patience = longTimeout + time.Second
 	p.start(t)
-	lost := h.sent(t)
+	lost := h.sendNew(t)
 	testkit.Eventually(t, "the lost statement again", func() bool { return len(h.statements(t, lost.release)) >= 2 })
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // rejection says no to a statement of a rebuilder.
-func (h *house) rejection(t *testing.T, rebuilder string, statement attest.Digest) *attest.Envelope {
+func (h *fixture) rejection(t *testing.T, rebuilder string, statement attest.Digest) *attest.Envelope {
 	t.Helper()
 	return seal(t, h.Coordinator, attest.Rejection{
 		Coordinator: h.Coordinator.Name(), Rebuilder: rebuilder, Issued: attest.At(time.Now()),
@@ -28,9 +28,9 @@ func (h *house) rejection(t *testing.T, rebuilder string, statement attest.Diges
 
 func TestOnlyAWordOfACoordinatorToThisRebuilderEndsTheDuty(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t).start(t)
-	o := h.sent(t)
+	h := newFixture(t, nil)
+	p := h.newAgent(t).start(t)
+	o := h.sendNew(t)
 	statement := digest(t, h.statement(t, o))
 	h.wantOutcome(t, o, attest.Built)
 
@@ -46,53 +46,53 @@ func TestOnlyAWordOfACoordinatorToThisRebuilderEndsTheDuty(t *testing.T) {
 		&spoiled,
 		seal(t, h.Coordinator, others),
 		h.rejection(t, "rebuilder-2", statement), // somebody else sent our bytes
-		h.order(t).Opening,
+		h.newTask(t).Opening,
 		seal(t, h.Coordinator, attest.Receipt{ // true, and about another statement
 			Coordinator: h.Coordinator.Name(), Rebuilder: name, Issued: attest.At(time.Now()), Counted: []attest.Digest{attest.SHA256([]byte("x"))},
 		}),
 	} {
-		h.push(t, forged)
+		h.publishReceipt(t, forged)
 	}
 	// Receipts come in order: when the next one has worked, those before have not.
-	second := h.sent(t)
-	h.push(t, h.receipt(t, digest(t, h.statement(t, second))))
+	second := h.sendNew(t)
+	h.publishReceipt(t, h.receipt(t, digest(t, h.statement(t, second))))
 	testkit.Eventually(t, "second receipt", func() bool { return p.has(second, "receipt.json") })
 	if !p.Spool.Waiting(statement) || p.has(o, "receipt.json") {
 		t.Error("a forged receipt ended the duty")
 	}
-	h.push(t, seal(t, h.Coordinator, good))
+	h.publishReceipt(t, seal(t, h.Coordinator, good))
 	testkit.Eventually(t, "receipt", func() bool { return !p.Spool.Waiting(statement) && p.has(o, "receipt.json") })
 }
 
 func TestARejectionEndsTheDutyAndIsLogged(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t).start(t)
-	o := h.sent(t)
-	h.push(t, h.rejection(t, name, digest(t, h.statement(t, o))))
+	h := newFixture(t, nil)
+	p := h.newAgent(t).start(t)
+	o := h.sendNew(t)
+	h.publishReceipt(t, h.rejection(t, name, digest(t, h.statement(t, o))))
 	testkit.Eventually(t, "rejection", func() bool { return p.has(o, "receipt.json") })
 	testkit.Eventually(t, "reason in the log", func() bool { return p.log.has("level=WARN", "rejected", "not-allowed", "for the test") })
 
 	// One that the coordinator could not read is named by the message.
-	unreadable := h.sent(t)
+	unreadable := h.sendNew(t)
 	h.statement(t, unreadable)
 	h.mu.Lock()
 	message := attest.SHA256(h.messages[len(h.messages)-1].Data)
 	h.mu.Unlock()
-	h.push(t, h.rejection(t, name, message))
+	h.publishReceipt(t, h.rejection(t, name, message))
 	testkit.Eventually(t, "rejection of the message", func() bool { return p.has(unreadable, "receipt.json") && len(p.Spool.Pending(0)) == 0 })
 }
 
 func TestAnAgentAsksForReceiptsAndSendsAgainWhatIsUnknown(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
-	p.Patience = moment
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
+	p.Patience = shortPause
 	p.start(t)
-	known, lost := h.sent(t), h.sent(t)
+	known, lost := h.sendNew(t), h.sendNew(t)
 	statement := digest(t, h.statement(t, known))
 	h.mu.Lock()
-	h.answers[statement] = h.receipt(t, statement)
+	h.receipts[statement] = h.receipt(t, statement)
 	h.mu.Unlock()
 	testkit.Eventually(t, "the asked-for receipt", func() bool { return p.has(known, "receipt.json") })
 	testkit.Eventually(t, "the lost statement again", func() bool { return len(h.statements(t, lost.release)) >= 3 })
@@ -102,20 +102,20 @@ func TestAnAgentAsksForReceiptsAndSendsAgainWhatIsUnknown(t *testing.T) {
 	if n := p.quick.count(lost); n != 1 {
 		t.Errorf("built %d times", n)
 	}
-	h.push(t, h.receipt(t, digest(t, h.statement(t, lost))))
+	h.publishReceipt(t, h.receipt(t, digest(t, h.statement(t, lost))))
 	testkit.Eventually(t, "end of the duty", func() bool { return len(p.Spool.Pending(0)) == 0 })
 }
 
 func TestWhatTheCoordinatorKnowsIsNotSentAgain(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	h.answer = func(d attest.Digest) *attest.Envelope { return h.receipt(t, d) }
-	p := h.party(t)
-	p.Patience = moment
+	h := newFixture(t, nil)
+	h.defaultReceipt = func(d attest.Digest) *attest.Envelope { return h.receipt(t, d) }
+	p := h.newAgent(t)
+	p.Patience = shortPause
 	p.start(t)
-	var orders []*order
+	var orders []*testTask
 	for range 3 { // the next is sent after the round that asked for the one before
-		o := h.sent(t)
+		o := h.sendNew(t)
 		testkit.Eventually(t, "the asked-for receipt", func() bool { return p.has(o, "receipt.json") })
 		orders = append(orders, o)
 	}
@@ -145,17 +145,17 @@ func (b *again) Tasks(ctx context.Context, name string, slots int, handle func(c
 
 func TestATaskThatComesAgainAfterTheReceiptIsNotAnsweredAgain(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
-	b := &again{p.line.Bus, make(chan struct{}), make(chan struct{}, 2)}
-	p.line.Bus = b
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
+	b := &again{p.faults.Bus, make(chan struct{}), make(chan struct{}, 2)}
+	p.faults.Bus = b
 	p.start(t)
-	first := h.sent(t)
-	h.push(t, h.receipt(t, digest(t, h.statement(t, first))))
+	first := h.sendNew(t)
+	h.publishReceipt(t, h.receipt(t, digest(t, h.statement(t, first))))
 	testkit.Eventually(t, "receipt", func() bool { return len(p.Spool.Pending(0)) == 0 })
 	close(b.now)
 	<-b.ended
-	h.statement(t, h.sent(t))
+	h.statement(t, h.sendNew(t))
 	if n := len(h.statements(t, first.release)); n != 1 || p.quick.count(first) != 1 {
 		t.Errorf("sent %d times, built %d times", n, p.quick.count(first))
 	}
@@ -163,18 +163,18 @@ func TestATaskThatComesAgainAfterTheReceiptIsNotAnsweredAgain(t *testing.T) {
 
 func TestAStatementThatTheBusRefusedIsSentLater(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
-	p.Patience = moment
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
+	p.Patience = shortPause
 	var attempts atomic.Int64
-	p.line.publish = func(_ bus.EncodedVote, send func() error) error {
+	p.faults.publish = func(_ bus.EncodedVote, send func() error) error {
 		if attempts.Add(1) <= 3 {
 			return bus.Errorf(bus.KindUnavailable, "bus is away")
 		}
 		return send()
 	}
 	p.start(t)
-	o := h.sent(t)
+	o := h.sendNew(t)
 	h.wantOutcome(t, o, attest.Built)
 	if n := p.quick.count(o); n != 1 {
 		t.Errorf("built %d times", n)
@@ -183,11 +183,11 @@ func TestAStatementThatTheBusRefusedIsSentLater(t *testing.T) {
 
 func TestWhatIsSentIsWhatTheSpoolHolds(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
-	p.Patience = moment
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
+	p.Patience = shortPause
 	p.start(t)
-	o := h.sent(t)
+	o := h.sendNew(t)
 	h.wantOutcome(t, o, attest.Built)
 	// Without a receipt it comes once more, from the disk.
 	testkit.Eventually(t, "statement sent again", func() bool { return len(h.statements(t, o.release)) > 1 })
@@ -203,13 +203,13 @@ func TestWhatIsSentIsWhatTheSpoolHolds(t *testing.T) {
 
 func TestOneStatementThatCannotBeSentDoesNotKeepTheOthers(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
-	p.Patience = moment
-	bad := h.order(t)
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
+	p.Patience = shortPause
+	bad := h.newTask(t)
 	var mu sync.Mutex
 	first := map[attest.Digest]bool{}
-	p.line.publish = func(m bus.EncodedVote, send func() error) error {
+	p.faults.publish = func(m bus.EncodedVote, send func() error) error {
 		mu.Lock()
 		defer mu.Unlock()
 		v, err := bus.DecodeVote(m.Data())
@@ -224,7 +224,7 @@ func TestOneStatementThatCannotBeSentDoesNotKeepTheOthers(t *testing.T) {
 		return send()
 	}
 	p.start(t)
-	good := []*order{h.order(t), h.order(t), h.order(t)}
+	good := []*testTask{h.newTask(t), h.newTask(t), h.newTask(t)}
 	h.send(t, append(good, bad)...)
 	for _, o := range good {
 		h.wantOutcome(t, o, attest.Built)
@@ -233,18 +233,18 @@ func TestOneStatementThatCannotBeSentDoesNotKeepTheOthers(t *testing.T) {
 
 func TestReceiptsOfANewCoordinatorCountOnceThePolicyNamesIt(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	p := h.party(t)
-	p.Patience = moment
+	h := newFixture(t, nil)
+	p := h.newAgent(t)
+	p.Patience = shortPause
 	p.start(t)
-	o := h.sent(t)
+	o := h.sendNew(t)
 	statement := digest(t, h.statement(t, o))
 	next := evidencetest.P256Key(t, "coordinator", "next")
 	h.mu.Lock()
 	h.policies = []*attest.Envelope{h.successor(t, func(pol *policy.Policy) {
 		pol.Coordinators = []policy.Party{{Key: next.VerifierKey, NATS: pol.Coordinators[0].NATS}}
 	})}
-	h.answers[statement] = seal(t, next, attest.Receipt{
+	h.receipts[statement] = seal(t, next, attest.Receipt{
 		Coordinator: next.Name(), Rebuilder: name, Issued: attest.At(time.Now()), Counted: []attest.Digest{statement},
 	})
 	h.mu.Unlock()
@@ -253,11 +253,11 @@ func TestReceiptsOfANewCoordinatorCountOnceThePolicyNamesIt(t *testing.T) {
 
 func TestAgentsOfOneRebuilderShareReceiptsHarmlessly(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
-	parties := []*party{h.party(t), h.party(t)}
+	h := newFixture(t, nil)
+	parties := []*testAgent{h.newAgent(t), h.newAgent(t)}
 	begun, open := make(chan string, 2), make(chan struct{})
 	for _, p := range parties {
-		p.Patience = moment
+		p.Patience = shortPause
 		b, o := p.quick.gate()
 		go func() {
 			select {
@@ -273,7 +273,7 @@ func TestAgentsOfOneRebuilderShareReceiptsHarmlessly(t *testing.T) {
 		}()
 		p.start(t)
 	}
-	orders := []*order{h.sent(t), h.sent(t)}
+	orders := []*testTask{h.sendNew(t), h.sendNew(t)}
 	<-begun
 	<-begun
 	close(open) // each agent has one of the two
@@ -285,9 +285,9 @@ func TestAgentsOfOneRebuilderShareReceiptsHarmlessly(t *testing.T) {
 		d := digest(t, h.statement(t, o))
 		e := h.receipt(t, d)
 		h.mu.Lock()
-		h.answers[d] = e
+		h.receipts[d] = e
 		h.mu.Unlock()
-		h.push(t, e)
+		h.publishReceipt(t, e)
 	}
 	for _, p := range parties {
 		testkit.Eventually(t, "end of both duties", func() bool { return len(p.Spool.Pending(0)) == 0 })
@@ -302,17 +302,17 @@ func TestAgentsOfOneRebuilderShareReceiptsHarmlessly(t *testing.T) {
 
 func TestAfterARestoreTheStatementsAreReplayed(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newFixture(t, nil)
 	spool := filepath.Join(t.TempDir(), "spool")
-	p := h.partyOf(t, spool).start(t)
-	o := h.sent(t)
+	p := h.newAgentWithSpool(t, spool).start(t)
+	o := h.sendNew(t)
 	statement := digest(t, h.statement(t, o))
-	h.push(t, h.receipt(t, statement))
+	h.publishReceipt(t, h.receipt(t, statement))
 	testkit.Eventually(t, "receipt", func() bool { return p.has(o, "receipt.json") })
 	receipt := string(p.file(t, o, "receipt.json"))
 	p.stop()
 
-	p = h.partyOf(t, spool).start(t) // an ordinary restart resends nothing
+	p = h.newAgentWithSpool(t, spool).start(t) // an ordinary restart resends nothing
 	if n := len(p.Spool.Pending(0)); n != 0 {
 		t.Errorf("%d statements pending after a receipt", n)
 	}
@@ -320,15 +320,15 @@ func TestAfterARestoreTheStatementsAreReplayed(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.stop()
-	p = h.partyOf(t, spool)
-	p.Patience = moment
+	p = h.newAgentWithSpool(t, spool)
+	p.Patience = shortPause
 	p.start(t)
 	before := len(h.statements(t, o.release))
 	if err := p.Spool.Replay(); err != nil {
 		t.Fatal(err)
 	}
 	testkit.Eventually(t, "the statement again", func() bool { return len(h.statements(t, o.release)) > before })
-	h.push(t, h.rejection(t, name, statement)) // too late for the restored coordinator
+	h.publishReceipt(t, h.rejection(t, name, statement)) // too late for the restored coordinator
 	testkit.Eventually(t, "end of the duty", func() bool { return len(p.Spool.Pending(0)) == 0 })
 	if string(p.file(t, o, "receipt.json")) != receipt {
 		t.Error("the first receipt was replaced")

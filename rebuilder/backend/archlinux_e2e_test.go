@@ -114,7 +114,7 @@ func newDistribution(t *testing.T) (*distribution, *roots.Root) {
 	testkit.Check(t, err)
 	data, err := list.Encode()
 	testkit.Check(t, err)
-	d.box = newSite(t).box
+	d.box = newFixture(t).box
 	if d.store, err = roots.Open(t.Context(), roots.Config{Dir: sandboxtest.Dir(t), Sandbox: d.box}); err != nil {
 		t.Fatal(err)
 	}

@@ -144,7 +144,7 @@ func newOnlineDistribution(t *testing.T, goProxy string) *onlineDistribution {
 	d.pacman = archive.Config{Archives: []policy.Archive{d.Archive}, Keyring: d.KeyringFile(), Cache: sandboxtest.Dir(t)}
 	list, err := testkit.Must(pacman.Open(t.Context(), d.pacman)).Environment(t.Context(), "x86_64", installed, time.Now())
 	testkit.Check(t, err)
-	d.box = newSite(t).box
+	d.box = newFixture(t).box
 	d.store, err = roots.Open(t.Context(), roots.Config{Dir: sandboxtest.Dir(t), Sandbox: d.box})
 	testkit.Check(t, err)
 	var log bytes.Buffer

@@ -21,6 +21,6 @@ func TestARebuilderRefusesALockFileOfAPKGBUILDThatItCannotVerify(t *testing.T) {
 	}
 	for locks, want := range map[string]string{"Cargo.lock/Cargo.lock": "a has no valid checksum", "PKGBUILD/Cargo.lock": "no such lock file"} {
 		recipe.Parameters["locks"] = locks
-		wantOutcome(t, newSite(t).run(b, backend.Job{Recipe: recipe}), attest.BuildFailed, want)
+		wantOutcome(t, newFixture(t).run(b, backend.Job{Recipe: recipe}), attest.BuildFailed, want)
 	}
 }

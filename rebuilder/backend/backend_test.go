@@ -18,8 +18,8 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(sandboxtest.Run(m)) }
 
-// site is an agent that builds one job at a time.
-type site struct {
+// fixture is an agent that builds one job at a time.
+type fixture struct {
 	t    *testing.T
 	box  *sandbox.Sandbox
 	keep string
@@ -30,13 +30,13 @@ type site struct {
 	prepare func(*sandbox.Slot) // before each build, if not nil
 }
 
-func newSite(t *testing.T) *site {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	return &site{t: t, box: sandboxtest.Shared(t)}
+	return &fixture{t: t, box: sandboxtest.Shared(t)}
 }
 
 // run builds job and returns its report, with the outputs in s.keep.
-func (s *site) run(b backend.Backend, job backend.Job) backend.Report {
+func (s *fixture) run(b backend.Backend, job backend.Job) backend.Report {
 	s.t.Helper()
 	slot, err := s.box.Acquire(s.t.Context())
 	testkit.Check(s.t, err)
@@ -54,7 +54,7 @@ func (s *site) run(b backend.Backend, job backend.Job) backend.Report {
 }
 
 // built is run for a job that must succeed.
-func (s *site) built(b backend.Backend, job backend.Job) backend.Report {
+func (s *fixture) built(b backend.Backend, job backend.Job) backend.Report {
 	s.t.Helper()
 	report := s.run(b, job)
 	if report.Outcome != attest.Built {

@@ -22,7 +22,7 @@ import (
 
 // shell is a command back-end whose one executable is a shell script.
 type shell struct {
-	*site
+	*fixture
 	backend backend.Backend
 	job     backend.Job
 }
@@ -35,7 +35,7 @@ func newShell(t *testing.T, script string) *shell {
 	testkit.Check(t, os.WriteFile(exe, content, 0o755))
 	digest := attest.SHA256(content)
 	return &shell{
-		site:    newSite(t),
+		fixture: newFixture(t),
 		backend: backend.Command(backend.Fetcher{FileRoots: []string{dir}}, map[string]backend.Executable{"shell": {Path: exe, SHA256: digest}}),
 		job: backend.Job{
 			Source: "thing", Version: "1.0-1", Architecture: "amd64",

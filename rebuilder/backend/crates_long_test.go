@@ -63,7 +63,7 @@ func TestLongTheAdviceForACrateFromGitLeadsToARelease(t *testing.T) {
 	r.Commit(map[string]string{project.FileName: buildFile})
 	r.Tag("v1.2")
 	g := planOf(t, r, "v1.2", project.Options{Source: "hello"})
-	newSite(t).built(g.backend(), g.job())
+	newFixture(t).built(g.backend(), g.job())
 }
 
 func TestLongTheAdviceForACrateFromGitLeadsToARebuiltPackage(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 func TestE2EADebianSourceBuildsEquallyOnTwoAgents(t *testing.T) {
 	t.Parallel()
 	b, job := debianSource(t, tinyRules)
-	first, second := newSite(t).built(b, job), separateSite(t).built(b, job)
+	first, second := newFixture(t).built(b, job), separateSite(t).built(b, job)
 	if diff := cmp.Diff(first.Artifacts, second.Artifacts); diff != "" {
 		t.Errorf("two agents differ:\n%s", diff)
 	}
@@ -39,7 +39,7 @@ func TestE2EADebianSourceBuildsEquallyOnTwoAgents(t *testing.T) {
 
 func TestE2EADebianSourceThatFailsToBuildIsBuildFailed(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newFixture(t)
 	b, job := debianSource(t, "build binary clean:\n\techo no such luck; exit 1\n")
 	report := s.run(b, job)
 	wantOutcome(t, report, attest.BuildFailed, "status 2")
@@ -51,7 +51,7 @@ func TestE2EADebianSourceThatFailsToBuildIsBuildFailed(t *testing.T) {
 
 func TestE2EMissingBuildDependenciesAreTheMachinesFault(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newFixture(t)
 	b, job := debianSource(t, tinyRules, "Build-Depends: build-tool-that-nobody-has (>= 3), libnobody-dev | libnothing-dev", "Build-Conflicts: dpkg-dev", "")
 	report := s.run(b, job)
 	wantOutcome(t, report, attest.InfraError, "build dependencies are not installed")
@@ -64,7 +64,7 @@ func TestE2EMissingBuildDependenciesAreTheMachinesFault(t *testing.T) {
 func TestE2EASourceThatDoesNotCompileIsBuildFailed(t *testing.T) {
 	t.Parallel()
 	b, job := debianSource(t, "build binary clean:\n\techo 'int main(void) { return x; }' | gcc -xc -o /dev/null -\n")
-	report := newSite(t).run(b, job)
+	report := newFixture(t).run(b, job)
 	wantOutcome(t, report, attest.BuildFailed, "status 2")
 	wantCause(t, report, attest.CauseSource, "")
 }
@@ -77,14 +77,14 @@ func TestE2EADebianBuildOnAFullDiskIsTheMachinesFault(t *testing.T) {
 	t.Cleanup(func() { _ = unix.Unmount(work, unix.MNT_DETACH) })
 	box := sandboxtest.Open(t, sandboxtest.Config(work))
 	b, job := debianSource(t, "build binary clean:\n\thead -c 9000000 /dev/zero > big || { rm big; exit 1; }\n")
-	s := &site{t: t, box: box}
+	s := &fixture{t: t, box: box}
 	report := s.run(b, job)
 	wantOutcome(t, report, attest.InfraError, "disk-full")
 	wantCause(t, report, attest.CauseDisk, " on "+work)
 }
 
 // separateSite has a work directory of its own, as the agent of another operator has.
-func separateSite(t *testing.T) *site {
+func separateSite(t *testing.T) *fixture {
 	t.Helper()
-	return &site{t: t, box: sandboxtest.Open(t, sandboxtest.Config(sandboxtest.Dir(t)))}
+	return &fixture{t: t, box: sandboxtest.Open(t, sandboxtest.Config(sandboxtest.Dir(t)))}
 }

@@ -58,7 +58,7 @@ binary binary-indep:
 
 func TestADebianSourceThatWasNotRequestedNeverRuns(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newFixture(t)
 	b, good := debianSource(t, tinyRules)
 	for requested, change := range map[string]func(*backend.Job){
 		"source hello-world": func(j *backend.Job) { j.Source = "hello-world" },
@@ -81,7 +81,7 @@ func TestADebianSourceThatWasNotRequestedNeverRuns(t *testing.T) {
 // The .dsc can say one thing and what is packed another.
 func TestADebianSourceCannotBuildAPackageOfAnother(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newFixture(t)
 	b, job := debianSource(t, strings.Replace(tinyRules, "dpkg-deb --build debian/tiny ..",
 		`sed -i 's/^Package:.*/Package: openssh-server\nSource: openssh/' debian/tiny/DEBIAN/control
 	dpkg-deb --build debian/tiny ../tiny_1.0_all.deb`, 1))

@@ -38,7 +38,7 @@ func TestAReportNamesTheFileAndTheStatusButNoAddress(t *testing.T) {
 func TestAReportSaysWhyARecipeWasRefused(t *testing.T) {
 	t.Parallel()
 	recipe := attest.Recipe{Backend: "debian", Sources: []attest.Source{{Name: "a.tar", SHA256: attest.SHA256(nil)}}}
-	report := newSite(t).run(backend.Debian(backend.Fetcher{}), backend.Job{Source: "a", Version: "1", Architecture: "amd64", Recipe: recipe})
+	report := newFixture(t).run(backend.Debian(backend.Fetcher{}), backend.Job{Source: "a", Version: "1", Architecture: "amd64", Recipe: recipe})
 	if found := report.Environment[attest.EnvironmentFound]; report.Outcome != attest.BuildFailed || found != "no source is a .dsc" {
 		t.Errorf("%s because of %q: %v", report.Outcome, found, report.Err)
 	}

@@ -24,7 +24,7 @@ func TestE2EAVoteHasQualifiedNamesAndTheListHasShortOnes(t *testing.T) {
 	})
 	job := g.job()
 	job.Recipe = job.Recipe.WithDerivations(attest.DeriveAuthenticode)
-	s := newSite(t)
+	s := newFixture(t)
 	s.votes = true
 	report := s.run(g.backend(), job)
 	testkit.Check(t, errors.Join(report.Err, attest.CheckStates(report.Artifacts, report.States)))
@@ -45,7 +45,7 @@ func TestE2EAVoteHasQualifiedNamesAndTheListHasShortOnes(t *testing.T) {
 func TestE2EEachFileCanHaveAListOfItsOwn(t *testing.T) {
 	t.Parallel()
 	g := hello(t, map[string]string{project.FileName: "command: printf a >a; printf b >b\noutputs: [a, b]\nchecksums: '*.sha256'"})
-	s := newSite(t)
+	s := newFixture(t)
 	report := s.run(g.backend(), g.job())
 	testkit.Check(t, errors.Join(report.Err, attest.CheckStates(report.Artifacts, report.States)))
 	for _, name := range []string{"a", "b"} {
@@ -73,9 +73,9 @@ func TestE2EWrongListsAndNamesGetNoVote(t *testing.T) {
 			t.Parallel()
 			g := hello(t, map[string]string{project.FileName: c.file, "a.efi": string(efitest.Program("a"))})
 			job := g.job()
-			wantRefusal(t, newSite(t).run(g.backend(), job), cause)
+			wantRefusal(t, newFixture(t).run(g.backend(), job), cause)
 			job.Recipe.Parameters[project.ParamRules] = project.Rules1.String()
-			if report := newSite(t).run(g.backend(), job); report.Outcome != c.underRules1 {
+			if report := newFixture(t).run(g.backend(), job); report.Outcome != c.underRules1 {
 				t.Errorf("without a vote, under version 1 of the rules: %s, %v", report.Outcome, report.Err)
 			}
 		})
@@ -93,7 +93,7 @@ func TestE2ENoChoiceOfRulesOrBackEndGetsAWrongListAVote(t *testing.T) {
 		g := hello(t, map[string]string{project.FileName: "command: mkdir out; cd out; touch a ../b; " + script + "\noutputs: [out/*]"})
 		job := g.job()
 		job.Recipe.Parameters[project.ParamRules] = project.Rules1.String()
-		s := newSite(t)
+		s := newFixture(t)
 		s.votes = true
 		shell := newShell(t, "mkdir out; cd out; touch a ../b; "+script+`; cp * "$REPROSIGN_OUT"`)
 		shell.votes = true

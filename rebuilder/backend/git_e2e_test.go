@@ -50,7 +50,7 @@ func TestE2EEveryRepositoryGivesASourceTarball(t *testing.T) {
 	r.Submodule("lib", lib)
 	r.Submodule("skipped", lib)
 	r.Tag("v1.2")
-	g, s := planOf(t, r, "v1.2", project.Options{Source: "hello"}), newSite(t)
+	g, s := planOf(t, r, "v1.2", project.Options{Source: "hello"}), newFixture(t)
 	if report := s.built(g.backend(), g.job()); len(report.Artifacts) != 1 || report.Artifacts[0].Kind != "file" {
 		t.Errorf("built %v", report.Artifacts)
 	}
@@ -80,9 +80,9 @@ func TestE2EATagMustBeSignedByAKeyOfThePolicy(t *testing.T) {
 		job := g.job()
 		job.TagKeys = keys
 		if cause == "" {
-			newSite(t).built(g.backend(), job)
+			newFixture(t).built(g.backend(), job)
 		} else {
-			wantRefusal(t, newSite(t).run(g.backend(), job), cause)
+			wantRefusal(t, newFixture(t).run(g.backend(), job), cause)
 		}
 	}
 }
@@ -104,7 +104,7 @@ func TestE2EABuildThatCannotSucceedEndsWithItsCause(t *testing.T) {
 		t.Run(cause, func(t *testing.T) {
 			t.Parallel()
 			g := hello(t, map[string]string{project.FileName: file})
-			wantRefusal(t, newSite(t).run(g.backend(), g.job()), cause)
+			wantRefusal(t, newFixture(t).run(g.backend(), g.job()), cause)
 		})
 	}
 }
@@ -115,7 +115,7 @@ func TestE2EWhatTheOperatorCanFixIsAFaultOfTheMachine(t *testing.T) {
 	for rules, remedy := range map[string]string{project.NewestRules.String(): "install the program no-such-program", "999": "upgrade reprosign-rebuilder"} {
 		job := g.job()
 		job.Recipe.Parameters[project.ParamRules] = rules
-		report := newSite(t).run(g.backend(), job)
+		report := newFixture(t).run(g.backend(), job)
 		if got := report.Environment[attest.EnvironmentRemedy]; report.Outcome != attest.InfraError || !strings.HasPrefix(got, remedy) {
 			t.Errorf("%s with the remedy %q, want %q", report.Outcome, got, remedy)
 		}
@@ -127,5 +127,5 @@ func TestE2EAnOutputWithAReservedNameIsRefused(t *testing.T) {
 	g := hello(t, map[string]string{"README": ""})
 	job := g.job()
 	job.CheckFileName = func(_, file string) error { return errors.New(file + " is reserved") }
-	wantRefusal(t, newSite(t).run(g.backend(), job), "is reserved")
+	wantRefusal(t, newFixture(t).run(g.backend(), job), "is reserved")
 }

@@ -24,7 +24,7 @@ func printing(command string) string {
 
 func wantPrinted(t *testing.T, g tagged, job backend.Job, want string) {
 	t.Helper()
-	artifacts := newSite(t).built(g.backend(), job).Artifacts
+	artifacts := newFixture(t).built(g.backend(), job).Artifacts
 	if last := artifacts[len(artifacts)-1]; last.SHA256 != attest.SHA256([]byte(want)) {
 		t.Errorf("built %v, want a file with %q", artifacts, want)
 	}
@@ -38,7 +38,7 @@ func TestE2EABuildThatMissesEarlierFilesGetsNoVote(t *testing.T) {
 	r.Commit(nil)
 	r.Tag("v1.2")
 	g := planOf(t, r, "v1.2", project.Options{})
-	wantRefusal(t, newSite(t).run(g.backend(), g.job()), "requires history: full")
+	wantRefusal(t, newFixture(t).run(g.backend(), g.job()), "requires history: full")
 	if rules := project.RulesOf(g.job().Recipe); rules != project.Rules2 {
 		t.Errorf("the recipe names rules %v, which older rebuilders lack", rules)
 	}
@@ -64,7 +64,7 @@ func TestE2EAFullHistoryRequiresRules3(t *testing.T) {
 	}
 	wantPrinted(t, g, job, "1\t1\tREADME\n1\t0\tREADME\n")
 	job.Recipe.Parameters[project.ParamRules] = project.Rules2.String()
-	wantRefusal(t, newSite(t).run(g.backend(), job), "full requires version 3")
+	wantRefusal(t, newFixture(t).run(g.backend(), job), "full requires version 3")
 }
 
 func TestE2EWithTagKeysUnsignedTagsCarryNoText(t *testing.T) {
@@ -105,13 +105,13 @@ func TestE2EWithTagKeysTheTreeChoosesTheDirectory(t *testing.T) {
 	wantPrinted(t, g, job, "hello-1.2/\nhello-1.2/VERSION\ntools/cli/v1.2\n")
 
 	g, job = request("hello", "v1.2", "")
-	wantRefusal(t, newSite(t).run(g.backend(), job), "says that hello is in")
+	wantRefusal(t, newFixture(t).run(g.backend(), job), "says that hello is in")
 	for dir, cause := range map[string]string{"examples": "says that hello is in", "../x": "not the path", "x": "has no directory"} {
 		job.Recipe.Parameters[project.ParamSubdirectory] = dir
-		wantRefusal(t, newSite(t).run(g.backend(), job), cause)
+		wantRefusal(t, newFixture(t).run(g.backend(), job), cause)
 	}
 	g, job = request("other", "v1.2", "tools")
-	wantRefusal(t, newSite(t).run(g.backend(), job), "does not say that other is in")
+	wantRefusal(t, newFixture(t).run(g.backend(), job), "does not say that other is in")
 }
 
 func TestE2EALinkThatLeavesTheTreeIsRefusedOnlyWhereItIsFollowed(t *testing.T) {
@@ -128,7 +128,7 @@ func TestE2EALinkThatLeavesTheTreeIsRefusedOnlyWhereItIsFollowed(t *testing.T) {
 	g := planOf(t, withLink("link", map[string]string{project.FileName: printing("readlink link") + "tarball: true"}), "v1.2", project.Options{})
 	wantPrinted(t, g, g.job(), outside+"\n")
 	g = planOf(t, withLink("link", map[string]string{project.FileName: "command: ls\noutputs: [link]"}), "v1.2", project.Options{})
-	wantRefusal(t, newSite(t).run(g.backend(), g.job()), "leaves the checkout")
+	wantRefusal(t, newFixture(t).run(g.backend(), g.job()), "leaves the checkout")
 
 	for name, rules := range map[string]project.Rules{project.FileName: project.Rules2, "main.go": project.Rules2, "link": project.Rules1} {
 		target := gitsource.Target{Dir: withLink(name, map[string]string{"go.mod": "module hello"}).Dir}

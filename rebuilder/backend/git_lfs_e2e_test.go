@@ -76,7 +76,7 @@ command: |
 		t.Errorf("the request names rules %v, which released rebuilders have", rules)
 	}
 
-	s := newSite(t)
+	s := newFixture(t)
 	s.built(g.backend(), g.job())
 	const want = "a\x00\n" + "a\x00\n" + "b\n" + "not in LFS\n" + "c\n" + "a\x00\n" + "c\n" + " M copy.bin\n"
 	if got := testkit.Must(os.ReadFile(filepath.Join(s.keep, "all"))); string(got) != want {
@@ -85,7 +85,7 @@ command: |
 
 	job := g.job()
 	job.Recipe.Parameters[project.ParamRules] = project.Rules3.String()
-	wantRefusal(t, newSite(t).run(g.backend(), job), "is a Git LFS pointer")
+	wantRefusal(t, newFixture(t).run(g.backend(), job), "is a Git LFS pointer")
 }
 
 func TestE2EAnInputOfAnotherSizeDoesNotStandInForAnLFSPointer(t *testing.T) {
@@ -96,5 +96,5 @@ func TestE2EAnInputOfAnotherSizeDoesNotStandInForAnLFSPointer(t *testing.T) {
 	r.Git("update-index", "--assume-unchanged", "a.bin")
 	r.Commit(nil)
 	g := followLFSAdvice(t, r, "")
-	wantRefusal(t, newSite(t).run(g.backend(), g.job()), "does not have the 10 bytes")
+	wantRefusal(t, newFixture(t).run(g.backend(), g.job()), "does not have the 10 bytes")
 }

@@ -27,7 +27,7 @@ command: |
 	r.Tag("v1.2")
 	for rules, want := range map[project.Rules]string{project.Rules1: "a\nb\nc\nd\n", project.Rules2: "a\r\nb\nc\r\nd\n"} {
 		g := planOf(t, r, "v1.2", project.Options{Source: "hello", Rules: rules})
-		s := newSite(t)
+		s := newFixture(t)
 		s.built(g.backend(), g.job())
 		if got, err := os.ReadFile(filepath.Join(s.keep, "all")); string(got) != want {
 			t.Errorf("rules %v: got %q, %v, want %q", rules, got, err, want)

@@ -39,18 +39,18 @@ func TestE2EWrongDigestOfALockedFileIsRefusedBeforeAnythingRuns(t *testing.T) {
 	r := lockfiletest.New(t)
 	g := withLocks(t, "Cargo.lock", "touch out.txt", map[string]string{"Cargo.lock": "version = 3\n" + r.Crate("a", "1.0.0")})
 	r.Put("/crates/a/1.0.0/download", "<html>")
-	wantOutcome(t, newSite(t).run(g.mirrored(r, backend.GoDownloads{}), g.job()), attest.FetchFailed, "a web page")
+	wantOutcome(t, newFixture(t).run(g.mirrored(r, backend.GoDownloads{}), g.job()), attest.FetchFailed, "a web page")
 
 	r.Put("/crates/a/1.0.0/download", "other")
 	cache := backend.GoDownloads{Dir: t.TempDir()}
-	report := newSite(t).run(g.mirrored(r, cache), g.job())
+	report := newFixture(t).run(g.mirrored(r, cache), g.job())
 	wantOutcome(t, report, attest.BuildFailed, "Cargo.lock: line 2")
 	if found := report.Environment[attest.EnvironmentFound]; !strings.HasPrefix(found, "Cargo.lock: line 2: a 1.0.0: the file has a different digest") || !report.Log.IsZero() {
 		t.Errorf("stated %q, with the log %v", found, report.Log)
 	}
 
 	r.Crate("a", "1.0.0") // the mirror is repaired
-	newSite(t).built(g.mirrored(r, cache), g.job())
+	newFixture(t).built(g.mirrored(r, cache), g.job())
 }
 
 func TestE2EWrongSumOfAGoModuleIsRefused(t *testing.T) {
@@ -59,7 +59,7 @@ func TestE2EWrongSumOfAGoModuleIsRefused(t *testing.T) {
 	files[project.FileName] = "go: false\n"
 	files["server/go.sum"] = strings.Replace(files["server/go.sum"], strings.Fields(files["server/go.sum"])[2], "h1:"+strings.Repeat("A", 43)+"=", 1)
 	g := withLocks(t, "server/go.sum", "touch out.txt", files)
-	report := newSite(t).run(g.mirrored(lockfiletest.New(t), backend.GoDownloads{Proxy: goProxy}), g.job())
+	report := newFixture(t).run(g.mirrored(lockfiletest.New(t), backend.GoDownloads{Proxy: goProxy}), g.job())
 	wantOutcome(t, report, attest.BuildFailed, "server/go.sum: line 1")
 }
 
@@ -68,7 +68,7 @@ func TestE2EBuildWithItsOwnGoGetsOnlyTheLockedModules(t *testing.T) {
 	files, goProxy := lockedGo(t)
 	files[project.FileName] = "go: false\n"
 	g := withLocks(t, "server/go.sum", `test -z "$GOROOT"; ls "${GOPROXY#file://}/example.org/dep/@v/v1.0.0.zip" >out.txt`, files)
-	newSite(t).built(g.mirrored(lockfiletest.New(t), backend.GoDownloads{Proxy: goProxy}), g.job())
+	newFixture(t).built(g.mirrored(lockfiletest.New(t), backend.GoDownloads{Proxy: goProxy}), g.job())
 }
 
 // lockedGo returns a tree with a nested module and a module file for a tool, and the proxy that has what they require.

@@ -45,7 +45,7 @@ func TestLongPlainCommandsFindAllLockedFilesInTheSandbox(t *testing.T) {
   npm ci
   (cd server && go build && go run -modfile=../tools/lint.mod example.org/lint)
   git diff --exit-code >out.txt`, files)
-	newSite(t).built(g.mirrored(r, backend.GoDownloads{Proxy: goProxy + "," + goEnv(t, "GOPROXY"), SumDB: goEnv(t, "GOSUMDB")}), g.job())
+	newFixture(t).built(g.mirrored(r, backend.GoDownloads{Proxy: goProxy + "," + goEnv(t, "GOPROXY"), SumDB: goEnv(t, "GOSUMDB")}), g.job())
 }
 
 func TestLongBuildThatRequiresWhatIsNotLockedIsToldOfLocks(t *testing.T) {
@@ -56,7 +56,7 @@ func TestLongBuildThatRequiresWhatIsNotLockedIsToldOfLocks(t *testing.T) {
 		files["Cargo.toml"] = "[package]\nname = 'hello'\nversion = '1.2.0'\n[dependencies]\nother = '1'"
 		files["src/lib.rs"] = ""
 		g := withLocks(t, "package-lock.json, Cargo.lock", command, files)
-		wantOutcome(t, newSite(t).run(g.mirrored(r, backend.GoDownloads{}), g.job()), attest.BuildFailed, "under locks in")
+		wantOutcome(t, newFixture(t).run(g.mirrored(r, backend.GoDownloads{}), g.job()), attest.BuildFailed, "under locks in")
 	}
 }
 
@@ -67,7 +67,7 @@ func TestLongTwoThousandLockedFilesAreCachedAndLeaveTheVoteSmall(t *testing.T) {
 	b := g.mirrored(r, backend.GoDownloads{Dir: t.TempDir()})
 	var inputs []attest.Digest
 	for _, requests := range []int64{n, 0} {
-		report := newSite(t).built(b, g.job())
+		report := newFixture(t).built(b, g.job())
 		t.Logf("with %d requests: %v", requests, report.Finished.Sub(report.Started))
 		if got := r.Requests.Swap(0); got != requests || len(report.Inputs) < n {
 			t.Errorf("got %d requests for %d inputs, want %d", got, len(report.Inputs), requests)

@@ -90,7 +90,7 @@ func builtWith(backend, requires string) string {
 }
 
 // inWheel returns a file of the wheel that a site has built.
-func inWheel(t *testing.T, s *site, name string) string {
+func inWheel(t *testing.T, s *fixture, name string) string {
 	t.Helper()
 	z, err := zip.OpenReader(filepath.Join(s.keep, "hello-1.2-py3-none-any.whl"))
 	testkit.Check(t, err)
@@ -116,7 +116,7 @@ seen = lambda: installed() + subprocess.check_output("late", text=True)`})
 			serveWheel(t, "late-2-py3-none-any", "Requires-Python: >=4\n", nil).locked() +
 			serveWheel(t, "plugin-1-py3-none-any", "", nil).locked(),
 	})
-	s := newSite(t)
+	s := newFixture(t)
 	s.built(g.backend(), g.job())
 	if got, want := inWheel(t, s, "seen"), "dep-1 late-1 small-1 ran"; got != want {
 		t.Errorf("the back-end saw %q, want %q", got, want)

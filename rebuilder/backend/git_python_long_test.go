@@ -29,7 +29,7 @@ func TestLongAProjectWithHatchlingGetsTheBytesOfItsOwnBuild(t *testing.T) {
 	r := gitsourcetest.New(t, files)
 	r.Tag("v1.2")
 	g := planOf(t, r, "v1.2", project.Options{})
-	s := newSite(t)
+	s := newFixture(t)
 	report := s.built(g.backend(), g.job())
 	if !slices.ContainsFunc(report.Artifacts, func(a attest.Artifact) bool { return a.Kind == packaging.Sdist }) {
 		t.Errorf("no sdist among %v", report.Artifacts)
@@ -50,7 +50,7 @@ func TestLongAProjectWithHatchlingGetsTheBytesOfItsOwnBuild(t *testing.T) {
 func TestLongAnSdistWithTheCurrentTimeIsNormalizedWhateverItsBackend(t *testing.T) {
 	t.Parallel()
 	g := hello(t, map[string]string{"pyproject.toml": builtWith("flit_core", ""), "flit_core.py": smallBackend})
-	s := newSite(t)
+	s := newFixture(t)
 	s.built(g.backend(), g.job())
 	all := members(t, filepath.Join(s.keep, "hello-1.2.tar.gz"))
 	for _, h := range all {
@@ -70,7 +70,7 @@ func TestLongABackendSeesDirectoriesInOrder(t *testing.T) {
 		files[string(name)] = ""
 	}
 	g := hello(t, files)
-	s := newSite(t)
+	s := newFixture(t)
 	s.built(g.backend(), g.job())
 	if got := inWheel(t, s, "seen"); got != "abcdefabcdef" {
 		t.Errorf("it saw %s", got)
@@ -85,7 +85,7 @@ func TestLongTheEnvironmentGivesOnlyWhatNoWheelGives(t *testing.T) {
 		project.FileName: "locks: [pylock.toml]",
 		"pylock.toml":    lockHead + small.locked() + serveWheel(t, "pathspec-99-py3-none-any", "", nil).locked(),
 	})
-	s := newSite(t)
+	s := newFixture(t)
 	s.built(g.backend(), g.job())
 	if got := inWheel(t, s, "seen"); !strings.Contains(got, "hatchling-") || !strings.Contains(got, "pathspec-99") || strings.Contains(got, "pip-") {
 		t.Errorf("the back-end saw %s", got)
@@ -108,7 +108,7 @@ func TestLongAFaultyPythonBuildSaysWhatToDo(t *testing.T) {
 			files := map[string]string{"pyproject.toml": builtWith("small", ""), "small.py": smallBackend}
 			maps.Copy(files, change)
 			g := hello(t, files)
-			if err := newSite(t).run(g.backend(), g.job()).Err; err == nil || !strings.Contains(err.Error(), want) {
+			if err := newFixture(t).run(g.backend(), g.job()).Err; err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("got %v", err)
 			}
 		})
@@ -118,7 +118,7 @@ func TestLongAFaultyPythonBuildSaysWhatToDo(t *testing.T) {
 func TestLongNoVersionOfSetuptoolsSilentlyLeavesOutTypes(t *testing.T) {
 	t.Parallel()
 	g := hello(t, map[string]string{"pyproject.toml": "[project]\nname = 'hello'\nversion = '1.2'", "src/hello/__init__.py": "", "src/hello/py.typed": ""})
-	s := newSite(t)
+	s := newFixture(t)
 	if err := s.run(g.backend(), g.job()).Err; err == nil {
 		inWheel(t, s, "hello/py.typed")
 	} else if !strings.Contains(err.Error(), "leave out py.typed") {

@@ -99,7 +99,7 @@ inputs:
 func TestACommandSeesTheTagAndItsInputs(t *testing.T) {
 	t.Parallel()
 	r, g := withInput(t)
-	report := newSite(t).built(g.backend(), g.job())
+	report := newFixture(t).built(g.backend(), g.job())
 	want := "hello v1.2 v1.2 " + r.Git("log", "-1", "--format=%ct") + " data\n"
 	if a := report.Artifacts; len(a) != 1 || a[0].Name != "hello-1.2.txt" || a[0].SHA256 != attest.SHA256([]byte(want)) {
 		t.Errorf("built %v, want one file with %q", a, want)
@@ -137,7 +137,7 @@ func TestThePublisherCannotDepartFromTheTree(t *testing.T) {
 	} {
 		job := g.job()
 		change(&job)
-		wantRefusal(t, newSite(t).run(g.backend(), job), cause)
+		wantRefusal(t, newFixture(t).run(g.backend(), job), cause)
 	}
 }
 
@@ -145,7 +145,7 @@ func TestAPackThatWasNeverUploadedIsNotRetried(t *testing.T) {
 	t.Parallel()
 	g := hello(t, map[string]string{"README": ""})
 	g.uploads = t.TempDir()
-	wantRefusal(t, newSite(t).run(g.backend(), g.job()), "the coordinators do not have it")
+	wantRefusal(t, newFixture(t).run(g.backend(), g.job()), "the coordinators do not have it")
 }
 
 func TestAHostDoesNotBuildForAnotherArchitecture(t *testing.T) {

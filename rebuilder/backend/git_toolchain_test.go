@@ -62,7 +62,7 @@ func seenWithGo(t *testing.T, downloads backend.GoDownloads, rules project.Rules
 	open := func(_ context.Context, s attest.Source) (io.ReadCloser, error) {
 		return os.Open(filepath.Join(g.uploads, s.Name))
 	}
-	s := newSite(t)
+	s := newFixture(t)
 	report := s.built(backend.Git(backend.GitConfig{Fetcher: backend.Fetcher{Open: open}, Go: downloads}), g.job())
 	toolchain := slices.DeleteFunc(report.Inputs, func(in backend.Input) bool { return in.Sum == "" })
 	return string(testkit.Must(os.ReadFile(filepath.Join(s.keep, "seen")))), toolchain

@@ -17,7 +17,7 @@ func TestATagsSuffixIsDroppedAsTheRefusalAdvises(t *testing.T) {
 	r := gitsourcetest.New(t, map[string]string{project.FileName: buildFile})
 	r.Tag(tag)
 	g := planOf(t, r, tag, project.Options{})
-	refusal := newSite(t).run(g.backend(), g.job()).Err
+	refusal := newFixture(t).run(g.backend(), g.job()).Err
 	for _, advice := range []string{"--version 1.0", "tag_suffix: -RELEASE"} {
 		if refusal == nil || !strings.Contains(refusal.Error(), advice) {
 			t.Errorf("got %v, want the advice %s", refusal, advice)
@@ -25,12 +25,12 @@ func TestATagsSuffixIsDroppedAsTheRefusalAdvises(t *testing.T) {
 	}
 
 	g = planOf(t, r, tag, project.Options{Version: "1.0"})
-	newSite(t).built(g.backend(), g.job())
+	newFixture(t).built(g.backend(), g.job())
 
 	r.Commit(map[string]string{project.FileName: buildFile + "tag_suffix: -RELEASE"})
 	r.Git("tag", "--force", tag)
 	g = planOf(t, r, tag, project.Options{})
-	newSite(t).built(g.backend(), g.job())
+	newFixture(t).built(g.backend(), g.job())
 }
 
 func TestASignedTagHasOnlyTheVersionThatItsTreeGivesIt(t *testing.T) {
@@ -52,12 +52,12 @@ func TestASignedTagHasOnlyTheVersionThatItsTreeGivesIt(t *testing.T) {
 		if rules := job.Recipe.Parameters[project.ParamRules]; rules != c.rules {
 			t.Errorf("%q: rules %s, want %s", c.buildFile, rules, c.rules)
 		}
-		newSite(t).built(g.backend(), job)
+		newFixture(t).built(g.backend(), job)
 
 		job.Version = c.other
 		job.Recipe.Parameters[project.ParamRules] = "5"
-		wantRefusal(t, newSite(t).run(g.backend(), job), "the signed tag has the version")
+		wantRefusal(t, newFixture(t).run(g.backend(), job), "the signed tag has the version")
 		job.Recipe.Parameters[project.ParamRules] = "4"
-		wantRefusal(t, newSite(t).run(g.backend(), job), "tag")
+		wantRefusal(t, newFixture(t).run(g.backend(), job), "tag")
 	}
 }

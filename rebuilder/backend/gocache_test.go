@@ -17,7 +17,7 @@ import (
 
 // warmCache returns a compile cache for the site's builds that holds Go's runtime for some targets, such as linux/amd64.
 // Compiling it takes nine seconds for each, and is nearly all that a small program's build does.
-func (s *site) warmCache(targets ...string) string {
+func (s *fixture) warmCache(targets ...string) string {
 	s.t.Helper()
 	var files []string
 	for _, target := range targets {

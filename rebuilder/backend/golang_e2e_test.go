@@ -22,7 +22,7 @@ func TestE2EAParentModuleIsAnInputOnlyIfItIsPartOfTheBuild(t *testing.T) {
 		own     = "func main() { println(1) }\n"
 		parents = "import \"example.org/mono\"\n\nfunc main() { println(mono.Word) }\n"
 	)
-	s := newSite(t)
+	s := newFixture(t)
 	cache := s.warmCache("linux/amd64")
 	// A version for each, since go's cache takes it that the content of a version never changes.
 	for version, c := range map[string]struct {
@@ -74,7 +74,7 @@ func TestE2EAGoModuleBuildsEquallyOnTwoAgents(t *testing.T) {
 	t.Parallel()
 	a, job := golangJob(t, right)
 	b := a
-	one := newSite(t)
+	one := newFixture(t)
 	two := separateSite(t)
 	a.Cache = one.warmCache("linux/amd64")
 	b.Cache = two.warmCache("linux/amd64")
@@ -95,7 +95,7 @@ func TestE2EAGoModuleBuildsEquallyOnTwoAgents(t *testing.T) {
 func TestE2EAModuleThatIsNotTheRecipesIsFetchFailed(t *testing.T) {
 	t.Parallel()
 	cfg, job := golangJob(t, right)
-	s := newSite(t)
+	s := newFixture(t)
 	changed := job
 	changed.Recipe.Sources = []attest.Source{job.Recipe.Sources[0]}
 	changed.Recipe.Sources[0].SHA256[0] ^= 1
@@ -107,7 +107,7 @@ func TestE2EAModuleThatIsNotTheRecipesIsFetchFailed(t *testing.T) {
 
 func TestE2EADependencyMustMatchTheModulesGoSum(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newFixture(t)
 	cfg, job := golangJob(t, func(string) string { return "h1:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=" })
 	wantOutcome(t, s.run(backend.Golang(cfg), job), attest.FetchFailed, "but go.sum has")
 	cfg, job = golangJob(t, func(string) string { return "" })

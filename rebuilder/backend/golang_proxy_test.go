@@ -21,7 +21,7 @@ func TestGoModulesAreAskedForThroughTheRebuildersProxy(t *testing.T) {
 	t.Setenv("HTTPS_PROXY", "http://gamma:open-sesame@"+server.Listener.Addr().String())
 	cfg, job := golangJob(t, right)
 	cfg.Proxy = "https://modules.invalid"
-	s := newSite(t)
+	s := newFixture(t)
 	report := s.run(backend.Golang(cfg), job)
 	wantOutcome(t, report, attest.FetchFailed, "Forbidden")
 	if !asked.Load() || strings.Contains(report.Err.Error()+s.log.String(), "open-sesame") {

@@ -96,7 +96,7 @@ func right(sum string) string { return sum }
 func TestAGoModuleIsBuiltFromInputsThatTheReportNames(t *testing.T) {
 	t.Parallel()
 	cfg, job := golangJob(t, right)
-	s := newSite(t)
+	s := newFixture(t)
 	cfg.Cache = s.warmCache("linux/amd64")
 	report := s.built(backend.Golang(cfg), job)
 	if len(report.Artifacts) != 1 || report.Artifacts[0].Name != "hello" || report.Artifacts[0].Kind != packaging.Executable {

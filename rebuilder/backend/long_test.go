@@ -48,7 +48,7 @@ func TestLongDistroInfoDataEqualsTheArchives(t *testing.T) {
 	if version := regexp.MustCompile(`(?m)^Version: (.+)$`).FindStringSubmatch(show); version != nil {
 		job.Version = version[1]
 	}
-	report := newSite(t).built(backend.Debian(backend.Fetcher{}), job)
+	report := newFixture(t).built(backend.Debian(backend.Fetcher{}), job)
 	var got strings.Builder
 	for _, a := range report.Artifacts {
 		got.WriteString("SHA256: " + a.SHA256.String() + "\n")
@@ -107,7 +107,7 @@ func TestLongTxtarXBuildsEquallyOnTwoColdAgents(t *testing.T) {
 		Sources:    []attest.Source{{Name: version + ".zip", SHA256: digest, Size: size, URLs: []string{}}},
 	}}
 	cfg := backend.GolangConfig{Go: goCommand(t), Proxy: proxy, SumDB: sumDB}
-	first := newSite(t).built(backend.Golang(cfg), job)
+	first := newFixture(t).built(backend.Golang(cfg), job)
 	cfg.Cache = sandboxtest.Dir(t) // one agent has a compile cache, which is still empty
 	second := separateSite(t).built(backend.Golang(cfg), job)
 	if diff := cmp.Diff(first.Artifacts, second.Artifacts); diff != "" {
@@ -119,7 +119,7 @@ func TestLongTxtarXBuildsEquallyOnTwoColdAgents(t *testing.T) {
 // TestAWrappedGoThatDropsTrimpathDiffers is the fault that the demo shows: an operator wrapped the go command.
 func TestLongAWrappedGoThatDropsTrimpathDiffers(t *testing.T) {
 	cfg, job := golangJob(t, right)
-	s := newSite(t)
+	s := newFixture(t)
 	cfg.Cache = s.warmCache("linux/amd64")
 	good := s.built(backend.Golang(cfg), job)
 	dir := sandboxtest.Dir(t)
@@ -156,7 +156,7 @@ func remoteDigest(t *testing.T, url string) (attest.Digest, int64) {
 func TestLongEachVersionOfAGoProgramCanHaveAFileNameOfItsOwn(t *testing.T) {
 	t.Parallel()
 	cfg, job := golangJob(t, right)
-	s := newSite(t)
+	s := newFixture(t)
 	cfg.Cache = s.warmCache("linux/amd64", "windows/arm64")
 	for _, c := range []struct{ goos, architecture, want string }{
 		{"", "x86_64", "hello_v1.2.3_linux_amd64"},

@@ -15,7 +15,7 @@ func TestABuildFromGitHasOneUserOrItsVoteSaysWhich(t *testing.T) {
 	t.Parallel()
 	g := hello(t, map[string]string{project.FileName: `outputs: [seen]
 command: echo $(id -u) $PWD $(stat -c %u . "$REPROSIGN_INPUTS") $(($(stat -c %Y "$REPROSIGN_INPUTS") - SOURCE_DATE_EPOCH)) >seen`})
-	s := newSite(t)
+	s := newFixture(t)
 	if limit, _ := os.ReadFile("/proc/sys/user/max_user_namespaces"); string(limit) == "0\n" && s.box.Level() == attest.IsolationBwrap {
 		wantCause(t, s.run(g.backend(), g.job()), attest.CauseConfiguration, "allow user namespaces")
 		return

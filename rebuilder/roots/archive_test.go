@@ -32,8 +32,8 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// archive is a small package archive for apt, served on loopback.
-type archive struct {
+// testArchive is a small package archive for apt, served on loopback.
+type testArchive struct {
 	dir     string
 	rules   policy.Archive
 	list    buildenv.List // of all its packages
@@ -47,14 +47,14 @@ func TestMain(m *testing.M) {
 	// As in reprosign-rebuilder@.service. Builds run as others, and must be able to read what they need.
 	syscall.Umask(0o077)
 	code := sandboxtest.Run(m)
-	if basic, err := system(); err == nil {
+	if basic, err := baseSystem(); err == nil {
 		_ = os.RemoveAll(basic)
 	}
 	os.Exit(code)
 }
 
-// system is a package with what dpkg needs, taken from this machine. It is made once.
-var system = sync.OnceValues(func() (string, error) {
+// baseSystem is a package with what dpkg needs, taken from this machine. It is made once.
+var baseSystem = sync.OnceValues(func() (string, error) {
 	dir, err := os.MkdirTemp("", "reprosign-system-")
 	if err != nil {
 		return "", err
@@ -117,12 +117,12 @@ func packDeb(dir, name, version, fields string) error {
 // content is what is in a package, by path; those below DEBIAN are scripts.
 type content map[string]string
 
-// newArchive serves the basic system and more packages.
-func newArchive(t *testing.T, packages map[string]content, packed ...string) *archive {
+// newTestArchive serves the basic system and more packages.
+func newTestArchive(t *testing.T, packages map[string]content, packed ...string) *testArchive {
 	t.Helper()
-	basic, err := system()
+	basic, err := baseSystem()
 	testkit.Check(t, err)
-	debs, a := t.TempDir(), &archive{dir: t.TempDir(), date: time.Now(), indexes: map[attest.Digest][]byte{}}
+	debs, a := t.TempDir(), &testArchive{dir: t.TempDir(), date: time.Now(), indexes: map[attest.Digest][]byte{}}
 	r, err := repository.Open(a.dir, policy.IndexApt, "trixie")
 	testkit.Check(t, err)
 	defer r.Close()
@@ -171,14 +171,14 @@ func newArchive(t *testing.T, packages map[string]content, packed ...string) *ar
 	return a
 }
 
-func (a *archive) index(data []byte) buildenv.File {
+func (a *testArchive) index(data []byte) buildenv.File {
 	f := buildenv.File{SHA256: attest.SHA256(data), Size: int64(len(data))}
 	a.indexes[f.SHA256] = data
 	return f
 }
 
 // read puts all packages into the list.
-func (a *archive) read(t *testing.T, release []byte) {
+func (a *testArchive) read(t *testing.T, release []byte) {
 	t.Helper()
 	const name = "main/binary-all/Packages"
 	parsed, err := repoindex.ParseRelease(release)
@@ -197,7 +197,7 @@ func (a *archive) read(t *testing.T, release []byte) {
 	slices.SortFunc(a.list.Packages, func(a, b buildenv.Package) int { return strings.Compare(a.Name, b.Name) })
 }
 
-func (a *archive) encode(t *testing.T) {
+func (a *testArchive) encode(t *testing.T) {
 	t.Helper()
 	var err error
 	if a.data, err = a.list.Encode(); err != nil {
@@ -205,12 +205,12 @@ func (a *archive) encode(t *testing.T) {
 	}
 }
 
-func (a *archive) wanted() roots.Wanted {
+func (a *testArchive) wanted() roots.Wanted {
 	return roots.Wanted{List: a.data, Archives: []policy.Archive{a.rules}}
 }
 
 // open is how stores get the indexes.
-func (a *archive) open(_ context.Context, f buildenv.File) (io.ReadCloser, error) {
+func (a *testArchive) open(_ context.Context, f buildenv.File) (io.ReadCloser, error) {
 	data, ok := a.indexes[f.SHA256]
 	if !ok {
 		return nil, fs.ErrNotExist
@@ -225,7 +225,7 @@ func newSandbox(t *testing.T) *sandbox.Sandbox {
 	return sandboxtest.Shared(t)
 }
 
-func (a *archive) config(t *testing.T, box *sandbox.Sandbox) roots.Config {
+func (a *testArchive) config(t *testing.T, box *sandbox.Sandbox) roots.Config {
 	t.Helper()
 	return roots.Config{Dir: sandboxtest.Dir(t), Sandbox: box, Open: a.open}
 }

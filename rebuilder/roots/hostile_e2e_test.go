@@ -59,24 +59,24 @@ func TestE2ENoPackageReachesFilesOutsideItsRoot(t *testing.T) {
 		return map[string]content{"attack": {"DEBIAN/postinst": "#!/bin/sh\n" + text}}
 	}
 	for name, test := range map[string]struct {
-		archive *archive
+		archive *testArchive
 		want    string
 	}{
 		"path with dots": {
-			newArchive(t, nil, rawDeb(t, essential, &tar.Header{Name: "./../../../.." + host + "/new"})), "at package attack 1.0",
+			newTestArchive(t, nil, rawDeb(t, essential, &tar.Header{Name: "./../../../.." + host + "/new"})), "at package attack 1.0",
 		},
 		"file below a link": {
-			newArchive(t, nil, rawDeb(t, "", link("./out", host), &tar.Header{Name: "./out/new"})), "at package attack 1.0",
+			newTestArchive(t, nil, rawDeb(t, "", link("./out", host), &tar.Header{Name: "./out/new"})), "at package attack 1.0",
 		},
 		"dpkg's directory is a link": {
-			newArchive(t, nil, rawDeb(t, essential, link("./var/lib/dpkg", "../../opt"), &tar.Header{Name: "./opt/file"})),
+			newTestArchive(t, nil, rawDeb(t, essential, link("./var/lib/dpkg", "../../opt"), &tar.Header{Name: "./opt/file"})),
 			"package attack 1.0 all: unsafe root directory: /var/lib/dpkg is not",
 		},
 		"link in a package that dpkg unpacks": {
-			newArchive(t, nil, rawDeb(t, "", link("./sys", host))), "package attack 1.0 all: unsafe root directory: /sys is not",
+			newTestArchive(t, nil, rawDeb(t, "", link("./sys", host))), "package attack 1.0 all: unsafe root directory: /sys is not",
 		},
-		"list of users is a link": {newArchive(t, script("ln -sf "+key+" /etc/passwd")), "/etc/passwd is not a plain file"},
-		"mount point is a link":   {newArchive(t, script("rm -r /var/tmp; ln -s "+host+" /var/tmp")), "/var/tmp is not a plain directory; no package"},
+		"list of users is a link": {newTestArchive(t, script("ln -sf "+key+" /etc/passwd")), "/etc/passwd is not a plain file"},
+		"mount point is a link":   {newTestArchive(t, script("rm -r /var/tmp; ln -s "+host+" /var/tmp")), "/var/tmp is not a plain directory; no package"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if err := refusal(t, test.archive, test.archive.config(t, box)); !errors.Is(err, roots.ErrInstall) || !strings.Contains(err.Error(), test.want) {
@@ -105,7 +105,7 @@ func TestE2EAPackageThatFillsTheDiskIsNamed(t *testing.T) {
 		"by script": {"DEBIAN/postinst": "#!/bin/sh\nhead -c 70M /dev/zero >/huge"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := newArchive(t, map[string]content{"huge": huge})
+			a := newTestArchive(t, map[string]content{"huge": huge})
 			config := a.config(t, box)
 			config.RootBytes = 64 << 20
 			wantTooLarge(t, refusal(t, a, config), "package huge 1.0")

@@ -46,7 +46,7 @@ func TestE2EPacmansPackagesAreInstalledByTheirOwnPacman(t *testing.T) {
 		wantTooLarge(t, refusal(t, a, roots.Config{Dir: sandboxtest.Dir(t), Sandbox: box, RootBytes: 1000}), list.Packages[0].String()+": with this package")
 	})
 	t.Run("and none is kept if one is gone", func(t *testing.T) {
-		gone := &archive{rules: a.rules, list: list}
+		gone := &testArchive{rules: a.rules, list: list}
 		gone.list.Packages = slices.Clone(list.Packages)
 		gone.list.Packages[len(list.Packages)-1].Path = "gone"
 		gone.encode(t)

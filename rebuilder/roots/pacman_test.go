@@ -19,7 +19,7 @@ import (
 )
 
 // servePacman serves a repository, of which the installed packages are wanted.
-func servePacman(t *testing.T, repository *pacmantest.Repository, installed []packaging.InstalledPackage) *archive {
+func servePacman(t *testing.T, repository *pacmantest.Repository, installed []packaging.InstalledPackage) *testArchive {
 	t.Helper()
 	server := httptest.NewServer(http.FileServer(http.Dir(repository.Dir)))
 	t.Cleanup(server.Close)
@@ -28,7 +28,7 @@ func servePacman(t *testing.T, repository *pacmantest.Repository, installed []pa
 	testkit.Check(t, err)
 	list, err := reader.Environment(t.Context(), "x86_64", installed, time.Now())
 	testkit.Check(t, err)
-	a := &archive{rules: repository.Archive, list: list}
+	a := &testArchive{rules: repository.Archive, list: list}
 	a.encode(t)
 	return a
 }

@@ -66,7 +66,7 @@ func without(lines, others []string) []string {
 
 func TestE2EARootIsTheSameWhateverWasInstalledBefore(t *testing.T) {
 	t.Parallel()
-	a := newArchive(t, map[string]content{
+	a := newTestArchive(t, map[string]content{
 		"build-essential": {"control": "Depends: compiler\n"},
 		"compiler":        {"opt/shared": "", "opt/appended": "1", "opt/rewritten": "1", "opt/mode": "", "opt/owner": "", "opt/removed": "", "opt/replaced": "1"},
 		"untidy": {"control": "Replaces: compiler\n", "opt/replaced": "2", "DEBIAN/postinst": `#!/bin/sh -e
@@ -98,7 +98,7 @@ func TestE2EARootIsTheSameWhateverWasInstalledBefore(t *testing.T) {
 
 func TestE2EABaseStaysAsLongAsARootThatWasMadeFromIt(t *testing.T) {
 	t.Parallel()
-	a := newArchive(t, map[string]content{"build-essential": {}, "debhelper": {}})
+	a := newTestArchive(t, map[string]content{"build-essential": {}, "debhelper": {}})
 	config := a.config(t, newSandbox(t))
 	config.Roots = 1
 	s := openStore(t, config)
@@ -122,7 +122,7 @@ func (f onOutput) Write(p []byte) (int, error) {
 
 func TestE2EAnInterruptedInstallationDoesNotFailAnotherWithTheSameBase(t *testing.T) {
 	t.Parallel()
-	a := newArchive(t, map[string]content{"one": {}, "two": {}})
+	a := newTestArchive(t, map[string]content{"one": {}, "two": {}})
 	config, one, two := a.config(t, newSandbox(t)), a.only(t, "one"), a.only(t, "two")
 	s := openStore(t, config)
 	ctx, interrupt := context.WithCancel(t.Context())
@@ -160,7 +160,7 @@ func TestE2ETheListSaysWhetherUsrIsMerged(t *testing.T) {
 		t.Run(test.name+" "+test.version, func(t *testing.T) {
 			dir := t.TempDir()
 			testkit.Check(t, errors.Join(os.MkdirAll(filepath.Join(dir, test.name, "lib32/library"), 0o755), packDeb(dir, test.name, test.version, "")))
-			a := newArchive(t, nil, filepath.Join(dir, test.name+"_"+test.version+"_all.deb"))
+			a := newTestArchive(t, nil, filepath.Join(dir, test.name+"_"+test.version+"_all.deb"))
 			root, _ := installed(t, openStore(t, a.config(t, box)), a.wanted())
 			_, unmerged := os.Stat(filepath.Join(root, "usr/lib32/library"))
 			_, unmarked := os.Stat(filepath.Join(root, "etc/unsupported-skip-usrmerge-conversion"))
@@ -172,9 +172,9 @@ func TestE2ETheListSaysWhetherUsrIsMerged(t *testing.T) {
 }
 
 // only returns a list of the basic system and some more of the archive's packages.
-func (a *archive) only(t *testing.T, names ...string) roots.Wanted {
+func (a *testArchive) only(t *testing.T, names ...string) roots.Wanted {
 	t.Helper()
-	part := &archive{rules: a.rules, list: a.list}
+	part := &testArchive{rules: a.rules, list: a.list}
 	part.list.Packages = slices.DeleteFunc(slices.Clone(a.list.Packages), func(p buildenv.Package) bool {
 		return p.Name != "base" && !slices.Contains(names, p.Name)
 	})

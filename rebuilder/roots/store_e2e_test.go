@@ -24,7 +24,7 @@ import (
 
 func TestE2EAnArchiveThatThePolicyDropsNoLongerVouches(t *testing.T) {
 	t.Parallel()
-	a, box := newArchive(t, nil), newSandbox(t)
+	a, box := newTestArchive(t, nil), newSandbox(t)
 	s := openStore(t, a.config(t, box))
 	build(t, box, s, a, "true")
 	a.rules.Keys = []string{strings.Repeat("A", 40)}
@@ -35,7 +35,7 @@ func TestE2EAnArchiveThatThePolicyDropsNoLongerVouches(t *testing.T) {
 
 func TestE2EPeersHaveWhatTheArchiveRemoved(t *testing.T) {
 	t.Parallel()
-	a, box := newArchive(t, nil), newSandbox(t)
+	a, box := newTestArchive(t, nil), newSandbox(t)
 	first := openStore(t, a.config(t, box))
 	build(t, box, first, a, "true")
 	peer := httptest.NewServer(first)
@@ -48,7 +48,7 @@ func TestE2EPeersHaveWhatTheArchiveRemoved(t *testing.T) {
 
 func TestE2ESnapshotsHaveWhatTheArchiveRemoved(t *testing.T) {
 	t.Parallel()
-	a := newArchive(t, nil)
+	a := newTestArchive(t, nil)
 	// The first snapshot that has the package was taken a day after its index.
 	snapshot := filepath.Join(a.dir, "old", a.date.Add(24*time.Hour).UTC().Format(buildenv.SnapshotForm))
 	testkit.Check(t, errors.Join(os.MkdirAll(snapshot, 0o755), os.Rename(filepath.Join(a.dir, "pool"), filepath.Join(snapshot, "pool"))))
@@ -64,7 +64,7 @@ func TestE2ESnapshotsHaveWhatTheArchiveRemoved(t *testing.T) {
 func TestE2EWhatWasNotUsedForLongGoesFirst(t *testing.T) {
 	t.Parallel()
 	box := newSandbox(t)
-	one, two := newArchive(t, map[string]content{"one": {"one": "1"}}), newArchive(t, map[string]content{"two": {"two": "2"}})
+	one, two := newTestArchive(t, map[string]content{"one": {"one": "1"}}), newTestArchive(t, map[string]content{"two": {"two": "2"}})
 	config := one.config(t, box)
 	maps.Copy(one.indexes, two.indexes)
 	config.Roots, config.Limit = 1, one.list.Packages[0].Size+1 // the basic system, and nothing else
@@ -92,7 +92,7 @@ func sizeOfPackages(t *testing.T, config roots.Config) (size int64) {
 func TestE2EPackagesStayAsLongAsTheirSuiteSays(t *testing.T) {
 	t.Parallel()
 	box := newSandbox(t)
-	kept, later := newArchive(t, map[string]content{"kept": {}}), newArchive(t, map[string]content{"later": {}})
+	kept, later := newTestArchive(t, map[string]content{"kept": {}}), newTestArchive(t, map[string]content{"later": {}})
 	maps.Copy(kept.indexes, later.indexes)
 	config, wanted := kept.config(t, box), kept.wanted()
 	wanted.Keep = time.Hour
@@ -111,7 +111,7 @@ func TestE2EPackagesStayAsLongAsTheirSuiteSays(t *testing.T) {
 
 func TestE2EWhatAPowerFailureCutOffIsNotUsed(t *testing.T) {
 	t.Parallel()
-	a, box := newArchive(t, map[string]content{"tool": {"usr/tool": "whole"}}), newSandbox(t)
+	a, box := newTestArchive(t, map[string]content{"tool": {"usr/tool": "whole"}}), newSandbox(t)
 	config := a.config(t, box)
 	s := openStore(t, config)
 	build(t, box, s, a, "true")
@@ -132,7 +132,7 @@ func TestE2EWhatAPowerFailureCutOffIsNotUsed(t *testing.T) {
 
 func TestE2EAListMustHaveWhatTheSourceRequiresAlsoIfItIsInstalled(t *testing.T) {
 	t.Parallel()
-	a := newArchive(t, map[string]content{"tool": {"control": "Depends: library\n"}, "library": {}})
+	a := newTestArchive(t, map[string]content{"tool": {"control": "Depends: library\n"}, "library": {}})
 	s, w := openStore(t, a.config(t, newSandbox(t))), a.wanted()
 	w.Packages = []string{"tool"}
 	root, err := s.Root(t.Context(), w, io.Discard)

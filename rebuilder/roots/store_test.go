@@ -22,7 +22,7 @@ import (
 )
 
 // build runs a script in the environment of an archive's list, and returns what it printed.
-func build(t *testing.T, box *sandbox.Sandbox, s *roots.Store, a *archive, script string) string {
+func build(t *testing.T, box *sandbox.Sandbox, s *roots.Store, a *testArchive, script string) string {
 	t.Helper()
 	var log bytes.Buffer
 	root, err := s.Root(t.Context(), a.wanted(), &log)
@@ -43,7 +43,7 @@ func build(t *testing.T, box *sandbox.Sandbox, s *roots.Store, a *archive, scrip
 
 func TestPackagesAreInstalledWithTheirScriptsAndThenKept(t *testing.T) {
 	t.Parallel()
-	a := newArchive(t, map[string]content{
+	a := newTestArchive(t, map[string]content{
 		"tool":    {"usr/bin/tool": "#!/bin/sh\necho tool of $(cat /etc/tool)\n", "DEBIAN/postinst": "#!/bin/sh\nid -u >/etc/tool\n", "control": "Depends: library\n"},
 		"library": {"usr/lib/library": "", "DEBIAN/postinst": "#!/bin/sh\n[ ! -e /etc/tool ]\n"},
 	})
@@ -69,30 +69,30 @@ func TestListsAndPackagesThatAreNotAsTheyShouldBeAreRefused(t *testing.T) {
 	box := newSandbox(t)
 	for name, test := range map[string]struct {
 		packages map[string]content
-		change   func(t *testing.T, a *archive)
+		change   func(t *testing.T, a *testArchive)
 		is       error
 		want     string
 	}{
-		"not a list":          {nil, func(_ *testing.T, a *archive) { a.data = []byte("{}") }, attest.ErrMalformed, "reading build environment"},
-		"archive not allowed": {nil, func(_ *testing.T, a *archive) { a.rules.Name = "sid" }, buildenv.ErrUnvouched, `"trixie"`},
-		"index gone":          {nil, func(_ *testing.T, a *archive) { clear(a.indexes) }, roots.ErrFetch, "signed index"},
-		"package gone": {nil, func(t *testing.T, a *archive) {
+		"not a list":          {nil, func(_ *testing.T, a *testArchive) { a.data = []byte("{}") }, attest.ErrMalformed, "reading build environment"},
+		"archive not allowed": {nil, func(_ *testing.T, a *testArchive) { a.rules.Name = "sid" }, buildenv.ErrUnvouched, `"trixie"`},
+		"index gone":          {nil, func(_ *testing.T, a *testArchive) { clear(a.indexes) }, roots.ErrFetch, "signed index"},
+		"package gone": {nil, func(t *testing.T, a *testArchive) {
 			t.Helper()
 			testkit.Check(t, os.Remove(filepath.Join(a.dir, a.list.Packages[0].Path)))
 		}, roots.ErrFetch, "package base 1.0 all: no mirror has it"},
-		"package changed": {nil, func(t *testing.T, a *archive) {
+		"package changed": {nil, func(t *testing.T, a *testArchive) {
 			t.Helper()
 			testkit.Check(t, os.WriteFile(filepath.Join(a.dir, a.list.Packages[0].Path), []byte("evil"), 0o644))
 		}, roots.ErrFetch, "package base 1.0 all"},
-		"no basic system": {map[string]content{"tool": {"usr/bin/tool": ""}}, func(t *testing.T, a *archive) {
+		"no basic system": {map[string]content{"tool": {"usr/bin/tool": ""}}, func(t *testing.T, a *testArchive) {
 			t.Helper()
 			a.list.Packages = a.list.Packages[1:]
 			a.encode(t)
 		}, roots.ErrInstall, "lacks the base system"},
-		"script that fails": {map[string]content{"tool": {"DEBIAN/postinst": "#!/bin/sh\nexit 3\n"}, "useful": {}}, func(*testing.T, *archive) {}, roots.ErrInstall, "at package tool 1.0"},
+		"script that fails": {map[string]content{"tool": {"DEBIAN/postinst": "#!/bin/sh\nexit 3\n"}, "useful": {}}, func(*testing.T, *testArchive) {}, roots.ErrInstall, "at package tool 1.0"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := newArchive(t, test.packages)
+			a := newTestArchive(t, test.packages)
 			test.change(t, a)
 			if err := refusal(t, a, a.config(t, box)); !errors.Is(err, test.is) || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("got %v, want …%s…", err, test.want)
@@ -105,7 +105,7 @@ func TestAnAgentWithoutNamespacesSaysSoBeforeItDownloadsPackages(t *testing.T) {
 	t.Parallel()
 	box, err := sandbox.Open(t.Context(), sandbox.Config{WorkDir: t.TempDir(), Level: attest.IsolationNone, Insecure: true})
 	testkit.Check(t, err)
-	a := newArchive(t, nil)
+	a := newTestArchive(t, nil)
 	s := openStore(t, a.config(t, box))
 	if _, err := s.Root(t.Context(), a.wanted(), io.Discard); !errors.Is(err, sandbox.ErrNoRoots) || a.served.Load() > 0 {
 		t.Errorf("got %v after %d downloads", err, a.served.Load())
@@ -114,7 +114,7 @@ func TestAnAgentWithoutNamespacesSaysSoBeforeItDownloadsPackages(t *testing.T) {
 
 func TestFilesOfARefusedListAreNotKept(t *testing.T) {
 	t.Parallel()
-	a := newArchive(t, nil)
+	a := newTestArchive(t, nil)
 	a.list.Indexes[0].Release = a.index([]byte("whatever the publisher likes"))
 	a.list.Indexes[0].Lists[0].File = a.list.Indexes[0].Release // naming it twice must not keep it
 	a.encode(t)
@@ -129,7 +129,7 @@ func TestFilesOfARefusedListAreNotKept(t *testing.T) {
 
 func TestAnUncheckedFileIsNotServedAfterACrash(t *testing.T) {
 	t.Parallel()
-	a := newArchive(t, nil)
+	a := newTestArchive(t, nil)
 	config, crashed := a.config(t, newSandbox(t)), sandboxtest.Dir(t)
 	index, open := a.list.Indexes[0].Release, config.Open
 	config.Open = func(ctx context.Context, f buildenv.File) (io.ReadCloser, error) {
@@ -151,7 +151,7 @@ func TestAnUncheckedFileIsNotServedAfterACrash(t *testing.T) {
 }
 
 // refusal returns why a store makes no root directory of an archive's packages.
-func refusal(t *testing.T, a *archive, c roots.Config) error {
+func refusal(t *testing.T, a *testArchive, c roots.Config) error {
 	t.Helper()
 	_, err := openStore(t, c).Root(t.Context(), a.wanted(), io.Discard)
 	if err == nil {
@@ -165,7 +165,7 @@ func refusal(t *testing.T, a *archive, c roots.Config) error {
 
 func TestAShortDiskLosesIdleEnvironmentsAndThenPackages(t *testing.T) {
 	t.Parallel()
-	a := newArchive(t, map[string]content{"tool": {"usr/bin/tool": "#!/bin/sh\n"}})
+	a := newTestArchive(t, map[string]content{"tool": {"usr/bin/tool": "#!/bin/sh\n"}})
 	box := newSandbox(t)
 	s := openStore(t, a.config(t, box))
 	root := testkit.Must(s.Root(t.Context(), a.wanted(), io.Discard))

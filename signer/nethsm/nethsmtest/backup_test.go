@@ -17,27 +17,27 @@ import (
 const restoreArguments = `{"backupPassphrase":"backup passphrase"}`
 
 var (
-	firstBackupPassphrase = ask{
+	firstBackupPassphrase = testRequest{
 		method: "PUT", path: "config/backup-passphrase", user: "admin", body: `{"newPassphrase":"backup passphrase","currentPassphrase":""}`,
 	}
-	signOnce = ask{method: "POST", path: "keys/ed/sign", user: "ns~operator", body: `{"mode":"EdDSA","message":"eA=="}`}
+	signOnce = testRequest{method: "POST", path: "keys/ed/sign", user: "ns~operator", body: `{"mode":"EdDSA","message":"eA=="}`}
 )
 
 func backupOf(t testing.TB, s *nethsmtest.Server) string {
 	t.Helper()
-	file, err := io.ReadAll(ask{method: "POST", path: "system/backup", user: "backup"}.want(t, s, http.StatusOK, "").Body)
+	file, err := io.ReadAll(testRequest{method: "POST", path: "system/backup", user: "backup"}.want(t, s, http.StatusOK, "").Body)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return string(file)
 }
 
-func restoring(user string, parts ...string) ask {
+func restoring(user string, parts ...string) testRequest {
 	var body strings.Builder
 	for _, part := range parts {
 		body.WriteString("--boundary\r\nContent-Disposition: form-data; name=\"any\"\r\n\r\n" + part + "\r\n")
 	}
-	return ask{
+	return testRequest{
 		method: "POST", path: "system/restore", user: user, body: body.String() + "--boundary--\r\n",
 		header: map[string]string{"Content-Type": "multipart/form-data; boundary=boundary"},
 	}
@@ -45,14 +45,14 @@ func restoring(user string, parts ...string) ask {
 
 func TestOnlyABackupUserOutsideNamespacesGetsABackup(t *testing.T) {
 	s := device(t)
-	ask{method: "POST", path: "system/backup", user: "backup"}.want(t, s, 412, "Please configure backup key before doing a backup.")
+	testRequest{method: "POST", path: "system/backup", user: "backup"}.want(t, s, 412, "Please configure backup key before doing a backup.")
 	firstBackupPassphrase.want(t, s, 204, "-")
 	firstBackupPassphrase.want(t, s, 403, "backup passphrase is incorrect.")
-	ask{method: "PUT", path: "users/ns~backup", user: "ns~admin", body: `{"realName":"b","role":"Backup","passphrase":"soft hsm passphrase"}`}.want(t, s, 201, "-")
+	testRequest{method: "PUT", path: "users/ns~backup", user: "ns~admin", body: `{"realName":"b","role":"Backup","passphrase":"soft hsm passphrase"}`}.want(t, s, 201, "-")
 	for _, user := range []string{"admin", "operator", "ns~backup"} {
-		ask{method: "POST", path: "system/backup", user: user}.want(t, s, 403, "-")
+		testRequest{method: "POST", path: "system/backup", user: user}.want(t, s, 403, "-")
 	}
-	ask{method: "POST", path: "system/backup", user: "backup", header: map[string]string{"Accept": "application/json"}}.want(t, s, 406, "-")
+	testRequest{method: "POST", path: "system/backup", user: "backup", header: map[string]string{"Accept": "application/json"}}.want(t, s, 406, "-")
 	if file := backupOf(t, s); !strings.HasPrefix(file, "_NETHSM_BACKUP_\x01\x00\x00\x10") || !strings.HasSuffix(file, "\x00\x00\x00_NETHSM_BACKUP_END_") {
 		t.Errorf("the backup does not have the device's framing: %q", file)
 	}
@@ -60,7 +60,7 @@ func TestOnlyABackupUserOutsideNamespacesGetsABackup(t *testing.T) {
 
 func TestConfigAndSystemAreForAdministratorsOutsideNamespaces(t *testing.T) {
 	s := device(t)
-	for _, a := range []ask{
+	for _, a := range []testRequest{
 		{method: "GET", path: "system/info"},
 		{method: "GET", path: "config/unattended-boot"},
 		{method: "PUT", path: "config/unattended-boot"},
@@ -118,20 +118,20 @@ func TestARestoreToAnOperationalDeviceDeletesWhatIsNewer(t *testing.T) {
 	file := backupOf(t, s)
 	signOnce.want(t, s, 200, "")
 	expected := s.Signatures() // the count in memory survives
-	ask{method: "POST", path: "keys/generate", user: "ns~admin", body: `{"type":"Curve25519","mechanisms":["EdDSA_Signature"]}`}.want(t, s, 201, "")
-	ask{method: "DELETE", path: "users/metrics", user: "admin"}.want(t, s, 204, "-")
+	testRequest{method: "POST", path: "keys/generate", user: "ns~admin", body: `{"type":"Curve25519","mechanisms":["EdDSA_Signature"]}`}.want(t, s, 201, "")
+	testRequest{method: "DELETE", path: "users/metrics", user: "admin"}.want(t, s, 204, "-")
 
 	restoring("admin", "{}", file).want(t, s, 204, "-")
-	ask{method: "GET", path: "metrics", user: "metrics"}.want(t, s, 200, "")
+	testRequest{method: "GET", path: "metrics", user: "metrics"}.want(t, s, 200, "")
 	if diff := cmp.Diff(expected, s.Signatures()); diff != "" {
 		t.Error(diff)
 	}
 
-	ask{
+	testRequest{
 		method: "PUT", path: "config/unlock-passphrase", user: "admin", body: `{"newPassphrase":"a later passphrase","currentPassphrase":"soft hsm passphrase"}`,
 	}.want(t, s, 204, "-")
 	restoring("admin", "{}", file).want(t, s, 204, "-")
-	ask{method: "POST", path: "unlock", body: `{"passphrase":"soft hsm passphrase"}`}.want(t, s, 204, "-")
+	testRequest{method: "POST", path: "unlock", body: `{"passphrase":"soft hsm passphrase"}`}.want(t, s, 204, "-")
 }
 
 func TestAnEarlierStateFileGetsADeviceIDThatStays(t *testing.T) {
@@ -148,7 +148,7 @@ func TestAnEarlierStateFileGetsADeviceIDThatStays(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return decode[map[string]any](t, s, ask{method: "GET", path: "system/info", user: "admin"})["deviceId"]
+		return decode[map[string]any](t, s, testRequest{method: "GET", path: "system/info", user: "admin"})["deviceId"]
 	}
 	if first, second := id(), id(); first != second || first == "" {
 		t.Errorf("got the ids %q and %q, expected the same", first, second)
@@ -161,7 +161,7 @@ func FuzzRestore(f *testing.F) {
 	f.Add(restoreArguments, backupOf(f, lost))
 	f.Add("{}", "_NETHSM_BACKUP_\x00\x00\x00\x00")
 	f.Fuzz(func(t *testing.T, arguments, file string) {
-		if status := restoring("", arguments, file).to(nethsmtest.New()).StatusCode; status != 204 && status != 400 {
+		if status := restoring("", arguments, file).sendTo(nethsmtest.New()).StatusCode; status != 204 && status != 400 {
 			t.Errorf("status %d, expected 204 or 400", status)
 		}
 	})

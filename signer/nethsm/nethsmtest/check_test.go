@@ -15,9 +15,9 @@ func TestChecksComeInTheDevicesOrder(t *testing.T) {
 	long := "keys/nobody/cert?" + strings.Repeat("x", 2000)
 	const tooMuch = 1<<20 + 1
 
-	wrong := ask{method: "PATCH", path: long, user: "operator", passphrase: "a wrong passphrase", header: none, length: tooMuch}
+	wrong := testRequest{method: "PATCH", path: long, user: "operator", passphrase: "a wrong passphrase", header: none, length: tooMuch}
 	lockedDevice := device(t)
-	ask{method: "POST", path: "lock", user: "admin"}.want(t, lockedDevice, 204, "-")
+	testRequest{method: "POST", path: "lock", user: "admin"}.want(t, lockedDevice, 204, "-")
 	wrong.want(t, lockedDevice, 412, "Service not available")
 
 	s := device(t)
@@ -47,7 +47,7 @@ func TestChecksComeInTheDevicesOrder(t *testing.T) {
 	wrong.path = "keys/ed/cert"
 	wrong.want(t, s, 404, "-") // no certificate yet: the handler's word
 
-	response := ask{method: "GET", path: "/elsewhere"}.want(t, s, 404, "")
+	response := testRequest{method: "GET", path: "/elsewhere"}.want(t, s, 404, "")
 	body := make([]byte, 100)
 	if n, _ := response.Body.Read(body); string(body[:n]) != "Not found" {
 		t.Errorf("unrouted path: got %q, want the text Not found", body[:n])
@@ -56,23 +56,23 @@ func TestChecksComeInTheDevicesOrder(t *testing.T) {
 
 func TestEachStateServesItsPaths(t *testing.T) {
 	s := nethsmtest.New()
-	provision := ask{method: "POST", path: "provision", body: `{"unlockPassphrase":"unlock passphrase","adminPassphrase":"soft hsm passphrase","systemTime":"2026-01-02T03:04:05Z"}`}
-	unlock := ask{method: "POST", path: "unlock", body: `{"passphrase":"unlock passphrase"}`}
-	lock := ask{method: "POST", path: "lock", user: "admin"}
+	provision := testRequest{method: "POST", path: "provision", body: `{"unlockPassphrase":"unlock passphrase","adminPassphrase":"soft hsm passphrase","systemTime":"2026-01-02T03:04:05Z"}`}
+	unlock := testRequest{method: "POST", path: "unlock", body: `{"passphrase":"unlock passphrase"}`}
+	lock := testRequest{method: "POST", path: "lock", user: "admin"}
 	states := func(state string, alive, ready, provisioning, unlocking, users int) {
 		t.Helper()
 		got := decode[struct {
 			State string `json:"state"`
-		}](t, s, ask{method: "GET", path: "health/state"})
+		}](t, s, testRequest{method: "GET", path: "health/state"})
 		if got.State != state {
 			t.Fatalf("state is %q, want %q", got.State, state)
 		}
-		ask{method: "GET", path: "health/alive"}.want(t, s, alive, "-")
-		ask{method: "GET", path: "health/ready"}.want(t, s, ready, "-")
-		ask{method: "GET", path: "info"}.want(t, s, 200, "")
-		ask{method: "POST", path: "provision", body: "{}"}.want(t, s, provisioning, "")
-		ask{method: "POST", path: "unlock", body: "{}", address: "198.51.100.1"}.want(t, s, unlocking, "")
-		ask{method: "GET", path: "users", user: "admin"}.want(t, s, users, "")
+		testRequest{method: "GET", path: "health/alive"}.want(t, s, alive, "-")
+		testRequest{method: "GET", path: "health/ready"}.want(t, s, ready, "-")
+		testRequest{method: "GET", path: "info"}.want(t, s, 200, "")
+		testRequest{method: "POST", path: "provision", body: "{}"}.want(t, s, provisioning, "")
+		testRequest{method: "POST", path: "unlock", body: "{}", address: "198.51.100.1"}.want(t, s, unlocking, "")
+		testRequest{method: "GET", path: "users", user: "admin"}.want(t, s, users, "")
 	}
 	states("Unprovisioned", 200, 412, 400, 412, 412)
 	provision.want(t, s, 204, "-")
@@ -96,8 +96,8 @@ func TestProvisioningIsStrict(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := nethsmtest.New()
-			ask{method: "POST", path: "provision", body: strings.Replace(good, c.old, c.new, 1)}.want(t, s, 400, c.says)
-			ask{method: "POST", path: "provision", body: good}.want(t, s, 204, "-")
+			testRequest{method: "POST", path: "provision", body: strings.Replace(good, c.old, c.new, 1)}.want(t, s, 400, c.says)
+			testRequest{method: "POST", path: "provision", body: good}.want(t, s, 204, "-")
 		})
 	}
 }
@@ -105,8 +105,8 @@ func TestProvisioningIsStrict(t *testing.T) {
 func TestAFailedLogInKeepsTheSameUserAtTheSameAddressOutForASecond(t *testing.T) {
 	clock := newClock()
 	s := device(t, nethsmtest.WithClock(clock.now))
-	right := ask{method: "GET", path: "keys", user: "operator"}
-	wrong := ask{method: "GET", path: "keys", user: "operator", passphrase: "a wrong passphrase"}
+	right := testRequest{method: "GET", path: "keys", user: "operator"}
+	wrong := testRequest{method: "GET", path: "keys", user: "operator", passphrase: "a wrong passphrase"}
 	wrong.want(t, s, 401, "-")
 	right.want(t, s, 429, "Too many requests")
 	wrong.want(t, s, 429, "Too many requests")
@@ -114,23 +114,23 @@ func TestAFailedLogInKeepsTheSameUserAtTheSameAddressOutForASecond(t *testing.T)
 	elsewhere := right
 	elsewhere.address = "198.51.100.1"
 	elsewhere.want(t, s, 200, "")
-	ask{method: "GET", path: "keys", user: "admin"}.want(t, s, 200, "")
-	ask{method: "GET", path: "keys"}.want(t, s, 401, "-")
+	testRequest{method: "GET", path: "keys", user: "admin"}.want(t, s, 200, "")
+	testRequest{method: "GET", path: "keys"}.want(t, s, 401, "-")
 
 	clock.at = clock.at.Add(time.Second - 1)
 	right.want(t, s, 429, "")
 	clock.at = clock.at.Add(1)
 	right.want(t, s, 200, "") // refusals by the pause did not prolong it
-	ask{method: "GET", path: "keys", user: "nobody"}.want(t, s, 401, "-")
-	ask{method: "GET", path: "keys", user: "nobody"}.want(t, s, 429, "Too many requests")
+	testRequest{method: "GET", path: "keys", user: "nobody"}.want(t, s, 401, "-")
+	testRequest{method: "GET", path: "keys", user: "nobody"}.want(t, s, 429, "Too many requests")
 }
 
 func TestAFailedUnlockKeepsTheAddressOutForASecond(t *testing.T) {
 	clock := newClock()
 	s := device(t, nethsmtest.WithClock(clock.now))
-	ask{method: "POST", path: "lock", user: "admin"}.want(t, s, 204, "-")
-	right := ask{method: "POST", path: "unlock", body: `{"passphrase":"soft hsm passphrase"}`}
-	ask{method: "POST", path: "unlock", body: `{"passphrase":"a wrong passphrase"}`}.want(t, s, 403, "not authenticated")
+	testRequest{method: "POST", path: "lock", user: "admin"}.want(t, s, 204, "-")
+	right := testRequest{method: "POST", path: "unlock", body: `{"passphrase":"soft hsm passphrase"}`}
+	testRequest{method: "POST", path: "unlock", body: `{"passphrase":"a wrong passphrase"}`}.want(t, s, 403, "not authenticated")
 	right.want(t, s, 429, "Service unavailable: too many requests")
 	elsewhere := right
 	elsewhere.address = "198.51.100.1"
@@ -141,20 +141,20 @@ func TestRolesReachTheirPathsOnly(t *testing.T) {
 	s := device(t)
 	sign := `{"mode":"EdDSA","message":"eA=="}`
 	for _, c := range []struct {
-		a       ask
+		a       testRequest
 		allowed []string
 	}{
-		{ask{method: "GET", path: "users"}, []string{"admin", "ns~admin"}},
-		{ask{method: "GET", path: "users/operator"}, []string{"admin", "operator"}},
-		{ask{method: "GET", path: "users/ns~operator"}, []string{"admin", "ns~admin", "ns~operator"}},
-		{ask{method: "GET", path: "users/ns~operator/tags"}, []string{"admin", "ns~admin", "ns~operator"}},
-		{ask{method: "GET", path: "namespaces"}, []string{"admin"}},
-		{ask{method: "GET", path: "keys"}, []string{"admin", "ns~admin", "operator", "ns~operator"}},
-		{ask{method: "GET", path: "keys/ed"}, []string{"admin", "ns~admin", "operator", "ns~operator"}},
-		{ask{method: "GET", path: "keys/ed/public.pem"}, []string{"admin", "ns~admin", "operator", "ns~operator"}},
-		{ask{method: "POST", path: "keys/ed/sign", body: sign}, []string{"operator", "ns~operator"}},
-		{ask{method: "POST", path: "random", body: `{"length":8}`}, []string{"operator", "ns~operator"}},
-		{ask{method: "GET", path: "metrics"}, []string{"metrics"}},
+		{testRequest{method: "GET", path: "users"}, []string{"admin", "ns~admin"}},
+		{testRequest{method: "GET", path: "users/operator"}, []string{"admin", "operator"}},
+		{testRequest{method: "GET", path: "users/ns~operator"}, []string{"admin", "ns~admin", "ns~operator"}},
+		{testRequest{method: "GET", path: "users/ns~operator/tags"}, []string{"admin", "ns~admin", "ns~operator"}},
+		{testRequest{method: "GET", path: "namespaces"}, []string{"admin"}},
+		{testRequest{method: "GET", path: "keys"}, []string{"admin", "ns~admin", "operator", "ns~operator"}},
+		{testRequest{method: "GET", path: "keys/ed"}, []string{"admin", "ns~admin", "operator", "ns~operator"}},
+		{testRequest{method: "GET", path: "keys/ed/public.pem"}, []string{"admin", "ns~admin", "operator", "ns~operator"}},
+		{testRequest{method: "POST", path: "keys/ed/sign", body: sign}, []string{"operator", "ns~operator"}},
+		{testRequest{method: "POST", path: "random", body: `{"length":8}`}, []string{"operator", "ns~operator"}},
+		{testRequest{method: "GET", path: "metrics"}, []string{"metrics"}},
 	} {
 		for _, user := range []string{"admin", "operator", "metrics", "backup", "ns~admin", "ns~operator"} {
 			c.a.user = user

@@ -27,16 +27,16 @@ func TestAReloadedDeviceIsTheSameDevice(t *testing.T) {
 	if _, err := os.Stat(file); !errors.Is(err, fs.ErrNotExist) {
 		t.Fatalf("a device nobody used wrote its state: %v", err)
 	}
-	ask{method: "POST", path: "provision", body: `{"unlockPassphrase":"unlock passphrase","adminPassphrase":"soft hsm passphrase","systemTime":"2026-01-02T03:04:05Z"}`}.want(t, first, 204, "-")
-	ask{method: "PUT", path: "users/operator", user: "admin", body: newOperator}.want(t, first, 201, "-")
+	testRequest{method: "POST", path: "provision", body: `{"unlockPassphrase":"unlock passphrase","adminPassphrase":"soft hsm passphrase","systemTime":"2026-01-02T03:04:05Z"}`}.want(t, first, 204, "-")
+	testRequest{method: "PUT", path: "users/operator", user: "admin", body: newOperator}.want(t, first, 201, "-")
 	for _, body := range []string{
 		`{"type":"Curve25519","mechanisms":["EdDSA_Signature"],"id":"ed"}`,
 		`{"type":"EC_P256","mechanisms":["ECDSA_Signature"],"id":"p256"}`,
 		`{"type":"Generic","mechanisms":["AES_Encryption_CBC"],"length":128,"id":"aes"}`,
 	} {
-		ask{method: "POST", path: "keys/generate", user: "admin", body: body}.want(t, first, 201, "")
+		testRequest{method: "POST", path: "keys/generate", user: "admin", body: body}.want(t, first, 201, "")
 	}
-	certificate := ask{path: "keys/ed/cert", user: "admin", header: map[string]string{"Content-Type": "application/octet-stream"}}
+	certificate := testRequest{path: "keys/ed/cert", user: "admin", header: map[string]string{"Content-Type": "application/octet-stream"}}
 	certificate.method = "PUT"
 	certificate.want(t, first, 201, "-") // an empty one, which is not none
 	identity, err := first.Certificate()
@@ -65,10 +65,10 @@ func TestAReloadedDeviceIsTheSameDevice(t *testing.T) {
 	certificate.path = "keys/p256/cert"
 	certificate.want(t, second, 404, "-")
 
-	ask{method: "POST", path: "lock", user: "admin"}.want(t, second, 204, "-")
+	testRequest{method: "POST", path: "lock", user: "admin"}.want(t, second, 204, "-")
 	third := load(t, file)
-	ask{method: "GET", path: "health/ready"}.want(t, third, 412, "-")
-	ask{method: "POST", path: "unlock", body: `{"passphrase":"unlock passphrase"}`}.want(t, third, 204, "-")
+	testRequest{method: "GET", path: "health/ready"}.want(t, third, 412, "-")
+	testRequest{method: "POST", path: "unlock", body: `{"passphrase":"unlock passphrase"}`}.want(t, third, 204, "-")
 }
 
 func TestADamagedStateFileIsRefused(t *testing.T) {
@@ -89,22 +89,22 @@ func TestADamagedStateFileIsRefused(t *testing.T) {
 
 func TestAStateThatCannotBeSavedIsAnswered503(t *testing.T) {
 	s := load(t, filepath.Join(t.TempDir(), "absent", "state"))
-	ask{method: "POST", path: "provision", body: `{"unlockPassphrase":"unlock passphrase","adminPassphrase":"soft hsm passphrase","systemTime":"2026-01-02T03:04:05Z"}`}.want(t, s, 503, "")
+	testRequest{method: "POST", path: "provision", body: `{"unlockPassphrase":"unlock passphrase","adminPassphrase":"soft hsm passphrase","systemTime":"2026-01-02T03:04:05Z"}`}.want(t, s, 503, "")
 }
 
 func TestADeviceComesBackLockedOnlyIfAttendedBootWasChosen(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "state")
 	s := load(t, file)
-	ask{method: "POST", path: "provision", body: `{"unlockPassphrase":"unlock passphrase","adminPassphrase":"soft hsm passphrase","systemTime":"2026-01-02T03:04:05Z"}`}.want(t, s, 204, "-")
-	if got := decode[map[string]string](t, s, ask{method: "GET", path: "config/unattended-boot", user: "admin"})["status"]; got != "on" {
+	testRequest{method: "POST", path: "provision", body: `{"unlockPassphrase":"unlock passphrase","adminPassphrase":"soft hsm passphrase","systemTime":"2026-01-02T03:04:05Z"}`}.want(t, s, 204, "-")
+	if got := decode[map[string]string](t, s, testRequest{method: "GET", path: "config/unattended-boot", user: "admin"})["status"]; got != "on" {
 		t.Errorf("unattended boot is %q, expected on", got)
 	}
 	for _, test := range []struct{ unattended, expected string }{{"", "Operational"}, {"on", "Operational"}, {"off", "Locked"}} {
 		if test.unattended != "" {
-			ask{method: "PUT", path: "config/unattended-boot", user: "admin", body: `{"status":"` + test.unattended + `"}`}.want(t, s, 204, "-")
+			testRequest{method: "PUT", path: "config/unattended-boot", user: "admin", body: `{"status":"` + test.unattended + `"}`}.want(t, s, 204, "-")
 		}
 		s = load(t, file)
-		if got := decode[map[string]string](t, s, ask{method: "GET", path: "health/state"})["state"]; got != test.expected {
+		if got := decode[map[string]string](t, s, testRequest{method: "GET", path: "health/state"})["state"]; got != test.expected {
 			t.Errorf("unattended boot %q: the state is %s, expected %s", test.unattended, got, test.expected)
 		}
 	}

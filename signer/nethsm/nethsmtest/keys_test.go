@@ -53,7 +53,7 @@ type description struct {
 
 func publicKey(t *testing.T, s *nethsmtest.Server, id string) any {
 	t.Helper()
-	response := ask{method: "GET", path: "keys/" + id + "/public.pem", user: "operator", header: map[string]string{"Accept": "application/x-pem-file"}}.want(t, s, 200, "")
+	response := testRequest{method: "GET", path: "keys/" + id + "/public.pem", user: "operator", header: map[string]string{"Accept": "application/x-pem-file"}}.want(t, s, 200, "")
 	text, err := io.ReadAll(response.Body)
 	if err != nil {
 		t.Fatal(err)
@@ -68,7 +68,7 @@ func publicKey(t *testing.T, s *nethsmtest.Server, id string) any {
 
 func TestKeysAreGenerated(t *testing.T) {
 	s := device(t)
-	generate := ask{method: "POST", path: "keys/generate", user: "admin", body: `{"type":"Curve25519","mechanisms":["EdDSA_Signature"],"id":"new","restrictions":{"tags":["x"]},"label":"l"}`}
+	generate := testRequest{method: "POST", path: "keys/generate", user: "admin", body: `{"type":"Curve25519","mechanisms":["EdDSA_Signature"],"id":"new","restrictions":{"tags":["x"]},"label":"l"}`}
 	created := generate.want(t, s, 201, "")
 	if got := created.Header.Get("Location"); got != "/api/v1/keys/new" {
 		t.Errorf("Location is %q", got)
@@ -84,7 +84,7 @@ func TestKeysAreGenerated(t *testing.T) {
 	}
 	want := description{Mechanisms: []string{"EdDSA_Signature"}, Type: "Curve25519", Public: map[string]string{"data": base64Of(public)}, Label: "l"}
 	want.Restrictions.Tags = []string{"x"}
-	if diff := cmp.Diff(want, decode[description](t, s, ask{method: "GET", path: "keys/new", user: "operator"})); diff != "" {
+	if diff := cmp.Diff(want, decode[description](t, s, testRequest{method: "GET", path: "keys/new", user: "operator"})); diff != "" {
 		t.Error(diff)
 	}
 
@@ -104,10 +104,10 @@ func TestKeysAreGenerated(t *testing.T) {
 		`{"type":"Generic","mechanisms":["AES_Encryption_CBC"],"length":256,"id":"aes"}`:                   201,
 		"{ type: \"Curve25519\", /* as some shell clients write */ mechanisms: [\"EdDSA_Signature\"] } //": 201,
 	} {
-		ask{method: "POST", path: "keys/generate", user: "admin", body: body}.want(t, s, status, "")
+		testRequest{method: "POST", path: "keys/generate", user: "admin", body: body}.want(t, s, status, "")
 	}
-	ask{method: "GET", path: "keys/aes/public.pem", user: "admin"}.want(t, s, 400, "Generic keys have no public key")
-	if got := decode[description](t, s, ask{method: "GET", path: "keys/aes", user: "admin"}); got.Public != nil {
+	testRequest{method: "GET", path: "keys/aes/public.pem", user: "admin"}.want(t, s, 400, "Generic keys have no public key")
+	if got := decode[description](t, s, testRequest{method: "GET", path: "keys/aes", user: "admin"}); got.Public != nil {
 		t.Errorf("a Generic key's public half is %v, want null", got.Public)
 	}
 }
@@ -116,12 +116,12 @@ func TestKeysAreListedByPrefixLabelAndETag(t *testing.T) {
 	s := device(t)
 	list := func(path string) (ids []string) {
 		t.Helper()
-		for _, item := range decode[[]map[string]string](t, s, ask{method: "GET", path: path, user: "operator"}) {
+		for _, item := range decode[[]map[string]string](t, s, testRequest{method: "GET", path: path, user: "operator"}) {
 			ids = append(ids, item["id"])
 		}
 		return ids
 	}
-	ask{method: "POST", path: "keys/generate", user: "admin", body: `{"type":"Curve25519","mechanisms":["EdDSA_Signature"],"id":"tall","label":"x"}`}.want(t, s, 201, "")
+	testRequest{method: "POST", path: "keys/generate", user: "admin", body: `{"type":"Curve25519","mechanisms":["EdDSA_Signature"],"id":"tall","label":"x"}`}.want(t, s, 201, "")
 	for path, want := range map[string][]string{
 		"keys":         {"ed", "foreign", "tagged", "tall"},
 		"keys/ta*":     {"tagged", "tall"},
@@ -133,20 +133,20 @@ func TestKeysAreListedByPrefixLabelAndETag(t *testing.T) {
 			t.Errorf("%s: %s", path, diff)
 		}
 	}
-	ask{method: "GET", path: "keys/*", user: "operator"}.want(t, s, 400, "")
+	testRequest{method: "GET", path: "keys/*", user: "operator"}.want(t, s, 400, "")
 
-	first := ask{method: "GET", path: "keys", user: "operator"}.want(t, s, 200, "")
-	again := ask{method: "GET", path: "keys", user: "operator", header: map[string]string{"If-None-Match": first.Header.Get("ETag")}}
+	first := testRequest{method: "GET", path: "keys", user: "operator"}.want(t, s, 200, "")
+	again := testRequest{method: "GET", path: "keys", user: "operator", header: map[string]string{"If-None-Match": first.Header.Get("ETag")}}
 	again.want(t, s, 304, "-")
-	ask{method: "DELETE", path: "keys/tall", user: "admin"}.want(t, s, 204, "-")
+	testRequest{method: "DELETE", path: "keys/tall", user: "admin"}.want(t, s, 204, "-")
 	again.want(t, s, 200, "")
-	ask{method: "DELETE", path: "keys/tall", user: "admin"}.want(t, s, 404, "-")
+	testRequest{method: "DELETE", path: "keys/tall", user: "admin"}.want(t, s, 404, "-")
 }
 
 func TestTheCertificateSlotHoldsOneCertificate(t *testing.T) {
 	s := device(t)
-	slot := func(method, user, body string) ask {
-		return ask{method: method, path: "keys/ed/cert", user: user, body: body, header: map[string]string{"Content-Type": "application/octet-stream"}}
+	slot := func(method, user, body string) testRequest {
+		return testRequest{method: method, path: "keys/ed/cert", user: user, body: body, header: map[string]string{"Content-Type": "application/octet-stream"}}
 	}
 	slot("GET", "operator", "").want(t, s, 404, "-")
 	slot("DELETE", "admin", "").want(t, s, 404, "-")
@@ -176,8 +176,8 @@ func TestKeysAreImportedAsJSON(t *testing.T) {
 	seed := bytes.Repeat([]byte{9}, ed25519.SeedSize)
 	rsaJSON := fmt.Sprintf(`{"type":"RSA","mechanisms":["RSA_Signature_PKCS1"],"private":{"primeP":%q,"primeQ":%q,"publicExponent":"AQAB"}}`,
 		base64Of(golden.Primes[0].Bytes()), base64Of(golden.Primes[1].Bytes()))
-	put := func(id, body string) ask {
-		return ask{method: "PUT", path: "keys/" + id, user: "admin", body: body}
+	put := func(id, body string) testRequest {
+		return testRequest{method: "PUT", path: "keys/" + id, user: "admin", body: body}
 	}
 	put("rsa", rsaJSON).want(t, s, 204, "-")
 	put("rsa", rsaJSON).want(t, s, 400, "Key with id rsa already exists")
@@ -187,13 +187,13 @@ func TestKeysAreImportedAsJSON(t *testing.T) {
 		!ed25519.NewKeyFromSeed(seed).Public().(ed25519.PublicKey).Equal(publicKey(t, s, "seed")) {
 		t.Error("an imported key has another public half")
 	}
-	got := decode[description](t, s, ask{method: "GET", path: "keys/rsa", user: "admin"}).Public
+	got := decode[description](t, s, testRequest{method: "GET", path: "keys/rsa", user: "admin"}).Public
 	if diff := cmp.Diff(map[string]string{"modulus": base64Of(golden.N.Bytes()), "publicExponent": "AQAB"}, got); diff != "" {
 		t.Error(diff)
 	}
 
-	ask{method: "POST", path: "keys", user: "admin", body: rsaJSON}.want(t, s, 201, "")
-	ask{method: "PUT", path: "keys/generate", user: "admin", body: rsaJSON}.want(t, s, 405, "-") // the id collides with the route
+	testRequest{method: "POST", path: "keys", user: "admin", body: rsaJSON}.want(t, s, 201, "")
+	testRequest{method: "PUT", path: "keys/generate", user: "admin", body: rsaJSON}.want(t, s, 405, "-") // the id collides with the route
 	notPrime := base64Of(new(big.Int).Add(golden.Primes[0], big.NewInt(2)).Bytes())
 	for name, body := range map[string]string{
 		"composite":    strings.Replace(rsaJSON, base64Of(golden.Primes[0].Bytes()), notPrime, 1),
@@ -233,7 +233,7 @@ func TestKeysAreImportedAsPEMBesideJSON(t *testing.T) {
 		if err := writer.Close(); err != nil {
 			t.Fatal(err)
 		}
-		ask{method: "PUT", path: "keys/" + id, user: "admin", body: body.String(), header: map[string]string{"Content-Type": writer.FormDataContentType()}}.want(t, s, status, "")
+		testRequest{method: "PUT", path: "keys/" + id, user: "admin", body: body.String(), header: map[string]string{"Content-Type": writer.FormDataContentType()}}.want(t, s, status, "")
 	}
 	arguments := [2]string{"arguments", `{"mechanisms":["RSA_Signature_PKCS1"],"restrictions":{"tags":["x"]}}`}
 	file := [2]string{"key_file", string(goldenPEM)}

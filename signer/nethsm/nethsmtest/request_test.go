@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
 )
 
-// ask is one request to a soft HSM and what must come back.
-type ask struct {
+// testRequest is one request to a soft HSM and what must come back.
+type testRequest struct {
 	method, path string
 	user         string // "" sends no credentials
 	passphrase   string // "" is the default one
@@ -25,8 +25,8 @@ type ask struct {
 	length       int64             // Content-Length to claim, if not 0
 }
 
-// to sends the request below /api/v1, or to an absolute path.
-func (a ask) to(s *nethsmtest.Server) *http.Response {
+// sendTo sends the request below /api/v1, or to an absolute path.
+func (a testRequest) sendTo(s *nethsmtest.Server) *http.Response {
 	path := a.path
 	if !strings.HasPrefix(path, "/") {
 		path = "/api/v1/" + path
@@ -59,9 +59,9 @@ func (a ask) to(s *nethsmtest.Server) *http.Response {
 
 // want sends the request and checks status and, if says is not "", that the error body has exactly this message; "-"
 // stands for an empty body.
-func (a ask) want(t testing.TB, s *nethsmtest.Server, status int, says string) *http.Response {
+func (a testRequest) want(t testing.TB, s *nethsmtest.Server, status int, message string) *http.Response {
 	t.Helper()
-	response := a.to(s)
+	response := a.sendTo(s)
 	body, err := io.ReadAll(response.Body)
 	if err != nil {
 		t.Fatal(err)
@@ -70,7 +70,7 @@ func (a ask) want(t testing.TB, s *nethsmtest.Server, status int, says string) *
 	if response.StatusCode != status {
 		t.Fatalf("%s %s as %q: got status %d %s, want %d", a.method, a.path, a.user, response.StatusCode, body, status)
 	}
-	switch says {
+	switch message {
 	case "":
 	case "-":
 		if len(body) != 0 {
@@ -80,15 +80,15 @@ func (a ask) want(t testing.TB, s *nethsmtest.Server, status int, says string) *
 		var refusal struct {
 			Message string `json:"message"`
 		}
-		if err := json.Unmarshal(body, &refusal, json.RejectUnknownMembers(true)); err != nil || refusal.Message != says {
-			t.Errorf("%s %s as %q: got body %s, want message %q", a.method, a.path, a.user, body, says)
+		if err := json.Unmarshal(body, &refusal, json.RejectUnknownMembers(true)); err != nil || refusal.Message != message {
+			t.Errorf("%s %s as %q: got body %s, want message %q", a.method, a.path, a.user, body, message)
 		}
 	}
 	return response
 }
 
 // decode sends the request, wants 200, and parses the answer.
-func decode[T any](t *testing.T, s *nethsmtest.Server, a ask) T {
+func decode[T any](t *testing.T, s *nethsmtest.Server, a testRequest) T {
 	t.Helper()
 	var value T
 	response := a.want(t, s, http.StatusOK, "")

@@ -44,7 +44,7 @@ func TestTheTLSCertificateIsTheDevices(t *testing.T) {
 
 func TestTheDateHeaderIsTheDevicesClock(t *testing.T) {
 	s := nethsmtest.New(nethsmtest.WithClock(newClock().now))
-	response := ask{method: "GET", path: "info"}.want(t, s, 200, "")
+	response := testRequest{method: "GET", path: "info"}.want(t, s, 200, "")
 	if got := response.Header.Get("Date"); got != "Fri, 02 Jan 2026 03:04:05 GMT" {
 		t.Errorf("Date is %q", got)
 	}
@@ -74,7 +74,7 @@ func TestFaultsReplaceOrSpoilTheAnswer(t *testing.T) {
 			}
 		}()
 		fault = &f
-		signing("ed", "EdDSA", "eA==").to(s)
+		signing("ed", "EdDSA", "eA==").sendTo(s)
 	}
 	dropped(nethsmtest.Fault{Drop: true})
 	if got := s.Signatures()["ed"]; got != before {
@@ -120,9 +120,9 @@ func TestADelayedAnswerEndsWithTheClient(t *testing.T) {
 func TestMetricsAreTextsByName(t *testing.T) {
 	clock := newClock()
 	s := device(t, nethsmtest.WithClock(clock.now))
-	ask{method: "POST", path: "keys/ed/sign", user: "operator", body: `{"mode":"EdDSA","message":"eA=="}`}.want(t, s, 200, "")
+	testRequest{method: "POST", path: "keys/ed/sign", user: "operator", body: `{"mode":"EdDSA","message":"eA=="}`}.want(t, s, 200, "")
 	clock.at = clock.at.Add(90 * time.Second)
-	got := decode[map[string]string](t, s, ask{method: "GET", path: "metrics", user: "metrics"})
+	got := decode[map[string]string](t, s, testRequest{method: "GET", path: "metrics", user: "metrics"})
 	for name, want := range map[string]string{"sign": "1", "uptime": "90", "generate": "0", "http response 200": "1", "http response total": "1"} {
 		if got[name] != want {
 			t.Errorf("%s is %q, want %q", name, got[name], want)

@@ -51,8 +51,8 @@ func signingDevice(t *testing.T) *nethsmtest.Server {
 	return s
 }
 
-func signing(id, mode, message string) ask {
-	return ask{method: "POST", path: "keys/" + id + "/sign", user: "operator", body: fmt.Sprintf(`{"mode":%q,"message":%q}`, mode, message)}
+func signing(id, mode, message string) testRequest {
+	return testRequest{method: "POST", path: "keys/" + id + "/sign", user: "operator", body: fmt.Sprintf(`{"mode":%q,"message":%q}`, mode, message)}
 }
 
 func sign(t *testing.T, s *nethsmtest.Server, id, mode string, message []byte) []byte {
@@ -107,7 +107,7 @@ func TestSigningRefusesWhatTheDeviceRefuses(t *testing.T) {
 	signing("ed", "EdDSA", "eA").want(t, s, 400, "Invalid base64 encoded message.")
 	signing("ed", "EdDSA", "eA=\r=").want(t, s, 400, "Invalid base64 encoded message.")
 	signing("rsa", "PKCS1", base64Of(make([]byte, 256-11+1))).want(t, s, 400, "")
-	generate := ask{method: "POST", path: "keys/generate", user: "admin", body: `{"type":"Generic","mechanisms":["AES_Decryption_CBC"],"length":128,"id":"aes"}`}
+	generate := testRequest{method: "POST", path: "keys/generate", user: "admin", body: `{"type":"Generic","mechanisms":["AES_Decryption_CBC"],"length":128,"id":"aes"}`}
 	generate.want(t, s, 201, "")
 	signing("aes", "PKCS1", "eA==").want(t, s, 400, mechanism)
 	if diff := cmp.Diff(map[string]uint64{"rsa": 0, "decrypt": 0, "ed": 0, "p256": 0, "p384": 0, "p521": 0, "aes": 0}, s.Signatures()); diff != "" {
@@ -125,7 +125,7 @@ func TestSigningTakesTheDevicesLooseEncodings(t *testing.T) {
 		"comments":            "{/* : */\"mode\"// \"\n:\"EdDSA\",message/**/:\"eA==\"}",
 		"comments in strings": `{"message":"eA==","mode":"EdDSA"}//`,
 	} {
-		got := decode[map[string]string](t, s, ask{method: "POST", path: "keys/ed/sign", user: "operator", body: body})
+		got := decode[map[string]string](t, s, testRequest{method: "POST", path: "keys/ed/sign", user: "operator", body: body})
 		if got["signature"] != base64Of(want) {
 			t.Errorf("%s: another signature", name)
 		}
@@ -139,7 +139,7 @@ func TestSigningTakesTheDevicesLooseEncodings(t *testing.T) {
 		"empty":         ``,
 	} {
 		t.Run(name, func(t *testing.T) {
-			ask{method: "POST", path: "keys/ed/sign", user: "operator", body: body}.want(t, s, 400, "")
+			testRequest{method: "POST", path: "keys/ed/sign", user: "operator", body: body}.want(t, s, 400, "")
 		})
 	}
 }
@@ -149,7 +149,7 @@ func TestOperationsCountSignatures(t *testing.T) {
 	for range 3 {
 		sign(t, s, "ed", "EdDSA", []byte("x"))
 	}
-	if got := decode[description](t, s, ask{method: "GET", path: "keys/ed", user: "operator"}).Operations; got != 3 {
+	if got := decode[description](t, s, testRequest{method: "GET", path: "keys/ed", user: "operator"}).Operations; got != 3 {
 		t.Errorf("operations are %d, want 3", got)
 	}
 	if got := s.Signatures()["ed"]; got != 3 {
@@ -165,7 +165,7 @@ func TestAnEdDSAMessageMayBeLargerThanOtherBodies(t *testing.T) {
 func TestRandomGivesTheBytesAskedFor(t *testing.T) {
 	s := signingDevice(t)
 	for length, status := range map[int]int{0: 400, 1: 200, 1024: 200, 1025: 400, -1: 400} {
-		a := ask{method: "POST", path: "random", user: "operator", body: fmt.Sprintf(`{"length":%d}`, length)}
+		a := testRequest{method: "POST", path: "random", user: "operator", body: fmt.Sprintf(`{"length":%d}`, length)}
 		response := a.want(t, s, status, "")
 		if status != 200 {
 			continue
