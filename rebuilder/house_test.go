@@ -30,15 +30,15 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// longTimeout is for timeouts that no test reaches.
+// longTimeout is for timeouts that no test should reach.
 const longTimeout = testkit.Patience
 
-// unimplemented is nil. It stands for the requests that no agent sends, and has a type of its own
-// because a World has a Coordinator too.
+// unimplemented is embedded as a nil value to supply the coordinator methods that no agent
+// calls. It is a separate type because the embedded World has a Coordinator field too.
 type unimplemented interface{ bus.Coordinator }
 
-// fixture is a real bus under a policy with real keys, and a coordinator on it
-// that keeps what it is sent and answers as the test says.
+// fixture is a real bus under a policy with real keys, and a fake coordinator on it that
+// records what it receives and responds as the test configures.
 type fixture struct {
 	*evidencetest.World
 	unimplemented
@@ -50,22 +50,22 @@ type fixture struct {
 	messages        []bus.Message
 	verified        []attest.Rebuild // the statements of the first messages
 	receiptRequests []attest.Digest
-	receipts        map[attest.Digest]*attest.Envelope   // receipts to give when asked
-	defaultReceipt  func(attest.Digest) *attest.Envelope // for those not in answers
+	receipts        map[attest.Digest]*attest.Envelope   // receipts to return on request, by statement
+	defaultReceipt  func(attest.Digest) *attest.Envelope // for statements that are not in receipts
 	policies        []*attest.Envelope
-	policyRequests  int // questions for policies
-	policyFailures  int // how many of the next ones get no policy
-	serial          int // for versions
+	policyRequests  int // number of policy requests
+	policyFailures  int // number of upcoming policy requests that fail
+	serial          int // makes each task's version unique
 
-	deposits map[attest.Digest][]byte // the first one for each release
+	deposits map[attest.Digest][]byte // the first deposit for each release
 
-	complaints   []bus.ComplainRequest // taken
-	complaintErr *bus.Error            // the answer to complaints, if not nil
+	complaints   []bus.ComplainRequest // accepted complaints
+	complaintErr *bus.Error            // if not nil, the response to complaints
 
 	note      []byte              // the published checkpoint of World.Log
 	edge      []tlog.Hash         // of the tree before its last entry, from right to left
-	tamperLog func(*bus.LogReply) // changes what those hear who read the log
-	reads     []bus.LogRequest    // that were answered with entries
+	tamperLog func(*bus.LogReply) // if not nil, modifies replies that contain log entries
+	reads     []bus.LogRequest    // requests that were answered with entries
 	grown     chan struct{}       // closed when the log has grown
 
 	curious curious
@@ -73,7 +73,7 @@ type fixture struct {
 
 var (
 	_ bus.Coordinator = (*fixture)(nil)
-	// The first rebuilder's name, which agents have if a test says nothing else.
+	// name is the first rebuilder's name, which agents have by default.
 	name = "rebuilder-1"
 )
 
@@ -111,8 +111,8 @@ func newFixture(t *testing.T, change func(*policy.Policy)) *fixture {
 	return h
 }
 
-// awaitAPI returns when the house answers. An agent that asked earlier would ask again only
-// when its patience ends.
+// awaitAPI waits until the fake coordinator responds. An agent that sent a request earlier
+// would retry only after its timeout.
 func (h *fixture) awaitAPI(t *testing.T) {
 	t.Helper()
 	h.AwaitCoordinator(t, bus.Identity{Role: bus.RoleRebuilder, Name: name})
@@ -121,7 +121,7 @@ func (h *fixture) awaitAPI(t *testing.T) {
 	h.policyRequests = 0
 }
 
-// collect is the coordinator's side of votes.
+// collect records the votes that the coordinator receives.
 func (h *fixture) collect(_ context.Context, batch []bus.Message) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -129,7 +129,7 @@ func (h *fixture) collect(_ context.Context, batch []bus.Message) error {
 	return nil
 }
 
-// testTask is one task with its digests.
+// testTask is a signed task with its release id and its parsed statements.
 type testTask struct {
 	bus.Task
 
@@ -138,8 +138,8 @@ type testTask struct {
 	opening attest.Opening
 }
 
-// newTask makes a task for a recipe of back-end quick, signed as it should be
-// unless a change says otherwise. It is not sent.
+// newTask returns a task for the back-end "quick", correctly signed unless changes alter
+// it. It does not publish the task.
 func (h *fixture) newTask(t *testing.T, changes ...func(*testTask)) *testTask {
 	t.Helper()
 	h.mu.Lock()
@@ -184,7 +184,7 @@ func (h *fixture) send(t *testing.T, orders ...*testTask) {
 	}
 }
 
-// sendNew makes a task and publishes it.
+// sendNew creates a task and publishes it.
 func (h *fixture) sendNew(t *testing.T, changes ...func(*testTask)) *testTask {
 	t.Helper()
 	o := h.newTask(t, changes...)
@@ -214,8 +214,8 @@ func encoded(t *testing.T, v bus.Vote) bus.EncodedVote {
 	return e
 }
 
-// statements returns the verified statements on a release, one for each time
-// that it was sent.
+// statements verifies the statements received so far, and returns those about release, once
+// for each time that they were sent.
 func (h *fixture) statements(t *testing.T, release attest.Digest) []attest.Rebuild {
 	t.Helper()
 	h.mu.Lock()
@@ -247,7 +247,7 @@ func (h *fixture) statement(t *testing.T, o *testTask) attest.Rebuild {
 	return h.statements(t, o.release)[0]
 }
 
-// outcomes returns the statements on a release with an outcome.
+// outcomes returns the statements about o's release whose outcome is want.
 func (h *fixture) outcomes(t *testing.T, o *testTask, want attest.Outcome) []attest.Rebuild {
 	t.Helper()
 	return slices.DeleteFunc(h.statements(t, o.release), func(r attest.Rebuild) bool { return r.Outcome != want })
@@ -267,7 +267,7 @@ func (h *fixture) wantOutcome(t *testing.T, o *testTask, want attest.Outcome) {
 	}
 }
 
-// digest is how the coordinator names a rebuilder's statement.
+// digest returns the digest by which the coordinator identifies the statement r.
 func digest(t *testing.T, r attest.Rebuild) attest.Digest {
 	t.Helper()
 	payload, err := r.Encode()
@@ -291,7 +291,7 @@ func (h *fixture) publishReceipt(t *testing.T, e *attest.Envelope) {
 	}
 }
 
-// Withdraw hides the World's method of this name.
+// Withdraw resolves the ambiguity with the embedded World's method of the same name.
 func (h *fixture) Withdraw(ctx context.Context, q bus.WithdrawRequest) bus.WithdrawReply {
 	return h.unimplemented.Withdraw(ctx, q)
 }
@@ -305,12 +305,13 @@ func (h *fixture) Deposit(_ context.Context, _ string, d bus.Deposit) (bus.Depos
 	return bus.Deposited{Sealed: h.deposits[d.Release]}, nil
 }
 
-// Status knows no release. A test that needs states uses [party.withStates].
+// Status reports that the release is unknown. A test that needs states uses
+// [testAgent.withStates].
 func (*fixture) Status(context.Context, bus.StatusRequest) bus.StatusReply {
 	return bus.StatusReply{Error: bus.Errorf(bus.KindNotFound, "no such release")}
 }
 
-// RequestedReleases waits in vain, because no publisher asks for outputs.
+// RequestedReleases blocks until ctx ends, because no publisher requests outputs.
 func (*fixture) RequestedReleases(ctx context.Context, _ int) ([]attest.Digest, *bus.Error) {
 	<-ctx.Done()
 	return nil, nil

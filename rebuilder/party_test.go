@@ -24,13 +24,13 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// quickBackend is a back-end that builds one small file, at once or when a test lets it.
-// No two builds give the same, so that a second vote would be for another set.
+// quickBackend is a back-end that builds one small file, at once or when a test allows it.
+// Its output is random, so that a second build would give a vote for a different set.
 type quickBackend struct {
 	mu     sync.Mutex
 	builds map[string]int // by version
 	during func(ctx context.Context, job backend.Job, site *backend.Site) error
-	// toolchain is what it says of itself.
+	// toolchain is the result of Toolchain.
 	toolchain map[string]string
 }
 
@@ -68,8 +68,8 @@ func (q *quickBackend) count(o *testTask) int {
 	return q.builds[o.request.Version]
 }
 
-// gate makes a back-end's builds wait: each sends its version, and goes on when
-// something is received or the build is cut off.
+// gate makes builds block. Each build sends its version on begun, and continues when it
+// receives from open or is canceled.
 func (q *quickBackend) gate() (begun chan string, open chan struct{}) {
 	begun, open = make(chan string, 100), make(chan struct{})
 	q.during = func(ctx context.Context, job backend.Job, _ *backend.Site) error {
@@ -84,12 +84,13 @@ func (q *quickBackend) gate() (begun chan string, open chan struct{}) {
 	return begun, open
 }
 
-// faultyBus is a bus with faults: nil hooks are none.
+// faultyBus wraps a bus with hooks that observe tasks and intercept votes. Nil hooks are
+// skipped.
 type faultyBus struct {
 	rebuilder.Bus
 
 	delivered func(bus.TaskMessage) // before the agent sees the task
-	handled   func(bus.TaskMessage) // after it has ended it
+	handled   func(bus.TaskMessage) // after the agent has handled it
 	publish   func(v bus.EncodedVote, send func() error) error
 }
 
@@ -117,7 +118,7 @@ func (l *faultyBus) PublishVote(ctx context.Context, name string, votes ...bus.E
 	return nil
 }
 
-// testAgent is one agent with everything of its own.
+// testAgent is an agent with its own back-end, bus connection, spool and log.
 type testAgent struct {
 	rebuilder.Config
 
@@ -126,11 +127,11 @@ type testAgent struct {
 	faults *faultyBus
 	spool  string
 	log    *logBuffer
-	stop   func() // ends the agent as an operator does, and waits
+	stop   func() // shuts the agent down gracefully, and waits
 	ended  chan error
 }
 
-// logBuffer is a log that can be read while it is written.
+// logBuffer is a buffer for log output that is safe for concurrent use.
 type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -142,6 +143,7 @@ func (j *logBuffer) Write(p []byte) (int, error) {
 	return j.text.Write(p)
 }
 
+// has reports whether one line of the log contains all words.
 func (j *logBuffer) has(words ...string) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -163,13 +165,14 @@ func (j *logBuffer) String() string {
 	return j.text.String()
 }
 
-// newAgent prepares an agent; start runs it.
+// newAgent returns an agent with an empty spool. Call start to run it.
 func (h *fixture) newAgent(t *testing.T) *testAgent {
 	t.Helper()
 	return h.newAgentWithSpool(t, filepath.Join(t.TempDir(), "spool"))
 }
 
-// newAgentWithSpool prepares an agent with a spool that an earlier one may have left.
+// newAgentWithSpool is like newAgent, but uses the given spool, which an earlier agent may
+// have left.
 func (h *fixture) newAgentWithSpool(t *testing.T, spool string) *testAgent {
 	t.Helper()
 	trust, err := policy.Pin(h.Envelope)
@@ -221,7 +224,8 @@ func (p *testAgent) start(t *testing.T) *testAgent {
 	return p
 }
 
-// noSandbox is for the back-end quick, which starts no program. So its tests run on any machine.
+// noSandbox returns a sandbox without isolation. It suffices for quickBackend, which starts
+// no program, and lets the tests run on any machine.
 func noSandbox(t *testing.T) *sandbox.Sandbox {
 	t.Helper()
 	return sandboxtest.Open(t, sandbox.Config{WorkDir: t.TempDir(), Level: attest.IsolationNone, Insecure: true})

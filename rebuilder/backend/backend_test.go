@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(sandboxtest.Run(m)) }
 
-// fixture is an agent that builds one job at a time.
+// fixture runs build jobs in a sandbox, one at a time, as an agent does.
 type fixture struct {
 	t    *testing.T
 	box  *sandbox.Sandbox
@@ -53,7 +53,8 @@ func (s *fixture) run(b backend.Backend, job backend.Job) backend.Report {
 	return backend.Run(s.t.Context(), b, job, slot, backend.Options{Log: &s.log, Keep: s.keep, Timeout: s.timeout, NoVote: !s.votes})
 }
 
-// built is run for a job that must succeed.
+// built is like run for a job that must succeed. It also checks the hash states and the
+// kept copies of the artifacts.
 func (s *fixture) built(b backend.Backend, job backend.Job) backend.Report {
 	s.t.Helper()
 	report := s.run(b, job)
@@ -75,7 +76,8 @@ func (s *fixture) built(b backend.Backend, job backend.Job) backend.Report {
 	return report
 }
 
-// wantOutcome checks how a run ended and that its error says why.
+// wantOutcome checks that r has the given outcome, an error that contains why, and no
+// artifacts.
 func wantOutcome(t *testing.T, r backend.Report, outcome attest.Outcome, why string) {
 	t.Helper()
 	if r.Outcome != outcome || r.Err == nil || !strings.Contains(r.Err.Error(), why) {
@@ -86,7 +88,7 @@ func wantOutcome(t *testing.T, r backend.Report, outcome attest.Outcome, why str
 	}
 }
 
-// wantCause checks what the statement will say of the reason, and to the operator.
+// wantCause checks the cause and the remedy that the statement for r will report.
 func wantCause(t *testing.T, r backend.Report, cause attest.Cause, remedy string) {
 	t.Helper()
 	if got := r.Environment[attest.EnvironmentCause]; got != string(cause) {
@@ -97,7 +99,8 @@ func wantCause(t *testing.T, r backend.Report, cause attest.Cause, remedy string
 	}
 }
 
-// wantContradiction checks that an error says what was requested, and that something else was found.
+// wantContradiction checks that err is a build failure that reports requested and a
+// different value that was found.
 func wantContradiction(t *testing.T, err error, requested string) {
 	t.Helper()
 	var f *backend.Failure

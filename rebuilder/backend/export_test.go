@@ -1,4 +1,5 @@
 package backend
 
-// DebianRemedy returns what the operator is told about a build log with unmet dependencies.
+// DebianRemedy returns the advice for the operator about a build log with unmet
+// dependencies.
 func DebianRemedy(log string) string { return (&tailBuffer{kept: []byte(log)}).remedy() }

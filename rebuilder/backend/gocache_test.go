@@ -15,8 +15,9 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// warmCache returns a compile cache for the site's builds that holds Go's runtime for some targets, such as linux/amd64.
-// Compiling it takes nine seconds for each, and is nearly all that a small program's build does.
+// warmCache returns a build cache for the fixture's builds that is prefilled with Go's
+// runtime for targets, such as linux/amd64. Compiling the runtime takes nine seconds for
+// each target, which is nearly all of a small program's build time.
 func (s *fixture) warmCache(targets ...string) string {
 	s.t.Helper()
 	var files []string
@@ -39,8 +40,9 @@ func (s *fixture) warmCache(targets ...string) string {
 	return cache
 }
 
-// compiledRuntime returns the files in which the build cache of the tests' own go command holds the runtime. For each package
-// they are the result, and an entry that is named after the action. A build ID begins as that name does.
+// compiledRuntime returns the files of the host's Go build cache that hold the compiled
+// runtime for target. Each package has two: the compiled output, and an index entry that is
+// named after the action ID, whose prefix is the first part of the build ID.
 func compiledRuntime(t *testing.T, target string) []string {
 	t.Helper()
 	goos, goarch, _ := strings.Cut(target, "/")

@@ -40,11 +40,12 @@ type testArchive struct {
 	data    []byte        // the list, encoded
 	indexes map[attest.Digest][]byte
 	date    time.Time    // of its index
-	served  atomic.Int64 // packages
+	served  atomic.Int64 // number of requests served
 }
 
 func TestMain(m *testing.M) {
-	// As in reprosign-rebuilder@.service. Builds run as others, and must be able to read what they need.
+	// The umask of reprosign-rebuilder@.service. Builds run as other users, and must still
+	// be able to read their inputs.
 	syscall.Umask(0o077)
 	code := sandboxtest.Run(m)
 	if basic, err := baseSystem(); err == nil {
@@ -53,7 +54,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// baseSystem is a package with what dpkg needs, taken from this machine. It is made once.
+// baseSystem builds the package "base" from this machine's copies of the files that dpkg
+// needs, and returns its directory. It builds it only once.
 var baseSystem = sync.OnceValues(func() (string, error) {
 	dir, err := os.MkdirTemp("", "reprosign-system-")
 	if err != nil {
@@ -100,13 +102,14 @@ func controlOf(name, version, fields string) string {
 	return "Package: " + name + "\nVersion: " + version + "\nArchitecture: all\nMaintainer: Test <test@example.org>\nDescription: test\n" + fields
 }
 
-// packDeb makes a package of the directory NAME in dir.
+// packDeb builds a package from the subdirectory name of dir. fields is appended to its
+// control file.
 func packDeb(dir, name, version, fields string) error {
 	control := filepath.Join(dir, name, "DEBIAN", "control")
 	if err := errors.Join(os.MkdirAll(filepath.Dir(control), 0o755), os.WriteFile(control, []byte(controlOf(name, version, fields)), 0o644)); err != nil {
 		return err
 	}
-	const pack = `chmod -R go=u-w "$1" && dpkg-deb --root-owner-group -Znone --build "$1" "$2"` // whatever the umask
+	const pack = `chmod -R go=u-w "$1" && dpkg-deb --root-owner-group -Znone --build "$1" "$2"` // regardless of the umask
 	out, err := exec.Command("/bin/sh", "-c", pack, "sh", filepath.Join(dir, name), filepath.Join(dir, name+"_"+version+"_all.deb")).CombinedOutput()
 	if err != nil {
 		return errors.Join(err, errors.New(string(out)))
@@ -114,10 +117,12 @@ func packDeb(dir, name, version, fields string) error {
 	return nil
 }
 
-// content is what is in a package, by path; those below DEBIAN are scripts.
+// content maps the paths in a package to their content. Paths below DEBIAN are maintainer
+// scripts, and the key "control" holds additional control fields.
 type content map[string]string
 
-// newTestArchive serves the basic system and more packages.
+// newTestArchive serves a signed archive with the base system, packages, and the existing
+// package files in packed.
 func newTestArchive(t *testing.T, packages map[string]content, packed ...string) *testArchive {
 	t.Helper()
 	basic, err := baseSystem()
@@ -177,7 +182,7 @@ func (a *testArchive) index(data []byte) buildenv.File {
 	return f
 }
 
-// read puts all packages into the list.
+// read adds all packages of the archive to a.list.
 func (a *testArchive) read(t *testing.T, release []byte) {
 	t.Helper()
 	const name = "main/binary-all/Packages"
@@ -209,7 +214,7 @@ func (a *testArchive) wanted() roots.Wanted {
 	return roots.Wanted{List: a.data, Archives: []policy.Archive{a.rules}}
 }
 
-// open is how stores get the indexes.
+// open opens an index by its digest, for [roots.Config].
 func (a *testArchive) open(_ context.Context, f buildenv.File) (io.ReadCloser, error) {
 	data, ok := a.indexes[f.SHA256]
 	if !ok {

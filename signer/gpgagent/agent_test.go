@@ -19,14 +19,15 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// agent is a real gpg-agent with a directory of its own. Its scdaemon is [runCard], and its pinentry
-// the script pinentry.
+// agent is a real gpg-agent with its own home directory. It uses [runCard] as its scdaemon,
+// and the script [pinentry] as its pinentry.
 type agent struct {
 	t            *testing.T
 	home, socket string
 }
 
-// pinentry types what the file "typed" contains, and cancels if there is none. It notes each question.
+// pinentry is a script that enters the content of the file "typed" as the PIN, and cancels
+// if that file is missing. It appends a line to the file "asked" for each prompt.
 const pinentry = `#!/bin/sh
 cd "$(dirname "$0")"
 echo OK
@@ -58,7 +59,8 @@ func startAgent(t *testing.T, options ...string) *agent {
 
 func (a *agent) start() { a.run("gpg-connect-agent", "/bye") }
 
-// stop returns when the agent has removed its socket, which gpgconf does not wait for.
+// stop stops the agent and waits until it has removed its socket, which gpgconf does not
+// wait for.
 func (a *agent) stop() {
 	a.run("gpgconf", "--kill", "gpg-agent")
 	pauses := retry.Pauses{First: time.Millisecond, Longest: 100 * time.Millisecond}
@@ -91,7 +93,8 @@ func (a *agent) run(program string, args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// config returns a signer's configuration with a PIN, which may be empty. All signers have the same state.
+// config returns a signer's configuration with pin, which may be empty. All these
+// configurations share the same state.
 func (a *agent) config(pin string) gpgagent.Config {
 	return gpgagent.Config{Socket: a.socket, State: a.path("state"), PIN: func() ([]byte, error) { return []byte(pin), nil }}
 }

@@ -45,7 +45,7 @@ type card struct {
 	Verified bool
 	ForceSig bool   // each signature needs the PIN
 	Fault    string // after the PIN: a line ERR, "pull", "hang" or "garble"
-	PINs     int    // how many it has received
+	PINs     int    // number of PINs received
 	Count    int    // of signatures; negative if it cannot be read
 	Slot     int    // of the key, if it is not 1
 }
@@ -63,7 +63,8 @@ func (c *card) write(home string) {
 	_ = os.Rename(file+".new", file) // other connections read it meanwhile
 }
 
-// insertCard gives the agent the note that gpg --card-status would leave, and returns the keygrip.
+// insertCard inserts c, stores the shadowed key stub that gpg --card-status would create,
+// and returns the keygrip.
 func (a *agent) insertCard(c card) string {
 	public, _ := cardKey.Public().(ed25519.PublicKey)
 	id := gpgagent.Keygrip(public)
@@ -83,7 +84,7 @@ func unhex(text string) []byte {
 	return data
 }
 
-// runCard is an scdaemon. It ends with the agent, which has its standard input.
+// runCard runs a fake scdaemon. It returns when the agent closes its standard input.
 func runCard(home string) {
 	s := &scdaemon{home: home, socket: filepath.Join(home, fmt.Sprint("S.card", os.Getpid()))}
 	l, err := new(net.ListenConfig).Listen(context.Background(), "unix", s.socket)

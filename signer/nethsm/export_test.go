@@ -2,13 +2,14 @@ package nethsm
 
 import "net/http"
 
-// SetTransport lets tests answer without a network, under a fake clock.
+// SetTransport replaces the HTTP transport, so that tests can run without a network and
+// under a fake clock.
 func (d *Device) SetTransport(transport http.RoundTripper) { d.client.http.Transport = transport }
 
-// SetTransport is the same for the administration.
+// SetTransport is like [Device.SetTransport].
 func (a *Admin) SetTransport(transport http.RoundTripper) { a.client.http.Transport = transport }
 
-// FirstPause, MaxAttempts and Breather are what the tests of time compare with.
+// These constants expose the retry parameters to the tests of timing.
 const (
 	FirstPause  = firstPause
 	MaxAttempts = maxAttempts

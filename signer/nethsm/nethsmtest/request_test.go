@@ -14,18 +14,18 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
 )
 
-// testRequest is one request to a soft HSM and what must come back.
+// testRequest describes a request to a soft HSM.
 type testRequest struct {
 	method, path string
 	user         string // "" sends no credentials
-	passphrase   string // "" is the default one
+	passphrase   string // "" selects the default passphrase
 	body         string
 	header       map[string]string // Content-Type is application/json unless set here
 	address      string            // of the client
 	length       int64             // Content-Length to claim, if not 0
 }
 
-// sendTo sends the request below /api/v1, or to an absolute path.
+// sendTo sends the request to s. A relative path is resolved against /api/v1/.
 func (a testRequest) sendTo(s *nethsmtest.Server) *http.Response {
 	path := a.path
 	if !strings.HasPrefix(path, "/") {
@@ -57,8 +57,8 @@ func (a testRequest) sendTo(s *nethsmtest.Server) *http.Response {
 	return recorder.Result()
 }
 
-// want sends the request and checks status and, if says is not "", that the error body has exactly this message; "-"
-// stands for an empty body.
+// want sends the request and checks its status. Unless message is empty, the error body
+// must contain exactly that message; "-" stands for an empty body.
 func (a testRequest) want(t testing.TB, s *nethsmtest.Server, status int, message string) *http.Response {
 	t.Helper()
 	response := a.sendTo(s)
@@ -87,7 +87,7 @@ func (a testRequest) want(t testing.TB, s *nethsmtest.Server, status int, messag
 	return response
 }
 
-// decode sends the request, wants 200, and parses the answer.
+// decode sends the request, requires status 200, and decodes the JSON response.
 func decode[T any](t *testing.T, s *nethsmtest.Server, a testRequest) T {
 	t.Helper()
 	var value T
@@ -98,7 +98,8 @@ func decode[T any](t *testing.T, s *nethsmtest.Server, a testRequest) T {
 	return value
 }
 
-// device is a provisioned device with a user of each role, and the same in namespace "ns".
+// device returns a provisioned device with a user of each role and some keys. The namespace
+// "ns" has its own administrator, operator and keys.
 func device(t testing.TB, options ...nethsmtest.Option) *nethsmtest.Server {
 	t.Helper()
 	s, err := nethsmtest.Provisioned(nethsmtest.Setup{
@@ -124,7 +125,7 @@ func device(t testing.TB, options ...nethsmtest.Option) *nethsmtest.Server {
 	return s
 }
 
-// clock is a time that stands still until it is moved.
+// clock is a fake clock that advances only when a test sets it.
 type clock struct{ at time.Time }
 
 func (c *clock) now() time.Time { return c.at }
