@@ -28,7 +28,7 @@ func awaitOutput(t *testing.T, m *harness.Machine, script, text string) {
 	testkit.Await(t, text, func() error {
 		out, _ := m.Command(script).CombinedOutput() // Only the text counts.
 		if !strings.Contains(string(out), text) {
-			return fmt.Errorf("%s\n%s", out, m.Guide.Said())
+			return fmt.Errorf("%s\n%s", out, m.Guide.LogTails())
 		}
 		return nil
 	})

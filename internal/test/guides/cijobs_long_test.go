@@ -541,7 +541,7 @@ git -C hello rev-parse HEAD`, "VERSION", version)))
 		t.Helper()
 		printed, err := c.release(t, job, rebuilder)
 		if err != nil {
-			t.Fatalf("%s: %v\n%s\n%s", service, err, printed, c.Guide.Said())
+			t.Fatalf("%s: %v\n%s\n%s", service, err, printed, c.Guide.LogTails())
 		}
 		logs += printed
 		harness.Expect(t, printed, "(hello "+version+" "+runtime.GOARCH+"): built in this run")

@@ -122,7 +122,7 @@ func (j *quorumJob) wantShortLog(t *testing.T, tag string) string {
 	t.Helper()
 	log, err := j.logOf(t, tag)
 	if err != nil {
-		t.Fatalf("%s: %v\n%s", tag, err, j.Guide.Said())
+		t.Fatalf("%s: %v\n%s", tag, err, j.Guide.LogTails())
 	}
 	lines := slices.Sorted(strings.Lines(log))
 	if len(lines) > maxLogLines {

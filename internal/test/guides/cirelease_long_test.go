@@ -94,7 +94,7 @@ func (j *releaseJob) wantSuccess(t *testing.T, tag string) (printed string) {
 	t.Helper()
 	printed, err := j.run(t, tag)
 	if err != nil {
-		t.Fatalf("%s: %v\n%s", tag, err, j.Guide.Said())
+		t.Fatalf("%s: %v\n%s", tag, err, j.Guide.LogTails())
 	}
 	harness.Expect(t, j.Run(t, "ls uploads/*"), "_all.deb\n", ".evidence.json")
 	return printed

@@ -33,7 +33,7 @@ func (p examined) says(t *testing.T, script string, texts ...string) (said strin
 		said = p.Run(t, "status=0; { "+script+"\n} || status=$?; echo status $status")
 		for _, text := range texts {
 			if text, absent := strings.CutPrefix(text, "!"); strings.Contains(said, text) == absent {
-				return fmt.Errorf("%s: %q should be absent: %t\n%s\n%s", script, text, absent, said, p.Guide.Said())
+				return fmt.Errorf("%s: %q should be absent: %t\n%s\n%s", script, text, absent, said, p.Guide.LogTails())
 			}
 		}
 		return nil

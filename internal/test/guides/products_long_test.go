@@ -121,7 +121,7 @@ func (v *vendor) releaseProduct(t *testing.T, product, version string) string {
 	printed, err := v.ci.Command(v.ci.github(t, workflow, "refs/tags/"+tag, v.ci.commitOf(t, tag), nil)).CombinedOutput()
 	t.Logf("the workflow for %s %s:\n%s", product, version, printed)
 	if err != nil {
-		t.Fatalf("the workflow has failed: %v\n%s", err, v.server.Guide.Said())
+		t.Fatalf("the workflow has failed: %v\n%s", err, v.server.Guide.LogTails())
 	}
 	return string(printed)
 }

@@ -77,8 +77,8 @@ reprosign address log.example.org --websocket :443 --dir one`)
 	gamma.Ready(t)
 	said := gamma.Run(t, "reprosign doctor gamma -o json || true; grep -rl "+proxytest.Password+" gamma | xargs stat -c '<%a %n>'")
 	harness.Expect(t, said, "coordinator answers", "<600 gamma/private/rebuilder/proxy.env>")
-	if strings.Count(said, " gamma/") != 1 || strings.Contains(said+g.Said(), proxytest.Password) {
-		t.Errorf("the password has spread:\n%s\n%s", said, g.Said())
+	if strings.Count(said, " gamma/") != 1 || strings.Contains(said+g.LogTails(), proxytest.Password) {
+		t.Errorf("the password has spread:\n%s\n%s", said, g.LogTails())
 	}
 }
 

@@ -168,7 +168,7 @@ func (v *vendor) wantWorkflowToSucceed(t *testing.T, tag string) string {
 	printed, err := v.ci.runWorkflow(t, tag, "")
 	t.Logf("the workflow for %s:\n%s", tag, printed)
 	if err != nil {
-		t.Fatalf("the workflow has failed: %v\n%s", err, v.server.Guide.Said())
+		t.Fatalf("the workflow has failed: %v\n%s", err, v.server.Guide.LogTails())
 	}
 	return printed
 }

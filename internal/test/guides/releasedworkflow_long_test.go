@@ -47,6 +47,6 @@ func (c *ciService) runCopiedWorkflow(t *testing.T, tag string) {
 	file := testkit.Must(filepath.Rel(testkit.Path("deploy/ci"), copied)) // github looks for its file there
 	printed, err := c.Command(c.github(t, file, "refs/tags/"+tag, c.commitOf(t, tag), nil)).CombinedOutput()
 	if err != nil {
-		t.Fatalf("the workflow has failed: %v\n%s\n%s", err, printed, c.Guide.Said())
+		t.Fatalf("the workflow has failed: %v\n%s\n%s", err, printed, c.Guide.LogTails())
 	}
 }

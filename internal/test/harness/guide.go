@@ -89,8 +89,8 @@ func NewGuide(t *testing.T, names ...string) *Guide {
 	return g
 }
 
-// Said returns the ends of all logs.
-func (g *Guide) Said() string {
+// LogTails returns the ends of all logs.
+func (g *Guide) LogTails() string {
 	var out strings.Builder
 	for name, m := range g.Machines {
 		if m.host != nil {
@@ -185,23 +185,23 @@ func (g *Guide) Each(name string) []*Machine {
 
 func (g *Guide) runBlock(t *testing.T, m *Machine, text string, before func(m *Machine, text string)) string {
 	t.Helper()
-	stays := foreground.FindString(text)
+	longRunning := foreground.FindString(text)
 	if rest, ok := strings.CutPrefix(text, ctrlC); ok {
 		m.Ready(t)
 		m.Interrupt(t)
 		text = rest
-	} else if stays == "" {
+	} else if longRunning == "" {
 		for _, other := range g.Machines {
 			other.Ready(t)
 		}
 	}
 	before(m, text)
-	printed := m.runInTerminal(t, strings.TrimSuffix(text, stays))
+	printed := m.runInTerminal(t, strings.TrimSuffix(text, longRunning))
 	for _, variable := range exported.FindAllStringSubmatch(text, -1) {
 		m.keepVariable(t, variable[1])
 	}
-	if stays != "" {
-		m.Start(t, "env --chdir="+words.ShellQuote(m.workDir)+" "+strings.TrimSuffix(stays, "\n"))
+	if longRunning != "" {
+		m.Start(t, "env --chdir="+words.ShellQuote(m.workDir)+" "+strings.TrimSuffix(longRunning, "\n"))
 	}
 	return printed
 }

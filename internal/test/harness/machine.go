@@ -86,7 +86,7 @@ func (m *Machine) Run(t *testing.T, script string) string {
 	t.Helper()
 	out, err := m.Command(script).CombinedOutput()
 	if err != nil {
-		t.Fatalf("on machine %s: %v\n%s\n%s\n%s", m.Name, err, script, out, m.Guide.Said())
+		t.Fatalf("on machine %s: %v\n%s\n%s\n%s", m.Name, err, script, out, m.Guide.LogTails())
 	}
 	return string(out)
 }
@@ -114,7 +114,7 @@ func (m *Machine) Interrupt(t *testing.T) {
 			t.Errorf("on machine %s: %v", m.Name, err)
 		}
 		if err := c.Wait(); err != nil {
-			t.Errorf("on machine %s, after Ctrl-C: %v\n%s", m.Name, err, m.Guide.Said())
+			t.Errorf("on machine %s, after Ctrl-C: %v\n%s", m.Name, err, m.Guide.LogTails())
 		}
 	}
 	m.Running = nil
@@ -127,7 +127,7 @@ func (m *Machine) Ready(t *testing.T) {
 		testkit.Await(t, "the start of machine "+m.Name, func() error {
 			data, err := os.ReadFile(log)
 			if err == nil && !Started.Match(data) {
-				err = errors.New(m.Guide.Said())
+				err = errors.New(m.Guide.LogTails())
 			}
 			return err
 		})

@@ -87,7 +87,7 @@ func (m *Machine) runInTerminal(t *testing.T, script string) string {
 	}
 	output, dir, err := m.terminal.run(m.withoutSnapshots(script))
 	if err != nil {
-		t.Fatalf("on machine %s: %v\n%s\n%s\n%s", m.Name, err, script, output, m.Guide.Said())
+		t.Fatalf("on machine %s: %v\n%s\n%s\n%s", m.Name, err, script, output, m.Guide.LogTails())
 	}
 	m.workDir = dir
 	return output

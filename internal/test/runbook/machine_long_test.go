@@ -81,7 +81,7 @@ func (m *machine) execute(t *testing.T, script string) result {
 	_ = shell.Wait() // The result has the exit status.
 	r := result{script: script, output: output.String(), status: shell.ProcessState.ExitCode()}
 	if !watchdog.Stop() {
-		t.Fatalf("on %s, a script did not end:\n%v\n%s", m.Name, r, m.Guide.Said())
+		t.Fatalf("on %s, a script did not end:\n%v\n%s", m.Name, r, m.Guide.LogTails())
 	}
 	return r
 }
