@@ -16,17 +16,19 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Guide runs the commands of a page of docs, on machines that are network namespaces. Blocks that
-// begin with "```sh NAME" are for [Guide.Each] machine NAME. Rendered Markdown hides that name, so a comment in
-// the first line, such as "# On the server", repeats it for readers.
+// Guide runs the commands of a documentation page on simulated machines. A code block that
+// begins with "```sh NAME" runs on the machines that [Guide.Each] returns for NAME.
+// Rendered Markdown hides that name, so a comment in the block's first line, such as "# On
+// the server", repeats it for readers.
 type Guide struct {
-	Dir      string // bin, and what the machines have
+	Dir      string // contains bin, the shared home, and a directory for each machine
 	Machines map[string]*Machine
-	Others   []string // names of blocks that are for other readers
+	Others   []string // block names that Follow skips, because the test has no such machine
 }
 
-// NewConnectedGuide makes machines that share the host's network, so that they reach Debian's
-// archives and the module proxy.
+// NewConnectedGuide returns a guide whose machines share the host's network, so that they
+// can reach Debian's archives and the module proxy. It builds the programs into the guide's
+// directory bin.
 func NewConnectedGuide(t *testing.T, names ...string) *Guide {
 	t.Helper()
 	testkit.Require(t, testkit.Mount)
@@ -43,8 +45,9 @@ func NewConnectedGuide(t *testing.T, names ...string) *Guide {
 	return g
 }
 
-// LockPorts must be held from init or join, which take ports of the host that are free then, until
-// these ports are in use. It locks a directory, because tests run in several processes.
+// LockPorts acquires a lock that keeps tests from choosing the same free port. Hold it from
+// the moment a port is chosen, as by init or join, until the port is in use. It is a file
+// lock on a directory, because tests run in several processes.
 func LockPorts(t *testing.T) (unlock func()) {
 	t.Helper()
 	dir, err := os.Open(testkit.Path("internal/test/harness"))
@@ -55,7 +58,8 @@ func LockPorts(t *testing.T) (unlock func()) {
 	return func() { _ = dir.Close() }
 }
 
-// NewGuide makes machines that reach only one another; each has the address 192.0.2.N.
+// NewGuide returns a guide whose machines have their own network namespaces and can reach
+// only one another. The Nth of names has the address 192.0.2.N.
 func NewGuide(t *testing.T, names ...string) *Guide {
 	t.Helper()
 	g := NewConnectedGuide(t, names...)
@@ -111,9 +115,12 @@ var (
 	exported   = regexp.MustCompile(`(?m)^export (\w+)=`)
 )
 
+// ctrlC at the start of a block makes Follow interrupt the machine's running processes
+// first.
 const ctrlC = "# Ctrl-C in reprosign run\n"
 
-// readPage returns a page of docs, or for "page.md#anchor" that section with its subsections.
+// readPage returns the text of a page below docs. For "page.md#anchor" it returns only that
+// section, with its subsections.
 func readPage(t *testing.T, page string) string {
 	t.Helper()
 	name, anchor, _ := strings.Cut(page, "#")
@@ -159,7 +166,8 @@ func (g *Guide) Follow(t *testing.T, page string, before func(m *Machine, text s
 	return commands, printed
 }
 
-// Block returns the first block for a machine in a page or section, for a test that runs it in its own way.
+// Block returns the first code block for machine in a page or section, for a test that runs
+// the commands itself. It fails the test if there is none.
 func Block(t *testing.T, page, machine string) string {
 	t.Helper()
 	for _, b := range block.FindAllStringSubmatch(readPage(t, page), -1) {
@@ -183,6 +191,8 @@ func (g *Guide) Each(name string) []*Machine {
 	return all
 }
 
+// runBlock runs one code block on m and returns its output. A final long-running command is
+// started in the background.
 func (g *Guide) runBlock(t *testing.T, m *Machine, text string, before func(m *Machine, text string)) string {
 	t.Helper()
 	longRunning := foreground.FindString(text)
@@ -206,8 +216,9 @@ func (g *Guide) runBlock(t *testing.T, m *Machine, text string, before func(m *M
 	return printed
 }
 
-// ScratchSystem lets one shell install packages: its changes to the system end with it, and apt
-// knows no other repository.
+// ScratchSystem is a script that lets a shell install packages. It overlays /etc, /usr and
+// /var, so that the changes disappear with the shell's mounts, and empties /etc/apt, so
+// that apt knows no repository.
 const ScratchSystem = `mkdir /srv/changes
 mount -t tmpfs none /srv/changes
 for d in etc usr var; do
@@ -217,7 +228,7 @@ done
 mount -t tmpfs none /etc/apt
 mkdir /etc/apt/sources.list.d`
 
-// Expect checks that the commands of a page printed each of the texts.
+// Expect marks the test as failed unless printed contains each of texts.
 func Expect(t *testing.T, printed string, texts ...string) {
 	t.Helper()
 	for _, text := range texts {
