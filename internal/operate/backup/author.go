@@ -17,8 +17,9 @@ import (
 var errContradicts = errors.New("it contradicts the trust file")
 
 // checkAuthor verifies who has written the backup. An unverified backup is rejected if
-// r.SignedBy is set. Otherwise it causes a warning, and requires confirmation if it would
-// install programs or contradicts the trust file.
+// r.SignedBy is set, and otherwise causes a warning. Before it is unpacked, it also
+// requires confirmation if it would install programs or contradicts the trust file. A dry
+// run without a trust file needs no confirmation.
 func (r *restore) checkAuthor() error {
 	trusted, err := r.trustedPolicy()
 	if err != nil {

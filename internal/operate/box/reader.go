@@ -34,8 +34,8 @@ owner "%s" ` + superuser + `
 owner root ` + superuser + "\n"
 )
 
-// configureAccess returns the server arguments that control who can connect, and writes the
-// files that they name.
+// access returns the server arguments that control who can connect, and writes the files
+// that they name.
 func (p *Postgres) access() ([]string, error) {
 	r := p.reader
 	if r.Dir == "" {
