@@ -25,8 +25,8 @@ const (
 	markup = `</code></pre></q><script>alert(1)</script><img src=x onerror="alert(2)"> &amp; {{.}}`
 )
 
-// newApprovingHouse is a house whose policy lets 2 of 3 approvers approve files and tags.
-func newApprovingHouse(t testing.TB, changes ...func(*policy.Policy)) *fixture {
+// newApprovingFixture is a house whose policy lets 2 of 3 approvers approve files and tags.
+func newApprovingFixture(t testing.TB, changes ...func(*policy.Policy)) *fixture {
 	return fixtureOf(t, storetest.Borrow(t), evidencetest.Options{Approvals: true}, changes...)
 }
 
@@ -126,7 +126,7 @@ func (h *fixture) expectStatus(status int, paths ...string) {
 
 func TestASignedApprovalSaysWhoApprovedWhatAndItsDownloadsVerify(t *testing.T) {
 	t.Parallel()
-	h := newApprovingHouse(t)
+	h := newApprovingFixture(t)
 	a := h.signApproval(h.approvedFile("image.iso", "monthly image"))
 	wantText(t, h.page(a.path()), "Signed: "+twoOfThree, "approver-1, approver-2", "requires 2 of 3", "monthly image", a.Approval.Until.String(),
 		a.Approval.SHA256.String(), "unwitnessed", "reprosign verify image.iso --accept-approved", "gpg --verify image.iso.asc image.iso")
@@ -163,7 +163,7 @@ func TestASignedApprovalSaysWhoApprovedWhatAndItsDownloadsVerify(t *testing.T) {
 
 func TestAnApprovalIsShownFromItsPublishedDecisionOnWithItsReason(t *testing.T) {
 	t.Parallel()
-	h := newApprovingHouse(t, func(p *policy.Policy) { p.Insecure = true })
+	h := newApprovingFixture(t, func(p *policy.Policy) { p.Insecure = true })
 	a := h.logApproval(h.approvedFile("image.iso", "monthly image"))
 	downloads := []string{"/api/v1" + a.path() + "/evidence", a.path() + "/signature.asc"}
 	h.expectStatus(http.StatusNotFound, append(downloads, a.path())...)
@@ -182,7 +182,7 @@ func TestAnApprovalIsShownFromItsPublishedDecisionOnWithItsReason(t *testing.T) 
 
 func TestAWithdrawnApprovalKeepsItsEvidenceAndGivesNoSignature(t *testing.T) {
 	t.Parallel()
-	h := newApprovingHouse(t)
+	h := newApprovingFixture(t)
 	a := h.signApproval(h.approvedFile("image.iso", "monthly image"))
 	if cache := h.get(a.path() + "/signature.sig").header.Get("Cache-Control"); cache != "no-cache" {
 		t.Errorf("a cache may serve the signature after a withdrawal: %s", cache)
@@ -198,7 +198,7 @@ func TestAWithdrawnApprovalKeepsItsEvidenceAndGivesNoSignature(t *testing.T) {
 
 func TestTheTextOfATagAndAReasonStayText(t *testing.T) {
 	t.Parallel()
-	h := newApprovingHouse(t)
+	h := newApprovingFixture(t)
 	x := h.approvedTag("release/v1.2;rm", markup)
 	x.Approval.Reason = markup
 	a := h.signApproval(x)
@@ -211,7 +211,7 @@ func TestTheTextOfATagAndAReasonStayText(t *testing.T) {
 
 func TestApprovalsAreFoundByDigestAndNameAndListedInParts(t *testing.T) {
 	t.Parallel()
-	h := newApprovingHouse(t)
+	h := newApprovingFixture(t)
 	// The second approval was decided before the first one was signed.
 	second := h.decideApproval(h.approvedFile("image.iso", "once more"))
 	first, tag := h.signApproval(h.approvedFile("image.iso", "monthly image")), h.signApproval(h.approvedTag("v1.2", "release"))

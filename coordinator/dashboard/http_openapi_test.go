@@ -26,7 +26,7 @@ type described struct {
 
 func TestTheDescriptionOfTheAPIFitsEveryAnswer(t *testing.T) {
 	t.Parallel()
-	h := newApprovingHouse(t)
+	h := newApprovingFixture(t)
 	file, tag := h.signApproval(h.approvedFile("image.iso", "monthly image")), h.signApproval(h.approvedTag("v1.0", "release"))
 	other := build(t, "other", "hello_1.0_amd64.deb")
 	n := h.signed("1.0", build(t, "x", "hello_1.0_amd64.deb"), func(r attest.Digest) { h.vote(r, 3, other) })

@@ -25,7 +25,7 @@ const urgentFix = "fix_2.0_amd64.deb"
 
 // unreproducible returns a house in which hello 1.0 is reproduced, and the builds of age 2.0 differ.
 func unreproducible(t testing.TB) *fixture {
-	h := newApprovingHouse(t)
+	h := newApprovingFixture(t)
 	h.signed("1.0", build(t, "", "hello_1.0_amd64.deb"), nil)
 	h.end(h.open("age", "2.0"), "age_2.0_amd64.deb", coordinator.ResultDiffers)
 	h.publish()
@@ -135,7 +135,7 @@ func TestInstalledSaysThatAPackageIsApprovedAndNotRebuilt(t *testing.T) {
 
 func TestSignstarHandsOutNoSignatureByApproval(t *testing.T) {
 	t.Parallel()
-	h := newApprovingHouse(t)
+	h := newApprovingFixture(t)
 	a := h.signApproval(h.approvedFile(urgentFix, "cannot wait"))
 	request, err := signstar.ReadRequest(t.Context(), bytes.NewReader(signstartest.Request(t, urgentFix, a.Content)))
 	testkit.Check(t, err)

@@ -142,7 +142,7 @@ func (b *browser) finds(url string, elements ...string) {
 
 func TestLongPagesAreReadableInABrowser(t *testing.T) {
 	t.Parallel()
-	h := newApprovingHouse(t, func(p *policy.Policy) { p.Insecure = true })
+	h := newApprovingFixture(t, func(p *policy.Policy) { p.Insecure = true })
 	b := build(t, "content", "hello_1.0_amd64.deb", "libhello-dev_1.0_amd64.deb", "hello-doc_1.0_all.deb")
 	signed := h.signed(longVersion, b, func(id attest.Digest) {
 		h.vote(id, 3, build(t, "else", "hello_1.0_amd64.deb", "hello-doc_1.0_all.deb"))

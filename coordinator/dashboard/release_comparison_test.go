@@ -14,8 +14,8 @@ import (
 
 const helloFile = "libhello_1.0_amd64.deb"
 
-// newTrialHouse is a house in which the vote of one operator is enough.
-func newTrialHouse(t testing.TB) *fixture {
+// newTrialFixture is a house in which the vote of one operator is enough.
+func newTrialFixture(t testing.TB) *fixture {
 	return fixtureOn(t, storetest.Borrow(t), 0, func(p *policy.Policy) {
 		p.Insecure = true
 		p.Suites[0].Threshold, p.Suites[0].MaxDissent, p.Suites[0].Settle = 1, 0, 0
@@ -68,7 +68,7 @@ func (h *fixture) wantComparison(n coordinator.NewRelease, want string) {
 func TestOneBuildIsReproducedOnlyWhenASecondOperatorAgrees(t *testing.T) {
 	t.Parallel()
 	for content, want := range map[string]string{"same": "reproduced", "other": "not-reproduced"} {
-		h := newTrialHouse(t)
+		h := newTrialFixture(t)
 		n := h.settle(h.open("hello", "1.0"), build(t, "same", helloFile), 0)
 		h.wantComparison(n, "built-once")
 		wantText(t, h.page("/releases"), "built once, not compared")
@@ -82,10 +82,10 @@ func TestAClaimReproducesOnlyTheFilesThatItNames(t *testing.T) {
 	t.Parallel()
 	b := build(t, "same", helloFile)
 	for _, claim := range []*attest.Claim{{Set: b.set}, claimOfFiles(b)} {
-		h := newTrialHouse(t)
+		h := newTrialFixture(t)
 		h.wantComparison(h.settle(h.claim("hello", "1.0", claim), b, 0), "reproduced")
 	}
-	h := newTrialHouse(t)
+	h := newTrialFixture(t)
 	h.settle(h.claim("hello", "1.0", claimOfFiles(b)), build(t, "same", helloFile, "tools_1.0_amd64.deb"), 0)
 	wantText(t, h.badge("libhello"), "reproducible")
 	wantText(t, h.badge("tools"), "built once, not compared")
@@ -103,7 +103,7 @@ func TestAClaimOfAllFilesNeedsNoDerivedValues(t *testing.T) {
 	b.set, err = b.artifacts.SetDigest()
 	testkit.Check(t, err)
 
-	h := newTrialHouse(t)
+	h := newTrialFixture(t)
 	n := h.claim("hello", "1.0", claimOfFiles(build(t, "same", helloFile)))
 	h.wantComparison(h.settle(n, b, 0), "reproduced")
 }
@@ -112,7 +112,7 @@ func TestALaterConflictWithAClaimCountsUntilItIsWithdrawn(t *testing.T) {
 	t.Parallel()
 	b := build(t, "same", helloFile)
 	for before, operators := range map[string][]int{"built-once": {0}, "reproduced": {0, 1}} {
-		h := newTrialHouse(t)
+		h := newTrialFixture(t)
 		n := h.settle(h.open("hello", "1.0"), b, operators...)
 		h.wantComparison(n, before)
 		later := h.settle(h.claim("hello", "1.0", claimOfFiles(build(t, "shipped", helloFile))), b, 0)

@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// newVendorHouse is a house whose rebuilders all belong to one operator.
-func newVendorHouse(t testing.TB, change func(*policy.Suite)) *fixture {
+// newVendorFixture is a house whose rebuilders all belong to one operator.
+func newVendorFixture(t testing.TB, change func(*policy.Suite)) *fixture {
 	return fixtureOn(t, storetest.Borrow(t), 0, func(p *policy.Policy) {
 		p.Insecure = true
 		p.Suites[0].Threshold, p.Suites[0].MaxDissent, p.Suites[0].Settle = 1, 0, 0
@@ -30,7 +30,7 @@ func TestTheHomePageSaysWhoBuildsBeforeItShowsTheMark(t *testing.T) {
 		"built from source by example; no second":                                  func(*policy.Suite) {},
 		"Do not rely on these signatures":                                          func(s *policy.Suite) { s.MinIsolation = attest.IsolationNone },
 	} {
-		before, after, _ := strings.Cut(newVendorHouse(t, change).page("/"), "insecure")
+		before, after, _ := strings.Cut(newVendorFixture(t, change).page("/"), "insecure")
 		wantText(t, before, fact)
 		wantText(t, after, "a second operator")
 		wantNoText(t, after, "insecure")
@@ -55,7 +55,7 @@ func TestAReleaseKeepsItsMarkWhenThePolicyLosesIt(t *testing.T) {
 
 func TestTheHomePageBlamesNoRebuilderIfThePolicyRefusesTheRelease(t *testing.T) {
 	t.Parallel()
-	h := newVendorHouse(t, func(s *policy.Suite) { s.ConfirmedBuilds = true })
+	h := newVendorFixture(t, func(s *policy.Suite) { s.ConfirmedBuilds = true })
 	h.vote(h.open("hello", "1.0").ID, 0, build(t, "same", helloFile))
 	h.decide()
 	h.catalogue()

@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/storetest"
 )
 
-// newGitHouse is a house whose policy names keys for the tags of hello.
-func newGitHouse(t testing.TB) *fixture {
+// newGitFixture is a house whose policy names keys for the tags of hello.
+func newGitFixture(t testing.TB) *fixture {
 	return fixtureOn(t, storetest.Borrow(t), 0, evidencetest.FromGit(evidencetest.TagRule("hello", "ann", "bob")).Change)
 }
 
@@ -33,7 +33,7 @@ func (h *fixture) signedFromGit(source string, from attest.GitSource) string {
 
 func TestPagesSayWhoChoseTheCommit(t *testing.T) {
 	t.Parallel()
-	h, from := newGitHouse(t), evidencetest.Git()
+	h, from := newGitFixture(t), evidencetest.Git()
 	from.Repository, from.Tag = `javascript:alert("<i>")`, "<i>v1.2"
 	for source, want := range map[string]evidence.Chooser{"hello": evidence.ChosenByTagKey, "other": evidence.ChosenByPublisher} {
 		path := h.signedFromGit(source, from)
@@ -59,7 +59,7 @@ func TestPagesSayWhoChoseTheCommit(t *testing.T) {
 
 func TestAReleasePageNamesInputsThatAreNotInTheTag(t *testing.T) {
 	t.Parallel()
-	h := newGitHouse(t)
+	h := newGitFixture(t)
 	recipe := evidencetest.GitRecipe(evidencetest.Git())
 	recipe.Sources = append(recipe.Sources, attest.Source{Name: "host.m4", SHA256: attest.Digest{1}, URLs: []string{"https://example.org/host.m4"}})
 	n := h.claim("hello", "1.2", nil, func(r *attest.Request) { r.Recipe = recipe })

@@ -309,12 +309,12 @@ func unitEnvironment(t *testing.T, unit string) []string {
 	return env
 }
 
-func newBenchHouse(t *testing.T, batch int, env ...string) *benchInstallation {
+func newBenchInstallation(t *testing.T, batch int, env ...string) *benchInstallation {
 	t.Helper()
-	return newBenchHouseOf(t, policy.IndexApt, benchRebuilders, batch, env...)
+	return newBenchInstallationOf(t, policy.IndexApt, benchRebuilders, batch, env...)
 }
 
-func newBenchHouseOf(t *testing.T, format policy.IndexFormat, rebuilders, batch int, env ...string) *benchInstallation {
+func newBenchInstallationOf(t *testing.T, format policy.IndexFormat, rebuilders, batch int, env ...string) *benchInstallation {
 	t.Helper()
 	dir := t.TempDir()
 	h := &benchInstallation{Installation: &harness.Installation{Agents: map[string]*bus.Conn{}}, dir: dir, processes: map[string]*exec.Cmd{}}
@@ -640,8 +640,8 @@ func (h *benchInstallation) cost(t *testing.T, what string, n int) float64 {
 func TestBenchVotesOfAMassRebuild(t *testing.T) {
 	n := benchReleases(t, 15_000)
 	var ours, baseline float64
-	t.Run("batched", func(t *testing.T) { ours = newBenchHouse(t, 0).cost(t, "batched", n) })
-	t.Run("row by row", func(t *testing.T) { baseline = newBenchHouse(t, 1).cost(t, "row by row", min(n, 2_000)) })
+	t.Run("batched", func(t *testing.T) { ours = newBenchInstallation(t, 0).cost(t, "batched", n) })
+	t.Run("row by row", func(t *testing.T) { baseline = newBenchInstallation(t, 1).cost(t, "row by row", min(n, 2_000)) })
 	t.Logf("row by row costs %.1f times the CPU of batches, up to the committed receipt (%.0f against %.0f µs per vote)",
 		baseline/ours, baseline, ours)
 }
@@ -649,7 +649,7 @@ func TestBenchVotesOfAMassRebuild(t *testing.T) {
 func TestBenchLatencyFromTheDecidingVoteToTheSignature(t *testing.T) {
 	const perSecond = 20
 	n := benchReleases(t, 600)
-	h := newBenchHouse(t, 0, "BENCH_SIGN=1")
+	h := newBenchInstallation(t, 0, "BENCH_SIGN=1")
 	releases := h.openAll(t, n)
 	votes := h.votesOf(t, releases)
 	last := h.Rebuilders[0].Name()

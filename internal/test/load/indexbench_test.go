@@ -132,7 +132,7 @@ func TestBenchSigningAnIndex(t *testing.T) {
 
 func benchIndex(t *testing.T, program string, paragraphs []string, decided bool) {
 	const runs, rebuilders = 10, 2 // more votes would only prolong the preparation
-	h := newBenchHouseOf(t, policy.IndexApt, rebuilders, 0, "BENCH_SIGN=1")
+	h := newBenchInstallationOf(t, policy.IndexApt, rebuilders, 0, "BENCH_SIGN=1")
 	unchanged := strings.Join(paragraphs[1:], "\n\n") + "\n"
 	covered := 1
 	if decided {

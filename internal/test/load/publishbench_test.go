@@ -23,7 +23,7 @@ import (
 func TestBenchPublishBesideAptly(t *testing.T) {
 	const packages, versions, rounds, rebuilders = 500, 5, 9, 2
 	program := harness.BuildCommand(t, t.TempDir())
-	h := newBenchHouseOf(t, policy.IndexApt, rebuilders, 0, "BENCH_SIGN=1")
+	h := newBenchInstallationOf(t, policy.IndexApt, rebuilders, 0, "BENCH_SIGN=1")
 	catalogue := t.TempDir()
 	var files []string
 	for version := range versions {

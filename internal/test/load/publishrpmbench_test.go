@@ -29,7 +29,7 @@ gpg --batch --yes --detach-sign --armor repo/repodata/repomd.xml`
 
 func benchRPMs(t *testing.T, program string, files int) {
 	const versions, rounds, rebuilders = 5, 9, 2
-	h := newBenchHouseOf(t, policy.IndexRPM, rebuilders, 0, "BENCH_SIGN=1")
+	h := newBenchInstallationOf(t, policy.IndexRPM, rebuilders, 0, "BENCH_SIGN=1")
 	peer := newPeerWorkspace(t)
 	peer.Run(t, 0, "mkdir", "repo")
 	root := t.TempDir()
