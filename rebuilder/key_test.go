@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/rebuilder"
 )
 
-// keyInAgent moves the party's key to an ssh-agent that is not running. back starts that.
+// keyInAgent moves the test agent's key to an ssh-agent that is not running. back starts
+// that.
 func (p *testAgent) keyInAgent(t *testing.T) (agent *sshagenttest.Agent, back func()) {
 	t.Helper()
 	private := evidencetest.Ed25519("rebuilder " + name)

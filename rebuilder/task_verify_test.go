@@ -84,7 +84,7 @@ func TestTasksThatCouldNeverBeDecidedAreRefusedAndNothingIsBuilt(t *testing.T) {
 	}
 }
 
-// successor signs a changed policy that follows the house's.
+// successor signs a changed policy that follows the fixture's.
 func (h *fixture) successor(t *testing.T, change func(*policy.Policy)) *attest.Envelope {
 	t.Helper()
 	next := h.Policy

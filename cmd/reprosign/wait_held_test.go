@@ -13,8 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// waitForHeld waits for request, for which the coordinator reports the world's first release as held. It
-// returns the withdrawals that the coordinator has received.
+// waitForHeld waits for request, for which the coordinator reports the fixture's first
+// release as held. It returns the withdrawals that the coordinator has received.
 func waitForHeld(t *testing.T, w *fixture, request attest.Digest) []*attest.Envelope {
 	t.Helper()
 	server := startCoordinator(t, w)

@@ -25,7 +25,8 @@ const (
 	markup = `</code></pre></q><script>alert(1)</script><img src=x onerror="alert(2)"> &amp; {{.}}`
 )
 
-// newApprovingFixture is a house whose policy lets 2 of 3 approvers approve files and tags.
+// newApprovingFixture is a fixture whose policy lets 2 of 3 approvers approve files and
+// tags.
 func newApprovingFixture(t testing.TB, changes ...func(*policy.Policy)) *fixture {
 	return fixtureOf(t, storetest.Borrow(t), evidencetest.Options{Approvals: true}, changes...)
 }

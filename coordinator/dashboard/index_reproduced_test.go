@@ -16,7 +16,8 @@ const (
 	maybeOnce     = "may include packages that were built once, not compared"
 )
 
-// vendorAlone returns a house whose insecure policy has an index, and is content with one operator.
+// vendorAlone returns a fixture whose insecure policy has an index, and is content with one
+// operator.
 func vendorAlone(t *testing.T, confirmed bool) *fixture {
 	return fixtureOf(t, storetest.Borrow(t), evidencetest.Options{Index: policy.IndexApt}, func(p *policy.Policy) {
 		p.Insecure = true

@@ -23,7 +23,8 @@ import (
 // urgentFix is a package that is signed by approval, and that nobody has tried to rebuild.
 const urgentFix = "fix_2.0_amd64.deb"
 
-// unreproducible returns a house in which hello 1.0 is reproduced, and the builds of age 2.0 differ.
+// unreproducible returns a fixture in which hello 1.0 is reproduced, and the builds of age
+// 2.0 differ.
 func unreproducible(t testing.TB) *fixture {
 	h := newApprovingFixture(t)
 	h.signed("1.0", build(t, "", "hello_1.0_amd64.deb"), nil)

@@ -23,7 +23,7 @@ import (
 // ageFile is the file of which the builds of [archive] differ.
 const ageFile = "age-2.0-1-x86_64.pkg.tar.zst"
 
-// archive is a house with a signed, a differing and an open release.
+// archive is a fixture with a signed, a differing and an open release.
 func archive(t testing.TB) (h *fixture, signed, split, open coordinator.NewRelease) {
 	h = newFixture(t)
 	signed = h.signed("1:1.0-1", build(t, "x", "hello_1.0-1_amd64.deb", "hello-doc_1.0-1_all.deb", "hello.tar.gz"), nil)

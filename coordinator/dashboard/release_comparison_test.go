@@ -14,7 +14,7 @@ import (
 
 const helloFile = "libhello_1.0_amd64.deb"
 
-// newTrialFixture is a house in which the vote of one operator is enough.
+// newTrialFixture is a fixture in which the vote of one operator is enough.
 func newTrialFixture(t testing.TB) *fixture {
 	return fixtureOn(t, storetest.Borrow(t), 0, func(p *policy.Policy) {
 		p.Insecure = true

@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// newVendorFixture is a house whose rebuilders all belong to one operator.
+// newVendorFixture is a fixture whose rebuilders all belong to one operator.
 func newVendorFixture(t testing.TB, change func(*policy.Suite)) *fixture {
 	return fixtureOn(t, storetest.Borrow(t), 0, func(p *policy.Policy) {
 		p.Insecure = true

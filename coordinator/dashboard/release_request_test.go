@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/storetest"
 )
 
-// newGitFixture is a house whose policy names keys for the tags of hello.
+// newGitFixture is a fixture whose policy names keys for the tags of hello.
 func newGitFixture(t testing.TB) *fixture {
 	return fixtureOn(t, storetest.Borrow(t), 0, evidencetest.FromGit(evidencetest.TagRule("hello", "ann", "bob")).Change)
 }

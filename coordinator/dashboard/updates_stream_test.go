@@ -98,7 +98,7 @@ func withoutTimeToWrite(t testing.TB, next http.Handler, some func(*http.Request
 	})
 }
 
-// live serves a house's board that hears of changes.
+// live serves a fixture's board that hears of changes.
 func (h *fixture) live() *httptest.Server {
 	h.t.Helper()
 	board, err := dashboard.New(dashboard.Config{Reader: h.reader, Changes: h.reader.Changes(h.t.Context())})

@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// The votes of a world say that they were built years ago.
+// The votes of a fixture say that they were built years ago.
 func TestTheCoordinatorDatesABackdatedVoteByItsArrival(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t)

@@ -112,7 +112,7 @@ func TestReloadedPolicyAdmitsAndRemovesParties(t *testing.T) {
 	h := startTestBus(t)
 	c := h.Connect(t, beta)
 	lines := strings.Split(h.conf, "\n")
-	// The same house without beta.
+	// The same bus without beta.
 	var without []string
 	skip := false
 	for _, line := range lines {

@@ -89,7 +89,7 @@ func builtWith(backend, requires string) string {
 	return "[build-system]\nrequires = [" + requires + "]\nbuild-backend = '" + backend + "'\nbackend-path = ['.']\n[project]\nname = 'hello'\nversion = '1.2'\n"
 }
 
-// inWheel returns a file of the wheel that a site has built.
+// inWheel returns a file of the wheel that a fixture has built.
 func inWheel(t *testing.T, s *fixture, name string) string {
 	t.Helper()
 	z, err := zip.OpenReader(filepath.Join(s.keep, "hello-1.2-py3-none-any.whl"))

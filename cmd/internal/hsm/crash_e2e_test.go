@@ -14,8 +14,9 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
 )
 
-// crashAtEachRequest runs work on a new site for each of its requests. The command ends at that
-// request: once before the device gets it, and for a change also before the answer arrives.
+// crashAtEachRequest runs work on a new fixture for each of its requests. The command ends
+// at that request: once before the device gets it, and for a change also before the answer
+// arrives.
 func crashAtEachRequest(t *testing.T, start func(*testing.T) *fixture, work func(context.Context, *fixture) error, after func(*fixture)) {
 	t.Helper()
 	var requests []string

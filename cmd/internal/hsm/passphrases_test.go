@@ -41,7 +41,7 @@ func (s *fixture) expectOnlyNewest() {
 	texts, ctx, newest := s.files(), s.Context(), map[hsm.Kind]string{}
 	texts["the output"] = strings.Join(s.output, "\n")
 	delete(texts, "known")
-	delete(texts, passphraseFile) // an earlier site has one passphrase for everything
+	delete(texts, passphraseFile) // a legacy fixture has one passphrase for everything
 	s.must(s.command(func(d *hsm.Device) error {
 		for _, kind := range []hsm.Kind{hsm.Unlock, hsm.Backup, hsm.Admin, hsm.NamespaceAdmin} {
 			list, err := d.Passphrases(ctx, kind)

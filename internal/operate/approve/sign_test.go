@@ -60,7 +60,7 @@ func (c *coordinator) ApprovedEvidence(context.Context, attest.Digest) ([]byte, 
 	return c.evidence, nil
 }
 
-// office is a desk with a coordinator on a real bus.
+// office is a fixture with a coordinator on a real bus.
 type office struct {
 	*fixture
 

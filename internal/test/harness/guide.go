@@ -93,7 +93,8 @@ func NewGuide(t *testing.T, names ...string) *Guide {
 	return g
 }
 
-// LogTails returns the ends of all logs.
+// LogTails returns the last lines of each machine's journal, if it has one, and of its two
+// newest logs, for a failure message.
 func (g *Guide) LogTails() string {
 	var out strings.Builder
 	for name, m := range g.Machines {
