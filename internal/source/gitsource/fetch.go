@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
+// Options configures [Fetch].
 type Options struct {
 	// Commit is the full id of the commit that the tag must name. Empty accepts any.
 	Commit string

@@ -47,7 +47,8 @@ func revisionOf(url string) (string, error) {
 	return "", fmt.Errorf("#%.100s is not a tag, a commit or a branch", fragment)
 }
 
-// clonesDir is the directory with the repositories of a plan. They are removed as soon as it is made.
+// clonesDir returns the directory for cloned repositories. They are removed as soon as the
+// plan is complete.
 func (p *planner) clonesDir() string {
 	return filepath.Join(p.scratch, "git-"+strconv.Itoa(os.Getpid()))
 }
