@@ -61,8 +61,8 @@ func Golang(m GoModule, check Checker) (attest.Recipe, error) {
 // downloadedZip returns the path of the zip file from the output of go mod
 // download -json, which must be about this module.
 func downloadedZip(path, mod, version string) (string, error) {
-	const most = 1 << 20
-	data, err := userfile.ReadSaved(path, most)
+	const maxSize = 1 << 20
+	data, err := userfile.ReadSaved(path, maxSize)
 	if err != nil {
 		return "", err
 	}

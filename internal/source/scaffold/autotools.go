@@ -13,7 +13,7 @@ import (
 
 func autoconfFile(t *tree) string { return t.first("configure.ac", "configure.in") }
 
-func passedOverAutotools(t *tree) string {
+func describeIgnoredAutotools(t *tree) string {
 	switch file := autoconfFile(t); {
 	case file == "":
 		return ""
@@ -102,7 +102,7 @@ func draftAutotools(t *tree) (*draft, error) {
 		if hasDist || !t.has("configure") {
 			d.bootstrap(t, script)
 		}
-		d.run(configureCommand(t, configure))
+		d.addCommands(configureCommand(t, configure))
 	}
 	if t.needsPackages() {
 		d.installWithMake(t, configure)
@@ -112,10 +112,10 @@ func draftAutotools(t *tree) (*draft, error) {
 		return d, nil
 	}
 	if t.needsPackages() {
-		d.run("make clean  # keeps compiled files out of the tarball")
+		d.addCommands("make clean  # keeps compiled files out of the tarball")
 	}
 	// Without that flag, the second attempt would pack what a failed rule has left, such as an empty file.
-	d.run("make dist --eval=.DELETE_ON_ERROR: || { make && make dist; }  # some files may require a build")
+	d.addCommands("make dist --eval=.DELETE_ON_ERROR: || { make && make dist; }  # some files may require a build")
 	d.releaseDist(t, file)
 	return d, nil
 }
@@ -124,9 +124,9 @@ func draftAutotools(t *tree) (*draft, error) {
 // a step. configure is the text of configure.ac.
 func (d *draft) fixDistVersion(configure string) {
 	if strings.Contains(configure, ".tarball-version") {
-		d.run(`echo "$REPROSIGN_VERSION" >.tarball-version`)
+		d.addCommands(`echo "$REPROSIGN_VERSION" >.tarball-version`)
 	} else if strings.Contains(configure, "git describe") && definedVersion.MatchString(configure) {
-		d.run("export GIT_DIR=/nonexistent  # keeps git describe out of the version")
+		d.addCommands("export GIT_DIR=/nonexistent  # keeps git describe out of the version")
 	}
 }
 
@@ -154,7 +154,7 @@ func (d *draft) releaseDist(t *tree, configure string) {
 			if options == "" || !f.sign.MatchString(t.procedure.text) {
 				continue
 			}
-			d.run("make " + f.automake)
+			d.addCommands("make " + f.automake)
 		}
 		d.install(f.pack)
 		if f.ending != lzipEnding {
@@ -187,7 +187,7 @@ func (d *draft) bootstrap(t *tree, script string) {
 	info, err := fs.Stat(t.Tree, script)
 	if err != nil {
 		// Both flags at once would replace committed files, and make the version -dirty.
-		d.run("autoreconf --install", "autoreconf --force  # what the first run updates depends on time stamps")
+		d.addCommands("autoreconf --install", "autoreconf --force  # what the first run updates depends on time stamps")
 		return
 	}
 	line := "./" + script
@@ -210,7 +210,7 @@ func (d *draft) bootstrap(t *tree, script string) {
 	case strings.Contains(text, "NOCONFIGURE"):
 		line = "NOCONFIGURE=1 " + line
 	}
-	d.run(line)
+	d.addCommands(line)
 }
 
 // addConfigureToArchive serves projects that use Autoconf without Automake.
@@ -223,13 +223,13 @@ func (d *draft) addConfigureToArchive(t *tree, script string) {
 		d.archiveSource(t)
 		return
 	}
-	d.run(`top=$REPROSIGN_NAME-$REPROSIGN_VERSION`, `git archive --prefix="$top/" HEAD | tar -x`)
+	d.addCommands(`top=$REPROSIGN_NAME-$REPROSIGN_VERSION`, `git archive --prefix="$top/" HEAD | tar -x`)
 	for _, dir := range t.Submodules {
-		d.run(fmt.Sprintf(`git -C %s archive HEAD | tar -x -C "$top"/%[1]s`, words.Shell(dir)))
+		d.addCommands(fmt.Sprintf(`git -C %s archive HEAD | tar -x -C "$top"/%[1]s`, words.Shell(dir)))
 	}
-	d.run(`cd "$top"`)
+	d.addCommands(`cd "$top"`)
 	d.bootstrap(t, script)
-	d.run("cd ..", `tar -czf "$top.tar.gz" --exclude=autom4te.cache "$top"`)
+	d.addCommands("cd ..", `tar -czf "$top.tar.gz" --exclude=autom4te.cache "$top"`)
 	d.outputs = []string{"$REPROSIGN_NAME-$REPROSIGN_VERSION.tar.gz"}
 	d.normalize = d.outputs
 	d.warnOfOtherFormats(t)

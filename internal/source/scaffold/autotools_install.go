@@ -20,6 +20,6 @@ func (d *draft) installWithMake(t *tree, configure string) {
 			d.needLibrary(wordsOf(c.arg(1))...)
 		}
 	}
-	d.run("make", "make install DESTDIR="+installRoot)
+	d.addCommands("make", "make install DESTDIR="+installRoot)
 	d.packInstallRoot(t, "", "")
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-func passedOverCargo(t *tree) string {
+func describeIgnoredCargo(t *tree) string {
 	if !t.has("Cargo.toml") || buildsWheelWith(t, "maturin", "setuptools-rust", "setuptools_rust") {
 		return ""
 	}
@@ -97,12 +97,12 @@ func (d *draft) packageCrates(released, all []*crate, locked string) {
 		visit(c.Package.Name)
 	}
 	if len(order) == 1 {
-		d.run("cargo package --no-verify" + locked + " -p " + order[0])
+		d.addCommands("cargo package --no-verify" + locked + " -p " + order[0])
 	} else if order != nil {
 		if locked == "" {
-			d.run("cargo generate-lockfile")
+			d.addCommands("cargo generate-lockfile")
 		}
-		d.run(fmt.Sprintf(packageInOrder, strings.Join(order, " ")))
+		d.addCommands(fmt.Sprintf(packageInOrder, strings.Join(order, " ")))
 	}
 }
 
@@ -126,12 +126,12 @@ func (d *draft) buildCrate(t *tree, c *crate, programs []string, locked string) 
 		files = append(files, "target/release/"+program)
 	}
 	// The version is cargo's, so that the output does not match if the tag has another.
-	d.run("cargo build --release"+locked+" -p "+name,
+	d.addCommands("cargo build --release"+locked+" -p "+name,
 		fmt.Sprintf(`top=%s-v$(cargo pkgid -p %[1]s | sed 's/.*[#@]//')-$(rustc --print host-tuple)`, name),
 		`mkdir "target/$top"`, "cp -- "+words.Shell(slices.Concat(files, topDocuments(t))...)+` "target/$top"`, `tar -czf "target/$top.tar.gz" -C target "$top"`)
 	d.releaseArchive("target/" + name + "-v$REPROSIGN_VERSION-*.tar.gz")
 	if t.needsPackages() {
-		d.run("install -D -t " + installRoot + "/usr/bin " + words.Shell(files...))
+		d.addCommands("install -D -t " + installRoot + "/usr/bin " + words.Shell(files...))
 	}
 	// All programs of a workspace go into one package, which the first crate with programs describes.
 	if t.needsPackages() && d.payload == nil {

@@ -14,7 +14,7 @@ import (
 // clockReaders ignore SOURCE_DATE_EPOCH, and what they print gets into translations and manuals.
 var clockReaders = []struct {
 	program string
-	sign    *regexp.Regexp
+	pattern *regexp.Regexp
 }{
 	{"date", regexp.MustCompile("(`|\\$\\(|\\(shell |esyscmd\\w*\\(\\[?|run_command\\(')\\s*(\\w+=\\S+ )*date\\b")},
 	{"po4a", regexp.MustCompile(`\bpo4a\b`)},
@@ -25,7 +25,7 @@ var clockReaders = []struct {
 func (d *draft) fixClock(text string) {
 	var programs []string
 	for _, r := range clockReaders {
-		if r.sign.MatchString(text) {
+		if r.pattern.MatchString(text) {
 			programs = append(programs, r.program)
 		}
 	}
@@ -33,7 +33,7 @@ func (d *draft) fixClock(text string) {
 		return
 	}
 	d.install("faketime")
-	d.run(`committed=$(date -d "@$SOURCE_DATE_EPOCH" '+%F %T')`,
+	d.addCommands(`committed=$(date -d "@$SOURCE_DATE_EPOCH" '+%F %T')`,
 		`faketime -f "$committed" true  # scripts would ignore its failure`,
 		"for program in "+strings.Join(programs, " ")+"; do  # would write the time of the build",
 		`  printf '#!/bin/sh\nexec faketime -f "%s" %s "$@"\n' "$committed" "$(command -v $program)" >"$HOME/$program"`,

@@ -20,7 +20,7 @@ var asCMakePackage = slices.Concat([]string{
 	"*/cmake/*/%Config.cmake", "*/cmake/*/%-config.cmake", "share/*/cmake/%Config.cmake", "lib/pkgconfig/lib%.pc", "include/%/version.hpp",
 }, asModule, asProgram)
 
-func passedOverCMake(t *tree) string {
+func describeIgnoredCMake(t *tree) string {
 	if !t.has("CMakeLists.txt") || buildsWheelWith(t, "cmake", "scikit", "skbuild") {
 		return ""
 	}
@@ -61,7 +61,7 @@ func draftCMake(t *tree) (*draft, error) {
 	if len(generators) == 0 {
 		generators = []string{"TGZ"}
 	}
-	d.run("cmake -S . -B ../_build",
+	d.addCommands("cmake -S . -B ../_build",
 		"find . -name .git -prune -exec rm -r {} +  # CPack packs all that is here",
 		"(cd ../_build && cpack --config CPackSourceConfig.cmake -B packed -G "+words.Shell(strings.Join(generators, ";"))+")",
 		"mv ../_build/packed _packed")

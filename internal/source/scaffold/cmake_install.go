@@ -20,7 +20,7 @@ func (d *draft) installWithCMake(t *tree, text string) {
 	d.installTools(slices.Concat(cursesTools, docBookTools), lists)
 	d.needCMakeLibraries(lists)
 	// Debian's directory for libraries has the architecture in its name, and is wrong on rpm systems.
-	d.run(`cmake -S . -B "$HOME/build" -DCMAKE_BUILD_TYPE=Release -DCMAKE_INSTALL_PREFIX=/usr -DCMAKE_INSTALL_LIBDIR:PATH=lib -DBUILD_TESTING=OFF`,
+	d.addCommands(`cmake -S . -B "$HOME/build" -DCMAKE_BUILD_TYPE=Release -DCMAKE_INSTALL_PREFIX=/usr -DCMAKE_INSTALL_LIBDIR:PATH=lib -DBUILD_TESTING=OFF`,
 		`cmake --build "$HOME/build" --parallel "$(nproc)"`,
 		`DESTDIR=`+installRoot+` cmake --install "$HOME/build" --strip`)
 	d.packInstallRoot(t, group(cmakeDescription, t.code("CMakeLists.txt")), "")

@@ -46,8 +46,8 @@ type draft struct {
 	omissions []string
 }
 
-// run adds lines to the command. Text from the tree must be quoted with [words.Shell].
-func (d *draft) run(lines ...string) { d.command = append(d.command, lines...) }
+// addCommands adds lines to the command. Text from the tree must be quoted with [words.Shell].
+func (d *draft) addCommands(lines ...string) { d.command = append(d.command, lines...) }
 
 func (d *draft) install(packages ...string) { d.packages = append(d.packages, packages...) }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold/goreleaser"
 )
 
-func passedOverGo(t *tree) string {
+func describeIgnoredGo(t *tree) string {
 	if !t.rules.GoPrograms {
 		return ""
 	}

@@ -121,7 +121,7 @@ func goPackagePath(p gomodules.Program) string {
 // buildGoPrograms adds commands that build bare programs, and name them as the built-in rule does.
 func (d *draft) buildGoPrograms(programs []gomodules.Program, platforms, linkerFlags []string) {
 	d.outputs = []string{goreleaser.Out + "/*"}
-	d.run(
+	d.addCommands(
 		`flags="`+strings.Join(linkerFlags, " ")+`"`,
 		goreleaser.MakeOut,
 		"for platform in "+strings.Join(platforms, " ")+"; do",
@@ -129,9 +129,9 @@ func (d *draft) buildGoPrograms(programs []gomodules.Program, platforms, linkerF
 		"  end=v${REPROSIGN_VERSION}_${GOOS}_$GOARCH$(go env GOEXE)",
 	)
 	for _, p := range programs {
-		d.run(fmt.Sprintf(`  go build -trimpath -ldflags "$flags" -o "%s/%s_$end" %s`, goreleaser.Out, p.Name, goPackagePath(p)))
+		d.addCommands(fmt.Sprintf(`  go build -trimpath -ldflags "$flags" -o "%s/%s_$end" %s`, goreleaser.Out, p.Name, goPackagePath(p)))
 	}
-	d.run("done")
+	d.addCommands("done")
 }
 
 // goLinkerFlags returns a script's flags, for use in double quotes.

@@ -20,17 +20,17 @@ func draftGoPackages(t *tree, module string) (*draft, error) {
 		return nil, err
 	}
 	d := &draft{kind: "Go", outputs: []string{goreleaser.Out + "/*"}, checksums: "SHA256SUMS", payload: &payload{}}
-	d.run(goreleaser.MakeOut,
+	d.addCommands(goreleaser.MakeOut,
 		`flags="`+d.goPackageFlags(t, module)+`"`,
 		"for arch in "+strings.Join(packedArchitectures, " ")+"; do",
 		"  bin=$HOME/$arch/usr/bin")
 	var names []string
 	for _, p := range programs {
 		names = append(names, p.Name)
-		d.run(fmt.Sprintf(`  CGO_ENABLED=0 GOARCH=$arch go build -trimpath -ldflags "$flags" -o "$bin"/%s`, words.Shell(p.Name, goPackagePath(p))))
+		d.addCommands(fmt.Sprintf(`  CGO_ENABLED=0 GOARCH=$arch go build -trimpath -ldflags "$flags" -o "$bin"/%s`, words.Shell(p.Name, goPackagePath(p))))
 	}
 	members := append(topDocuments(t), "-C")
-	d.run(`  tar -czf "`+goreleaser.Out+`/${REPROSIGN_NAME}_${REPROSIGN_VERSION}_linux_$arch.tar.gz" \`,
+	d.addCommands(`  tar -czf "`+goreleaser.Out+`/${REPROSIGN_NAME}_${REPROSIGN_VERSION}_linux_$arch.tar.gz" \`,
 		`    --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 `+words.Shell(members...)+` "$bin" `+words.Shell(names...),
 		"done")
 	for _, arch := range packedArchitectures {

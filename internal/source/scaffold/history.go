@@ -10,8 +10,8 @@ import (
 var readsEarlierFiles = regexp.MustCompile(`\b(git|GIT|GIT_EXECUTABLE)\b[^|;&\n]*?[\s'"]((blame|whatchanged)\b|` +
 	`(log|shortlog|rev-list)\b[^|;&\n]*?[\s'"](--((num|short)?stat|name-status|name-only|summary|patch|follow)\b|-p\b|--[ \t]+[\w$"']))`)
 
-// askForFullHistory serves projects that write their ChangeLog with git log --stat, as xz does.
-func (d *draft) askForFullHistory(t *tree) {
+// requestFullHistory serves projects that write their ChangeLog with git log --stat, as xz does.
+func (d *draft) requestFullHistory(t *tree) {
 	if len(d.command) == 0 {
 		return
 	}

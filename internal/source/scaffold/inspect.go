@@ -31,7 +31,7 @@ var unversioned = regexp.MustCompile(`UNKNOWN|[-.+]dirty\b|0\.0\.0-(development|
 func Inspect(built fs.FS, name, version string) []Finding {
 	switch {
 	case version != "" && unversioned.MatchString(name) && !unversioned.MatchString(version):
-		return []Finding{otherVersion(name, unversioned.FindString(name), version)}
+		return []Finding{versionMismatch(name, unversioned.FindString(name), version)}
 	case path.Ext(name) == ".whl":
 		return inspectWheel(name)
 	}
@@ -132,7 +132,7 @@ func (c *contents) check(name, version string) []Finding {
 		})
 	}
 	if version != "" && stated != "" && !pep440.Equal(stated, version) {
-		found = append(found, otherVersion(name, stated, version))
+		found = append(found, versionMismatch(name, stated, version))
 	}
 	return found
 }

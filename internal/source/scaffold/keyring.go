@@ -45,18 +45,18 @@ func (d *draft) addPackages(t *tree) error {
 		}
 	}
 	if all := goreleaser.Out + "/*"; !slices.Contains(d.outputs, all) {
-		d.run("mkdir " + goreleaser.Out)
+		d.addCommands("mkdir " + goreleaser.Out)
 		d.outputs = append(d.outputs, all)
 	}
 	if d.payload != nil {
 		d.addPackStep(t)
 	}
 	if t.keyring.Deb {
-		d.run("sh " + KeyringScript + " " + goreleaser.Out)
+		d.addCommands("sh " + KeyringScript + " " + goreleaser.Out)
 	}
 	if t.keyring.RPM {
 		d.install("rpm")
-		d.run(KeyringRPMCommand(goreleaser.Out))
+		d.addCommands(KeyringRPMCommand(goreleaser.Out))
 	}
 	return nil
 }

@@ -66,12 +66,12 @@ func draftMeson(t *tree) (*draft, error) {
 	}
 	if !hasDistScripts {
 		// meson dist would require all libraries, in versions that Debian may not have.
-		d.run("# Without dist scripts, meson dist packs the files of the source tarball.")
+		d.addCommands("# Without dist scripts, meson dist packs the files of the source tarball.")
 		d.archiveSource(t)
 		return d, nil
 	}
 	formats := cmp.Or(group(mesonFormats, scripts), "xztar")
-	d.run("meson setup _build --wrap-mode=nodownload", "meson dist -C _build --no-tests --formats "+formats)
+	d.addCommands("meson setup _build --wrap-mode=nodownload", "meson dist -C _build --no-tests --formats "+formats)
 	endings := strings.NewReplacer("xztar", "tar.xz", "gztar", "tar.gz")
 	for _, format := range wordsOf(formats) {
 		d.releaseArchive("_build/meson-dist/*-$REPROSIGN_VERSION." + endings.Replace(format))
@@ -99,7 +99,7 @@ func (d *draft) installWithMeson(t *tree, text string) {
 	d.installTools(cursesTools, text)
 	d.needLinkedLibraries(text)
 	// Debian's directory for libraries has the architecture in its name, and is wrong on rpm systems.
-	d.run(`meson setup "$HOME/build" --buildtype=release --strip --prefix=/usr --libdir=lib --wrap-mode=nodownload`,
+	d.addCommands(`meson setup "$HOME/build" --buildtype=release --strip --prefix=/usr --libdir=lib --wrap-mode=nodownload`,
 		`meson install -C "$HOME/build" --destdir `+installRoot)
 	d.packInstallRoot(t, "", group(mesonLicense, t.code("meson.build")))
 	if !mesonInstall.MatchString(text) {

@@ -40,10 +40,10 @@ func draftNPM(t *tree) (*draft, error) {
 	scripts := t.text("package.json") + t.releaseScripts()
 	if isPlaceholder(packages[0].Version) || npmVersionFromTag.MatchString(scripts) {
 		for _, p := range packages {
-			d.run(p.inDir(`npm pkg set version="$REPROSIGN_VERSION"`))
+			d.addCommands(p.inDir(`npm pkg set version="$REPROSIGN_VERSION"`))
 		}
 	}
-	d.run(builds...)
+	d.addCommands(builds...)
 	for _, p := range packages {
 		d.packNPM(p)
 	}
@@ -187,9 +187,9 @@ func (p *npmPackage) lacksFiles(t *tree) bool {
 
 func (d *draft) packNPM(p *npmPackage) {
 	if dir := path.Join(p.dir, p.published); dir == "." {
-		d.run("npm pack")
+		d.addCommands("npm pack")
 	} else {
-		d.run(words.Shell("npm", "pack", "./"+dir))
+		d.addCommands(words.Shell("npm", "pack", "./"+dir))
 	}
 	d.outputs = append(d.outputs, p.fileStem()+"-$REPROSIGN_VERSION.tgz")
 	if entries := p.entryPoints(); len(entries) > 0 && entries[0] != "." && p.published == "" {
@@ -197,7 +197,7 @@ func (d *draft) packNPM(p *npmPackage) {
 		if !javaScriptFile.MatchString(entries[0]) { // Node.js adds the ending
 			entry = []string{"--wildcards", entry[0] + "*"}
 		}
-		d.run(fmt.Sprintf("tar -tf %s-[0-9]*.tgz %s  # fails if the main file is missing", p.fileStem(), words.Shell(entry...)))
+		d.addCommands(fmt.Sprintf("tar -tf %s-[0-9]*.tgz %s  # fails if the main file is missing", p.fileStem(), words.Shell(entry...)))
 	}
 	if p.localDependency() != "" || p.PublishConfig["main"] != nil || p.PublishConfig["exports"] != nil {
 		d.warnf("pnpm or Yarn rewrite the package.json of %s when they publish it, and npm does not; add npm pkg set to the command", p.Name)

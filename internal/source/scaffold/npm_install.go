@@ -24,12 +24,12 @@ func (d *draft) installNPMDependencies(t *tree, top *npmPackage, packages []*npm
 		d.installFromNPMLock(t)
 	}
 	if strings.Contains(top.script("postinstall")+top.script("prepare"), "patch-package") { // a bundle would silently lack the patches
-		d.run("npm exec patch-package")
+		d.addCommands("npm exec patch-package")
 	}
 	text := strings.Join(scripts, "\n")
 	d.installTools([]tool{{`(?m)(^|&& )make\b`, "make"}}, text)
 	if name := group(otherManager, text); name != "" {
-		d.run("# The scripts call "+name+".", "install -D /dev/stdin node_modules/.bin/"+name+" <<'END'", managerScript, "END")
+		d.addCommands("# The scripts call "+name+".", "install -D /dev/stdin node_modules/.bin/"+name+" <<'END'", managerScript, "END")
 	}
 }
 
@@ -38,7 +38,7 @@ func (d *draft) installFromNPMLock(t *tree) {
 	if other := lockOfOtherManager(t); other != "" {
 		d.notef("%s cannot be used, so npm installs the dependencies, perhaps in other versions", other)
 	}
-	d.run("npm ci" + npmInstallFlags(t) + "  # install scripts tend to download")
+	d.addCommands("npm ci" + npmInstallFlags(t) + "  # install scripts tend to download")
 }
 
 // lockOfOtherManager returns the lock file that the tree has in place of npm's lock file, or "".

@@ -78,7 +78,7 @@ func (d *draft) addPackStep(t *tree) {
 	d.export("PACK_DESCRIPTION", cmp.Or(d.payload.description, "The program "+d.name))
 	d.export("PACK_LICENSE", d.payload.license)
 	for _, root := range d.payload.roots {
-		d.run(fmt.Sprintf("sh %s %s %s %s %s", script, root.dir, root.architecture, goreleaser.Out, strings.Join(formats, " ")))
+		d.addCommands(fmt.Sprintf("sh %s %s %s %s %s", script, root.dir, root.architecture, goreleaser.Out, strings.Join(formats, " ")))
 	}
 }
 
@@ -87,7 +87,7 @@ func (d *draft) export(variable, value string) {
 	const maxValue = 200 // characters
 	value = strings.Join(strings.Fields(value), " ")
 	if value != "" {
-		d.run("export " + variable + "=" + words.ShellQuote(fmt.Sprintf("%.*s", maxValue, value)))
+		d.addCommands("export " + variable + "=" + words.ShellQuote(fmt.Sprintf("%.*s", maxValue, value)))
 	}
 }
 

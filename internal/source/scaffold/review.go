@@ -54,7 +54,7 @@ func passedOver(t *tree) []Finding {
 	}
 	var found []Finding
 	for _, k := range kinds {
-		if text := k.passedOver(t); text != "" {
+		if text := k.describeIgnored(t); text != "" {
 			found = append(found, Finding{Text: text, Advice: advice})
 		}
 	}
@@ -143,10 +143,10 @@ func statedVersion(t *tree) []Finding {
 	if stated == "" || pep440.Equal(stated, tagged) {
 		return nil
 	}
-	return []Finding{otherVersion(file, stated, t.Version)}
+	return []Finding{versionMismatch(file, stated, t.Version)}
 }
 
-func otherVersion(where, found, version string) Finding {
+func versionMismatch(where, found, version string) Finding {
 	return Finding{
 		Text:   fmt.Sprintf("%s has the version %.60q, but the release is %s", where, found, version),
 		Advice: "fix the version in the project and tag again, or have the command set it to $REPROSIGN_VERSION",

@@ -53,9 +53,9 @@ func (s Source) HasBuildFile() bool { return (&tree{Source: s}).has(project.File
 // kind is a way in which projects are released.
 type kind struct {
 	name string
-	// passedOver says in one sentence what the built-in rules leave out, and names the file that shows
+	// describeIgnored says in one sentence what the built-in rules leave out, and names the file that shows
 	// it. It returns "" for a tree of another kind.
-	passedOver func(*tree) string
+	describeIgnored func(*tree) string
 	// draft returns nil for a tree of another kind.
 	draft func(*tree) (*draft, error)
 }
@@ -63,14 +63,14 @@ type kind struct {
 // kinds are in the order of preference, for a tree that is of several. Projects that offer Meson or
 // CMake beside autotools still release with make dist, and those that add Meson to Cargo release no crate.
 var kinds = []kind{
-	{"autotools", passedOverAutotools, draftAutotools},
-	{"go", passedOverGo, draftGo},
+	{"autotools", describeIgnoredAutotools, draftAutotools},
+	{"go", describeIgnoredGo, draftGo},
 	{nfpmKind, func(*tree) string { return "" }, draftGo}, // It is the template go with [tree].wantsNfpm.
 	{"python", func(*tree) string { return "" }, draftPython},
 	{"meson", passedOverMeson, draftMeson},
-	{"cargo", passedOverCargo, draftCargo},
+	{"cargo", describeIgnoredCargo, draftCargo},
 	{"npm", passedOverNPM, draftNPM},
-	{"cmake", passedOverCMake, draftCMake},
+	{"cmake", describeIgnoredCMake, draftCMake},
 }
 
 // Kinds returns the names of the templates.
@@ -140,7 +140,7 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 	if err == nil {
 		d.noteReleaseJobs(t)
 		d.followGoVersion(t)
-		d.askForFullHistory(t)
+		d.requestFullHistory(t)
 		d.dropTagSuffix(t)
 	}
 	if t.err != nil {
@@ -223,7 +223,7 @@ func choose(t *tree, only string) (*draft, error) {
 func (d *draft) mentionOtherKinds(t *tree, chosen kind) {
 	const text = "the tree has files for %s too; if the project is released with those files, remove the build file and pass --init=%[1]s"
 	for _, other := range kinds {
-		suits := other.passedOver(t) != "" || other.name == "python" && t.rules.Python
+		suits := other.describeIgnored(t) != "" || other.name == "python" && t.rules.Python
 		switch {
 		case !suits, other.name == chosen.name:
 		case other.name == "meson", other.name == "cmake": // These templates would only pack the source in another way.

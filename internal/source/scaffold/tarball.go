@@ -33,7 +33,7 @@ var sourceFormats = []sourceFormat{
 // archiveSource releases the files of git archive. The built-in rule makes them, since it knows submodules.
 func (d *draft) archiveSource(t *tree) {
 	const top = "$REPROSIGN_NAME-$REPROSIGN_VERSION"
-	d.run("top="+top, `gzip -dc "$REPROSIGN_OUT/$top.tar.gz" >"$top.tar"`)
+	d.addCommands("top="+top, `gzip -dc "$REPROSIGN_OUT/$top.tar.gz" >"$top.tar"`)
 	endings := []string{".tar.gz"}
 	for _, f := range sourceFormats {
 		// Many projects upload a .tar.xz by hand.
@@ -41,7 +41,7 @@ func (d *draft) archiveSource(t *tree) {
 			continue
 		}
 		d.install(f.pack)
-		d.run(f.convert)
+		d.addCommands(f.convert)
 		d.outputs = append(d.outputs, top+f.ending)
 		endings = append(endings, f.ending)
 		if f.ending == ".zip" {
