@@ -21,8 +21,9 @@ type DebianOptions struct {
 	Options string // DEB_BUILD_OPTIONS
 }
 
-// IsDSC tells a .dsc from a recipe. Files that are often taken for a .dsc count
-// as one, and are refused by what they are.
+// IsDSC reports whether path names a .dsc rather than a recipe. It also accepts .changes
+// and .buildinfo files, which are often mistaken for a .dsc, so that the .dsc parser can
+// reject them with a specific message.
 func IsDSC(path string) bool {
 	switch strings.ToLower(filepath.Ext(path)) {
 	case ".dsc", ".changes", ".buildinfo":
@@ -41,7 +42,7 @@ func Debian(path string, o DebianOptions, check Checker) (attest.Recipe, error) 
 	return r, check(attest.Request{Recipe: r})
 }
 
-// fromDSC returns the recipe for a .dsc, and what the .dsc says.
+// fromDSC returns the recipe for the .dsc at path, and the parsed .dsc.
 func fromDSC(path string, o DebianOptions) (attest.Recipe, packaging.SourcePackage, error) {
 	fail := func(err error) (attest.Recipe, packaging.SourcePackage, error) {
 		return attest.Recipe{}, packaging.SourcePackage{}, fmt.Errorf("%s: %w", path, err)
@@ -76,8 +77,8 @@ func fromDSC(path string, o DebianOptions) (attest.Recipe, packaging.SourcePacka
 	return r, dsc, r.Check()
 }
 
-// directoryURL returns the URL of a directory on this machine that holds the
-// files of a source package.
+// directoryURL checks that dir holds files with the expected digests, and returns its file
+// URL.
 func directoryURL(dir string, files []attest.Source) (string, error) {
 	for _, f := range files {
 		digest, err := userfile.Digest(filepath.Join(dir, f.Name))
@@ -88,7 +89,8 @@ func directoryURL(dir string, files []attest.Source) (string, error) {
 			return "", err
 		}
 		if digest != f.SHA256 {
-			// Not the actual digest: with it, somebody else's .dsc could get a secret file uploaded.
+			// Do not print the actual digest. With it, the author of a malicious .dsc could
+			// get a secret file uploaded.
 			return "", fmt.Errorf("%s in the same directory does not have the expected SHA-256 %v", f.Name, f.SHA256)
 		}
 	}
@@ -99,8 +101,8 @@ func directoryURL(dir string, files []attest.Source) (string, error) {
 	return (&url.URL{Scheme: "file", Path: dir}).String(), nil
 }
 
-// withoutFile returns the URL of the directory that holds the files. People paste
-// the link to one of them as well.
+// withoutFile returns the URL of the directory that holds files. base may be that URL or,
+// as users often paste it, the URL of one of the files.
 func withoutFile(base string, files []attest.Source) (string, error) {
 	base = strings.TrimSuffix(base, "/")
 	slash := strings.LastIndexByte(base, '/')

@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold"
 )
 
-// GitOptions say which commit is expected, and what is known about its release.
+// GitOptions holds the options for the two steps of [FromGit].
 type GitOptions struct {
 	Fetch gitsource.Options
 	Plan  project.Options
@@ -24,13 +24,14 @@ type GitOptions struct {
 type Git struct {
 	*project.Plan
 
+	// Checked is the verified source that the recipe was made from.
 	Checked *gitsource.Source
-	// Files are all that a build needs and gets from no URL.
+	// Files are the local files that a build needs and that have no URL.
 	Files []archive.File
 }
 
-// FromGit packs a tag into an existing directory and makes its recipe, without a build
-// environment. Close the result.
+// FromGit packs the tag t into the existing directory dir and makes its recipe, without a
+// build environment. The caller must close the result.
 func FromGit(ctx context.Context, t gitsource.Target, dir string, o GitOptions) (*Git, error) {
 	o.Fetch.Select = project.Selector(o.Plan.Rules, t.Subdirectory)
 	source, err := gitsource.Fetch(ctx, t, dir, o.Fetch)

@@ -57,7 +57,8 @@ func Load(r *attest.Request, file string, o DebianOptions) error {
 	return nil
 }
 
-// fillFromModule takes from the recipe of a Go module what no flag gives.
+// fillFromModule sets the source, version and architecture of r that are still empty, from
+// its recipe for a Go module.
 func fillFromModule(r *attest.Request) {
 	p := r.Recipe.Parameters
 	if prefix, _, ok := module.SplitPathVersion(p["module"]); ok {
@@ -67,7 +68,8 @@ func fillFromModule(r *attest.Request) {
 	r.Architecture = cmp.Or(r.Architecture, packaging.Architecture(p["goarch"]), packaging.Architecture(runtime.GOARCH))
 }
 
-// fillFromDSC takes from a .dsc what no flag gives, and holds it against the flags.
+// fillFromDSC sets the source, version and architecture of r that are still empty from dsc,
+// and checks that the others agree with it. name is the file name of the .dsc.
 func fillFromDSC(r *attest.Request, name string, dsc packaging.SourcePackage) error {
 	r.Source = cmp.Or(r.Source, dsc.Name)
 	r.Version = cmp.Or(r.Version, dsc.Version)
@@ -88,8 +90,8 @@ func fillFromDSC(r *attest.Request, name string, dsc packaging.SourcePackage) er
 	return err
 }
 
-// architectureOf returns this machine's architecture if the source builds for
-// it, else the one that it does build for.
+// architectureOf returns this machine's architecture if dsc builds for it. Otherwise it
+// returns the only architecture of dsc, or an error if there are several.
 func architectureOf(name string, dsc packaging.SourcePackage) (string, error) {
 	here := attest.Request{Source: dsc.Name, Version: dsc.Version, Architecture: packaging.Architecture(runtime.GOARCH)}
 	if dsc.Check(name, here) == nil {
@@ -101,8 +103,8 @@ func architectureOf(name string, dsc packaging.SourcePackage) (string, error) {
 	return "", fmt.Errorf("%s builds for %s, not for this machine (%s); submit it with --arch", name, strings.Join(dsc.Architectures, " "), here.Architecture)
 }
 
-// localDSC reads the .dsc of a recipe if it is on this machine: beside the
-// recipe, or where a file URL says. The name is empty if it is not.
+// localDSC reads the .dsc of r from next to the file recipe, or from one of its file URLs.
+// It returns the name of the .dsc, which is empty if no local file has the right digest.
 func localDSC(recipe string, r attest.Recipe) (string, packaging.SourcePackage, error) {
 	for _, s := range r.Sources {
 		if !IsDSC(s.Name) {
@@ -132,7 +134,7 @@ func localDSC(recipe string, r attest.Recipe) (string, packaging.SourcePackage, 
 	return "", packaging.SourcePackage{}, nil
 }
 
-// checkHasFiles reports which file of a source package the recipe lacks.
+// checkHasFiles returns an error for the first of files that is not a source of r.
 func checkHasFiles(r attest.Recipe, files []attest.Source) error {
 	for _, f := range files {
 		same := func(s attest.Source) bool { return s.Name == f.Name && s.SHA256 == f.SHA256 && s.Size == f.Size }

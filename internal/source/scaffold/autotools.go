@@ -24,8 +24,9 @@ func describeIgnoredAutotools(t *tree) string {
 	}
 }
 
-// autotoolsTools have macros, or make files that are distributed. An archive's list of files does not
-// show the former, and configure often goes on without the latter.
+// autotoolsTools are packages that provide m4 macros or generate distributed files. They
+// need a table, because macro names cannot be looked up in an archive's Contents, and
+// configure often continues silently without a generator.
 var autotoolsTools = []tool{
 	{`LT_INIT|A[CM]_PROG_LIBTOOL|libtoolize`, "libtool"},
 	{`LTDL_|LT_LIB_DLLOAD|LT_SYS_(MODULE|SYMBOL|DL)|LT_FUNC_DLSYM`, "libltdl-dev"},
@@ -142,7 +143,9 @@ func configureCommand(t *tree, configure string) string {
 	return line
 }
 
-// releaseDist names the files of make dist. What precedes the version can be computed, or set in a Makefile.
+// releaseDist adds the archives of make dist to the outputs. configure is the path of
+// configure.ac. The patterns begin with a wildcard, because the name before the version can
+// be computed or set in a Makefile.
 func (d *draft) releaseDist(t *tree, configure string) {
 	const stem = "*-$REPROSIGN_VERSION"
 	options := strings.Join(automakeOptions.FindAllString(t.code(configure, "Makefile.am"), -1), " ")
@@ -182,7 +185,8 @@ func lacksArchiveMacro(configure string, files []string) bool {
 	})
 }
 
-// bootstrap makes configure.
+// bootstrap adds the commands that generate configure. It uses the project's script if
+// there is one, and autoreconf otherwise.
 func (d *draft) bootstrap(t *tree, script string) {
 	info, err := fs.Stat(t.Tree, script)
 	if err != nil {
@@ -213,7 +217,8 @@ func (d *draft) bootstrap(t *tree, script string) {
 	d.addCommands(line)
 }
 
-// addConfigureToArchive serves projects that use Autoconf without Automake.
+// addConfigureToArchive releases the files of git archive together with a configure script.
+// It is for projects that use Autoconf without Automake, and have no make dist.
 func (d *draft) addConfigureToArchive(t *tree, script string) {
 	d.notef("the Makefile has no target dist, so the tarball has the files of git archive, and configure")
 	if t.has("configure") {
@@ -237,8 +242,9 @@ func (d *draft) addConfigureToArchive(t *tree, script string) {
 
 var autoconfError = regexp.MustCompile(`AC_MSG_(ERROR|FAILURE)|A[CS]_ERROR|\bexit 1`)
 
-// needAutoconfChecks takes a check for a demand if an error follows it closely. Conditions are not
-// evaluated: a package too many costs only time.
+// needAutoconfChecks records the pkg-config modules that the text configure checks for, and
+// the libraries, headers and programs whose check is closely followed by an error. It does
+// not evaluate conditions, because a needless package only costs time.
 func (d *draft) needAutoconfChecks(configure string) {
 	for _, c := range calls(configure, `PKG_CHECK_MODULES|AC_CHECK_LIB|AC_SEARCH_LIBS|AC_CHECK_HEADERS?|AC_(?:CHECK|PATH)_(?:PROG|TOOL)S?`) {
 		switch {

@@ -55,8 +55,9 @@ func draftCargo(t *tree) (*draft, error) {
 	return d, nil
 }
 
-// packageInOrder is a format for the names of crates. cargo's own way to pack a workspace does not
-// work with vendored dependencies.
+// packageInOrder is a shell loop that packages crates in dependency order. %s stands for
+// their names. cargo's own way to package a workspace does not work with vendored
+// dependencies.
 const packageInOrder = `# Each crate must find the earlier ones, as if they were published.
 mkdir -p target/vendor
 [ ! -d "$CARGO_HOME/vendor" ] || cp -R "$CARGO_HOME/vendor" target
@@ -68,6 +69,8 @@ for crate in %s; do
   printf '{"files":{},"package":"%%.64s"}' "$(sha256sum "$file")" >"target/vendor/$(basename "$file" .crate)/.cargo-checksum.json"
 done`
 
+// packageCrates adds the commands that package the released crates, after the published
+// crates of the workspace that they depend on. locked is " --locked" or empty.
 func (d *draft) packageCrates(released, all []*crate, locked string) {
 	unvisited := map[string]*crate{}
 	for _, c := range all {
@@ -106,7 +109,7 @@ func (d *draft) packageCrates(released, all []*crate, locked string) {
 	}
 }
 
-// crateTools are for the common crates that link a library of the system.
+// crateTools maps common crates to the system packages that they need.
 var crateTools = []tool{
 	{`"pkg-config"`, "pkgconf"},
 	{`"openssl-sys"`, "libssl-dev"},
@@ -125,7 +128,8 @@ func (d *draft) buildCrate(t *tree, c *crate, programs []string, locked string) 
 	for _, program := range programs {
 		files = append(files, "target/release/"+program)
 	}
-	// The version is cargo's, so that the output does not match if the tag has another.
+	// The archive is named after cargo's version, so that the output pattern does not match
+	// if the tag has another version.
 	d.addCommands("cargo build --release"+locked+" -p "+name,
 		fmt.Sprintf(`top=%s-v$(cargo pkgid -p %[1]s | sed 's/.*[#@]//')-$(rustc --print host-tuple)`, name),
 		`mkdir "target/$top"`, "cp -- "+words.Shell(slices.Concat(files, topDocuments(t))...)+` "target/$top"`, `tar -czf "target/$top.tar.gz" -C target "$top"`)

@@ -33,7 +33,8 @@ type crate struct {
 	dir string
 }
 
-// cratePackage has a table in place of each value that is the workspace's.
+// cratePackage is the table [package]. Fields have type any because a value that is
+// inherited from the workspace is written as a table.
 type cratePackage struct {
 	Name        string `toml:"name"`
 	Version     any    `toml:"version"`
@@ -56,7 +57,8 @@ func (c *crate) identity() (name, version string) {
 	return c.Package.Name, version
 }
 
-// isPublished takes a member without description for an internal one: the public registry would refuse it.
+// isPublished reports whether the crate seems to be published. A workspace member without a
+// description counts as internal, because the public registry would reject it.
 func (c *crate) isPublished() bool {
 	p := c.Package
 	allowed := p.Publish == nil || p.Publish == true || len(stringsIn(p.Publish)) > 0
@@ -88,7 +90,7 @@ func (c *crate) requires() []string {
 	return names
 }
 
-// programs returns those that need no further features.
+// programs returns the names of the crate's programs that need no additional features.
 func (c *crate) programs(t *tree) []string {
 	var names []string
 	for _, bin := range c.Bin {
@@ -133,7 +135,8 @@ var (
 	cratePath = regexp.MustCompile(`\bpath\s*=\s*"([^"]+)"`)
 )
 
-// readCrates returns the packages of the workspace, or the only one.
+// readCrates returns the packages in the top Cargo.toml and in the members of its
+// workspace.
 func readCrates(t *tree) ([]*crate, error) {
 	top := &crate{dir: "."}
 	text := t.text("Cargo.toml")

@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// clockReaders ignore SOURCE_DATE_EPOCH, and what they print gets into translations and manuals.
+// clockReaders are programs that ignore SOURCE_DATE_EPOCH, and whose output ends up in
+// translations and manuals. pattern matches their use.
 var clockReaders = []struct {
 	program string
 	pattern *regexp.Regexp
@@ -21,7 +22,8 @@ var clockReaders = []struct {
 	{"xgettext", regexp.MustCompile(`_GNU_GETTEXT|_PROG_INTLTOOL|\bxgettext\b`)},
 }
 
-// fixClock gives the commit's time to those clockReaders that a text uses. make needs the real time.
+// fixClock adds commands that run the clockReaders used in text under faketime, with the
+// commit's time. The rest of the build is not wrapped, because make needs the real time.
 func (d *draft) fixClock(text string) {
 	var programs []string
 	for _, r := range clockReaders {
@@ -42,8 +44,9 @@ func (d *draft) fixClock(text string) {
 		"PATH=$HOME:$PATH")
 }
 
-// InspectDates finds the minute or the day of a build in the first [MaxFile] bytes of the members of a
-// tarball. Two builds in a row agree on those, and rebuilders do not.
+// InspectDates returns a finding if a member of the tarball name contains the minute or the
+// day of the build, which ended at finished. It searches the first [MaxFile] bytes of each
+// member. Two consecutive builds would agree on such a date, but rebuilders would not.
 func InspectDates(built fs.FS, name string, committed, finished time.Time) []Finding {
 	stamps := stampsOf(committed.UTC(), finished.UTC())
 	var found []Finding
@@ -66,7 +69,9 @@ func InspectDates(built fs.FS, name string, committed, finished time.Time) []Fin
 	return found
 }
 
-// stampsOf returns the usual ways to write the time of a build, unless the commit explains them.
+// stampsOf returns the time finished in common formats. It returns days if the commit is
+// more than two days older, minutes if it is from an earlier minute, and otherwise nothing,
+// because the commit's time would match too.
 func stampsOf(committed, finished time.Time) []string {
 	var layouts []string
 	switch age := finished.Sub(committed); {

@@ -15,7 +15,8 @@ var (
 	cpackEndings    = map[string]string{"TGZ": ".tar.gz", "TXZ": ".tar.xz", "TBZ2": ".tar.bz2", "ZIP": ".zip"}
 )
 
-// asCMakePackage also has the places of what CMake's own modules find.
+// asCMakePackage lists the paths for find_package. It includes the files that CMake's own
+// find modules look for.
 var asCMakePackage = slices.Concat([]string{
 	"*/cmake/*/%Config.cmake", "*/cmake/*/%-config.cmake", "share/*/cmake/%Config.cmake", "lib/pkgconfig/lib%.pc", "include/%/version.hpp",
 }, asModule, asProgram)

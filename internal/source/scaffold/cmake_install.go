@@ -29,7 +29,8 @@ func (d *draft) installWithCMake(t *tree, text string) {
 	}
 }
 
-// needCMakeLibraries records the libraries that text links by name, or without which it stops with an error.
+// needCMakeLibraries records the libraries that the CMake code in text links by name, or
+// fails without.
 func (d *draft) needCMakeLibraries(text string) {
 	for _, c := range calls(text, `(?i:find_package|find_library)`) {
 		args := wordsOf(c.arg(0))
@@ -57,5 +58,5 @@ func (d *draft) needCMakeLibraries(text string) {
 	}
 }
 
-// isCMakeKeyword reports whether an argument has no small letters, like NAMES or PRIVATE.
+// isCMakeKeyword reports whether arg has no lowercase letters, like NAMES or PRIVATE.
 func isCMakeKeyword(arg string) bool { return arg == strings.ToUpper(arg) }

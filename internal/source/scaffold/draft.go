@@ -27,18 +27,19 @@ type draft struct {
 	withoutGo bool
 	toolchain string
 	platforms []string
-	// more has further lines of YAML, such as "tarball: true".
+	// more holds additional lines of YAML, such as "tarball: true".
 	more []string
 
 	// supportFiles are described at [File.SupportFiles].
 	supportFiles map[string]string
 	// payload is nil unless the command installs files for packScript.
 	payload *payload
-	// copied has the scripts of the release job that the command runs in another spelling.
+	// copied holds the release job's scripts that the command runs in rewritten form.
 	copied []string
-	// needs become packages, if the archives can be read.
+	// needs are files that the build requires. [draft.lookUpNeeds] turns them into
+	// packages.
 	needs []apt.Need
-	// goChoices are the versions of Go that the release jobs ask for.
+	// goChoices are the versions of Go that the release jobs request.
 	goChoices []goChoice
 	notes     []string // see [File.Notes]
 	warnings  []string // see [File.Warnings]
@@ -46,9 +47,11 @@ type draft struct {
 	omissions []string
 }
 
-// addCommands adds lines to the command. Text from the tree must be quoted with [words.Shell].
+// addCommands appends lines to the build file's command. Text from the tree must be quoted
+// with [words.Shell].
 func (d *draft) addCommands(lines ...string) { d.command = append(d.command, lines...) }
 
+// install adds Debian packages to the build file's setting packages.
 func (d *draft) install(packages ...string) { d.packages = append(d.packages, packages...) }
 
 // addSupportFile adds a file to write with the build file.
@@ -92,7 +95,7 @@ func (d *draft) encode() []byte {
 		b.WriteString(line + "\n")
 	}
 	b.WriteString(d.goSettings())
-	// Those who review the file have not seen the warnings.
+	// Reviewers of the file have not seen the warnings, so repeat these as comments.
 	for _, omission := range d.omissions {
 		b.WriteString("# " + words.Plain(omission) + "\n")
 	}
@@ -124,7 +127,7 @@ var (
 	yamlKeyword = regexp.MustCompile(`(?i)\A(true|false|null)\z`)
 )
 
-// scalar returns text as a string of YAML.
+// scalar returns text as a YAML string, quoted if necessary.
 func scalar(text string) string {
 	if plainScalar.MatchString(text) && !yamlKeyword.MatchString(text) {
 		return text
@@ -132,8 +135,9 @@ func scalar(text string) string {
 	return strconv.Quote(text) // YAML has all of Go's escapes
 }
 
-// releaseArchive adds an output that is normalized. That happens whatever version the file has, so
-// that another one than the tag's is reported as such.
+// releaseArchive adds pattern to the outputs and to the setting normalize. The entry in
+// normalize matches any version, so that a file with the wrong version is reported as such
+// and not as missing.
 func (d *draft) releaseArchive(pattern string) {
 	d.outputs = append(d.outputs, pattern)
 	d.normalize = append(d.normalize, anyVersion.Replace(pattern))

@@ -30,7 +30,9 @@ func describeIgnoredGo(t *tree) string {
 	return ""
 }
 
-// draftGo returns nil also for a Go module that needs no packages, and that the built-in rule builds as its project does.
+// draftGo returns the draft for a Go module. It returns nil if there is no go.mod, or if no
+// packages are needed and the built-in rule already builds what the project's own scripts
+// do.
 func draftGo(t *tree) (*draft, error) {
 	if !t.has("go.mod") {
 		return nil, nil
@@ -70,7 +72,8 @@ func draftWithoutGoreleaser(t *tree, module string) (*draft, error) {
 	}
 }
 
-// addTranslation fills in a draft that has no settings yet.
+// addTranslation copies the translated goreleaser configuration r into d, which must have
+// no settings yet.
 func (d *draft) addTranslation(t *tree, r *goreleaser.Release) {
 	if r.Name != t.Name {
 		d.name = r.Name
@@ -88,8 +91,8 @@ func (d *draft) addTranslation(t *tree, r *goreleaser.Release) {
 	d.omissions = append(d.omissions, r.Omissions...)
 }
 
-// findGoreleaser returns the files that show that a project uses goreleaser, and its configuration.
-// That is empty if CI runs it with its defaults.
+// findGoreleaser returns the files that show that the project uses goreleaser, and the text
+// of its configuration. config is empty if CI runs goreleaser with its defaults.
 func findGoreleaser(t *tree) (files []string, config string) {
 	files = goreleaserFiles(t)
 	if files != nil {
@@ -103,13 +106,15 @@ func findGoreleaser(t *tree) (files []string, config string) {
 	return nil, ""
 }
 
-// usesGoreleaser reports whether the template for Go knows more than the jobs of CI show.
+// usesGoreleaser reports whether t is a Go module that is released with goreleaser. Its
+// configuration then describes the release better than the CI jobs do.
 func usesGoreleaser(t *tree) bool {
 	files, _ := findGoreleaser(t)
 	return t.has("go.mod") && files != nil
 }
 
-// goreleaserFiles returns the configurations, first those that goreleaser finds by itself, in its order.
+// goreleaserFiles returns the paths of goreleaser's configuration files. The default names
+// come first, in goreleaser's own search order.
 func goreleaserFiles(t *tree) []string {
 	usual := []string{".config/goreleaser.yml", ".config/goreleaser.yaml", ".goreleaser.yml", ".goreleaser.yaml", "goreleaser.yml", "goreleaser.yaml"}
 	var files []string

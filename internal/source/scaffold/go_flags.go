@@ -36,7 +36,7 @@ const (
 	nativePlatform   = "linux/$(go env GOARCH)"
 )
 
-// goStamps guess by a variable's name what it is set to. The first that matches counts.
+// goStamps guesses the value of a -X variable from its name. The first match wins.
 var goStamps = []struct {
 	name  *regexp.Regexp
 	value string
@@ -57,7 +57,8 @@ func goScripts(t *tree) []string {
 // linkerVersion matches a flag that sets a Go variable such as main.version.
 var linkerVersion = regexp.MustCompile(`(?i)-X[ =]*\\?["']?\S*\.\w*(version|tag|release)\w*=`)
 
-// goVersionScript returns the first script that has such a flag, or "".
+// goVersionScript returns the first of [goScripts] that sets a version with a -X flag, or
+// "".
 func goVersionScript(t *tree) string {
 	for _, file := range goScripts(t) {
 		if linkerVersion.MatchString(t.code(file)) {
@@ -67,7 +68,9 @@ func goVersionScript(t *tree) string {
 	return ""
 }
 
-// draftGoFlags builds what the built-in rule does, with the version and the platforms of the project's scripts.
+// draftGoFlags returns a draft that builds the same programs as the built-in rule, but with
+// the -X flags and the platforms of the project's scripts. It returns nil if the scripts
+// have neither.
 func draftGoFlags(t *tree, module string) (*draft, error) {
 	script := goVersionScript(t)
 	from, platforms := goPlatforms(t)
@@ -134,7 +137,8 @@ func (d *draft) buildGoPrograms(programs []gomodules.Program, platforms, linkerF
 	d.addCommands("done")
 }
 
-// goLinkerFlags returns a script's flags, for use in double quotes.
+// goLinkerFlags translates the -s, -w and -X flags in the text script, for use in the
+// shell's double quotes. It warns of -X flags that it cannot evaluate.
 func (d *draft) goLinkerFlags(script, module, name string) []string {
 	const maxFlags = 64
 	script = strings.NewReplacer("$(shell go list -m)", "$(go_module)", "$(go list -m)", "$(go_module)").Replace(script)
@@ -177,7 +181,9 @@ func goExpand(text string, definitions map[string]string) string {
 	return text
 }
 
-// goStamp returns the value for a variable that a script sets as written, or "" if it is not known.
+// goStamp returns the shell text for the value of the -X variable name, or "" if it is
+// unknown. written is the value in the script, and expanded is that value with the script's
+// variables replaced.
 func goStamp(name, written, expanded string) string {
 	for _, s := range goStamps {
 		switch {

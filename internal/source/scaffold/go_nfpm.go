@@ -18,7 +18,8 @@ var stampsAsTemplates = strings.NewReplacer(
 	shortCommitStamp, "{{.ShortCommit}}", dateStamp, "{{.Date}}", goVersionStamp, "{{.Env.GOVERSION}}",
 )
 
-// draftNfpm describes the module's programs as a user of goreleaser would, and translates that description.
+// draftNfpm generates a goreleaser configuration for the module's programs, and translates
+// it into a draft.
 func draftNfpm(t *tree, module string) (*draft, error) {
 	programs, err := goPrograms(t)
 	if err != nil || len(programs) == 0 {
@@ -43,7 +44,7 @@ func draftNfpm(t *tree, module string) (*draft, error) {
 	return d, nil
 }
 
-// mentionNfpm names the template to the maintainer of a Go program whose build makes no packages.
+// mentionNfpm suggests the template nfpm if the build makes Go programs but no packages.
 func (d *draft) mentionNfpm(t *tree) {
 	if t.rules.GoPrograms && !t.needsPackages() && !slices.Contains(d.locks, goreleaser.NfpmLock) {
 		d.notef("the programs get no deb or rpm packages; for those, remove the build file and pass --init=%s", nfpmKind)

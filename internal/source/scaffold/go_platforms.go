@@ -24,7 +24,8 @@ var (
 	goRarePlatform = regexp.MustCompile(`\b(aix|android|dragonfly|illumos|ios|plan9|solaris|mips(64)?(le)?|ppc64|wasm)\b`)
 )
 
-// goPlatforms returns the first script that builds for several platforms, and those, each as GOOS/GOARCH.
+// goPlatforms returns the first script that builds for several platforms, and these
+// platforms as GOOS/GOARCH.
 func goPlatforms(t *tree) (file string, platforms []string) {
 	for _, file := range goScripts(t) {
 		code := t.code(file)

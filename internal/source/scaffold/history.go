@@ -10,7 +10,8 @@ import (
 var readsEarlierFiles = regexp.MustCompile(`\b(git|GIT|GIT_EXECUTABLE)\b[^|;&\n]*?[\s'"]((blame|whatchanged)\b|` +
 	`(log|shortlog|rev-list)\b[^|;&\n]*?[\s'"](--((num|short)?stat|name-status|name-only|summary|patch|follow)\b|-p\b|--[ \t]+[\w$"']))`)
 
-// requestFullHistory serves projects that write their ChangeLog with git log --stat, as xz does.
+// requestFullHistory adds "history: full" if the build seems to read the files of earlier
+// commits. Some projects, such as xz, write their ChangeLog with git log --stat.
 func (d *draft) requestFullHistory(t *tree) {
 	if len(d.command) == 0 {
 		return

@@ -17,17 +17,18 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// Limits of the look into one archive.
+// Limits on the inspection of one archive.
 const (
 	maxInspected        = 1 << 30 // bytes, unpacked
 	maxInspectedMembers = 1 << 18
 )
 
-// unversioned matches what tools write if they find no version, or a changed checkout.
+// unversioned matches the versions that tools write if they find no version, or a modified
+// checkout.
 var unversioned = regexp.MustCompile(`UNKNOWN|[-.+]dirty\b|0\.0\.0-(development|semantic)`)
 
-// Inspect says what a built file shows to be wrong with a release. version is empty if the commit has
-// no tag. Of a file that cannot be read as a tarball, only the name is looked at.
+// Inspect returns the problems that it finds in the built file name. version is empty if
+// the commit has no tag. If the file cannot be read as a tarball, only its name is checked.
 func Inspect(built fs.FS, name, version string) []Finding {
 	switch {
 	case version != "" && unversioned.MatchString(name) && !unversioned.MatchString(version):
@@ -42,12 +43,14 @@ func Inspect(built fs.FS, name, version string) []Finding {
 	return c.check(name, version)
 }
 
-// contents has the members of a tarball by their paths below its top directory, with the text of
-// those that describe it.
+// contents describes a tarball. files has its members by path below the directory top. The
+// values are the text of metadata files such as package.json, and are empty for other
+// members.
 type contents struct {
 	top   string
 	files map[string]string
-	// empty names a file without content that is usually written from the history.
+	// empty names an empty member that is usually generated from the Git history, such as
+	// ChangeLog.
 	empty string
 }
 

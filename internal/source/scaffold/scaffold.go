@@ -1,9 +1,11 @@
-// Package scaffold writes a first build file for a project ([Generate]), and says what is likely to be
-// wrong with a release, before it is built ([Review]) and afterwards ([Inspect]).
+// Package scaffold writes a first build file for a project ([Generate]), and reports likely
+// problems with a release, both before it is built ([Review]) and afterwards ([Inspect]).
 //
-// It guesses from the files of a tree, and runs none of them. No rebuilder uses it: what it writes is
-// an ordinary build file, which the maintainer reads and commits. So its guesses can improve without a
-// new version of the built-in rules.
+// Each supported build system has a template, a function that recognizes the project and
+// fills in a draft of the build file. Templates guess from the files of a tree, and run
+// none of them. No rebuilder uses this package: it writes an ordinary build file, which the
+// maintainer reads and commits. So its guesses can improve without a new version of the
+// built-in rules.
 package scaffold
 
 import (
@@ -21,14 +23,14 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// Source is the commit that is looked at.
+// Source is the project in the commit that is examined.
 type Source struct {
 	Tree fs.FS
 	// Name is the release's name if the build file gives none.
 	Name string
 	// Version is empty if the commit has no tag.
 	Version string
-	// Submodules are their paths.
+	// Submodules are the paths of the project's submodules, relative to Tree.
 	Submodules []string
 
 	// top is the whole repository, of which Tree is this subdirectory. It may be nil.
@@ -47,21 +49,22 @@ func SourceOf(s *gitsource.Source) Source {
 	return source
 }
 
-// HasBuildFile reports whether the commit has one.
+// HasBuildFile reports whether the project has a committed build file.
 func (s Source) HasBuildFile() bool { return (&tree{Source: s}).has(project.FileName) }
 
-// kind is a way in which projects are released.
+// kind is the template for one build system.
 type kind struct {
 	name string
-	// describeIgnored says in one sentence what the built-in rules leave out, and names the file that shows
-	// it. It returns "" for a tree of another kind.
+	// describeIgnored returns a sentence that names a file of this build system, and what
+	// the built-in rules would leave out. It returns "" for a tree of another kind.
 	describeIgnored func(*tree) string
-	// draft returns nil for a tree of another kind.
+	// draft returns the draft of a build file, or nil for a tree of another kind.
 	draft func(*tree) (*draft, error)
 }
 
-// kinds are in the order of preference, for a tree that is of several. Projects that offer Meson or
-// CMake beside autotools still release with make dist, and those that add Meson to Cargo release no crate.
+// kinds lists the templates in order of preference, for a tree that several would suit.
+// Projects that offer Meson or CMake besides autotools still release with make dist, and
+// those that add Meson to Cargo release no crate.
 var kinds = []kind{
 	{"autotools", describeIgnoredAutotools, draftAutotools},
 	{"go", describeIgnoredGo, draftGo},
@@ -82,7 +85,7 @@ func Kinds() []string {
 	return names
 }
 
-// Options are the choices of [Generate].
+// Options configures [Generate].
 type Options struct {
 	// Kind is one of [Kinds]. If it is empty, the first that suits the tree is taken.
 	Kind string
@@ -92,7 +95,8 @@ type Options struct {
 	// Maintainer is the name and e-mail address for new packages, as in "Example <packages@example.org>".
 	// It may be empty.
 	Maintainer string
-	// Archives is called if packages must be looked up. It is required. Its error becomes a note.
+	// Archives returns the archives in which packages are looked up, and is called only
+	// when needed. It must not be nil. Its error does not fail Generate.
 	Archives func() (archive.Config, error)
 }
 
@@ -106,14 +110,16 @@ type File struct {
 	// SupportFiles are the texts of the lock files and scripts that the command needs, by their paths
 	// from the build file's directory.
 	SupportFiles map[string]string
-	// Notes say what could not be known, and what the maintainer has to do or check.
+	// Notes describe what could not be determined, and what the maintainer has to do or
+	// check.
 	Notes []string
-	// Warnings say why the build is likely to fail, or to make other
-	// files than the last release has.
+	// Warnings explain why the build is likely to fail, or to produce other files than the
+	// last release.
 	Warnings []string
 }
 
-// Generate returns the build file for a source, whatever one it has. Errors have a [failure] status.
+// Generate returns a new build file for s, ignoring any that is committed. Errors have a
+// [failure] status.
 func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 	hasKeyring := o.Keyring != Keyring{}
 	t := &tree{Source: s, keyring: o.Keyring, maintainer: o.Maintainer, wantsNfpm: o.Kind == nfpmKind}
@@ -192,7 +198,8 @@ func (w withoutBuildFile) Open(name string) (fs.File, error) {
 	return w.FS.Open(name)
 }
 
-// choose returns the draft of the first template that suits the tree, or nil.
+// choose returns the draft of the first template that suits t, or nil if none does. If only
+// is not empty, it tries just the template of that name.
 func choose(t *tree, only string) (*draft, error) {
 	for _, k := range kinds {
 		if only != "" && only != k.name {
@@ -234,7 +241,8 @@ func (d *draft) mentionOtherKinds(t *tree, chosen kind) {
 	}
 }
 
-// draftWithoutTemplate confirms the built-in rules, unless they are known to fall short.
+// draftWithoutTemplate returns a draft that just selects the built-in rules. It fails if
+// they are known to leave something out, or if only names a template that does not apply.
 func draftWithoutTemplate(t *tree, only string) (*draft, error) {
 	switch {
 	case only != "" && !slices.Contains(Kinds(), only):
