@@ -154,12 +154,12 @@ func (d *draft) releaseDist(t *tree, configure string) {
 	}
 	for _, f := range sourceFormats {
 		if !strings.Contains(options, f.automake) {
-			if options == "" || !f.sign.MatchString(t.procedure.text) {
+			if options == "" || !f.pattern.MatchString(t.procedure.text) {
 				continue
 			}
 			d.addCommands("make " + f.automake)
 		}
-		d.install(f.pack)
+		d.install(f.debianPackage)
 		if f.ending != lzipEnding {
 			d.releaseArchive(stem + f.ending)
 			continue

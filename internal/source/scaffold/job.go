@@ -19,10 +19,10 @@ var (
 	publishes = regexp.MustCompile(upload.String() + `|\b(npm|yarn|pnpm|bun|lerna|changeset|cargo|uv|poetry|hatch|flit|pdm|maturin)( \S+){0,3} publish\b|` +
 		`(npm|pypi|clean)-publish|semantic-release|changesets/action|release-plz|twine upload|gem push|packages/generic`)
 	// mayRelease spares the parser the files that have no job for tags or releases.
-	mayRelease    = regexp.MustCompile(`\b(tags|release|include|CI_COMMIT_TAG)\b`)
-	forTags       = regexp.MustCompile(`\Atags\z|CI_COMMIT_TAG|refs/tags/|ref_type == .tag`)
-	usesReprosign = regexp.MustCompile(`\breprosign (build|submit)\b`)
-	handsOver     = regexp.MustCompile(`upload-artifact`)
+	mayRelease      = regexp.MustCompile(`\b(tags|release|include|CI_COMMIT_TAG)\b`)
+	forTags         = regexp.MustCompile(`\Atags\z|CI_COMMIT_TAG|refs/tags/|ref_type == .tag`)
+	usesReprosign   = regexp.MustCompile(`\breprosign (build|submit)\b`)
+	uploadsArtifact = regexp.MustCompile(`upload-artifact`)
 )
 
 // noteReleaseJobs names all that the project's release jobs do, unless the draft does the same or it
@@ -48,10 +48,10 @@ func (d *draft) noteReleaseJobs(t *tree) {
 		} else {
 			r.readGitHub(config)
 		}
-		for _, line := range slices.Sorted(maps.Keys(r.unfollowed)) {
-			d.notef("not followed: %s:%d: %s", words.Plain(file), line, words.And(r.unfollowed[line]))
+		for _, line := range slices.Sorted(maps.Keys(r.unsupported)) {
+			d.notef("not followed: %s:%d: %s", words.Plain(file), line, words.And(r.unsupported[line]))
 		}
-		if len(r.unfollowed) > 0 {
+		if len(r.unsupported) > 0 {
 			d.omitf("left out: parts of the release job in %s; if they change the released files, add them to command", words.Plain(file))
 		}
 	}
@@ -67,14 +67,14 @@ type jobReader struct {
 	file  string
 	// dir is the project's directory in the repository, or "".
 	dir string
-	// unfollowed has the descriptions by their lines.
-	unfollowed map[int][]string
+	// unsupported has the descriptions by their lines.
+	unsupported map[int][]string
 
 	// YAML's aliases can lead to one node very often, so the reader remembers what it has found there.
 	mentioned map[search]bool
 	scripts   map[*yamlnode.Node]bool
 	visited   map[*yamlnode.Node]bool
-	named     map[string]bool
+	reported  map[string]bool
 	goFiles   map[string]goChoice
 }
 
@@ -85,17 +85,17 @@ type search struct {
 
 func newJobReader(d *draft, top *tree, file, dir string) *jobReader {
 	return &jobReader{
-		draft: d, top: top, file: file, dir: dir, unfollowed: map[int][]string{}, goFiles: map[string]goChoice{},
-		mentioned: map[search]bool{}, scripts: map[*yamlnode.Node]bool{}, visited: map[*yamlnode.Node]bool{}, named: map[string]bool{},
+		draft: d, top: top, file: file, dir: dir, unsupported: map[int][]string{}, goFiles: map[string]goChoice{},
+		mentioned: map[search]bool{}, scripts: map[*yamlnode.Node]bool{}, visited: map[*yamlnode.Node]bool{}, reported: map[string]bool{},
 	}
 }
 
-// name records something that the draft does not follow.
-func (r *jobReader) name(at *yamlnode.Node, kind, text string) {
+// report records something that the draft does not follow.
+func (r *jobReader) report(at *yamlnode.Node, kind, text string) {
 	what := fmt.Sprintf("the %s %.100q", kind, text)
-	if key := fmt.Sprint(at.Line, what); !r.named[key] {
-		r.named[key] = true
-		r.unfollowed[at.Line] = append(r.unfollowed[at.Line], what)
+	if key := fmt.Sprint(at.Line, what); !r.reported[key] {
+		r.reported[key] = true
+		r.unsupported[at.Line] = append(r.unsupported[at.Line], what)
 	}
 }
 
@@ -118,11 +118,11 @@ func (r *jobReader) mentions(n *yamlnode.Node, pattern *regexp.Regexp) bool {
 	return found
 }
 
-// nameOthers names the members of n that are not among the known ones, which spaces separate.
-func (r *jobReader) nameOthers(n *yamlnode.Node, kind, known string) {
+// reportUnknownKeys names the members of n that are not among the known ones, which spaces separate.
+func (r *jobReader) reportUnknownKeys(n *yamlnode.Node, kind, known string) {
 	for _, key := range n.Keys() {
 		if !slices.Contains(strings.Fields(known), key) {
-			r.name(n.Get(key), kind, key)
+			r.report(n.Get(key), kind, key)
 		}
 	}
 }
@@ -157,15 +157,15 @@ func (r *jobReader) readGitHub(workflow *yamlnode.Node) {
 		func(job *yamlnode.Node) bool {
 			return onlyReleases || r.mentions(job, publishes) || r.mentions(job.Get("if"), forTags)
 		},
-		func(job *yamlnode.Node) bool { return r.mentions(job, handsOver) || job.Get("uses") != nil })
+		func(job *yamlnode.Node) bool { return r.mentions(job, uploadsArtifact) || job.Get("uses") != nil })
 	for _, job := range jobs {
 		for _, level := range []*yamlnode.Node{workflow, job} {
 			r.readVariables(level.Get("env"))
 			r.readDirectory(level.Get("defaults").Get("run").Get("working-directory"))
 		}
-		r.nameOthers(job, "setting", "name if needs runs-on permissions environment concurrency timeout-minutes continue-on-error outputs secrets env defaults steps uses")
+		r.reportUnknownKeys(job, "setting", "name if needs runs-on permissions environment concurrency timeout-minutes continue-on-error outputs secrets env defaults steps uses")
 		if called := job.Get("uses"); called != nil {
-			r.name(called, "workflow", called.Scalar)
+			r.report(called, "workflow", called.Scalar)
 		}
 		r.readGoImage(job, job.Get("container"))
 		for _, step := range job.Get("steps").Items() {
@@ -190,7 +190,7 @@ func (r *jobReader) readStep(workflow, job, step *yamlnode.Node) {
 
 func (r *jobReader) readGitLab(config *yamlnode.Node) {
 	if included := config.Get("include"); included != nil { // The release job may be there.
-		r.name(included, "setting", "include")
+		r.report(included, "setting", "include")
 	}
 	// Templates count as jobs, since extends is not resolved.
 	own := &yamlnode.Node{Members: map[string]*yamlnode.Node{}}
@@ -210,7 +210,7 @@ func (r *jobReader) readGitLab(config *yamlnode.Node) {
 			r.readScript(level.Get("before_script"))
 			r.readScript(level.Get("after_script"))
 			if image := level.Get("image"); image != nil {
-				r.name(image, "image", image.Scalar+image.Text("name"))
+				r.report(image, "image", image.Scalar+image.Text("name"))
 			}
 		}
 		r.readGoImage(job, cmp.Or(job.Get("image"), config.Get("default").Get("image"), config.Get("image")))
@@ -218,7 +218,7 @@ func (r *jobReader) readGitLab(config *yamlnode.Node) {
 		for _, rule := range job.Get("rules").Items() {
 			r.readVariables(rule.Get("variables"))
 		}
-		r.nameOthers(job, "setting", "stage rules only except when needs dependencies tags cache artifacts environment id_tokens "+
+		r.reportUnknownKeys(job, "setting", "stage rules only except when needs dependencies tags cache artifacts environment id_tokens "+
 			"allow_failure interruptible resource_group retry timeout image variables before_script script after_script")
 	}
 }

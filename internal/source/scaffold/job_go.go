@@ -47,7 +47,7 @@ func (r *jobReader) readSetupGo(workflow, job, step *yamlnode.Node) {
 		value = cmp.Or(step.Get("env").Text(name), job.Get("env").Text(name), workflow.Get("env").Text(name), value)
 	}
 	if step.Get("with").Get("go-version") != nil {
-		r.chooseGo(input, job, goChoice{version: value})
+		r.recordGoChoice(input, job, goChoice{version: value})
 		return
 	}
 	file := path.Clean(value)
@@ -57,7 +57,7 @@ func (r *jobReader) readSetupGo(workflow, job, step *yamlnode.Node) {
 			r.goFiles[file] = goChoiceIn(r.top.text(file))
 		}
 	}
-	r.chooseGo(input, job, r.goFiles[file])
+	r.recordGoChoice(input, job, r.goFiles[file])
 }
 
 // goChoiceIn reads the file that the input go-version-file names.
@@ -74,11 +74,11 @@ func (r *jobReader) readGoImage(job, image *yamlnode.Node) {
 		return
 	}
 	if found := goImage.FindStringSubmatch(image.Scalar + image.Text("name", "image")); found != nil {
-		r.chooseGo(image, job, goChoice{version: cmp.Or(found[1], "latest")})
+		r.recordGoChoice(image, job, goChoice{version: cmp.Or(found[1], "latest")})
 	}
 }
 
-func (r *jobReader) chooseGo(at, job *yamlnode.Node, c goChoice) {
+func (r *jobReader) recordGoChoice(at, job *yamlnode.Node, c goChoice) {
 	c.place = fmt.Sprintf("%s:%d", words.Plain(r.file), at.Line)
 	c.builds = r.mentions(job, buildsGo)
 	r.draft.goChoices = append(r.draft.goChoices, c)

@@ -53,8 +53,8 @@ var followedCommands = map[string]*regexp.Regexp{
 
 var goreleaserRelease = regexp.MustCompile(`\Agoreleaser( release| --clean| --rm-dist)*\z`)
 
-// respellings turn a command into the form in which templates write it.
-var respellings = []struct {
+// normalizations turn a command into the form in which templates write it.
+var normalizations = []struct {
 	from *regexp.Regexp
 	to   string
 }{
@@ -64,8 +64,8 @@ var respellings = []struct {
 	{regexp.MustCompile(`\A(yarn|pnpm)( run)? `), "npm run "},
 }
 
-func respell(command string) string {
-	for _, r := range respellings {
+func normalizeCommand(command string) string {
+	for _, r := range normalizations {
 		command = r.from.ReplaceAllString(command, r.to)
 	}
 	return command
@@ -76,8 +76,8 @@ func (d *draft) follows(command string) bool {
 	if known := followedCommands[d.kind]; known != nil && known.MatchString(command) {
 		return true
 	}
-	command = respell(command)
-	return slices.ContainsFunc(d.command, func(line string) bool { return respell(line) == command })
+	command = normalizeCommand(command)
+	return slices.ContainsFunc(d.command, func(line string) bool { return normalizeCommand(line) == command })
 }
 
 // readScript reads a script or a list of scripts, and reports whether it has a command that is not harmless.
@@ -97,7 +97,7 @@ func (r *jobReader) readScript(script *yamlnode.Node) bool {
 		}
 		matters = true
 		if !copied && !r.draft.follows(command) {
-			r.nameScript(script, command)
+			r.reportScript(script, command)
 			break
 		}
 	}
@@ -105,12 +105,12 @@ func (r *jobReader) readScript(script *yamlnode.Node) bool {
 	return matters
 }
 
-// nameScript names a script by its first command that is not followed, since the rest may depend on that command.
-func (r *jobReader) nameScript(script *yamlnode.Node, command string) {
+// reportScript names a script by its first command that is not followed, since the rest may depend on that command.
+func (r *jobReader) reportScript(script *yamlnode.Node, command string) {
 	if commandEnd.MatchString(strings.TrimSpace(script.Scalar)) {
-		r.name(script, "script from the command", command)
+		r.report(script, "script from the command", command)
 	} else {
-		r.name(script, "command", command)
+		r.report(script, "command", command)
 	}
 }
 
@@ -119,19 +119,19 @@ func (r *jobReader) readAction(step *yamlnode.Node) {
 	action, known := knownActions[name]
 	switch {
 	case !known, action.kind != "" && action.kind != r.draft.kind:
-		r.name(step.Get("uses"), "action", name)
+		r.report(step.Get("uses"), "action", name)
 	case action.inputs != anyInput:
-		r.nameOthers(step.Get("with"), "input", action.inputs)
+		r.reportUnknownKeys(step.Get("with"), "input", action.inputs)
 	}
 	args := step.Get("with").Get("args")
 	if action.kind == "goreleaser" && args != nil && !goreleaserRelease.MatchString("goreleaser "+args.Scalar) {
-		r.name(args, "arguments", args.Scalar)
+		r.report(args, "arguments", args.Scalar)
 	}
 }
 
 func (r *jobReader) readDirectory(dir *yamlnode.Node) {
 	if dir != nil && path.Clean(dir.Scalar) != path.Clean(r.dir) {
-		r.name(dir, "working directory", dir.Scalar)
+		r.report(dir, "working directory", dir.Scalar)
 	}
 }
 
@@ -141,11 +141,11 @@ func (r *jobReader) readVariables(variables *yamlnode.Node) {
 		return
 	}
 	if variables.Scalar != "" {
-		r.name(variables, "variables", variables.Scalar)
+		r.report(variables, "variables", variables.Scalar)
 	}
 	for _, name := range variables.Keys() {
 		if !harmlessVariable.MatchString(name) {
-			r.name(variables.Get(name), "variable", name)
+			r.report(variables.Get(name), "variable", name)
 		}
 	}
 }

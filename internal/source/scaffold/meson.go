@@ -38,7 +38,7 @@ func mesonProject(t *tree) (name, version string) {
 	return group(mesonName, found[0].arg(0)), version
 }
 
-func passedOverMeson(t *tree) string {
+func describeIgnoredMeson(t *tree) string {
 	if !t.has("meson.build") || buildsWheelWith(t, "meson") {
 		return ""
 	}

@@ -86,7 +86,7 @@ func (d *draft) lookUpNeeds(ctx context.Context, o Options) {
 }
 
 // tool is a package that a project requires if its files match an expression.
-type tool struct{ sign, packages string }
+type tool struct{ pattern, packages string }
 
 // docBookTools download DocBook's schemas and style sheets unless these are installed, and a build has no network.
 var docBookTools = []tool{
@@ -96,7 +96,7 @@ var docBookTools = []tool{
 
 func (d *draft) installTools(tools []tool, text string) {
 	for _, t := range tools {
-		if regexp.MustCompile(t.sign).MatchString(text) {
+		if regexp.MustCompile(t.pattern).MatchString(text) {
 			d.install(strings.Fields(t.packages)...)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 func (p *npmPackage) identity() (name, version string) { return p.Name, p.Version }
 
-func passedOverNPM(t *tree) string {
+func describeIgnoredNPM(t *tree) string {
 	if _, published, err := npmPackages(t); err == nil && published == nil {
 		return ""
 	}

@@ -102,8 +102,8 @@ func (p procedure) checksums() string {
 
 // products are recognized by file names. The name of a system alone would also match the jobs that test.
 var products = []struct {
-	name string
-	sign *regexp.Regexp
+	name    string
+	pattern *regexp.Regexp
 }{
 	{"programs for Linux", regexp.MustCompile(`(?i)\.AppImage|linux[-_](x86|x64|amd64|aarch64|arm|musl)|unknown-linux|GOOS\W+linux`)},
 	{"programs for macOS", regexp.MustCompile(`(?i)\.dmg\b|darwin|(macos|osx)[-_](x86|x64|amd64|arm64|universal)`)},
@@ -115,11 +115,11 @@ var products = []struct {
 	{"checksums other than SHA-256", regexp.MustCompile(`\b(sha512|sha1|md5|b2)sum\b`)},
 }
 
-// passedOver names what CI seems to publish beyond the usual files, or is "".
-func (p procedure) passedOver() string {
+// ignoredFindings names what CI seems to publish beyond the usual files, or is "".
+func (p procedure) describeIgnored() string {
 	var names []string
 	for _, product := range products {
-		if product.sign.MatchString(p.text) {
+		if product.pattern.MatchString(p.text) {
 			names = append(names, product.name)
 		}
 	}
@@ -129,13 +129,13 @@ func (p procedure) passedOver() string {
 	return "the upload in " + words.And(p.uploads) + " is ignored: it seems to publish " + words.And(names)
 }
 
-// follow takes the checksums from a procedure, and says what else that may publish.
-func (d *draft) follow(p procedure) {
+// applyProcedure takes the checksums from a procedure, and says what else that may publish.
+func (d *draft) applyProcedure(p procedure) {
 	d.checksums = cmp.Or(p.checksums(), d.checksums)
 	if p.packer != "" {
 		d.omitf("left out: the steps of %q, which packs archives; the archives may contain other files than this build makes, so copy what it does into command", p.packer)
 	}
-	if text := p.passedOver(); text != "" {
+	if text := p.describeIgnored(); text != "" {
 		d.omitf("%s; only what you add to command and outputs is rebuilt and signed", text)
 	} else if p.uploads != nil {
 		d.warnf("the upload in %s is not translated; check that the release has the same files", words.And(p.uploads))

@@ -130,8 +130,8 @@ const adviceNewerPython = "old build tools do this; reprosign build --init says 
 
 var flitCommand = regexp.MustCompile(`\bflit (build|publish)\b.*`)
 
-// passedOverFlit finds a call of flit's own command, which packs other files than its back-end.
-func passedOverFlit(t *tree) string {
+// describeIgnoredFlit finds a call of flit's own command, which packs other files than its back-end.
+func describeIgnoredFlit(t *tree) string {
 	if !t.rules.Python {
 		return ""
 	}

@@ -38,16 +38,16 @@ func Review(s Source, rules project.Summary, checkout string) []Finding {
 		found = strayBuildFiles(t, checkout)
 	}
 	if !rules.Chosen {
-		found = slices.Concat(found, passedOver(t), passedOverUpload(t))
+		found = slices.Concat(found, ignoredFindings(t), ignoredUploadFindings(t))
 	}
-	found = slices.Concat(found, statedVersion(t), refusedByPythonIndex(t))
+	found = slices.Concat(found, versionFindings(t), refusedByPythonIndex(t))
 	if t.err != nil && !rules.Chosen {
 		found = append(found, Finding{Text: "cannot tell what the built-in rules leave out: " + t.err.Error(), Advice: adviceCommand})
 	}
 	return found
 }
 
-func passedOver(t *tree) []Finding {
+func ignoredFindings(t *tree) []Finding {
 	advice := adviceInit
 	if t.has(project.FileName) {
 		advice = "once you move " + project.FileName + " away, " + advice
@@ -58,7 +58,7 @@ func passedOver(t *tree) []Finding {
 			found = append(found, Finding{Text: text, Advice: advice})
 		}
 	}
-	if text := passedOverOthers(t); text != "" {
+	if text := describeIgnoredOthers(t); text != "" {
 		found = append(found, Finding{Text: text, Advice: adviceCommand})
 	}
 	if found != nil || t.rules.Python || t.has("go.mod") {
@@ -70,8 +70,8 @@ func passedOver(t *tree) []Finding {
 	return projectBelow(t)
 }
 
-func passedOverUpload(t *tree) []Finding {
-	if text := readProcedure(t).passedOver(); text != "" && !usesGoreleaser(t) {
+func ignoredUploadFindings(t *tree) []Finding {
+	if text := readProcedure(t).describeIgnored(); text != "" && !usesGoreleaser(t) {
 		return []Finding{{Text: text, Advice: adviceCommand}}
 	}
 	return nil
@@ -116,20 +116,20 @@ var otherSystems = []struct{ pattern, product string }{
 	{"wscript", "output of waf"},
 }
 
-func passedOverOthers(t *tree) string {
+func describeIgnoredOthers(t *tree) string {
 	for _, s := range otherSystems {
 		if files := t.list(".", s.pattern); files != nil {
 			return files[0] + " is ignored: the release has no " + s.product
 		}
 	}
-	return passedOverFlit(t)
+	return describeIgnoredFlit(t)
 }
 
 var releaseNumber = regexp.MustCompile(`\A(\d+(?:\.\d+)*)`)
 
-// statedVersion compares the tag with the version of Meson or CMake. A source tarball is named after
+// versionFindings compares the tag with the version of Meson or CMake. A source tarball is named after
 // the tag, so nothing else would show the difference.
-func statedVersion(t *tree) []Finding {
+func versionFindings(t *tree) []Finding {
 	if t.Version == "" || t.first("configure.ac", "pyproject.toml", "setup.py", "go.mod") != "" {
 		return nil
 	}

@@ -70,9 +70,9 @@ var kinds = []kind{
 	{"go", describeIgnoredGo, draftGo},
 	{nfpmKind, func(*tree) string { return "" }, draftGo}, // It is the template go with [tree].wantsNfpm.
 	{"python", func(*tree) string { return "" }, draftPython},
-	{"meson", passedOverMeson, draftMeson},
+	{"meson", describeIgnoredMeson, draftMeson},
 	{"cargo", describeIgnoredCargo, draftCargo},
-	{"npm", passedOverNPM, draftNPM},
+	{"npm", describeIgnoredNPM, draftNPM},
 	{"cmake", describeIgnoredCMake, draftCMake},
 }
 
@@ -159,7 +159,7 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 		d.lockPythonTools(t, p)
 	}
 	if !usesGoreleaser(t) {
-		d.follow(t.procedure)
+		d.applyProcedure(t.procedure)
 	}
 	if t.has("debian/control") {
 		d.omitf("debian/ is ignored: Debian's packages are built from a source package; " +
@@ -215,7 +215,7 @@ func choose(t *tree, only string) (*draft, error) {
 		if only == "" {
 			d.mentionOtherKinds(t, k)
 		}
-		if text := passedOverOthers(t); text != "" {
+		if text := describeIgnoredOthers(t); text != "" {
 			d.omitf("%s", text)
 		}
 		if k.name != "go" && k.name != nfpmKind && len(d.command) > 0 && t.has("go.mod") {
@@ -250,7 +250,7 @@ func draftWithoutTemplate(t *tree, only string) (*draft, error) {
 	case only != "" && (only != "go" || !t.has("go.mod")):
 		return nil, failure.Usagef("the commit has nothing to release with %s; commit the project's files, or pass --init without a template name", only)
 	}
-	if found := append(passedOver(t), passedOverUpload(t)...); len(found) > 0 {
+	if found := append(ignoredFindings(t), ignoredUploadFindings(t)...); len(found) > 0 {
 		return nil, failure.Advise(failure.Usagef("no template suits this project: %s", found[0].Text), adviceCommand)
 	}
 	d := &draft{kind: "built-in rules", more: []string{"tarball: true"}}

@@ -14,9 +14,9 @@ type sourceFormat struct {
 	// automake is the name of its option and its target there.
 	automake string
 	// convert makes it from $top.tar, with a program of the package.
-	convert, pack string
-	// sign shows that a procedure publishes it.
-	sign *regexp.Regexp
+	convert, debianPackage string
+	// pattern shows that a procedure publishes it.
+	pattern *regexp.Regexp
 }
 
 const lzipEnding = ".tar.lz"
@@ -37,10 +37,10 @@ func (d *draft) archiveSource(t *tree) {
 	endings := []string{".tar.gz"}
 	for _, f := range sourceFormats {
 		// Many projects upload a .tar.xz by hand.
-		if f.ending != ".tar.xz" && !f.sign.MatchString(t.procedure.text) {
+		if f.ending != ".tar.xz" && !f.pattern.MatchString(t.procedure.text) {
 			continue
 		}
-		d.install(f.pack)
+		d.install(f.debianPackage)
 		d.addCommands(f.convert)
 		d.outputs = append(d.outputs, top+f.ending)
 		endings = append(endings, f.ending)
@@ -61,7 +61,7 @@ func (d *draft) archiveSource(t *tree) {
 func (d *draft) warnOfOtherFormats(t *tree) {
 	for _, f := range sourceFormats {
 		built := slices.ContainsFunc(d.outputs, func(output string) bool { return strings.HasSuffix(output, f.ending) })
-		if !built && f.sign.MatchString(t.procedure.text) {
+		if !built && f.pattern.MatchString(t.procedure.text) {
 			d.omitf("left out: the source as %s, which the project seems to publish; add it to command and outputs", f.ending)
 		}
 	}
