@@ -18,15 +18,16 @@ var (
 	// publishes matches the commands and actions that publish a package.
 	publishes = regexp.MustCompile(upload.String() + `|\b(npm|yarn|pnpm|bun|lerna|changeset|cargo|uv|poetry|hatch|flit|pdm|maturin)( \S+){0,3} publish\b|` +
 		`(npm|pypi|clean)-publish|semantic-release|changesets/action|release-plz|twine upload|gem push|packages/generic`)
-	// mayRelease spares the parser the files that have no job for tags or releases.
+	// mayRelease is a quick filter that avoids parsing files without a job for tags or
+	// releases.
 	mayRelease      = regexp.MustCompile(`\b(tags|release|include|CI_COMMIT_TAG)\b`)
 	forTags         = regexp.MustCompile(`\Atags\z|CI_COMMIT_TAG|refs/tags/|ref_type == .tag`)
 	usesReprosign   = regexp.MustCompile(`\breprosign (build|submit)\b`)
 	uploadsArtifact = regexp.MustCompile(`upload-artifact`)
 )
 
-// noteReleaseJobs names all that the project's release jobs do, unless the draft does the same or it
-// cannot change a released file.
+// noteReleaseJobs adds a note for each part of the project's CI release jobs that the draft
+// does not reproduce, unless that part cannot change a released file.
 func (d *draft) noteReleaseJobs(t *tree) {
 	top := t
 	if t.subdirectory != "" {
@@ -60,17 +61,18 @@ func (d *draft) noteReleaseJobs(t *tree) {
 	}
 }
 
-// jobReader reads the release jobs of one file of CI.
+// jobReader reads the release jobs in one file of GitHub Actions or GitLab CI, and collects
+// the steps and settings that the draft does not reproduce.
 type jobReader struct {
 	draft *draft
 	top   *tree // the whole repository
 	file  string
 	// dir is the project's directory in the repository, or "".
 	dir string
-	// unsupported has the descriptions by their lines.
+	// unsupported holds the descriptions of those steps and settings, by line number.
 	unsupported map[int][]string
 
-	// YAML's aliases can lead to one node very often, so the reader remembers what it has found there.
+	// These maps cache results, because YAML aliases can lead to the same node many times.
 	mentioned map[search]bool
 	scripts   map[*yamlnode.Node]bool
 	visited   map[*yamlnode.Node]bool
@@ -90,7 +92,8 @@ func newJobReader(d *draft, top *tree, file, dir string) *jobReader {
 	}
 }
 
-// report records something that the draft does not follow.
+// report records that the draft does not reproduce the node at. kind and text describe it,
+// as in: the command "make docs".
 func (r *jobReader) report(at *yamlnode.Node, kind, text string) {
 	what := fmt.Sprintf("the %s %.100q", kind, text)
 	if key := fmt.Sprint(at.Line, what); !r.reported[key] {
@@ -118,7 +121,7 @@ func (r *jobReader) mentions(n *yamlnode.Node, pattern *regexp.Regexp) bool {
 	return found
 }
 
-// reportUnknownKeys names the members of n that are not among the known ones, which spaces separate.
+// reportUnknownKeys reports each key of n that is not in known, a space-separated list.
 func (r *jobReader) reportUnknownKeys(n *yamlnode.Node, kind, known string) {
 	for _, key := range n.Keys() {
 		if !slices.Contains(strings.Fields(known), key) {
@@ -127,7 +130,8 @@ func (r *jobReader) reportUnknownKeys(n *yamlnode.Node, kind, known string) {
 	}
 }
 
-// releaseJobs returns the jobs that release, and all jobs whose files these jobs may get.
+// releaseJobs returns the jobs for which releases or providesFiles is true, or nil if no
+// job releases. It ignores jobs that already run reprosign.
 func (r *jobReader) releaseJobs(jobs *yamlnode.Node, releases, providesFiles func(job *yamlnode.Node) bool) []*yamlnode.Node {
 	var found []*yamlnode.Node
 	anyReleases := false

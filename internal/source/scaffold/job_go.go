@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold/yamlnode"
 )
 
-// Another version of Go gives other bytes, so the build must use the version of the release job.
+// Different versions of Go produce different binaries, so the build must use the release
+// job's version.
 
 var (
 	buildsGo    = regexp.MustCompile(`goreleaser|\bgo build\b`)
@@ -27,12 +28,13 @@ var (
 	exactGo = regexp.MustCompile(`\A(?:v|go)?(1\.\d+(?:\.\d+|rc\d+))\z`)
 )
 
-// goChoice is the version of Go that a release job asks for.
+// goChoice is the version of Go that a release job requests.
 type goChoice struct {
 	version string // as it is written, such as 1.26.4 or stable
 	place   string // FILE:LINE
 	builds  bool   // the job visibly builds with Go
-	// isToolchainLine says that the version is in a line which the build reads too.
+	// isToolchainLine is true if the version comes from a toolchain line, which the build
+	// reads too.
 	isToolchainLine bool
 }
 
@@ -92,7 +94,8 @@ func (d *draft) usesGo(t *tree) bool {
 	return t.has("go.mod") && !d.withoutGo
 }
 
-// followGoVersion gives the build the version of Go that the release jobs use, or says why it cannot.
+// followGoVersion sets the draft's toolchain to the version of Go that the release jobs
+// use. It warns if they do not agree on one exact, usable release.
 func (d *draft) followGoVersion(t *tree) {
 	if !d.usesGo(t) || d.toolchain != "" || len(d.goChoices) == 0 {
 		return
@@ -127,7 +130,8 @@ func (d *draft) followGoVersion(t *tree) {
 	d.notef("go.toolchain is %s, as in %s; change it whenever that job gets another version of Go", toolchain, first.place)
 }
 
-// goModule reads the module as a build would whose build file names this toolchain, which may be empty.
+// goModule reads the Go module as a build would if go.toolchain were set to toolchain,
+// which may be empty.
 func (t *tree) goModule(toolchain string) (*gomodules.Module, error) {
 	o := gomodules.Options{Dir: t.subdirectory, Toolchain: toolchain, SeriesAsToolchain: true}
 	if t.subdirectory == "" {

@@ -9,12 +9,14 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold/yamlnode"
 )
 
-// This file lists what is known to be followed or harmless. A missing entry costs only a needless note.
+// This file lists the parts of CI jobs that a template reproduces, or that are harmless. A
+// missing entry only causes a needless note.
 
 // anyInput stands for all inputs of an action.
 const anyInput = "*"
 
-// knownActions have the inputs that change no released file. An action with a kind is followed only by that template.
+// knownActions maps GitHub actions to those of their inputs that change no released file.
+// If kind is set, only a draft of that kind reproduces the action.
 var knownActions = map[string]struct{ kind, inputs string }{
 	"actions/checkout":                {"", "fetch-depth fetch-tags persist-credentials submodules token"},
 	"actions/cache":                   {"", anyInput},
@@ -35,13 +37,15 @@ var knownActions = map[string]struct{ kind, inputs string }{
 var (
 	// harmlessVariable matches the names of credentials, and of settings for the log.
 	harmlessVariable = regexp.MustCompile(`(?i)\A((\w+_)?(TOKEN|PASSWORD|PASSPHRASE|USERNAME|COLOR)|CI|GH_REPO|GIT_DEPTH|DEBIAN_FRONTEND|NPM_CONFIG_PROVENANCE)\z`)
-	// harmlessCommand matches commands that only look, check or print. They must not redirect or call other commands.
+	// harmlessCommand matches commands that only inspect, test or print. They must not
+	// redirect output or call other commands.
 	harmlessCommand = regexp.MustCompile(`\A(set [-+]\w+|echo|ls|pwd|exit|\w+ --version|go version|(sudo )?apt(-get)? update|twine check|` +
 		`(npm|yarn|pnpm)( run)? (test|lint)|(go|cargo) (test|vet|clippy)|go mod (download|verify)|make (check|test|lint)\z|pytest)( [^>|&$(` + "`" + `]*(\$\{?\w[^>|&$(` + "`" + `]*)*)?\z`)
 	commandEnd = regexp.MustCompile(`\n|&&|;`)
 )
 
-// followedCommands are what each template does in its own way.
+// followedCommands matches, by the kind of draft, the commands that the template replaces
+// with an equivalent.
 var followedCommands = map[string]*regexp.Regexp{
 	"autotools":  regexp.MustCompile(`\A(autoreconf( -[fiv]+| --(force|install|verbose))*|make( -j\d*)?( dist(check)?)?)\z`),
 	"goreleaser": goreleaserRelease,
@@ -53,7 +57,7 @@ var followedCommands = map[string]*regexp.Regexp{
 
 var goreleaserRelease = regexp.MustCompile(`\Agoreleaser( release| --clean| --rm-dist)*\z`)
 
-// normalizations turn a command into the form in which templates write it.
+// normalizations rewrite a command into the form that templates use.
 var normalizations = []struct {
 	from *regexp.Regexp
 	to   string
@@ -71,7 +75,7 @@ func normalizeCommand(command string) string {
 	return command
 }
 
-// follows reports whether the build does what a command does.
+// follows reports whether the draft runs command or an equivalent.
 func (d *draft) follows(command string) bool {
 	if known := followedCommands[d.kind]; known != nil && known.MatchString(command) {
 		return true
@@ -80,7 +84,8 @@ func (d *draft) follows(command string) bool {
 	return slices.ContainsFunc(d.command, func(line string) bool { return normalizeCommand(line) == command })
 }
 
-// readScript reads a script or a list of scripts, and reports whether it has a command that is not harmless.
+// readScript reports the first command of script that the draft does not reproduce. script
+// may also be a list of scripts. The result is true if any command is not harmless.
 func (r *jobReader) readScript(script *yamlnode.Node) bool {
 	matters, known := r.scripts[script]
 	if known || script == nil {
@@ -105,7 +110,8 @@ func (r *jobReader) readScript(script *yamlnode.Node) bool {
 	return matters
 }
 
-// reportScript names a script by its first command that is not followed, since the rest may depend on that command.
+// reportScript reports script by command, its first command that the draft does not
+// reproduce. Later commands are not listed, since they may depend on it.
 func (r *jobReader) reportScript(script *yamlnode.Node, command string) {
 	if commandEnd.MatchString(strings.TrimSpace(script.Scalar)) {
 		r.report(script, "script from the command", command)
@@ -135,7 +141,8 @@ func (r *jobReader) readDirectory(dir *yamlnode.Node) {
 	}
 }
 
-// readVariables names no values, which may be secret.
+// readVariables reports the variables that may affect the build. It reports names but not
+// values, which may be secret.
 func (r *jobReader) readVariables(variables *yamlnode.Node) {
 	if !r.firstVisit(variables) {
 		return

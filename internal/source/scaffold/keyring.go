@@ -16,8 +16,8 @@ const KeyringScript = "keyring/build"
 // repository for dnf and zypper has it.
 const KeyringSpec = "keyring/keyring.spec"
 
-// Keyring says which packages the [KeyringScript] of a checkout can make. The zero value means that the
-// checkout has no such script.
+// Keyring describes which packages the [KeyringScript] of a checkout can make. The zero
+// value means that the checkout has no such script.
 type Keyring struct{ Deb, RPM bool }
 
 // KeyringRPMCommand returns the step of a build file that writes the keyring rpm to dir. The step
@@ -30,7 +30,8 @@ var keyringRPMStep = regexp.MustCompile(`(?m)^[^#\n]*keyring/build"?[ \t]+--rpm\
 // AsksForKeyringRPM reports whether the text of a build file has the step of [KeyringRPMCommand].
 func AsksForKeyringRPM(buildFile string) bool { return keyringRPMStep.MatchString(buildFile) }
 
-// IsKeyringScript tells the text of an exported [KeyringScript] from a project's own file of that name.
+// IsKeyringScript reports whether text is an exported [KeyringScript], as opposed to a
+// project's own file of that name.
 func IsKeyringScript(text string) bool { return strings.Contains(text, "REPROSIGN_VERSION") }
 
 // addPackages adds the steps that pack the draft's payload, if any, and that build the keyring
@@ -74,10 +75,11 @@ func (d *draft) warnOfMissingPackages(k Keyring) {
 	}
 }
 
-// makesRPM matches a line of a command that names an rpm, or has nfpm make an rpm.
+// makesRPM matches a command line that names an .rpm file, or makes an rpm with nfpm.
 var makesRPM = regexp.MustCompile(`(?m)^[^#\n]*(\.|-p |--packager[ =])rpm\b`)
 
-// replaceRuleForGo prepares a draft for its first command, which turns off the built-in rule for Go. The
+// replaceRuleForGo prepares a draft that is about to get its first command. A command turns
+// off the built-in rule for Go, so it adds commands that build the same programs. The
 // templates keep the other rules on with a setting.
 func (d *draft) replaceRuleForGo(t *tree) error {
 	if !t.rules.GoPrograms {

@@ -35,8 +35,9 @@ func lockCommand(ctx context.Context, t *tree, file string) string {
 	return ""
 }
 
-// supplyNfpmLock adds the lock of nfpm, which is the same for all projects. It does not if the tree has
-// one of the lock's files, because that file may be for another version.
+// supplyNfpmLock adds nfpm's lock files, which are the same for all projects, as support
+// files if the draft uses nfpm. It adds nothing if the tree already has one of them, which
+// may be for another version.
 func (d *draft) supplyNfpmLock(t *tree) {
 	if !slices.Contains(d.locks, goreleaser.NfpmLock) {
 		return
@@ -50,7 +51,8 @@ func (d *draft) supplyNfpmLock(t *tree) {
 	d.supportFiles = files
 }
 
-// warnOfMissingLocks says how to write each lock file that the build requires and the tree lacks.
+// warnOfMissingLocks warns of each lock file that the build requires and the tree lacks,
+// with the command that writes it.
 func (d *draft) warnOfMissingLocks(ctx context.Context, t *tree) {
 	if d.usesGo(t) {
 		// go.sum needs no entry in locks. If it lacks a module, the error names go mod tidy.

@@ -26,7 +26,8 @@ var mesonTools = []tool{
 	{`\.yelp\(`, "itstool"},
 }
 
-// mesonProject returns the arguments of project() that are literal.
+// mesonProject returns the name and version in meson.build's project(). Each is empty
+// unless it is a string literal.
 func mesonProject(t *tree) (name, version string) {
 	found := calls(t.code("meson.build"), "project")
 	if len(found) == 0 {

@@ -16,7 +16,8 @@ const maxNeeds = 100
 // literalName matches the name of a library, header or program that has no variable in it.
 var literalName = regexp.MustCompile(`\A[A-Za-z][\w.+/-]{0,79}\z`)
 
-// The places of what builds look for, as in [apt.Need]. % stands for the name.
+// Path patterns for the kinds of files that builds require, as in [apt.Need]. % stands for
+// the name.
 var (
 	asModule  = []string{"lib/pkgconfig/%.pc", "share/pkgconfig/%.pc"}
 	asLibrary = []string{"lib/lib%.so", "lib/lib%.a"}
@@ -24,7 +25,8 @@ var (
 	asProgram = []string{"bin/%", "sbin/%"}
 )
 
-// need notes that the build requires one of some names.
+// need records that the build requires any one of names, at one of the path patterns in
+// places.
 func (d *draft) need(places []string, names ...string) {
 	var n apt.Need
 	for _, name := range names[:min(len(names), maxNeeds)] {
@@ -46,7 +48,7 @@ func (d *draft) need(places []string, names ...string) {
 
 var versionBound = regexp.MustCompile(`[<>=!]+\s*\S+`)
 
-// needModules takes a list for pkg-config, such as "glib-2.0 >= 2.40 zlib".
+// needModules records each module in a pkg-config list such as "glib-2.0 >= 2.40 zlib".
 func (d *draft) needModules(list string) {
 	for _, name := range wordsOf(versionBound.ReplaceAllString(list, " ")) {
 		d.need(asModule, name)
@@ -58,7 +60,8 @@ func wordsOf(argument string) []string {
 	return strings.FieldsFunc(argument, func(r rune) bool { return strings.ContainsRune(" \t\n\\,[]\"'", r) })
 }
 
-// lookUpNeeds adds the packages that have what the build looks for.
+// lookUpNeeds adds the Debian packages that provide d.needs. Failures and unmet needs
+// become notes.
 func (d *draft) lookUpNeeds(ctx context.Context, o Options) {
 	if len(d.needs) == 0 {
 		return
@@ -85,7 +88,8 @@ func (d *draft) lookUpNeeds(ctx context.Context, o Options) {
 	d.notef("the project also looks for %s; if the build fails because of that, add what is missing to packages", words.And(slices.Compact(slices.Sorted(slices.Values(found.Unmet)))))
 }
 
-// tool is a package that a project requires if its files match an expression.
+// tool lists the Debian packages, separated by spaces, that a project requires if its files
+// match the regular expression pattern.
 type tool struct{ pattern, packages string }
 
 // docBookTools download DocBook's schemas and style sheets unless these are installed, and a build has no network.
@@ -106,11 +110,11 @@ func (d *draft) installTools(tools []tool, text string) {
 type call struct {
 	name string
 	args []string // at least one
-	// rest begins with the arguments, and goes on for some lines.
+	// rest is the text after the opening parenthesis, including some lines after the call.
 	rest string
 }
 
-// arg returns "" for an argument that was left out.
+// arg returns argument n, counted from zero, or "" if the call has fewer.
 func (c call) arg(n int) string {
 	if n < len(c.args) {
 		return c.args[n]
@@ -118,7 +122,8 @@ func (c call) arg(n int) string {
 	return ""
 }
 
-// calls finds the calls whose names match an expression, in m4, Meson or CMake.
+// calls returns the calls in text, which is m4, Meson or CMake code, whose names match the
+// regular expression names.
 func calls(text, names string) []call {
 	const maxCall = 600 // bytes; calls can be nested, so without a limit the time would be quadratic
 	var found []call

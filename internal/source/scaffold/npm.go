@@ -79,7 +79,8 @@ var (
 	npmRun = regexp.MustCompile(`\Anpm run [\w:.-]+\z`)
 )
 
-// buildSteps returns the commands of some scripts that may make files, and whether there are no others.
+// buildSteps returns the commands in scripts that may produce files. all is true if no
+// command was left out.
 func buildSteps(scripts string) (steps []string, all bool) {
 	all = true
 	for step := range strings.SplitSeq(strings.ReplaceAll(scripts, "\n", "&&"), "&&") {
@@ -93,7 +94,7 @@ func buildSteps(scripts string) (steps []string, all bool) {
 	return steps, all
 }
 
-// npmBuilds returns what must run before npm pack.
+// npmBuilds returns the commands that must run before npm pack.
 func npmBuilds(t *tree, d *draft, top *npmPackage, packages []*npmPackage) []string {
 	var lines []string
 	// Only the script of the workspace knows the order of its members.
@@ -113,7 +114,8 @@ func npmBuilds(t *tree, d *draft, top *npmPackage, packages []*npmPackage) []str
 	return lines
 }
 
-// buildCalls returns the commands for the scripts that build, unless npm's hooks run those.
+// buildCalls returns the commands that run the package's build scripts. It skips a script
+// that npm's hooks run anyway, or whose results seem to be committed.
 func (p *npmPackage) buildCalls(t *tree, d *draft) []string {
 	var names, calls []string
 	if p.dir == "." {
@@ -145,7 +147,7 @@ func (p *npmPackage) buildScript() string {
 	return ""
 }
 
-// isRunBy reports whether hooks run a script, or do the same.
+// isRunBy reports whether the text hooks runs the script name or does the same.
 func (p *npmPackage) isRunBy(name, hooks string) bool {
 	script := p.script(name)
 	return slices.Contains(strings.Fields(hooks), name) || strings.Contains(hooks, script) || script == "npm run prepare" || script == "npm run prepack"
@@ -168,13 +170,15 @@ func (p *npmPackage) publishSteps() []string {
 	return lines
 }
 
-// lacksFiles reports whether the package has files that are not committed.
+// lacksFiles reports whether the published package seems to need files that are not
+// committed, and so must be built.
 func (p *npmPackage) lacksFiles(t *tree) bool {
 	has := func(name string) bool { return t.has(path.Join(p.dir, name)) }
 	if p.published != "" || slices.ContainsFunc(p.entryPoints(), func(file string) bool { return !resolves(file, has) }) {
 		return true
 	}
-	// Without a list, .npmignore lets in what .gitignore keeps out.
+	// Without the member "files", an .npmignore replaces .gitignore, so ignored build
+	// results are published.
 	return p.Files == nil && has(".npmignore") || slices.ContainsFunc(stringsIn(p.Files), func(pattern string) bool {
 		fixed, _, wild := strings.Cut(pattern, "*")
 		if wild {

@@ -8,7 +8,8 @@ import (
 
 var otherManager = regexp.MustCompile(`\b(yarn|pnpm) `)
 
-// managerScript stands in for Yarn and pnpm, which run a script, or else the program of that name.
+// managerScript is a stand-in for yarn and pnpm. Like them, it runs the package's script of
+// the given name, or else the program of that name.
 const managerScript = `#!/bin/sh
 case $1 in exec) shift; exec "$@" ;; run) shift ;; esac
 node -e 'process.exit(+!require("./package.json").scripts[process.argv[1]])' -- "$1" || exec "$@"

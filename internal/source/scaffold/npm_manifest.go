@@ -60,7 +60,8 @@ func readNPM(t *tree, file string) (*npmPackage, error) {
 	return p, nil
 }
 
-// stringsIn returns all strings in a value of JSON or TOML, but for the names of members.
+// stringsIn returns all string values in a decoded JSON or TOML value, recursively. Keys
+// are not included.
 func stringsIn(value any) []string {
 	var all []string
 	var walk func(any)
@@ -135,12 +136,13 @@ var (
 	pnpmMember = regexp.MustCompile(`(?m)^\s*-\s*["']?([\w./*@-]+)`)
 )
 
-// isPublished tells packages from the package.json of a project that only installs tools with it.
+// isPublished reports whether p seems to be a published package, as opposed to a
+// package.json that only installs development tools.
 func (p *npmPackage) isPublished(t *tree) bool {
 	if p.isPrivate() && p.published == "" || !npmName.MatchString(p.Name) {
 		return false
 	}
-	// npm init writes "main": "index.js" whether there is one or not.
+	// npm init writes "main": "index.js" whether or not that file exists.
 	return p.published != "" || p.Files != nil || t.has(path.Join(p.dir, "index.js")) || t.has(path.Join(p.dir, ".npmignore")) ||
 		slices.ContainsFunc(p.entryPoints(), func(file string) bool { return file != "index.js" })
 }

@@ -27,7 +27,8 @@ func npmPublishedDirectory(t *tree) string {
 	return ""
 }
 
-// builtByCI returns the package's scripts that build, and that a workflow runs in its job that publishes.
+// builtByCI returns the names of the package's build scripts that a GitHub workflow runs
+// before it publishes.
 func (p *npmPackage) builtByCI(t *tree) []string {
 	const maxCalls = 32
 	for job := range strings.SplitSeq(t.code(t.list(".github/workflows", "*.y*ml")...), " steps:\n") {

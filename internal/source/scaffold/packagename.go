@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// makesDeb matches a line of a build file that names a deb, or has nfpm or packScript make a deb.
+// makesDeb matches a line of a build file that names a .deb file, or makes a deb with nfpm
+// or packScript.
 var makesDeb = regexp.MustCompile(`(?m)^[^#\n]*(\.|-p |--packager[ =]|[/-]pack .* )deb\b`)
 
 // ReviewPackageName returns warnings if the build file seems to make debs, and no index could cover a deb

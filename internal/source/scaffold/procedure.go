@@ -23,11 +23,11 @@ var (
 		`upload-rust-binary|action-automatic-releases|provider: *releases|release-cli|cibuildwheel|goreleaser))`)
 	// packing matches the commands that make an archive.
 	packing = regexp.MustCompile(`\bgit archive\b|\btar +(-?[a-zA-Z]*c[a-zA-Z]* |.*( -c|--create))|\bzip +-|\b7za? +a\b|make_archive`)
-	// download matches lines that are about the files of others.
+	// download matches lines that download, unpack or verify third-party files.
 	download = regexp.MustCompile(`(?m)^.*(://|\b(wget|unzip)\b|\btar +-?\w*x|sum +(-c|--check)).*`)
 )
 
-// ciFiles returns the settings of continuous integration, some of which may not exist.
+// ciFiles returns the paths of CI configuration files, some of which may not exist.
 func (t *tree) ciFiles() []string {
 	return append(t.list(".github/workflows", "*.y*ml"), gitLabFile, ".circleci/config.yml", ".travis.yml", "appveyor.yml", ".appveyor.yml")
 }
@@ -46,7 +46,8 @@ func (t *tree) releaseFiles() []string {
 	return names
 }
 
-// texts returns the text of some files with their comments. In instructions, # can be a prompt.
+// texts returns the concatenated text of the named files. Unlike [tree.code], it keeps
+// lines that begin with #, which can be a shell prompt in instructions.
 func (t *tree) texts(names []string) string {
 	var all strings.Builder
 	for _, name := range names {
@@ -55,16 +56,17 @@ func (t *tree) texts(names []string) string {
 	return all.String()
 }
 
-// releaseScripts returns the text of all files that may say how a release is made.
+// releaseScripts returns the text of all files that may describe how a release is made.
 func (t *tree) releaseScripts() string { return t.code(t.ciFiles()...) + t.texts(t.releaseFiles()) }
 
-// procedure is how a project has published so far.
+// procedure describes how a project has published its releases so far.
 type procedure struct {
-	// uploads has FILE:LINE for each file of CI that publishes.
+	// uploads has FILE:LINE of the first upload step in each CI file that has one.
 	uploads []string
 	// packer is the first script or instruction that makes an archive by itself, or "".
 	packer string
-	// text has those files, and the scripts and instructions for a release.
+	// text is the content of the CI files with uploads, and of the release scripts and
+	// instructions, without lines about downloads.
 	text string
 }
 
@@ -86,13 +88,15 @@ func readProcedure(t *tree) procedure {
 	return p
 }
 
-// checksumsEnding and checksumsName match the names of lists for one file, and for all.
+// checksumsEnding matches the extension of a per-file checksum, and checksumsName the name
+// of a checksum list for all files.
 var (
 	checksumsEnding = regexp.MustCompile(`(?i)(?:\.(?:t?gz|xz|bz2|zst|zip)|\$\w+|[}*])"?(\.sha256(?:sum)?(?:\.txt)?)(?:[\s"'` + "`" + `]|\z)`)
 	checksumsName   = regexp.MustCompile(`(?m)(?:sha256sum|shasum -a ?256) .*(?:>|\| *tee) *"?(?:\S*/)?((?i:sha256|checksum)[\w.-]{0,40})"?\s*$`)
 )
 
-// checksums returns the value for the setting of that name, or "".
+// checksums returns the value for the build file's setting checksums, or "" if the
+// procedure publishes none.
 func (p procedure) checksums() string {
 	if ending := group(checksumsEnding, p.text); ending != "" {
 		return "*" + ending
@@ -100,7 +104,8 @@ func (p procedure) checksums() string {
 	return group(checksumsName, p.text)
 }
 
-// products are recognized by file names. The name of a system alone would also match the jobs that test.
+// products are kinds of published files. They are recognized by file names, because the
+// name of a system alone would also match test jobs.
 var products = []struct {
 	name    string
 	pattern *regexp.Regexp
@@ -115,7 +120,8 @@ var products = []struct {
 	{"checksums other than SHA-256", regexp.MustCompile(`\b(sha512|sha1|md5|b2)sum\b`)},
 }
 
-// ignoredFindings names what CI seems to publish beyond the usual files, or is "".
+// describeIgnored returns a sentence about the products that CI seems to upload, or "" if
+// there are none.
 func (p procedure) describeIgnored() string {
 	var names []string
 	for _, product := range products {
@@ -129,7 +135,8 @@ func (p procedure) describeIgnored() string {
 	return "the upload in " + words.And(p.uploads) + " is ignored: it seems to publish " + words.And(names)
 }
 
-// applyProcedure takes the checksums from a procedure, and says what else that may publish.
+// applyProcedure takes the setting checksums from p, and warns of other files that p may
+// publish.
 func (d *draft) applyProcedure(p procedure) {
 	d.checksums = cmp.Or(p.checksums(), d.checksums)
 	if p.packer != "" {

@@ -20,13 +20,15 @@ func draftPython(t *tree) (*draft, error) {
 	return &draft{kind: pythonKind, more: []string{"python: true    # an sdist and a wheel", "tarball: false  # a Python index would refuse it"}}, nil
 }
 
-// buildsWheelWith reports whether the rule for Python runs another build system, by way of one of some tools.
+// buildsWheelWith reports whether the built-in rule for Python applies, and the project's
+// Python build mentions one of tools. The wheel's build then runs the other build system.
 func buildsWheelWith(t *tree, tools ...string) bool {
 	return t.rules.Python && slices.ContainsFunc(tools, func(tool string) bool { return strings.Contains(t.code("pyproject.toml", "setup.py"), tool) })
 }
 
-// lockPythonTools names the tree's lock, or a new one. Projects publish with the newest tools, and
-// Debian's give other files even where the project accepts them.
+// lockPythonTools sets the draft's lock file for Python's build tools: an existing file
+// that has them all, or else a new file. Projects publish with the newest tools, and
+// Debian's versions produce different files even where the project accepts them.
 func (d *draft) lockPythonTools(t *tree, p *project.Project) {
 	if p.LockCommand() == "" {
 		d.notef("no lock is required: the project names no build requirements")
@@ -69,7 +71,8 @@ var (
 	urlDependency = regexp.MustCompile(`@\s*[\w+]+://`)
 )
 
-// refusedByPythonIndex says what PyPI would refuse of the files of the built-in rules.
+// refusedByPythonIndex returns the reasons why PyPI would reject files that the built-in
+// rules build.
 func refusedByPythonIndex(t *tree) []Finding {
 	if !t.rules.Python {
 		return nil
@@ -103,7 +106,8 @@ var (
 	earlyLicenseField = regexp.MustCompile(`\AMetadata-Version: 2\.[0-3]\n(.+\n)*License-Expression:`)
 )
 
-// inspectSdist says what the PKG-INFO of a tarball shows, which may be empty.
+// inspectSdist returns the problems in metadata, the PKG-INFO of the tarball name. metadata
+// may be empty.
 func inspectSdist(name, metadata string) []Finding {
 	switch {
 	case earlyLicenseField.MatchString(metadata):
@@ -114,7 +118,7 @@ func inspectSdist(name, metadata string) []Finding {
 	return nil
 }
 
-// inspectWheel says what PyPI would refuse of a wheel.
+// inspectWheel returns the reasons why PyPI may reject a wheel with this file name.
 func inspectWheel(name string) []Finding {
 	var found []Finding
 	if linuxWheel.MatchString(name) {
@@ -130,7 +134,8 @@ const adviceNewerPython = "old build tools do this; reprosign build --init says 
 
 var flitCommand = regexp.MustCompile(`\bflit (build|publish)\b.*`)
 
-// describeIgnoredFlit finds a call of flit's own command, which packs other files than its back-end.
+// describeIgnoredFlit returns a warning if the project runs flit build or flit publish,
+// which pack other files than flit's build back-end. Otherwise it returns "".
 func describeIgnoredFlit(t *tree) string {
 	if !t.rules.Python {
 		return ""

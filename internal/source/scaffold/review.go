@@ -12,7 +12,7 @@ import (
 
 // Finding is a reason to doubt that a release has the right files.
 type Finding struct {
-	// Text says what is wrong, and Advice what to do.
+	// Text describes the problem, and Advice the remedy.
 	Text, Advice string
 	// Harmless is set if the files work as they are.
 	Harmless bool
@@ -29,8 +29,8 @@ const (
 	adviceCommand = "write a build file with command and outputs" + adviceConfirm
 )
 
-// Review says what the tree shows to be wrong with its release. checkout is the directory that the
-// commit is from, or empty.
+// Review returns the likely problems of a release of s, as far as the tree shows them
+// before a build. checkout is the working directory that the commit is from, or empty.
 func Review(s Source, rules project.Summary, checkout string) []Finding {
 	t := &tree{Source: s, rules: rules}
 	var found []Finding
@@ -47,6 +47,8 @@ func Review(s Source, rules project.Summary, checkout string) []Finding {
 	return found
 }
 
+// ignoredFindings returns findings for the build systems in t that the built-in rules
+// ignore.
 func ignoredFindings(t *tree) []Finding {
 	advice := adviceInit
 	if t.has(project.FileName) {
@@ -92,7 +94,7 @@ func projectBelow(t *tree) []Finding {
 	return nil
 }
 
-// otherSystems have no template.
+// otherSystems are build systems without a template.
 var otherSystems = []struct{ pattern, product string }{
 	{"pom.xml", "jar for a Maven repository"},
 	{"*.gradle", "output of Gradle"},
@@ -127,8 +129,9 @@ func describeIgnoredOthers(t *tree) string {
 
 var releaseNumber = regexp.MustCompile(`\A(\d+(?:\.\d+)*)`)
 
-// versionFindings compares the tag with the version of Meson or CMake. A source tarball is named after
-// the tag, so nothing else would show the difference.
+// versionFindings returns a finding if the version in meson.build or CMakeLists.txt differs
+// from the tag's. A source tarball is named after the tag, so nothing else would show the
+// difference.
 func versionFindings(t *tree) []Finding {
 	if t.Version == "" || t.first("configure.ac", "pyproject.toml", "setup.py", "go.mod") != "" {
 		return nil

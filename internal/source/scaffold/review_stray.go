@@ -14,14 +14,17 @@ import (
 
 var (
 	buildFileLike = regexp.MustCompile(`(?i)\A[._]?repro[-_]?sign(rc|[-.]build)?(\.(ya?ml|toml|json|conf|cfg|txt))*\s*\z`)
-	// buildSetting tells a build file from the settings of a client, a recipe or a CI job with such a name.
+	// buildSetting matches a setting of a build file. It distinguishes a build file from a
+	// client configuration, a recipe or a CI job with a similar name.
 	buildSetting = regexp.MustCompile(`(?m)^(\{?\s*")?(command|outputs|packages|locks|tarball|python|go|image)"?\s*[:=]`)
 )
 
-// strayBuildFiles finds what was meant to be the build file of a commit that has none.
+// strayBuildFiles looks for a misnamed, misplaced or uncommitted build file, for a commit
+// that has none.
 func strayBuildFiles(commit *tree, checkout string) []Finding {
 	file := strayBuildFile(commit)
-	// There may be no checkout, and its links may lead anywhere.
+	// checkout may be empty. Its symlinks may lead anywhere, so it is read through an
+	// os.Root.
 	if root, err := os.OpenRoot(checkout); err == nil {
 		defer root.Close()
 		working := &tree{Source: Source{Tree: root.FS()}}

@@ -15,8 +15,9 @@ var versionFiles = []string{
 
 var versionWord = regexp.MustCompile(`[\w.+~-]+`)
 
-// dropTagSuffix has the tag 1.0-RELEASE released as 1.0, if the project's files say 1.0. A project that
-// takes its version from the tag keeps the suffix.
+// dropTagSuffix adds the setting tag_suffix, so that the tag 1.0-RELEASE is released as
+// 1.0, if the project's files state the version 1.0. A project that takes its version from
+// the tag keeps the suffix.
 func (d *draft) dropTagSuffix(t *tree) {
 	short, suffix := project.SplitTagSuffix(t.Version)
 	if suffix == "" {

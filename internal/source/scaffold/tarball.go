@@ -11,11 +11,12 @@ import (
 // sourceFormat is a format of source archives other than .tar.gz.
 type sourceFormat struct {
 	ending string
-	// automake is the name of its option and its target there.
+	// automake is the name of Automake's option and make target for the format.
 	automake string
-	// convert makes it from $top.tar, with a program of the package.
+	// convert is the command that makes the archive from $top.tar. debianPackage provides
+	// its program.
 	convert, debianPackage string
-	// pattern shows that a procedure publishes it.
+	// pattern matches a release procedure that publishes the format.
 	pattern *regexp.Regexp
 }
 
@@ -30,7 +31,9 @@ var sourceFormats = []sourceFormat{
 	{".zip", "dist-zip", `tar -xf "$top.tar" && zip -qry "$top.zip" "$top"`, "zip", regexp.MustCompile(`dist-zip|(git[ _]archive|meson dist)[^|\n]*\bzip`)},
 }
 
-// archiveSource releases the files of git archive. The built-in rule makes them, since it knows submodules.
+// archiveSource releases the files of git archive, as .tar.gz, .tar.xz and any other format
+// that the project publishes. The command converts the built-in rule's tarball, because
+// that rule includes submodules.
 func (d *draft) archiveSource(t *tree) {
 	const top = "$REPROSIGN_NAME-$REPROSIGN_VERSION"
 	d.addCommands("top="+top, `gzip -dc "$REPROSIGN_OUT/$top.tar.gz" >"$top.tar"`)
@@ -49,7 +52,7 @@ func (d *draft) archiveSource(t *tree) {
 		}
 	}
 	d.more = append(d.more, "tarball: true")
-	if t.rules.Python { // the tarball would leave its name to the sdist
+	if t.rules.Python { // otherwise the sdist would take the tarball's name
 		d.more = append(d.more, "python: false")
 	}
 	if d.payload == nil {
