@@ -31,8 +31,8 @@ type tree struct {
 	// wantsNfpm is true if the user has chosen the template nfpm.
 	wantsNfpm bool
 
-	read int
-	err  error
+	bytesRead int
+	err       error
 }
 
 // needsPackages reports whether the templates must compile the program and pack it.
@@ -59,14 +59,14 @@ func (t *tree) text(name string) string {
 	}
 	data, err := t.readFile(name)
 	if err != nil {
-		t.keepFirst(fmt.Errorf("reading %q: %w", name, err))
+		t.recordError(fmt.Errorf("reading %q: %w", name, err))
 		return ""
 	}
 	return strings.ReplaceAll(strings.TrimPrefix(string(data), "\ufeff"), "\r\n", "\n")
 }
 
 func (t *tree) readFile(name string) ([]byte, error) {
-	if t.read > MaxTotal {
+	if t.bytesRead > MaxTotal {
 		return nil, fmt.Errorf("the files of the build system have more than %d bytes", MaxTotal)
 	}
 	f, err := t.Tree.Open(name)
@@ -75,7 +75,7 @@ func (t *tree) readFile(name string) ([]byte, error) {
 	}
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, MaxFile+1))
-	t.read += len(data)
+	t.bytesRead += len(data)
 	if len(data) > MaxFile {
 		return nil, fmt.Errorf("larger than the limit of %d bytes", MaxFile)
 	}
@@ -109,7 +109,7 @@ func (t *tree) find(patterns ...string) []string {
 		}
 		return err
 	})
-	t.keepFirst(err)
+	t.recordError(err)
 	return paths
 }
 
@@ -139,8 +139,8 @@ func group(expression *regexp.Regexp, text string) string {
 	return ""
 }
 
-// keepFirst records an error, which may be nil, unless there was an earlier error.
-func (t *tree) keepFirst(err error) {
+// recordError records an error, which may be nil, unless there was an earlier error.
+func (t *tree) recordError(err error) {
 	if t.err == nil {
 		t.err = err
 	}

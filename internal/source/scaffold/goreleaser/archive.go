@@ -20,8 +20,8 @@ const archiveSettings = `id ids builds name_template format formats format_overr
 // archiveFormats are those that pack tells by the file's name.
 var archiveFormats = []string{"tar", "tar.gz", "tgz", "tar.xz", "txz", "tar.zst", "tzst", "zip"}
 
-// pack leaves order, times and owners to the setting normalize. That would keep the host's extended attributes.
-const pack = "bsdtar --no-xattrs -caf"
+// packCommand leaves order, times and owners to the setting normalize. That would keep the host's extended attributes.
+const packCommand = "bsdtar --no-xattrs -caf"
 
 func (t *translator) planArchives(p *plan) {
 	for _, a := range cmp.Or(t.config.Get("archives", "archive"), &node{}).Items() {
@@ -33,7 +33,7 @@ func (t *translator) planArchives(p *plan) {
 		if len(programs) == 0 {
 			continue
 		}
-		t.noteOthers(a, "archives", archiveSettings)
+		t.warnUnknownSettings(a, "archives", archiveSettings)
 		for _, format := range formatsOf(a, p.os) {
 			switch {
 			case !t.spend(0), format == "none":
@@ -69,10 +69,10 @@ func (t *translator) planSingleFiles(p *plan, a *node, programs []program, forma
 		name := p.scopeFor(a, built).archiveName(a)
 		var b block
 		switch {
-		case format == "gz" && t.claim(name+".gz"):
+		case format == "gz" && t.reserveName(name+".gz"):
 			b.add("gzip -nc", built.path)
 			b.extend(">", t.out(name+".gz"))
-		case format != "gz" && t.claim(name+p.ending()):
+		case format != "gz" && t.reserveName(name+p.ending()):
 			b.add("cp", built.path, t.out(name+p.ending()))
 		default:
 			continue
@@ -84,7 +84,7 @@ func (t *translator) planSingleFiles(p *plan, a *node, programs []program, forma
 func (t *translator) planArchive(p *plan, a *node, programs []program, format string) {
 	s := p.scopeFor(a, programs[0])
 	name := s.archiveName(a)
-	if !t.claim(name + "." + format) {
+	if !t.reserveName(name + "." + format) {
 		return
 	}
 	appendNew(&t.Packages, "libarchive-tools")
@@ -113,7 +113,7 @@ func (t *translator) planArchive(p *plan, a *node, programs []program, format st
 	file := t.out(name + "." + format)
 	if !renamed && !slices.ContainsFunc(slices.Concat(inPlace, members), likeOption.MatchString) {
 		var direct block
-		direct.add(pack, file)
+		direct.add(packCommand, file)
 		direct.extend(strings.Join(append(inPlace, `-C "$work"`), " "), members...)
 		p.add(archiving, direct)
 		return
@@ -122,7 +122,7 @@ func (t *translator) planArchive(p *plan, a *node, programs []program, format st
 	if inPlace != nil {
 		b.add("cp -R --parents -- "+strings.Join(inPlace, " "), staged(""))
 	}
-	b.add(`ls -A "$work/.archive" | `+pack, file)
+	b.add(`ls -A "$work/.archive" | `+packCommand, file)
 	b.extend(`-C "$work/.archive" -T -`)
 	b.add(`rm -r "$work/.archive"`)
 	p.add(archiving, b)

@@ -72,7 +72,7 @@ func (t *translator) copyFiles(f *node, from, pattern, to string) block {
 
 // fileMode returns the mode that the setting info gives to files, in octal digits, or "".
 func (t *translator) fileMode(info *node) string {
-	t.noteOthers(info, "archives.files.info", "mode mtime") // All files get the commit's time.
+	t.warnUnknownSettings(info, "archives.files.info", "mode mtime") // All files get the commit's time.
 	if info.Get("mode") == nil {
 		return ""
 	}

@@ -66,7 +66,7 @@ func (t *translator) builds(s scope) []*node {
 		case strings.HasPrefix(b.Text("buildmode"), "c-"), strings.HasSuffix(b.Text("main"), "..."):
 			t.omitf("left out: the build in line %d, which does not name one program", b.Line)
 		default:
-			t.noteOthers(b, "builds", buildSettings)
+			t.warnUnknownSettings(b, "builds", buildSettings)
 			all = append(all, b)
 		}
 	}

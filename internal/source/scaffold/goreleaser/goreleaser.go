@@ -107,7 +107,7 @@ func Translate(text string, p Project) (*Release, error) {
 		t.planArchives(plan)
 	}
 	// If several variants would get one file name, the first variant keeps it.
-	for _, plan := range slices.SortedStableFunc(slices.Values(plans), func(a, b *plan) int { return compareDemands(a.target, b.target) }) {
+	for _, plan := range slices.SortedStableFunc(slices.Values(plans), func(a, b *plan) int { return compareVariants(a.target, b.target) }) {
 		t.planPackages(plan)
 	}
 	t.previewPublication(top)
@@ -163,8 +163,8 @@ func (t *translator) omitf(format string, args ...any) {
 	t.addOnce(fmt.Sprintf(format, args...), &t.Warnings, &t.Omissions)
 }
 
-// noteOthers names the settings of n that are not among the known ones, which spaces separate.
-func (t *translator) noteOthers(n *node, section, known string) {
+// warnUnknownSettings names the settings of n that are not among the known ones, which spaces separate.
+func (t *translator) warnUnknownSettings(n *node, section, known string) {
 	for _, key := range n.Keys() {
 		if !slices.Contains(strings.Fields(known), key) {
 			t.omitf("left out: the setting %.40q of %s", key, section)
@@ -172,8 +172,8 @@ func (t *translator) noteOthers(n *node, section, known string) {
 	}
 }
 
-// claim reports whether a file can be made under this name.
-func (t *translator) claim(name string) bool {
+// reserveName reports whether a file can be made under this name.
+func (t *translator) reserveName(name string) bool {
 	if t.made[name] || name == "" || name[0] == '.' || strings.Contains(name, "/") {
 		t.omitf("left out: a file named %.100q, because that name is already used or is not a valid file name", t.toShellVariables(name))
 		return false

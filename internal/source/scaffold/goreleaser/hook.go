@@ -45,7 +45,7 @@ func (t *translator) addHooks(b *block, outer scope, hooks *node, env ...string)
 			t.omitf("left out: the hook %.100q, which requires the network or another program", source.Scalar)
 			continue
 		}
-		t.noteOthers(hook, "hooks", "cmd env dir output")
+		t.warnUnknownSettings(hook, "hooks", "cmd env dir output")
 		t.notef("hooks run without network; add the programs that they call to packages")
 		t.hasHooks = true
 		t.installTools(command)

@@ -125,7 +125,7 @@ func (s scope) packageFile(n *node, format, arch string) string {
 	case name == conventional:
 	case !fits && (format != "apk" && format != "ipk" || strings.Contains(name, conventional)):
 		s.t.warnf("%s packages get nfpm's usual file names: a name may hold only the package's name, version and platform", format)
-	case s.t.claim(file):
+	case s.t.reserveName(file):
 		return file
 	}
 	return ""

@@ -17,12 +17,12 @@ const (
 
 // describePackage returns the lines of nfpm's configuration. nfpm expands the variable in it.
 func (s scope) describePackage(n *node, arch string, programs []program, formats []string) []string {
-	s.t.noteOthers(n, "nfpms", commonSettings+" "+formatSettings+
+	s.t.warnUnknownSettings(n, "nfpms", commonSettings+" "+formatSettings+
 		" id ids builds package_name file_name_template formats bindir contents dependencies overrides replacements mtime goamd64 meta")
 	lines := []string{"name: " + yamlText(s.fields["PackageName"]), "arch: " + arch, "version: $REPROSIGN_VERSION"}
 	for key := range strings.FieldsSeq(commonSettings) {
 		if value := cmp.Or(n.Get(key), s.t.config.Get("metadata").Get(key)); value != nil {
-			lines = append(lines, key+": "+s.flow(value))
+			lines = append(lines, key+": "+s.flowYAML(value))
 		}
 	}
 	var installed []string
@@ -34,7 +34,7 @@ func (s scope) describePackage(n *node, arch string, programs []program, formats
 	var overrides []string
 	for _, format := range n.Get("overrides").Keys() {
 		o := n.Get("overrides").Get(format)
-		s.t.noteOthers(o, "nfpms.overrides", formatSettings+" file_name_template contents dependencies")
+		s.t.warnUnknownSettings(o, "nfpms.overrides", formatSettings+" file_name_template contents dependencies")
 		if own := s.formatLines(o, "    ", installed, []string{format}); own != nil && packageEndings[format] != "" {
 			overrides = append(append(overrides, "  "+format+":"), own...)
 		}
@@ -50,7 +50,7 @@ func (s scope) formatLines(n *node, indent string, programs, formats []string) [
 	var lines []string
 	for key := range strings.FieldsSeq(formatSettings + " dependencies") {
 		if value := n.Get(key); value != nil {
-			lines = append(lines, indent+strings.Replace(key, "dependencies", "depends", 1)+": "+s.flow(value))
+			lines = append(lines, indent+strings.Replace(key, "dependencies", "depends", 1)+": "+s.flowYAML(value))
 		}
 	}
 	if indent != "" && n.Get("contents") == nil {
@@ -76,7 +76,7 @@ func (s scope) contentLines(entry *node, formats []string) []string {
 		if !s.canPack(entry) {
 			return nil
 		}
-		return []string{s.flow(entry)}
+		return []string{s.flowYAML(entry)}
 	}
 	if only := entry.Text("packager"); only != "" {
 		formats = []string{only}
@@ -86,7 +86,7 @@ func (s scope) contentLines(entry *node, formats []string) []string {
 		own := &node{Line: entry.Line, Members: maps.Clone(entry.Members)}
 		own.Members["packager"] = &node{Scalar: format}
 		if inFormat := s.with(fields{"Format": format}); inFormat.canPack(own) {
-			lines = append(lines, inFormat.flow(own))
+			lines = append(lines, inFormat.flowYAML(own))
 		}
 	}
 	return lines
@@ -104,15 +104,15 @@ func (s scope) canPack(entry *node) bool {
 	return entry.Text("type") == "symlink" || s.t.mayExist(from)
 }
 
-// flow returns a setting as one line of YAML, with its templates evaluated.
-func (s scope) flow(n *node) string {
+// flowYAML returns a setting as one line of YAML, with its templates evaluated.
+func (s scope) flowYAML(n *node) string {
 	var parts []string
 	switch {
 	case !s.t.spend(0):
 		return ""
 	case n.List != nil:
 		for _, item := range n.List {
-			parts = append(parts, s.flow(item))
+			parts = append(parts, s.flowYAML(item))
 		}
 		return "[" + strings.Join(parts, ", ") + "]"
 	case n.Members == nil:
@@ -126,7 +126,7 @@ func (s scope) flow(n *node) string {
 		if slices.Contains([]string{"signature", "lintian_overrides", "buildhost"}, key) {
 			s.t.omitf("left out: the setting %q of nfpms", key)
 		} else if key != "mtime" && s.t.spend(len(key)) { // all files get the commit's time
-			parts = append(parts, yamlText(key)+": "+s.flow(n.Get(key)))
+			parts = append(parts, yamlText(key)+": "+s.flowYAML(n.Get(key)))
 		}
 	}
 	return "{" + strings.Join(parts, ", ") + "}"

@@ -55,13 +55,13 @@ func (t *translator) render(b block, indent string) []string {
 				parts = append(parts, w.code)
 			}
 		}
-		lines = append(lines, strings.Join(fill(indent, parts), " \\\n"))
+		lines = append(lines, strings.Join(wrapLines(indent, parts), " \\\n"))
 	}
 	return lines
 }
 
-// fill joins parts to as few lines as fit the width.
-func fill(indent string, parts []string) []string {
+// wrapLines joins parts to as few lines as fit the width.
+func wrapLines(indent string, parts []string) []string {
 	var lines []string
 	for i, part := range parts {
 		switch {

@@ -72,11 +72,11 @@ var (
 func (l *loop) generalize(v values) string {
 	v, exe := v.cut(exeEnding)
 	v, format := v.cut(packEnding)
-	return l.around(v, "") + l.around(format, "format") + l.around(exe, "exe")
+	return l.factor(v, "") + l.factor(format, "format") + l.factor(exe, "exe")
 }
 
-// around returns the common ends of the values, around variables. name suggests what to call one.
-func (l *loop) around(v values, name string) string {
+// factor returns the common ends of the values, around variables. name suggests what to call one.
+func (l *loop) factor(v values, name string) string {
 	distinct := slices.Compact(slices.Sorted(maps.Values(v)))
 	if len(distinct) == 1 || !l.t.spend(len(l.choices)*len(l.plans)) {
 		return distinct[0]
@@ -93,7 +93,7 @@ func (l *loop) around(v values, name string) string {
 	first, _ := keyFor(heads)
 	second, _ := keyFor(tails)
 	if whole, _ := keyFor(v); whole == byTarget && first != byTarget && second != byTarget {
-		return prefix + l.around(heads, name) + l.around(tails, name) + suffix
+		return prefix + l.factor(heads, name) + l.factor(tails, name) + suffix
 	}
 	return prefix + l.variableFor(v, name) + suffix
 }
@@ -171,14 +171,14 @@ func (l *loop) assignments() []string {
 			special[c.key][when] = append(special[c.key][when], l.t.quote(c.name+"="+text))
 		}
 	}
-	lines := fill("  ", usual)
+	lines := wrapLines("  ", usual)
 	for _, k := range []key{byOS, byArch, byTarget} {
 		parts := []string{"case $" + string(k) + " in"}
 		for _, when := range slices.Sorted(maps.Keys(special[k])) {
 			parts = append(parts, when+") "+strings.Join(special[k][when], " ")+" ;;")
 		}
 		if len(parts) > 1 {
-			lines = append(lines, fill("  ", append(parts, "esac"))...)
+			lines = append(lines, wrapLines("  ", append(parts, "esac"))...)
 		}
 	}
 	return lines

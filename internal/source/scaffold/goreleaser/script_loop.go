@@ -20,7 +20,7 @@ func (l *loop) lines() []string {
 	}
 	body := l.body()
 	return slices.Concat(
-		[]string{strings.Join(fill("", head), " \\\n") + "; do", "  os=${target%/*} arch=${target#*/}"},
+		[]string{strings.Join(wrapLines("", head), " \\\n") + "; do", "  os=${target%/*} arch=${target#*/}"},
 		l.assignments(),
 		body,
 		[]string{"  go clean -cache # saves disk; the next target can use none of it", "done"},

@@ -42,7 +42,7 @@ func (t *translator) noteSections() {
 			t.omitf("left out: %s (%s)", o.what, found)
 		}
 	}
-	t.noteOthers(t.config, "goreleaser", strings.Join(known, " "))
+	t.warnUnknownSettings(t.config, "goreleaser", strings.Join(known, " "))
 	if t.config.Get("release").Get("extra_files") != nil {
 		t.omitf("left out: release.extra_files; if the tree contains these files, add them to outputs")
 	}
@@ -63,7 +63,7 @@ func (t *translator) setChecksums(s scope) {
 		t.omitf("left out: the checksums; the setting checksums has only SHA-256")
 		return
 	}
-	t.noteOthers(c, "checksum", "disable algorithm split name_template")
+	t.warnUnknownSettings(c, "checksum", "disable algorithm split name_template")
 	if c.Text("split") == "true" {
 		t.notef("each file gets a list NAME.sha256, in the format of sha256sum")
 		t.Checksums = "*.sha256"
@@ -84,13 +84,13 @@ func (t *translator) addSourceArchive(b *block, s scope) {
 	if c.Text("enabled") != "true" {
 		return
 	}
-	t.noteOthers(c, "source", "enabled name_template format prefix_template rlcp")
+	t.warnUnknownSettings(c, "source", "enabled name_template format prefix_template rlcp")
 	name := s.textOr(c.Get("name_template"), "{{.ProjectName}}-{{.Version}}") + "." + cmp.Or(c.Text("format"), "tar.gz")
 	args := []string{"-o", t.out(name), "HEAD"}
 	if prefix := s.textOr(c.Get("prefix_template"), ""); prefix != "" {
 		args = append([]string{"--prefix", prefix}, args...)
 	}
-	if t.claim(name) {
+	if t.reserveName(name) {
 		b.add("git archive", args...)
 	}
 }

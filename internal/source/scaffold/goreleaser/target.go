@@ -41,8 +41,8 @@ var variants = map[string]struct{ setting, field, variable, fallback string }{
 
 func (p target) String() string { return strings.TrimSuffix(p.os+"_"+p.arch+"_"+p.variant, "_") }
 
-// compareDemands sorts the variants of an architecture so that the variant for the most machines comes first.
-func compareDemands(a, b target) int {
+// compareVariants sorts the variants of an architecture so that the variant for the most machines comes first.
+func compareVariants(a, b target) int {
 	levelA, levelB := a.level(), b.level()
 	return cmp.Or(cmp.Compare(a.arch, b.arch), cmp.Compare(len(levelA), len(levelB)), cmp.Compare(levelA, levelB)) // power9 is below power10
 }
