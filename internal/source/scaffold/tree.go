@@ -18,7 +18,8 @@ const (
 	MaxTotal = 64 << 20
 )
 
-// tree reads a source. A file that cannot be read looks empty, so whoever made the tree must check err.
+// tree gives the templates convenient access to a [Source]. A file that cannot be read
+// appears empty and sets err, so the creator of a tree must check err afterwards.
 type tree struct {
 	Source
 
@@ -38,7 +39,7 @@ type tree struct {
 // needsPackages reports whether the templates must compile the program and pack it.
 func (t *tree) needsPackages() bool { return t.keyring != Keyring{} || t.wantsNfpm }
 
-// has reports whether there is a regular file, or a link to one.
+// has reports whether name is a regular file or a symlink to a regular file.
 func (t *tree) has(name string) bool {
 	info, err := fs.Stat(t.Tree, name)
 	return err == nil && info.Mode().IsRegular()
@@ -94,8 +95,9 @@ func (t *tree) list(dir, pattern string) []string {
 	return paths
 }
 
-// find returns the files with one of some names in all directories but hidden ones and those with the
-// code of others. It follows no link to a directory.
+// find returns the paths of the files whose base name matches one of patterns. It skips
+// hidden directories and known third-party directories such as node_modules, and does not
+// follow symlinks.
 func (t *tree) find(patterns ...string) []string {
 	foreign := []string{"node_modules", "subprojects", "third_party", "3rdparty", "gnulib"}
 	var paths []string
@@ -122,7 +124,8 @@ func matchesAny(patterns []string, name string) bool {
 
 var commentLine = regexp.MustCompile(`(?m)^[ \t]*(#|dnl\b).*`)
 
-// code returns the text of some files, without the lines that are comments for sh, m4, Meson or CMake.
+// code returns the concatenated text of the named files, without the lines that are
+// comments in sh, m4, Meson or CMake.
 func (t *tree) code(names ...string) string {
 	var all strings.Builder
 	for _, name := range names {
@@ -131,7 +134,7 @@ func (t *tree) code(names ...string) string {
 	return all.String()
 }
 
-// group returns what the first group of an expression matches first, or "".
+// group returns the first capture group of the first match of expression in text, or "".
 func group(expression *regexp.Regexp, text string) string {
 	if m := expression.FindStringSubmatch(text); m != nil {
 		return m[1]
@@ -139,7 +142,7 @@ func group(expression *regexp.Regexp, text string) string {
 	return ""
 }
 
-// recordError records an error, which may be nil, unless there was an earlier error.
+// recordError stores err, which may be nil, unless there was an earlier error.
 func (t *tree) recordError(err error) {
 	if t.err == nil {
 		t.err = err

@@ -13,7 +13,8 @@ import (
 // maxMembers bounds the patterns of a workspace that are tried.
 const maxMembers = 1024
 
-// members returns the manifests in the directories of a workspace, without the one at the top.
+// members returns the paths of the files called manifest in the directories that match a
+// workspace's patterns. It omits the manifest at the top.
 func (t *tree) members(patterns []string, manifest string) []string {
 	if len(patterns) == 0 {
 		return nil
@@ -27,8 +28,9 @@ type member interface {
 	identity() (name, version string)
 }
 
-// releasedTogether returns the members that one tag releases, the main one first: all that have its
-// version. The main one has the tag's version and the repository's name, as far as possible.
+// releasedTogether returns the main member of all, followed by the other members with the
+// same version, and warns of the rest. The main member is the best match for the tag's
+// version and then for the project's name. It reorders all, which must not be empty.
 func releasedTogether[M member](t *tree, d *draft, all []M) []M {
 	rank := func(m M) (points int) {
 		name, version := m.identity()
@@ -62,8 +64,9 @@ func isPlaceholder(version string) bool {
 	return version == "" || strings.HasPrefix(version, "0.0.0") || strings.HasSuffix(version, "-development")
 }
 
-// checkNoMember refuses a subdirectory that may belong to a workspace. Its lock file, and settings
-// that it inherits, are then out of the template's sight.
+// checkNoMember returns an error if the project is a subdirectory that seems to be a member
+// of a workspace at the top. The template could not see the workspace's lock file or the
+// inherited settings.
 func (t *tree) checkNoMember(manifest, lock string) error {
 	if t.subdirectory == "" || !t.has(manifest) || t.has(lock) {
 		return nil

@@ -17,10 +17,12 @@ const (
 const archiveSettings = `id ids builds name_template format formats format_overrides files wrap_in_directory replacements
 	strip_binary_directory strip_parent_binary_folder builds_info allow_different_binary_count rlcp meta`
 
-// archiveFormats are those that pack tells by the file's name.
+// archiveFormats are the formats that packCommand infers from the file name.
 var archiveFormats = []string{"tar", "tar.gz", "tgz", "tar.xz", "txz", "tar.zst", "tzst", "zip"}
 
-// packCommand leaves order, times and owners to the setting normalize. That would keep the host's extended attributes.
+// packCommand creates an archive. It leaves order, times and owners to the setting
+// normalize, but must drop the host's extended attributes itself, because normalize keeps
+// them.
 const packCommand = "bsdtar --no-xattrs -caf"
 
 func (t *translator) planArchives(p *plan) {
@@ -128,5 +130,5 @@ func (t *translator) planArchive(p *plan, a *node, programs []program, format st
 	p.add(archiving, b)
 }
 
-// likeOption matches arguments that bsdtar would not take for names of files.
+// likeOption matches arguments that bsdtar would not treat as file names.
 var likeOption = regexp.MustCompile(`\A"?[-@]`)

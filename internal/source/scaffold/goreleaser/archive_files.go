@@ -10,7 +10,9 @@ import (
 	"strings"
 )
 
-// archiveFiles returns the shell's patterns for the files that keep their paths, and commands that copy the others.
+// archiveFiles translates an archive's setting files. inPlace are shell patterns for the
+// files that keep their paths, and moves are the commands that copy the other files. staged
+// returns a member's path in the staging directory.
 func (t *translator) archiveFiles(s scope, files *node, staged func(member string) string) (inPlace []string, moves block) {
 	if files == nil {
 		usual := []string{"LICENSE*", "license*", "README*", "readme*", "CHANGELOG*", "changelog*"}
@@ -49,7 +51,9 @@ const placeFunction = `place() ( # copies files into $1, with their paths below 
   find "$@" ! -type d | cut -b "$(printf %s. "$top" | wc -c)-" | (cd "$top" && xargs -d '\n' cp -P --parents -t "$to" --)
 )`
 
-// copyFiles returns the commands that copy one entry of files to the paths that goreleaser gives it below to.
+// copyFiles returns the commands that copy f, an entry of the setting files, into the
+// destination to, with the paths that goreleaser would use. from is the entry's source, and
+// pattern is its form for the shell.
 func (t *translator) copyFiles(f *node, from, pattern, to string) block {
 	var b block
 	switch {
@@ -97,7 +101,8 @@ var (
 	noFiles = regexp.MustCompile(`\A[\w-]+\*\z`)
 )
 
-// shellPattern returns the shell's word for files of an archive, or "" if they are left out.
+// shellPattern converts goreleaser's glob from into a shell word. It returns "" if the
+// files are left out.
 func (t *translator) shellPattern(from string) string {
 	// A directory that matches is copied with all below it.
 	pattern := path.Clean(from)
@@ -129,7 +134,8 @@ func (t *translator) matches(pattern string) bool {
 	})
 }
 
-// mayExist reports whether the build can have a file, or one that matches a pattern.
+// mayExist reports whether a file that matches name can exist at build time, because it is
+// in the tree, or a workflow step or hook may create it. If not, it records an omission.
 func (t *translator) mayExist(name string) bool {
 	fixed := path.Clean(name)
 	for isPattern(fixed) || strings.ContainsFunc(fixed, isPlaceholder) {

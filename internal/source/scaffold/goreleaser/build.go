@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// plan is what is done for one target.
+// plan holds the commands for one target.
 type plan struct {
 	target
 
@@ -28,7 +28,8 @@ const (
 
 func (p *plan) add(stage int, b block) { p.stages[stage] = append(p.stages[stage], b) }
 
-// program is a built file. name is its path in an archive, without ending.
+// program is a built executable. build is the ID of its build, name is its path in an
+// archive without the extension, and path is where the script writes it.
 type program struct{ build, name, path string }
 
 // programsFor returns the programs that belong into an archive or package.
@@ -40,7 +41,8 @@ func (p *plan) programsFor(n *node) []program {
 	return slices.DeleteFunc(slices.Clone(p.programs), func(built program) bool { return ids != nil && !slices.Contains(ids, built.build) })
 }
 
-// scopeFor returns the scope of an archive or package with a program. Version 1 could rename platforms.
+// scopeFor returns the scope for n, an archive or package that contains built. It applies
+// the setting replacements, with which version 1 could rename platforms.
 func (p *plan) scopeFor(n *node, built program) scope {
 	f := p.fields()
 	for name, value := range f {
@@ -55,7 +57,8 @@ func (p *plan) scopeFor(n *node, built program) scope {
 const buildSettings = `id main binary dir env flags ldflags tags gcflags asmflags buildmode hooks skip overrides builder command tool gobinary
 	goos goarch goarm goarm64 goamd64 go386 gomips goppc64 goriscv64 ignore targets mod_timestamp no_unique_dist_dir no_main_check`
 
-// builds returns those that make programs with go build.
+// builds returns the entries of the section builds that make a program with go build, and
+// warns of unsupported entries.
 func (t *translator) builds(s scope) []*node {
 	var all []*node
 	for _, b := range cmp.Or(t.config.Get("builds", "build"), &node{}).Items() {
@@ -181,7 +184,8 @@ const defaultLinkerFlags = "-s -w -X main.version={{.Version}} -X main.commit={{
 
 var linkerFlag = regexp.MustCompile(`(-(X|extldflags)\s+)?("[^"]*"|'[^']*'|\S+)`)
 
-// linkerFlags leaves out only those whose values are unknown, since one line often has the version too.
+// linkerFlags evaluates the setting ldflags. Where possible it drops only the flags with
+// unknown values and not their whole line, which often sets the version too.
 func (s scope) linkerFlags(n *node) string {
 	var lines []string
 	for _, item := range n.Items() {

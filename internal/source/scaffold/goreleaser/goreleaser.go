@@ -1,8 +1,10 @@
-// Package goreleaser translates a configuration of goreleaser, version 1 or 2, into a shell script that
-// makes the same files with go, bsdtar and nfpm.
+// Package goreleaser translates a goreleaser configuration, version 1 or 2, into a shell
+// script that makes the same files with go, bsdtar and nfpm.
 //
-// It works out the commands for each target, with placeholders for all that depends on the tag. Then it
-// merges them into one loop, whose variables are what differs between the targets.
+// The translation has two steps. It first plans the commands for each target platform.
+// Values that depend on the tag are not known yet, so they are placeholders, which later
+// become shell variables. It then merges the plans into one loop over the targets, with
+// shell variables for the parts in which their commands differ.
 package goreleaser
 
 import (
@@ -28,17 +30,18 @@ type Project struct {
 	Tree fs.FS
 	// Name is the source's name, and Module is the path in go.mod.
 	Name, Module string
-	// Workflows are the texts of those for GitHub.
+	// Workflows are the texts of the project's GitHub workflows.
 	Workflows []string
-	// NeedsPackages asks for debs and rpms even if the configuration describes no packages.
+	// NeedsPackages requests debs and rpms even if the configuration describes no packages.
 	NeedsPackages bool
 	// Maintainer is the name and e-mail address for the default packages. It may be empty.
 	Maintainer string
 }
 
-// Release is what a build file needs to make a configuration's files.
+// Release is the result of a translation: the settings of a build file that makes the
+// configuration's files.
 type Release struct {
-	Name      string // of the source; its packages may require another than the project's
+	Name      string // of the source; may be changed to match the packages' names
 	Script    []string
 	Packages  []string // of Debian
 	Locks     []string
@@ -47,25 +50,26 @@ type Release struct {
 	Toolchain string
 	// Copied has the steps of the workflow that the script runs.
 	Copied []string
-	// Notes say what the maintainer has to do or check.
+	// Notes describe what the maintainer has to do or check.
 	Notes []string
-	// Warnings say how the files differ from goreleaser's files.
+	// Warnings describe how the files differ from goreleaser's files.
 	Warnings []string
-	// Omissions are the warnings that say what is left out.
+	// Omissions are the warnings about things that are left out.
 	Omissions []string
 }
 
 // node is a setting of the configuration or of a workflow.
 type node = yamlnode.Node
 
+// translator holds the state of one call of [Translate].
 type translator struct {
 	Release
 
 	tree         fs.FS
 	config       *node
 	variables    []*variable
-	hasHooks     bool              // so files may exist that the tree lacks
-	made         map[string]bool   // names of files
+	hasHooks     bool              // hooks may create files that the tree lacks
+	made         map[string]bool   // file names taken by reserveName
 	packaged     map[string]target // the first target of each package, format and architecture
 	expected     []repository.PackageFile
 	preparations []*preparation
@@ -74,7 +78,8 @@ type translator struct {
 	work         int // see [MaxWork]
 }
 
-// Translate returns nil for a configuration that skips all builds, as a library's configuration does.
+// Translate translates the goreleaser configuration in text. It returns nil and no error if
+// the configuration skips all builds, as a library's does.
 func Translate(text string, p Project) (*Release, error) {
 	config, err := yamlnode.Parse(text)
 	if err != nil {
@@ -129,17 +134,20 @@ func Translate(text string, p Project) (*Release, error) {
 	return &t.Release, nil
 }
 
-// MaxWork bounds the text that a translation goes through, in bytes. Targets and YAML's aliases multiply it.
+// MaxWork limits the bytes of text that a translation processes. Targets and YAML aliases
+// can multiply the size of a small configuration.
 const MaxWork = 64 << 20
 
-// spend counts one step over so many bytes, and reports whether the translation may go on.
+// spend charges one step that processes the given number of bytes, and reports whether the
+// total is still within [MaxWork].
 func (t *translator) spend(bytes int) bool {
 	const step = 128
 	t.work += step + bytes
 	return t.work <= MaxWork
 }
 
-// addOnce adds a text to some lists once, although each target gives rise to it.
+// addOnce appends text to lists unless it was added before, since each target can cause the
+// same message.
 func (t *translator) addOnce(text string, lists ...*[]string) {
 	if !t.spend(len(text)) || t.noted[text] {
 		return
@@ -163,7 +171,8 @@ func (t *translator) omitf(format string, args ...any) {
 	t.addOnce(fmt.Sprintf(format, args...), &t.Warnings, &t.Omissions)
 }
 
-// warnUnknownSettings names the settings of n that are not among the known ones, which spaces separate.
+// warnUnknownSettings records an omission for each key of n that is not in known, a
+// space-separated list.
 func (t *translator) warnUnknownSettings(n *node, section, known string) {
 	for _, key := range n.Keys() {
 		if !slices.Contains(strings.Fields(known), key) {
@@ -172,7 +181,8 @@ func (t *translator) warnUnknownSettings(n *node, section, known string) {
 	}
 }
 
-// reserveName reports whether a file can be made under this name.
+// reserveName reserves name for an output file. If the name is taken or invalid, it records
+// an omission and returns false.
 func (t *translator) reserveName(name string) bool {
 	if t.made[name] || name == "" || name[0] == '.' || strings.Contains(name, "/") {
 		t.omitf("left out: a file named %.100q, because that name is already used or is not a valid file name", t.toShellVariables(name))

@@ -6,14 +6,15 @@ import (
 	"slices"
 )
 
-// tools are programs that hooks often call, and whose packages of Debian have the same names.
+// tools are programs that hooks often call, and whose Debian packages have the same names.
 const tools = `make|ronn|scdoc|pandoc|asciidoctor|go-md2man|help2man`
 
 var (
 	toolCall = regexp.MustCompile(`(?:\A|[\s"'])(` + tools + `)(?:\s|\z)`)
 	// idleHook matches commands that change nothing in a tree that is fit for a release.
 	idleHook = regexp.MustCompile(`\A(go (mod (tidy|download|verify)|test|vet|version|env)|make (test|lint))( |\z)`)
-	// localHook matches commands whose programs a build has, and onlineHook those that download.
+	// localHook matches commands whose programs are available in a build. onlineHook
+	// matches commands that download.
 	localHook  = regexp.MustCompile(`\A(go|` + tools + `|git|(/bin/)?(ba)?sh|cp|mv|rm|ln|mkdir|chmod|touch|echo|sed|gzip|tar|env|install|[^/\s]+/\S+)(\s|\z)`)
 	onlineHook = regexp.MustCompile(`\b(go get|go (install|run) \S+@\S+|git (clone|fetch|submodule)|curl|wget|apt-get)\b`)
 
@@ -60,7 +61,8 @@ func (t *translator) addHooks(b *block, outer scope, hooks *node, env ...string)
 	}
 }
 
-// splitHook returns the words of a command. goreleaser runs it without a shell, so only quotes have a meaning.
+// splitHook splits command into words. goreleaser runs it without a shell, so only quotes
+// and backslashes are special.
 func splitHook(command string) []string {
 	all := hookWord.FindAllString(command, -1)
 	for i, word := range all {

@@ -78,7 +78,7 @@ func (t *translator) planPackage(p *plan, s scope, n *node, programs []program, 
 	b.add(`printf '%s\n' >"$work/nfpm.yaml"`, s.describePackage(n, arch, programs, formats)...)
 	p.add(packaging, b)
 	for _, format := range formats {
-		// An empty block is added too, so that the next has the same place for all targets.
+		// Add an empty block too, so that later blocks have the same index for all targets.
 		p.add(packaging, s.packageCommand(n, p.target, format, arch))
 	}
 }
@@ -112,7 +112,8 @@ func (s scope) packageCommand(n *node, platform target, format, arch string) blo
 	return b
 }
 
-// packageFile returns the name of a package's file, or "" for the one that nfpm chooses.
+// packageFile returns the file name of a package, or "" to let nfpm choose its conventional
+// name.
 func (s scope) packageFile(n *node, format, arch string) string {
 	const conventional = "/"
 	kind := packageEndings[format]

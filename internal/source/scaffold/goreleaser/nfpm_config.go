@@ -9,13 +9,15 @@ import (
 	"strings"
 )
 
-// The settings that nfpm has under the same names: for all formats, and also for each by itself.
+// Settings that have the same names in nfpm. commonSettings apply to all formats, and
+// formatSettings can also be overridden for each format.
 const (
 	commonSettings = "vendor homepage maintainer description license section priority epoch release version_metadata changelog"
 	formatSettings = "provides recommends suggests conflicts replaces scripts umask deb rpm apk archlinux ipk"
 )
 
-// describePackage returns the lines of nfpm's configuration. nfpm expands the variable in it.
+// describePackage returns the lines of nfpm's configuration. nfpm itself expands
+// $REPROSIGN_VERSION in them.
 func (s scope) describePackage(n *node, arch string, programs []program, formats []string) []string {
 	s.t.warnUnknownSettings(n, "nfpms", commonSettings+" "+formatSettings+
 		" id ids builds package_name file_name_template formats bindir contents dependencies overrides replacements mtime goamd64 meta")
@@ -45,7 +47,9 @@ func (s scope) describePackage(n *node, arch string, programs []program, formats
 	return lines
 }
 
-// formatLines returns the settings that a format can override. Its contents replace all others, the programs too.
+// formatLines returns the YAML lines for the settings of n that a format can override.
+// indent is empty at the top level. An override's contents replace all other contents, so
+// they repeat the lines in programs.
 func (s scope) formatLines(n *node, indent string, programs, formats []string) []string {
 	var lines []string
 	for key := range strings.FieldsSeq(formatSettings + " dependencies") {
@@ -104,7 +108,7 @@ func (s scope) canPack(entry *node) bool {
 	return entry.Text("type") == "symlink" || s.t.mayExist(from)
 }
 
-// flowYAML returns a setting as one line of YAML, with its templates evaluated.
+// flowYAML returns n as one line of flow-style YAML, with its templates evaluated.
 func (s scope) flowYAML(n *node) string {
 	var parts []string
 	switch {

@@ -16,8 +16,8 @@ import (
 // indexFormats has the formats of nfpm that publish can list.
 var indexFormats = map[string]policy.IndexFormat{"deb": policy.IndexApt, "archlinux": policy.IndexPacman}
 
-// expectPackage notes what the script will make for a sample version, so that [translator.previewPublication]
-// can ask about it. file is empty if nfpm chooses the name.
+// expectPackage records the package that the script would make for a sample version, for
+// [translator.previewPublication]. file is empty if nfpm chooses the name.
 func (s scope) expectPackage(format, arch, file string) {
 	index, isListable := indexFormats[format]
 	// The preview compares each package with all others.
@@ -38,7 +38,8 @@ func (s scope) sampleVersion() string {
 	return s.t.sample(s.fields["Version"], 0) + "-" + cmp.Or(s.fields["Release"], "1")
 }
 
-// previewPublication says which packages publish would leave out or refuse.
+// previewPublication adds notes and warnings about the packages that reprosign publish
+// would leave out or reject.
 func (t *translator) previewPublication(s scope) {
 	withoutSample := strings.NewReplacer(t.sample(s.fields["Version"], 0), "VERSION")
 	preview := repository.PreviewPackages(t.expected, true)
@@ -84,7 +85,8 @@ func (s scope) warnOfUnreadableFields(n *node, format string) {
 	}
 }
 
-// check returns what package readable finds in a deb or an rpm whose setting has the item value.
+// check returns the faults and doubts that package readable would report for a deb or an
+// rpm with value in this setting.
 func (r relationSetting) check(format, value string) (faults, doubts []readable.Fault) {
 	if format == "deb" {
 		return readable.InControl(r.debField + ": " + value + "\n"), nil

@@ -2,7 +2,8 @@ package goreleaser
 
 import _ "embed"
 
-// A module of its own locks nfpm, so that the project's dependencies stay as they are.
+// nfpm is locked in a separate Go module, so that the project's own dependencies do not
+// change.
 const (
 	nfpmDir     = "tools/nfpm"
 	nfpmPackage = "github.com/goreleaser/nfpm/v2/cmd/nfpm"

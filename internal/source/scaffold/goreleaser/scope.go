@@ -10,7 +10,8 @@ import (
 
 type fields map[string]string
 
-// scope is what the templates in one place of the configuration can refer to.
+// scope holds the values that goreleaser's templates can refer to at one place in the
+// configuration: fields such as .Version, and the variables of .Env.
 type scope struct {
 	t           *translator
 	fields, env fields
@@ -53,7 +54,8 @@ var (
 	toolchain = regexp.MustCompile(`\Ago1\.\d+\.\d+\z`)
 )
 
-// withEnv adds lists of NAME=VALUE, and returns those that the script has to set.
+// withEnv returns s extended by lists of NAME=VALUE, and the assignments that the script
+// has to make.
 func (s scope) withEnv(lists ...*node) (scope, []string) {
 	s.env = maps.Clone(s.env)
 	var set []string
@@ -80,7 +82,8 @@ func (s scope) withEnv(lists ...*node) (scope, []string) {
 	return s, set
 }
 
-// text evaluates a setting. If that is not possible, it adds a note and returns false.
+// text evaluates the template in n, which may be nil. If that fails, it records an omission
+// and returns false.
 func (s scope) text(n *node) (string, bool) {
 	if n == nil {
 		return "", true
@@ -97,7 +100,8 @@ func (s scope) noteUnknown(n *node, what string) {
 	s.t.omitf("left out: %.100q in line %d, which cannot be evaluated", what, n.Line)
 }
 
-// textOr evaluates a setting, or else goreleaser's default for it.
+// textOr evaluates n. If n is missing or empty or cannot be evaluated, it evaluates
+// fallback, goreleaser's default.
 func (s scope) textOr(n *node, fallback string) string {
 	text, _ := s.text(n)
 	if text == "" {
@@ -106,7 +110,7 @@ func (s scope) textOr(n *node, fallback string) string {
 	return text
 }
 
-// texts evaluates a list, without the items that are empty then.
+// texts evaluates the items of n, and drops empty results.
 func (s scope) texts(n *node) []string {
 	var all []string
 	for _, item := range n.Items() {

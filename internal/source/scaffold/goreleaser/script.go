@@ -12,10 +12,10 @@ const width = 116
 // word is a part of a command: either shell code, or text that gets quoted.
 type word struct{ code, text string }
 
-// block is some commands.
+// block is a sequence of shell commands, each a list of words.
 type block [][]word
 
-// add adds a command that begins with code, if there is any, and goes on with texts.
+// add appends a command that consists of code, if not empty, followed by texts.
 func (b *block) add(code string, texts ...string) {
 	*b = append(*b, nil)
 	b.extend(code, texts...)
@@ -60,7 +60,8 @@ func (t *translator) render(b block, indent string) []string {
 	return lines
 }
 
-// wrapLines joins parts to as few lines as fit the width.
+// wrapLines joins parts with spaces into lines that fit width. Continuation lines are
+// indented further.
 func wrapLines(indent string, parts []string) []string {
 	var lines []string
 	for i, part := range parts {

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// key is a variable of the loop that tells targets apart.
+// key is the name of a shell variable that the loop can switch on to distinguish targets.
 type key string
 
 const (
@@ -28,7 +28,8 @@ func (k key) of(p *plan) string {
 	}
 }
 
-// keyFor returns the simplest key that determines the values, and the value for each of its cases.
+// keyFor returns the simplest key whose value determines each plan's value in all. cases
+// maps the key's values to those values.
 func keyFor[V comparable](all map[*plan]V) (k key, cases map[string]V) {
 	for _, k = range []key{byOS, byArch, byTarget} {
 		cases = map[string]V{}
@@ -45,10 +46,10 @@ func keyFor[V comparable](all map[*plan]V) (k key, cases map[string]V) {
 	return k, cases
 }
 
-// values are the texts that targets have in one place.
+// values holds the text of one word of a command, for each target that has the command.
 type values map[*plan]string
 
-// cut splits each text before the first match, or else at its end.
+// cut splits each text before the first match of at. Without a match, the tail is empty.
 func (v values) cut(at *regexp.Regexp) (heads, tails values) {
 	heads = values{}
 	tails = values{}
@@ -68,14 +69,18 @@ var (
 	goVariable = regexp.MustCompile(`\AGO[A-Z0-9]+=\z`)
 )
 
-// generalize returns one text that has each target's value.
+// generalize returns one text, with placeholders for shell variables, that expands to each
+// target's value in v. For example, app_linux and app_darwin become app_ followed by the
+// placeholder for $os.
 func (l *loop) generalize(v values) string {
 	v, exe := v.cut(exeEnding)
 	v, format := v.cut(packEnding)
 	return l.factor(v, "") + l.factor(format, "format") + l.factor(exe, "exe")
 }
 
-// factor returns the common ends of the values, around variables. name suggests what to call one.
+// factor returns the common prefix and suffix of the texts in v, with placeholders for the
+// differing part between them. name is the suggested name for a new variable, and may be
+// empty. It modifies v.
 func (l *loop) factor(v values, name string) string {
 	distinct := slices.Compact(slices.Sorted(maps.Values(v)))
 	if len(distinct) == 1 || !l.t.spend(len(l.choices)*len(l.plans)) {
@@ -98,7 +103,8 @@ func (l *loop) factor(v values, name string) string {
 	return prefix + l.variableFor(v, name) + suffix
 }
 
-// commonEnds splits no word, and its results do not overlap.
+// commonEnds returns the longest common prefix and suffix of texts. They do not split a
+// word, and do not overlap.
 func commonEnds(texts []string) (prefix, suffix string) {
 	first := token.FindAllString(texts[0], -1)
 	head := len(first)
@@ -121,14 +127,16 @@ func countWhile(limit int, holds func(int) bool) int {
 	return n
 }
 
-// choice is a variable that has its usual value, except in some cases of a key.
+// choice is a shell variable that is set at the start of each iteration. Its value is
+// usual, unless the value of key is in cases.
 type choice struct {
 	name, usual string
 	key         key
 	cases       map[string]string
 }
 
-// variableFor returns a placeholder that has the values. It adds a choice only if no other gives them.
+// variableFor returns a placeholder that expands to each target's value in v. It adds a
+// choice only if neither a key nor an existing choice has these values.
 func (l *loop) variableFor(v values, name string) string {
 	k, cases := keyFor(v)
 	c := choice{key: k, cases: cases, usual: l.t.placeholder(string(k), "")}

@@ -27,7 +27,8 @@ func (l *loop) lines() []string {
 	)
 }
 
-// step is a block that some targets have in the same place, each with its own texts.
+// step is a block that several targets have at the same position, with the same shell code
+// but their own texts.
 type step struct {
 	shape  block
 	blocks map[*plan]block
@@ -75,7 +76,8 @@ func (l *loop) body() []string {
 	return lines
 }
 
-// condition begins a case statement for exactly the targets of a step. It is empty if all have it.
+// condition returns the start of a case statement that selects exactly the targets of s, or
+// "" if all targets have s.
 func (l *loop) condition(s step) string {
 	if len(s.blocks) == len(l.plans) {
 		return ""

@@ -10,7 +10,7 @@ import (
 const handled = `version pro project_name env before build builds archive archives nfpms checksum source metadata release gomod
 	snapshot nightly changelog dist announce milestones git report_sizes retry env_files force_token github_urls gitlab_urls gitea_urls`
 
-// omissions say what other sections make.
+// omissions describes the products of sections that are not translated.
 var omissions = []struct{ what, sections string }{
 	{"container images", "dockers dockers_v2 docker_manifests docker_digest docker_signs kos"},
 	{"signatures by other tools", "signs binary_signs"},
@@ -20,17 +20,19 @@ var omissions = []struct{ what, sections string }{
 	{"SBOMs", "sboms"},
 }
 
-// uploads are the sections that only pass on the files of a release.
+// uploads are the sections that only upload or announce the files of a release.
 const uploads = `brews homebrew_casks scoop scoops nix winget aurs aur_sources krews chocolateys
 	artifactories uploads blobs publishers furies`
 
-// sectionsAmong lists those of some sections that the configuration has. Spaces separate the given names.
+// sectionsAmong returns the sections in names, a space-separated list, that the
+// configuration has, joined by commas.
 func (t *translator) sectionsAmong(names string) string {
 	found := slices.DeleteFunc(strings.Fields(names), func(key string) bool { return t.config.Get(key) == nil })
 	return strings.Join(found, ", ")
 }
 
-// noteSections names the sections that the script has nothing for.
+// noteSections adds notes and warnings about the sections that the script does not
+// translate.
 func (t *translator) noteSections() {
 	if found := t.sectionsAmong(uploads); found != "" {
 		t.notef("uploads, and entries for package managers, are not translated (%s)", found)

@@ -24,7 +24,8 @@ func IsPort(os, arch string) bool { return slices.Contains(strings.Fields(ports[
 
 var firstClass = []string{"darwin_amd64", "darwin_arm64", "linux_386", "linux_amd64", "linux_arm", "linux_arm64", "windows_386", "windows_amd64"}
 
-// variants say for each architecture what its variant is called, and goreleaser's default.
+// variants gives for each architecture the names of its variant in the configuration, in
+// templates and in the environment, and goreleaser's default value.
 var variants = map[string]struct{ setting, field, variable, fallback string }{
 	"386":      {"go386", "I386", "GO386", "sse2"},
 	"amd64":    {"goamd64", "Amd64", "GOAMD64", "v1"},
@@ -53,7 +54,8 @@ func (p target) level() string {
 	return strings.TrimSuffix(level, "softfloat")
 }
 
-// explicitVariant is empty if go has the same default. For arm, that depends on the machine.
+// explicitVariant returns the variant, or "" if it is go's default. For arm it always
+// returns the variant, because the default depends on the machine.
 func (p target) explicitVariant() string {
 	if p.arch != "arm" && p.variant == variants[p.arch].fallback {
 		return ""
@@ -72,7 +74,8 @@ func (p target) fullArch() string {
 	return p.arch + "_" + p.variant
 }
 
-// environment returns the variables that select the target. Of those for variants, it sets the given ones.
+// environment returns the assignments that select the target: GOOS, GOARCH and each of the
+// variant variables in variables. Those that the target does not need are set to "".
 func (p target) environment(variables []string) []string {
 	env := []string{"GOOS=" + p.os, "GOARCH=" + p.arch}
 	own := fields{variants[p.arch].variable: p.explicitVariant()}

@@ -21,8 +21,13 @@ var (
 	wideVerb  = regexp.MustCompile(`%[^a-z%]*(\d{3}|[*\[])`)
 )
 
-// evaluate runs a template with placeholders. That gives a wrong text if the template looks into
-// one, as {{replace .Version "." "_"}} does. So the result must also hold for sample values.
+// evaluate executes the template source, with placeholders for the values that depend on
+// the tag, and reports whether the result is usable.
+//
+// The result would be wrong if the template inspected or changed a placeholder, as
+// {{replace .Version "." "_"}} does. To detect that, it also executes the template with two
+// sets of sample values, and requires the same text as from substituting the samples
+// afterwards.
 func (s scope) evaluate(source string) (string, bool) {
 	if !s.t.spend(len(source)) || len(source) > maxText || unbounded.MatchString(source) {
 		return "", false
@@ -48,7 +53,8 @@ func (s scope) evaluate(source string) (string, bool) {
 	return text, ok
 }
 
-// sample returns text with the first or second sample of each variable.
+// sample replaces each placeholder in text with its variable's sample number i, 0 or 1, or
+// with its name if it has no samples.
 func (t *translator) sample(text string, i int) string {
 	return t.substitute(text, func(v *variable, _ string) string {
 		if v.samples == nil {
@@ -126,7 +132,8 @@ var (
 	plainFormat = regexp.MustCompile(`\A(%[zZYmdHMS]|[TZ :./_-])+\z`)
 )
 
-// formattedTime stands for the commit's time, in a layout of package time.
+// formattedTime returns a placeholder for the commit's time in layout, a layout of package
+// time. For an unsupported layout it returns the placeholder for an unknown value.
 func (t *translator) formattedTime(layout string) string {
 	format := toStrftime.Replace(layout)
 	definition := `$(date -ud "@$SOURCE_DATE_EPOCH" '+` + format + `')`
@@ -141,7 +148,7 @@ func (t *translator) formattedTime(layout string) string {
 	return t.placeholder(t.freeName("time"), definition)
 }
 
-// freeName returns a name for another variable.
+// freeName returns an unused variable name that begins with stem.
 func (t *translator) freeName(stem string) string {
 	n := 1
 	for _, v := range t.variables {
