@@ -13,14 +13,14 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-func (s *site) LateDissent(context.Context, time.Duration, int) ([]coordinator.LateDissent, int, error) {
+func (s *fakeInstallation) LateDissent(context.Context, time.Duration, int) ([]coordinator.LateDissent, int, error) {
 	return s.dissent, len(s.dissent), nil
 }
 
 func TestDoctorIsWarnedOfLateDissent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s, e := newSite(t)
+		s, e := newFakeInstallation(t)
 		s.dissent = []coordinator.LateDissent{{Source: "hello", Version: "1.0", Rebuilders: []string{"rebuilder-3"}}}
 
 		told := e.Answering(nil).(bus.HealthAPI).Health(t.Context(), bus.HealthRequest{}).Findings

@@ -17,18 +17,18 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-func (s *site) Exemptions(context.Context) ([]coordinator.Exemption, error) {
+func (s *fakeInstallation) Exemptions(context.Context) ([]coordinator.Exemption, error) {
 	return slices.Clone(s.files), nil
 }
 
-func (s *site) RecentNameExemptions(context.Context, time.Duration) ([]coordinator.NameExemption, error) {
+func (s *fakeInstallation) RecentNameExemptions(context.Context, time.Duration) ([]coordinator.NameExemption, error) {
 	return slices.Clone(s.names), nil
 }
 
 func TestDoctorIsToldTwoWeeksBeforeAnExemptionEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s, e := newSite(t, withExemptNames(t))
+		s, e := newFakeInstallation(t, withExemptNames(t))
 		soon := attest.At(time.Now()).Add(13 * 24 * time.Hour)
 		later := soon.Add(48 * time.Hour)
 		s.files = []coordinator.Exemption{{Until: soon}, {Until: later}}
@@ -55,7 +55,7 @@ func TestAnEndingExemptionIsAWarningOnlyIfItCanBlockSomething(t *testing.T) {
 	t.Parallel()
 	for keepExempted, ofFiles := range map[bool]health.Level{true: health.Note, false: health.Warning} {
 		synctest.Test(t, func(t *testing.T) {
-			s, e := newSite(t, withExemptNames(t), func(p *policy.Policy) { p.Suites[0].Indexes[0].KeepExempted = keepExempted })
+			s, e := newFakeInstallation(t, withExemptNames(t), func(p *policy.Policy) { p.Suites[0].Indexes[0].KeepExempted = keepExempted })
 			soon := attest.At(time.Now()).Add(24 * time.Hour)
 			s.files = []coordinator.Exemption{{Until: soon}}
 			s.names = []coordinator.NameExemption{{Suite: evidencetest.Suite, Packages: []string{"linux"}, Until: soon}}
@@ -91,7 +91,7 @@ func withExemptNames(t *testing.T) func(*policy.Policy) {
 func toldOfExemptName(t *testing.T, left time.Duration, changes ...func(*policy.Policy)) (told string) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		s, e := newSite(t, changes...)
+		s, e := newFakeInstallation(t, changes...)
 		s.names = []coordinator.NameExemption{{Suite: evidencetest.Suite, Packages: []string{"linux"}, Until: attest.At(time.Now()).Add(left)}}
 		told = fmt.Sprint(e.Answering(nil).(bus.HealthAPI).Health(t.Context(), bus.HealthRequest{}).Findings)
 	})

@@ -32,25 +32,27 @@ type signedIndexes struct {
 	reads     atomic.Int64
 }
 
-func (s *site) LastSignedIndexes(context.Context) ([]*attest.Envelope, error) {
+func (s *fakeInstallation) LastSignedIndexes(context.Context) ([]*attest.Envelope, error) {
 	return s.indexes.last, nil
 }
 
-func (s *site) WithdrawnSince(context.Context, attest.Digest) ([]attest.Digest, error) {
+func (s *fakeInstallation) WithdrawnSince(context.Context, attest.Digest) ([]attest.Digest, error) {
 	return s.indexes.withdrawn, nil
 }
 
-func (s *site) WithdrawalsCovering(context.Context, []attest.Digest) ([]coordinator.LoggedWithdrawal, error) {
+func (s *fakeInstallation) WithdrawalsCovering(context.Context, []attest.Digest) ([]coordinator.LoggedWithdrawal, error) {
 	return s.indexes.logged, nil
 }
 
-func (*site) RevokedSince(context.Context, attest.Digest) ([]string, error) { return nil, nil }
+func (*fakeInstallation) RevokedSince(context.Context, attest.Digest) ([]string, error) {
+	return nil, nil
+}
 
-func (s *site) IndexSigners(context.Context, attest.Digest) ([]string, error) {
+func (s *fakeInstallation) IndexSigners(context.Context, attest.Digest) ([]string, error) {
 	return s.indexes.signers, nil
 }
 
-func (s *site) Piece(_ context.Context, p bus.PieceOf) ([]byte, error) {
+func (s *fakeInstallation) Piece(_ context.Context, p bus.PieceOf) ([]byte, error) {
 	s.indexes.reads.Add(1)
 	<-time.After(s.indexes.readTime) // synctest simulates the clock.
 	content, stored := s.indexes.files[p.File.SHA256]
@@ -61,7 +63,7 @@ func (s *site) Piece(_ context.Context, p bus.PieceOf) ([]byte, error) {
 }
 
 // signIndex replaces the last signed index. Without a lifetime, the new index never expires.
-func (s *site) signIndex(t *testing.T, lifetime time.Duration, packages ...evidencetest.Package) {
+func (s *fakeInstallation) signIndex(t *testing.T, lifetime time.Duration, packages ...evidencetest.Package) {
 	t.Helper()
 	now := attest.At(time.Now())
 	release, list := evidencetest.Repository(now, packages...)
@@ -80,7 +82,7 @@ func (s *site) signIndex(t *testing.T, lifetime time.Duration, packages ...evide
 	s.indexes.withdrawn = nil
 }
 
-func (s *site) withdraw(packages ...evidencetest.Package) {
+func (s *fakeInstallation) withdraw(packages ...evidencetest.Package) {
 	for _, p := range packages {
 		s.indexes.withdrawn = append(s.indexes.withdrawn, attest.SHA256([]byte(p.Content)))
 	}
@@ -126,7 +128,7 @@ func TestAnIndexWarnsOnlyInTheLastQuarterOfItsLifetime(t *testing.T) {
 	t.Parallel()
 	for _, lifetime := range []time.Duration{time.Hour, 7 * 24 * time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
-			s, e := newSite(t, withExemptNames(t))
+			s, e := newFakeInstallation(t, withExemptNames(t))
 			s.signIndex(t, lifetime, hello)
 			<-time.After(lifetime * 7 / 10)
 			wantNoIndexFault(t, e)
@@ -143,7 +145,7 @@ func TestAnIndexWarnsOnlyInTheLastQuarterOfItsLifetime(t *testing.T) {
 func TestAnIndexIsAProblemWhileNoneOfItsKeysIsInThePolicy(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s, e := newSite(t, withExemptNames(t))
+		s, e := newFakeInstallation(t, withExemptNames(t))
 		s.signIndex(t, 0, hello)
 		current := s.indexes.signers[0]
 		removed := evidencetest.Certify(t, "removed").Fingerprint()
@@ -157,7 +159,7 @@ func TestAnIndexIsAProblemWhileNoneOfItsKeysIsInThePolicy(t *testing.T) {
 func TestAnIndexThatThePolicyLacksCausesNoFinding(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s, e := newSite(t)
+		s, e := newFakeInstallation(t)
 		s.signIndex(t, time.Second, hello)
 		s.withdraw(hello)
 		wantNoIndexFault(t, e)
@@ -167,7 +169,7 @@ func TestAnIndexThatThePolicyLacksCausesNoFinding(t *testing.T) {
 func TestAWithdrawnPackageIsReportedWhileTheLastSignedIndexListsIt(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s, e := newSite(t, withExemptNames(t))
+		s, e := newFakeInstallation(t, withExemptNames(t))
 		s.signIndex(t, 0, hello, world)
 		s.withdraw(evidencetest.Package{Content: "never listed"})
 		wantNoIndexFault(t, e)
@@ -196,7 +198,7 @@ func TestNoRollbackIsAdvisedForAWithdrawalThatAThiefMayHaveSigned(t *testing.T) 
 		{successor, since, "`reprosign rollback hello`"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, e := newSite(t, withExemptNames(t), func(p *policy.Policy) { p.Stolen = []policy.Stolen{{Key: stolen.VerifierKey, Since: since}} })
+			s, e := newFakeInstallation(t, withExemptNames(t), func(p *policy.Policy) { p.Stolen = []policy.Stolen{{Key: stolen.VerifierKey, Since: since}} })
 			s.signIndex(t, 0, hello)
 			s.withdraw(hello)
 			w := attest.Withdrawal{Role: attest.RolePublisher, By: "publisher", Release: attest.Digest{1}, Reason: "bad", At: attest.At(time.Now())}
@@ -210,7 +212,7 @@ func TestTheRollbackNamesTheIndexIfThePolicyHasSeveral(t *testing.T) {
 	t.Parallel()
 	second := policy.Certificate{Fingerprint: evidencetest.Certify(t, "second").Fingerprint(), Use: policy.UseIndex, Index: "second"}
 	synctest.Test(t, func(t *testing.T) {
-		s, e := newSite(t, withExemptNames(t), func(p *policy.Policy) {
+		s, e := newFakeInstallation(t, withExemptNames(t), func(p *policy.Policy) {
 			index := p.Suites[0].Indexes[0]
 			index.Name = second.Index
 			p.Suites[0].Indexes = append(p.Suites[0].Indexes, index)
@@ -225,7 +227,7 @@ func TestTheRollbackNamesTheIndexIfThePolicyHasSeveral(t *testing.T) {
 func TestTheFindingNamesFewOfManyWithdrawnPackages(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s, e := newSite(t, withExemptNames(t))
+		s, e := newFakeInstallation(t, withExemptNames(t))
 		var packages []evidencetest.Package
 		for i := range 100 {
 			packages = append(packages, evidencetest.Package{Name: fmt.Sprint("lib", i), Version: "1", Content: fmt.Sprint(i)})
@@ -239,7 +241,7 @@ func TestTheFindingNamesFewOfManyWithdrawnPackages(t *testing.T) {
 func TestNoCommandIsMadeOfAnIrregularEntry(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s, e := newSite(t, withExemptNames(t))
+		s, e := newFakeInstallation(t, withExemptNames(t))
 		irregular := evidencetest.Package{Name: "`reboot`", Version: "1", Content: "irregular"}
 		s.signIndex(t, 0, irregular)
 		s.withdraw(irregular)
@@ -252,7 +254,7 @@ func TestNoCommandIsMadeOfAnIrregularEntry(t *testing.T) {
 func TestTheListsOfAnIndexAreReadOnlyOnceAfterAWithdrawal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s, e := newSite(t, withExemptNames(t))
+		s, e := newFakeInstallation(t, withExemptNames(t))
 		s.indexes.readTime = time.Minute // longer than an examination may take
 		s.signIndex(t, 0, hello)
 		wantNoIndexFault(t, e)
@@ -273,7 +275,7 @@ func TestTheListsOfAnIndexAreReadOnlyOnceAfterAWithdrawal(t *testing.T) {
 func TestAnUnreadableIndexIsReportedAndReadAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s, e := newSite(t, withExemptNames(t))
+		s, e := newFakeInstallation(t, withExemptNames(t))
 		s.signIndex(t, 0, hello)
 		s.withdraw(hello)
 		files := s.indexes.files

@@ -20,10 +20,10 @@ func TestADiskThatTheCoordinatorCanMeasureIsNotCalledFullAfterSpaceWasFreed(t *t
 	t.Parallel()
 	w := evidencetest.New(t, evidencetest.Options{})
 	calledFull := func(directories map[string]string) bool {
-		s := &site{}
+		s := &fakeInstallation{}
 		e := coordinator.NewExaminer(coordinator.ExaminerConfig{
 			Trust: testkit.Must(policy.Pin(w.Envelope)), Key: w.Coordinator.VerifierKey, Sequencer: s, Reader: s,
-			Bus: cluster{site: s}, Store: latelyFull{cluster{site: s}}, Directories: directories,
+			Bus: cluster{fakeInstallation: s}, Store: latelyFull{cluster{fakeInstallation: s}}, Directories: directories,
 		})
 		return slices.ContainsFunc(e.Findings(t.Context()), func(f health.Finding) bool { return f.Topic == health.Disk && f.Level == health.Stopped })
 	}

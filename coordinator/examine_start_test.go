@@ -33,11 +33,11 @@ func (b *busWithSigner) SignerHealth(context.Context) (bus.Health, error) {
 // startExaminer returns the bus of a new examiner, and a function that reports whether it raises an alarm about the signer.
 func startExaminer(t *testing.T) (b *busWithSigner, alarms func() bool) {
 	t.Helper()
-	s := &site{reports: map[string]health.Report{}, seen: map[string]time.Time{}}
+	s := &fakeInstallation{reports: map[string]health.Report{}, seen: map[string]time.Time{}}
 	w := evidencetest.New(t, evidencetest.Options{})
-	b = &busWithSigner{cluster: cluster{site: s}}
+	b = &busWithSigner{cluster: cluster{fakeInstallation: s}}
 	e := coordinator.NewExaminer(coordinator.ExaminerConfig{
-		Trust: testkit.Must(policy.Pin(w.Envelope)), Key: w.Coordinator.VerifierKey, Sequencer: s, Reader: s, Bus: b, Store: cluster{site: s},
+		Trust: testkit.Must(policy.Pin(w.Envelope)), Key: w.Coordinator.VerifierKey, Sequencer: s, Reader: s, Bus: b, Store: cluster{fakeInstallation: s},
 	})
 	return b, func() bool {
 		return slices.ContainsFunc(e.Findings(t.Context()), func(f health.Finding) bool {

@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-type siteAfterTheft struct{ *site }
+type siteAfterTheft struct{ *fakeInstallation }
 
 func (siteAfterTheft) Counts(context.Context) (map[string]map[coordinator.State]int, error) {
 	return map[string]map[coordinator.State]int{"stable": {coordinator.Stolen: 2, coordinator.Signed: 5}}, nil
@@ -23,11 +23,11 @@ func (siteAfterTheft) Counts(context.Context) (map[string]map[coordinator.State]
 func TestDoctorWarnsOfReleasesThatNeededAStolenKey(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := newSite(t)
+		s, _ := newFakeInstallation(t)
 		w := evidencetest.New(t, evidencetest.Options{})
 		e := coordinator.NewExaminer(coordinator.ExaminerConfig{
 			Trust: testkit.Must(policy.Pin(w.Envelope)), Key: w.Coordinator.VerifierKey, Sequencer: s, Reader: siteAfterTheft{s},
-			Bus: cluster{site: s}, Store: cluster{site: s},
+			Bus: cluster{fakeInstallation: s}, Store: cluster{fakeInstallation: s},
 		})
 		findings := e.Findings(t.Context())
 		warns := func(f health.Finding) bool {

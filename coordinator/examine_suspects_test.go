@@ -12,14 +12,14 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-func (s *site) Suspects(context.Context, []string, time.Duration, int) ([]coordinator.Suspect, int, error) {
+func (s *fakeInstallation) Suspects(context.Context, []string, time.Duration, int) ([]coordinator.Suspect, int, error) {
 	return s.suspects, len(s.suspects), nil
 }
 
 func TestTheDashboardIsToldOfASuspectAndPublishersAreNot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s, e := newSite(t)
+		s, e := newFakeInstallation(t)
 		releases := []attest.Digest{{2}, {1}}
 		s.suspects = []coordinator.Suspect{{Release: releases[0]}, {Release: releases[1]}}
 

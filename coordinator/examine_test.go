@@ -23,8 +23,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// site stands in for all that an examiner asks, so that minutes pass at once.
-type site struct {
+// fakeInstallation stands in for all that an examiner asks, so that minutes pass at once.
+type fakeInstallation struct {
 	coordinator.StuckReader
 
 	mu       sync.Mutex
@@ -39,40 +39,46 @@ type site struct {
 	seen     map[string]time.Time
 }
 
-func (*site) Findings() []health.Finding                              { return nil }
-func (*site) Compare(context.Context, string, []byte) error           { return nil }
-func (*site) SignerHealth(context.Context) (bus.Health, error)        { return bus.Health{}, nil }
-func (*site) Connected() bool                                         { return true }
-func (*site) CheckStreams(context.Context) ([]string, error)          { return nil, nil }
-func (*site) PublishFindings(context.Context, []health.Finding) error { return nil }
-func (*site) DiskFull() bool                                          { return false }
-func (*site) Signing(context.Context) (int, error)                    { return 0, nil }
+func (*fakeInstallation) Findings() []health.Finding                              { return nil }
+func (*fakeInstallation) Compare(context.Context, string, []byte) error           { return nil }
+func (*fakeInstallation) SignerHealth(context.Context) (bus.Health, error)        { return bus.Health{}, nil }
+func (*fakeInstallation) Connected() bool                                         { return true }
+func (*fakeInstallation) CheckStreams(context.Context) ([]string, error)          { return nil, nil }
+func (*fakeInstallation) PublishFindings(context.Context, []health.Finding) error { return nil }
+func (*fakeInstallation) DiskFull() bool                                          { return false }
+func (*fakeInstallation) Signing(context.Context) (int, error)                    { return 0, nil }
 
-func (*site) Waits(context.Context, time.Duration) ([]health.Wait, error) { return nil, nil }
+func (*fakeInstallation) Waits(context.Context, time.Duration) ([]health.Wait, error) {
+	return nil, nil
+}
 
-func (*site) Counts(context.Context) (map[string]map[coordinator.State]int, error) { return nil, nil }
+func (*fakeInstallation) Counts(context.Context) (map[string]map[coordinator.State]int, error) {
+	return nil, nil
+}
 
-func (*site) Paused(context.Context) (int, error)               { return 0, nil }
-func (*site) Backlog(context.Context) (backlog.State, error)    { return backlog.State{}, nil }
-func (*site) Queues(context.Context) ([]backlog.Summary, error) { return nil, nil }
+func (*fakeInstallation) Paused(context.Context) (int, error)               { return 0, nil }
+func (*fakeInstallation) Backlog(context.Context) (backlog.State, error)    { return backlog.State{}, nil }
+func (*fakeInstallation) Queues(context.Context) ([]backlog.Summary, error) { return nil, nil }
 
-func (*site) Queued(context.Context, backlog.Filter, int) ([]backlog.Request, error) { return nil, nil }
+func (*fakeInstallation) Queued(context.Context, backlog.Filter, int) ([]backlog.Request, error) {
+	return nil, nil
+}
 
-func (*site) Unsignable(context.Context, int) (coordinator.Stuck, error) {
+func (*fakeInstallation) Unsignable(context.Context, int) (coordinator.Stuck, error) {
 	return coordinator.Stuck{}, nil
 }
 
-func (*site) VotesOf(context.Context, []attest.Digest, ...string) (map[attest.Digest][]coordinator.VoteView, error) {
+func (*fakeInstallation) VotesOf(context.Context, []attest.Digest, ...string) (map[attest.Digest][]coordinator.VoteView, error) {
 	return map[attest.Digest][]coordinator.VoteView{{}: {{Rebuilder: "rebuilder-1"}, {Rebuilder: "rebuilder-2", View: policy.ViewPending}}}, nil
 }
 
-func (s *site) NextDeadlines(context.Context, int) ([]coordinator.Listed, error) {
+func (s *fakeInstallation) NextDeadlines(context.Context, int) ([]coordinator.Listed, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.open, nil
 }
 
-func (s *site) Work(context.Context) (map[string]coordinator.WorkView, error) {
+func (s *fakeInstallation) Work(context.Context) (map[string]coordinator.WorkView, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	work := map[string]coordinator.WorkView{}
@@ -82,7 +88,7 @@ func (s *site) Work(context.Context) (map[string]coordinator.WorkView, error) {
 	return work, nil
 }
 
-func (s *site) NoteReport(_ context.Context, r health.Report) error {
+func (s *fakeInstallation) NoteReport(_ context.Context, r health.Report) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.reports[r.Name] = r
@@ -90,7 +96,7 @@ func (s *site) NoteReport(_ context.Context, r health.Report) error {
 	return nil
 }
 
-func (s *site) Reports(context.Context) ([]health.Report, error) {
+func (s *fakeInstallation) Reports(context.Context) ([]health.Report, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := slices.Collect(maps.Values(s.reports))
@@ -102,7 +108,7 @@ func (s *site) Reports(context.Context) ([]health.Report, error) {
 
 // cluster is the bus or the database of a site.
 type cluster struct {
-	*site
+	*fakeInstallation
 
 	hosts []string
 }
@@ -120,20 +126,20 @@ func (c cluster) Servers(ctx context.Context) []health.Server {
 	})
 }
 
-// siteFault is what happens to a site, and what must be said about it.
-type siteFault struct {
+// installationFault is what happens to a site, and what must be said about it.
+type installationFault struct {
 	party string
-	// silent have names with this prefix. Their reports are lost for this long.
-	silent   string
-	seconds  int
-	reported []health.Finding // by the party
-	open     []coordinator.Listed
-	within   int // seconds until it is named
-	worst    health.Level
+	// silentPrefix have names with this prefix. Their reports are lost for this long.
+	silentPrefix  string
+	silentSeconds int
+	reported      []health.Finding // by the party
+	open          []coordinator.Listed
+	within        int // seconds until it is named
+	worst         health.Level
 }
 
-// second lets a second pass, the nth of a fault.
-func (s *site) second(t *testing.T, f siteFault, n int) {
+// advanceSecond lets a second pass, the nth of a fault.
+func (s *fakeInstallation) advanceSecond(t *testing.T, f installationFault, n int) {
 	s.mu.Lock()
 	s.down = f.party
 	s.open = f.open
@@ -144,14 +150,14 @@ func (s *site) second(t *testing.T, f siteFault, n int) {
 		if name == f.party {
 			r.Findings = f.reported
 		}
-		if n >= f.seconds || !strings.HasPrefix(name, f.silent) {
+		if n >= f.silentSeconds || !strings.HasPrefix(name, f.silentPrefix) {
 			testkit.Check(t, s.NoteReport(t.Context(), r))
 		}
 	}
 	testkit.Check(t, retry.Sleep(t.Context(), time.Second))
 }
 
-func newSite(t *testing.T, changes ...func(*policy.Policy)) (*site, *coordinator.Examiner) {
+func newFakeInstallation(t *testing.T, changes ...func(*policy.Policy)) (*fakeInstallation, *coordinator.Examiner) {
 	second := func(role string) policy.Party {
 		return policy.Party{Key: evidencetest.P256Key(t, role, role+"-2").VerifierKey, NATS: evidencetest.NATSUser("second " + role)}
 	}
@@ -163,14 +169,14 @@ func newSite(t *testing.T, changes ...func(*policy.Policy)) (*site, *coordinator
 		}
 	}})
 	testkit.Check(t, retry.Sleep(t.Context(), time.Until(evidencetest.Issued.Time())))
-	s := &site{reports: map[string]health.Report{}, seen: map[string]time.Time{}}
+	s := &fakeInstallation{reports: map[string]health.Report{}, seen: map[string]time.Time{}}
 	return s, coordinator.NewExaminer(coordinator.ExaminerConfig{
 		Trust: testkit.Must(policy.Pin(w.Envelope)), Key: w.Coordinator.VerifierKey, Sequencer: s, Reader: s,
 		Bus: cluster{s, []string{"bus1.internal", "bus2.internal", "bus3.internal"}}, Store: cluster{s, []string{"db1.internal", "db2.internal"}},
 	})
 }
 
-func blamed(findings []health.Finding) string {
+func blamedParties(findings []health.Finding) string {
 	parties := map[string]bool{}
 	for _, f := range findings {
 		if f.Party != "" && f.Level.AtLeast(health.Warning) {
@@ -184,24 +190,24 @@ func TestTheFaultyPartyIsNamedAndNoOther(t *testing.T) {
 	t.Parallel()
 	const lasting = 70
 	synctest.Test(t, func(t *testing.T) {
-		s, e := newSite(t)
+		s, e := newFakeInstallation(t)
 		stop := testkit.Background(t, e.Run)
 		defer stop()
 		public := e.Answering(nil).(bus.HealthAPI)
-		for _, f := range []siteFault{
+		for _, f := range []installationFault{
 			{worst: health.OK},
-			{party: "bus2.internal", seconds: 30, within: 15, worst: health.Problem},
-			{party: "db1.internal", seconds: lasting, within: 15, worst: health.Stopped},
-			{party: "db2.internal", seconds: lasting, within: 15, worst: health.Stopped},
-			{party: "coordinator-2", silent: "coordinator-2", seconds: lasting, within: 30, worst: health.Problem},
-			{party: "signer-2", silent: "signer-2", seconds: lasting, within: 30, worst: health.Problem},
+			{party: "bus2.internal", silentSeconds: 30, within: 15, worst: health.Problem},
+			{party: "db1.internal", silentSeconds: lasting, within: 15, worst: health.Stopped},
+			{party: "db2.internal", silentSeconds: lasting, within: 15, worst: health.Stopped},
+			{party: "coordinator-2", silentPrefix: "coordinator-2", silentSeconds: lasting, within: 30, worst: health.Problem},
+			{party: "signer-2", silentPrefix: "signer-2", silentSeconds: lasting, within: 30, worst: health.Problem},
 			{party: "signer", reported: []health.Finding{{Level: health.Stopped, Topic: health.Device}}, within: 1, worst: health.Problem},
-			{party: "rebuilder-1", silent: "rebuilder-1", seconds: lasting, within: 30, worst: health.Warning},
+			{party: "rebuilder-1", silentPrefix: "rebuilder-1", silentSeconds: lasting, within: 30, worst: health.Warning},
 			{party: "rebuilder-2", open: []coordinator.Listed{{}}, within: 65, worst: health.Warning},
 		} {
 			for n := range lasting {
-				s.second(t, f, n)
-				if got := blamed(e.Findings(t.Context())); got != f.party && (got != "" || n >= f.within) {
+				s.advanceSecond(t, f, n)
+				if got := blamedParties(e.Findings(t.Context())); got != f.party && (got != "" || n >= f.within) {
 					t.Fatalf("second %d of the fault of %q: %q is blamed", n, f.party, got)
 				}
 			}
@@ -209,7 +215,7 @@ func TestTheFaultyPartyIsNamedAndNoOther(t *testing.T) {
 				t.Errorf("fault of %q: want %s and no host, got %+v", f.party, f.worst, told)
 			}
 			for range 15 {
-				s.second(t, siteFault{}, 0)
+				s.advanceSecond(t, installationFault{}, 0)
 			}
 			if found := e.Findings(t.Context()); health.Worst(found) != health.OK {
 				t.Fatalf("after the fault of %q: %+v", f.party, found)

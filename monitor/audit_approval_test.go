@@ -32,24 +32,24 @@ func TestEachApprovedDecisionIsAnnouncedOnceAndInFull(t *testing.T) {
 	t.Parallel()
 	posts := make(chan string, 10)
 	hook := serve(t, handler(func(_ http.ResponseWriter, body string) { posts <- body }))
-	s := newScene(t, withApprovers(t, 2), func(c *monitor.Config) { c.Webhook = hook })
+	s := newMonitorFixture(t, withApprovers(t, 2), func(c *monitor.Config) { c.Webhook = hook })
 	file := s.NewApprovedFile()
 	file.Approval.Reason = strings.Repeat("x", attest.MaxReason)
 	s.SignApproved(t, file)
 	s.Publish(t)
 	what := fmt.Sprintf("file image.iso in suite stable is approved by 2 of 3, not rebuilt (SHA-256 %s); approvers: approver-1, approver-2; reason: %q",
 		file.Approval.SHA256, file.Approval.Reason)
-	p := s.pass(t)
+	p := s.runPass(t)
 	if len(p.Raised) != 1 || p.Raised[0].Kind != monitor.Approved || p.Raised[0].What != what || p.Alarming() {
 		t.Fatalf("raised %v, alarming: %v", p.Raised, p.Alarming())
 	}
 	s.restart(t)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.NewApprovedTag().Sign(t) // decided only
 	s.Publish(t)
-	s.wants(t, "tag v1.2 of hello in suite stable is approved by 2 of 3, not rebuilt (commit a1a1", monitor.Approved)
+	s.wantRaised(t, "tag v1.2 of hello in suite stable is approved by 2 of 3, not rebuilt (commit a1a1", monitor.Approved)
 	s.now += 1800
-	s.quiet(t)
+	s.wantQuiet(t)
 	if len(posts) != 2 {
 		t.Fatalf("%d posts, expected 2", len(posts))
 	}
@@ -91,10 +91,10 @@ func TestWhatAnApprovalDoesNotAllowIsAnAlarm(t *testing.T) {
 		c.before(l, x)
 		l.SignApproved(t, x)
 		l.Publish(t)
-		s := newScene(t, l, nil)
-		s.wants(t, text, c.raised...)
+		s := newMonitorFixture(t, l, nil)
+		s.wantRaised(t, text, c.raised...)
 		s.restart(t)
-		s.quiet(t)
+		s.wantQuiet(t)
 		report, err := monitor.Verify(t.Context(), open(t, l.Serve(t)), pinned(l), monitor.VerifyOptions{})
 		if diff := cmp.Diff(c.raised, kinds(report.Findings)); diff != "" || !errors.Is(err, monitor.ErrNotVerified) {
 			t.Errorf("%s: %v, findings (-expected +got):\n%s", text, err, diff)
@@ -111,12 +111,12 @@ func withdrawFile(t *testing.T, l *monitortest.Log, file attest.Digest) {
 
 func TestAWithdrawalBetweenDecisionAndSignatureIsReportedButNoViolation(t *testing.T) {
 	t.Parallel()
-	s := newScene(t, withApprovers(t, 0), nil)
+	s := newMonitorFixture(t, withApprovers(t, 0), nil)
 	x := s.NewApprovedFile().Sign(t)
 	withdrawFile(t, s.Log, x.Approval.SHA256)
 	x.Made(t)
 	s.Publish(t)
-	s.wants(t, "not rebuilt", monitor.Approved, monitor.SignedAfterStop)
+	s.wantRaised(t, "not rebuilt", monitor.Approved, monitor.SignedAfterStop)
 }
 
 func TestAnApprovedSignatureWithoutItsEvidenceIsAnAlarmUntilThatIsServed(t *testing.T) {
@@ -147,14 +147,14 @@ func TestAnApprovedSignatureWithoutItsEvidenceIsAnAlarmUntilThatIsServed(t *test
 		if _, err := monitor.Verify(t.Context(), open(t, l.Serve(t)), pinned(l), monitor.VerifyOptions{WithoutEvidence: true}); err != nil {
 			t.Errorf("%s, without evidence: %v", text, err)
 		}
-		s := newScene(t, l, nil)
-		s.wants(t, "not rebuilt", monitor.Approved, monitor.Approved)
+		s := newMonitorFixture(t, l, nil)
+		s.wantRaised(t, "not rebuilt", monitor.Approved, monitor.Approved)
 		s.restart(t)
 		s.now += 3600
-		s.wants(t, text, monitor.MissingEvidence)
+		s.wantRaised(t, text, monitor.MissingEvidence)
 		l.Set(path, genuine)
 		s.now += 3600
-		s.quiet(t)
+		s.wantQuiet(t)
 	}
 }
 
@@ -176,24 +176,24 @@ func TestEvidenceMustHaveTheSignatureThatTheLogNames(t *testing.T) {
 
 func TestApprovedSignaturesExplainTheDevicesCount(t *testing.T) {
 	t.Parallel()
-	m := &metered{certificate: evidencetest.Certify(t, evidencetest.ApprovedHolder).Fingerprint()}
+	m := &fakeSignerMetrics{certificate: evidencetest.Certify(t, evidencetest.ApprovedHolder).Fingerprint()}
 	source, err := monitor.Open(serve(t, m))
 	testkit.Check(t, err)
-	s := newScene(t, withApprovers(t, 0), func(c *monitor.Config) { c.Logs[0].Device = source })
-	s.quiet(t)
+	s := newMonitorFixture(t, withApprovers(t, 0), func(c *monitor.Config) { c.Logs[0].Device = source })
+	s.wantQuiet(t)
 	s.SignApproved(t, s.NewApprovedFile())
 	s.NewApprovedTag().Sign(t) // a decision alone explains nothing
 	s.Publish(t)
 	m.made.Add(2)
-	s.wants(t, "not rebuilt", monitor.Approved, monitor.Approved)
+	s.wantRaised(t, "not rebuilt", monitor.Approved, monitor.Approved)
 	s.restart(t)
 	s.now += 3600
-	s.wants(t, "the log and recorded attempts explain 1: 1 are unexplained", monitor.DeviceCount)
+	s.wantRaised(t, "the log and recorded attempts explain 1: 1 are unexplained", monitor.DeviceCount)
 }
 
 func TestACertificateOfReproducedFilesThatSignsByApprovalIsAnAlarm(t *testing.T) {
 	t.Parallel()
-	s := newScene(t, withApprovers(t, 0), nil)
+	s := newMonitorFixture(t, withApprovers(t, 0), nil)
 	put := func(artifacts, approved string) {
 		t.Helper()
 		next := nextPolicy(s.Log)
@@ -207,12 +207,12 @@ func TestACertificateOfReproducedFilesThatSignsByApprovalIsAnAlarm(t *testing.T)
 		s.Publish(t)
 	}
 	put("next", "next approved")
-	s.wants(t, "policy 2", monitor.NewPolicy)
+	s.wantRaised(t, "policy 2", monitor.NewPolicy)
 	put("next", evidencetest.Suite)
-	s.wants(t, "between approved and reproduced files: "+s.Certificate.Fingerprint(), monitor.Repurposed, monitor.NewPolicy)
+	s.wantRaised(t, "between approved and reproduced files: "+s.Certificate.Fingerprint(), monitor.Repurposed, monitor.NewPolicy)
 	put("next", evidencetest.Suite)
-	s.wants(t, "policy 4", monitor.NewPolicy)
+	s.wantRaised(t, "policy 4", monitor.NewPolicy)
 	// Its old signatures by approval would pass in the keyring for reproduced files.
 	put("next approved", evidencetest.Suite)
-	s.wants(t, "between approved and reproduced files: "+evidencetest.Certify(t, "next approved").Fingerprint(), monitor.Repurposed, monitor.NewPolicy)
+	s.wantRaised(t, "between approved and reproduced files: "+evidencetest.Certify(t, "next approved").Fingerprint(), monitor.Repurposed, monitor.NewPolicy)
 }

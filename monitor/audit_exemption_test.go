@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/monitor/monitortest"
 )
 
-func (s *scene) exempt(t *testing.T, at, until attest.Time, files ...attest.Digest) {
+func (s *monitorFixture) exempt(t *testing.T, at, until attest.Time, files ...attest.Digest) {
 	t.Helper()
 	s.Record(t, attest.RecordApproval, evidencetest.Exempt(t, s.Admins, at, until, files...))
 	s.Publish(t)
@@ -20,22 +20,22 @@ func (s *scene) exempt(t *testing.T, at, until attest.Time, files ...attest.Dige
 func TestTheAlarmNamesTheEndThatCountsAndNoWithdrawnFile(t *testing.T) {
 	t.Parallel()
 	l, _ := indexed(t)
-	s := newScene(t, l, nil)
+	s := newMonitorFixture(t, l, nil)
 	const day = 86400
 	file := attest.Digest{1}
 	s.exempt(t, s.now-2, s.now+60*day, file)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.exempt(t, s.now, s.now+day, file)
-	s.wants(t, "expires at "+(s.now+day).String(), monitor.ExemptionEnds)
+	s.wantRaised(t, "expires at "+(s.now+day).String(), monitor.ExemptionEnds)
 	s.exempt(t, s.now-1, s.now+2*day, file) // older, and kept back
-	s.quiet(t, monitor.ExemptionEnds)
+	s.wantQuiet(t, monitor.ExemptionEnds)
 	e, err := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin-1", File: file, Reason: "malware", At: s.now}.Seal(s.Admins[0])
 	testkit.Check(t, err)
 	s.Record(t, attest.RecordWithdrawal, e)
 	s.Publish(t)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.restart(t)
-	s.quiet(t)
+	s.wantQuiet(t)
 }
 
 func TestTheEndOfAFilesExemptionIsNoAlarmIfEveryIndexKeepsTheFile(t *testing.T) {
@@ -45,21 +45,21 @@ func TestTheEndOfAFilesExemptionIsNoAlarmIfEveryIndexKeepsTheFile(t *testing.T) 
 		p.Suites[0].Indexes = []policy.Index{{Name: "main", Format: policy.IndexApt, Rule: attest.IndexAll, Publishers: []string{"publisher"}, KeepExempted: true}}
 		p.Suites[0].Certificates = append(p.Suites[0].Certificates, policy.Certificate{Fingerprint: certificate, Use: policy.UseIndex, Index: "main"})
 	}}))
-	s := newScene(t, l, nil)
+	s := newMonitorFixture(t, l, nil)
 	const day = 86400
 	s.exempt(t, s.now, s.now+day, attest.Digest{1})
-	s.quiet(t)
+	s.wantQuiet(t)
 }
 
 func TestAnIndexOfASignerThatIgnoresWithdrawnFilesIsAnAlarm(t *testing.T) {
 	t.Parallel()
-	p := publish(t, attest.IndexReport)
-	entry, file := other("1")
+	p := newRepositoryFixture(t, attest.IndexReport)
+	entry, file := uncoveredPackage("1")
 	e, err := attest.Withdrawal{Role: attest.RoleAdmin, By: "admin-1", File: file, Reason: "malware", At: p.now}.Seal(p.Admins[0])
 	testkit.Check(t, err)
 	p.Record(t, attest.RecordWithdrawal, e)
-	p.put(t, nil, entry, nil)
-	p.wants(t, "withdrawn by admin-1", monitor.IndexDiffers)
+	p.publishIndex(t, nil, entry, nil)
+	p.wantRaised(t, "withdrawn by admin-1", monitor.IndexDiffers)
 }
 
 func TestTheAlarmNamesThePackagesWhoseExemptionByNameEnds(t *testing.T) {
@@ -69,10 +69,10 @@ func TestTheAlarmNamesThePackagesWhoseExemptionByNameEnds(t *testing.T) {
 		p.Suites[0].Indexes = []policy.Index{{Name: "main", Format: policy.IndexApt, Rule: attest.IndexAll, Publishers: []string{"publisher"}, ExemptNames: true}}
 		p.Suites[0].Certificates = append(p.Suites[0].Certificates, policy.Certificate{Fingerprint: certificate, Use: policy.UseIndex, Index: "main"})
 	}}))
-	s := newScene(t, l, nil)
+	s := newMonitorFixture(t, l, nil)
 	const day = 86400
 	s.Record(t, attest.RecordApproval, s.ExemptNames(t, s.now-1, s.now+day, "firefox", "linux"))
 	s.Record(t, attest.RecordApproval, s.ExemptNames(t, s.now, s.now+60*day, "firefox"))
 	s.Publish(t)
-	s.wants(t, "allows indexes to list linux, expires", monitor.ExemptionEnds)
+	s.wantRaised(t, "allows indexes to list linux, expires", monitor.ExemptionEnds)
 }

@@ -37,8 +37,8 @@ func follow(x *evidencetest.Index) *evidencetest.Index {
 func TestAPolicyThatPermitsMoreForAnIndexIsAnAlarm(t *testing.T) {
 	t.Parallel()
 	l, _ := indexed(t)
-	s := newScene(t, l, nil)
-	s.quiet(t)
+	s := newMonitorFixture(t, l, nil)
+	s.wantQuiet(t)
 	put := func(change func(s *policy.Suite)) {
 		t.Helper()
 		next := nextPolicy(s.Log)
@@ -50,44 +50,44 @@ func TestAPolicyThatPermitsMoreForAnIndexIsAnAlarm(t *testing.T) {
 		s.Publish(t)
 	}
 	put(func(s *policy.Suite) { s.Indexes[0].Rule = attest.IndexAll })
-	s.wants(t, "policy 2", monitor.NewPolicy)
+	s.wantRaised(t, "policy 2", monitor.NewPolicy)
 	put(func(s *policy.Suite) {
 		s.Indexes[0].Rule, s.Indexes[0].Unchecked, s.Certificates[1].Shared = attest.IndexReport, []string{"*/binary-armel/*"}, true
 	})
-	s.wants(t, "policy 3 permits more: index main of suite stable: rule changes from all to report; "+
+	s.wantRaised(t, "policy 3 permits more: index main of suite stable: rule changes from all to report; "+
 		"index main of suite stable: unchecked changes from none to */binary-armel/*; index main of suite stable: its certificate becomes shared",
 		monitor.LooserIndex, monitor.NewPolicy)
 	put(func(s *policy.Suite) { s.Indexes[0].Rule, s.Indexes[0].Validity = attest.IndexAll, 3600 })
-	s.wants(t, "policy 4", monitor.NewPolicy)
+	s.wantRaised(t, "policy 4", monitor.NewPolicy)
 	put(func(s *policy.Suite) { s.Indexes, s.Certificates = nil, s.Certificates[:1] })
-	s.wants(t, "policy 5", monitor.NewPolicy)
+	s.wantRaised(t, "policy 5", monitor.NewPolicy)
 	// An index that was away is compared with what was said of it last.
 	put(func(s *policy.Suite) {
 		s.Indexes = []policy.Index{{Format: policy.IndexApt, Name: evidencetest.IndexName, Publishers: []string{"publisher"}, Rule: attest.IndexAll}}
 		s.Certificates = append(s.Certificates, policy.Certificate{Fingerprint: evidencetest.Certify(t, evidencetest.IndexName).Fingerprint(), Index: evidencetest.IndexName, Use: policy.UseIndex})
 	})
-	s.wants(t, "index main of suite stable: validity changes from 1h to none", monitor.LooserIndex, monitor.NewPolicy)
+	s.wantRaised(t, "index main of suite stable: validity changes from 1h to none", monitor.LooserIndex, monitor.NewPolicy)
 	put(func(s *policy.Suite) { s.Indexes[0].Name, s.Certificates[1].Index = "renamed", "renamed" })
-	s.wants(t, "index renamed of suite stable gets certificate", monitor.LooserIndex, monitor.NewPolicy)
+	s.wantRaised(t, "index renamed of suite stable gets certificate", monitor.LooserIndex, monitor.NewPolicy)
 	put(func(s *policy.Suite) {
 		s.Certificates[0].Fingerprint, s.Certificates[0].Shared, s.Certificates[1].Shared = s.Certificates[1].Fingerprint, true, true
 	})
-	s.wants(t, "the files of suite stable get certificate", monitor.LooserIndex, monitor.NewPolicy)
+	s.wantRaised(t, "the files of suite stable get certificate", monitor.LooserIndex, monitor.NewPolicy)
 	put(func(s *policy.Suite) { s.Indexes[0].PublishedAs = "trixie" })
-	s.wants(t, "policy 9", monitor.NewPolicy)
+	s.wantRaised(t, "policy 9", monitor.NewPolicy)
 	put(func(s *policy.Suite) { s.Indexes[0].PublishedAs = "sid" })
-	s.wants(t, "published_as changes from trixie to sid", monitor.LooserIndex, monitor.NewPolicy)
+	s.wantRaised(t, "published_as changes from trixie to sid", monitor.LooserIndex, monitor.NewPolicy)
 	put(func(s *policy.Suite) { s.Indexes[0].Relations = true })
-	s.wants(t, "policy 11", monitor.NewPolicy)
+	s.wantRaised(t, "policy 11", monitor.NewPolicy)
 	put(func(s *policy.Suite) { s.Indexes[0].Relations = false })
-	s.wants(t, "relations", monitor.LooserIndex, monitor.NewPolicy)
-	s.quiet(t)
+	s.wantRaised(t, "relations", monitor.LooserIndex, monitor.NewPolicy)
+	s.wantQuiet(t)
 }
 
 func TestAnExemptionThatSoonEndsIsAnAlarmUntilALaterOne(t *testing.T) {
 	t.Parallel()
 	l, _ := indexed(t)
-	s := newScene(t, l, nil)
+	s := newMonitorFixture(t, l, nil)
 	const day = 86400
 	approve := func(until attest.Time, files ...attest.Digest) {
 		t.Helper()
@@ -101,38 +101,38 @@ func TestAnExemptionThatSoonEndsIsAnAlarmUntilALaterOne(t *testing.T) {
 		s.Publish(t)
 	}
 	approve(s.now+20*day, attest.Digest{1}, attest.Digest{2})
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += 5 * day
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += day
-	s.wants(t, "which allows indexes to list 01", monitor.ExemptionEnds)
+	s.wantRaised(t, "which allows indexes to list 01", monitor.ExemptionEnds)
 	s.restart(t)
-	s.quiet(t, monitor.ExemptionEnds)
+	s.wantQuiet(t, monitor.ExemptionEnds)
 	approve(s.now+60*day, attest.Digest{1})
-	s.quiet(t, monitor.ExemptionEnds) // the other file is not in it
+	s.wantQuiet(t, monitor.ExemptionEnds) // the other file is not in it
 	approve(s.now+60*day, attest.Digest{2})
-	s.quiet(t)
+	s.wantQuiet(t)
 }
 
 func TestSignaturesOverIndexesExplainTheDevicesCount(t *testing.T) {
 	t.Parallel()
 	l, x := indexed(t)
-	m := &metered{certificate: evidencetest.Certify(t, evidencetest.IndexName).Fingerprint()}
+	m := &fakeSignerMetrics{certificate: evidencetest.Certify(t, evidencetest.IndexName).Fingerprint()}
 	m.made.Store(3) // with the certificate's own
 	source, err := monitor.Open(serve(t, m))
 	testkit.Check(t, err)
-	s := newScene(t, l, func(c *monitor.Config) { c.Logs[0].Device = source })
-	s.quiet(t)
+	s := newMonitorFixture(t, l, func(c *monitor.Config) { c.Logs[0].Device = source })
+	s.wantQuiet(t)
 	s.SignIndex(t, follow(x))
 	s.Publish(t)
 	m.made.Add(2)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += 3600
-	s.quiet(t)
+	s.wantQuiet(t)
 	m.made.Add(1)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += 3600
-	s.wants(t, "the log and recorded attempts explain 5: 1 are unexplained", monitor.DeviceCount)
+	s.wantRaised(t, "the log and recorded attempts explain 5: 1 are unexplained", monitor.DeviceCount)
 	report, err := monitor.Verify(t.Context(), open(t, l.Serve(t)), pinned(l), monitor.VerifyOptions{})
 	if err != nil || report.Signatures != 2+4 {
 		t.Errorf("%d signatures, %v", report.Signatures, err)
@@ -144,24 +144,24 @@ func TestSignaturesOverIndexesExplainTheDevicesCount(t *testing.T) {
 func TestAnIndexDecisionThatCameSecondIsNoAlarmUntilItIsSignedOn(t *testing.T) {
 	t.Parallel()
 	l, x := indexed(t)
-	s := newScene(t, l, nil)
+	s := newMonitorFixture(t, l, nil)
 	first, second := follow(x), follow(x)
 	second.Decision.Decided++
 	s.SignIndex(t, first)
 	second.Sign(t)
 	s.Publish(t)
-	s.quiet(t)
+	s.wantQuiet(t)
 	second.Made(t)
 	s.Publish(t)
-	s.wants(t, "signatures on a decision about an index", monitor.LoneSignature)
+	s.wantRaised(t, "signatures on a decision about an index", monitor.LoneSignature)
 	stranger := follow(first)
 	stranger.Decision.Rule = attest.IndexReport
 	stranger.Sign(t)
 	s.Publish(t)
-	s.wants(t, "is decided by rule report, its policy says new", monitor.ForeignEntry)
+	s.wantRaised(t, "is decided by rule report, its policy says new", monitor.ForeignEntry)
 	unknown := follow(first)
 	unknown.Decision.Previous = attest.Digest{1}
 	unknown.Sign(t)
 	s.Publish(t)
-	s.wants(t, "does not follow the newest one", monitor.ForeignEntry)
+	s.wantRaised(t, "does not follow the newest one", monitor.ForeignEntry)
 }

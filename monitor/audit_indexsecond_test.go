@@ -16,13 +16,13 @@ func TestOnlyTheSecondCertificateOfThePolicyExplainsMoreSignaturesOnAnIndex(t *t
 		x.SecondHolder = second
 		l.SignIndex(t, x)
 		l.Publish(t)
-		s := newScene(t, l, nil)
+		s := newMonitorFixture(t, l, nil)
 		if second == evidencetest.NextHolder {
-			s.quiet(t)
+			s.wantQuiet(t)
 			x.Holder, x.SecondHolder = second, ""
 			x.Made(t) // once more
 			l.Publish(t)
 		}
-		s.wants(t, "are in the log already", monitor.LoneSignature)
+		s.wantRaised(t, "are in the log already", monitor.LoneSignature)
 	}
 }

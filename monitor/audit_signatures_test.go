@@ -24,13 +24,13 @@ func bothFind(t *testing.T, l *monitortest.Log, text string, want ...monitor.Kin
 	if diff := cmp.Diff(want, kinds(report.Findings)); diff != "" || !errors.Is(err, monitor.ErrNotVerified) {
 		t.Errorf("%s: %v, findings (-expected +got):\n%s", text, err, diff)
 	}
-	s := newScene(t, l, nil)
+	s := newMonitorFixture(t, l, nil)
 	if want[0] == monitor.MissingEvidence {
-		s.quiet(t)
+		s.wantQuiet(t)
 		s.restart(t)
 		s.now += 3600
 	}
-	s.wants(t, text, want...)
+	s.wantRaised(t, text, want...)
 }
 
 func TestAnIndexDecisionAgainstTheRulesIsAnAlarmSignedOrNot(t *testing.T) {

@@ -18,7 +18,7 @@ func TestASecondSpellingIsAnAlarmUnlessAnEarlierSignerCouldHaveDecidedIt(t *test
 			l.OpenVersion(t, evidencetest.Suite, "hello", "1.0", 1).Decide(t, l.World, evidencetest.File(t, name, "content of "+name))
 		}
 		l.Publish(t)
-		raised := newScene(t, l, nil).pass(t).Raised
+		raised := newMonitorFixture(t, l, nil).runPass(t).Raised
 		if slices.Contains(kinds(raised), monitor.NameTwice) != isFormat5 {
 			t.Errorf("policy of format 5: %t; raised %v", isFormat5, raised)
 		}

@@ -53,10 +53,10 @@ func TestAJustifiedComplaintIsAnAlarmThatSaysWhatWasLeftOut(t *testing.T) {
 			complaint, receipt := r.Complain(t, key, counted)
 			l.Record(t, attest.RecordComplaint, complaint, receipt, counted)
 			l.Publish(t)
-			s := newScene(t, l, nil)
-			s.wants(t, "rebuilder "+key.Name()+" complains about the decision on release "+r.ID.Short()+" of hello in suite stable: "+want, monitor.Complaint)
+			s := newMonitorFixture(t, l, nil)
+			s.wantRaised(t, "rebuilder "+key.Name()+" complains about the decision on release "+r.ID.Short()+" of hello in suite stable: "+want, monitor.Complaint)
 			s.restart(t)
-			s.quiet(t)
+			s.wantQuiet(t)
 			report, err := monitor.Verify(t.Context(), open(t, l.Serve(t)), pinned(l), monitor.VerifyOptions{})
 			if err != nil || len(report.Findings) != 1 || report.Findings[0].Kind != monitor.Complaint {
 				t.Errorf("log verify: %v, findings %v", err, report.Findings)
@@ -74,9 +74,9 @@ func TestAComplaintThatIsNotJustifiedIsToldAsSuch(t *testing.T) {
 	complaint, receipt := r.Complain(t, key, r.Votes[2])
 	l.Record(t, attest.RecordComplaint, complaint, receipt, r.Votes[2])
 	l.Publish(t)
-	s := newScene(t, l, nil)
-	s.wants(t, "complaint is not justified: the decision lists the statement", monitor.UnjustifiedComplaint)
-	s.quiet(t)
+	s := newMonitorFixture(t, l, nil)
+	s.wantRaised(t, "complaint is not justified: the decision lists the statement", monitor.UnjustifiedComplaint)
+	s.wantQuiet(t)
 }
 
 // complain publishes the lawful complaint of the rebuilder that was left out, and
@@ -103,11 +103,11 @@ func TestAComplaintWithoutEvidenceIsAnAlarmAfterATime(t *testing.T) {
 			path := monitortest.EvidencePath(r.ID)
 			data := l.File(path)
 			l.Set(path, served)
-			s := newScene(t, l, nil)
-			first := s.pass(t)
+			s := newMonitorFixture(t, l, nil)
+			first := s.runPass(t)
 			s.restart(t)
 			s.now += 3600
-			second := s.pass(t)
+			second := s.runPass(t)
 			want := []monitor.Kind{monitor.Complaint, monitor.LoneDecision}
 			if served == nil {
 				want[1] = monitor.MissingEvidence
@@ -159,13 +159,13 @@ func TestAComplaintIsNotCalledUnjustifiedForWhatIsServed(t *testing.T) {
 			l, r := decidedWithout(t)
 			bodies := complain(t, l, r)
 			l.Away("api/")
-			s := newScene(t, l, nil)
-			s.quiet(t)
+			s := newMonitorFixture(t, l, nil)
+			s.wantQuiet(t)
 			l.Away("")
 			spoil(t, l, r, bodies)
-			raised := s.pass(t).Raised
+			raised := s.runPass(t).Raised
 			s.now += 3600
-			raised = append(raised, s.pass(t).Raised...)
+			raised = append(raised, s.runPass(t).Raised...)
 			if got := kinds(raised); !slices.Contains(got, monitor.Complaint) || slices.Contains(got, monitor.UnjustifiedComplaint) {
 				t.Errorf("raised %v, want a complaint that cannot be judged", raised)
 			}
@@ -177,19 +177,19 @@ func TestAComplaintIsJudgedWhenTheLogIsBack(t *testing.T) {
 	t.Parallel()
 	l, r := decidedWithout(t)
 	l.Publish(t)
-	s := newScene(t, l, nil)
-	s.quiet(t)
+	s := newMonitorFixture(t, l, nil)
+	s.wantQuiet(t)
 	key := l.Rebuilders[2]
 	counted := r.Vote(t, key, r.Artifacts)
 	complaint, receipt := r.Complain(t, key, counted)
 	l.Record(t, attest.RecordComplaint, complaint, receipt, counted)
 	l.Publish(t)
 	l.Away("api/")
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.restart(t)
 	l.Away("")
-	s.wants(t, "its counted vote for the decided files was left out", monitor.Complaint)
-	s.quiet(t)
+	s.wantRaised(t, "its counted vote for the decided files was left out", monitor.Complaint)
+	s.wantQuiet(t)
 }
 
 // Of one rebuilder a decision lists so many statements and no more: the evidence
@@ -224,7 +224,7 @@ func TestAComplaintOfARebuilderWithAllThatMayBeListedIsNotJustified(t *testing.T
 	complaint, receipt := r.Complain(t, key, counted)
 	l.Record(t, attest.RecordComplaint, complaint, receipt, counted)
 	l.Publish(t)
-	s := newScene(t, l, nil)
-	s.wants(t, "complaint is not justified: the decision lists 8 statements of this rebuilder", monitor.UnjustifiedComplaint)
-	s.quiet(t)
+	s := newMonitorFixture(t, l, nil)
+	s.wantRaised(t, "complaint is not justified: the decision lists 8 statements of this rebuilder", monitor.UnjustifiedComplaint)
+	s.wantQuiet(t)
 }

@@ -11,35 +11,35 @@ import (
 func TestTwoSignersExplainTheCountOfTheirDeviceTogether(t *testing.T) {
 	t.Parallel()
 	l := lawful(t, evidencetest.Options{})
-	first := &metered{certificate: l.Certificate.Fingerprint()}
-	second := &metered{certificate: first.certificate}
+	first := &fakeSignerMetrics{certificate: l.Certificate.Fingerprint()}
+	second := &fakeSignerMetrics{certificate: first.certificate}
 	var sources []monitor.Source
-	for _, m := range []*metered{first, second} {
+	for _, m := range []*fakeSignerMetrics{first, second} {
 		source, err := monitor.Open(serve(t, m))
 		testkit.Check(t, err)
 		sources = append(sources, source)
 	}
-	s := newScene(t, l, func(c *monitor.Config) {
+	s := newMonitorFixture(t, l, func(c *monitor.Config) {
 		c.Logs[0].Device = sources[0]
 		c.Logs[0].FurtherSigners = sources[1:]
 	})
 	sign := func(n int64) {
 		second.made.Store(first.made.Add(n))
-		s.quiet(t)
+		s.wantQuiet(t)
 		s.now += 15 * 60
 	}
 	sign(4)
 	for _, explain := range []func(){
 		func() { second.recorded.Add(1) },
 		func() { first.repeated.Add(1) },
-		func() { second.repeated.Store(first.repeated.Swap(0)) },                // the first restarts, and the sum stays
-		func() { second.more.Store("reprosign_signer_start_time_seconds 7\n") }, // the second restarts, and has one again
+		func() { second.repeated.Store(first.repeated.Swap(0)) },                      // the first restarts, and the sum stays
+		func() { second.extraLines.Store("reprosign_signer_start_time_seconds 7\n") }, // the second restarts, and has one again
 	} {
 		explain()
 		sign(1)
 		s.restart(t)
-		s.quiet(t)
+		s.wantQuiet(t)
 	}
 	sign(1)
-	s.wants(t, "1 are unexplained", monitor.DeviceCount)
+	s.wantRaised(t, "1 are unexplained", monitor.DeviceCount)
 }

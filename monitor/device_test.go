@@ -12,83 +12,83 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// metered is a signer's metrics listener.
-type metered struct {
-	certificate  string
-	made, lost   atomic.Int64 // signatures, and requests for them without an answer
-	repeated     atomic.Int64 // signatures that a signer which was killed may have had made
-	asked        atomic.Int64 // looks at the count
-	recorded     atomic.Int64 // signatures that commands have recorded
-	away, absent atomic.Bool
-	more         atomic.Value // further lines
+// fakeSignerMetrics is a signer's metrics listener.
+type fakeSignerMetrics struct {
+	certificate            string
+	made, lost             atomic.Int64 // signatures, and requests for them without an answer
+	repeated               atomic.Int64 // signatures that a signer which was killed may have had made
+	scrapes                atomic.Int64 // looks at the count
+	recorded               atomic.Int64 // signatures that commands have recorded
+	unavailable, omitCount atomic.Bool
+	extraLines             atomic.Value // further lines
 }
 
-func (m *metered) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if m.away.Load() || r.URL.Path != "/metrics" {
+func (m *fakeSignerMetrics) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if m.unavailable.Load() || r.URL.Path != "/metrics" {
 		w.WriteHeader(http.StatusServiceUnavailable)
 		return
 	}
 	fmt.Fprintf(w, "# HELP reprosign_hsm_requests_total Requests.\n# TYPE reprosign_hsm_requests_total counter\n")
 	for request, n := range map[string]int64{
-		`request="sign",status="none"`: m.lost.Load(), `request="sign",status="200"`: 7 * m.made.Load(), `request="get_key",status="none"`: m.asked.Add(1),
+		`request="sign",status="none"`: m.lost.Load(), `request="sign",status="200"`: 7 * m.made.Load(), `request="get_key",status="none"`: m.scrapes.Add(1),
 	} {
 		fmt.Fprintf(w, "reprosign_hsm_requests_total{device=\"hsm\",%s} %d\n", request, n)
 	}
 	fmt.Fprintf(w, "# TYPE reprosign_signer_signatures_repeated_total counter\nreprosign_signer_signatures_repeated_total %d\n", m.repeated.Load())
-	if more, ok := m.more.Load().(string); ok {
+	if more, ok := m.extraLines.Load().(string); ok {
 		fmt.Fprint(w, more)
 	}
-	if !m.absent.Load() {
+	if !m.omitCount.Load() {
 		fmt.Fprintf(w, "# TYPE reprosign_hsm_signatures gauge\nreprosign_hsm_signatures{certificate=%q,key=\"stable\"} %d\n", m.certificate, m.made.Load())
 		fmt.Fprintf(w, "reprosign_hsm_recorded_signatures{key=\"stable\"} %d\nreprosign_hsm_recorded_signatures{key=\"other\"} %d\n", m.recorded.Load(), m.made.Load())
 	}
 }
 
-// counted returns a scene of a log with two signatures, made by a device that
+// newDeviceFixture returns a scene of a log with two signatures, made by a device that
 // has certified its key and lost one answer.
-func counted(t *testing.T) (*scene, *metered) {
+func newDeviceFixture(t *testing.T) (*monitorFixture, *fakeSignerMetrics) {
 	t.Helper()
 	l := lawful(t, evidencetest.Options{})
-	m := &metered{certificate: l.Certificate.Fingerprint()}
+	m := &fakeSignerMetrics{certificate: l.Certificate.Fingerprint()}
 	m.made.Store(4)
 	source, err := monitor.Open(serve(t, m))
 	testkit.Check(t, err)
 	monitor.Hasten(source)
-	return newScene(t, l, func(c *monitor.Config) { c.Logs[0].Device = source }), m
+	return newMonitorFixture(t, l, func(c *monitor.Config) { c.Logs[0].Device = source }), m
 }
 
 func TestWhatTheLogExplainsOfADevicesCountIsNoAlarm(t *testing.T) {
 	t.Parallel()
-	s, m := counted(t)
-	s.quiet(t)
+	s, m := newDeviceFixture(t)
+	s.wantQuiet(t)
 	m.made.Add(2) // the device is ahead of the log
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.Release(t, 3)
 	s.Publish(t)
 	s.now += 3600
-	s.quiet(t)
+	s.wantQuiet(t)
 	m.made.Add(1) // an answer was lost, and the request repeated
 	m.lost.Add(1)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += 3600
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.restart(t)
-	s.quiet(t)
+	s.wantQuiet(t)
 }
 
 func TestRecordedSignaturesExplainTheCountOfTheirKeyAndNoMore(t *testing.T) {
 	t.Parallel()
-	s, m := counted(t)
-	s.quiet(t)
+	s, m := newDeviceFixture(t)
+	s.wantQuiet(t)
 	m.recorded.Add(2)
 	m.made.Add(2)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += 3600
-	s.quiet(t)
+	s.wantQuiet(t)
 	m.made.Add(1)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += 3600
-	s.wants(t, "1 are unexplained", monitor.DeviceCount)
+	s.wantRaised(t, "1 are unexplained", monitor.DeviceCount)
 }
 
 func TestCertificatesOfOneKeyExplainItsCountTogether(t *testing.T) {
@@ -103,91 +103,91 @@ func TestCertificatesOfOneKeyExplainItsCountTogether(t *testing.T) {
 		}
 	})))
 	testkit.Check(t, err)
-	s := newScene(t, l, func(c *monitor.Config) { c.Logs[0].Device = source })
-	s.quiet(t)
+	s := newMonitorFixture(t, l, func(c *monitor.Config) { c.Logs[0].Device = source })
+	s.wantQuiet(t)
 	s.SignIndex(t, follow(x))
 	s.Publish(t)
 	made.Add(2)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += 3600
-	s.quiet(t)
+	s.wantQuiet(t)
 }
 
 func TestASignatureThatTheLogDoesNotExplainIsAnAlarmAfterATime(t *testing.T) {
 	t.Parallel()
-	s, m := counted(t)
-	s.quiet(t)
+	s, m := newDeviceFixture(t)
+	s.wantQuiet(t)
 	m.made.Add(1)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.restart(t)
 	s.now += 15 * 60
-	s.wants(t, "the HSM counts 5 signatures for certificate "+m.certificate+", of which the log and recorded attempts explain 4: 1 are unexplained", monitor.DeviceCount)
-	s.quiet(t)
+	s.wantRaised(t, "the HSM counts 5 signatures for certificate "+m.certificate+", of which the log and recorded attempts explain 4: 1 are unexplained", monitor.DeviceCount)
+	s.wantQuiet(t)
 	s.now += 15 * 60
-	s.quiet(t)
+	s.wantQuiet(t)
 	m.made.Add(3) // of which the log explains two
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.Release(t, 3)
 	s.Publish(t)
 	s.now += 15 * 60
-	s.wants(t, "1 are unexplained", monitor.DeviceCount)
+	s.wantRaised(t, "1 are unexplained", monitor.DeviceCount)
 }
 
 func TestASignatureThatAKilledSignerHadMadeTooIsExplained(t *testing.T) {
 	t.Parallel()
-	s, m := counted(t)
-	s.quiet(t)
+	s, m := newDeviceFixture(t)
+	s.wantQuiet(t)
 	m.made.Add(3) // two for the log, one of them twice
 	m.repeated.Add(1)
 	s.Release(t, 3)
 	s.Publish(t)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += 15 * 60
-	s.quiet(t)
+	s.wantQuiet(t)
 }
 
 func TestALostAnswerExplainsOneSignatureAndNoMore(t *testing.T) {
 	t.Parallel()
-	s, m := counted(t)
-	s.quiet(t)
+	s, m := newDeviceFixture(t)
+	s.wantQuiet(t)
 	m.made.Add(1)
 	m.lost.Add(1)
-	s.quiet(t)
-	s.quiet(t)
+	s.wantQuiet(t)
+	s.wantQuiet(t)
 	m.made.Add(1) // in secret
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += 15 * 60
-	s.wants(t, "the HSM counts 6 signatures for certificate "+m.certificate+", of which the log and recorded attempts explain 5: 1 are unexplained", monitor.DeviceCount)
+	s.wantRaised(t, "the HSM counts 6 signatures for certificate "+m.certificate+", of which the log and recorded attempts explain 5: 1 are unexplained", monitor.DeviceCount)
 }
 
 func TestADeviceMayMakeASignatureLongAfterItWasAskedFor(t *testing.T) {
 	t.Parallel()
-	s, m := counted(t)
-	s.quiet(t)
+	s, m := newDeviceFixture(t)
+	s.wantQuiet(t)
 	s.now += twoHours
 	m.lost.Add(1)
-	s.quiet(t)
+	s.wantQuiet(t)
 	m.made.Add(1)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += 15 * 60
-	s.quiet(t)
+	s.wantQuiet(t)
 }
 
 func TestASecretSignatureIsAnAlarmOnceTheLogIsQuiet(t *testing.T) {
 	t.Parallel()
-	s, m := counted(t)
-	s.quiet(t)
+	s, m := newDeviceFixture(t)
+	s.wantQuiet(t)
 	m.made.Add(1) // in secret
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += 10 * 60
 	m.made.Add(2) // and two that the log shows
 	s.Release(t, 3)
 	s.Publish(t)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += 14 * 60
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += 60
-	s.wants(t, "1 are unexplained", monitor.DeviceCount)
+	s.wantRaised(t, "1 are unexplained", monitor.DeviceCount)
 }
 
 // twoHours is longer than a device keeps a count to itself.
@@ -195,101 +195,101 @@ const twoHours = 2 * 60 * 60
 
 func TestWhatADeviceForgetsWithoutPowerIsNoAlarm(t *testing.T) {
 	t.Parallel()
-	s, m := counted(t)
-	s.quiet(t)
+	s, m := newDeviceFixture(t)
+	s.wantQuiet(t)
 	for attempt := 3; attempt < 5; attempt++ {
 		s.now += twoHours
 		m.made.Add(2)
 		s.Release(t, attempt)
 		s.Publish(t)
-		s.quiet(t)
+		s.wantQuiet(t)
 		m.made.Add(-2) // not written yet
-		s.quiet(t)
+		s.wantQuiet(t)
 		s.now += 15 * 60
 		s.restart(t)
-		s.quiet(t)
+		s.wantQuiet(t)
 	}
 	s.now += twoHours
-	s.quiet(t)
+	s.wantQuiet(t)
 	m.made.Store(3)
-	s.wants(t, "went back from 4 to 3, but after a power loss it would be at least 4", monitor.DeviceCount)
-	s.quiet(t)
+	s.wantRaised(t, "went back from 4 to 3, but after a power loss it would be at least 4", monitor.DeviceCount)
+	s.wantQuiet(t)
 }
 
 func TestASecretSignatureThatWasSeenIsAnAlarmThoughTheDeviceForgetsIt(t *testing.T) {
 	t.Parallel()
-	s, m := counted(t)
-	s.quiet(t)
+	s, m := newDeviceFixture(t)
+	s.wantQuiet(t)
 	m.made.Add(1)
-	s.quiet(t)
+	s.wantQuiet(t)
 	m.made.Add(-1)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += 15 * 60
-	s.wants(t, "1 are unexplained", monitor.DeviceCount)
-	s.quiet(t)
+	s.wantRaised(t, "1 are unexplained", monitor.DeviceCount)
+	s.wantQuiet(t)
 }
 
 func TestSignaturesThatADeviceForgotDoNotHideSecretOnesForLong(t *testing.T) {
 	t.Parallel()
-	s, m := counted(t)
-	s.quiet(t)
+	s, m := newDeviceFixture(t)
+	s.wantQuiet(t)
 	s.Release(t, 3) // with two signatures that were forgotten before anybody looked
 	s.Publish(t)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += twoHours
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += twoHours
-	s.quiet(t)
+	s.wantQuiet(t)
 	m.made.Add(1)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += 15 * 60
-	s.wants(t, "1 are unexplained", monitor.DeviceCount)
+	s.wantRaised(t, "1 are unexplained", monitor.DeviceCount)
 }
 
 func TestACountThatIsNotToBeHadIsAnAlarm(t *testing.T) {
 	t.Parallel()
-	s, m := counted(t)
-	s.quiet(t)
-	m.away.Store(true)
-	s.wants(t, "cannot be read", monitor.DeviceUnreachable)
-	s.quiet(t, monitor.DeviceUnreachable)
-	m.away.Store(false)
-	s.quiet(t)
-	m.absent.Store(true)
-	s.wants(t, "the signer's metrics have no reprosign_hsm_signatures", monitor.DeviceUnreachable)
+	s, m := newDeviceFixture(t)
+	s.wantQuiet(t)
+	m.unavailable.Store(true)
+	s.wantRaised(t, "cannot be read", monitor.DeviceUnreachable)
+	s.wantQuiet(t, monitor.DeviceUnreachable)
+	m.unavailable.Store(false)
+	s.wantQuiet(t)
+	m.omitCount.Store(true)
+	s.wantRaised(t, "the signer's metrics have no reprosign_hsm_signatures", monitor.DeviceUnreachable)
 }
 
-func (m *metered) loseCount(lost bool) {
-	m.absent.Store(lost)
-	m.more.Store("")
+func (m *fakeSignerMetrics) setCountLost(lost bool) {
+	m.omitCount.Store(lost)
+	m.extraLines.Store("")
 	if lost {
-		m.more.Store(fmt.Sprintf("reprosign_hsm_uncounted{certificate=%q,key=\"stable\"} 1\n", m.certificate))
+		m.extraLines.Store(fmt.Sprintf("reprosign_hsm_uncounted{certificate=%q,key=\"stable\"} 1\n", m.certificate))
 	}
 }
 
 func TestADeviceWithoutACountIsAnnouncedOnce(t *testing.T) {
 	t.Parallel()
-	s, m := counted(t)
-	m.loseCount(true)
-	p := s.pass(t)
+	s, m := newDeviceFixture(t)
+	m.setCountLost(true)
+	p := s.runPass(t)
 	if len(p.Raised) != 1 || p.Raised[0].Kind != monitor.DeviceUncounted || p.Alarming() || len(p.Missed) > 0 {
 		t.Errorf("got %+v, expected one announcement", p)
 	}
 	s.restart(t)
-	s.quiet(t)
+	s.wantQuiet(t)
 }
 
 func TestACountThatDisappearsIsAnAlarmEachTime(t *testing.T) {
 	t.Parallel()
-	s, m := counted(t)
-	s.quiet(t)
-	m.loseCount(true)
-	s.wants(t, "the HSM counted 4 signatures", monitor.DeviceCountLost, monitor.DeviceUncounted)
-	s.quiet(t)
-	m.loseCount(false)
-	s.quiet(t)
-	m.loseCount(true)
-	if p := s.pass(t); !p.Alarming() {
+	s, m := newDeviceFixture(t)
+	s.wantQuiet(t)
+	m.setCountLost(true)
+	s.wantRaised(t, "the HSM counted 4 signatures", monitor.DeviceCountLost, monitor.DeviceUncounted)
+	s.wantQuiet(t)
+	m.setCountLost(false)
+	s.wantQuiet(t)
+	m.setCountLost(true)
+	if p := s.runPass(t); !p.Alarming() {
 		t.Errorf("got %+v, expected a second alarm", p)
 	}
 }

@@ -20,8 +20,8 @@ import (
 	"github.com/reprosign/reprosign/monitor/monitortest"
 )
 
-// scene is a monitor of one log, whose clock the test moves.
-type scene struct {
+// monitorFixture is a monitor of one log, whose clock the test moves.
+type monitorFixture struct {
 	*monitortest.Log
 
 	monitor *monitor.Monitor
@@ -30,10 +30,10 @@ type scene struct {
 	change  func(*monitor.Config)
 }
 
-// newScene returns a scene a minute after the log's last cosignature.
-func newScene(t *testing.T, l *monitortest.Log, change func(*monitor.Config)) *scene {
+// newMonitorFixture returns a scene a minute after the log's last cosignature.
+func newMonitorFixture(t *testing.T, l *monitortest.Log, change func(*monitor.Config)) *monitorFixture {
 	t.Helper()
-	s := &scene{Log: l, now: l.World.Log.Now + 60, change: change}
+	s := &monitorFixture{Log: l, now: l.World.Log.Now + 60, change: change}
 	source, err := monitor.Open(l.Serve(t))
 	testkit.Check(t, err)
 	monitor.Hasten(source)
@@ -49,7 +49,7 @@ func newScene(t *testing.T, l *monitortest.Log, change func(*monitor.Config)) *s
 	return s
 }
 
-func (s *scene) start(t *testing.T) {
+func (s *monitorFixture) start(t *testing.T) {
 	t.Helper()
 	var err error
 	if s.monitor, err = monitor.New(s.config); err != nil {
@@ -57,7 +57,7 @@ func (s *scene) start(t *testing.T) {
 	}
 }
 
-func (s *scene) stop(t *testing.T) {
+func (s *monitorFixture) stop(t *testing.T) {
 	t.Helper()
 	if err := s.monitor.Close(); err != nil {
 		t.Error(err)
@@ -65,13 +65,13 @@ func (s *scene) stop(t *testing.T) {
 }
 
 // restart is a crash: nothing is kept but the memory on the disk.
-func (s *scene) restart(t *testing.T) {
+func (s *monitorFixture) restart(t *testing.T) {
 	t.Helper()
 	s.stop(t)
 	s.start(t)
 }
 
-func (s *scene) pass(t *testing.T) monitor.Pass {
+func (s *monitorFixture) runPass(t *testing.T) monitor.Pass {
 	t.Helper()
 	p, err := s.monitor.Once(t.Context())
 	testkit.Check(t, err)
@@ -87,10 +87,10 @@ func kinds(alarms []monitor.Alarm) []monitor.Kind {
 	return out
 }
 
-// wants takes a look that must raise these kinds of alarms, and say the text.
-func (s *scene) wants(t *testing.T, text string, want ...monitor.Kind) {
+// wantRaised takes a look that must raise these kinds of alarms, and say the text.
+func (s *monitorFixture) wantRaised(t *testing.T, text string, want ...monitor.Kind) {
 	t.Helper()
-	p := s.pass(t)
+	p := s.runPass(t)
 	if diff := cmp.Diff(want, kinds(p.Raised)); diff != "" {
 		t.Errorf("raised (-want +got):\n%s%v", diff, p.Raised)
 		return
@@ -106,10 +106,10 @@ func (s *scene) wants(t *testing.T, text string, want ...monitor.Kind) {
 	}
 }
 
-// quiet takes a look that must raise nothing; standing are the kinds that go on.
-func (s *scene) quiet(t *testing.T, standing ...monitor.Kind) {
+// wantQuiet takes a look that must raise nothing; standing are the kinds that go on.
+func (s *monitorFixture) wantQuiet(t *testing.T, standing ...monitor.Kind) {
 	t.Helper()
-	p := s.pass(t)
+	p := s.runPass(t)
 	if len(p.Raised) != 0 {
 		t.Errorf("raised %v", p.Raised)
 	}
@@ -123,18 +123,18 @@ func (s *scene) quiet(t *testing.T, standing ...monitor.Kind) {
 
 func TestALawfulLogRaisesNothingWhileItGrows(t *testing.T) {
 	t.Parallel()
-	s := newScene(t, lawful(t, evidencetest.Options{Witnesses: 3}), nil)
-	s.quiet(t)
+	s := newMonitorFixture(t, lawful(t, evidencetest.Options{Witnesses: 3}), nil)
+	s.wantQuiet(t)
 	s.Release(t, 3)
 	s.Publish(t)
 	s.now = s.World.Log.Now + 60
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.restart(t)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.Release(t, 4)
 	s.Publish(t)
 	s.now = s.World.Log.Now + 60
-	s.quiet(t)
+	s.wantQuiet(t)
 }
 
 func TestAForkIsAnAlarmAndBothCheckpointsAreKept(t *testing.T) {
@@ -142,8 +142,8 @@ func TestAForkIsAnAlarmAndBothCheckpointsAreKept(t *testing.T) {
 	for name, releases := range map[string][]int{"of the same size": {1}, "larger": {1, 3}, "smaller": nil} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newScene(t, lawful(t, evidencetest.Options{}), nil)
-			s.quiet(t)
+			s := newMonitorFixture(t, lawful(t, evidencetest.Options{}), nil)
+			s.wantQuiet(t)
 			before := s.File("checkpoint")
 			// The same parties sign another history.
 			other := monitortest.New(t, evidencetest.New(t, evidencetest.Options{}))
@@ -153,10 +153,10 @@ func TestAForkIsAnAlarmAndBothCheckpointsAreKept(t *testing.T) {
 			}
 			other.Publish(t)
 			s.Swap(other.Files())
-			s.wants(t, "signed two histories", monitor.Fork)
-			s.quiet(t, monitor.Fork)
+			s.wantRaised(t, "signed two histories", monitor.Fork)
+			s.wantQuiet(t, monitor.Fork)
 			s.restart(t)
-			s.quiet(t, monitor.Fork)
+			s.wantQuiet(t, monitor.Fork)
 			state := stateOf(t, s)
 			for _, note := range [][]byte{before, other.File("checkpoint")} {
 				if !strings.Contains(state, encoded(note)) {
@@ -175,29 +175,29 @@ func TestAShrinkingLogIsAnAlarmUntilItIsBack(t *testing.T) {
 	old := l.File("checkpoint")
 	l.Release(t, 2)
 	l.Publish(t)
-	s := newScene(t, l, nil)
-	s.quiet(t)
+	s := newMonitorFixture(t, l, nil)
+	s.wantQuiet(t)
 	back := l.File("checkpoint")
 	l.Set("checkpoint", old)
-	s.wants(t, "serves a checkpoint of 3 entries, and served one of 6 before", monitor.Shrunk)
-	s.quiet(t, monitor.Shrunk)
+	s.wantRaised(t, "serves a checkpoint of 3 entries, and served one of 6 before", monitor.Shrunk)
+	s.wantQuiet(t, monitor.Shrunk)
 	l.Set("checkpoint", back)
-	s.quiet(t)
+	s.wantQuiet(t)
 }
 
 func TestDamageIsAnAlarmUntilItIsRepaired(t *testing.T) {
 	t.Parallel()
 	l := lawful(t, evidencetest.Options{})
-	s := newScene(t, l, nil)
+	s := newMonitorFixture(t, l, nil)
 	path := translog.EntriesPath(0, 5)
 	whole := l.File(path)
 	broken := slices.Clone(whole)
 	broken[40] ^= 1
 	l.Set(path, broken)
-	s.wants(t, "log entry 0 does not match its hash in the tree", monitor.Damaged)
-	s.quiet(t, monitor.Damaged)
+	s.wantRaised(t, "log entry 0 does not match its hash in the tree", monitor.Damaged)
+	s.wantQuiet(t, monitor.Damaged)
 	l.Set(path, whole)
-	s.quiet(t)
+	s.wantQuiet(t)
 }
 
 func TestAMissingBodyHaltsTheMonitorUntilItIsServed(t *testing.T) {
@@ -207,20 +207,20 @@ func TestAMissingBodyHaltsTheMonitorUntilItIsServed(t *testing.T) {
 	second := l.Decide(t, 2)
 	l.Made(t, attest.SignaturesMade{Release: second.ID, Decision: attest.SHA256(nil), LogIndex: second.DecisionIndex}, second)
 	l.Publish(t)
-	s := newScene(t, l, nil)
+	s := newMonitorFixture(t, l, nil)
 	path := "body/" + translog.BodyDigest(second.Decision).String()
 	body := l.File(path)
 	l.Set(path, nil)
-	s.wants(t, "log entry 4: body missing: statement "+translog.BodyDigest(second.Decision).Short(), monitor.MissingBody)
+	s.wantRaised(t, "log entry 4: body missing: statement "+translog.BodyDigest(second.Decision).Short(), monitor.MissingBody)
 	s.restart(t)
-	s.quiet(t, monitor.MissingBody)
+	s.wantQuiet(t, monitor.MissingBody)
 	// The log goes on, and is checked as far as can be.
 	l.Decide(t, 3)
 	l.Publish(t)
-	s.quiet(t, monitor.MissingBody)
+	s.wantQuiet(t, monitor.MissingBody)
 	l.Set(path, body)
-	s.wants(t, "release "+second.ID.Short(), monitor.LoneSignature)
-	s.quiet(t)
+	s.wantRaised(t, "release "+second.ID.Short(), monitor.LoneSignature)
+	s.wantQuiet(t)
 	if r.ID == second.ID {
 		t.Fatal("one release")
 	}
@@ -229,7 +229,7 @@ func TestAMissingBodyHaltsTheMonitorUntilItIsServed(t *testing.T) {
 func TestOneMissingBodyAfterAnotherIsToldAndEnds(t *testing.T) {
 	t.Parallel()
 	l := lawful(t, evidencetest.Options{})
-	s := newScene(t, l, nil)
+	s := newMonitorFixture(t, l, nil)
 	var paths []string
 	var bodies [][]byte
 	for _, e := range l.World.Log.Entries[:2] {
@@ -237,12 +237,12 @@ func TestOneMissingBodyAfterAnotherIsToldAndEnds(t *testing.T) {
 		paths, bodies = append(paths, path), append(bodies, l.File(path))
 		l.Set(path, nil)
 	}
-	s.wants(t, "log entry 0: body missing", monitor.MissingBody)
+	s.wantRaised(t, "log entry 0: body missing", monitor.MissingBody)
 	l.Set(paths[0], bodies[0])
-	s.wants(t, "log entry 1: body missing", monitor.MissingBody)
-	s.quiet(t, monitor.MissingBody) // the second alone
+	s.wantRaised(t, "log entry 1: body missing", monitor.MissingBody)
+	s.wantQuiet(t, monitor.MissingBody) // the second alone
 	l.Set(paths[1], bodies[1])
-	s.quiet(t)
+	s.wantQuiet(t)
 }
 
 func TestASignatureWithoutDecisionIsAnAlarm(t *testing.T) {
@@ -251,9 +251,9 @@ func TestASignatureWithoutDecisionIsAnAlarm(t *testing.T) {
 	r := l.Release(t, 1)
 	l.Made(t, attest.SignaturesMade{Release: r.ID, Decision: attest.SHA256([]byte("another")), LogIndex: r.DecisionIndex}, r)
 	l.Publish(t)
-	s := newScene(t, l, nil)
-	s.wants(t, "log entry 3: 2 signatures by certificate "+l.Certificate.Fingerprint()+" for release "+r.ID.Short()+" of hello in suite stable", monitor.LoneSignature)
-	s.quiet(t)
+	s := newMonitorFixture(t, l, nil)
+	s.wantRaised(t, "log entry 3: 2 signatures by certificate "+l.Certificate.Fingerprint()+" for release "+r.ID.Short()+" of hello in suite stable", monitor.LoneSignature)
+	s.wantQuiet(t)
 }
 
 func TestADecisionThatItsVotesDoNotCarryIsAnAlarm(t *testing.T) {
@@ -279,9 +279,9 @@ func TestADecisionThatItsVotesDoNotCarryIsAnAlarm(t *testing.T) {
 			r := l.Release(t, 1)
 			forge(t, l, r)
 			l.Publish(t)
-			s := newScene(t, l, nil)
-			s.wants(t, "decision on release "+r.ID.Short(), monitor.LoneDecision)
-			s.quiet(t)
+			s := newMonitorFixture(t, l, nil)
+			s.wantRaised(t, "decision on release "+r.ID.Short(), monitor.LoneDecision)
+			s.wantQuiet(t)
 		})
 	}
 }
@@ -296,9 +296,9 @@ func TestASecondDecisionOnAReleaseIsAnAlarm(t *testing.T) {
 	testkit.Check(t, err)
 	l.Append(t, l.Signer, second)
 	l.Publish(t)
-	s := newScene(t, l, nil)
-	s.wants(t, "log entry 3: release "+r.ID.Short()+" is decided already, at entry 1", monitor.LoneDecision)
-	s.quiet(t)
+	s := newMonitorFixture(t, l, nil)
+	s.wantRaised(t, "log entry 3: release "+r.ID.Short()+" is decided already, at entry 1", monitor.LoneDecision)
+	s.wantQuiet(t)
 }
 
 func TestANameDecidedTwiceIsAnAlarm(t *testing.T) {
@@ -312,16 +312,16 @@ func TestANameDecidedTwiceIsAnAlarm(t *testing.T) {
 	statement, err := forged.Seal(l.Signer)
 	testkit.Check(t, err)
 	// It stands where the release's own decision would.
-	again := rebuilt(t, l, l.World.Log.Entries[:r.DecisionIndex])
+	again := logWithEntries(t, l, l.World.Log.Entries[:r.DecisionIndex])
 	again.Append(t, l.Signer, statement)
 	again.Publish(t)
-	s := newScene(t, again, nil)
-	s.wants(t, "file name "+r.Artifacts[0].Name+" has other content in this suite already (log entry 1)", monitor.NameTwice)
-	s.quiet(t)
+	s := newMonitorFixture(t, again, nil)
+	s.wantRaised(t, "file name "+r.Artifacts[0].Name+" has other content in this suite already (log entry 1)", monitor.NameTwice)
+	s.wantQuiet(t)
 }
 
-// rebuilt returns a log of the same parties with other entries.
-func rebuilt(t *testing.T, l *monitortest.Log, entries []translog.Entry) *monitortest.Log {
+// logWithEntries returns a log of the same parties with other entries.
+func logWithEntries(t *testing.T, l *monitortest.Log, entries []translog.Entry) *monitortest.Log {
 	t.Helper()
 	w := *l.World
 	w.Log = &evidencetest.Log{Key: l.World.Log.Key, Now: l.World.Log.Now}
@@ -342,7 +342,7 @@ func TestTheAlarmSaysThatTwoRebuildersOfAnOperatorMayDifferHonestly(t *testing.T
 	other[0].SHA256[0] ^= 1
 	l.Record(t, attest.RecordEquivocation, r.Votes[0], r.Vote(t, l.Rebuilders[1], other))
 	l.Publish(t)
-	newScene(t, l, nil).wants(t, "without any fault if the source does not reproduce", monitor.Equivocation)
+	newMonitorFixture(t, l, nil).wantRaised(t, "without any fault if the source does not reproduce", monitor.Equivocation)
 }
 
 func TestAnEquivocatingKeyIsAnAlarm(t *testing.T) {
@@ -354,10 +354,10 @@ func TestAnEquivocatingKeyIsAnAlarm(t *testing.T) {
 	key := l.Rebuilders[1]
 	l.Record(t, attest.RecordEquivocation, r.Votes[1], r.Vote(t, key, other))
 	l.Publish(t)
-	s := newScene(t, l, nil)
-	s.wants(t, "the operator of rebuilder "+key.Name()+" voted for two artifact sets in release "+r.ID.Short(), monitor.Equivocation)
+	s := newMonitorFixture(t, l, nil)
+	s.wantRaised(t, "the operator of rebuilder "+key.Name()+" voted for two artifact sets in release "+r.ID.Short(), monitor.Equivocation)
 	s.restart(t)
-	s.quiet(t)
+	s.wantQuiet(t)
 }
 
 func TestPoliciesAreAnnouncedAndUnexpectedOnesAreAlarms(t *testing.T) {
@@ -366,8 +366,8 @@ func TestPoliciesAreAnnouncedAndUnexpectedOnesAreAlarms(t *testing.T) {
 	l.Record(t, attest.RecordPolicy, l.Envelope)
 	l.Publish(t)
 	l.World.Log.Now = evidencetest.Opened
-	s := newScene(t, l, func(c *monitor.Config) { c.Logs[0].MaxSerial = 2 })
-	s.quiet(t)
+	s := newMonitorFixture(t, l, func(c *monitor.Config) { c.Logs[0].MaxSerial = 2 })
+	s.wantQuiet(t)
 	next := func(serial uint64, change func(*policy.Policy)) {
 		p := l.Policy
 		p.Serial, p.Previous = serial, l.Envelope.Digest()
@@ -381,15 +381,15 @@ func TestPoliciesAreAnnouncedAndUnexpectedOnesAreAlarms(t *testing.T) {
 		l.Publish(t)
 	}
 	next(2, nil)
-	s.wants(t, "policy 2, "+l.Envelope.Digest().String()+", is in force", monitor.NewPolicy)
-	if p := s.pass(t); p.Alarming() {
+	s.wantRaised(t, "policy 2, "+l.Envelope.Digest().String()+", is in force", monitor.NewPolicy)
+	if p := s.runPass(t); p.Alarming() {
 		t.Errorf("an expected policy alarms: %v", p)
 	}
 	next(3, nil)
-	s.wants(t, "the highest expected serial is 2", monitor.NewPolicy, monitor.UnexpectedPolicy)
+	s.wantRaised(t, "the highest expected serial is 2", monitor.NewPolicy, monitor.UnexpectedPolicy)
 	next(3, func(p *policy.Policy) { p.Expires-- })
-	s.wants(t, "two policies with one serial", monitor.TwoPolicies)
-	s.quiet(t)
+	s.wantRaised(t, "two policies with one serial", monitor.TwoPolicies)
+	s.wantQuiet(t)
 }
 
 func TestWhatExpiresSoonIsAnAlarm(t *testing.T) {
@@ -398,60 +398,60 @@ func TestWhatExpiresSoonIsAnAlarm(t *testing.T) {
 		p.Rebuilders[2].ValidUntil = evidencetest.Opened + 40*86400
 	}})
 	l.Set("certificates/"+l.Certificate.Fingerprint()+".asc", l.Certificate.Armor())
-	s := newScene(t, l, nil)
-	s.quiet(t)
+	s := newMonitorFixture(t, l, nil)
+	s.wantQuiet(t)
 	s.now = evidencetest.Opened + 20*86400
-	s.wants(t, "the key of rebuilder rebuilder-3 in policy 1 expires at", monitor.KeyExpires)
-	s.quiet(t, monitor.KeyExpires)
+	s.wantRaised(t, "the key of rebuilder rebuilder-3 in policy 1 expires at", monitor.KeyExpires)
+	s.wantQuiet(t, monitor.KeyExpires)
 	s.now = evidencetest.Expires - 86400
-	s.wants(t, "policy 1 of log.example.org expires at", monitor.KeyExpires, monitor.KeyExpires, monitor.PolicyExpires)
+	s.wantRaised(t, "policy 1 of log.example.org expires at", monitor.KeyExpires, monitor.KeyExpires, monitor.PolicyExpires)
 	until, _ := l.Certificate.Expires()
 	s.now = attest.At(until) - 86400
-	s.wants(t, "certificate "+l.Certificate.Fingerprint()+" of suite stable expires at", monitor.KeyExpires)
+	s.wantRaised(t, "certificate "+l.Certificate.Fingerprint()+" of suite stable expires at", monitor.KeyExpires)
 	// Told once, even when the certificate is not served for a while.
-	standing := kinds(s.pass(t).Standing)
+	standing := kinds(s.runPass(t).Standing)
 	l.Away("certificates/")
-	s.quiet(t, standing...)
+	s.wantQuiet(t, standing...)
 	l.Away("")
-	s.quiet(t, standing...)
+	s.wantQuiet(t, standing...)
 }
 
 func TestAStaleCheckpointIsAnAlarmUntilThereIsANewOne(t *testing.T) {
 	t.Parallel()
 	t.Run("by its witnesses' time", func(t *testing.T) {
 		t.Parallel()
-		s := newScene(t, lawful(t, evidencetest.Options{Witnesses: 3}), nil)
-		s.quiet(t)
+		s := newMonitorFixture(t, lawful(t, evidencetest.Options{Witnesses: 3}), nil)
+		s.wantQuiet(t)
 		s.now = s.World.Log.Now + 2*3600 + 2
-		s.wants(t, "the newest checkpoint of log.example.org is dated", monitor.Stale)
+		s.wantRaised(t, "the newest checkpoint of log.example.org is dated", monitor.Stale)
 		s.World.Log.Now = s.now
 		s.Publish(t)
-		s.quiet(t)
+		s.wantQuiet(t)
 	})
 	t.Run("by when it was first seen", func(t *testing.T) {
 		t.Parallel()
-		s := newScene(t, lawful(t, evidencetest.Options{}), func(c *monitor.Config) { c.Patience.Stale = time.Hour })
-		s.quiet(t)
+		s := newMonitorFixture(t, lawful(t, evidencetest.Options{}), func(c *monitor.Config) { c.Patience.Stale = time.Hour })
+		s.wantQuiet(t)
 		s.now += 3600
-		s.wants(t, "more than 1h0m0s ago", monitor.Stale)
+		s.wantRaised(t, "more than 1h0m0s ago", monitor.Stale)
 		s.Decide(t, 3)
 		s.Publish(t)
-		s.quiet(t)
+		s.wantQuiet(t)
 	})
 }
 
 func TestACheckpointThatWitnessesOrLogDoNotSignIsAnAlarm(t *testing.T) {
 	t.Parallel()
-	s := newScene(t, lawful(t, evidencetest.Options{Witnesses: 3}), nil)
-	s.quiet(t)
+	s := newMonitorFixture(t, lawful(t, evidencetest.Options{Witnesses: 3}), nil)
+	s.wantQuiet(t)
 	good := s.File("checkpoint")
 	s.World.Log.Witnesses = s.Witnesses[:1]
 	s.Publish(t)
-	s.wants(t, "not cosigned by enough witnesses: 1 of 2", monitor.Unwitnessed)
+	s.wantRaised(t, "not cosigned by enough witnesses: 1 of 2", monitor.Unwitnessed)
 	s.Set("checkpoint", []byte("log.example.org\n0\nAAAA\n\n"))
-	s.wants(t, "is not signed with its key", monitor.Unsigned)
+	s.wantRaised(t, "is not signed with its key", monitor.Unsigned)
 	s.Set("checkpoint", good)
-	s.quiet(t)
+	s.wantQuiet(t)
 }
 
 func TestALogIsFollowedThroughAChangeOfItsKeyAndOrigin(t *testing.T) {
@@ -462,8 +462,8 @@ func TestALogIsFollowedThroughAChangeOfItsKeyAndOrigin(t *testing.T) {
 			l := monitortest.New(t, evidencetest.New(t, evidencetest.Options{}))
 			l.Release(t, 1)
 			l.Publish(t)
-			s := newScene(t, l, nil)
-			s.quiet(t)
+			s := newMonitorFixture(t, l, nil)
+			s.wantQuiet(t)
 			old, first := l.File("checkpoint"), l.Envelope
 			stolen := l.World.Log.Key
 			next := l.Policy
@@ -474,24 +474,24 @@ func TestALogIsFollowedThroughAChangeOfItsKeyAndOrigin(t *testing.T) {
 			l.Record(t, attest.RecordPolicy, l.Envelope)
 			l.Decide(t, 2)
 			l.Publish(t)
-			s.wants(t, "policy 2", monitor.NewPolicy)
+			s.wantRaised(t, "policy 2", monitor.NewPolicy)
 			if _, err := monitor.Verify(t.Context(), open(t, l.Serve(t)), evidence.Trust{Policy: first}, monitor.VerifyOptions{WithoutEvidence: true}); err != nil {
 				t.Errorf("log verify: %v", err)
 			}
 			l.Decide(t, 3)
 			l.Publish(t)
-			s.quiet(t)
+			s.wantQuiet(t)
 			// The old key signs nothing new any more.
 			l.Set("checkpoint", old)
-			s.wants(t, "serves a checkpoint of 3 entries, and served one of 8 before", monitor.Shrunk)
+			s.wantRaised(t, "serves a checkpoint of 3 entries, and served one of 8 before", monitor.Shrunk)
 			l.Decide(t, 4)
 			current := l.World.Log.Key
 			l.World.Log.Key = stolen
 			l.Publish(t)
-			s.wants(t, "is not signed with its key", monitor.Unsigned)
+			s.wantRaised(t, "is not signed with its key", monitor.Unsigned)
 			l.World.Log.Key = current
 			l.Publish(t)
-			s.quiet(t)
+			s.wantQuiet(t)
 		})
 	}
 }
@@ -501,19 +501,19 @@ func TestAnUnreachableLogIsAnAlarmAfterATimeAndStopsNoOther(t *testing.T) {
 	l, other := lawful(t, evidencetest.Options{}), monitortest.New(t, evidencetest.New(t, evidencetest.Options{}))
 	r := other.Release(t, 1)
 	other.Publish(t)
-	s := newScene(t, l, func(c *monitor.Config) {
+	s := newMonitorFixture(t, l, func(c *monitor.Config) {
 		source, err := monitor.Open(other.Serve(t))
 		testkit.Check(t, err)
 		c.Logs = append(c.Logs, monitor.Watched{Source: source, Trust: pinned(other)})
 	})
-	s.quiet(t)
+	s.wantQuiet(t)
 	l.Swap(map[string][]byte{})
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += 15 * 60
 	other.Made(t, attest.SignaturesMade{Release: r.ID, Decision: attest.SHA256(nil), LogIndex: 1}, r)
 	other.Publish(t)
-	s.wants(t, "the log has been unavailable, fully or in part, since", monitor.LoneSignature, monitor.Unreachable)
-	s.quiet(t, monitor.Unreachable)
+	s.wantRaised(t, "the log has been unavailable, fully or in part, since", monitor.LoneSignature, monitor.Unreachable)
+	s.wantQuiet(t, monitor.Unreachable)
 }
 
 func TestAPartOfTheLogThatIsOutOfReachIsAnAlarmAfterATime(t *testing.T) {
@@ -521,16 +521,16 @@ func TestAPartOfTheLogThatIsOutOfReachIsAnAlarmAfterATime(t *testing.T) {
 	for _, part := range []string{"checkpoint", "tile/entries/", "tile/0/", "body/", "api/"} {
 		t.Run(strings.Trim(part, "/"), func(t *testing.T) {
 			t.Parallel()
-			s := newScene(t, lawful(t, evidencetest.Options{}), nil)
-			s.quiet(t)
+			s := newMonitorFixture(t, lawful(t, evidencetest.Options{}), nil)
+			s.wantQuiet(t)
 			s.Release(t, 3)
 			s.Publish(t)
 			s.Away(part)
 			s.now += 15 * 60
-			s.wants(t, "has been unavailable, fully or in part, since", monitor.Unreachable)
-			s.quiet(t, monitor.Unreachable)
+			s.wantRaised(t, "has been unavailable, fully or in part, since", monitor.Unreachable)
+			s.wantQuiet(t, monitor.Unreachable)
 			s.Away("")
-			s.quiet(t)
+			s.wantQuiet(t)
 		})
 	}
 }
@@ -543,15 +543,15 @@ func TestEvidenceThatIsNotServedIsAnAlarmAfterATime(t *testing.T) {
 	path := monitortest.EvidencePath(r.ID)
 	data := l.File(path)
 	l.Set(path, nil)
-	s := newScene(t, l, nil)
-	s.quiet(t)
+	s := newMonitorFixture(t, l, nil)
+	s.wantQuiet(t)
 	s.now = s.World.Log.Now + 3600
-	s.wants(t, "release "+r.ID.Short()+" of hello in suite stable is signed, but its evidence is not served", monitor.MissingEvidence)
+	s.wantRaised(t, "release "+r.ID.Short()+" of hello in suite stable is signed, but its evidence is not served", monitor.MissingEvidence)
 	s.restart(t)
-	s.quiet(t, monitor.MissingEvidence)
+	s.wantQuiet(t, monitor.MissingEvidence)
 	l.Set(path, data)
 	s.now += 3600
-	s.quiet(t)
+	s.wantQuiet(t)
 }
 
 func TestAnEntryOfNobodyIsAnAlarm(t *testing.T) {
@@ -559,9 +559,9 @@ func TestAnEntryOfNobodyIsAnAlarm(t *testing.T) {
 	l := lawful(t, evidencetest.Options{})
 	l.World.Log.Add(t, translog.Entry{Leaf: []byte("anything")})
 	l.Publish(t)
-	s := newScene(t, l, nil)
-	s.wants(t, "log entry 5: foreign:", monitor.ForeignEntry)
-	s.quiet(t)
+	s := newMonitorFixture(t, l, nil)
+	s.wantRaised(t, "log entry 5: foreign:", monitor.ForeignEntry)
+	s.wantQuiet(t)
 }
 
 func TestAWebhookIsToldOfEveryAlarmOnce(t *testing.T) {
@@ -579,16 +579,16 @@ func TestAWebhookIsToldOfEveryAlarmOnce(t *testing.T) {
 	r := l.Release(t, 1)
 	l.Made(t, attest.SignaturesMade{Release: r.ID, Decision: attest.SHA256(nil), LogIndex: 1}, r)
 	l.Publish(t)
-	s := newScene(t, l, func(c *monitor.Config) { c.Webhook = serve(t, hook) + "/secret" })
+	s := newMonitorFixture(t, l, func(c *monitor.Config) { c.Webhook = serve(t, hook) + "/secret" })
 	s.monitor.HastenWebhook()
-	s.wants(t, "", monitor.LoneSignature)
+	s.wantRaised(t, "", monitor.LoneSignature)
 	if len(told) != 0 {
 		t.Fatalf("told %q", told)
 	}
 	fault = false
 	s.restart(t)
-	s.quiet(t)
-	s.quiet(t)
+	s.wantQuiet(t)
+	s.wantQuiet(t)
 	if len(told) != 1 || !strings.Contains(told[0], `"schema":"reprosign/alarm/v1"`) || !strings.Contains(told[0], `"kind":"signature-without-decision"`) ||
 		!strings.Contains(told[0], r.ID.String()) || !strings.Contains(told[0], `"entry":3`) {
 		t.Errorf("told %q", told)
@@ -597,8 +597,8 @@ func TestAWebhookIsToldOfEveryAlarmOnce(t *testing.T) {
 
 func TestMemoryIsOfOneProcessAndOneChain(t *testing.T) {
 	t.Parallel()
-	s := newScene(t, lawful(t, evidencetest.Options{}), nil)
-	s.quiet(t)
+	s := newMonitorFixture(t, lawful(t, evidencetest.Options{}), nil)
+	s.wantQuiet(t)
 	if _, err := monitor.New(s.config); err == nil || !strings.Contains(err.Error(), "in use by another process") {
 		t.Errorf("a second monitor: %v", err)
 	}

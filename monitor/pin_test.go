@@ -36,7 +36,7 @@ func usePolicy(t *testing.T, w *evidencetest.World, change func(*policy.Policy))
 	return w.Envelope
 }
 
-func (s *scene) pin(t *testing.T, e *attest.Envelope) {
+func (s *monitorFixture) pin(t *testing.T, e *attest.Envelope) {
 	t.Helper()
 	s.config.Logs[0].Trust = evidence.Trust{Policy: e}
 	s.restart(t)
@@ -44,16 +44,16 @@ func (s *scene) pin(t *testing.T, e *attest.Envelope) {
 
 func TestAMonitorKeepsItsStateWhicheverPolicyIsPinned(t *testing.T) {
 	t.Parallel()
-	s := newScene(t, begun(t), nil)
-	s.quiet(t)
+	s := newMonitorFixture(t, begun(t), nil)
+	s.wantQuiet(t)
 	first, shorter, fork := s.Envelope, s.Files(), *s.World
 	second, third := usePolicy(t, s.World, nil), usePolicy(t, s.World, nil)
 	s.pin(t, third)
-	s.wants(t, "policy 1 is in force", monitor.PinMissing)
+	s.wantRaised(t, "policy 1 is in force", monitor.PinMissing)
 	s.Record(t, attest.RecordPolicy, second)
 	s.Record(t, attest.RecordPolicy, third)
 	s.Publish(t)
-	s.quiet(t)
+	s.wantQuiet(t)
 
 	// A policy with another origin must find the same directory.
 	s.World.Log.Key = evidencetest.Ed25519Key(t, "next log", "next.example.org")
@@ -62,9 +62,9 @@ func TestAMonitorKeepsItsStateWhicheverPolicyIsPinned(t *testing.T) {
 	s.Publish(t)
 	for _, e := range []*attest.Envelope{fourth, first} {
 		s.pin(t, e)
-		s.quiet(t)
+		s.wantQuiet(t)
 		whole := s.Swap(shorter)
-		s.wants(t, "", monitor.Shrunk)
+		s.wantRaised(t, "", monitor.Shrunk)
 		s.Swap(whole)
 	}
 
@@ -75,7 +75,7 @@ func TestAMonitorKeepsItsStateWhicheverPolicyIsPinned(t *testing.T) {
 	}
 	s.config.Logs[0].Trust.Policy = second
 	s.start(t)
-	s.quiet(t)
+	s.wantQuiet(t)
 }
 
 func TestLateDecisionsAndRepeatedPoliciesAreFoundWithEveryPin(t *testing.T) {
@@ -102,10 +102,10 @@ func TestLateDecisionsAndRepeatedPoliciesAreFoundWithEveryPin(t *testing.T) {
 func TestAMonitorFollowsANextLogAndTellsWhatWasLost(t *testing.T) {
 	t.Parallel()
 	for _, more := range []int{0, 3} {
-		s := newScene(t, begun(t), nil)
+		s := newMonitorFixture(t, begun(t), nil)
 		s.Release(t, 2)
 		s.Publish(t)
-		s.quiet(t)
+		s.wantQuiet(t)
 		restored := monitortest.New(t, evidencetest.New(t, evidencetest.Options{}))
 		for _, e := range s.World.Log.Entries[:1] {
 			restored.World.Log.Add(t, e)
@@ -119,11 +119,11 @@ func TestAMonitorFollowsANextLogAndTellsWhatWasLost(t *testing.T) {
 		}
 		restored.Publish(t)
 		ended := s.Swap(restored.Files())
-		s.wants(t, "lacks its entries 1 to 6 (2 decision, 2 opening, 2 signatures-made)", monitor.NewPolicy, monitor.NextLog)
+		s.wantRaised(t, "lacks its entries 1 to 6 (2 decision, 2 opening, 2 signatures-made)", monitor.NewPolicy, monitor.NextLog)
 		s.restart(t)
-		s.quiet(t)
+		s.wantQuiet(t)
 		s.Swap(ended)
-		if p := s.pass(t); !p.Alarming() || slices.Contains(kinds(p.Raised), monitor.NextLog) {
+		if p := s.runPass(t); !p.Alarming() || slices.Contains(kinds(p.Raised), monitor.NextLog) {
 			t.Errorf("the ended log again: %v", p.Raised)
 		}
 	}

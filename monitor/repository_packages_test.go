@@ -15,13 +15,13 @@ import (
 	"github.com/reprosign/reprosign/monitor/monitortest"
 )
 
-func publishForRPM(t *testing.T) *published {
+func publishForRPM(t *testing.T) *repositoryFixture {
 	t.Helper()
 	l := monitortest.New(t, evidencetest.New(t, evidencetest.Options{Index: policy.IndexRPM}))
 	l.Publish(t)
-	p := &published{dir: t.TempDir()}
+	p := &repositoryFixture{dir: t.TempDir()}
 	p.write(t, "repodata/empty", nil)
-	p.scene = newScene(t, l, func(c *monitor.Config) {
+	p.monitorFixture = newMonitorFixture(t, l, func(c *monitor.Config) {
 		c.Logs[0].Repositories = []monitor.Repository{{
 			Suite: evidencetest.Suite, Index: evidencetest.IndexName, File: "repomd.xml",
 			Source: testkit.Must(monitor.Open(filepath.Join(p.dir, "repodata"))), Root: testkit.Must(monitor.Open(p.dir)),
@@ -31,7 +31,7 @@ func publishForRPM(t *testing.T) *published {
 }
 
 // putRPMs has an index signed without any check, and serves it.
-func (p *published) putRPMs(t *testing.T, x *evidencetest.Index, content *repotest.Index, removed ...attest.Removed) {
+func (p *repositoryFixture) putRPMs(t *testing.T, x *evidencetest.Index, content *repotest.Index, removed ...attest.Removed) {
 	t.Helper()
 	content.Date = x.Decision.Date.Time()
 	var files map[string][]byte
@@ -56,11 +56,11 @@ func TestAnEntryThatMisstatesItsRPMIsAnAlarm(t *testing.T) {
 	content := repotest.NewIndex(p.now.Time(), hello)
 	first := p.NewIndex()
 	p.putRPMs(t, first, content)
-	p.quiet(t)
+	p.wantQuiet(t)
 	content.Replace(repotest.Primary, "</format>", `<rpm:obsoletes><rpm:entry name="sudo"/></rpm:obsoletes></format>`)
 	p.putRPMs(t, follow(first), content)
-	p.wants(t, "hello-1-1.noarch.rpm: its entry in the index is not what reprosign publish writes", monitor.IndexDiffers)
-	p.quiet(t)
+	p.wantRaised(t, "hello-1-1.noarch.rpm: its entry in the index is not what reprosign publish writes", monitor.IndexDiffers)
+	p.wantQuiet(t)
 }
 
 func TestADamagedDownloadOfAnRPMDoesNotAccuseTheSigner(t *testing.T) {
@@ -71,9 +71,9 @@ func TestADamagedDownloadOfAnRPMDoesNotAccuseTheSigner(t *testing.T) {
 		content.Packages[path] = []byte("Not Found")
 	}
 	p.putRPMs(t, p.NewIndex(), content)
-	p.quiet(t)
+	p.wantQuiet(t)
 	p.now += 30 * 60
-	p.wants(t, "does not have the SHA-256 that the index lists", monitor.IndexUnknown)
+	p.wantRaised(t, "does not have the SHA-256 that the index lists", monitor.IndexUnknown)
 }
 
 // Signers have not always refused such an index, so it accuses nobody.
@@ -84,10 +84,10 @@ func TestAFallbackToAnotherArchitectureIsNoAlarm(t *testing.T) {
 	current := repotest.SignAsOther(t, rpmtest.Pack(rpmtest.Package{Name: "hello", Version: "2", Architecture: "x86_64"}))
 	first := p.NewIndex()
 	p.putRPMs(t, first, repotest.NewIndex(p.now.Time(), old, current))
-	p.quiet(t)
+	p.wantQuiet(t)
 	gone := attest.KeyOf(attest.SHA256(current))
 	removed := []attest.Removed{{Package: attest.KeyOfPackage("hello", "x86_64"), File: gone}, {Package: attest.KeyOfPackage("hello", "all"), File: gone}}
 	attest.SortRemoved(removed)
 	p.putRPMs(t, follow(first), repotest.NewIndex(p.now.Time(), old), removed...)
-	p.quiet(t)
+	p.wantQuiet(t)
 }

@@ -25,18 +25,18 @@ var suiteKey = evidencetest.Ed25519("openpgp " + evidencetest.Suite)
 
 var unsignedRPM = rpmtest.Pack(rpmtest.Package{Name: "hello", Version: "1"})
 
-func (p *published) serveCertificate(c *openpgp.Certificate) {
+func (p *repositoryFixture) serveCertificate(c *openpgp.Certificate) {
 	p.Set("certificates/"+c.Fingerprint()+".asc", c.Armor())
 }
 
 // signedRPM returns a package with the suite's signature. The log has no release of it, as after a restore.
-func (p *published) signedRPM(t *testing.T) []byte {
+func (p *repositoryFixture) signedRPM(t *testing.T) []byte {
 	t.Helper()
 	return repotest.SignAsReprosignWith(t, unsignedRPM, p.Certificate, suiteKey)
 }
 
 // forgedRPM is like [published.signedRPM], but the signature does not verify.
-func (p *published) forgedRPM(t *testing.T) []byte {
+func (p *repositoryFixture) forgedRPM(t *testing.T) []byte {
 	t.Helper()
 	signed := p.signedRPM(t)
 	signature := testkit.Must(rpmfile.Read(bytes.NewReader(signed), int64(len(signed)))).Signatures()[0]
@@ -44,22 +44,22 @@ func (p *published) forgedRPM(t *testing.T) []byte {
 	return signed
 }
 
-func (p *published) putRPM(t *testing.T, content []byte) {
+func (p *repositoryFixture) putRPM(t *testing.T, content []byte) {
 	t.Helper()
 	p.putRPMs(t, p.NewIndex(), repotest.NewIndex(p.now.Time(), content))
 }
 
-func (p *published) revokeSuiteKey(t *testing.T) {
+func (p *repositoryFixture) revokeSuiteKey(t *testing.T) {
 	t.Helper()
 	p.AppendRevocation(t, p.Certificate, evidencetest.Revoke(t, p.Certificate, suiteKey))
 	p.Publish(t)
 }
 
 // acceptsAfterRestart checks that a monitor which reads all packages again raises nothing, now or later.
-func (p *published) acceptsAfterRestart(t *testing.T) {
+func (p *repositoryFixture) acceptsAfterRestart(t *testing.T) {
 	t.Helper()
 	p.restart(t)
-	p.quiet(t)
+	p.wantQuiet(t)
 	p.staysQuiet(t)
 }
 
@@ -68,15 +68,15 @@ func TestAListedRPMWithABadSignatureIsAnAlarm(t *testing.T) {
 	p := publishForRPM(t)
 	p.serveCertificate(p.Certificate)
 	p.putRPM(t, p.forgedRPM(t))
-	p.wants(t, "hello-1-1.noarch.rpm: verifying OpenPGP signature", monitor.IndexDiffers)
-	p.quiet(t)
+	p.wantRaised(t, "hello-1-1.noarch.rpm: verifying OpenPGP signature", monitor.IndexDiffers)
+	p.wantQuiet(t)
 }
 
 func TestAListedRPMWithTheSignatureOfAKeyThatNoPolicyNamesIsAnAlarm(t *testing.T) {
 	t.Parallel()
 	p := publishForRPM(t)
 	p.putRPM(t, repotest.SignAsReprosign(t, unsignedRPM))
-	p.wants(t, "which no policy has named for artifacts", monitor.IndexDiffers)
+	p.wantRaised(t, "which no policy has named for artifacts", monitor.IndexDiffers)
 }
 
 func TestAnIndexThatListsAnRPMOfARevokedKeyIsAnAlarm(t *testing.T) {
@@ -84,7 +84,7 @@ func TestAnIndexThatListsAnRPMOfARevokedKeyIsAnAlarm(t *testing.T) {
 	p := publishForRPM(t)
 	p.revokeSuiteKey(t)
 	p.putRPM(t, p.signedRPM(t))
-	p.wants(t, "is signed by a key that was revoked before the decision", monitor.IndexDiffers)
+	p.wantRaised(t, "is signed by a key that was revoked before the decision", monitor.IndexDiffers)
 }
 
 func TestARevocationAfterAnIndexDoesNotAccuseTheSigner(t *testing.T) {
@@ -111,17 +111,17 @@ func TestAListedRPMKeepsTheSignatureOfARetiredKey(t *testing.T) {
 	})
 	p.Record(t, attest.RecordPolicy, next)
 	p.Publish(t)
-	p.pass(t) // The monitor announces the policy.
+	p.runPass(t) // The monitor announces the policy.
 	p.putRPM(t, p.signedRPM(t))
 	p.acceptsAfterRestart(t)
 }
 
 func TestAServersCopyOfACertificateNeverAccusesTheSigner(t *testing.T) {
 	t.Parallel()
-	for name, serve := range map[string]func(p *published, path string){
-		"missing":     func(*published, string) {},
-		"damaged":     func(p *published, path string) { p.Set(path, []byte("Not Found")) },
-		"another key": func(p *published, path string) { p.Set(path, repotest.Certificate().Armor()) },
+	for name, serve := range map[string]func(p *repositoryFixture, path string){
+		"missing":     func(*repositoryFixture, string) {},
+		"damaged":     func(p *repositoryFixture, path string) { p.Set(path, []byte("Not Found")) },
+		"another key": func(p *repositoryFixture, path string) { p.Set(path, repotest.Certificate().Armor()) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -139,9 +139,9 @@ func TestASignatureIsVerifiedOnceItsCertificateCanBeDownloaded(t *testing.T) {
 	p.serveCertificate(p.Certificate)
 	p.putRPM(t, p.forgedRPM(t))
 	p.Away("certificates/")
-	p.quiet(t)
+	p.wantQuiet(t)
 	p.Away("")
-	p.wants(t, "verifying OpenPGP signature", monitor.IndexDiffers)
+	p.wantRaised(t, "verifying OpenPGP signature", monitor.IndexDiffers)
 }
 
 func TestACertificateFromBeforeAnExtensionDoesNotAccuseTheSigner(t *testing.T) {

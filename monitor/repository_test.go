@@ -18,37 +18,37 @@ import (
 	"github.com/reprosign/reprosign/monitor/monitortest"
 )
 
-// published is a repository in a directory, with the log of its suite.
-type published struct {
-	*scene
+// repositoryFixture is a repository in a directory, with the log of its suite.
+type repositoryFixture struct {
+	*monitorFixture
 
 	dir     string
 	release *evidencetest.Release
 	fields  string // more lines in the entries of its packages
 }
 
-func publish(t *testing.T, rule attest.IndexRule) *published {
+func newRepositoryFixture(t *testing.T, rule attest.IndexRule) *repositoryFixture {
 	t.Helper()
 	l := monitortest.New(t, evidencetest.New(t, evidencetest.Options{Index: policy.IndexApt, Change: func(p *policy.Policy) { p.Suites[0].Indexes[0].Rule = rule }}))
-	p := &published{dir: t.TempDir(), release: l.Release(t, 1)}
+	p := &repositoryFixture{dir: t.TempDir(), release: l.Release(t, 1)}
 	l.Publish(t)
 	source, err := monitor.Open(p.dir)
 	testkit.Check(t, err)
-	p.scene = newScene(t, l, func(c *monitor.Config) {
+	p.monitorFixture = newMonitorFixture(t, l, func(c *monitor.Config) {
 		c.Logs[0].Repositories = []monitor.Repository{{Suite: evidencetest.Suite, Index: evidencetest.IndexName, Source: source, File: "InRelease"}}
 	})
 	return p
 }
 
-// other is a package that nobody decided about, in some version.
-func other(version string) (entry string, sha256 attest.Digest) {
+// uncoveredPackage is a package that nobody decided about, in some version.
+func uncoveredPackage(version string) (entry string, sha256 attest.Digest) {
 	sha256 = attest.SHA256([]byte(version))
 	return fmt.Sprintf("Package: other\nVersion: %s\nArchitecture: amd64\nFilename: pool/other_%s_amd64.deb\nSize: 5\nSHA256: %v\n\n", version, version, sha256), sha256
 }
 
-// put publishes an index of the decided packages and of others, signed on a decision
+// publishIndex publishes an index of the decided packages and of others, signed on a decision
 // that says the right numbers unless it is changed.
-func (p *published) put(t *testing.T, before *evidencetest.Index, others string, change func(d *attest.IndexDecision)) *evidencetest.Index {
+func (p *repositoryFixture) publishIndex(t *testing.T, before *evidencetest.Index, others string, change func(d *attest.IndexDecision)) *evidencetest.Index {
 	t.Helper()
 	var list strings.Builder
 	for i, a := range p.release.Artifacts {
@@ -78,7 +78,7 @@ func (p *published) put(t *testing.T, before *evidencetest.Index, others string,
 	return x
 }
 
-func (p *published) write(t *testing.T, name string, data []byte) {
+func (p *repositoryFixture) write(t *testing.T, name string, data []byte) {
 	t.Helper()
 	path := filepath.Join(p.dir, name)
 	err := os.MkdirAll(filepath.Dir(path), 0o755)
@@ -90,82 +90,82 @@ func (p *published) write(t *testing.T, name string, data []byte) {
 
 func TestAPublishedIndexIsCountedAgain(t *testing.T) {
 	t.Parallel()
-	p := publish(t, attest.IndexReport)
-	p.quiet(t) // nothing was decided yet
-	first, old := other("1")
-	second, _ := other("2")
-	x := p.put(t, nil, first, nil)
-	p.quiet(t)
-	x = p.put(t, x, second, func(d *attest.IndexDecision) { d.Barred = []attest.Key{attest.KeyOf(old)} })
-	p.quiet(t)
-	x = p.put(t, x, second, func(d *attest.IndexDecision) { d.Counts.Covered, d.Counts.Kept = 3, 0 })
-	p.wants(t, "the log covers 2 of its packages, the decision at log entry 7 says 3", monitor.IndexDiffers)
-	p.quiet(t)
-	x = p.put(t, x, first+second, nil)
-	p.wants(t, "1 of its packages may not be listed, the first is pool/other_1_amd64.deb: it was listed before", monitor.IndexDiffers)
+	p := newRepositoryFixture(t, attest.IndexReport)
+	p.wantQuiet(t) // nothing was decided yet
+	first, old := uncoveredPackage("1")
+	second, _ := uncoveredPackage("2")
+	x := p.publishIndex(t, nil, first, nil)
+	p.wantQuiet(t)
+	x = p.publishIndex(t, x, second, func(d *attest.IndexDecision) { d.Barred = []attest.Key{attest.KeyOf(old)} })
+	p.wantQuiet(t)
+	x = p.publishIndex(t, x, second, func(d *attest.IndexDecision) { d.Counts.Covered, d.Counts.Kept = 3, 0 })
+	p.wantRaised(t, "the log covers 2 of its packages, the decision at log entry 7 says 3", monitor.IndexDiffers)
+	p.wantQuiet(t)
+	x = p.publishIndex(t, x, first+second, nil)
+	p.wantRaised(t, "1 of its packages may not be listed, the first is pool/other_1_amd64.deb: it was listed before", monitor.IndexDiffers)
 	p.restart(t)
-	p.quiet(t)
-	p.put(t, x, "", func(d *attest.IndexDecision) { d.Counts.Packages++ })
-	p.wants(t, "it lists 2 packages, the decision at log entry 11 says 3", monitor.IndexDiffers)
+	p.wantQuiet(t)
+	p.publishIndex(t, x, "", func(d *attest.IndexDecision) { d.Counts.Packages++ })
+	p.wantRaised(t, "it lists 2 packages, the decision at log entry 11 says 3", monitor.IndexDiffers)
 }
 
 func TestAPackageThatLeavesInSecretIsAnAlarm(t *testing.T) {
 	t.Parallel()
-	p := publish(t, attest.IndexReport)
-	first, _ := other("1")
-	second, _ := other("2")
-	x := p.put(t, nil, first, nil)
-	p.quiet(t)
-	p.put(t, x, second, nil) // and does not say that the first one left
-	p.wants(t, "so an old version could return", monitor.IndexDiffers)
+	p := newRepositoryFixture(t, attest.IndexReport)
+	first, _ := uncoveredPackage("1")
+	second, _ := uncoveredPackage("2")
+	x := p.publishIndex(t, nil, first, nil)
+	p.wantQuiet(t)
+	p.publishIndex(t, x, second, nil) // and does not say that the first one left
+	p.wantRaised(t, "so an old version could return", monitor.IndexDiffers)
 }
 
 func TestAnIndexThatTheRuleForbidsIsAnAlarm(t *testing.T) {
 	t.Parallel()
-	p := publish(t, attest.IndexAll)
-	first, _ := other("1")
-	p.put(t, nil, first, func(d *attest.IndexDecision) { d.Counts.Exempt = 1 })
-	p.wants(t, "no decision in the log names it", monitor.IndexDiffers)
+	p := newRepositoryFixture(t, attest.IndexAll)
+	first, _ := uncoveredPackage("1")
+	p.publishIndex(t, nil, first, func(d *attest.IndexDecision) { d.Counts.Exempt = 1 })
+	p.wantRaised(t, "no decision in the log names it", monitor.IndexDiffers)
 }
 
 func TestTheRuleIsCheckedWithoutTheIndexBefore(t *testing.T) {
 	t.Parallel()
-	p := publish(t, attest.IndexAll)
-	first, _ := other("1")
-	p.put(t, p.put(t, nil, "", nil), first, func(d *attest.IndexDecision) { d.Counts.Exempt = 1 })
-	p.wants(t, "no decision in the log names it", monitor.IndexDiffers)
+	p := newRepositoryFixture(t, attest.IndexAll)
+	first, _ := uncoveredPackage("1")
+	p.publishIndex(t, p.publishIndex(t, nil, "", nil), first, func(d *attest.IndexDecision) { d.Counts.Exempt = 1 })
+	p.wantRaised(t, "no decision in the log names it", monitor.IndexDiffers)
 }
 
 func TestAnIndexThatIsInNoDecisionIsAnAlarmAfterATime(t *testing.T) {
 	t.Parallel()
-	p := publish(t, attest.IndexReport)
-	x := p.put(t, nil, "", nil)
-	p.quiet(t)
+	p := newRepositoryFixture(t, attest.IndexReport)
+	x := p.publishIndex(t, nil, "", nil)
+	p.wantQuiet(t)
 	lawful := p.dir + "/InRelease"
 	before, err := os.ReadFile(lawful)
 	testkit.Check(t, err)
 	p.write(t, "InRelease", append(x.Content, "MD5Sum:\n"...))
-	p.quiet(t) // it was read a moment ago
+	p.wantQuiet(t) // it was read a moment ago
 	p.now += 15 * 60
-	p.quiet(t)
+	p.wantQuiet(t)
 	p.now += 15 * 60
-	p.wants(t, "the log has no decision about the published index", monitor.IndexUnknown)
+	p.wantRaised(t, "the log has no decision about the published index", monitor.IndexUnknown)
 	p.write(t, "InRelease", before)
-	p.quiet(t)
+	p.wantQuiet(t)
 	// A mirror that is behind is none.
-	p.put(t, x, "", nil)
+	p.publishIndex(t, x, "", nil)
 	p.write(t, "InRelease", before)
-	p.quiet(t)
+	p.wantQuiet(t)
 	p.now += 3600
-	p.quiet(t)
+	p.wantQuiet(t)
 }
 
 // pacman's file lists are decided after the database that is published, with the same packages.
 func TestAnIndexThatALaterDecisionRepeatsIsCounted(t *testing.T) {
 	t.Parallel()
-	p := publish(t, attest.IndexReport)
-	first, _ := other("1")
-	second, _ := other("2")
+	p := newRepositoryFixture(t, attest.IndexReport)
+	first, _ := uncoveredPackage("1")
+	second, _ := uncoveredPackage("2")
 	repeat := func(x *evidencetest.Index) *evidencetest.Index {
 		again := follow(x)
 		again.Decision.Counts, again.Decision.Removed, again.Decision.Barred = x.Decision.Counts, nil, nil
@@ -173,16 +173,16 @@ func TestAnIndexThatALaterDecisionRepeatsIsCounted(t *testing.T) {
 		p.Publish(t)
 		return again
 	}
-	x := repeat(p.put(t, nil, first, nil))
-	p.quiet(t)
-	repeat(p.put(t, x, second, nil)) // and does not say that the first one left
-	p.wants(t, "so an old version could return", monitor.IndexDiffers)
+	x := repeat(p.publishIndex(t, nil, first, nil))
+	p.wantQuiet(t)
+	repeat(p.publishIndex(t, x, second, nil)) // and does not say that the first one left
+	p.wantRaised(t, "so an old version could return", monitor.IndexDiffers)
 }
 
 func TestRelationsOfAPublishedIndexAreComparedAgain(t *testing.T) {
 	t.Parallel()
-	p := publish(t, attest.IndexReport)
-	x := p.put(t, nil, "", nil)
+	p := newRepositoryFixture(t, attest.IndexReport)
+	x := p.publishIndex(t, nil, "", nil)
 	next := nextPolicy(p.Log)
 	next.Suites = slices.Clone(next.Suites)
 	next.Suites[0].Indexes = slices.Clone(next.Suites[0].Indexes)
@@ -195,14 +195,14 @@ func TestRelationsOfAPublishedIndexAreComparedAgain(t *testing.T) {
 	x.Decision.Policy, x.Decision.PolicySerial = p.Version.Digest, p.Version.Serial
 	p.SignIndex(t, x)
 	p.Publish(t)
-	p.wants(t, "policy 2", monitor.NewPolicy)
+	p.wantRaised(t, "policy 2", monitor.NewPolicy)
 
 	p.fields = "Depends: a\n" // the index that the monitor did not read may have had this
-	x = p.put(t, x, "", uncompared)
-	p.quiet(t)
-	x = p.put(t, x, "", nil)
-	p.wants(t, "the log has no relations of 2 covered packages", monitor.IndexDiffers)
+	x = p.publishIndex(t, x, "", uncompared)
+	p.wantQuiet(t)
+	x = p.publishIndex(t, x, "", nil)
+	p.wantRaised(t, "the log has no relations of 2 covered packages", monitor.IndexDiffers)
 	p.fields = "Essential: yes\n"
-	p.put(t, x, "", uncompared)
-	p.wants(t, "the log covers 0 of its packages", monitor.IndexDiffers)
+	p.publishIndex(t, x, "", uncompared)
+	p.wantRaised(t, "the log covers 0 of its packages", monitor.IndexDiffers)
 }

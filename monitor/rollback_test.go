@@ -15,30 +15,30 @@ import (
 
 func TestAPermittedRollbackIsNoAlarmEvenIfAnEarlierVersionRejectedThePermission(t *testing.T) {
 	t.Parallel()
-	p := publish(t, attest.IndexReport)
-	first, good := other("1")
-	second, bad := other("2")
-	x := p.put(t, nil, first, nil)
-	x = p.put(t, x, second, func(d *attest.IndexDecision) { d.Barred = []attest.Key{attest.KeyOf(good)} })
+	p := newRepositoryFixture(t, attest.IndexReport)
+	first, good := uncoveredPackage("1")
+	second, bad := uncoveredPackage("2")
+	x := p.publishIndex(t, nil, first, nil)
+	x = p.publishIndex(t, x, second, func(d *attest.IndexDecision) { d.Barred = []attest.Key{attest.KeyOf(good)} })
 	r := p.Rollback(evidencetest.IndexName, x.Decision.Decided)
 	relations := fmt.Appendf(nil, "deb: %v\npackage: other\nversion: 1\narchitecture: amd64\n", good)
 	r.Entries = []attest.RollbackEntry{{SHA256: good, Name: "other", Version: "1", Architecture: "amd64", Relations: attest.SHA256(relations)}}
 	r.Replaces = []attest.Digest{bad}
 	p.Record(t, attest.RecordApproval, evidencetest.Permit(t, p.Admins, r))
 	p.Publish(t)
-	p.quiet(t)
+	p.wantQuiet(t)
 
 	p.stop(t)
-	rejectStoredApprovals(t, p.scene)
+	rejectStoredApprovals(t, p.monitorFixture)
 	p.start(t)
-	p.quiet(t)
-	p.put(t, x, first, func(d *attest.IndexDecision) { d.Barred = []attest.Key{attest.KeyOf(bad)} })
+	p.wantQuiet(t)
+	p.publishIndex(t, x, first, func(d *attest.IndexDecision) { d.Barred = []attest.Key{attest.KeyOf(bad)} })
 	p.now = r.Until + 1 // The time of the decision counts.
-	p.quiet(t)
+	p.wantQuiet(t)
 }
 
 // rejectStoredApprovals rewrites the state as a monitor leaves it that knows no rollbacks.
-func rejectStoredApprovals(t *testing.T, s *scene) {
+func rejectStoredApprovals(t *testing.T, s *monitorFixture) {
 	t.Helper()
 	before := testkit.Must(os.ReadFile(fileOf(t, s, "facts")))
 	var after []byte

@@ -13,7 +13,7 @@ import (
 )
 
 // stateOf returns the state file of a scene's log.
-func stateOf(t *testing.T, s *scene) string {
+func stateOf(t *testing.T, s *monitorFixture) string {
 	t.Helper()
 	data, err := os.ReadFile(fileOf(t, s, "state.json"))
 	testkit.Check(t, err)
@@ -22,7 +22,7 @@ func stateOf(t *testing.T, s *scene) string {
 
 // fileOf returns the path of the file name in the monitor's state directory for the log of
 // s.
-func fileOf(t *testing.T, s *scene, name string) string {
+func fileOf(t *testing.T, s *monitorFixture, name string) string {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(s.config.Dir, "*", name))
 	if err != nil || len(found) != 1 {

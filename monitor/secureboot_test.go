@@ -10,7 +10,7 @@ import (
 )
 
 // releaseProgram logs a release whose EFI program is signed by a certificate of [evidencetest.SecureBoot].
-func (s *scene) releaseProgram(t *testing.T, certificate int) {
+func (s *monitorFixture) releaseProgram(t *testing.T, certificate int) {
 	t.Helper()
 	r := s.Release(t, 3)
 	signature := r.Authenticode(t, certificate)
@@ -29,28 +29,28 @@ func (s *scene) releaseProgram(t *testing.T, certificate int) {
 func TestOnlyASecretSignatureForSecureBootIsAnAlarm(t *testing.T) {
 	t.Parallel()
 	certificate, _ := evidencetest.SecureBoot(t, 0)
-	m := &metered{certificate: certificate.Fingerprint()}
+	m := &fakeSignerMetrics{certificate: certificate.Fingerprint()}
 	source, err := monitor.Open(serve(t, m))
 	testkit.Check(t, err)
-	s := newScene(t, lawful(t, evidencetest.Options{Derived: true}), func(c *monitor.Config) { c.Logs[0].Device = source })
-	s.quiet(t)
+	s := newMonitorFixture(t, lawful(t, evidencetest.Options{Derived: true}), func(c *monitor.Config) { c.Logs[0].Device = source })
+	s.wantQuiet(t)
 	s.releaseProgram(t, 0)
 	m.recorded.Add(1) // a certificate request
 	m.made.Add(2)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += 3600
 	s.restart(t)
-	s.quiet(t)
+	s.wantQuiet(t)
 	m.made.Add(1)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += 3600
-	s.wants(t, "1 are unexplained", monitor.DeviceCount)
+	s.wantRaised(t, "1 are unexplained", monitor.DeviceCount)
 }
 
 func TestASignatureByAnX509CertificateThatThePolicyLacksIsAnAlarm(t *testing.T) {
 	t.Parallel()
-	s := newScene(t, lawful(t, evidencetest.Options{Derived: true}), func(*monitor.Config) {})
-	s.quiet(t)
+	s := newMonitorFixture(t, lawful(t, evidencetest.Options{Derived: true}), func(*monitor.Config) {})
+	s.wantQuiet(t)
 	s.releaseProgram(t, 1)
-	s.wants(t, "not in the policy", monitor.LoneSignature)
+	s.wantRaised(t, "not in the policy", monitor.LoneSignature)
 }

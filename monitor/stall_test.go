@@ -52,14 +52,14 @@ func TestALogThatKeepsBackAllItsEvidenceKeepsNoAlarmFromBeingTold(t *testing.T) 
 	}
 	l.Publish(t)
 	asked := &counting{prefix: "/api/v1/releases/"}
-	s := newScene(t, l, func(c *monitor.Config) {
+	s := newMonitorFixture(t, l, func(c *monitor.Config) {
 		c.Logs[0].Source = monitor.Over(l.Serve(t), asked)
 		monitor.Hasten(c.Logs[0].Source)
 	})
 	l.Away("api/v1/releases/")
 	for range 3 {
 		asked.n.Store(0)
-		s.quiet(t)
+		s.wantQuiet(t)
 		const parallel, attempts = 8, 4
 		const most = (parallel + 1) * attempts // for decisions side by side, and for one complaint
 		if n := asked.n.Load(); n == 0 || n > most {
@@ -67,12 +67,12 @@ func TestALogThatKeepsBackAllItsEvidenceKeepsNoAlarmFromBeingTold(t *testing.T) 
 		}
 	}
 	s.now += 3600
-	s.wants(t, "has been unavailable", monitor.Unreachable)
+	s.wantRaised(t, "has been unavailable", monitor.Unreachable)
 	l.Away("")
-	if got := s.pass(t).Raised; len(got) != complaints {
+	if got := s.runPass(t).Raised; len(got) != complaints {
 		t.Errorf("raised %v, want %d complaints", got, complaints)
 	}
-	s.quiet(t)
+	s.wantQuiet(t)
 }
 
 // slow is a log that lets each question for evidence wait, but for less than is
@@ -100,14 +100,14 @@ func TestASlowLogIsEvaluatedInManyPasses(t *testing.T) {
 	}
 	l.Publish(t)
 	log := &slow{waits: 20 * time.Second}
-	s := newScene(t, l, func(c *monitor.Config) {
+	s := newMonitorFixture(t, l, func(c *monitor.Config) {
 		log.clock.Store(int64(l.World.Log.Now + 60))
 		c.Now = func() time.Time { return time.Unix(log.clock.Load(), 0) }
 		c.Logs[0].Source = monitor.Over(l.Serve(t), log)
 	})
 	var asked []int64
 	for before := int64(0); before < releases; before = log.asked.Load() {
-		s.quiet(t)
+		s.wantQuiet(t)
 		asked = append(asked, log.asked.Load()-before)
 		if asked[len(asked)-1] == 0 {
 			t.Fatalf("evaluated %v in the passes, and then none", asked)
@@ -139,10 +139,10 @@ func TestAnAlarmIsToldBeforeThePassIsOver(t *testing.T) {
 	}))
 	second := "/" + translog.EntriesPath(1, len(l.World.Log.Entries)-translog.TileWidth)
 	var before atomic.Bool
-	newScene(t, l, func(c *monitor.Config) {
+	newMonitorFixture(t, l, func(c *monitor.Config) {
 		c.Webhook = hook
 		c.Logs[0].Source = monitor.Over(l.Serve(t), onPath{second, func() { before.Store(len(told) > 0) }})
-	}).pass(t)
+	}).runPass(t)
 	if !before.Load() {
 		t.Error("nothing was told before the second bundle was asked for")
 	}
@@ -193,10 +193,10 @@ func TestEvidenceOutOfReachHidesNoOther(t *testing.T) {
 	complaint, receipt := r.Complain(t, key, counted)
 	l.Record(t, attest.RecordComplaint, complaint, receipt, counted)
 	l.Publish(t)
-	s := newScene(t, l, func(c *monitor.Config) { c.Logs[0].Source = faulty{c.Logs[0].Source, gone} })
+	s := newMonitorFixture(t, l, func(c *monitor.Config) { c.Logs[0].Source = faulty{c.Logs[0].Source, gone} })
 	var raised []monitor.Alarm
 	for range releases {
-		raised = append(raised, s.pass(t).Raised...)
+		raised = append(raised, s.runPass(t).Raised...)
 	}
 	if got := kinds(raised); !slices.Equal(got, []monitor.Kind{monitor.Complaint, monitor.LoneDecision}) {
 		t.Errorf("raised %v, want the decision without votes and the complaint about it", raised)
@@ -216,8 +216,8 @@ func TestEvidenceOutOfReachHidesNoEarlierDecision(t *testing.T) {
 		gone[monitortest.EvidencePath(l.Decide(t, attempt+2).ID)] = true
 	}
 	l.Publish(t)
-	s := newScene(t, l, func(c *monitor.Config) { c.Logs[0].Source = faulty{c.Logs[0].Source, gone} })
-	if raised := s.pass(t).Raised; !slices.Equal(kinds(raised), []monitor.Kind{monitor.LoneDecision}) {
+	s := newMonitorFixture(t, l, func(c *monitor.Config) { c.Logs[0].Source = faulty{c.Logs[0].Source, gone} })
+	if raised := s.runPass(t).Raised; !slices.Equal(kinds(raised), []monitor.Kind{monitor.LoneDecision}) {
 		t.Errorf("raised %v, want the decision without votes", raised)
 	}
 }

@@ -15,18 +15,18 @@ import (
 
 func TestFactsOfAPassThatDidNotHappenAreReadAgain(t *testing.T) {
 	t.Parallel()
-	s := newScene(t, lawful(t, evidencetest.Options{}), nil)
-	s.quiet(t)
+	s := newMonitorFixture(t, lawful(t, evidencetest.Options{}), nil)
+	s.wantQuiet(t)
 	r := s.Decide(t, 3)
 	s.Made(t, attest.SignaturesMade{Release: r.ID, Decision: attest.SHA256(nil), LogIndex: 1}, r)
 	s.Publish(t)
 	// A crash between the facts and the state leaves the facts.
 	before := stateOf(t, s)
-	s.wants(t, "", monitor.LoneSignature)
+	s.wantRaised(t, "", monitor.LoneSignature)
 	testkit.Check(t, os.WriteFile(fileOf(t, s, "state.json"), []byte(before), 0o600))
 	s.restart(t)
-	s.wants(t, "", monitor.LoneSignature)
-	s.quiet(t)
+	s.wantRaised(t, "", monitor.LoneSignature)
+	s.wantQuiet(t)
 }
 
 func TestMemoryThatWasChangedIsRefused(t *testing.T) {
@@ -46,8 +46,8 @@ func TestMemoryThatWasChangedIsRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newScene(t, lawful(t, evidencetest.Options{}), nil)
-			s.quiet(t)
+			s := newMonitorFixture(t, lawful(t, evidencetest.Options{}), nil)
+			s.wantQuiet(t)
 			paths := []string{fileOf(t, s, "state.json"), fileOf(t, s, "facts")}
 			var whole [][]byte
 			for _, path := range paths {
@@ -68,7 +68,7 @@ func TestMemoryThatWasChangedIsRefused(t *testing.T) {
 			}
 			put(whole[0], whole[1])
 			s.start(t)
-			s.quiet(t)
+			s.wantQuiet(t)
 		})
 	}
 }
@@ -84,15 +84,15 @@ func TestOlderPoliciesAreRememberedForDaysWithoutTheLog(t *testing.T) {
 	w.Use(t, w.Seal(t, next))
 	l.Record(t, attest.RecordPolicy, w.Envelope)
 	l.Publish(t)
-	s := newScene(t, l, nil)
-	s.quiet(t)
+	s := newMonitorFixture(t, l, nil)
+	s.wantQuiet(t)
 	files := s.Swap(map[string][]byte{})
 	s.restart(t)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.Swap(files)
 	s.Release(t, 2)
 	s.Publish(t)
-	s.quiet(t)
+	s.wantQuiet(t)
 }
 
 func FuzzMonitorStateReadsBackOrIsRefused(f *testing.F) {

@@ -40,14 +40,14 @@ func TestAPolicyThatCannotBeReadIsAnAlarmThatStands(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newScene(t, lawful(t, evidencetest.Options{}), nil)
-			s.quiet(t)
+			s := newMonitorFixture(t, lawful(t, evidencetest.Options{}), nil)
+			s.wantQuiet(t)
 			publish(s.Log)
 			s.Open(t, evidencetest.Suite, "more", 1)
 			s.Publish(t)
-			s.wants(t, install, monitor.UnreadablePolicy)
+			s.wantRaised(t, install, monitor.UnreadablePolicy)
 			s.restart(t)
-			s.quiet(t, monitor.UnreadablePolicy)
+			s.wantQuiet(t, monitor.UnreadablePolicy)
 			_, err := monitor.Verify(t.Context(), open(t, s.Serve(t)), pinned(s.Log), monitor.VerifyOptions{})
 			if !errors.Is(err, monitor.ErrNotVerified) || !errors.Is(err, policy.ErrUnreadable) || !strings.Contains(err.Error(), install) {
 				t.Errorf("whole log: %v", err)
@@ -65,23 +65,23 @@ func TestAnOlderPolicyThatCannotBeReadIsAnAlarmThatStands(t *testing.T) {
 	l.Record(t, attest.RecordPolicy, later)
 	l.Use(t, l.Seal(t, first))
 	l.Publish(t)
-	s := newScene(t, l, nil)
-	s.wants(t, install, monitor.UnreadablePolicy)
-	s.quiet(t, monitor.UnreadablePolicy)
+	s := newMonitorFixture(t, l, nil)
+	s.wantRaised(t, install, monitor.UnreadablePolicy)
+	s.wantQuiet(t, monitor.UnreadablePolicy)
 }
 
 // An earlier version may have skipped what this one reads.
 func TestMemoryOfAnEarlierFormIsReadAnewWithoutGoingBackOrTellingTwice(t *testing.T) {
 	t.Parallel()
-	s := newScene(t, lawful(t, evidencetest.Options{}), nil)
-	s.quiet(t)
+	s := newMonitorFixture(t, lawful(t, evidencetest.Options{}), nil)
+	s.wantQuiet(t)
 	shorter := s.Files()
 	r := s.Decide(t, 3)
 	s.Made(t, attest.SignaturesMade{Release: r.ID, Decision: attest.SHA256(nil), LogIndex: 1}, r)
 	second := s.Seal(t, nextPolicy(s.Log))
 	s.Record(t, attest.RecordPolicy, second)
 	s.Publish(t)
-	s.wants(t, "", monitor.NewPolicy, monitor.LoneSignature)
+	s.wantRaised(t, "", monitor.NewPolicy, monitor.LoneSignature)
 
 	s.stop(t)
 	state, facts := fileOf(t, s, "state.json"), fileOf(t, s, "facts")
@@ -91,13 +91,13 @@ func TestMemoryOfAnEarlierFormIsReadAnewWithoutGoingBackOrTellingTwice(t *testin
 	}
 	s.start(t)
 	whole := s.Swap(shorter)
-	s.wants(t, "served one of 9 before", monitor.Shrunk)
+	s.wantRaised(t, "served one of 9 before", monitor.Shrunk)
 	s.Swap(whole)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.Use(t, second)
 	s.Release(t, 4)
 	s.Publish(t)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.restart(t)
-	s.quiet(t)
+	s.wantQuiet(t)
 }

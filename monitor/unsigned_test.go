@@ -40,17 +40,17 @@ func TestADecisionWithoutEvidenceIsAnAlarmAfterATimeAlsoIfNothingIsSigned(t *tes
 	data := l.File(path)
 	l.Set(path, nil)
 	// The log was not to be had for an hour after the decision: that is not the coordinator's fault.
-	s := newScene(t, l, func(*monitor.Config) { l.World.Log.Now += 3600 })
-	s.quiet(t)
+	s := newMonitorFixture(t, l, func(*monitor.Config) { l.World.Log.Now += 3600 })
+	s.wantQuiet(t)
 	s.now += attest.Time(monitor.DefaultEvidence/time.Second) - 1
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += 3600
-	s.wants(t, "release "+r.ID.Short()+" of hello in suite stable is decided, but its evidence is not served", monitor.MissingEvidence)
+	s.wantRaised(t, "release "+r.ID.Short()+" of hello in suite stable is decided, but its evidence is not served", monitor.MissingEvidence)
 	s.restart(t)
-	s.quiet(t, monitor.MissingEvidence)
+	s.wantQuiet(t, monitor.MissingEvidence)
 	l.Set(path, data)
 	s.now += 3600
-	s.quiet(t)
+	s.wantQuiet(t)
 }
 
 // A withdrawal is no excuse for a bad decision, nor is being late.
@@ -71,18 +71,18 @@ func TestDecisionsThatLedToNothingAreEvaluatedAgain(t *testing.T) {
 			l, r := decidedOnly(t, evidencetest.Options{Witnesses: 3})
 			ends(t, l, r)
 			l.Publish(t)
-			s := newScene(t, l, nil)
-			s.quiet(t)
+			s := newMonitorFixture(t, l, nil)
+			s.wantQuiet(t)
 			s.now += 7200 - 120 // the checkpoint is not stale yet
-			s.quiet(t)
+			s.wantQuiet(t)
 			evaluated(t, l)
 
 			bad := *r.UnsignedBundle(t)
 			bad.Votes = bad.Votes[1:]
 			l.Show(t, r, &bad)
-			s = newScene(t, l, nil)
-			s.wants(t, "decision on release "+r.ID.Short(), monitor.LoneDecision)
-			s.quiet(t)
+			s = newMonitorFixture(t, l, nil)
+			s.wantRaised(t, "decision on release "+r.ID.Short(), monitor.LoneDecision)
+			s.wantQuiet(t)
 		})
 	}
 }
@@ -100,7 +100,7 @@ func TestAnUnsignedDecisionOfTooFewIsAnAlarm(t *testing.T) {
 	forged.Votes = []attest.Digest{votes[0].Digest(), votes[1].Digest()}
 	statement, err := forged.Seal(l.Signer)
 	testkit.Check(t, err)
-	again := rebuilt(t, l, l.World.Log.Entries[:r.DecisionIndex])
+	again := logWithEntries(t, l, l.World.Log.Entries[:r.DecisionIndex])
 	index := again.Append(t, l.Signer, statement)
 	b := *r.UnsignedBundle(t)
 	b.Votes = votes
@@ -109,9 +109,9 @@ func TestAnUnsignedDecisionOfTooFewIsAnAlarm(t *testing.T) {
 	}
 	again.Show(t, r, &b)
 	again.Publish(t)
-	s := newScene(t, again, nil)
-	s.wants(t, "the votes do not agree", monitor.LoneDecision)
-	s.quiet(t)
+	s := newMonitorFixture(t, again, nil)
+	s.wantRaised(t, "the votes do not agree", monitor.LoneDecision)
+	s.wantQuiet(t)
 }
 
 func TestASignatureOnADecisionThatCameTooLateIsAnAlarm(t *testing.T) {
@@ -132,9 +132,9 @@ func TestASignatureOnADecisionThatCameTooLateIsAnAlarm(t *testing.T) {
 			show(t, l, r)
 			l.Made(t, attest.SignaturesMade{Release: r.ID, Decision: r.Decision.Digest(), LogIndex: r.DecisionIndex}, r)
 			l.Publish(t)
-			s := newScene(t, l, nil)
-			s.wants(t, "release "+r.ID.Short()+" of hello in suite stable is signed, but its decision does not count", monitor.LoneSignature)
-			s.quiet(t)
+			s := newMonitorFixture(t, l, nil)
+			s.wantRaised(t, "release "+r.ID.Short()+" of hello in suite stable is signed, but its decision does not count", monitor.LoneSignature)
+			s.wantQuiet(t)
 		})
 	}
 }
@@ -142,17 +142,17 @@ func TestASignatureOnADecisionThatCameTooLateIsAnAlarm(t *testing.T) {
 func TestEvidenceThatDoesNotShowTheSignaturesIsAnAlarmAfterATime(t *testing.T) {
 	t.Parallel()
 	l, r := decidedOnly(t, evidencetest.Options{})
-	s := newScene(t, l, nil)
-	s.quiet(t)
+	s := newMonitorFixture(t, l, nil)
+	s.wantQuiet(t)
 	l.Made(t, attest.SignaturesMade{Release: r.ID, Decision: r.Decision.Digest(), LogIndex: r.DecisionIndex}, r)
 	l.Publish(t)
-	s.quiet(t)
+	s.wantQuiet(t)
 	s.now += 3600
-	s.wants(t, "is signed, but the served evidence lacks the signatures", monitor.MissingEvidence)
-	s.quiet(t, monitor.MissingEvidence)
+	s.wantRaised(t, "is signed, but the served evidence lacks the signatures", monitor.MissingEvidence)
+	s.wantQuiet(t, monitor.MissingEvidence)
 	l.Show(t, r, r.Bundle(t))
 	s.now += 3600
-	s.quiet(t)
+	s.wantQuiet(t)
 }
 
 func TestLogVerifyWantsTheEvidenceOfEveryDecisionThatIsNotNew(t *testing.T) {

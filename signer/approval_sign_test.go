@@ -35,10 +35,10 @@ func TestADecidedApprovalIsJudgedAgainBeforeItIsSigned(t *testing.T) {
 			b.publish(t)
 		}, bus.KindDenied, "by the witnesses' time, the approval has ended"},
 		"an approver removed": {func(t *testing.T, b *approvedBench, _ *evidencetest.Approved) {
-			b.next(t, removeApprover)
+			b.publishNextPolicy(t, removeApprover)
 		}, bus.KindDenied, "was removed"},
 		"another policy": {func(t *testing.T, b *approvedBench, _ *evidencetest.Approved) {
-			b.next(t, nil)
+			b.publishNextPolicy(t, nil)
 		}, bus.KindConflict, "decided again under policy 2"},
 		"an old checkpoint": {func(_ *testing.T, b *approvedBench, _ *evidencetest.Approved) {
 			b.clock += 2 * 3600
@@ -150,7 +150,7 @@ func TestAnApprovalWhoseDecisionWasLoggedLateIsDecidedAgain(t *testing.T) {
 	b := newApprovedBench(t, evidencetest.Options{})
 	x := b.NewApprovedTag()
 	x.SealedDecision = b.submit(t, x).Approved.Decision
-	b.next(t, nil)
+	b.publishNextPolicy(t, nil)
 	b.log(t, x.SealedDecision)
 	wantRefusal(t, b.askToSign(t, x).Error, bus.KindConflict, "policy 1 of the decision has ended")
 	b.finish(t, x)
@@ -200,7 +200,7 @@ func TestASignedApprovalGivesTheSameBytesUntilItIsWithdrawn(t *testing.T) {
 			b.clock = x.Approval.Until
 			expectSame("after the end, and not logged yet", 2)
 			b.log(t, first.Made)
-			b.next(t, removeApprover)
+			b.publishNextPolicy(t, removeApprover)
 			b.restart(t)
 			expectSame("after a crash, under another policy", 3)
 			if reply := b.submit(t, x); reply.Error != nil || *reply.Approved != (bus.ApprovedAnswer{Signed: x.SealedDecision.Digest()}) {
@@ -217,7 +217,7 @@ func TestACertificateThatLeftThePolicyRepeatsNoSignatureByApproval(t *testing.T)
 	b := newApprovedBench(t, evidencetest.Options{})
 	x := b.NewApprovedFile()
 	b.finish(t, x)
-	b.next(t, func(p *policy.Policy) {
+	b.publishNextPolicy(t, func(p *policy.Policy) {
 		p.Suites = slices.Clone(p.Suites)
 		s := &p.Suites[0]
 		s.Approvals, s.Certificates = nil, slices.DeleteFunc(slices.Clone(s.Certificates), func(c policy.Certificate) bool { return c.Use == policy.UseApproved })

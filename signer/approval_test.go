@@ -107,7 +107,7 @@ func (b *approvedBench) outlive(ended, next *evidencetest.Approved) {
 
 func (b *approvedBench) expectDeviceAsked(t *testing.T, expected int64) {
 	t.Helper()
-	if n, other := b.approving.asked.Load(), b.device.asked.Load(); n != expected || other != 0 {
+	if n, other := b.approving.signCalls.Load(), b.device.signCalls.Load(); n != expected || other != 0 {
 		t.Errorf("the device was asked %d times, and %d times for the key of the packages; expected %d and 0", n, other, expected)
 	}
 }
@@ -188,7 +188,7 @@ func TestSignerRefusesABadApprovalWithItsCause(t *testing.T) {
 			s.Approvers[1] = s.Approvers[0]
 		}, bus.KindDenied, "more than once"},
 		"a removed approver": {func(t *testing.T, b *approvedBench, _ *submitted) {
-			b.next(t, removeApprover)
+			b.publishNextPolicy(t, removeApprover)
 		}, bus.KindDenied, `"approver-1" was removed`},
 		"admins whom the rule does not name": {func(_ *testing.T, b *approvedBench, s *submitted) {
 			s.Approvers = b.Admins
@@ -206,7 +206,7 @@ func TestSignerRefusesABadApprovalWithItsCause(t *testing.T) {
 			s.Approval.Suite = "testing"
 		}, bus.KindDenied, "testing"},
 		"a suite that approves only tags": {func(t *testing.T, b *approvedBench, _ *submitted) {
-			b.next(t, func(p *policy.Policy) {
+			b.publishNextPolicy(t, func(p *policy.Policy) {
 				p.Suites = slices.Clone(p.Suites)
 				p.Suites[0].Approvals = p.Suites[0].Approvals[1:]
 			})
@@ -252,7 +252,7 @@ func TestSignerRefusesABadApprovalWithItsCause(t *testing.T) {
 			s.Approval.At, s.Approval.Until = b.clock, b.clock+3600
 		}, bus.KindDenied, "expired"},
 		"a statement key that the policy has replaced": {func(t *testing.T, b *approvedBench, _ *submitted) {
-			b.next(t, func(p *policy.Policy) {
+			b.publishNextPolicy(t, func(p *policy.Policy) {
 				p.Signers = slices.Clone(p.Signers)
 				p.Signers[0].Key = evidencetest.P256Key(t, "next", b.Signer.Name()).VerifierKey
 			})

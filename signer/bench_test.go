@@ -58,23 +58,23 @@ func BenchmarkDecide(b *testing.B) {
 		return results
 	}
 	w.publish(b)
-	opened := *w.shelf
+	opened := *w.reader
 	for _, r := range decide(all) {
 		w.Log.Append(b, r.Decision, w.Signer.VerifierKey)
 	}
 	w.publish(b)
-	decided := *w.shelf
+	decided := *w.reader
 
 	opening := step{"cpu-µs/opening-followed", math.MaxInt64}
 	deciding := step{"cpu-µs/decision", math.MaxInt64}
 	decision := step{"cpu-µs/decision-followed", math.MaxInt64}
 	b.ReportAllocs()
 	for b.Loop() {
-		*w.shelf = opened
+		*w.reader = opened
 		w.signer = w.newSigner(b, w.Envelope)
 		opening.measure(b, func() { decide(none) })
 		deciding.measure(b, func() { decide(all) })
-		*w.shelf = decided
+		*w.reader = decided
 		decision.measure(b, func() { decide(none) })
 	}
 	opening.report(b, signer.MaxCases)

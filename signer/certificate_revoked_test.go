@@ -30,14 +30,14 @@ func TestARevocationInTheLogHoldsAfterARestartAndForAnUnrevokedFile(t *testing.T
 	b.restart(t)
 	testkit.Check(t, b.signer.Replace(signer.Certificate{Certificate: b.Certificate, Key: b.device}))
 	wantRefusal(t, b.signer.Sign(t.Context(), b.signRequest(t)).Error, bus.KindUnavailable, "is revoked")
-	if n := b.device.asked.Load(); n != 0 {
+	if n := b.device.signCalls.Load(); n != 0 {
 		t.Errorf("the device was asked %d times, want 0", n)
 	}
 }
 
 func TestASignatureThatIsRevokedWhileTheDeviceHangsDoesNotLeaveTheSigner(t *testing.T) {
 	b := newBench(t, evidencetest.Options{})
-	b.device.before = sync.OnceFunc(func() { b.logRevocation(t) })
+	b.device.beforeSign = sync.OnceFunc(func() { b.logRevocation(t) })
 	wantRefusal(t, b.signer.Sign(t.Context(), b.signRequest(t)).Error, bus.KindUnavailable, "is revoked")
 }
 

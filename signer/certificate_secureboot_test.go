@@ -84,7 +84,7 @@ func TestACoordinatorGetsNoOtherSignatureOverADerivedValue(t *testing.T) {
 			_, *req = b.holdSecureBoot(t, 1)
 		}, bus.KindDenied, "not in the policy"},
 		"a certificate that was removed since": {func(t *testing.T, b *bench, _ *bus.SignRequest) {
-			b.next(t, func(p *policy.Policy) { p.Suites = slices.Clone(p.Suites); p.Suites[0].SecureBoot = nil })
+			b.publishNextPolicy(t, func(p *policy.Policy) { p.Suites = slices.Clone(p.Suites); p.Suites[0].SecureBoot = nil })
 		}, bus.KindDenied, "policy 2"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -92,7 +92,7 @@ func TestACoordinatorGetsNoOtherSignatureOverADerivedValue(t *testing.T) {
 			key, req := b.holdSecureBoot(t, 0)
 			test.change(t, b, &req)
 			wantRefusal(t, b.signer.Sign(t.Context(), req).Error, test.kind, test.reason)
-			if n := key.Asked.Load() + b.device.asked.Load(); n != 0 {
+			if n := key.Asked.Load() + b.device.signCalls.Load(); n != 0 {
 				t.Errorf("the device was asked %d times", n)
 			}
 		})

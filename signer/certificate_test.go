@@ -19,8 +19,8 @@ func TestARevokedCertificateSignsNoFile(t *testing.T) {
 	b := newBench(t, evidencetest.Options{})
 	testkit.Check(t, b.signer.Replace(signer.Certificate{Certificate: b.Certificate, Key: b.device, Revoked: true}))
 	reply := b.signer.Sign(t.Context(), b.signRequest(t))
-	if reply.Error == nil || reply.Error.Kind != bus.KindUnavailable || !strings.Contains(reply.Error.Message, "is revoked") || b.device.asked.Load() != 0 {
-		t.Errorf("got %v, and the device was asked %d times", reply.Error, b.device.asked.Load())
+	if reply.Error == nil || reply.Error.Kind != bus.KindUnavailable || !strings.Contains(reply.Error.Message, "is revoked") || b.device.signCalls.Load() != 0 {
+		t.Errorf("got %v, and the device was asked %d times", reply.Error, b.device.signCalls.Load())
 	}
 }
 

@@ -58,18 +58,18 @@ func TestBenchALongHistoryOfIndexes(t *testing.T) {
 	for _, history := range []struct{ indexes, removed int }{{1, 0}, {100_000, 30_000}} {
 		b := newIndexBench(t, attest.IndexReport)
 		b.logHistory(t, history.indexes, history.removed)
-		b.copied = t.TempDir()
+		b.ledgerDir = t.TempDir()
 		var start time.Duration
 		for range 2 { // the first one fetches the log
-			testkit.Check(t, b.memory.Close())
+			testkit.Check(t, b.ledger.Close())
 			began := time.Now()
 			b.restart(t)
-			testkit.Check(t, b.memory.Ask(t.Context(), 0, nil, func(ledger.View) error { return nil }))
+			testkit.Check(t, b.ledger.Ask(t.Context(), 0, nil, func(ledger.View) error { return nil }))
 			start = time.Since(began)
 		}
 		runtime.GC() // of the start
 		// Copying the whole log for each entry would keep the collector running beside the signer.
-		publish := func() { b.shelf.note, b.shelf.entries = b.Log.Checkpoint(t), b.Log.Entries }
+		publish := func() { b.reader.note, b.reader.entries = b.Log.Checkpoint(t), b.Log.Entries }
 		var all []time.Duration
 		for range runs {
 			b.clock++

@@ -97,7 +97,7 @@ func (b *votingBench) signedBy(t *testing.T, p evidencetest.Package, rebuilders 
 
 func (b *indexBench) stealFirstRebuilder(t *testing.T, since int64) {
 	t.Helper()
-	b.Use(t, b.next(t, func(p *policy.Policy) {
+	b.Use(t, b.publishNextPolicy(t, func(p *policy.Policy) {
 		stealRebuilders(t, since)(p)
 		p.Stolen = p.Stolen[:1]
 		p.Rebuilders[1] = b.Policy.Rebuilders[1]

@@ -11,10 +11,10 @@ func TestNothingIsSignedOnADecisionThatWasLoggedAfterItsPolicyEnded(t *testing.T
 	r, entries := b.release, b.Log.Entries
 	b.Log = &evidencetest.Log{Key: b.Log.Key}
 	b.Log.Add(t, entries[r.OpeningIndex])
-	b.next(t, nil)
+	b.publishNextPolicy(t, nil)
 	r.DecisionProof = b.Log.Prove(t, b.Log.Add(t, entries[r.DecisionProof.Index]))
 	wantDenied(t, b.signer.Sign(t.Context(), b.signRequest(t)), "after its policy 1 had ended")
-	if n := b.device.asked.Load(); n != 0 {
+	if n := b.device.signCalls.Load(); n != 0 {
 		t.Errorf("the HSM was asked %d times, want 0", n)
 	}
 }

@@ -32,7 +32,7 @@ func (b *bench) liftLost(t *testing.T, id attest.Digest) {
 func (b *bench) reported(t *testing.T) (first attest.Lost) {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
-	testkit.Check(t, b.memory.KeepReportingLost(ctx, func(_ context.Context, lost attest.Lost) error {
+	testkit.Check(t, b.ledger.KeepReportingLost(ctx, func(_ context.Context, lost attest.Lost) error {
 		if ctx.Err() == nil {
 			first = lost
 		}

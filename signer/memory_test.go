@@ -35,10 +35,10 @@ func TestAWithdrawnReleaseIsNeitherDecidedNorSigned(t *testing.T) {
 	if reply := b.signer.Sign(t.Context(), b.signRequest(t)); reply.Error != nil {
 		t.Fatalf("a release that nobody withdrew: %v", reply.Error)
 	}
-	asked := b.device.asked.Load()
+	asked := b.device.signCalls.Load()
 	b.Withdraw(t, b.release.ID) // between decision and signature
 	wantRefusal(t, b.signer.Sign(t.Context(), b.signRequest(t)).Error, bus.KindDenied, "withdrawn")
-	if n := b.device.asked.Load(); n != asked {
+	if n := b.device.signCalls.Load(); n != asked {
 		t.Errorf("the device was asked %d times for a withdrawn release", n-asked)
 	}
 	// A further attempt at the same request was not there to be withdrawn; it is none the less.
@@ -69,7 +69,7 @@ func TestAnEquivocationInTheLogVoidsTheVote(t *testing.T) {
 				return
 			}
 			wantRefusal(t, reply.Error, bus.KindDenied, test.reason)
-			if b.device.asked.Load() != 0 {
+			if b.device.signCalls.Load() != 0 {
 				t.Error("the device was asked")
 			}
 		})
@@ -185,7 +185,7 @@ func TestTwoSignersAndAFreshOneAnswerTheSame(t *testing.T) {
 	wantSame("a name that moved", func() any { return b.decide(t, moved) })
 	b.Withdraw(t, b.release.ID)
 	wantSame("withdrawn", func() any { return b.signer.Sign(t.Context(), b.signRequest(t)) })
-	b.next(t, nil)
+	b.publishNextPolicy(t, nil)
 	wantSame("superseded", func() any { return b.decide(t, moved) })
 }
 
@@ -193,17 +193,17 @@ func TestASignerThatDoesNotKnowTheLogDoesNothing(t *testing.T) {
 	b := newBench(t, evidencetest.Options{})
 	c, req := b.decideCase(), b.signRequest(t)
 	for name, spoil := range map[string]func(){
-		"away":          func() { b.shelf.fault = errors.New("coordinator away") },
-		"body missing":  func() { b.shelf.entries[1].Envelope = nil },
-		"no checkpoint": func() { b.shelf.note = []byte("hello") },
+		"away":          func() { b.reader.fault = errors.New("coordinator away") },
+		"body missing":  func() { b.reader.entries[1].Envelope = nil },
+		"no checkpoint": func() { b.reader.note = []byte("hello") },
 	} {
 		b.publish(t)
-		b.shelf.fault = nil
+		b.reader.fault = nil
 		b.signer = b.newSigner(t, b.Envelope)
 		spoil()
 		wantRefusal(t, b.decide(t, c).Error, bus.KindUnavailable, "does not know the log")
 		wantRefusal(t, b.signer.Sign(t.Context(), req).Error, bus.KindUnavailable, "does not know the log")
-		if b.device.asked.Load() != 0 {
+		if b.device.signCalls.Load() != 0 {
 			t.Errorf("%s: the device was asked", name)
 		}
 	}
@@ -239,7 +239,7 @@ func TestASignatureNeedsProofsThatTheWitnessesSawItInTime(t *testing.T) {
 		"cosigned by one witness": {func(t *testing.T, b *bench, req *bus.SignRequest) {
 			few := *b.Log
 			few.Witnesses = few.Witnesses[:1]
-			req.Proof = shown(few.Prove(t, b.release.DecisionIndex))
+			req.Proof = toLogProof(few.Prove(t, b.release.DecisionIndex))
 		}, "not cosigned by enough witnesses"},
 		"no proof of the opening": {func(_ *testing.T, _ *bench, req *bus.SignRequest) {
 			req.OpeningProof = bus.LogProof{}
@@ -254,7 +254,7 @@ func TestASignatureNeedsProofsThatTheWitnessesSawItInTime(t *testing.T) {
 		"seen long after the deadline": {func(t *testing.T, b *bench, req *bus.SignRequest) {
 			late := *b.Log
 			late.Now = evidencetest.Opened + 2*3600
-			req.Proof = shown(late.Prove(t, b.release.DecisionIndex))
+			req.Proof = toLogProof(late.Prove(t, b.release.DecisionIndex))
 		}, "witnesses' time"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -263,10 +263,10 @@ func TestASignatureNeedsProofsThatTheWitnessesSawItInTime(t *testing.T) {
 			if reply := b.signer.Sign(t.Context(), req); reply.Error != nil {
 				t.Fatal(reply.Error)
 			}
-			asked := b.device.asked.Load()
+			asked := b.device.signCalls.Load()
 			test.change(t, b, &req)
 			wantRefusal(t, b.signer.Sign(t.Context(), req).Error, bus.KindDenied, test.reason)
-			if b.device.asked.Load() != asked {
+			if b.device.signCalls.Load() != asked {
 				t.Error("the device was asked")
 			}
 		})

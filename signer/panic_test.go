@@ -37,10 +37,10 @@ func TestAPanicOverOneCaseLeavesTheOthersAlone(t *testing.T) {
 
 func TestAPanicOfTheDeviceIsAnErrorAndNoCrash(t *testing.T) {
 	b := newBench(t, evidencetest.Options{Artifacts: 3})
-	b.device.before = func() { panic("device") }
+	b.device.beforeSign = func() { panic("device") }
 	if r := b.signer.Sign(t.Context(), b.signRequest(t)); r.Error == nil || r.Error.Kind != bus.KindInternal {
 		t.Fatalf("got %v, want an internal error", r.Error)
 	}
-	b.device.before = nil
+	b.device.beforeSign = nil
 	b.sign(t)
 }

@@ -14,7 +14,7 @@ func TestSigningAgainDoesNotUseTheDevice(t *testing.T) {
 	b := newBench(t, evidencetest.Options{Artifacts: 3})
 	first := b.sign(t)
 	wantSameBytes(t, "asked again", first, b.sign(t))
-	if n := b.device.asked.Load(); n != 3 {
+	if n := b.device.signCalls.Load(); n != 3 {
 		t.Errorf("the device was asked %d times for 3 signatures", n)
 	}
 }
@@ -24,7 +24,7 @@ func TestSigningAgainDoesNotUseTheDevice(t *testing.T) {
 func TestWhoAsksWhileASignatureIsMadeGetsTheSameOne(t *testing.T) {
 	b := newBench(t, evidencetest.Options{Artifacts: 1})
 	reached, release := make(chan struct{}, 2), make(chan struct{})
-	b.device.before = func() {
+	b.device.beforeSign = func() {
 		reached <- struct{}{}
 		<-release
 	}
@@ -46,7 +46,7 @@ func TestWhoAsksWhileASignatureIsMadeGetsTheSameOne(t *testing.T) {
 		}
 	}
 	wantSameBytes(t, "asked at one time", replies[0].Signatures, replies[1].Signatures)
-	if n := b.device.asked.Load(); n != 1 {
+	if n := b.device.signCalls.Load(); n != 1 {
 		t.Errorf("the device was asked %d times for one signature", n)
 	}
 }

@@ -15,7 +15,7 @@ import (
 // keepLog restarts the signer with its copy of the log in a known directory.
 func (b *bench) keepLog(t *testing.T) {
 	t.Helper()
-	b.copied = b.state
+	b.ledgerDir = b.state
 	b.restart(t)
 }
 
@@ -23,10 +23,10 @@ func (b *bench) keepLog(t *testing.T) {
 func (b *bench) endLog(t *testing.T, origin string, next *bench) {
 	t.Helper()
 	testkit.Check(t, b.book.Close())
-	testkit.Check(t, b.memory.Close())
+	testkit.Check(t, b.ledger.Close())
 	testkit.Check(t, os.Rename(filepath.Join(b.state, "log.jsonl"), filepath.Join(b.state, lostnames.EndedLog(origin))))
 	next.state = b.state
-	next.copied = b.state
+	next.ledgerDir = b.state
 	next.signer = next.startSigner(t, next.Envelope)
 }
 
@@ -39,7 +39,7 @@ func TestALostReleaseIsSignedOnceInTheNextLog(t *testing.T) {
 	again := next.sign(t)
 	wantSameBytes(t, "in the next log", next.release.Signatures, again)
 	next.reopen(t)
-	testkit.Check(t, next.memory.Close())
+	testkit.Check(t, next.ledger.Close())
 	next.restart(t)
 	wantSameBytes(t, "withheld and decided again", again, next.sign(t))
 }

@@ -18,7 +18,7 @@ type decidedWork func(t *testing.T, change func(*policy.Policy)) (b *bench, sign
 var kindsOfWork = map[string]decidedWork{
 	"release": func(t *testing.T, change func(*policy.Policy)) (*bench, func() bus.SignReply) {
 		b := newBench(t, evidencetest.Options{})
-		b.next(t, change)
+		b.publishNextPolicy(t, change)
 		return b, func() bus.SignReply { return b.signer.Sign(t.Context(), b.signRequest(t)) }
 	},
 	"index": func(t *testing.T, change func(*policy.Policy)) (*bench, func() bus.SignReply) {
@@ -28,7 +28,7 @@ var kindsOfWork = map[string]decidedWork{
 	},
 	"approval": func(t *testing.T, change func(*policy.Policy)) (*bench, func() bus.SignReply) {
 		b := newApprovedBench(t, evidencetest.Options{})
-		b.next(t, change)
+		b.publishNextPolicy(t, change)
 		x := b.NewApprovedFile()
 		b.decideApproved(t, x)
 		return b.bench, func() bus.SignReply { return b.askToSign(t, x) }
@@ -44,7 +44,7 @@ func TestSignersWithTheirOwnKeysSignTheSameBytesAndExplainTheSurplus(t *testing.
 			})
 			wantRepeated := func(who string, want int) {
 				t.Helper()
-				testkit.Check(t, b.memory.Ask(t.Context(), 0, nil, func(ledger.View) error { return nil }))
+				testkit.Check(t, b.ledger.Ask(t.Context(), 0, nil, func(ledger.View) error { return nil }))
 				if got := b.repeated(t); got != float64(want) {
 					t.Errorf("%s explains %v signatures, want %d", who, got, want)
 				}

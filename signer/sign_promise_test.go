@@ -95,7 +95,7 @@ func TestACrashWhileTheDeviceIsAskedBreaksNoPromise(t *testing.T) {
 	b := newBench(t, evidencetest.Options{})
 	const file = "promises.jsonl"
 	crashed := t.TempDir()
-	b.device.before = sync.OnceFunc(func() {
+	b.device.beforeSign = sync.OnceFunc(func() {
 		data, err := os.ReadFile(filepath.Join(b.state, file))
 		if err == nil {
 			err = os.WriteFile(filepath.Join(crashed, file), data, 0o600)
@@ -158,7 +158,7 @@ func TestAPromiseWhoseDecisionIsNotInTheLogIsNotBroken(t *testing.T) {
 	wantRefusal(t, e, bus.KindDenied, "is not in this log")
 	wantRefusal(t, e, bus.KindDenied, b.release.Decision.Digest().String())
 	wantRefusal(t, e, bus.KindDenied, req.Artifacts[0].Name)
-	if lost.device.asked.Load() != 0 {
+	if lost.device.signCalls.Load() != 0 {
 		t.Error("the device was asked")
 	}
 	// The same signer goes on with what was never promised.
@@ -173,7 +173,7 @@ func TestAPromiseOfAnotherDecisionAboutTheReleaseIsNotBrokenEither(t *testing.T)
 	other := promise.Decision{Release: b.release.ID, Statement: b.release.Opening.Digest()}
 	testkit.Check(t, b.book.Give(req.Certificate, []promise.Promise{{SHA512: req.Artifacts[1].SHA512, Decision: other}}))
 	wantRefusal(t, b.signer.Sign(t.Context(), req).Error, bus.KindDenied, req.Artifacts[1].Name)
-	if b.device.asked.Load() != 0 {
+	if b.device.signCalls.Load() != 0 {
 		t.Error("the device was asked")
 	}
 	req.Only = []string{req.Artifacts[0].Name} // about which nothing was promised
@@ -189,14 +189,14 @@ func TestWhoPromisesSecondKeepsTheFirstsPromise(t *testing.T) {
 	one := b.release
 	b.reopen(t)
 	req := b.signRequest(t)
-	b.looked = sync.OnceFunc(func() {
+	b.afterAsk = sync.OnceFunc(func() {
 		other := promise.Decision{Release: one.ID, Statement: one.Decision.Digest()}
 		if err := b.book.Give(req.Certificate, []promise.Promise{{SHA512: req.Artifacts[1].SHA512, Decision: other}}); err != nil {
 			t.Error(err)
 		}
 	})
 	wantRefusal(t, b.signer.Sign(t.Context(), req).Error, bus.KindNotReady, "being signed on another decision")
-	if b.device.asked.Load() != 0 {
+	if b.device.signCalls.Load() != 0 {
 		t.Error("the device was asked")
 	}
 	wantSameBytes(t, "asked again", [][]byte{b.release.Signatures[0], one.Signatures[1]}, b.sign(t))
@@ -211,7 +211,7 @@ func TestWithoutADurablePromiseTheDeviceIsNotAsked(t *testing.T) {
 	for range 2 {
 		wantRefusal(t, b.signer.Sign(t.Context(), req).Error, bus.KindUnavailable, "cannot be written")
 	}
-	if b.device.asked.Load() != 0 {
+	if b.device.signCalls.Load() != 0 {
 		t.Error("the device was asked")
 	}
 }

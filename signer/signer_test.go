@@ -30,18 +30,18 @@ import (
 
 // device is an Ed25519 key that counts what it is asked and fails on request.
 type device struct {
-	private ed25519.PrivateKey
-	asked   atomic.Int64
-	fault   error
-	before  func() // called before each signature, unless nil
+	private    ed25519.PrivateKey
+	signCalls  atomic.Int64
+	fault      error
+	beforeSign func() // called before each signature, unless nil
 }
 
 func (d *device) Public() crypto.PublicKey { return d.private.Public() }
 
 func (d *device) Sign(_ context.Context, digest []byte) ([]byte, error) {
-	d.asked.Add(1)
-	if d.before != nil {
-		d.before()
+	d.signCalls.Add(1)
+	if d.beforeSign != nil {
+		d.beforeSign()
 	}
 	if d.fault != nil {
 		return nil, d.fault
@@ -53,43 +53,43 @@ func (d *device) Sign(_ context.Context, digest []byte) ([]byte, error) {
 type bench struct {
 	*evidencetest.World
 
-	release *evidencetest.Release
-	attempt int // that the release is
-	shelf   *shelf
-	device  *device
-	clock   attest.Time
-	signer  *signer.Signer
-	book    *promise.Book    // of the signer
-	state   string           // the directory of the book
-	looked  func()           // called after each look of the signer's at the log, unless nil
-	now     func() time.Time // the clock of the signer
+	release  *evidencetest.Release
+	attempt  int // that the release is
+	reader   *fakeLogReader
+	device   *device
+	clock    attest.Time
+	signer   *signer.Signer
+	book     *promise.Book    // of the signer
+	state    string           // the directory of the book
+	afterAsk func()           // called after each look of the signer's at the log, unless nil
+	now      func() time.Time // the clock of the signer
 	// The signer has these certificates beside the world's own, and reads these files of repositories.
 	certificates []signer.Certificate
 	files        signer.Files
 	linkKey      attest.SigningKey
 	shortFrom    attest.Time // its setting short_rpm_signatures_from
-	// copied is the directory of the signer's copy of the log; empty means a new one at each start.
-	copied string
-	memory *ledger.Ledger
+	// ledgerDir is the directory of the signer's copy of the log; empty means a new one at each start.
+	ledgerDir string
+	ledger    *ledger.Ledger
 }
 
-// watched is a ledger that says when it was looked at.
-type watched struct {
+// hookedLedger is a ledger that says when it was looked at.
+type hookedLedger struct {
 	*ledger.Ledger
 
 	b *bench
 }
 
-func (w watched) Ask(ctx context.Context, patience time.Duration, ready func(ledger.View) bool, use func(ledger.View) error) error {
+func (w hookedLedger) Ask(ctx context.Context, patience time.Duration, ready func(ledger.View) bool, use func(ledger.View) error) error {
 	err := w.Ledger.Ask(ctx, patience, ready, use)
-	if w.b.looked != nil {
-		w.b.looked()
+	if w.b.afterAsk != nil {
+		w.b.afterAsk()
 	}
 	return err
 }
 
-// shelf serves what is published of a log.
-type shelf struct {
+// fakeLogReader serves what is published of a log.
+type fakeLogReader struct {
 	note     []byte
 	entries  []translog.Entry
 	policies []*attest.Envelope
@@ -97,16 +97,16 @@ type shelf struct {
 }
 
 // Read never waits: nothing is published meanwhile.
-func (s *shelf) Read(_ context.Context, from int64, _ time.Duration) ([]byte, []translog.Entry, error) {
+func (s *fakeLogReader) Read(_ context.Context, from int64, _ time.Duration) ([]byte, []translog.Entry, error) {
 	return s.note, s.entries[min(from, int64(len(s.entries))):], s.fault
 }
 
-func (s *shelf) Policies(context.Context) ([]*attest.Envelope, error) { return s.policies, nil }
+func (s *fakeLogReader) Policies(context.Context) ([]*attest.Envelope, error) { return s.policies, nil }
 
 // publish shows the whole log as it is.
 func (b *bench) publish(t testing.TB) {
 	t.Helper()
-	b.shelf.note, b.shelf.entries = b.Log.Checkpoint(t), slices.Clone(b.Log.Entries)
+	b.reader.note, b.reader.entries = b.Log.Checkpoint(t), slices.Clone(b.Log.Entries)
 }
 
 func newBench(t testing.TB, o evidencetest.Options) *bench {
@@ -122,7 +122,7 @@ func newBenchAt(t testing.TB, o evidencetest.Options, attempt int) *bench {
 	b.release = b.Release(t, attempt)
 	b.clock = b.release.Decided().Decided
 	// Published is the log up to the release's opening: the decision is to come.
-	b.shelf = &shelf{note: b.release.OpeningProof.Checkpoint, entries: slices.Clone(b.Log.Entries[:b.release.OpeningIndex+1])}
+	b.reader = &fakeLogReader{note: b.release.OpeningProof.Checkpoint, entries: slices.Clone(b.Log.Entries[:b.release.OpeningIndex+1])}
 	b.signer = b.newSigner(t, b.Envelope)
 	return b
 }
@@ -145,20 +145,20 @@ func (b *bench) startSigner(t testing.TB, pinned *attest.Envelope) *signer.Signe
 	t.Helper()
 	trust, err := policy.Pin(pinned)
 	testkit.Check(t, err)
-	dir := b.copied
+	dir := b.ledgerDir
 	if dir == "" {
 		dir = t.TempDir()
 	}
-	memory, err := ledger.Open(ledger.Config{Directory: dir, Trust: trust, Reader: b.shelf})
+	memory, err := ledger.Open(ledger.Config{Directory: dir, Trust: trust, Reader: b.reader})
 	testkit.Check(t, err)
-	b.memory = memory
+	b.ledger = memory
 	t.Cleanup(func() { _ = memory.Close() })
 	if b.book, err = promise.Open(promise.Config{Directory: b.state}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = b.book.Close() })
 	s, err := signer.New(signer.Config{
-		Trust: trust, Ledger: watched{memory, b}, Promises: b.book, State: b.state, Key: b.Signer, Now: func() time.Time { return b.now() }, Files: b.files, LinkKey: b.linkKey,
+		Trust: trust, Ledger: hookedLedger{memory, b}, Promises: b.book, State: b.state, Key: b.Signer, Now: func() time.Time { return b.now() }, Files: b.files, LinkKey: b.linkKey,
 		Certificates: append([]signer.Certificate{{Certificate: b.Certificate, Key: b.device}}, b.certificates...), ShortRPMSignaturesFrom: b.shortFrom,
 	})
 	testkit.Check(t, err)
@@ -199,11 +199,11 @@ func (b *bench) signRequest(t *testing.T) bus.SignRequest {
 		Decision: r.Decision, Opening: r.Opening, Request: r.Request, Claim: r.Claim, Votes: r.Votes,
 		Artifacts: r.Artifacts, States: r.States,
 		Certificate: b.Certificate.Fingerprint(),
-		Proof:       shown(r.DecisionProof), OpeningProof: shown(r.OpeningProof),
+		Proof:       toLogProof(r.DecisionProof), OpeningProof: toLogProof(r.OpeningProof),
 	}
 }
 
-func shown(p translog.Proof) bus.LogProof {
+func toLogProof(p translog.Proof) bus.LogProof {
 	out := bus.LogProof{Index: p.Index, Checkpoint: p.Checkpoint}
 	for _, h := range p.Hashes {
 		out.Hashes = append(out.Hashes, attest.Digest(h))
@@ -211,8 +211,8 @@ func shown(p translog.Proof) bus.LogProof {
 	return out
 }
 
-// next logs and publishes the policy that follows, changed.
-func (b *bench) next(t *testing.T, change func(p *policy.Policy)) *attest.Envelope {
+// publishNextPolicy logs and publishes the policy that follows, changed.
+func (b *bench) publishNextPolicy(t *testing.T, change func(p *policy.Policy)) *attest.Envelope {
 	t.Helper()
 	p := b.Policy
 	p.Serial, p.Previous, p.Issued = p.Serial+1, b.Version.Digest, p.Issued+1
@@ -241,7 +241,7 @@ func (b *bench) wantDecided(t *testing.T, result bus.DecideResult) {
 func TestSignerDecidesWhatTheOperatorsAgreeOn(t *testing.T) {
 	b := newBench(t, evidencetest.Options{})
 	b.wantDecided(t, b.decide(t, b.decideCase()))
-	if n := b.device.asked.Load(); n != 0 {
+	if n := b.device.signCalls.Load(); n != 0 {
 		t.Errorf("deciding asked the device %d times", n)
 	}
 }
@@ -381,7 +381,7 @@ func TestSignerTakesPoliciesFromTheLogAndDecidesOnlyUnderTheNewest(t *testing.T)
 	if result := b.decide(t, ask); result.Error != nil {
 		t.Fatalf("a policy with one signature changed what is decided: %v", result.Error)
 	}
-	b.next(t, nil)
+	b.publishNextPolicy(t, nil)
 	if e := b.decide(t, ask).Error; e == nil || e.Kind != bus.KindDenied || !strings.Contains(e.Message, "superseded") {
 		t.Errorf("got %v under a superseded policy, want a refusal", e)
 	}
@@ -392,13 +392,13 @@ func TestSignerTakesPoliciesFromTheLogAndDecidesOnlyUnderTheNewest(t *testing.T)
 
 func TestSignerDecidesNothingWhileTheAdminsContradictThemselves(t *testing.T) {
 	b := newBench(t, evidencetest.Options{})
-	second := b.next(t, nil)
-	b.next(t, func(p *policy.Policy) { p.Publishers[0].Quota = 7 })
+	second := b.publishNextPolicy(t, nil)
+	b.publishNextPolicy(t, func(p *policy.Policy) { p.Publishers[0].Quota = 7 })
 	if e := b.signer.Sign(t.Context(), b.signRequest(t)).Error; e == nil || !strings.Contains(e.Message, "two policies with one serial") {
 		t.Errorf("got %v, want a refusal", e)
 	}
 	b.Use(t, second)
-	b.next(t, nil)
+	b.publishNextPolicy(t, nil)
 	if e := b.signer.Sign(t.Context(), b.signRequest(t)).Error; e != nil {
 		t.Errorf("after a policy that follows: %v", e)
 	}
@@ -418,8 +418,8 @@ func TestSignerDecidesNothingUnderAPolicyThatIsNotInTheLog(t *testing.T) {
 
 func TestSignerPinsALaterPolicyAndKnowsTheLogBeforeIt(t *testing.T) {
 	b := newBench(t, evidencetest.Options{})
-	second := b.next(t, nil)
-	b.shelf.policies = []*attest.Envelope{b.Envelope, second}
+	second := b.publishNextPolicy(t, nil)
+	b.reader.policies = []*attest.Envelope{b.Envelope, second}
 	s := b.newSigner(t, second)
 	if reply := s.Sign(t.Context(), b.signRequest(t)); reply.Error != nil {
 		t.Errorf("a decision under the policy before the pinned one: %v", reply.Error)
@@ -461,7 +461,7 @@ func TestSignerSignsOnlyTheArtifactsAskedFor(t *testing.T) {
 	if diff := cmp.Diff(b.release.Signatures[1:2], reply.Signatures); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if n := b.device.asked.Load(); n != 1 {
+	if n := b.device.signCalls.Load(); n != 1 {
 		t.Errorf("device was asked %d times", n)
 	}
 }
@@ -493,7 +493,7 @@ func TestSignerRefusesToSign(t *testing.T) {
 			req.Proof.Index--
 		}, bus.KindDenied, "is another one, at entry 1"},
 		"a decision that no published checkpoint covers": {func(_ *testing.T, b *bench, _ *bus.SignRequest) {
-			b.shelf.note, b.shelf.entries = b.release.OpeningProof.Checkpoint, b.shelf.entries[:1]
+			b.reader.note, b.reader.entries = b.release.OpeningProof.Checkpoint, b.reader.entries[:1]
 		}, bus.KindNotReady, "no decision about release"},
 		"a decision by a stolen statement key, without the votes": {func(_ *testing.T, _ *bench, req *bus.SignRequest) {
 			req.Votes = req.Votes[:1]
@@ -548,7 +548,7 @@ func TestSignerRefusesToSign(t *testing.T) {
 			if reply.Error.Kind != test.kind || !strings.Contains(reply.Error.Message, test.reason) {
 				t.Errorf("got %s: %s\nwant %s: …%s…", reply.Error.Kind, reply.Error.Message, test.kind, test.reason)
 			}
-			if n := b.device.asked.Load(); n != 0 {
+			if n := b.device.signCalls.Load(); n != 0 {
 				t.Errorf("the device was asked %d times before the refusal", n)
 			}
 		})
@@ -575,7 +575,7 @@ func TestSignerSignsNothingThatTheNewestPolicyForbids(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, evidencetest.Options{})
-			b.next(t, func(p *policy.Policy) { test.change(t, p) })
+			b.publishNextPolicy(t, func(p *policy.Policy) { test.change(t, p) })
 			req := b.signRequest(t)
 			reply := b.signer.Sign(t.Context(), req)
 			if reply.Error == nil || reply.Error.Kind != bus.KindDenied || !strings.Contains(reply.Error.Message, test.reason) {

@@ -41,19 +41,19 @@ func stealRebuilders(t *testing.T, since int64) func(*policy.Policy) {
 
 func TestAStolenKeyStopsDecisionsFromItsEntryOn(t *testing.T) {
 	b := newBench(t, evidencetest.Options{})
-	b.next(t, stealRebuilders(t, b.release.DecisionIndex))
+	b.publishNextPolicy(t, stealRebuilders(t, b.release.DecisionIndex))
 	wantRefusal(t, b.signer.Sign(t.Context(), b.signRequest(t)).Error, bus.KindDenied, "without it, 1 of the 2 required operators agree")
 
 	b = newBench(t, evidencetest.Options{})
-	b.next(t, stealRebuilders(t, b.release.DecisionIndex+1))
+	b.publishNextPolicy(t, stealRebuilders(t, b.release.DecisionIndex+1))
 	b.sign(t)
 }
 
 func TestASignatureThatIsStoppedWhileTheDeviceHangsDoesNotLeaveTheSigner(t *testing.T) {
 	b := newBench(t, evidencetest.Options{})
-	b.device.before = sync.OnceFunc(func() { b.next(t, stealRebuilders(t, 0)) })
+	b.device.beforeSign = sync.OnceFunc(func() { b.publishNextPolicy(t, stealRebuilders(t, 0)) })
 	wantRefusal(t, b.signer.Sign(t.Context(), b.signRequest(t)).Error, bus.KindDenied, "declares stolen")
-	if told, made := b.repeated(t), b.device.asked.Load(); told != float64(made) || made == 0 {
+	if told, made := b.repeated(t), b.device.signCalls.Load(); told != float64(made) || made == 0 {
 		t.Errorf("monitors are told of %v of the device's %d signatures", told, made)
 	}
 }
@@ -61,7 +61,7 @@ func TestASignatureThatIsStoppedWhileTheDeviceHangsDoesNotLeaveTheSigner(t *test
 func TestAReleaseThatMayBeStoppedCoversNoPackageUntilItIsSigned(t *testing.T) {
 	b := newVotingBench(t, attest.IndexAll)
 	p := evidencetest.Package{Name: "hello-0000", Source: evidencetest.Source, Version: evidencetest.Version, Content: string(b.release.Files[0])}
-	b.Use(t, b.next(t, func(p *policy.Policy) {
+	b.Use(t, b.publishNextPolicy(t, func(p *policy.Policy) {
 		stealRebuilders(t, 0)(p)
 		p.Stolen = p.Stolen[:1] // which leaves a quorum
 	}))
@@ -77,11 +77,11 @@ func TestANameThatIsReservedLaterLosesItsCoverUnlessItIsSigned(t *testing.T) {
 		if signed {
 			b.Log.Append(t, b.signer.Sign(t.Context(), b.signRequest(t)).Made, b.Signer.VerifierKey)
 		}
-		b.next(t, func(p *policy.Policy) {
+		b.publishNextPolicy(t, func(p *policy.Policy) {
 			p.Suites = slices.Clone(p.Suites)
 			p.Suites[0].Tags = []policy.TagRule{evidencetest.TagRule(evidencetest.Source+"-0*", "bob")}
 		})
-		err := b.memory.Ask(t.Context(), 0, nil, func(v ledger.View) error {
+		err := b.ledger.Ask(t.Context(), 0, nil, func(v ledger.View) error {
 			return stop.History{Follower: v.Follower}.Stopped(evidencetest.Suite, b.release.Artifacts[0].Name)
 		})
 		if (err == nil) != signed {
@@ -94,7 +94,7 @@ func TestASignedReleaseThatNeededAStolenKeyCoversNoPackageUntilItIsDecidedAgain(
 	b := newVotingBench(t, attest.IndexAll)
 	p := evidencetest.Package{Name: "hello-0000", Source: evidencetest.Source, Version: evidencetest.Version, Content: string(b.release.Files[0])}
 	b.Log.Append(t, b.signer.Sign(t.Context(), b.signRequest(t)).Made, b.Signer.VerifierKey)
-	b.Use(t, b.next(t, stealRebuilders(t, 0)))
+	b.Use(t, b.publishNextPolicy(t, stealRebuilders(t, 0)))
 	b.wantRefused(t, b.archive.release(b.clock, p), p.FileName(), "which is declared stolen")
 	b.Open(t, evidencetest.Suite, evidencetest.Source, 1).Decide(t, b.World, b.release.Artifacts...)
 	b.publish(t)
@@ -106,11 +106,11 @@ func TestOfTwoSignersTheStolenKeyStopsOnlyWhatItDecided(t *testing.T) {
 	for stolen, stopped := range []bool{true, false} {
 		b := newBench(t, evidencetest.Options{Change: func(p *policy.Policy) { p.Signers = append(p.Signers, second) }})
 		b.Log.Append(t, b.signer.Sign(t.Context(), b.signRequest(t)).Made, b.Signer.VerifierKey)
-		b.next(t, func(p *policy.Policy) {
+		b.publishNextPolicy(t, func(p *policy.Policy) {
 			p.Stolen = []policy.Stolen{{Key: p.Signers[stolen].Key}}
 			p.Signers = []policy.Party{p.Signers[1-stolen]}
 		})
-		err := b.memory.Ask(t.Context(), 0, func(ledger.View) bool { return true }, func(v ledger.View) error {
+		err := b.ledger.Ask(t.Context(), 0, func(ledger.View) bool { return true }, func(v ledger.View) error {
 			return stop.History{Follower: v.Follower}.Stopped(evidencetest.Suite, b.release.Artifacts[0].Name)
 		})
 		if (err != nil) != stopped {
@@ -201,7 +201,7 @@ func TestATagKeyStopsAReleaseIfItIsRevokedButNotIfItIsRenewed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, evidencetest.FromGit(test.before...))
-			b.next(t, func(p *policy.Policy) {
+			b.publishNextPolicy(t, func(p *policy.Policy) {
 				p.Suites = slices.Clone(p.Suites)
 				p.Suites[0].Tags = test.after
 			})
@@ -216,7 +216,7 @@ func TestATagKeyStopsAReleaseIfItIsRevokedButNotIfItIsRenewed(t *testing.T) {
 
 func TestClosingASuiteStopsASourceWithoutATagKey(t *testing.T) {
 	b := newBench(t, evidencetest.FromGit(evidencetest.TagRule("other", "ann")))
-	b.next(t, func(p *policy.Policy) {
+	b.publishNextPolicy(t, func(p *policy.Policy) {
 		p.Suites = slices.Clone(p.Suites)
 		p.Suites[0].SignedTagsOnly = true
 	})
@@ -249,7 +249,7 @@ func TestANewApprovalGetsNoSignatureThatNamesAStolenOne(t *testing.T) {
 	b.decideApproved(t, file)
 	b.approving.fault = key.ErrUnavailable
 	wantRefusal(t, b.askToSign(t, file).Error, bus.KindUnavailable, "")
-	b.next(t, func(p *policy.Policy) {
+	b.publishNextPolicy(t, func(p *policy.Policy) {
 		p.Stolen = []policy.Stolen{{Key: p.Approvers[0]}}
 		removeApprover(p)
 	})

@@ -30,7 +30,7 @@ func TestADecisionAboutAReservedFileNameGetsNoSignature(t *testing.T) {
 	if reply.Error.Kind != bus.KindDenied || !strings.Contains(reply.Error.Message, "reserved by tag rule") {
 		t.Errorf("got %s: %s", reply.Error.Kind, reply.Error.Message)
 	}
-	if n := b.device.asked.Load(); n != 0 {
+	if n := b.device.signCalls.Load(); n != 0 {
 		t.Errorf("the device was asked %d times before the refusal", n)
 	}
 }

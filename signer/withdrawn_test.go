@@ -56,7 +56,7 @@ func TestWithdrawnFilesAreNeitherDecidedNorSignedInAnotherRelease(t *testing.T) 
 				for _, e := range []*bus.Error{b.decide(t, undecided).Error, b.signer.Sign(t.Context(), decided).Error} {
 					wantRefusal(t, e, bus.KindDenied, "the file "+b.release.Artifacts[0].Name+" was withdrawn by ")
 				}
-				if n := b.device.asked.Load(); n != 0 {
+				if n := b.device.signCalls.Load(); n != 0 {
 					t.Errorf("the device was asked %d times", n)
 				}
 				b.Log.Record(t, attest.RecordApproval, b.Coordinator, evidencetest.Lift(t, b.Admins, withdrawal))
@@ -82,7 +82,7 @@ func TestAReleaseWithAFileThatAnAdminWithdrewIsNeitherDecidedNorSigned(t *testin
 	for _, e := range []*bus.Error{b.decide(t, undecided).Error, b.signer.Sign(t.Context(), b.signRequest(t)).Error} {
 		wantRefusal(t, e, bus.KindDenied, "the file "+file.Name+" was withdrawn by admin admin-1 at log entry")
 	}
-	if n := b.device.asked.Load(); n != 0 {
+	if n := b.device.signCalls.Load(); n != 0 {
 		t.Errorf("the device was asked %d times", n)
 	}
 	b.Log.Record(t, attest.RecordApproval, b.Coordinator, evidencetest.Lift(t, b.Admins, withdrawal))

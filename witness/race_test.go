@@ -28,7 +28,7 @@ import (
 func TestOfTwoHistoriesOnlyOneIsEverCosigned(t *testing.T) {
 	const most = 40
 	key := logKey(t, origin, 1)
-	h := newHouse(t, key)
+	h := newWitnessServer(t, key)
 	histories := []*history{newHistory(t, key, "one", most), newHistory(t, key, "two", most)}
 	var mu sync.Mutex
 	var order []int64

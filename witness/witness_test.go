@@ -112,8 +112,8 @@ func sign(t testing.TB, text string, keys ...attest.SigningKey) []byte {
 	return signed
 }
 
-// house is a witness over HTTP.
-type house struct {
+// witnessServer is a witness over HTTP.
+type witnessServer struct {
 	*witness.Witness
 
 	config witness.Config
@@ -121,9 +121,9 @@ type house struct {
 	clock  time.Time
 }
 
-func newHouse(t testing.TB, logs ...attest.SigningKey) *house {
+func newWitnessServer(t testing.TB, logs ...attest.SigningKey) *witnessServer {
 	t.Helper()
-	h := &house{clock: start}
+	h := &witnessServer{clock: start}
 	h.config = witness.Config{Key: witnessKey(t), Dir: filepath.Join(t.TempDir(), "memory"), Now: func() time.Time { return h.clock }}
 	for _, k := range logs {
 		h.config.Logs = append(h.config.Logs, k.VerifierKey)
@@ -134,7 +134,7 @@ func newHouse(t testing.TB, logs ...attest.SigningKey) *house {
 }
 
 // open starts the witness anew over its memory.
-func (h *house) open(t testing.TB) {
+func (h *witnessServer) open(t testing.TB) {
 	t.Helper()
 	if h.Witness != nil {
 		testkit.Check(t, h.Close())
@@ -157,7 +157,7 @@ func post(t testing.TB, url string, body []byte) (int, string, string) {
 	return resp.StatusCode, resp.Header.Get("Content-Type"), string(text)
 }
 
-func (h *house) want(t testing.TB, what string, body []byte, status int) string {
+func (h *witnessServer) wantStatus(t testing.TB, what string, body []byte, status int) string {
 	t.Helper()
 	got, kind, text := post(t, h.url, body)
 	if got != status {
@@ -177,7 +177,7 @@ func TestGrowingLogIsCosigned(t *testing.T) {
 
 func cosignGrowing(t *testing.T, key attest.SigningKey) {
 	log := newHistory(t, logKey(t, origin, 1), "writer", 300)
-	h := newHouse(t, log.key)
+	h := newWitnessServer(t, log.key)
 	testkit.Check(t, h.Close())
 	h.Witness, h.config.Key, h.config.Dir = nil, key, filepath.Join(t.TempDir(), "memory")
 	testkit.Check(t, witness.Create(h.config.Dir, key.VerifierKey))
@@ -186,7 +186,7 @@ func cosignGrowing(t *testing.T, key attest.SigningKey) {
 	old := int64(0)
 	for _, size := range []int64{0, 0, 1, 7, 7, 256, 257, 300} {
 		h.clock = h.clock.Add(time.Second)
-		line := h.want(t, fmt.Sprint("size ", size), log.request(t, old, size), http.StatusOK)
+		line := h.wantStatus(t, fmt.Sprint("size ", size), log.request(t, old, size), http.StatusOK)
 		at, _, err := known.Time(append(log.checkpoint(t, size), line...))
 		if err != nil || at != attest.At(h.clock) {
 			t.Errorf("size %d: cosigned at %v, %v", size, at, err)
@@ -194,7 +194,7 @@ func cosignGrowing(t *testing.T, key attest.SigningKey) {
 		old = size
 		h.open(t) // a restart forgets nothing
 	}
-	if got := h.want(t, "from nothing", log.request(t, 0, 300), http.StatusConflict); got != "300\n" {
+	if got := h.wantStatus(t, "from nothing", log.request(t, 0, 300), http.StatusConflict); got != "300\n" {
 		t.Errorf("conflict tells %q", got)
 	}
 }
@@ -202,8 +202,8 @@ func cosignGrowing(t *testing.T, key attest.SigningKey) {
 func TestWhatDoesNotContinueIsRefused(t *testing.T) {
 	key := logKey(t, origin, 1)
 	log, other := newHistory(t, key, "writer", 20), newHistory(t, key, "another", 20)
-	h := newHouse(t, key)
-	h.want(t, "first", log.request(t, 0, 10), http.StatusOK)
+	h := newWitnessServer(t, key)
+	h.wantStatus(t, "first", log.request(t, 0, 10), http.StatusOK)
 	proven := func(old int64, of *history, size int64) []byte { return of.request(t, old, size) }
 	withProof := func(body []byte, proof ...tlog.Hash) []byte {
 		r, err := translog.ParseAddCheckpoint(body)
@@ -229,27 +229,27 @@ func TestWhatDoesNotContinueIsRefused(t *testing.T) {
 		"proof of another history":    {withProof(proven(10, log, 12), tlog.Hash{1}, tlog.Hash{2}), http.StatusUnprocessableEntity},
 		"proof where none is needed":  {withProof(log.request(t, 10, 10), tlog.Hash{1}), http.StatusUnprocessableEntity},
 	} {
-		text := h.want(t, what, c.body, c.status)
+		text := h.wantStatus(t, what, c.body, c.status)
 		if c.status == http.StatusConflict && text != "10\n" {
 			t.Errorf("%s: conflict tells %q", what, text)
 		}
 	}
 	// For a log that was never cosigned.
-	fresh := newHouse(t, key)
-	fresh.want(t, "proof from nothing", withProof(log.request(t, 0, 3), tlog.Hash{1}), http.StatusUnprocessableEntity)
-	fresh.want(t, "empty tree with another root", empty(tlog.Hash{1}), http.StatusUnprocessableEntity)
-	fresh.want(t, "empty tree", empty(tlog.Hash(attest.SHA256(nil))), http.StatusOK)
-	if got := fresh.want(t, "old of a log never seen", log.request(t, 2, 3), http.StatusConflict); got != "0\n" {
+	fresh := newWitnessServer(t, key)
+	fresh.wantStatus(t, "proof from nothing", withProof(log.request(t, 0, 3), tlog.Hash{1}), http.StatusUnprocessableEntity)
+	fresh.wantStatus(t, "empty tree with another root", empty(tlog.Hash{1}), http.StatusUnprocessableEntity)
+	fresh.wantStatus(t, "empty tree", empty(tlog.Hash(attest.SHA256(nil))), http.StatusOK)
+	if got := fresh.wantStatus(t, "old of a log never seen", log.request(t, 2, 3), http.StatusConflict); got != "0\n" {
 		t.Errorf("conflict tells %q", got)
 	}
 	// And the log goes on as if nothing had been.
-	h.want(t, "next", log.request(t, 10, 20), http.StatusOK)
+	h.wantStatus(t, "next", log.request(t, 10, 20), http.StatusOK)
 }
 
 func TestOnlyKnownLogsAreHeard(t *testing.T) {
 	known, next, stranger := logKey(t, origin, 1), logKey(t, origin, 2), logKey(t, "log.example.com", 3)
 	foreign := logKey(t, "example.com/2026/a", 4)
-	h := newHouse(t, known, next, foreign)
+	h := newWitnessServer(t, known, next, foreign)
 	text := origin + "\n0\n47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=\n"
 	ask := func(checkpoint []byte) []byte { return translog.AddCheckpoint{Checkpoint: checkpoint}.Marshal() }
 	bad := append(sign(t, text, known), bytes.SplitAfterN(sign(t, text+"x\n", next), []byte("\n\n"), 2)[1]...)
@@ -271,10 +271,10 @@ func TestOnlyKnownLogsAreHeard(t *testing.T) {
 		"no room for a cosignature": {ask(sign(t, text+strings.Repeat(strings.Repeat("x", 999)+"\n", 65)+strings.Repeat("x", translog.MaxCheckpoint-65000-len(text)-200)+"\n",
 			known)), http.StatusBadRequest},
 	} {
-		h.want(t, what, c.body, c.status)
+		h.wantStatus(t, what, c.body, c.status)
 	}
-	h.want(t, "signed by the log's next key, and a stranger", ask(sign(t, text, stranger, next)), http.StatusOK)
-	h.want(t, "of an origin that is no host name", newHistory(t, foreign, "writer", 3).request(t, 0, 3), http.StatusOK)
+	h.wantStatus(t, "signed by the log's next key, and a stranger", ask(sign(t, text, stranger, next)), http.StatusOK)
+	h.wantStatus(t, "of an origin that is no host name", newHistory(t, foreign, "writer", 3).request(t, 0, 3), http.StatusOK)
 	h.open(t)
 	for _, c := range []struct {
 		method, path string
@@ -297,26 +297,26 @@ func TestALogMayHaveAnotherOriginThanItsKeyHasName(t *testing.T) {
 	const called = "Log 42 of example.com"
 	log := newHistory(t, logKey(t, "example.com/key", 1), "writer", 5)
 	log.origin = called
-	h := newHouse(t, logKey(t, origin, 2))
-	h.want(t, "while the log is unknown", log.request(t, 0, 3), http.StatusNotFound)
+	h := newWitnessServer(t, logKey(t, origin, 2))
+	h.wantStatus(t, "while the log is unknown", log.request(t, 0, 3), http.StatusNotFound)
 	h.config.Others = []witness.Log{{Origin: called, Key: log.key.VerifierKey}}
 	h.open(t)
 	known := translog.Witnesses{Keys: []attest.VerifierKey{h.config.Key.VerifierKey}, Quorum: 1}
-	line := h.want(t, "first", log.request(t, 0, 3), http.StatusOK)
+	line := h.wantStatus(t, "first", log.request(t, 0, 3), http.StatusOK)
 	if _, _, err := known.Time(append(log.checkpoint(t, 3), line...)); err != nil {
 		t.Error(err)
 	}
 	h.open(t) // it remembers the log by its origin
-	h.want(t, "next", log.request(t, 3, 5), http.StatusOK)
+	h.wantStatus(t, "next", log.request(t, 3, 5), http.StatusOK)
 	log.origin = log.key.Name()
-	h.want(t, "under the name of its key", log.request(t, 0, 5), http.StatusNotFound)
+	h.wantStatus(t, "under the name of its key", log.request(t, 0, 5), http.StatusNotFound)
 	log.origin = origin
-	h.want(t, "as another log", log.request(t, 0, 5), http.StatusForbidden)
+	h.wantStatus(t, "as another log", log.request(t, 0, 5), http.StatusForbidden)
 }
 
 func TestMonitorsReadTheLastCheckpointOfEachLog(t *testing.T) {
 	log := newHistory(t, logKey(t, origin, 1), "writer", 5)
-	h := newHouse(t, log.key)
+	h := newWitnessServer(t, log.key)
 	get := func(path string) (int, string) {
 		resp, err := client.Get(h.url + path)
 		testkit.Check(t, err)
@@ -331,7 +331,7 @@ func TestMonitorsReadTheLastCheckpointOfEachLog(t *testing.T) {
 	}
 	// Lines that nobody verified are not handed on.
 	body := append(log.request(t, 0, 5), "— stranger AAAAAAAA\n"...)
-	line := h.want(t, "cosigned", body, http.StatusOK)
+	line := h.wantStatus(t, "cosigned", body, http.StatusOK)
 	want := string(log.checkpoint(t, 5)) + line
 	for range 2 {
 		if status, got := get(path); status != http.StatusOK || got != want {
@@ -351,7 +351,7 @@ func TestMonitorsReadTheLastCheckpointOfEachLog(t *testing.T) {
 func TestOnlyWhatMayProveAForkIsCountedAndKept(t *testing.T) {
 	key := logKey(t, origin, 1)
 	log, rival := newHistory(t, key, "writer", 5), newHistory(t, key, "rival", 5)
-	h := newHouse(t, key)
+	h := newWitnessServer(t, key)
 	var kept bytes.Buffer
 	h.config.Logger = slog.New(slog.NewTextHandler(&kept, nil))
 	h.open(t)
@@ -370,19 +370,19 @@ func TestOnlyWhatMayProveAForkIsCountedAndKept(t *testing.T) {
 	nonsense := func(old, size int64) []byte {
 		return translog.AddCheckpoint{Old: old, Proof: []tlog.Hash{{1}}, Checkpoint: log.checkpoint(t, size)}.Marshal()
 	}
-	h.want(t, "first, with a proof", nonsense(0, 3), http.StatusUnprocessableEntity)
-	h.want(t, "first", log.request(t, 0, 3), http.StatusOK)
-	h.want(t, "the same, with a proof", nonsense(3, 3), http.StatusUnprocessableEntity)
+	h.wantStatus(t, "first, with a proof", nonsense(0, 3), http.StatusUnprocessableEntity)
+	h.wantStatus(t, "first", log.request(t, 0, 3), http.StatusOK)
+	h.wantStatus(t, "the same, with a proof", nonsense(3, 3), http.StatusUnprocessableEntity)
 	if count() != 0 || kept.Len() != 0 {
 		t.Errorf("nonsense counts as %d contradictions: %s", count(), kept.String())
 	}
 	stuffed := append(rival.request(t, 3, 3), "— stranger "+strings.Repeat("A", 60_000)+"\n"...)
-	h.want(t, "a rival", stuffed, http.StatusUnprocessableEntity)
+	h.wantStatus(t, "a rival", stuffed, http.StatusUnprocessableEntity)
 	signed := strings.Fields(string(rival.checkpoint(t, 3)))
 	if text := kept.String(); count() != 1 || len(text) > 1000 || !strings.Contains(text, signed[len(signed)-1]) {
 		t.Errorf("%d contradictions, %d bytes kept: %.1000s", count(), len(text), text)
 	}
-	h.want(t, "a rival that has grown", rival.request(t, 3, 5), http.StatusUnprocessableEntity)
+	h.wantStatus(t, "a rival that has grown", rival.request(t, 3, 5), http.StatusUnprocessableEntity)
 	if count() != 2 {
 		t.Errorf("%d contradictions, want 2", count())
 	}
@@ -390,21 +390,21 @@ func TestOnlyWhatMayProveAForkIsCountedAndKept(t *testing.T) {
 
 func TestTimeNeverGoesBack(t *testing.T) {
 	log := newHistory(t, logKey(t, origin, 1), "writer", 5)
-	h := newHouse(t, log.key)
-	h.want(t, "first", log.request(t, 0, 3), http.StatusOK)
+	h := newWitnessServer(t, log.key)
+	h.wantStatus(t, "first", log.request(t, 0, 3), http.StatusOK)
 	h.clock = start.Add(-time.Second)
-	h.want(t, "a second before", log.request(t, 3, 5), http.StatusServiceUnavailable)
+	h.wantStatus(t, "a second before", log.request(t, 3, 5), http.StatusServiceUnavailable)
 	h.open(t)
-	h.want(t, "and after a restart", log.request(t, 3, 5), http.StatusServiceUnavailable)
+	h.wantStatus(t, "and after a restart", log.request(t, 3, 5), http.StatusServiceUnavailable)
 	h.clock = start
-	h.want(t, "at the same second", log.request(t, 3, 5), http.StatusOK)
+	h.wantStatus(t, "at the same second", log.request(t, 3, 5), http.StatusOK)
 }
 
 func TestWithoutItsMemoryAWitnessSaysNothing(t *testing.T) {
 	log, other := newHistory(t, logKey(t, origin, 1), "writer", 5), newHistory(t, logKey(t, "other.example.org", 2), "writer", 5)
-	h := newHouse(t, log.key, other.key)
-	h.want(t, "first", log.request(t, 0, 3), http.StatusOK)
-	others := string(other.checkpoint(t, 2)) + h.want(t, "first of another", other.request(t, 0, 2), http.StatusOK)
+	h := newWitnessServer(t, log.key, other.key)
+	h.wantStatus(t, "first", log.request(t, 0, 3), http.StatusOK)
+	others := string(other.checkpoint(t, 2)) + h.wantStatus(t, "first of another", other.request(t, 0, 2), http.StatusOK)
 	if w, err := witness.Open(h.config); err == nil || !strings.Contains(err.Error(), "in use by another process") {
 		t.Errorf("two processes over one memory: %v, %v", w, err)
 	}
@@ -439,14 +439,14 @@ func TestWithoutItsMemoryAWitnessSaysNothing(t *testing.T) {
 	}
 	h.Witness = nil
 	h.open(t)
-	h.want(t, "goes on", log.request(t, 3, 5), http.StatusOK)
+	h.wantStatus(t, "goes on", log.request(t, 3, 5), http.StatusOK)
 }
 
 func TestALogWhoseCheckpointIsGoneIsNotBegunAnew(t *testing.T) {
 	log, other := newHistory(t, logKey(t, origin, 1), "writer", 5), newHistory(t, logKey(t, "other.example.org", 2), "writer", 5)
-	h := newHouse(t, log.key, other.key)
-	h.want(t, "first", log.request(t, 0, 3), http.StatusOK)
-	h.want(t, "first of another", other.request(t, 0, 2), http.StatusOK)
+	h := newWitnessServer(t, log.key, other.key)
+	h.wantStatus(t, "first", log.request(t, 0, 3), http.StatusOK)
+	h.wantStatus(t, "first of another", other.request(t, 0, 2), http.StatusOK)
 	list := filepath.Join(h.config.Dir, "cosigned")
 	for _, gone := range []string{origin, "other.example.org"} {
 		testkit.Check(t, h.Close())
@@ -463,20 +463,20 @@ func TestALogWhoseCheckpointIsGoneIsNotBegunAnew(t *testing.T) {
 		h.Witness = nil
 		h.open(t)
 	}
-	h.want(t, "goes on", log.request(t, 3, 5), http.StatusOK)
-	h.want(t, "another goes on", other.request(t, 2, 5), http.StatusOK)
+	h.wantStatus(t, "goes on", log.request(t, 3, 5), http.StatusOK)
+	h.wantStatus(t, "another goes on", other.request(t, 2, 5), http.StatusOK)
 }
 
 func TestACrashBetweenCheckpointAndListLosesNothing(t *testing.T) {
 	log := newHistory(t, logKey(t, origin, 1), "writer", 5)
-	h := newHouse(t, log.key)
+	h := newWitnessServer(t, log.key)
 	list := filepath.Join(h.config.Dir, "cosigned")
 	testkit.Check(t, os.RemoveAll(list), os.Mkdir(list, 0o700)) // where the list would be written
-	h.want(t, "without a list", log.request(t, 0, 3), http.StatusInternalServerError)
+	h.wantStatus(t, "without a list", log.request(t, 0, 3), http.StatusInternalServerError)
 	testkit.Check(t, os.Remove(list))
 	h.open(t)
-	h.want(t, "from the beginning", log.request(t, 0, 3), http.StatusConflict)
-	h.want(t, "from where it was", log.request(t, 3, 5), http.StatusOK)
+	h.wantStatus(t, "from the beginning", log.request(t, 0, 3), http.StatusConflict)
+	h.wantStatus(t, "from where it was", log.request(t, 3, 5), http.StatusOK)
 	if text, err := os.ReadFile(list); err != nil || string(text) != origin+"\n" {
 		t.Errorf("the list is %q, %v", text, err)
 	}
@@ -484,23 +484,23 @@ func TestACrashBetweenCheckpointAndListLosesNothing(t *testing.T) {
 
 func TestNothingIsAnsweredThatTheDiskDoesNotHave(t *testing.T) {
 	log := newHistory(t, logKey(t, origin, 1), "writer", 5)
-	h := newHouse(t, log.key)
-	h.want(t, "first", log.request(t, 0, 3), http.StatusOK)
+	h := newWitnessServer(t, log.key)
+	h.wantStatus(t, "first", log.request(t, 0, 3), http.StatusOK)
 	file := filepath.Join(h.config.Dir, attest.SHA256([]byte(origin)).String()+".checkpoint")
 	// A directory where the new file would be written.
 	testkit.Check(t, os.Rename(file, file+".kept"), os.Mkdir(file, 0o700))
-	if text := h.want(t, "disk broken", log.request(t, 3, 5), http.StatusInternalServerError); strings.Contains(text, "—") || strings.Contains(text, h.config.Dir) {
+	if text := h.wantStatus(t, "disk broken", log.request(t, 3, 5), http.StatusInternalServerError); strings.Contains(text, "—") || strings.Contains(text, h.config.Dir) {
 		t.Errorf("answer with a broken disk: %q", text)
 	}
 	testkit.Check(t, os.Remove(file), os.Rename(file+".kept", file))
 	// What a crash leaves of a write that never ended is no memory.
 	testkit.Check(t, os.WriteFile(file+".new", []byte("half a checkp"), 0o600))
 	h.open(t)
-	h.want(t, "disk whole again", log.request(t, 3, 5), http.StatusOK)
+	h.wantStatus(t, "disk whole again", log.request(t, 3, 5), http.StatusOK)
 }
 
 func TestWitnessIsOpenedOnlyWithWhatMakesOne(t *testing.T) {
-	good := newHouse(t, logKey(t, origin, 1))
+	good := newWitnessServer(t, logKey(t, origin, 1))
 	testkit.Check(t, good.Close())
 	for what, spoil := range map[string]func(c *witness.Config){
 		"no logs":        func(c *witness.Config) { c.Logs = nil },

@@ -18,8 +18,8 @@ func BenchmarkJudge63000Packages(b *testing.B) {
 	}
 	r := newRepository(b, attest.IndexReport)
 	r.compareRelations(b, attest.IndexReport)
-	_, before := listing(b, packages[1:]...)
-	_, now := listing(b, packages...)
+	_, before := buildListing(b, packages[1:]...)
+	_, now := buildListing(b, packages...)
 	judge := func(covered int) {
 		b.Run(fmt.Sprint(covered, " covered"), func(b *testing.B) {
 			for b.Loop() {

@@ -22,11 +22,11 @@ import (
 type repository struct {
 	*evidencetest.World
 
-	follower *translog.Follower
-	rules    *policy.Index
-	now      attest.Time
-	before   *coverage.Listing // of the last decision
-	signed   *coverage.Listing // of the last signed index; nil if that is before
+	follower    *translog.Follower
+	rules       *policy.Index
+	now         attest.Time
+	lastDecided *coverage.Listing // of the last decision
+	lastSigned  *coverage.Listing // of the last signed index; nil if that is before
 }
 
 // nothingStopped is a log whose releases all count. It saves the tests from signing their releases.
@@ -103,7 +103,7 @@ func hello(version string) evidencetest.Package {
 	return evidencetest.Package{Name: "hello", Version: version, Content: "hello " + version}
 }
 
-func listing(t testing.TB, packages ...evidencetest.Package) (release string, l *coverage.Listing) {
+func buildListing(t testing.TB, packages ...evidencetest.Package) (release string, l *coverage.Listing) {
 	t.Helper()
 	text, list := evidencetest.Repository(evidencetest.Opened, packages...)
 	parsed, err := repoindex.ParseRelease([]byte(text))
@@ -120,7 +120,7 @@ func listing(t testing.TB, packages ...evidencetest.Package) (release string, l 
 // publish judges an index and, if it may be signed, logs its decision.
 func (r *repository) publish(t *testing.T, packages ...evidencetest.Package) coverage.Result {
 	t.Helper()
-	text, now := listing(t, packages...)
+	text, now := buildListing(t, packages...)
 	return r.publishListing(t, text, now)
 }
 
@@ -128,9 +128,9 @@ func (r *repository) publishListing(t *testing.T, text string, now *coverage.Lis
 	t.Helper()
 	r.now++
 	newest, _ := r.follower.Newest(evidencetest.Suite, "main")
-	q := coverage.Question{Suite: evidencetest.Suite, Index: r.rules, Publisher: "publisher", At: r.now, Previous: newest.Statement, MayStay: r.signed}
+	q := coverage.Question{Suite: evidencetest.Suite, Index: r.rules, Publisher: "publisher", At: r.now, Previous: newest.Statement, MayStay: r.lastSigned}
 	log := nothingStopped{r.follower}
-	result := coverage.Judge(log, q, now, r.before)
+	result := coverage.Judge(log, q, now, r.lastDecided)
 	if result.Refused > 0 {
 		return result
 	}
@@ -146,10 +146,10 @@ func (r *repository) publishListing(t *testing.T, text string, now *coverage.Lis
 	r.Log.Append(t, e, r.Signer.VerifierKey)
 	r.follow(t)
 	// The signer judges again when the decision is in the log.
-	if again := coverage.Judge(log, q, now, r.before); !reflect.DeepEqual(again, result) || result.Omitted(r.follower, e.Digest()) {
+	if again := coverage.Judge(log, q, now, r.lastDecided); !reflect.DeepEqual(again, result) || result.Omitted(r.follower, e.Digest()) {
 		t.Errorf("before its decision: %+v, after it: %+v", result, again)
 	}
-	r.before = now
+	r.lastDecided = now
 	return result
 }
 
@@ -176,7 +176,7 @@ func TestOtherSuitesCoverOnlyIfThePolicyNamesThem(t *testing.T) {
 	r := newRepository(t, attest.IndexAll)
 	r.OpenVersion(t, evidencetest.Suite, "hello", "1", 1).Decide(t, r.World, evidencetest.File(t, "hello_1_amd64.deb", "hello"))
 	r.follow(t)
-	_, now := listing(t, evidencetest.Package{Name: "hello", Version: "1", Content: "hello"})
+	_, now := buildListing(t, evidencetest.Package{Name: "hello", Version: "1", Content: "hello"})
 	for _, also := range [][]string{nil, {evidencetest.Suite}} {
 		rules := *r.rules
 		rules.Also = also
@@ -210,7 +210,7 @@ func TestWhatItsPublisherWithdrewIsInNobodysIndex(t *testing.T) {
 	o.Decide(t, r.World, evidencetest.File(t, "hello_1_amd64.deb", "hello"))
 	r.LogWithdrawal(t, r.Publisher, attest.Withdrawal{Role: attest.RolePublisher, Release: o.ID})
 	r.follow(t)
-	_, now := listing(t, evidencetest.Package{Name: "hello", Version: "1", Content: "hello"})
+	_, now := buildListing(t, evidencetest.Package{Name: "hello", Version: "1", Content: "hello"})
 	for _, publisher := range []string{r.Publisher.Name(), "archive"} {
 		q := coverage.Question{Suite: evidencetest.Suite, Index: r.rules, Publisher: publisher, At: r.now}
 		if got := coverage.Judge(r.follower, q, now, nil); got.Refused != 1 || !strings.Contains(got.Problems[0].Why, "withdrawn") {
@@ -318,7 +318,7 @@ func TestBothDigestsOfAPackageAreCompared(t *testing.T) {
 func TestAKeptFileThatLeftCountsAsNew(t *testing.T) {
 	t.Parallel()
 	r := newRepository(t, attest.IndexNew)
-	_, r.before = listing(t, hello("1"))
+	_, r.lastDecided = buildListing(t, hello("1"))
 	r.wantSigned(t, hello("1"))
 	r.wantSigned(t)
 	r.wantRefused(t, "because it left the index", hello("1"))
@@ -412,7 +412,7 @@ func TestAnUnderscoreIsCoveredOnlyInAPackageOfATag(t *testing.T) {
 	r.decide(t, p)
 	r.wantRefused(t, "only the packages of a Git tag may have; correct that", p)
 
-	_, l := listing(t, p)
+	_, l := buildListing(t, p)
 	q := coverage.Question{Suite: evidencetest.Suite, Index: r.rules, At: r.now}
 	if got := coverage.Judge(tagged{r.follower}, q, l, nil); got.Counts.Covered != 1 {
 		t.Errorf("from a tag: got %+v, want it covered", got)
@@ -427,8 +427,8 @@ func TestARollbackOfANameWithAnUnderscoreRecordsWhatOlderSignersRecord(t *testin
 	r := newRepository(t, attest.IndexAll)
 	r.decide(t, lower, higher)
 	r.exempt(t, lower)
-	_, before := listing(t, higher)
-	_, now := listing(t, lower)
+	_, before := buildListing(t, higher)
+	_, now := buildListing(t, lower)
 	q := coverage.Question{Suite: evidencetest.Suite, Index: r.rules, At: r.now}
 	covered := coverage.Judge(tagged{r.follower}, q, now, before)
 	exempt := coverage.Judge(r.follower, q, now, before)

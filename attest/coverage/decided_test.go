@@ -46,7 +46,7 @@ func TestAPackageOfATagIsCoveredOnlyAsWhatItsNameSays(t *testing.T) {
 		{File: foreign, Name: "openssh", Version: "1.2.0~rc1"}:                 0,
 	} {
 		p.Content = p.File
-		_, l := listing(t, p)
+		_, l := buildListing(t, p)
 		q := coverage.Question{Suite: evidencetest.Suite, Index: r.rules, At: r.now}
 		if got := coverage.Judge(tagged{r.follower}, q, l, nil); got.Counts.Covered != covered {
 			t.Errorf("%+v: got %+v", p, got)

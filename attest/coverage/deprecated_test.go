@@ -15,13 +15,13 @@ func TestEvaluateWorksWithAnyLogOfAReleasedProgram(t *testing.T) {
 	r.wantSigned(t, hello("1"))
 	r.wantSigned(t, hello("2"))
 	q := coverage.Question{Suite: evidencetest.Suite, Index: r.rules, At: r.now}
-	_, old := listing(t, hello("1"))
-	_, newer := listing(t, hello("3"))
+	_, old := buildListing(t, hello("1"))
+	_, newer := buildListing(t, hello("3"))
 	for _, log := range []coverage.Log{r.follower, struct{ coverage.Log }{r.follower}} {
-		if got := coverage.Evaluate(log, q, old, r.before); got.Refused != 1 {
+		if got := coverage.Evaluate(log, q, old, r.lastDecided); got.Refused != 1 {
 			t.Errorf("%T, a replaced version: %+v", log, got)
 		}
-		if got := coverage.Evaluate(log, q, newer, r.before); got.Counts.Covered != 1 || len(got.Barred) != 1 {
+		if got := coverage.Evaluate(log, q, newer, r.lastDecided); got.Counts.Covered != 1 || len(got.Barred) != 1 {
 			t.Errorf("%T, a new version: %+v", log, got)
 		}
 	}

@@ -109,7 +109,7 @@ func TestTheRuleAllKeepsOnlyWhatAnExemptionHasListed(t *testing.T) {
 	r.wantRefused(t, "its exemption has ended", firmware)
 
 	r = newKeepingRepository(t, attest.IndexAll)
-	_, r.before = listing(t, firmware)
+	_, r.lastDecided = buildListing(t, firmware)
 	r.wantRefused(t, "no decision", firmware)
 }
 
@@ -138,7 +138,7 @@ func TestAnEndedExemptionKeepsNoFileWhoseDecisionIsStopped(t *testing.T) {
 	r.decide(t, hello("1"))
 	r.wantSigned(t, hello("1"))
 	q := coverage.Question{Suite: evidencetest.Suite, Index: r.rules, At: r.now + 10}
-	if got := coverage.Judge(allStopped{r.follower}, q, r.before, r.before); got.Refused != 1 {
+	if got := coverage.Judge(allStopped{r.follower}, q, r.lastDecided, r.lastDecided); got.Refused != 1 {
 		t.Errorf("got %+v, want a refusal", got)
 	}
 }

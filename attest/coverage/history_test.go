@@ -13,10 +13,10 @@ import (
 // judgeWith returns the result for the next index, as a program with its own History gets it.
 func (r *repository) judgeWith(t *testing.T, log coverage.History, packages ...evidencetest.Package) coverage.Result {
 	t.Helper()
-	_, now := listing(t, packages...)
+	_, now := buildListing(t, packages...)
 	newest, _ := r.follower.Newest(evidencetest.Suite, "main")
 	q := coverage.Question{Suite: evidencetest.Suite, Index: r.rules, At: r.now, Previous: newest.Statement}
-	return coverage.Judge(log, q, now, r.before)
+	return coverage.Judge(log, q, now, r.lastDecided)
 }
 
 // onlyHistory hides all other methods of a follower.

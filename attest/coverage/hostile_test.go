@@ -107,7 +107,7 @@ func replay(t *testing.T, indexes ...smallIndex) (r *repository, isSigned bool) 
 func (r *repository) wouldSign(log coverage.History, now *coverage.Listing) bool {
 	newest, _ := r.follower.Newest(evidencetest.Suite, "main")
 	q := coverage.Question{Suite: evidencetest.Suite, Index: r.rules, Publisher: "publisher", At: r.now, Previous: newest.Statement}
-	return coverage.Judge(log, q, now, r.before).Refused == 0
+	return coverage.Judge(log, q, now, r.lastDecided).Refused == 0
 }
 
 // wantNoClientBack fails if a client would install a lower version of lib than from an earlier index.

@@ -98,9 +98,9 @@ func TestAPermissionHoldsForOneIndex(t *testing.T) {
 	r := newPermittedRepository(t)
 	other := *r.rules
 	other.Name = "other"
-	_, now := listing(t, hello("2"))
+	_, now := buildListing(t, hello("2"))
 	q := coverage.Question{Suite: evidencetest.Suite, Index: &other, At: r.now}
-	if got := coverage.Judge(nothingStopped{r.follower}, q, now, r.before); got.Refused != 1 {
+	if got := coverage.Judge(nothingStopped{r.follower}, q, now, r.lastDecided); got.Refused != 1 {
 		t.Errorf("got %+v, want a refusal", got)
 	}
 }

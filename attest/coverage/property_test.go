@@ -250,7 +250,7 @@ func (l *life) publishEntries(entries []entry, sign bool) (refused []string) {
 		l.firstSeen[e.file] = cmp.Or(l.firstSeen[e.file], l.now)
 	}
 	if sign {
-		l.signed = now
+		l.lastSigned = now
 		l.listed = entries
 		for _, c := range l.format.clients() {
 			l.checkClient(c)

@@ -139,7 +139,7 @@ func TestAFileThatIsKnownAsAnotherPackageMayNotGoBelowTheFloor(t *testing.T) {
 func TestARollbackToAFileThatWasNeverRebuiltNeedsOnlyItsExemption(t *testing.T) {
 	t.Parallel()
 	r := newKeepingRepository(t, attest.IndexNew)
-	_, r.before = listing(t, hello("1"))
+	_, r.lastDecided = buildListing(t, hello("1"))
 	r.decide(t, hello("2"), hello("3"))
 	r.wantSigned(t, hello("1"))
 	r.wantSigned(t, hello("2"))
@@ -156,7 +156,7 @@ func TestAfterAnUnknownVersionHasLeftTheAdminsMustExemptTheNextFile(t *testing.T
 		t.Run(way, func(t *testing.T) {
 			t.Parallel()
 			r := newRepository(t, attest.IndexNew)
-			_, r.before = listing(t, hello("2"))
+			_, r.lastDecided = buildListing(t, hello("2"))
 			r.decide(t, hello("1"), hello("3"), hello("4"))
 			r.exempt(t, firmware)
 			r.wantSigned(t, hello("2"))

@@ -58,7 +58,7 @@ func TestIndependentVerifierAgreesOnChangedTagRules(t *testing.T) {
 	for _, member := range []any{suite.Suites[0].Tags, suite.Suites[0].Images} {
 		part, err := attest.MarshalCanonical(member)
 		testkit.Check(t, err)
-		for _, other := range changes(t, part, 1) {
+		for _, other := range mutations(t, part, 1) {
 			changed := []byte(strings.Replace(string(whole), string(part), string(other), 1))
 			_, want := policy.Parse(changed)
 			if got := python.ask(t, question{What: "policy", Data: changed}); (want == nil) != (got == nil) {

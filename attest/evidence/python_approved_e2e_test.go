@@ -116,11 +116,11 @@ func TestE2EIndependentReaderAgreesOnEveryChangedValueOfAnApproval(t *testing.T)
 		read    func(data []byte) error
 	}{
 		{"policy", changedApprovalMembers(t, w), func(data []byte) error { _, err := policy.Parse(data); return err }},
-		{"approval", changes(t, file.SealedApproval.Payload, 1), readApproval},
-		{"approval", changes(t, tag.SealedApproval.Payload, 1), readApproval},
-		{"approved decision", changes(t, tag.SealedDecision.Payload, 1), func(data []byte) error { _, err := attest.ParseApprovedDecision(data); return err }},
+		{"approval", mutations(t, file.SealedApproval.Payload, 1), readApproval},
+		{"approval", mutations(t, tag.SealedApproval.Payload, 1), readApproval},
+		{"approved decision", mutations(t, tag.SealedDecision.Payload, 1), func(data []byte) error { _, err := attest.ParseApprovedDecision(data); return err }},
 		{"tag", changedTexts(tag.Approval.Text), func(data []byte) error { _, err := attest.ParseTag(string(data)); return err }},
-		{"evidence", append(changes(t, encodeApproved(t, tag), 4), encodeApproved(t, tag)), func(data []byte) error {
+		{"evidence", append(mutations(t, encodeApproved(t, tag), 4), encodeApproved(t, tag)), func(data []byte) error {
 			b, err := evidence.ParseApproved(data)
 			if err == nil {
 				_, err = evidence.VerifyApproved(b, trust)
@@ -154,7 +154,7 @@ func changedApprovalMembers(t *testing.T, w *evidencetest.World) (all [][]byte) 
 	whole, suites := w.Envelope.Payload, w.Policy.Suites
 	for _, member := range []any{w.Policy.Approvers, suites[0].Approvals, suites[1].Approvals, suites[0].Certificates} {
 		part := mustMarshal(t, member)
-		for _, other := range changes(t, part, 1) {
+		for _, other := range mutations(t, part, 1) {
 			all = append(all, bytes.Replace(whole, part, other, 1))
 		}
 	}

@@ -100,7 +100,7 @@ func TestE2EIndependentReaderAgreesOnEveryChangedValue(t *testing.T) {
 		{"decision", r.Decision.Payload, func(data []byte) error { _, err := attest.ParseDecision(data); return err }},
 		{"artifacts", artifacts, func(data []byte) error { _, err := attest.ParseArtifacts(data); return err }},
 	} {
-		for _, changed := range append(changes(t, c.data, 1), c.data) {
+		for _, changed := range append(mutations(t, c.data, 1), c.data) {
 			want, got := c.read(changed), p.ask(t, question{What: c.what, Data: changed})
 			if (want == nil) != (got == nil) {
 				t.Errorf("%s: %v, but independently %v:\n%s", c.what, want, got, changed)
@@ -146,7 +146,7 @@ func TestE2EIndependentReaderAgreesOnEveryChangedValueOfAnIndex(t *testing.T) {
 		{"index decision", x.SealedDecision.Payload, func(data []byte) error { _, err := attest.ParseIndexDecision(data); return err }},
 	} {
 		agreed := 0
-		for _, changed := range append(changes(t, c.data, 1), c.data) {
+		for _, changed := range append(mutations(t, c.data, 1), c.data) {
 			want, got := c.read(changed), p.ask(t, question{What: c.what, Data: changed})
 			if (want == nil) != (got == nil) {
 				t.Errorf("%s: %v, but independently %v:\n%s", c.what, want, got, changed)
@@ -242,7 +242,7 @@ func TestE2EIndependentVerifierRunsAsACommand(t *testing.T) {
 		{[]string{bundle}, 2, "usage: "},
 		{[]string{"--trust", filepath.Join(dir, "absent"), bundle}, 2, "error: "},
 	} {
-		cmd := exec.CommandContext(t.Context(), interpreter(t), append([]string{filepath.Join(pythonExample, "verify.py")}, c.args...)...)
+		cmd := exec.CommandContext(t.Context(), pythonInterpreter(t), append([]string{filepath.Join(pythonExample, "verify.py")}, c.args...)...)
 		cmd.Env = append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1")
 		out, _ := cmd.CombinedOutput()
 		if got := cmd.ProcessState.ExitCode(); got != c.code || !strings.Contains("\n"+string(out), c.want) {

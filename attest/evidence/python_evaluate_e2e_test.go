@@ -101,7 +101,7 @@ func TestE2EIndependentEvaluationAgreesOnRandomCases(t *testing.T) {
 	}
 }
 
-func evaluateIndependently(t *testing.T, p *python, q caseQuestion, at, since attest.Time) (verdictAnswer, error) {
+func evaluateIndependently(t *testing.T, p *pythonVerifier, q caseQuestion, at, since attest.Time) (verdictAnswer, error) {
 	t.Helper()
 	q.At, q.Since = int64(at), int64(since)
 	data, err := json.Marshal(q)

@@ -48,10 +48,10 @@ func encodeIndex(t *testing.T, b *evidence.IndexBundle) []byte {
 }
 
 // agreeOnChangedIndexEvidence compares verdicts on every stride-th change of the evidence of an index.
-func agreeOnChangedIndexEvidence(t *testing.T, p *python, x *evidencetest.Index, stride int) {
+func agreeOnChangedIndexEvidence(t *testing.T, p *pythonVerifier, x *evidencetest.Index, stride int) {
 	t.Helper()
 	q := question{What: "evidence", Trust: encodeTrust(t, evidence.Trust{Policy: x.World.Envelope})}
-	for _, changed := range changes(t, encodeIndex(t, x.Bundle(t)), stride) {
+	for _, changed := range mutations(t, encodeIndex(t, x.Bundle(t)), stride) {
 		b, want := evidence.ParseIndex(changed)
 		if want == nil {
 			_, want = evidence.VerifyIndex(b, evidence.Trust{Policy: x.World.Envelope})

@@ -31,9 +31,9 @@ var pythonDriver string
 
 const pythonExample = "../../examples/python"
 
-// interpreter returns a Python that has the package "cryptography". It reads the
+// pythonInterpreter returns a Python that has the package "cryptography". It reads the
 // example, for go test to know that its results depend on it.
-func interpreter(t *testing.T) string {
+func pythonInterpreter(t *testing.T) string {
 	t.Helper()
 	sources, err := filepath.Glob(filepath.Join(pythonExample, "*.py"))
 	if err != nil || len(sources) == 0 {
@@ -58,8 +58,8 @@ var findPython = sync.OnceValues(func() (string, error) {
 	return "", errors.New("no Python with the package cryptography: .ci/setup test installs it")
 })
 
-// python is the independent verifier, kept running. It remembers nothing between questions.
-type python struct {
+// pythonVerifier is the independent verifier, kept running. It remembers nothing between questions.
+type pythonVerifier struct {
 	mu  sync.Mutex
 	cmd *exec.Cmd
 	in  io.WriteCloser
@@ -67,7 +67,7 @@ type python struct {
 }
 
 // sharedPython serves all tests, because it takes longer to start than to answer most of them.
-var sharedPython python
+var sharedPython pythonVerifier
 
 func TestMain(m *testing.M) {
 	m.Run()
@@ -92,7 +92,7 @@ type question struct {
 }
 
 // startPython starts the independent verifier, unless it runs.
-func startPython(t *testing.T) *python {
+func startPython(t *testing.T) *pythonVerifier {
 	t.Helper()
 	p := &sharedPython
 	p.mu.Lock()
@@ -100,7 +100,7 @@ func startPython(t *testing.T) *python {
 	if p.cmd != nil {
 		return p
 	}
-	cmd := exec.Command(interpreter(t), "-c", pythonDriver, pythonExample)
+	cmd := exec.Command(pythonInterpreter(t), "-c", pythonDriver, pythonExample)
 	cmd.Env = append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1")
 	cmd.Stderr = os.Stderr
 	p.in = testkit.Must(cmd.StdinPipe())
@@ -115,14 +115,14 @@ var errRefused = errors.New("refused by the independent verifier")
 
 // ask returns nil if the answer is yes. A verifier that fails in any other way
 // than by refusing fails the test.
-func (p *python) ask(t *testing.T, q question) error {
+func (p *pythonVerifier) ask(t *testing.T, q question) error {
 	t.Helper()
 	_, err := p.verdict(t, q)
 	return err
 }
 
 // verdict asks, and returns what the answer holds besides.
-func (p *python) verdict(t *testing.T, q question) (json.RawMessage, error) {
+func (p *pythonVerifier) verdict(t *testing.T, q question) (json.RawMessage, error) {
 	t.Helper()
 	line, err := json.Marshal(q)
 	testkit.Check(t, err)
@@ -172,10 +172,10 @@ func TestIndependentVerifierAgreesOnChangedEvidence(t *testing.T) {
 
 // agreeOnChangedEvidence compares verdicts on every stride-th change of a bundle.
 // Only the certificate's own signatures are left to gpg.
-func agreeOnChangedEvidence(t *testing.T, p *python, what string, bundle *evidence.Bundle, trust evidence.Trust, stride int) {
+func agreeOnChangedEvidence(t *testing.T, p *pythonVerifier, what string, bundle *evidence.Bundle, trust evidence.Trust, stride int) {
 	t.Helper()
 	q := question{What: "evidence", Trust: encodeTrust(t, trust)}
-	for _, changed := range changes(t, encode(t, bundle), stride) {
+	for _, changed := range mutations(t, encode(t, bundle), stride) {
 		b, want := evidence.Parse(changed)
 		if want == nil {
 			_, want = evidence.Verify(b, trust)
@@ -190,9 +190,9 @@ func agreeOnChangedEvidence(t *testing.T, p *python, what string, bundle *eviden
 	}
 }
 
-// changes returns data with one value changed, in all ways that say something. Of these it
+// mutations returns data with one value changed, in all ways that say something. Of these it
 // returns every stride-th.
-func changes(t *testing.T, data []byte, stride int) [][]byte {
+func mutations(t *testing.T, data []byte, stride int) [][]byte {
 	t.Helper()
 	var out [][]byte
 	var root any
@@ -205,7 +205,7 @@ func changes(t *testing.T, data []byte, stride int) [][]byte {
 		if made%stride != 0 {
 			return
 		}
-		changed, err := attest.MarshalCanonical(numbers(root))
+		changed, err := attest.MarshalCanonical(withInt64Numbers(root))
 		testkit.Check(t, err)
 		if !bytes.Equal(changed, data) {
 			out = append(out, changed)
@@ -241,7 +241,7 @@ func changes(t *testing.T, data []byte, stride int) [][]byte {
 				try([]any{}, append(v[1:len(v):len(v)], v[0]), append(v[:len(v):len(v)], v[0]), v[1:])
 			}
 		case string:
-			try("", v+"x", v+"\n", strings.ToUpper(v), "é"+v, strings.Repeat("0", len(v)), swapLast(v), json.Number("1"), v+strings.Repeat("a", 300))
+			try("", v+"x", v+"\n", strings.ToUpper(v), "é"+v, strings.Repeat("0", len(v)), changeLastByte(v), json.Number("1"), v+strings.Repeat("a", 300))
 		case json.Number:
 			try(json.Number("0"), json.Number("1"), json.Number("-1"), json.Number("2"), json.Number("101"), json.Number("9007199254740991"), v.String())
 		case bool:
@@ -252,19 +252,19 @@ func changes(t *testing.T, data []byte, stride int) [][]byte {
 	return out
 }
 
-// numbers makes json.Number values ones that are spelled as they are.
-func numbers(v any) any {
+// withInt64Numbers makes json.Number values ones that are spelled as they are.
+func withInt64Numbers(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
 		m := make(map[string]any, len(v))
 		for key, member := range v {
-			m[key] = numbers(member)
+			m[key] = withInt64Numbers(member)
 		}
 		return m
 	case []any:
 		l := make([]any, len(v))
 		for i := range v {
-			l[i] = numbers(v[i])
+			l[i] = withInt64Numbers(v[i])
 		}
 		return l
 	case json.Number:
@@ -277,8 +277,8 @@ func numbers(v any) any {
 	return v
 }
 
-// swapLast changes the last character to another of the same kind.
-func swapLast(s string) string {
+// changeLastByte changes the last character to another of the same kind.
+func changeLastByte(s string) string {
 	if s == "" {
 		return s
 	}
@@ -292,7 +292,7 @@ func swapLast(s string) string {
 
 func TestIndependentVerifierCountsNoWitnessWhoseKeyItCannotUse(t *testing.T) {
 	t.Parallel()
-	out, err := verifyWithMLDSA44(t, interpreter(t), "keys.MLDSA44PublicKey = None") // as with an older version of the package
+	out, err := verifyWithMLDSA44(t, pythonInterpreter(t), "keys.MLDSA44PublicKey = None") // as with an older version of the package
 	if err == nil || !strings.Contains(out, "cosigned by 1 of 2 witnesses; not counted: cosignatures of witness-3, whose type of key (ML-DSA-44)") {
 		t.Errorf("%v:\n%s", err, out)
 	}

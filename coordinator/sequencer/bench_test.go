@@ -183,7 +183,7 @@ func (s *scale) measure() {
 	testkit.Check(s.t, s.q.Drain(s.t.Context()))
 	s.timed("append and checkpoint, one by one", often/5, func(ctx context.Context) error {
 		appended++
-		add(s.t, s.conn, fmt.Sprintf("%0*d at %d", leafBytes-30, appended, size), 1)
+		addLeaves(s.t, s.conn, fmt.Sprintf("%0*d at %d", leafBytes-30, appended, size), 1)
 		return s.q.Drain(ctx)
 	})
 	s.size += appended

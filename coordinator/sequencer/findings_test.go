@@ -28,7 +28,7 @@ func TestAnOldCopyIsFoundByTheWitnessesBeforeThereIsAnythingToSign(t *testing.T)
 	q := w.open(t, w.writer)
 	wantFinding(t, q, health.Stopped, health.Checking.Text)
 	for range 2 {
-		add(t, connect(t, w.dsn), "first history", 3)
+		addLeaves(t, connect(t, w.dsn), "first history", 3)
 		drain(t, q)
 	}
 	rollBack(t, w.dsn, 0)
@@ -52,7 +52,7 @@ func TestOnlyACheckpointWithTheLogsSignatureThatDoesNotFitHaltsTheLog(t *testing
 	q := w.open(t, store)
 	var notes [][]byte
 	for range 2 {
-		add(t, connect(t, w.dsn), "first history", 3)
+		addLeaves(t, connect(t, w.dsn), "first history", 3)
 		drain(t, q)
 		_, note, err := store.Checkpoint(t.Context())
 		testkit.Check(t, err)
@@ -70,7 +70,7 @@ func TestOnlyACheckpointWithTheLogsSignatureThatDoesNotFitHaltsTheLog(t *testing
 
 	testkit.Check(t, next.Compare(t.Context(), "the signer", notes[1]))
 	wantFinding(t, next, health.Stopped, "log forked: the signer shows a checkpoint of size 6")
-	add(t, connect(t, w.dsn), "another history", 4)
+	addLeaves(t, connect(t, w.dsn), "another history", 4)
 	if err := next.Drain(t.Context()); !errors.Is(err, coordinator.ErrForked) {
 		t.Errorf("drain: %v, want ErrForked", err)
 	}
@@ -85,7 +85,7 @@ func TestAStoreThatCannotRememberAForkHaltsTheLogAndSaysSo(t *testing.T) {
 	w := newWitnessedLog(t, 0)
 	q := w.open(t, w.writer)
 	for range 2 {
-		add(t, connect(t, w.dsn), "first history", 3)
+		addLeaves(t, connect(t, w.dsn), "first history", 3)
 		drain(t, q)
 	}
 	_, note, err := w.writer.Checkpoint(t.Context())
@@ -130,7 +130,7 @@ func TestAWaitingLogNamesTheCommandThatRemovesTheAbsentWitnesses(t *testing.T) {
 	drain(t, running)
 	w.servers[0].setFault(abortConnection)
 	w.servers[2].setFault(abortConnection)
-	add(t, connect(t, w.dsn), "entry", 1)
+	addLeaves(t, connect(t, w.dsn), "entry", 1)
 
 	const want = "`reprosign policy edit --remove-witness witness-1 --remove-witness witness-3 --key ADMIN-KEY`, and then replaces CI's secret"
 	if got := adviceOfWait(t, running); !strings.Contains(got, want) {
@@ -172,10 +172,10 @@ func TestNoWitnessIsBlamedBecauseAnotherReplicaWasAhead(t *testing.T) {
 	w := newWitnessedLog(t, 2)
 	c, q, o := connect(t, w.dsn), w.open(t, w.writer), w.servers[0]
 	drain(t, q)
-	add(t, c, "first", 1)
+	addLeaves(t, c, "first", 1)
 	o.setFault(func(rw http.ResponseWriter, r *http.Request) {
 		o.setFault(nil)
-		add(t, c, "second", 1)
+		addLeaves(t, c, "second", 1)
 		drain(t, w.open(t, w.writer))
 		o.ServeHTTP(rw, r)
 	})

@@ -18,16 +18,16 @@ func TestE2EARestoredBackupIsNotSignedUntilTheNewestCopyIsBack(t *testing.T) {
 	w := newWitnessedLog(t, 2)
 	c := connect(t, w.dsn)
 	q := w.open(t, w.writer)
-	add(t, c, "first history", 300)
+	addLeaves(t, c, "first history", 300)
 	drain(t, q)
 	backup := filepath.Join(t.TempDir(), "backup.sql")
 	run(t, "pg_dump", "--format=plain", "--file="+backup, "--dbname="+w.dsn)
-	add(t, c, "first history", 40)
+	addLeaves(t, c, "first history", 40)
 	drain(t, q)
 
 	restored := boxtest.Database(t, nil)
 	run(t, "psql", "-XqAt", "-v", "ON_ERROR_STOP=1", "-d", restored, "-f", backup)
-	add(t, connect(t, restored), "another history", 5)
+	addLeaves(t, connect(t, restored), "another history", 5)
 	f := openWriter(t, restored)
 	for range 2 {
 		if err := w.open(t, f).Drain(t.Context()); !errors.Is(err, coordinator.ErrForked) {
@@ -36,9 +36,9 @@ func TestE2EARestoredBackupIsNotSignedUntilTheNewestCopyIsBack(t *testing.T) {
 	}
 	wantUnpublished(t, f, 300)
 	// The newest copy is there after all.
-	add(t, c, "first history", 5)
+	addLeaves(t, c, "first history", 5)
 	drain(t, w.open(t, openWriter(t, w.dsn)))
-	if leaves := check(t, w.dsn, w.Log.Key, q); len(leaves) != 345 {
+	if leaves := verifyLog(t, w.dsn, w.Log.Key, q); len(leaves) != 345 {
 		t.Errorf("%d entries are public, want 345", len(leaves))
 	}
 }

@@ -36,7 +36,7 @@ func rollBack(t *testing.T, dsn string, grown int) {
 		UPDATE log_tiles SET data = substring(data FOR %[1]d * 32);
 		UPDATE log_state SET size = %[1]d, root = (SELECT root FROM log_checkpoints WHERE size = %[1]d)`, size))
 	testkit.Check(t, err)
-	add(t, connect(t, dsn), "another history", grown)
+	addLeaves(t, connect(t, dsn), "another history", grown)
 }
 
 func TestAfterARestoreNothingIsSignedThatTheWitnessesKnowBetter(t *testing.T) {
@@ -59,7 +59,7 @@ func TestAfterARestoreNothingIsSignedThatTheWitnessesKnowBetter(t *testing.T) {
 			before := w.writer
 			q := w.open(t, before)
 			for range 2 {
-				add(t, c, "first history", 3)
+				addLeaves(t, c, "first history", 3)
 				drain(t, q)
 			}
 			if test.blind {
@@ -74,7 +74,7 @@ func TestAfterARestoreNothingIsSignedThatTheWitnessesKnowBetter(t *testing.T) {
 				}
 			}
 			rollBack(t, w.dsn, test.grown)
-			f := &faulty{Writer: openWriter(t, w.dsn)}
+			f := &faultyStore{Writer: openWriter(t, w.dsn)}
 			f.publishSeen = func(_ context.Context, tree coordinator.Tree, _ []byte, _ coordinator.Seen) error {
 				t.Errorf("a checkpoint of size %d became public", tree.Size)
 				return nil
@@ -141,9 +141,9 @@ func TestNothingIsSignedBeforeEnoughWitnessesVouch(t *testing.T) {
 	t.Parallel()
 	w := newWitnessedLog(t, 3)
 	c := connect(t, w.dsn)
-	add(t, c, "first history", 3)
+	addLeaves(t, c, "first history", 3)
 	drain(t, w.open(t, w.writer))
-	add(t, c, "first history", 3)
+	addLeaves(t, c, "first history", 3)
 	w.servers[0].setFault(abortConnection)
 	w.servers[1].setFault(abortConnection)
 	q := w.open(t, openWriter(t, w.dsn))
@@ -164,12 +164,12 @@ func TestAnotherCopyOfTheDatabaseBehindTheSameAddressIsFoundOut(t *testing.T) {
 	t.Parallel()
 	w := newWitnessedLog(t, 2)
 	c := connect(t, w.dsn)
-	f := &faulty{Writer: w.writer}
+	f := &faultyStore{Writer: w.writer}
 	q := w.open(t, f)
-	add(t, c, "first history", 3)
+	addLeaves(t, c, "first history", 3)
 	drain(t, q)
 	// Another replica goes on, and this one knows nothing of it.
-	add(t, c, "first history", 3)
+	addLeaves(t, c, "first history", 3)
 	drain(t, w.open(t, openWriter(t, w.dsn)))
 	rollBack(t, w.dsn, 1)
 	// All that it notices of the fail-over is that its connection was lost.
@@ -193,13 +193,13 @@ func TestAnotherCopyOfTheDatabaseBehindTheSameAddressIsFoundOut(t *testing.T) {
 // ahead is a store that calls between after each look at what is committed, once
 // it is set.
 type ahead struct {
-	*faulty
+	*faultyStore
 
 	between func()
 }
 
 func (a *ahead) Committed(ctx context.Context) (tree coordinator.Tree, published bool, err error) {
-	tree, published, err = a.faulty.Committed(ctx)
+	tree, published, err = a.faultyStore.Committed(ctx)
 	if a.between != nil {
 		a.between()
 	}
@@ -228,15 +228,15 @@ func TestAReplicaThatIsAheadIsNoFork(t *testing.T) {
 	t.Parallel()
 	w := newWitnessedLog(t, 3)
 	c := connect(t, w.dsn)
-	s := &ahead{faulty: &faulty{Writer: w.writer}}
+	s := &ahead{faultyStore: &faultyStore{Writer: w.writer}}
 	heard := refusals{slog.DiscardHandler, make(chan struct{}, 8)}
 	q, err := sequencer.Open(sequencer.Config{
 		Store: s, Key: w.Log.Key, Trust: w.trust, Witnesses: w.endpoints, Timeout: time.Hour, Log: slog.New(heard),
 	})
 	testkit.Check(t, err)
-	add(t, c, "writer", 3)
+	addLeaves(t, c, "writer", 3)
 	drain(t, q)
-	add(t, c, "writer", 3)
+	addLeaves(t, c, "writer", 3)
 	slow, first, gate := w.servers[2], make(chan struct{}), make(chan struct{})
 	var once sync.Once
 	slow.setFault(func(rw http.ResponseWriter, r *http.Request) {
@@ -264,7 +264,7 @@ func TestAReplicaThatIsAheadIsNoFork(t *testing.T) {
 			return
 		}
 		s.between = nil
-		add(t, c, "writer", 3)
+		addLeaves(t, c, "writer", 3)
 		other := w.open(t, openWriter(t, w.dsn))
 		testkit.Eventually(t, "the slow witness to cosign the other replica's checkpoint", func() bool {
 			drain(t, other)
@@ -297,7 +297,7 @@ func TestRunOutlivesAForkAndEndsWithItsContext(t *testing.T) {
 	c := connect(t, w.dsn)
 	q := w.open(t, w.writer)
 	for range 2 {
-		add(t, c, "first history", 3)
+		addLeaves(t, c, "first history", 3)
 		drain(t, q)
 	}
 	rollBack(t, w.dsn, 1)

@@ -28,13 +28,13 @@ func TestACheckpointOfTheKeyBeforeIsReplacedByOneOfTheNewKey(t *testing.T) {
 	w.trust, err = policy.Pin(pinned)
 	testkit.Check(t, err)
 	writer := w.writer
-	p := &policies{Writer: writer, all: []*attest.Envelope{pinned}}
+	p := &policyStore{Writer: writer, all: []*attest.Envelope{pinned}}
 	q, err := sequencer.Open(sequencer.Config{
 		Store: p, Key: w.Log.Key, Trust: w.trust, Witnesses: w.endpoints,
 		KeyOf: func(attest.VerifierKey) (attest.SigningKey, error) { return next, nil },
 	})
 	testkit.Check(t, err)
-	add(t, connect(t, w.dsn), "the policy's entry among them", 3)
+	addLeaves(t, connect(t, w.dsn), "the policy's entry among them", 3)
 	testkit.Check(t, q.Drain(t.Context()))
 	second := first
 	second.Serial, second.Previous, second.Log.Key = 2, pinned.Digest(), next.VerifierKey

@@ -48,7 +48,7 @@ func wantDelay(t *testing.T, q *sequencer.Sequencer, why string) {
 func TestAStoreThatCannotKeepTheIntervalGetsNoCheckpoint(t *testing.T) {
 	t.Parallel()
 	w := newPaced(t)
-	add(t, connect(t, w.dsn), "first", 1)
+	addLeaves(t, connect(t, w.dsn), "first", 1)
 	err := w.open(t, struct{ sequencer.Store }{w.writer}).Drain(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "checkpoint_interval") {
 		t.Errorf("drain: %v, want a refusal that names the interval", err)
@@ -61,11 +61,11 @@ func TestReplicasTogetherAskEachWitnessOnceInAnInterval(t *testing.T) {
 	w := newPaced(t)
 	c := connect(t, w.dsn)
 	replicas := []*sequencer.Sequencer{w.open(t, w.writer), w.open(t, w.writer)}
-	add(t, c, "first", 1)
+	addLeaves(t, c, "first", 1)
 	testkit.Check(t, replicas[0].Drain(t.Context()), replicas[1].Drain(t.Context()))
 	w.requests()
 	for size := int64(2); size < 5; size++ {
-		add(t, c, "later", 1)
+		addLeaves(t, c, "later", 1)
 		for _, q := range replicas {
 			wantDelay(t, q, "one every 5m")
 			for _, f := range q.Findings() {
@@ -117,7 +117,7 @@ func TestNoReplicaAsksAWitnessBeforeItsRetryAfter(t *testing.T) {
 				rw.Header().Set("Retry-After", answer.header)
 				rw.WriteHeader(answer.status)
 			})
-			add(t, connect(t, w.dsn), "first", 1)
+			addLeaves(t, connect(t, w.dsn), "first", 1)
 			why := limited.name + " limits requests until"
 			wantDelay(t, q, why)
 			limited.setFault(nil)

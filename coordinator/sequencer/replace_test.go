@@ -15,23 +15,23 @@ import (
 
 // judging is a store that keeps what would judge the decisions under the newest checkpoint.
 type judging struct {
-	policies
+	policyStore
 
 	last coordinator.Seen
 }
 
 func (j *judging) PublishSeen(ctx context.Context, tree coordinator.Tree, note []byte, seen coordinator.Seen) error {
 	j.last = seen
-	return j.policies.PublishSeen(ctx, tree, note, seen)
+	return j.policyStore.PublishSeen(ctx, tree, note, seen)
 }
 
 func TestAReplacedWitnessBlocksNeitherTheLogNorWhatWasDecidedUnderIt(t *testing.T) {
 	t.Parallel()
 	w := newWitnessedLog(t, 2)
-	s := &judging{policies: policies{Writer: w.writer, all: []*attest.Envelope{w.Envelope}}}
+	s := &judging{policyStore: policyStore{Writer: w.writer, all: []*attest.Envelope{w.Envelope}}}
 	q := w.open(t, s)
 	w.servers[0].setFault(abortConnection)
-	add(t, connect(t, w.dsn), "waiting", 2)
+	addLeaves(t, connect(t, w.dsn), "waiting", 2)
 	if err := q.Drain(t.Context()); err == nil {
 		t.Fatal("published without the witness")
 	}

@@ -30,7 +30,7 @@ func TestE2EANewPolicyChangesTheLogsKeyItsOriginAndItsWitnesses(t *testing.T) {
 			key := evidencetest.WitnessKey(t, "late.example.net")
 			late := w.serve(t, key, next)
 			writer := w.writer
-			p := &policies{Writer: writer, all: []*attest.Envelope{w.Envelope}}
+			p := &policyStore{Writer: writer, all: []*attest.Envelope{w.Envelope}}
 			q, err := sequencer.Open(sequencer.Config{
 				Store: p, Key: w.Log.Key, Trust: w.trust, Witnesses: w.endpoints,
 				KeyOf: func(want attest.VerifierKey) (attest.SigningKey, error) {
@@ -42,7 +42,7 @@ func TestE2EANewPolicyChangesTheLogsKeyItsOriginAndItsWitnesses(t *testing.T) {
 			})
 			testkit.Check(t, err)
 			c := connect(t, w.dsn)
-			add(t, c, "before", 300)
+			addLeaves(t, c, "before", 300)
 			testkit.Check(t, q.Drain(t.Context()))
 			first := w.trust.Newest()
 
@@ -51,7 +51,7 @@ func TestE2EANewPolicyChangesTheLogsKeyItsOriginAndItsWitnesses(t *testing.T) {
 			second.Log = policy.Log{Key: next.VerifierKey, Origin: test.origin, Operator: "log-operator"}
 			second.Witnesses = policy.Witnesses{Quorum: 1, Keys: []policy.Witness{{Key: key.VerifierKey, Operator: "late"}}}
 			p.all = append(p.all, w.Seal(t, second))
-			add(t, c, "the entry of the policy", 1)
+			addLeaves(t, c, "the entry of the policy", 1)
 			if pinned {
 				// A process that is started with the new policy, before anything came under a checkpoint of it.
 				w.trust, err = policy.Pin(p.all[1])
@@ -80,7 +80,7 @@ func TestE2EANewPolicyChangesTheLogsKeyItsOriginAndItsWitnesses(t *testing.T) {
 				}
 			}
 			// A process that starts now knows the new key alone.
-			add(t, c, "after", 1)
+			addLeaves(t, c, "after", 1)
 			started, err := sequencer.Open(sequencer.Config{Store: writer, Key: next, Trust: w.trust, Witnesses: w.endpoints})
 			testkit.Check(t, err)
 			drain(t, started)

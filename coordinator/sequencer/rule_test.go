@@ -14,17 +14,17 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// older is a store whose newest note is of another time.
-type older struct {
+// noteRewritingStore is a store whose newest note is of another time.
+type noteRewritingStore struct {
 	*store.Writer
 
-	note func([]byte) []byte
+	rewrite func([]byte) []byte
 }
 
-func (o older) Checkpoint(ctx context.Context) (coordinator.Tree, []byte, error) {
+func (o noteRewritingStore) Checkpoint(ctx context.Context) (coordinator.Tree, []byte, error) {
 	tree, note, err := o.Writer.Checkpoint(ctx)
 	if err == nil {
-		note = o.note(note)
+		note = o.rewrite(note)
 	}
 	return tree, note, err
 }
@@ -33,7 +33,7 @@ func TestAnOldCheckpointIsCosignedAgainAndProofsKeepTheFirstTime(t *testing.T) {
 	t.Parallel()
 	w := newWitnessedLog(t, 2)
 	writer := w.writer
-	add(t, connect(t, w.dsn), "writer", 3)
+	addLeaves(t, connect(t, w.dsn), "writer", 3)
 	// The witnesses' clocks were behind when they cosigned it.
 	for _, o := range w.servers {
 		o.skew.Store(int64(-3 * time.Minute))
@@ -50,7 +50,7 @@ func TestAnOldCheckpointIsCosignedAgainAndProofsKeepTheFirstTime(t *testing.T) {
 		o.skew.Store(0)
 	}
 	// As if an hour had gone by: nobody in the note is known any more.
-	unread := w.open(t, older{writer, func(note []byte) []byte {
+	unread := w.open(t, noteRewritingStore{writer, func(note []byte) []byte {
 		text := note[: bytes.Index(note, []byte("\n\n"))+2 : len(note)]
 		return append(bytes.Clone(text), logLine(note)...)
 	}})
@@ -84,28 +84,28 @@ func logLine(note []byte) []byte {
 	return lines[:bytes.IndexByte(lines, '\n')+1]
 }
 
-// policies is a store that knows policies, as the coordinator would have stored them.
-type policies struct {
+// policyStore is a store that knows policies, as the coordinator would have stored them.
+type policyStore struct {
 	*store.Writer
 
 	all []*attest.Envelope // by serial
 }
 
-func (p *policies) Policies(_ context.Context, after uint64) ([]*attest.Envelope, error) {
+func (p *policyStore) Policies(_ context.Context, after uint64) ([]*attest.Envelope, error) {
 	return p.all[min(int(after), len(p.all)):], nil
 }
 
 func TestALogKeyThatThePolicyDoesNotNameSignsNothing(t *testing.T) {
 	t.Parallel()
 	w := newWitnessedLog(t, 0)
-	f := &faulty{Writer: w.writer}
+	f := &faultyStore{Writer: w.writer}
 	f.publish = func(context.Context, coordinator.Tree, []byte) error {
 		t.Error("a checkpoint was signed with it")
 		return nil
 	}
 	q, err := sequencer.Open(sequencer.Config{Store: f, Key: logKey(t), Trust: w.trust})
 	testkit.Check(t, err)
-	add(t, connect(t, w.dsn), "writer", 1)
+	addLeaves(t, connect(t, w.dsn), "writer", 1)
 	if err := q.Drain(t.Context()); err == nil || !strings.Contains(err.Error(), "a log key that this coordinator does not have") {
 		t.Errorf("drain: %v", err)
 	}

@@ -57,8 +57,8 @@ func connect(t testing.TB, dsn string) *pgx.Conn {
 	return c
 }
 
-// add puts n leaves into the outbox, each naming its writer.
-func add(t testing.TB, c *pgx.Conn, writer string, n int) {
+// addLeaves puts n leaves into the outbox, each naming its writer.
+func addLeaves(t testing.TB, c *pgx.Conn, writer string, n int) {
 	t.Helper()
 	for i := range n {
 		leaf := fmt.Appendf(nil, "%s %d", writer, i)
@@ -70,8 +70,8 @@ func add(t testing.TB, c *pgx.Conn, writer string, n int) {
 	}
 }
 
-// check reads the published log as an outsider does and proves every entry.
-func check(t testing.TB, dsn string, key attest.SigningKey, q *sequencer.Sequencer) []string {
+// verifyLog reads the published log as an outsider does and proves every entry.
+func verifyLog(t testing.TB, dsn string, key attest.SigningKey, q *sequencer.Sequencer) []string {
 	t.Helper()
 	r, err := store.OpenReader(t.Context(), dsn)
 	testkit.Check(t, err)
@@ -145,7 +145,7 @@ func TestCompetingIntegratorsPlaceEveryLeafOnce(t *testing.T) {
 	done := make(chan struct{})
 	for i := range writers {
 		c := connect(t, dsn)
-		adding.Go(func() { add(t, c, fmt.Sprintf("writer-%d", i), each) })
+		adding.Go(func() { addLeaves(t, c, fmt.Sprintf("writer-%d", i), each) })
 	}
 	for i := range 6 {
 		draining.Go(func() {
@@ -166,7 +166,7 @@ func TestCompetingIntegratorsPlaceEveryLeafOnce(t *testing.T) {
 	close(done)
 	draining.Wait()
 	testkit.Check(t, sequencers[0].Drain(t.Context()))
-	leaves := check(t, dsn, key, sequencers[0])
+	leaves := verifyLog(t, dsn, key, sequencers[0])
 	seen := map[string]int{}
 	for _, l := range leaves {
 		seen[l]++
@@ -186,7 +186,7 @@ func TestRunPublishesWhatIsAddedAndEndsWithItsContext(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- q.Run(ctx) }()
 	c := connect(t, dsn)
-	add(t, c, "writer", 3)
+	addLeaves(t, c, "writer", 3)
 	_, err := c.Exec(t.Context(), `SELECT pg_notify('reprosign', 'outbox')`)
 	testkit.Check(t, err)
 	testkit.Eventually(t, "a checkpoint of size 3", func() bool {
@@ -199,8 +199,8 @@ func TestRunPublishesWhatIsAddedAndEndsWithItsContext(t *testing.T) {
 	}
 }
 
-// faulty is a store in which one step fails or is preceded by something.
-type faulty struct {
+// faultyStore is a store in which one step fails or is preceded by something.
+type faultyStore struct {
 	*store.Writer
 
 	integrate   func(context.Context, int, coordinator.Grow) (int, error)
@@ -208,21 +208,21 @@ type faulty struct {
 	publishSeen func(context.Context, coordinator.Tree, []byte, coordinator.Seen) error
 }
 
-func (f *faulty) PublishSeen(ctx context.Context, tree coordinator.Tree, note []byte, seen coordinator.Seen) error {
+func (f *faultyStore) PublishSeen(ctx context.Context, tree coordinator.Tree, note []byte, seen coordinator.Seen) error {
 	if f.publishSeen != nil {
 		return f.publishSeen(ctx, tree, note, seen)
 	}
 	return f.Writer.PublishSeen(ctx, tree, note, seen)
 }
 
-func (f *faulty) Integrate(ctx context.Context, limit int, grow coordinator.Grow) (int, error) {
+func (f *faultyStore) Integrate(ctx context.Context, limit int, grow coordinator.Grow) (int, error) {
 	if f.integrate != nil {
 		return f.integrate(ctx, limit, grow)
 	}
 	return f.Writer.Integrate(ctx, limit, grow)
 }
 
-func (f *faulty) Publish(ctx context.Context, tree coordinator.Tree, note []byte) error {
+func (f *faultyStore) Publish(ctx context.Context, tree coordinator.Tree, note []byte) error {
 	if f.publish != nil {
 		return f.publish(ctx, tree, note)
 	}
@@ -237,7 +237,7 @@ func TestRolledBackIntegrationIsNeverSigned(t *testing.T) {
 	t.Parallel()
 	dsn := storetest.Borrow(t).DSN
 	key := logKey(t)
-	f := &faulty{Writer: openWriter(t, dsn)}
+	f := &faultyStore{Writer: openWriter(t, dsn)}
 	var noted []coordinator.Tree
 	f.publish = func(ctx context.Context, tree coordinator.Tree, note []byte) error {
 		noted = append(noted, tree)
@@ -246,7 +246,7 @@ func TestRolledBackIntegrationIsNeverSigned(t *testing.T) {
 	q := newSequencer(t, f, key)
 	testkit.Check(t, q.Drain(t.Context())) // the empty tree
 	c := connect(t, dsn)
-	add(t, c, "writer", 5)
+	addLeaves(t, c, "writer", 5)
 
 	// The new tree is computed, and then its transaction fails.
 	f.integrate = func(ctx context.Context, limit int, grow coordinator.Grow) (int, error) {
@@ -277,7 +277,7 @@ func TestRolledBackIntegrationIsNeverSigned(t *testing.T) {
 	}
 	f.integrate = nil
 	testkit.Check(t, q.Drain(t.Context()))
-	if leaves := check(t, dsn, key, q); len(leaves) != 5 {
+	if leaves := verifyLog(t, dsn, key, q); len(leaves) != 5 {
 		t.Errorf("%d leaves, want 5", len(leaves))
 	}
 }
@@ -286,9 +286,9 @@ func TestCrashBetweenCommitAndPublicationIsMadeGood(t *testing.T) {
 	t.Parallel()
 	dsn := storetest.Borrow(t).DSN
 	key := logKey(t)
-	f := &faulty{Writer: openWriter(t, dsn)}
+	f := &faultyStore{Writer: openWriter(t, dsn)}
 	f.publish = func(context.Context, coordinator.Tree, []byte) error { return errFault }
-	add(t, connect(t, dsn), "writer", 300)
+	addLeaves(t, connect(t, dsn), "writer", 300)
 	if err := newSequencer(t, f, key).Drain(t.Context()); !errors.Is(err, errFault) {
 		t.Fatalf("drain: %v, want the fault", err)
 	}
@@ -297,7 +297,7 @@ func TestCrashBetweenCommitAndPublicationIsMadeGood(t *testing.T) {
 	}
 	next := newSequencer(t, openWriter(t, dsn), key) // the process that comes after
 	testkit.Check(t, next.Drain(t.Context()))
-	if leaves := check(t, dsn, key, next); len(leaves) != 300 {
+	if leaves := verifyLog(t, dsn, key, next); len(leaves) != 300 {
 		t.Errorf("%d leaves, want 300", len(leaves))
 	}
 }
@@ -322,17 +322,17 @@ func TestForkedDatabaseIsNotSigned(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			dsn := storetest.Borrow(t).DSN
 			key := logKey(t)
-			f := &faulty{Writer: openWriter(t, dsn)}
+			f := &faultyStore{Writer: openWriter(t, dsn)}
 			q := newSequencer(t, f, key)
 			c := connect(t, dsn)
 			for range 2 {
-				add(t, c, "first", 3)
+				addLeaves(t, c, "first", 3)
 				testkit.Check(t, q.Drain(t.Context()))
 			}
 			// session_replication_role takes the triggers off, as a restore does.
 			_, err := c.Exec(t.Context(), `SET session_replication_role = replica;`+test.sql)
 			testkit.Check(t, err)
-			add(t, c, "second", test.grown)
+			addLeaves(t, c, "second", test.grown)
 			f.publish = func(_ context.Context, tree coordinator.Tree, _ []byte) error {
 				t.Errorf("a checkpoint of size %d was signed", tree.Size)
 				return nil
@@ -350,7 +350,7 @@ func TestASequencerThatHangsIsNotAliveAndOneThatFailsIs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		hangs, ended := make(chan struct{}), make(chan error)
-		q := newSequencer(t, &faulty{integrate: func(context.Context, int, coordinator.Grow) (int, error) {
+		q := newSequencer(t, &faultyStore{integrate: func(context.Context, int, coordinator.Grow) (int, error) {
 			<-hangs
 			return 0, errFault
 		}}, logKey(t))

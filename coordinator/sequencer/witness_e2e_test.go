@@ -16,9 +16,9 @@ func TestE2ECrashBetweenCosigningAndPublicationIsMadeGood(t *testing.T) {
 	t.Parallel()
 	w := newWitnessedLog(t, 2)
 	c := connect(t, w.dsn)
-	f := &faulty{Writer: w.writer}
+	f := &faultyStore{Writer: w.writer}
 	f.publishSeen = func(context.Context, coordinator.Tree, []byte, coordinator.Seen) error { return errFault }
-	add(t, c, "writer", 300)
+	addLeaves(t, c, "writer", 300)
 	if err := w.open(t, f).Drain(t.Context()); !errors.Is(err, errFault) {
 		t.Fatalf("drain: %v, want the fault", err)
 	}
@@ -32,5 +32,5 @@ func TestE2ECrashBetweenCosigningAndPublicationIsMadeGood(t *testing.T) {
 	if size, by := w.cosigners(t, writer); size != 300 || len(by) != 2 {
 		t.Errorf("size %d is public, by %v", size, by)
 	}
-	check(t, w.dsn, w.Log.Key, next)
+	verifyLog(t, w.dsn, w.Log.Key, next)
 }

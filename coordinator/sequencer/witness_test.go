@@ -23,7 +23,7 @@ func TestNothingIsPublicBeforeAQuorumHasCosigned(t *testing.T) {
 	w := newWitnessedLog(t, 3)
 	writer, c := w.writer, connect(t, w.dsn)
 	q := w.open(t, writer)
-	add(t, c, "first", 3)
+	addLeaves(t, c, "first", 3)
 	testkit.Check(t, q.Drain(t.Context()))
 	if size, _ := w.cosigners(t, writer); size != 3 {
 		t.Fatalf("size %d is public, want 3", size)
@@ -31,7 +31,7 @@ func TestNothingIsPublicBeforeAQuorumHasCosigned(t *testing.T) {
 	for _, o := range w.servers[1:] {
 		o.setFault(abortConnection)
 	}
-	add(t, c, "second", 2)
+	addLeaves(t, c, "second", 2)
 	for range 2 {
 		err := q.Drain(t.Context())
 		if err == nil || !strings.Contains(err.Error(), "waiting for cosignatures: 1 of 2 witnesses, "+w.servers[1].name+" unreachable, "+w.servers[2].name+" unreachable") {
@@ -50,7 +50,7 @@ func TestNothingIsPublicBeforeAQuorumHasCosigned(t *testing.T) {
 	w.servers[2].setFault(nil)
 	want := int64(5)
 	testkit.Eventually(t, "a cosignature of the witness that was away", func() bool {
-		add(t, c, "later", 1)
+		addLeaves(t, c, "later", 1)
 		want++
 		drain(t, q)
 		size, by := w.cosigners(t, writer)
@@ -59,7 +59,7 @@ func TestNothingIsPublicBeforeAQuorumHasCosigned(t *testing.T) {
 		}
 		return len(by) == 3
 	})
-	check(t, w.dsn, w.Log.Key, q)
+	verifyLog(t, w.dsn, w.Log.Key, q)
 }
 
 func TestAFaultyWitnessDoesNoHarm(t *testing.T) {
@@ -107,7 +107,7 @@ func TestAFaultyWitnessDoesNoHarm(t *testing.T) {
 			writer, c := w.writer, connect(t, w.dsn)
 			q := w.open(t, writer)
 			for round := int64(1); round <= 3; round++ {
-				add(t, c, "writer", 2)
+				addLeaves(t, c, "writer", 2)
 				testkit.Check(t, q.Drain(t.Context()))
 				size, by := w.cosigners(t, writer)
 				if size != 2*round {
@@ -119,7 +119,7 @@ func TestAFaultyWitnessDoesNoHarm(t *testing.T) {
 					}
 				}
 			}
-			check(t, w.dsn, w.Log.Key, q)
+			verifyLog(t, w.dsn, w.Log.Key, q)
 			// And it is well again as soon as it behaves.
 			bad.setFault(nil)
 			bad.skew.Store(0)
@@ -130,7 +130,7 @@ func TestAFaultyWitnessDoesNoHarm(t *testing.T) {
 				return // it has an hour left
 			}
 			testkit.Eventually(t, "a cosignature of the witness that was faulty", func() bool {
-				add(t, c, "later", 1)
+				addLeaves(t, c, "later", 1)
 				testkit.Check(t, q.Drain(t.Context()))
 				_, by := w.cosigners(t, writer)
 				return len(by) == 3
@@ -187,7 +187,7 @@ func TestTwoReplicasPublishOneWitnessedHistory(t *testing.T) {
 		replicas = append(replicas, w.open(t, openWriter(t, w.dsn)))
 	}
 	for range rounds {
-		add(t, c, "writer", 3)
+		addLeaves(t, c, "writer", 3)
 		var both sync.WaitGroup
 		for _, q := range replicas {
 			both.Go(func() {

@@ -111,20 +111,20 @@ func TestNoMoreTasksThanSlots(t *testing.T) {
 	}
 }
 
-// ballot collects what Votes hands over.
-type ballot struct {
-	mu      sync.Mutex
-	seen    map[string]int
-	batches []int
-	all     chan struct{}
-	want    int
+// voteCollector collects what Votes hands over.
+type voteCollector struct {
+	mu       sync.Mutex
+	seen     map[string]int
+	batches  []int
+	complete chan struct{}
+	want     int
 }
 
-func newBallot(want int) *ballot {
-	return &ballot{seen: map[string]int{}, all: make(chan struct{}), want: want}
+func newVoteCollector(want int) *voteCollector {
+	return &voteCollector{seen: map[string]int{}, complete: make(chan struct{}), want: want}
 }
 
-func (b *ballot) take(_ context.Context, votes []bus.Message) error {
+func (b *voteCollector) collect(_ context.Context, votes []bus.Message) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.batches = append(b.batches, len(votes))
@@ -134,9 +134,9 @@ func (b *ballot) take(_ context.Context, votes []bus.Message) error {
 			return err
 		}
 		b.seen[m.Rebuilder+" "+string(v.Envelope.Payload)]++
-		if len(b.seen) == b.want && b.all != nil {
-			close(b.all)
-			b.all = nil
+		if len(b.seen) == b.want && b.complete != nil {
+			close(b.complete)
+			b.complete = nil
 		}
 	}
 	return nil
@@ -151,7 +151,7 @@ func encoded(t *testing.T, v bus.Vote) bus.EncodedVote {
 	return e
 }
 
-func vote(t *testing.T, c *bus.Conn, rebuilder, text string) {
+func publishVote(t *testing.T, c *bus.Conn, rebuilder, text string) {
 	t.Helper()
 	if err := c.PublishVote(timeoutContext(t), rebuilder, encoded(t, bus.Vote{Envelope: envelope(t, text)})); err != nil {
 		t.Fatal(err)
@@ -162,8 +162,8 @@ func TestTwoCoordinatorsShareVotesWithoutLossOrRepeat(t *testing.T) {
 	t.Parallel()
 	h := startTestBus(t)
 	const each = 100
-	b := newBallot(2 * each)
-	done := b.all
+	b := newVoteCollector(2 * each)
+	done := b.complete
 	var took [2]int
 	for i, id := range []bus.Identity{one, two} {
 		c := h.Connect(t, id)
@@ -172,7 +172,7 @@ func TestTwoCoordinatorsShareVotesWithoutLossOrRepeat(t *testing.T) {
 				b.mu.Lock()
 				took[i] += len(votes)
 				b.mu.Unlock()
-				return b.take(ctx, votes)
+				return b.collect(ctx, votes)
 			})
 		})
 	}
@@ -181,7 +181,7 @@ func TestTwoCoordinatorsShareVotesWithoutLossOrRepeat(t *testing.T) {
 		r := h.Connect(t, id)
 		senders.Go(func() {
 			for i := range each {
-				vote(t, r, id.Name, fmt.Sprint(i))
+				publishVote(t, r, id.Name, fmt.Sprint(i))
 			}
 		})
 	}
@@ -216,12 +216,12 @@ func TestBatchesAreGreedy(t *testing.T) {
 			}
 		})
 	})
-	vote(t, r, "alpha", "0")
+	publishVote(t, r, "alpha", "0")
 	if got := len(receive(t, batches)); got != 1 { // a lone vote waits for no others
 		t.Errorf("first batch: got %d votes, want 1", got)
 	}
 	for i := range 6 {
-		vote(t, r, "alpha", fmt.Sprint(i+1))
+		publishVote(t, r, "alpha", fmt.Sprint(i+1))
 	}
 	// What comes during a batch fills the next; it is in the server's pipe to
 	// us when the server has answered something sent after it.
@@ -264,9 +264,9 @@ func TestBatchIsKeptWhileItCannotBeStored(t *testing.T) {
 			return nil
 		})
 	})
-	vote(t, r, "alpha", "first")
+	publishVote(t, r, "alpha", "first")
 	first := receive(t, attempts)
-	vote(t, r, "alpha", "second")
+	publishVote(t, r, "alpha", "second")
 	for range 2 {
 		if diff := cmp.Diff(first, receive(t, attempts)); diff != "" {
 			t.Errorf("batch changed between attempts (-first +later):\n%s", diff)
@@ -307,7 +307,7 @@ func TestFloodOfOneRebuilderLeavesRoomForTheOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i := range quota {
-		vote(t, flooder, "alpha", fmt.Sprint(i))
+		publishVote(t, flooder, "alpha", fmt.Sprint(i))
 	}
 	over := encoded(t, bus.Vote{Envelope: envelope(t, "one too many")})
 	wantKind(t, flooder.PublishVote(timeoutContext(t), "alpha", over), bus.KindUnavailable, "too many votes of this rebuilder", "maximum messages per subject")
@@ -317,7 +317,7 @@ func TestFloodOfOneRebuilderLeavesRoomForTheOthers(t *testing.T) {
 		}
 	}
 	wantKind(t, flooder.PublishVote(timeoutContext(t), "alpha", over), bus.KindUnavailable)
-	vote(t, r, "beta", "as if nothing had happened")
+	publishVote(t, r, "beta", "as if nothing had happened")
 	js, err := jetstream.New(c.Raw())
 	if err != nil {
 		t.Fatal(err)
@@ -330,9 +330,9 @@ func TestFloodOfOneRebuilderLeavesRoomForTheOthers(t *testing.T) {
 		t.Errorf("the stream holds %d votes, want %d", n, quota+1)
 	}
 
-	b := newBallot(quota + 2)
-	done := b.all
-	run(t, func(ctx context.Context) error { return c.Votes(ctx, 4, b.take) })
+	b := newVoteCollector(quota + 2)
+	done := b.complete
+	run(t, func(ctx context.Context) error { return c.Votes(ctx, 4, b.collect) })
 	// What is stored makes room, even when nothing more can come in.
 	if _, err := retryUnavailable(t, func() (struct{}, error) { return struct{}{}, flooder.PublishVote(timeoutContext(t), "alpha", over) }); err != nil {
 		t.Fatal(err)
@@ -344,8 +344,8 @@ func TestLargeVotesPassWithinTheMemoryBound(t *testing.T) {
 	t.Parallel()
 	h := startTestBus(t)
 	c, r := h.Connect(t, one), h.Connect(t, alpha)
-	b := newBallot(12)
-	done := b.all
+	b := newVoteCollector(12)
+	done := b.complete
 	v := bus.Vote{}
 	for range 3000 {
 		v.States = append(v.States, make(attest.State, attest.StateSize))
@@ -356,7 +356,7 @@ func TestLargeVotesPassWithinTheMemoryBound(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	run(t, func(ctx context.Context) error { return c.Votes(ctx, 500, b.take) })
+	run(t, func(ctx context.Context) error { return c.Votes(ctx, 500, b.collect) })
 	receive(t, done)
 }
 

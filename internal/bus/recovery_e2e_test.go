@@ -31,14 +31,14 @@ func TestE2EReadersGoOnAfterTheBusHasLostItsStorage(t *testing.T) {
 	run(t, func(ctx context.Context) error {
 		return r.Tasks(ctx, alpha.Name, 1, func(_ context.Context, m bus.TaskMessage) { tasks <- m })
 	})
-	b := newBallot(1)
-	voted := b.all
-	run(t, func(ctx context.Context) error { return c.Votes(ctx, 1, b.take) })
+	b := newVoteCollector(1)
+	voted := b.complete
+	run(t, func(ctx context.Context) error { return c.Votes(ctx, 1, b.collect) })
 	receive(t, tasks)
 	h.NATS.Shutdown()
 	h.NATS = testkit.Must(natsbox.Start(t.Context(), h.conf, natsbox.Options{Dir: t.TempDir(), Listen: strings.TrimPrefix(h.URL, "nats://")}))
 	receive(t, tasks)
-	vote(t, r, alpha.Name, "built")
+	publishVote(t, r, alpha.Name, "built")
 	receive(t, voted)
 }
 

@@ -47,9 +47,9 @@ func TestUnacknowledgedVotesSurviveARestartOfTheServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	const votes = 40
-	b := newBallot(votes)
-	done := b.all
-	run(t, func(ctx context.Context) error { return c.Votes(ctx, 5, b.take) })
+	b := newVoteCollector(votes)
+	done := b.complete
+	run(t, func(ctx context.Context) error { return c.Votes(ctx, 5, b.collect) })
 	for i := range votes {
 		if i == votes/2 {
 			restart()

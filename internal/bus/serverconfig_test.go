@@ -137,7 +137,7 @@ func TestReloadedPolicyAdmitsAndRemovesParties(t *testing.T) {
 	if err := h.NATS.Reload(h.conf); err != nil {
 		t.Fatal(err)
 	}
-	vote(t, h.Connect(t, beta), "beta", "back again")
+	publishVote(t, h.Connect(t, beta), "beta", "back again")
 }
 
 func TestPartyWithoutKeyHasNoUser(t *testing.T) {

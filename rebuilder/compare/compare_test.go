@@ -22,8 +22,8 @@ import (
 
 const diffoscope = "/usr/bin/diffoscope"
 
-// desk is a coordinator that has one comparison to make, and takes its text.
-type desk struct {
+// fakeCoordinator is a coordinator that has one comparison to make, and takes its text.
+type fakeCoordinator struct {
 	comparison *bus.Comparison
 	files      map[attest.Digest][]byte
 	result     bus.ComparisonResult
@@ -32,7 +32,7 @@ type desk struct {
 	interrupt  func() // if set, called in place of the next download
 }
 
-func (d *desk) Explain(_ context.Context, _ string, q bus.ExplainRequest) (bus.ExplainReply, error) {
+func (d *fakeCoordinator) Explain(_ context.Context, _ string, q bus.ExplainRequest) (bus.ExplainReply, error) {
 	switch {
 	case q.Compare:
 		c := d.comparison
@@ -52,7 +52,7 @@ func (d *desk) Explain(_ context.Context, _ string, q bus.ExplainRequest) (bus.E
 	return bus.ExplainReply{}, nil
 }
 
-func (d *desk) OpenFile(_ context.Context, f bus.RepositoryFile) (io.ReadCloser, error) {
+func (d *fakeCoordinator) OpenFile(_ context.Context, f bus.RepositoryFile) (io.ReadCloser, error) {
 	if stop := d.interrupt; stop != nil {
 		d.interrupt = nil
 		stop()
@@ -61,14 +61,14 @@ func (d *desk) OpenFile(_ context.Context, f bus.RepositoryFile) (io.ReadCloser,
 	return io.NopCloser(bytes.NewReader(d.files[f.SHA256])), nil
 }
 
-// compared has a worker compare two files, and returns how it ended. The coordinator hands out the
+// runComparison has a worker compare two files, and returns how it ended. The coordinator hands out the
 // comparison once, to a worker that is stopped at its first download. A second one has to repeat it.
-func compared(t *testing.T, program string, timeout time.Duration, name string, first, second []byte) *desk {
+func runComparison(t *testing.T, program string, timeout time.Duration, name string, first, second []byte) *fakeCoordinator {
 	t.Helper()
 	testkit.Require(t, testkit.Namespaces)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	d := &desk{files: map[attest.Digest][]byte{}, done: cancel}
+	d := &fakeCoordinator{files: map[attest.Digest][]byte{}, done: cancel}
 	file := func(content []byte) bus.RepositoryFile {
 		f := bus.RepositoryFile{SHA256: attest.SHA256(content), Size: int64(len(content))}
 		d.files[f.SHA256] = content
@@ -102,8 +102,8 @@ func compared(t *testing.T, program string, timeout time.Duration, name string, 
 	return d
 }
 
-// program installs a script in the place of diffoscope.
-func program(t *testing.T, script string) string {
+// fakeDiffoscope installs a script in the place of diffoscope.
+func fakeDiffoscope(t *testing.T, script string) string {
 	t.Helper()
 	file := filepath.Join(sandboxtest.Dir(t), "program")
 	if err := os.WriteFile(file, []byte("#!/bin/sh\n"+script), 0o755); err != nil {
@@ -112,7 +112,7 @@ func program(t *testing.T, script string) string {
 	return file
 }
 
-func wantOutcome(t *testing.T, d *desk, outcome string, words ...string) {
+func wantOutcome(t *testing.T, d *fakeCoordinator, outcome string, words ...string) {
 	t.Helper()
 	if d.result.Outcome != outcome {
 		t.Errorf("outcome %s, want %s", d.result.Outcome, outcome)
@@ -126,13 +126,13 @@ func wantOutcome(t *testing.T, d *desk, outcome string, words ...string) {
 
 func TestDiffoscopeSaysWhereTwoFilesDiffer(t *testing.T) {
 	t.Parallel()
-	d := compared(t, diffoscope, 0, "notes.txt", []byte("equal\nbuilt at noon\n"), []byte("equal\nbuilt at night\n"))
+	d := runComparison(t, diffoscope, 0, "notes.txt", []byte("equal\nbuilt at noon\n"), []byte("equal\nbuilt at night\n"))
 	wantOutcome(t, d, bus.Compared, "/notes.txt", "-built at noon", "+built at night")
 }
 
 func TestAHugeOutputIsCutAtTheEndOfALine(t *testing.T) {
 	t.Parallel()
-	d := compared(t, program(t, `seq -f "a line %012.0f" 1 `+fmt.Sprint(bus.MaxComparison/10)+`; exit 1`), 0, "a.deb", []byte("a"), []byte("b"))
+	d := runComparison(t, fakeDiffoscope(t, `seq -f "a line %012.0f" 1 `+fmt.Sprint(bus.MaxComparison/10)+`; exit 1`), 0, "a.deb", []byte("a"), []byte("b"))
 	wantOutcome(t, d, bus.Compared, "a line 000000000001\n")
 	lines := strings.Split(string(d.text), "\n")
 	last, note := lines[len(lines)-3], lines[len(lines)-2]
@@ -143,7 +143,7 @@ func TestAHugeOutputIsCutAtTheEndOfALine(t *testing.T) {
 
 func TestAComparisonThatFailsSaysSo(t *testing.T) {
 	t.Parallel()
-	d := compared(t, program(t, `echo "Traceback: no memory"; exit 2`), 0, "a.deb", []byte("a"), []byte("b"))
+	d := runComparison(t, fakeDiffoscope(t, `echo "Traceback: no memory"; exit 2`), 0, "a.deb", []byte("a"), []byte("b"))
 	wantOutcome(t, d, bus.ComparisonFailed, "ended with status 2", "no memory")
 }
 
@@ -153,7 +153,7 @@ func TestDiffoscopeHasNoNetworkAndSeesNoFileOfItsAgent(t *testing.T) {
 	if err := os.WriteFile(secret, []byte("secret"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	d := compared(t, program(t, `cat `+secret+`; tail -n +3 /proc/net/dev | cut -d: -f1; exit 1`), 0, "a.deb", []byte("a"), []byte("b"))
+	d := runComparison(t, fakeDiffoscope(t, `cat `+secret+`; tail -n +3 /proc/net/dev | cut -d: -f1; exit 1`), 0, "a.deb", []byte("a"), []byte("b"))
 	wantOutcome(t, d, bus.Compared, "No such file", "lo\n")
 	if bytes.Contains(d.text, []byte("eth")) || bytes.Contains(d.text, []byte("secret\n")) {
 		t.Errorf("it saw %s", d.text)

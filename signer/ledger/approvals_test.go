@@ -11,15 +11,15 @@ import (
 
 func TestOnlyAnApprovalThatAnEarlierVersionRejectedIsReadAgain(t *testing.T) {
 	t.Parallel()
-	w, s := story(t)
+	w, s := sampleLog(t)
 	w.Log.Record(t, attest.RecordApproval, w.Coordinator, evidencetest.Permit(t, w.Admins, w.Rollback("unknown", evidencetest.Opened)))
 	s.publish(t, w.Log)
 	dir := t.TempDir()
 	l := mustOpen(t, dir, w.Envelope, s)
 	wantSize(t, l, 7)
 	l.Close()
-	file := read(t, fileOf(dir))
-	if n := known(t, mustOpen(t, keep(t, file), w.Envelope, s)); n != 7 {
+	file := read(t, logFile(dir))
+	if n := sizeGauge(t, mustOpen(t, keep(t, file), w.Envelope, s)); n != 7 {
 		t.Errorf("%v entries were taken from this version's file, want 7", n)
 	}
 
@@ -28,7 +28,7 @@ func TestOnlyAnApprovalThatAnEarlierVersionRejectedIsReadAgain(t *testing.T) {
 		return regexp.MustCompile(`,"knownTypes":\d+`).ReplaceAll(line, nil)
 	})
 	l = mustOpen(t, keep(t, earlier), w.Envelope, s)
-	if n := known(t, l); n != 0 {
+	if n := sizeGauge(t, l); n != 0 {
 		t.Errorf("%v entries were taken from the old file", n)
 	}
 	wantSize(t, l, 7)

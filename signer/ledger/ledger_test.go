@@ -23,8 +23,8 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// shelf serves a log in memory as a coordinator does.
-type shelf struct {
+// fakeLogReader serves a log in memory as a coordinator does.
+type fakeLogReader struct {
 	mu       sync.Mutex
 	note     []byte
 	entries  []translog.Entry
@@ -34,15 +34,15 @@ type shelf struct {
 	fault    error
 }
 
-func newShelf() *shelf { return &shelf{batch: 3, grown: make(chan struct{})} }
+func newFakeLogReader() *fakeLogReader { return &fakeLogReader{batch: 3, grown: make(chan struct{})} }
 
 // publish serves what a log holds now.
-func (s *shelf) publish(tb testing.TB, log *evidencetest.Log) {
+func (s *fakeLogReader) publish(tb testing.TB, log *evidencetest.Log) {
 	tb.Helper()
-	s.show(log.Checkpoint(tb), log.Entries)
+	s.setLog(log.Checkpoint(tb), log.Entries)
 }
 
-func (s *shelf) show(note []byte, entries []translog.Entry) {
+func (s *fakeLogReader) setLog(note []byte, entries []translog.Entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.note, s.entries = note, slices.Clone(entries)
@@ -50,7 +50,7 @@ func (s *shelf) show(note []byte, entries []translog.Entry) {
 	s.grown = make(chan struct{})
 }
 
-func (s *shelf) Read(ctx context.Context, from int64, wait time.Duration) ([]byte, []translog.Entry, error) {
+func (s *fakeLogReader) Read(ctx context.Context, from int64, wait time.Duration) ([]byte, []translog.Entry, error) {
 	over := time.After(wait)
 	for {
 		s.mu.Lock()
@@ -73,7 +73,7 @@ func (s *shelf) Read(ctx context.Context, from int64, wait time.Duration) ([]byt
 	}
 }
 
-func (s *shelf) Policies(context.Context) ([]*attest.Envelope, error) { return s.policies, nil }
+func (s *fakeLogReader) Policies(context.Context) ([]*attest.Envelope, error) { return s.policies, nil }
 
 // open opens a ledger in a directory until the test ends or it is closed.
 func open(tb testing.TB, dir string, pinned *attest.Envelope, s ledger.Reader) (*ledger.Ledger, error) {
@@ -98,8 +98,8 @@ func mustOpen(tb testing.TB, dir string, pinned *attest.Envelope, s ledger.Reade
 	return l
 }
 
-// size asks for the newest and returns how much the ledger knows.
-func size(tb testing.TB, l *ledger.Ledger) (int64, error) {
+// syncedSize asks for the newest and returns how much the ledger knows.
+func syncedSize(tb testing.TB, l *ledger.Ledger) (int64, error) {
 	tb.Helper()
 	var n int64
 	err := l.Ask(tb.Context(), 0, nil, func(v ledger.View) error {
@@ -111,7 +111,7 @@ func size(tb testing.TB, l *ledger.Ledger) (int64, error) {
 
 func wantSize(tb testing.TB, l *ledger.Ledger, want int) {
 	tb.Helper()
-	if n, err := size(tb, l); err != nil || n != int64(want) {
+	if n, err := syncedSize(tb, l); err != nil || n != int64(want) {
 		tb.Fatalf("ledger knows %d entries, %v; want %d", n, err, want)
 	}
 }
@@ -136,18 +136,18 @@ func metric(tb testing.TB, l *ledger.Ledger, name, label string) float64 {
 	return 0
 }
 
-// halted returns the value of the alarm.
-func halted(tb testing.TB, l *ledger.Ledger, reason string) float64 {
+// haltedGauge returns the value of the alarm.
+func haltedGauge(tb testing.TB, l *ledger.Ledger, reason string) float64 {
 	tb.Helper()
 	return metric(tb, l, "reprosign_signer_log_halted", reason)
 }
 
-func known(tb testing.TB, l *ledger.Ledger) float64 {
+func sizeGauge(tb testing.TB, l *ledger.Ledger) float64 {
 	tb.Helper()
 	return metric(tb, l, "reprosign_signer_log_size", "")
 }
 
-func fileOf(dir string) string { return filepath.Join(dir, "log.jsonl") }
+func logFile(dir string) string { return filepath.Join(dir, "log.jsonl") }
 
 func read(tb testing.TB, path string) []byte {
 	tb.Helper()
@@ -158,8 +158,8 @@ func read(tb testing.TB, path string) []byte {
 	return data
 }
 
-// story is a log with some of everything.
-func story(tb testing.TB) (*evidencetest.World, *shelf) {
+// sampleLog is a log with some of everything.
+func sampleLog(tb testing.TB) (*evidencetest.World, *fakeLogReader) {
 	tb.Helper()
 	w := evidencetest.New(tb, evidencetest.Options{})
 	w.Log.Record(tb, attest.RecordPolicy, w.Coordinator, w.Envelope)
@@ -167,26 +167,26 @@ func story(tb testing.TB) (*evidencetest.World, *shelf) {
 	o := w.Open(tb, evidencetest.Suite, "other", 1)
 	o.Decide(tb, w, evidencetest.File(tb, "other.deb", "content"))
 	w.Withdraw(tb, o.ID)
-	s := newShelf()
+	s := newFakeLogReader()
 	s.publish(tb, w.Log)
 	return w, s
 }
 
 func TestAnAnswerIsOnDiskBeforeItIsGiven(t *testing.T) {
-	w, s := story(t)
+	w, s := sampleLog(t)
 	dir := t.TempDir()
 	l := mustOpen(t, dir, w.Envelope, s)
 	for range 3 {
 		err := l.Ask(t.Context(), 0, nil, func(v ledger.View) error {
 			copied := t.TempDir()
-			if err := os.WriteFile(fileOf(copied), read(t, fileOf(dir)), 0o600); err != nil {
+			if err := os.WriteFile(logFile(copied), read(t, logFile(dir)), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			unserved := newShelf()
+			unserved := newFakeLogReader()
 			unserved.fault = errors.New("away")
 			again := mustOpen(t, copied, w.Envelope, unserved)
 			defer again.Close()
-			if got := known(t, again); got != float64(v.Size()) {
+			if got := sizeGauge(t, again); got != float64(v.Size()) {
 				t.Errorf("%v entries are on disk, %d are known", got, v.Size())
 			}
 			return nil
@@ -200,7 +200,7 @@ func TestAnAnswerIsOnDiskBeforeItIsGiven(t *testing.T) {
 }
 
 func TestAFreshLedgerAndOneFromItsFileKnowTheSame(t *testing.T) {
-	w, s := story(t)
+	w, s := sampleLog(t)
 	dir := t.TempDir()
 	first := mustOpen(t, dir, w.Envelope, s)
 	wantSize(t, first, 6)
@@ -228,51 +228,51 @@ func TestAFreshLedgerAndOneFromItsFileKnowTheSame(t *testing.T) {
 }
 
 func TestATornTailIsCutOff(t *testing.T) {
-	w, s := story(t)
+	w, s := sampleLog(t)
 	dir := t.TempDir()
 	l := mustOpen(t, dir, w.Envelope, s)
 	wantSize(t, l, 6)
 	l.Close()
-	whole := read(t, fileOf(dir))
+	whole := read(t, logFile(dir))
 	w.Open(t, evidencetest.Suite, "more", 1)
 	s.publish(t, w.Log)
 	l = mustOpen(t, dir, w.Envelope, s)
 	wantSize(t, l, 7)
 	l.Close()
-	longer := read(t, fileOf(dir))
+	longer := read(t, logFile(dir))
 	if !bytes.HasPrefix(longer, whole) {
 		t.Fatal("the file was not only added to")
 	}
 	for cut := len(whole); cut < len(longer); cut += 37 {
 		torn := t.TempDir()
-		if err := os.WriteFile(fileOf(torn), longer[:cut], 0o600); err != nil {
+		if err := os.WriteFile(logFile(torn), longer[:cut], 0o600); err != nil {
 			t.Fatal(err)
 		}
 		l := mustOpen(t, torn, w.Envelope, s)
-		if got := read(t, fileOf(torn)); !bytes.Equal(got, whole) {
+		if got := read(t, logFile(torn)); !bytes.Equal(got, whole) {
 			t.Errorf("cut at %d: %d bytes are left, want %d", cut, len(got), len(whole))
 		}
 		wantSize(t, l, 7)
 		l.Close()
-		if got := read(t, fileOf(torn)); !bytes.Equal(got, longer) {
+		if got := read(t, logFile(torn)); !bytes.Equal(got, longer) {
 			t.Errorf("cut at %d: the file was written in another way the second time", cut)
 		}
 	}
 	// Before the first checkpoint there is nothing to keep.
 	torn := t.TempDir()
-	if err := os.WriteFile(fileOf(torn), whole[:100], 0o600); err != nil {
+	if err := os.WriteFile(logFile(torn), whole[:100], 0o600); err != nil {
 		t.Fatal(err)
 	}
 	wantSize(t, mustOpen(t, torn, w.Envelope, s), 7)
 }
 
 func TestADamagedFileIsRefusedWithAWayOut(t *testing.T) {
-	w, s := story(t)
+	w, s := sampleLog(t)
 	dir := t.TempDir()
 	l := mustOpen(t, dir, w.Envelope, s)
 	wantSize(t, l, 6)
 	l.Close()
-	whole := read(t, fileOf(dir))
+	whole := read(t, logFile(dir))
 	for name, test := range map[string]struct {
 		data   []byte
 		pinned *attest.Envelope
@@ -283,7 +283,7 @@ func TestADamagedFileIsRefusedWithAWayOut(t *testing.T) {
 		"an empty line":   {slices.Concat([]byte("{}\n"), whole), w.Envelope},
 	} {
 		damaged := t.TempDir()
-		if err := os.WriteFile(fileOf(damaged), test.data, 0o600); err != nil {
+		if err := os.WriteFile(logFile(damaged), test.data, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		_, err := open(t, damaged, test.pinned, s)
@@ -294,7 +294,7 @@ func TestADamagedFileIsRefusedWithAWayOut(t *testing.T) {
 }
 
 func TestTheFileHasOneOwner(t *testing.T) {
-	w, s := story(t)
+	w, s := sampleLog(t)
 	dir := t.TempDir()
 	l := mustOpen(t, dir, w.Envelope, s)
 	if _, err := open(t, dir, w.Envelope, s); err == nil || !strings.Contains(err.Error(), "in use") {
@@ -305,37 +305,37 @@ func TestTheFileHasOneOwner(t *testing.T) {
 }
 
 func TestAShorterLogIsRefusedUntilItHasGrownAgain(t *testing.T) {
-	w, s := story(t)
+	w, s := sampleLog(t)
 	dir := t.TempDir()
 	short, entries := w.Log.Checkpoint(t), slices.Clone(w.Log.Entries)
 	w.Open(t, evidencetest.Suite, "more", 1)
 	s.publish(t, w.Log)
 	l := mustOpen(t, dir, w.Envelope, s)
 	wantSize(t, l, 7)
-	s.show(short, entries)
-	if _, err := size(t, l); !errors.Is(err, ledger.ErrShrunk) || halted(t, l, "shrunk") != 1 {
+	s.setLog(short, entries)
+	if _, err := syncedSize(t, l); !errors.Is(err, ledger.ErrShrunk) || haltedGauge(t, l, "shrunk") != 1 {
 		t.Errorf("shorter log: %v", err)
 	}
-	s.show(nil, nil)
-	if _, err := size(t, l); !errors.Is(err, ledger.ErrShrunk) {
+	s.setLog(nil, nil)
+	if _, err := syncedSize(t, l); !errors.Is(err, ledger.ErrShrunk) {
 		t.Errorf("no log: %v", err)
 	}
 	l.Close()
-	s.show(short, entries)
+	s.setLog(short, entries)
 	l = mustOpen(t, dir, w.Envelope, s) // a start forgets nothing
-	if _, err := size(t, l); !errors.Is(err, ledger.ErrShrunk) {
+	if _, err := syncedSize(t, l); !errors.Is(err, ledger.ErrShrunk) {
 		t.Errorf("shorter log, after a start: %v", err)
 	}
 	s.publish(t, w.Log)
 	wantSize(t, l, 7)
-	if halted(t, l, "shrunk") != 0 {
+	if haltedGauge(t, l, "shrunk") != 0 {
 		t.Error("the alarm goes on")
 	}
 }
 
 func TestAForkHaltsUntilAPersonHasLooked(t *testing.T) {
-	for name, fork := range map[string]func(w *evidencetest.World, s *shelf){
-		"two trees of one size": func(w *evidencetest.World, s *shelf) {
+	for name, fork := range map[string]func(w *evidencetest.World, s *fakeLogReader){
+		"two trees of one size": func(w *evidencetest.World, s *fakeLogReader) {
 			w.Log.Entries[5] = w.Log.Entries[0]
 			other := &evidencetest.Log{Key: w.Log.Key}
 			for _, e := range w.Log.Entries {
@@ -343,34 +343,34 @@ func TestAForkHaltsUntilAPersonHasLooked(t *testing.T) {
 			}
 			s.publish(t, other)
 		},
-		"a larger tree over another past": func(w *evidencetest.World, s *shelf) {
+		"a larger tree over another past": func(w *evidencetest.World, s *fakeLogReader) {
 			other := &evidencetest.Log{Key: w.Log.Key}
 			other.Add(t, w.Log.Entries[1])
 			for _, e := range w.Log.Entries {
 				other.Add(t, e)
 			}
-			s.show(other.Checkpoint(t), slices.Concat(w.Log.Entries, other.Entries[6:]))
+			s.setLog(other.Checkpoint(t), slices.Concat(w.Log.Entries, other.Entries[6:]))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, s := story(t)
+			w, s := sampleLog(t)
 			dir := t.TempDir()
 			l := mustOpen(t, dir, w.Envelope, s)
 			wantSize(t, l, 6)
 			honest := w.Log.Checkpoint(t)
 			entries := slices.Clone(w.Log.Entries)
 			fork(w, s)
-			if _, err := size(t, l); !errors.Is(err, ledger.ErrForked) || halted(t, l, "forked") != 1 {
+			if _, err := syncedSize(t, l); !errors.Is(err, ledger.ErrForked) || haltedGauge(t, l, "forked") != 1 {
 				t.Fatalf("got %v", err)
 			}
-			s.show(honest, entries) // as if nothing had been
-			if _, err := size(t, l); !errors.Is(err, ledger.ErrForked) {
+			s.setLog(honest, entries) // as if nothing had been
+			if _, err := syncedSize(t, l); !errors.Is(err, ledger.ErrForked) {
 				t.Errorf("it goes on: %v", err)
 			}
 			l.Close()
 			l = mustOpen(t, dir, w.Envelope, s)
-			_, err := size(t, l)
-			if !errors.Is(err, ledger.ErrForked) || !strings.Contains(err.Error(), "forked.txt") || halted(t, l, "forked") != 1 {
+			_, err := syncedSize(t, l)
+			if !errors.Is(err, ledger.ErrForked) || !strings.Contains(err.Error(), "forked.txt") || haltedGauge(t, l, "forked") != 1 {
 				t.Errorf("after a start: %v", err)
 			}
 			if err := l.Ready(t.Context()); !errors.Is(err, ledger.ErrForked) {
@@ -397,35 +397,35 @@ func TestAForkHaltsUntilAPersonHasLooked(t *testing.T) {
 }
 
 func TestAMissingBodyHaltsUntilItIsServed(t *testing.T) {
-	w, s := story(t)
+	w, s := sampleLog(t)
 	l := mustOpen(t, t.TempDir(), w.Envelope, s)
 	spoiled := slices.Clone(w.Log.Entries)
 	spoiled[4].Envelope = nil
-	s.show(w.Log.Checkpoint(t), spoiled)
+	s.setLog(w.Log.Checkpoint(t), spoiled)
 	for range 2 {
-		if _, err := size(t, l); !errors.Is(err, ledger.ErrMissingBody) || halted(t, l, "missing-body") != 1 {
+		if _, err := syncedSize(t, l); !errors.Is(err, ledger.ErrMissingBody) || haltedGauge(t, l, "missing-body") != 1 {
 			t.Fatalf("got %v", err)
 		}
 	}
-	s.show(w.Log.Checkpoint(t), w.Log.Entries[:4])
-	if _, err := size(t, l); !errors.Is(err, ledger.ErrMissingBody) {
+	s.setLog(w.Log.Checkpoint(t), w.Log.Entries[:4])
+	if _, err := syncedSize(t, l); !errors.Is(err, ledger.ErrMissingBody) {
 		t.Errorf("entries held back: %v", err)
 	}
 	s.publish(t, w.Log)
 	wantSize(t, l, 6)
-	if halted(t, l, "missing-body") != 0 {
+	if haltedGauge(t, l, "missing-body") != 0 {
 		t.Error("the alarm goes on")
 	}
 }
 
 func TestACheckpointThatIsNotTheLogsIsRefused(t *testing.T) {
-	w, s := story(t)
+	w, s := sampleLog(t)
 	l := mustOpen(t, t.TempDir(), w.Envelope, s)
 	stranger := *w.Log
 	stranger.Key = evidencetest.Ed25519Key(t, "stranger", evidencetest.Origin)
 	for _, note := range [][]byte{[]byte("hello"), stranger.Checkpoint(t)} {
-		s.show(note, w.Log.Entries)
-		if _, err := size(t, l); !errors.Is(err, ledger.ErrBadCheckpoint) || halted(t, l, "bad-checkpoint") != 1 {
+		s.setLog(note, w.Log.Entries)
+		if _, err := syncedSize(t, l); !errors.Is(err, ledger.ErrBadCheckpoint) || haltedGauge(t, l, "bad-checkpoint") != 1 {
 			t.Errorf("got %v", err)
 		}
 	}
@@ -436,12 +436,12 @@ func TestACheckpointThatIsNotTheLogsIsRefused(t *testing.T) {
 func TestACheckpointNeedsThePolicysWitnesses(t *testing.T) {
 	w := evidencetest.New(t, evidencetest.Options{Witnesses: 3})
 	w.Release(t, 1)
-	dir, s := t.TempDir(), newShelf()
+	dir, s := t.TempDir(), newFakeLogReader()
 	l := mustOpen(t, dir, w.Envelope, s)
 	witnesses := w.Log.Witnesses
 	w.Log.Witnesses = witnesses[:1]
 	s.publish(t, w.Log)
-	if _, err := size(t, l); !errors.Is(err, ledger.ErrUnwitnessed) || halted(t, l, "unwitnessed") != 1 {
+	if _, err := syncedSize(t, l); !errors.Is(err, ledger.ErrUnwitnessed) || haltedGauge(t, l, "unwitnessed") != 1 {
 		t.Errorf("one witness: %v", err)
 	}
 	w.Log.Witnesses, w.Log.Now = witnesses, evidencetest.Opened+500
@@ -463,7 +463,7 @@ func TestACheckpointNeedsThePolicysWitnesses(t *testing.T) {
 	w.Log.Now += 3600 // cosigned again, later
 	s.publish(t, w.Log)
 	wantSize(t, l, 2)
-	written := len(read(t, fileOf(dir)))
+	written := len(read(t, logFile(dir)))
 	w.Log.Now -= 3600 // a replica that has not heard of it
 	s.publish(t, w.Log)
 	err := l.Ask(t.Context(), 0, nil, func(v ledger.View) error {
@@ -475,7 +475,7 @@ func TestACheckpointNeedsThePolicysWitnesses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n := len(read(t, fileOf(dir))); n != written {
+	if n := len(read(t, logFile(dir))); n != written {
 		t.Errorf("old news was written: %d bytes, %d before", n, written)
 	}
 }
@@ -483,7 +483,7 @@ func TestACheckpointNeedsThePolicysWitnesses(t *testing.T) {
 // Who publishes the first checkpoint over a policy that brings witnesses may
 // not know it yet.
 func TestWitnessesAreWantedFromThePolicyThatBringsThem(t *testing.T) {
-	w, s := story(t)
+	w, s := sampleLog(t)
 	l := mustOpen(t, t.TempDir(), w.Envelope, s)
 	wantSize(t, l, 6)
 	next := w.Policy
@@ -495,7 +495,7 @@ func TestWitnessesAreWantedFromThePolicyThatBringsThem(t *testing.T) {
 	wantSize(t, l, 7)
 	w.Open(t, evidencetest.Suite, "more", 1)
 	s.publish(t, w.Log)
-	if _, err := size(t, l); !errors.Is(err, ledger.ErrUnwitnessed) {
+	if _, err := syncedSize(t, l); !errors.Is(err, ledger.ErrUnwitnessed) {
 		t.Errorf("after it: %v", err)
 	}
 	w.Log.Witnesses, w.Log.Now = []attest.SigningKey{witness}, evidencetest.Opened
@@ -504,7 +504,7 @@ func TestWitnessesAreWantedFromThePolicyThatBringsThem(t *testing.T) {
 }
 
 func TestANewLogKeyIsBelievedOnceAPolicyBringsIt(t *testing.T) {
-	w, s := story(t)
+	w, s := sampleLog(t)
 	l := mustOpen(t, t.TempDir(), w.Envelope, s)
 	wantSize(t, l, 6)
 	next := w.Policy
@@ -518,7 +518,7 @@ func TestANewLogKeyIsBelievedOnceAPolicyBringsIt(t *testing.T) {
 	}
 	w.Log.Key = key
 	s.publish(t, w.Log)
-	if _, err := size(t, l); !errors.Is(err, ledger.ErrBadCheckpoint) {
+	if _, err := syncedSize(t, l); !errors.Is(err, ledger.ErrBadCheckpoint) {
 		t.Errorf("a key that nobody vouches for: %v", err)
 	}
 	s.policies = []*attest.Envelope{w.Envelope, second}
@@ -528,7 +528,7 @@ func TestANewLogKeyIsBelievedOnceAPolicyBringsIt(t *testing.T) {
 // Otherwise a key that got out would be good for ever, and a ledger could not
 // read its own file after a checkpoint of a key that no policy before it brings.
 func TestALogKeyCountsFromItsPolicysEntryToTheNextKeys(t *testing.T) {
-	w, s := story(t)
+	w, s := sampleLog(t)
 	dir := t.TempDir()
 	l := mustOpen(t, dir, w.Envelope, s)
 	wantSize(t, l, 6)
@@ -540,7 +540,7 @@ func TestALogKeyCountsFromItsPolicysEntryToTheNextKeys(t *testing.T) {
 	s.policies = []*attest.Envelope{w.Envelope, second}
 	wantRefused := func(when string) {
 		t.Helper()
-		if _, err := size(t, l); !errors.Is(err, ledger.ErrBadCheckpoint) || halted(t, l, "bad-checkpoint") != 1 {
+		if _, err := syncedSize(t, l); !errors.Is(err, ledger.ErrBadCheckpoint) || haltedGauge(t, l, "bad-checkpoint") != 1 {
 			t.Errorf("%s: %v", when, err)
 		}
 	}
@@ -565,7 +565,7 @@ func TestALogKeyCountsFromItsPolicysEntryToTheNextKeys(t *testing.T) {
 }
 
 func TestEntriesBeforeThePinnedPolicyAreReadWithTheOlderOnes(t *testing.T) {
-	w, s := story(t)
+	w, s := sampleLog(t)
 	first := w.Envelope
 	next := w.Policy
 	next.Serial, next.Previous, next.Issued = 2, w.Version.Digest, next.Issued+1
@@ -574,7 +574,7 @@ func TestEntriesBeforeThePinnedPolicyAreReadWithTheOlderOnes(t *testing.T) {
 	s.publish(t, w.Log)
 
 	l := mustOpen(t, t.TempDir(), second, s)
-	if _, err := size(t, l); !errors.Is(err, ledger.ErrOldPolicy) || halted(t, l, "old-policy") != 1 {
+	if _, err := syncedSize(t, l); !errors.Is(err, ledger.ErrOldPolicy) || haltedGauge(t, l, "old-policy") != 1 {
 		t.Errorf("without the older policy: %v", err)
 	}
 	s.policies = []*attest.Envelope{second, first}
@@ -590,7 +590,7 @@ func TestEntriesBeforeThePinnedPolicyAreReadWithTheOlderOnes(t *testing.T) {
 // Whoever keeps an old policy back, or does not have it yet, stops the ledger no
 // longer than that; and what was read without it is read again.
 func TestOlderPoliciesThatComeLaterAreTakenFromTheBeginning(t *testing.T) {
-	w, s := evidencetest.New(t, evidencetest.Options{}), newShelf()
+	w, s := evidencetest.New(t, evidencetest.Options{}), newFakeLogReader()
 	first := w.Envelope
 	w.Log.Record(t, attest.RecordPolicy, w.Coordinator, first) // read before it is seen that a policy lacks
 	o := w.Open(t, evidencetest.Suite, evidencetest.Source, 1)
@@ -609,14 +609,14 @@ func TestOlderPoliciesThatComeLaterAreTakenFromTheBeginning(t *testing.T) {
 		t.Errorf("begun: %v, %v", begun, err)
 	}
 	for range 2 {
-		if _, err := size(t, l); !errors.Is(err, ledger.ErrOldPolicy) || l.Ready(t.Context()) == nil {
+		if _, err := syncedSize(t, l); !errors.Is(err, ledger.ErrOldPolicy) || l.Ready(t.Context()) == nil {
 			t.Errorf("without the older policy: %v", err)
 		}
 	}
 	s.policies = []*attest.Envelope{second, first}
 	for range 2 {
 		wantSize(t, l, 3)
-		if err := l.Ready(t.Context()); err != nil || halted(t, l, "old-policy") != 0 {
+		if err := l.Ready(t.Context()); err != nil || haltedGauge(t, l, "old-policy") != 0 {
 			t.Errorf("once the older policy is there: %v", err)
 		}
 		err := l.Ask(t.Context(), 0, nil, func(v ledger.View) error {
@@ -634,13 +634,13 @@ func TestOlderPoliciesThatComeLaterAreTakenFromTheBeginning(t *testing.T) {
 		s.policies = nil // they are in the file
 		l = mustOpen(t, dir, second, s)
 	}
-	if n := bytes.Count(read(t, fileOf(dir)), []byte(`{"head":`)); n != 1 {
+	if n := bytes.Count(read(t, logFile(dir)), []byte(`{"head":`)); n != 1 {
 		t.Errorf("the file has %d heads", n)
 	}
 }
 
 func TestManyOldPoliciesAreReadAgainFromTheFile(t *testing.T) {
-	w, s := story(t)
+	w, s := sampleLog(t)
 	newest := w.Envelope
 	for serial := uint64(2); serial <= 16; serial++ {
 		next := w.Policy
@@ -664,7 +664,7 @@ func TestManyOldPoliciesAreReadAgainFromTheFile(t *testing.T) {
 }
 
 func TestAskWaitsForWhatIsPublishedNext(t *testing.T) {
-	w, s := story(t)
+	w, s := sampleLog(t)
 	l := mustOpen(t, t.TempDir(), w.Envelope, s)
 	wantSize(t, l, 6)
 	answered := make(chan error, 1)
@@ -698,7 +698,7 @@ func TestAskWaitsForWhatIsPublishedNext(t *testing.T) {
 }
 
 func TestRunKeepsUpAndGoesOnAfterInterruptions(t *testing.T) {
-	w, s := story(t)
+	w, s := sampleLog(t)
 	l := mustOpen(t, t.TempDir(), w.Envelope, s)
 	s.fault = errors.New("away")
 	ctx, stop := context.WithCancel(t.Context())
@@ -706,9 +706,9 @@ func TestRunKeepsUpAndGoesOnAfterInterruptions(t *testing.T) {
 	go func() { ended <- l.Run(ctx) }()
 	wait := func(want int) {
 		t.Helper()
-		testkit.Eventually(t, fmt.Sprint(want, " entries"), func() bool { return known(t, l) == float64(want) })
+		testkit.Eventually(t, fmt.Sprint(want, " entries"), func() bool { return sizeGauge(t, l) == float64(want) })
 	}
-	if _, err := size(t, l); err == nil {
+	if _, err := syncedSize(t, l); err == nil {
 		t.Error("asked while the log was away")
 	}
 	s.mu.Lock()

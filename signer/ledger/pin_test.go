@@ -27,7 +27,7 @@ func successor(t *testing.T, w *evidencetest.World, change func(*policy.Policy))
 }
 
 // submit logs and publishes policies.
-func (s *shelf) submit(t *testing.T, w *evidencetest.World, policies ...*attest.Envelope) {
+func (s *fakeLogReader) submit(t *testing.T, w *evidencetest.World, policies ...*attest.Envelope) {
 	t.Helper()
 	for _, e := range policies {
 		w.Log.Record(t, attest.RecordPolicy, w.Coordinator, e)
@@ -37,7 +37,7 @@ func (s *shelf) submit(t *testing.T, w *evidencetest.World, policies ...*attest.
 }
 
 // look starts a ledger, asks it once and stops it.
-func look(t *testing.T, dir string, pinned *attest.Envelope, s *shelf, nextLog string) (int64, error) {
+func look(t *testing.T, dir string, pinned *attest.Envelope, s *fakeLogReader, nextLog string) (int64, error) {
 	t.Helper()
 	chain, err := policy.Pin(pinned)
 	if err != nil {
@@ -48,10 +48,10 @@ func look(t *testing.T, dir string, pinned *attest.Envelope, s *shelf, nextLog s
 		return 0, err
 	}
 	defer l.Close()
-	return size(t, l)
+	return syncedSize(t, l)
 }
 
-func wantLook(t *testing.T, dir string, pinned *attest.Envelope, s *shelf, nextLog string) {
+func wantLook(t *testing.T, dir string, pinned *attest.Envelope, s *fakeLogReader, nextLog string) {
 	t.Helper()
 	if n, err := look(t, dir, pinned, s, nextLog); err != nil || n != int64(len(s.entries)) {
 		t.Fatalf("knows %d of %d entries, %v", n, len(s.entries), err)
@@ -60,7 +60,7 @@ func wantLook(t *testing.T, dir string, pinned *attest.Envelope, s *shelf, nextL
 
 func TestAnyPolicyOfTheChainCanBePinnedAndNothingIsForgotten(t *testing.T) {
 	t.Parallel()
-	w, s := story(t)
+	w, s := sampleLog(t)
 	dir, first := t.TempDir(), w.Envelope
 	wantLook(t, dir, first, s, "")
 	second, third, fourth := successor(t, w, nil), successor(t, w, nil), successor(t, w, nil)
@@ -74,7 +74,7 @@ func TestAnyPolicyOfTheChainCanBePinnedAndNothingIsForgotten(t *testing.T) {
 	for _, pinned := range []*attest.Envelope{fourth, first, third} {
 		s.publish(t, w.Log)
 		wantLook(t, dir, pinned, s, "")
-		s.show(shorter, entries)
+		s.setLog(shorter, entries)
 		if _, err := look(t, dir, second, s, ""); !errors.Is(err, ledger.ErrShrunk) {
 			t.Errorf("a shorter log: %v", err)
 		}
@@ -91,7 +91,7 @@ func TestAnyPolicyOfTheChainCanBePinnedAndNothingIsForgotten(t *testing.T) {
 func TestAFileOfAReleasedVersionStaysBindingUnderALaterPin(t *testing.T) {
 	t.Parallel()
 	dir, first, s := released(t)
-	notes := checkpoints(t, read(t, fileOf(dir)))
+	notes := checkpoints(t, read(t, logFile(dir)))
 	s.policies = []*attest.Envelope{first}
 	for _, e := range s.entries[1:] {
 		if len(e.Bodies) == 1 && e.Bodies[0].PayloadType == attest.PolicyType {
@@ -99,17 +99,17 @@ func TestAFileOfAReleasedVersionStaysBindingUnderALaterPin(t *testing.T) {
 		}
 	}
 	second, whole, entries := s.policies[1], s.note, s.entries
-	s.show(notes[len(notes)-2], entries[:16])
+	s.setLog(notes[len(notes)-2], entries[:16])
 	if _, err := look(t, dir, second, s, ""); !errors.Is(err, ledger.ErrShrunk) {
 		t.Errorf("a shorter log: %v", err)
 	}
-	s.show(whole, entries)
+	s.setLog(whole, entries)
 	wantLook(t, dir, second, s, "")
 }
 
 func TestAPolicyOfAnotherChainIsRefusedAndChangesNothing(t *testing.T) {
 	t.Parallel()
-	w, s := story(t)
+	w, s := sampleLog(t)
 	dir, first, fork := t.TempDir(), w.Envelope, *w
 	s.submit(t, w, successor(t, w, nil))
 	wantLook(t, dir, first, s, "")
@@ -127,7 +127,7 @@ func TestAPolicyOfAnotherChainIsRefusedAndChangesNothing(t *testing.T) {
 
 func TestAPolicyThatTheEarlierAdminsCouldNotSignCountsOnceItIsPinned(t *testing.T) {
 	t.Parallel()
-	w, s := story(t)
+	w, s := sampleLog(t)
 	dir, first := t.TempDir(), w.Envelope
 	s.policies = []*attest.Envelope{first}
 	w.Admins = []attest.SigningKey{evidencetest.Ed25519Key(t, "new", "admin-1"), evidencetest.Ed25519Key(t, "new", "admin-2")}
@@ -146,7 +146,7 @@ func TestANextLogThatLacksEntriesIsFollowedOnlyWithConsent(t *testing.T) {
 	t.Parallel()
 	const origin = "next.example.org"
 	for name, test := range map[string]struct{ kept, more int }{"shorter": {2, 0}, "as long": {2, 4}, "longer": {2, 9}, "complete": {7, 1}} {
-		w, s := story(t)
+		w, s := sampleLog(t)
 		dir, first, restored := t.TempDir(), w.Envelope, *w
 		s.submit(t, w, successor(t, w, nil)) // lost with the entries
 		wantLook(t, dir, first, s, "")
@@ -157,7 +157,7 @@ func TestANextLogThatLacksEntriesIsFollowedOnlyWithConsent(t *testing.T) {
 		for _, e := range w.Log.Entries[:test.kept] {
 			restored.Log.Add(t, e)
 		}
-		next := newShelf()
+		next := newFakeLogReader()
 		next.submit(t, &restored, successor(t, &restored, func(p *policy.Policy) {
 			p.Serial, p.Log.Origin, p.Log.Key = 20270301120000, origin, restored.Log.Key.VerifierKey
 		}))
@@ -190,7 +190,7 @@ func TestANextLogThatLacksEntriesIsFollowedOnlyWithConsent(t *testing.T) {
 func TestASignerThatWasOffFollowsANextLogWhosePolicyIsBeyondItsCopy(t *testing.T) {
 	t.Parallel()
 	const origin = "next.example.org"
-	w, s := story(t)
+	w, s := sampleLog(t)
 	dir, first, restored := t.TempDir(), w.Envelope, *w
 	wantLook(t, dir, first, s, "")
 
@@ -199,7 +199,7 @@ func TestASignerThatWasOffFollowsANextLogWhosePolicyIsBeyondItsCopy(t *testing.T
 		restored.Log.Add(t, e)
 	}
 	restored.Open(t, evidencetest.Suite, "in-place-of-the-lost-entry", 1)
-	next := newShelf()
+	next := newFakeLogReader()
 	next.submit(t, &restored, successor(t, &restored, func(p *policy.Policy) {
 		p.Serial = 20270301120000
 		p.Log.Origin = origin

@@ -27,7 +27,7 @@ import (
 
 // released returns what a signer of commit 39ce7ac left on its disk, the policy
 // that was pinned, and the log of that installation.
-func released(t *testing.T) (dir string, pinned *attest.Envelope, s *shelf) {
+func released(t *testing.T) (dir string, pinned *attest.Envelope, s *fakeLogReader) {
 	t.Helper()
 	const from = "testdata/39ce7ac"
 	pinned, err := attest.ParseEnvelope(bytes.TrimSpace(read(t, filepath.Join(from, "policy.json"))))
@@ -41,8 +41,8 @@ func released(t *testing.T) (dir string, pinned *attest.Envelope, s *shelf) {
 	if err := json.Unmarshal(read(t, filepath.Join(from, "log.json")), &log); err != nil {
 		t.Fatal(err)
 	}
-	s = newShelf()
-	s.show(log.Checkpoint, log.Entries)
+	s = newFakeLogReader()
+	s.setLog(log.Checkpoint, log.Entries)
 	return keep(t, read(t, filepath.Join(from, "log.jsonl"))), pinned, s
 }
 
@@ -50,7 +50,7 @@ func released(t *testing.T) (dir string, pinned *attest.Envelope, s *shelf) {
 func keep(t *testing.T, data []byte) string {
 	t.Helper()
 	dir := t.TempDir()
-	if err := os.WriteFile(fileOf(dir), data, 0o600); err != nil {
+	if err := os.WriteFile(logFile(dir), data, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return dir
@@ -79,19 +79,19 @@ func checkpoints(t *testing.T, file []byte) [][]byte {
 func TestAFileOfAReleasedVersionIsReadAnewFromTheLog(t *testing.T) {
 	t.Parallel()
 	dir, pinned, s := released(t)
-	old := read(t, fileOf(dir))
+	old := read(t, logFile(dir))
 	whole, entries := s.note, s.entries
 	// The signer is upgraded and killed again and again while nobody answers, and
 	// in the moment in which only half of the renewal is on the disk.
 	s.fault = errors.New("away")
 	for _, halfway := range []bool{false, true, false} {
 		if halfway {
-			if err := os.WriteFile(fileOf(dir), old, 0o600); err != nil {
+			if err := os.WriteFile(logFile(dir), old, 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
 		l := mustOpen(t, dir, pinned, s)
-		if _, err := size(t, l); !errors.Is(err, s.fault) {
+		if _, err := syncedSize(t, l); !errors.Is(err, s.fault) {
 			t.Errorf("while nobody answers: %v", err)
 		}
 		l.Close()
@@ -102,17 +102,17 @@ func TestAFileOfAReleasedVersionIsReadAnewFromTheLog(t *testing.T) {
 	shorter := notes[len(notes)-2]
 	for range 2 {
 		l := mustOpen(t, dir, pinned, s)
-		s.show(shorter, entries[:16])
-		if _, err := size(t, l); !errors.Is(err, ledger.ErrShrunk) || halted(t, l, "shrunk") != 1 {
+		s.setLog(shorter, entries[:16])
+		if _, err := syncedSize(t, l); !errors.Is(err, ledger.ErrShrunk) || haltedGauge(t, l, "shrunk") != 1 {
 			t.Errorf("shorter log: %v", err)
 		}
-		s.show(nil, nil)
-		if _, err := size(t, l); !errors.Is(err, ledger.ErrShrunk) {
+		s.setLog(nil, nil)
+		if _, err := syncedSize(t, l); !errors.Is(err, ledger.ErrShrunk) {
 			t.Errorf("no log: %v", err)
 		}
 		l.Close()
 	}
-	s.show(whole, entries)
+	s.setLog(whole, entries)
 	l := mustOpen(t, dir, pinned, s)
 	wantSize(t, l, 19)
 	err := l.Ask(t.Context(), 0, nil, func(v ledger.View) error {
@@ -126,7 +126,7 @@ func TestAFileOfAReleasedVersionIsReadAnewFromTheLog(t *testing.T) {
 	}
 	l.Close()
 	s.fault = errors.New("away")
-	if got := known(t, mustOpen(t, dir, pinned, s)); got != 19 {
+	if got := sizeGauge(t, mustOpen(t, dir, pinned, s)); got != 19 {
 		t.Errorf("%v entries are on the disk", got)
 	}
 	if left, err := filepath.Glob(filepath.Join(dir, "*")); err != nil || len(left) != 1 {
@@ -148,7 +148,7 @@ func asForm1(file []byte, change func(line []byte) []byte) []byte {
 
 func TestAPolicyThatAnEarlierVersionSkippedIsInForceAfterTheUpgrade(t *testing.T) {
 	t.Parallel()
-	w, s := story(t)
+	w, s := sampleLog(t)
 	next := w.Policy
 	next.Serial, next.Previous, next.Issued = 2, w.Version.Digest, next.Issued+1
 	w.Log.Record(t, attest.RecordPolicy, w.Coordinator, w.Seal(t, next))
@@ -158,7 +158,7 @@ func TestAPolicyThatAnEarlierVersionSkippedIsInForceAfterTheUpgrade(t *testing.T
 	wantSize(t, l, 7)
 	l.Close()
 	skipped := 0
-	old := asForm1(read(t, fileOf(dir)), func(line []byte) []byte {
+	old := asForm1(read(t, logFile(dir)), func(line []byte) []byte {
 		if !bytes.Contains(line, []byte(`"kind":"policy"`)) {
 			return line
 		}
@@ -185,12 +185,12 @@ func TestAPolicyThatAnEarlierVersionSkippedIsInForceAfterTheUpgrade(t *testing.T
 
 func TestALogThatIsReadAnewMustContinueWhatWasVerifiedBefore(t *testing.T) {
 	t.Parallel()
-	w, s := story(t)
+	w, s := sampleLog(t)
 	dir := t.TempDir()
 	l := mustOpen(t, dir, w.Envelope, s)
 	wantSize(t, l, 6)
 	l.Close()
-	dir = keep(t, asForm1(read(t, fileOf(dir)), func(line []byte) []byte { return line }))
+	dir = keep(t, asForm1(read(t, logFile(dir)), func(line []byte) []byte { return line }))
 	honest, entries := w.Log.Checkpoint(t), slices.Clone(w.Log.Entries)
 
 	// Longer than the one before, and with another past: its key signs both.
@@ -200,7 +200,7 @@ func TestALogThatIsReadAnewMustContinueWhatWasVerifiedBefore(t *testing.T) {
 	}
 	s.publish(t, other)
 	l = mustOpen(t, dir, w.Envelope, s)
-	if _, err := size(t, l); !errors.Is(err, ledger.ErrForked) {
+	if _, err := syncedSize(t, l); !errors.Is(err, ledger.ErrForked) {
 		t.Fatalf("another past: %v", err)
 	}
 	l.Close()
@@ -212,7 +212,7 @@ func TestALogThatIsReadAnewMustContinueWhatWasVerifiedBefore(t *testing.T) {
 		t.Fatal(err)
 	}
 	l = mustOpen(t, dir, w.Envelope, s)
-	if _, err := size(t, l); !errors.Is(err, ledger.ErrForked) {
+	if _, err := syncedSize(t, l); !errors.Is(err, ledger.ErrForked) {
 		t.Errorf("another past, a second time: %v", err)
 	}
 	l.Close()
@@ -228,9 +228,9 @@ func TestALogThatIsReadAnewMustContinueWhatWasVerifiedBefore(t *testing.T) {
 func TestWithoutItsFileALedgerAwaitsNothing(t *testing.T) {
 	t.Parallel()
 	dir, _, _ := released(t)
-	w, s := story(t)
+	w, s := sampleLog(t)
 	mustOpen(t, dir, w.Envelope, s).Close()
-	if err := os.Remove(fileOf(dir)); err != nil {
+	if err := os.Remove(logFile(dir)); err != nil {
 		t.Fatal(err)
 	}
 	wantSize(t, mustOpen(t, dir, w.Envelope, s), 6)
@@ -238,7 +238,7 @@ func TestWithoutItsFileALedgerAwaitsNothing(t *testing.T) {
 
 func TestAPolicyThatCannotBeReadHaltsTheSigner(t *testing.T) {
 	t.Parallel()
-	w, s := story(t)
+	w, s := sampleLog(t)
 	before, entries := w.Log.Checkpoint(t), slices.Clone(w.Log.Entries)
 	next := w.Policy
 	next.Serial, next.Previous, next.Issued = 2, w.Version.Digest, next.Issued+1
@@ -248,14 +248,14 @@ func TestAPolicyThatCannotBeReadHaltsTheSigner(t *testing.T) {
 	dir := t.TempDir()
 	l := mustOpen(t, dir, w.Envelope, s)
 	for range 2 {
-		if _, err := size(t, l); !errors.Is(err, policy.ErrUnreadable) || halted(t, l, "unreadable-policy") != 1 || l.Ready(t.Context()) == nil {
+		if _, err := syncedSize(t, l); !errors.Is(err, policy.ErrUnreadable) || haltedGauge(t, l, "unreadable-policy") != 1 || l.Ready(t.Context()) == nil {
 			t.Fatalf("got %v", err)
 		}
 	}
 	// Whoever keeps the policy back does not bring the one before into force again.
-	s.show(before, entries)
+	s.setLog(before, entries)
 	for range 2 {
-		if _, err := size(t, l); !errors.Is(err, policy.ErrUnreadable) || !strings.Contains(err.Error(), evidencetest.LaterAdvice()) {
+		if _, err := syncedSize(t, l); !errors.Is(err, policy.ErrUnreadable) || !strings.Contains(err.Error(), evidencetest.LaterAdvice()) {
 			t.Errorf("kept back: %v", err)
 		}
 		l.Close()
@@ -276,7 +276,7 @@ func TestAPolicyThatCannotBeReadHaltsTheSigner(t *testing.T) {
 		}
 		l := mustOpen(t, dir, w.Envelope, s)
 		if policy != draft {
-			if _, err := size(t, l); !errors.Is(err, ledger.ErrShrunk) || !strings.Contains(err.Error(), "does not show policy 2") {
+			if _, err := syncedSize(t, l); !errors.Is(err, ledger.ErrShrunk) || !strings.Contains(err.Error(), "does not show policy 2") {
 				t.Errorf("%s: kept back from the later program: %v", name, err)
 			}
 			readable := &evidencetest.Log{Key: w.Log.Key}
@@ -286,24 +286,24 @@ func TestAPolicyThatCannotBeReadHaltsTheSigner(t *testing.T) {
 			readable.Record(t, attest.RecordPolicy, w.Coordinator, policy)
 			s.publish(t, readable)
 			l.Close()
-			whole := keep(t, read(t, fileOf(dir)))
+			whole := keep(t, read(t, logFile(dir)))
 			if err := os.WriteFile(filepath.Join(whole, "awaited.json"), data, 0o600); err != nil {
 				t.Fatal(err)
 			}
 			l = mustOpen(t, whole, w.Envelope, s)
 		}
-		if _, err := size(t, l); err != nil || l.Ready(t.Context()) != nil {
+		if _, err := syncedSize(t, l); err != nil || l.Ready(t.Context()) != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 		l.Close()
-		s.show(before, entries)
+		s.setLog(before, entries)
 	}
 }
 
 // The checkpoint over the entry is signed with a key that only the policy names.
 func TestAPolicyThatCannotBeReadHaltsTheSignerAlsoIfItBringsALogKey(t *testing.T) {
 	t.Parallel()
-	w, s := story(t)
+	w, s := sampleLog(t)
 	l := mustOpen(t, t.TempDir(), w.Envelope, s)
 	wantSize(t, l, 6)
 	next := w.Policy
@@ -316,18 +316,18 @@ func TestAPolicyThatCannotBeReadHaltsTheSignerAlsoIfItBringsALogKey(t *testing.T
 	w.Log.Key = key
 	s.publish(t, w.Log)
 	s.policies = []*attest.Envelope{w.Envelope, later}
-	if _, err := size(t, l); !errors.Is(err, policy.ErrUnreadable) || halted(t, l, "unreadable-policy") != 1 {
+	if _, err := syncedSize(t, l); !errors.Is(err, policy.ErrUnreadable) || haltedGauge(t, l, "unreadable-policy") != 1 {
 		t.Errorf("got %v", err)
 	}
-	s.show(before, w.Log.Entries[:6])
-	if _, err := size(t, l); !errors.Is(err, policy.ErrUnreadable) {
+	s.setLog(before, w.Log.Entries[:6])
+	if _, err := syncedSize(t, l); !errors.Is(err, policy.ErrUnreadable) {
 		t.Errorf("kept back: %v", err)
 	}
 }
 
 func TestAHaltIsAnErrorInTheSignersLog(t *testing.T) {
 	t.Parallel()
-	w, s := story(t)
+	w, s := sampleLog(t)
 	next := w.Policy
 	next.Serial, next.Previous = 2, w.Version.Digest
 	w.Log.Record(t, attest.RecordPolicy, w.Coordinator, w.SealLater(t, next, evidencetest.LaterFormat()))

@@ -21,15 +21,15 @@ func asForm6(file []byte) []byte {
 
 func TestARevocationThatAnEarlierVersionSkippedIsKnownAfterTheUpgrade(t *testing.T) {
 	t.Parallel()
-	w, s := story(t)
+	w, s := sampleLog(t)
 	w.AppendRevocation(t, w.Certificate, evidencetest.Revoke(t, w.Certificate, evidencetest.Ed25519("openpgp "+evidencetest.Suite)))
 	s.publish(t, w.Log)
 	dir := t.TempDir()
 	l := mustOpen(t, dir, w.Envelope, s)
 	wantSize(t, l, 7)
 	l.Close()
-	l = mustOpen(t, keep(t, asForm6(read(t, fileOf(dir)))), w.Envelope, s)
-	if n := known(t, l); n != 0 {
+	l = mustOpen(t, keep(t, asForm6(read(t, logFile(dir)))), w.Envelope, s)
+	if n := sizeGauge(t, l); n != 0 {
 		t.Errorf("%v entries were taken from the old file", n)
 	}
 	wantSize(t, l, 7)
@@ -40,13 +40,13 @@ func TestARevocationThatAnEarlierVersionSkippedIsKnownAfterTheUpgrade(t *testing
 
 func TestAnUpgradeKeepsAFileOfForm6ThatHasSkippedNothing(t *testing.T) {
 	t.Parallel()
-	w, s := story(t)
+	w, s := sampleLog(t)
 	dir := t.TempDir()
 	l := mustOpen(t, dir, w.Envelope, s)
 	wantSize(t, l, 6)
 	l.Close()
 	s.fault = errors.New("away")
-	if n := known(t, mustOpen(t, keep(t, asForm6(read(t, fileOf(dir)))), w.Envelope, s)); n != 6 {
+	if n := sizeGauge(t, mustOpen(t, keep(t, asForm6(read(t, logFile(dir)))), w.Envelope, s)); n != 6 {
 		t.Errorf("%v entries were taken from the old file, want 6", n)
 	}
 }

@@ -123,7 +123,7 @@ func TestACancelledChangeEndsWithItsContext(t *testing.T) {
 		s := softHSM(t)
 		s.SetFault(func(*http.Request) *nethsmtest.Fault { return &nethsmtest.Fault{Delay: time.Hour} })
 		admin := as(t, config(t, "http://nethsm.invalid", "insecure-plain-http"), "stable~admin", operatorPassphrase)
-		admin.SetTransport(&wire{server: s})
+		admin.SetTransport(&memoryTransport{server: s})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		err := admin.AddKeyTag(ctx, "ed", "x")

@@ -110,7 +110,7 @@ func provoke(t *testing.T, fault nethsmtest.Fault, logged io.Writer) {
 	t.Helper()
 	s := softHSM(t)
 	s.SetFault(func(*http.Request) *nethsmtest.Fault { return &fault })
-	w := &wire{server: s}
+	w := &memoryTransport{server: s}
 	c := config(t, "http://nethsm.invalid", "insecure-plain-http")
 	c.Logger = slog.New(slog.NewTextHandler(logged, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	device, err := nethsm.Open(c)

@@ -23,7 +23,7 @@ func TestOfTwoPassphrasesTheAcceptedOneIsUsedAndRefusedOnesAreSentOnceAMinute(t 
 				c.Passphrase = func() (string, error) { return text, nil }
 				device, err := nethsm.Open(c)
 				testkit.Check(t, err)
-				device.SetTransport(&wire{server: s})
+				device.SetTransport(&memoryTransport{server: s})
 				seconds := time.NewTicker(time.Second)
 				defer seconds.Stop()
 				// refusals asks the device each second.

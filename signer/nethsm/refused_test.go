@@ -56,7 +56,7 @@ func TestRefusedCredentialsAreTriedOnceAMinuteForAllTogether(t *testing.T) {
 		c.Workers = nethsm.MaxWorkers
 		device, err := nethsm.Open(c)
 		testkit.Check(t, err)
-		device.SetTransport(&wire{server: s})
+		device.SetTransport(&memoryTransport{server: s})
 		keys := []key.Key{openKey(t, device, "ed"), openKey(t, device, "rsa")}
 		var mu sync.Mutex
 		var logins []time.Time
@@ -131,7 +131,7 @@ func TestTheStateOfTheDeviceIsTheReasonAndSaysWhatToDo(t *testing.T) {
 	} {
 		for _, refused := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
-				w := &wire{server: softHSM(t)}
+				w := &memoryTransport{server: softHSM(t)}
 				c := config(t, "http://nethsm.invalid", "insecure-plain-http")
 				if refused {
 					c.Passphrase = func() (string, error) { return "not the right passphrase", nil }
@@ -164,7 +164,7 @@ func lock(t *testing.T, s *nethsmtest.Server) *nethsmtest.Server {
 	c.User, c.Passphrase = "admin", func() (string, error) { return nethsmtest.DefaultPassphrase, nil }
 	admin, err := nethsm.OpenAdmin(c)
 	testkit.Check(t, err)
-	admin.SetTransport(&wire{server: s})
+	admin.SetTransport(&memoryTransport{server: s})
 	testkit.Check(t, admin.Lock(t.Context()))
 	return s
 }
@@ -182,7 +182,7 @@ func TestARequestThatFoundNoConnectionIsNoneThatTheDeviceMayHaveCounted(t *testi
 	synctest.Test(t, func(t *testing.T) {
 		device, err := nethsm.Open(config(t, "http://nethsm.invalid", "insecure-plain-http"))
 		testkit.Check(t, err)
-		device.SetTransport(&wire{server: softHSM(t)})
+		device.SetTransport(&memoryTransport{server: softHSM(t)})
 		k := openKey(t, device, "ed")
 		device.SetTransport(switchedOff{})
 		if _, err := k.Sign(t.Context(), digest); !errors.Is(err, key.ErrUnavailable) {

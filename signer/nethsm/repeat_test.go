@@ -19,15 +19,15 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
 )
 
-// wire carries requests to a soft HSM without a network, so that a fake clock can run.
-type wire struct {
+// memoryTransport carries requests to a soft HSM without a network, so that a fake clock can run.
+type memoryTransport struct {
 	server *nethsmtest.Server
 	sent   []time.Time // when requests to sign were sent
 }
 
 var errCut = errors.New("connection cut")
 
-func (w *wire) RoundTrip(r *http.Request) (response *http.Response, err error) {
+func (w *memoryTransport) RoundTrip(r *http.Request) (response *http.Response, err error) {
 	if strings.HasSuffix(r.URL.Path, "/sign") {
 		w.sent = append(w.sent, time.Now())
 	}
@@ -44,11 +44,11 @@ func (w *wire) RoundTrip(r *http.Request) (response *http.Response, err error) {
 	return recorder.Result(), nil
 }
 
-// inTheLab runs f with a key of a soft HSM under a fake clock.
-func inTheLab(t *testing.T, change func(*nethsm.Config), f func(t *testing.T, w *wire, k key.Key)) {
+// withFakeClock runs f with a key of a soft HSM under a fake clock.
+func withFakeClock(t *testing.T, change func(*nethsm.Config), f func(t *testing.T, w *memoryTransport, k key.Key)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w := &wire{server: softHSM(t)}
+		w := &memoryTransport{server: softHSM(t)}
 		c := config(t, "http://nethsm.invalid", "insecure-plain-http")
 		if change != nil {
 			change(&c)
@@ -61,7 +61,7 @@ func inTheLab(t *testing.T, change func(*nethsm.Config), f func(t *testing.T, w 
 }
 
 // pauses are the times between requests to sign.
-func (w *wire) pauses() []time.Duration {
+func (w *memoryTransport) pauses() []time.Duration {
 	var pauses []time.Duration
 	for i := 1; i < len(w.sent); i++ {
 		pauses = append(pauses, w.sent[i].Sub(w.sent[i-1]))
@@ -70,7 +70,7 @@ func (w *wire) pauses() []time.Duration {
 }
 
 func TestARequestWithoutAnAnswerIsRepeatedWithGrowingPauses(t *testing.T) {
-	inTheLab(t, nil, func(t *testing.T, w *wire, k key.Key) {
+	withFakeClock(t, nil, func(t *testing.T, w *memoryTransport, k key.Key) {
 		w.server.SetFault(signing(nethsmtest.Fault{Drop: true}))
 		if _, err := k.Sign(t.Context(), digest); !errors.Is(err, key.ErrUnavailable) {
 			t.Errorf("got %v, want ErrUnavailable", err)
@@ -89,7 +89,7 @@ func TestALostAnswerIsAskedForAgainAndEveryAttemptIsAnnounced(t *testing.T) {
 	record := func(c *nethsm.Config) {
 		c.Attempt = func(id string) error { announced = append(announced, id); return nil }
 	}
-	inTheLab(t, record, func(t *testing.T, w *wire, k key.Key) {
+	withFakeClock(t, record, func(t *testing.T, w *memoryTransport, k key.Key) {
 		want, err := k.Sign(t.Context(), digest)
 		testkit.Check(t, err)
 		lost := 0
@@ -110,7 +110,7 @@ func TestALostAnswerIsAskedForAgainAndEveryAttemptIsAnnounced(t *testing.T) {
 func TestAnAttemptThatCannotBeRecordedIsNotMade(t *testing.T) {
 	errFull := errors.New("disk full")
 	refuse := func(c *nethsm.Config) { c.Attempt = func(string) error { return errFull } }
-	inTheLab(t, refuse, func(t *testing.T, w *wire, k key.Key) {
+	withFakeClock(t, refuse, func(t *testing.T, w *memoryTransport, k key.Key) {
 		if _, err := k.Sign(t.Context(), digest); !errors.Is(err, errFull) {
 			t.Errorf("got %v, want the recorder's error", err)
 		}
@@ -122,7 +122,7 @@ func TestAnAttemptThatCannotBeRecordedIsNotMade(t *testing.T) {
 
 func TestNothingIsSentForASecondAfterTheDeviceAskedForAPause(t *testing.T) {
 	for _, status := range []int{http.StatusTooManyRequests, http.StatusServiceUnavailable} {
-		inTheLab(t, nil, func(t *testing.T, w *wire, k key.Key) {
+		withFakeClock(t, nil, func(t *testing.T, w *memoryTransport, k key.Key) {
 			w.server.SetFault(signing(nethsmtest.Fault{Status: status}))
 			if _, err := k.Sign(t.Context(), digest); err == nil {
 				t.Fatal("no error")
@@ -139,7 +139,7 @@ func TestNothingIsSentForASecondAfterTheDeviceAskedForAPause(t *testing.T) {
 }
 
 func TestAnAttemptTimesOutAndIsRepeated(t *testing.T) {
-	inTheLab(t, func(c *nethsm.Config) { c.RequestTimeout = nethsm.MinRequestTimeout }, func(t *testing.T, w *wire, k key.Key) {
+	withFakeClock(t, func(c *nethsm.Config) { c.RequestTimeout = nethsm.MinRequestTimeout }, func(t *testing.T, w *memoryTransport, k key.Key) {
 		w.server.SetFault(signing(nethsmtest.Fault{Delay: time.Hour}))
 		_, err := k.Sign(t.Context(), digest)
 		if !errors.Is(err, key.ErrUnavailable) || errors.Is(err, context.DeadlineExceeded) {
@@ -153,7 +153,7 @@ func TestAnAttemptTimesOutAndIsRepeated(t *testing.T) {
 }
 
 func TestTheCallersDeadlineEndsTheCallWithoutRepetition(t *testing.T) {
-	inTheLab(t, nil, func(t *testing.T, w *wire, k key.Key) {
+	withFakeClock(t, nil, func(t *testing.T, w *memoryTransport, k key.Key) {
 		w.server.SetFault(signing(nethsmtest.Fault{Delay: time.Hour}))
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
@@ -167,7 +167,7 @@ func TestTheCallersDeadlineEndsTheCallWithoutRepetition(t *testing.T) {
 }
 
 func TestACallWaitingForItsTurnEndsWithItsContext(t *testing.T) {
-	inTheLab(t, nil, func(t *testing.T, w *wire, k key.Key) {
+	withFakeClock(t, nil, func(t *testing.T, w *memoryTransport, k key.Key) {
 		w.server.SetFault(signing(nethsmtest.Fault{Delay: 20 * time.Second}))
 		first := make(chan error, 1)
 		go func() {

@@ -71,7 +71,7 @@ func TestADeviceThatDoesNotAnswerInTimeMayBeBusy(t *testing.T) {
 		testkit.Check(t, err)
 		s.SetFault(func(*http.Request) *nethsmtest.Fault { return &nethsmtest.Fault{Delay: time.Hour} })
 		admin := as(t, config(t, "http://nethsm.invalid", "insecure-plain-http"), "admin", nethsmtest.DefaultPassphrase)
-		admin.SetTransport(&wire{server: s})
+		admin.SetTransport(&memoryTransport{server: s})
 		if _, err := admin.SystemInfo(t.Context()); !errors.Is(err, key.ErrUnavailable) || !strings.Contains(err.Error(), "busy") {
 			t.Errorf("got %v, expected ErrUnavailable because it is busy", err)
 		}

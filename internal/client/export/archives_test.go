@@ -40,7 +40,7 @@ func TestTheCertificatesOfArchivesTravelWithTheTrustFile(t *testing.T) {
 	writeAt(t, filepath.Join(installation, archive.KeyringFile), slices.Concat(testkit.Must(os.ReadFile(other.Keyring)), testkit.Must(os.ReadFile(named.Keyring))))
 	sizes := map[int]bool{}
 	for _, from := range []string{installation, installation, ""} { // a later export neither repeats nor loses it
-		testkit.Must(a.try(export.Options{Installation: from}))
+		testkit.Must(a.tryExport(export.Options{Installation: from}))
 		keyring := testkit.Must(os.ReadFile(filepath.Join(a.dir, archive.KeyringFile)))
 		sizes[len(keyring)] = true
 		if got := testkit.Must(openpgp.Fingerprints(keyring)); !slices.Equal(got, named.Policy.Keys) {

@@ -27,8 +27,8 @@ func TestAnExportRepeatsOnlyTheStepsThatAChangeHasOutdated(t *testing.T) {
 	a.export(a.world.Certificate.Armor(), evidencetest.Certify(t, evidencetest.IndexName).Armor())
 	wantSteps := func(after string, want steps, o export.Options, certificates ...[]byte) {
 		t.Helper()
-		o.Coordinator = a.coordinator
-		web := testkit.Must(a.try(o, certificates...)).Web
+		o.Coordinator = a.fetchPolicies
+		web := testkit.Must(a.tryExport(o, certificates...)).Web
 		if got := (steps{web.HasNewLines, web.Commit[0].HasChanged, web.Commit[0].HasNewRPM}); got != want {
 			t.Errorf("after %s: got %+v, want %+v", after, got, want)
 		}

@@ -105,7 +105,7 @@ func TestAPageDoesNotReplaceAPageWithANewerPolicy(t *testing.T) {
 
 func TestAPageDoesNotUndoARevocation(t *testing.T) {
 	t.Parallel()
-	a, _, next := rotated(t, policy.IndexApt)
+	a, _, next := rotatedAdmins(t, policy.IndexApt)
 	old := a.page()
 	site := newSite(t)
 	copyPage(t, old, site, false)

@@ -57,7 +57,7 @@ func TestCertificatesForSecureBootFollowThePolicies(t *testing.T) {
 			t.Errorf("policy %d: %s is not as expected; warnings: %s", a.world.Policy.Serial, name, a.warnings)
 		}
 	}
-	if _, err := a.try(export.Options{}, next.DER()); !strings.Contains(fmt.Sprint(err), "belongs to no suite") {
+	if _, err := a.tryExport(export.Options{}, next.DER()); !strings.Contains(fmt.Sprint(err), "belongs to no suite") {
 		t.Errorf("a certificate that the policy lacks: got %v", err)
 	}
 	a.export()
@@ -66,7 +66,7 @@ func TestCertificatesForSecureBootFollowThePolicies(t *testing.T) {
 	}
 	bundle, err := a.world.Release(t, 1).Bundle(t).Encode()
 	testkit.Check(t, err)
-	_, err = a.try(export.Options{Bundle: write(t, bundle)})
+	_, err = a.tryExport(export.Options{Bundle: write(t, bundle)})
 	testkit.Check(t, err)
 	expect("stable", old.DER())
 
@@ -99,7 +99,7 @@ func TestADashboardCanSupplyOnlyTheNamedCertificateForSecureBoot(t *testing.T) {
 		t.Cleanup(server.Close)
 		dashboard, err := query.OpenDashboard(server.URL)
 		testkit.Check(t, err)
-		_, err = a.try(export.Options{Dashboard: &dashboard})
+		_, err = a.tryExport(export.Options{Dashboard: &dashboard})
 		if (err == nil) != accepted || accepted && a.files()["secure-boot/stable.der"] != string(named.DER()) {
 			t.Errorf("certificate %d: got %v; warnings: %s", number, err, a.warnings)
 		}

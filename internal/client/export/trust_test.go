@@ -55,8 +55,8 @@ func (a *admins) signIndexWith(fingerprints ...string) {
 	a.policies = append(a.policies, a.world.Envelope)
 }
 
-// try exports with the first policy as the trust file.
-func (a *admins) try(o export.Options, certificates ...[]byte) (*export.Exported, error) {
+// tryExport exports with the first policy as the trust file.
+func (a *admins) tryExport(o export.Options, certificates ...[]byte) (*export.Exported, error) {
 	a.warnings = ""
 	o.Dir, o.Warn = a.dir, func(format string, args ...any) { a.warnings += fmt.Sprintf(format+"\n", args...) }
 	for _, c := range certificates {
@@ -65,11 +65,11 @@ func (a *admins) try(o export.Options, certificates ...[]byte) (*export.Exported
 	return export.Trust(a.t.Context(), evidence.Trust{Policy: a.policies[0]}, o)
 }
 
-func (a *admins) coordinator(context.Context) ([]*attest.Envelope, error) { return a.policies, nil }
+func (a *admins) fetchPolicies(context.Context) ([]*attest.Envelope, error) { return a.policies, nil }
 
 func (a *admins) export(certificates ...[]byte) *export.Exported {
 	a.t.Helper()
-	r, err := a.try(export.Options{Coordinator: a.coordinator}, certificates...)
+	r, err := a.tryExport(export.Options{Coordinator: a.fetchPolicies}, certificates...)
 	testkit.Check(a.t, err)
 	return r
 }
@@ -97,8 +97,8 @@ func run(t *testing.T, name string, args ...string) string {
 	return string(out)
 }
 
-// rotated returns admins who have replaced the key of their index, and exported after each step.
-func rotated(t *testing.T, format policy.IndexFormat) (a *admins, old, next *openpgp.Certificate) {
+// rotatedAdmins returns admins who have replaced the key of their index, and exported after each step.
+func rotatedAdmins(t *testing.T, format policy.IndexFormat) (a *admins, old, next *openpgp.Certificate) {
 	a = newAdmins(t, evidencetest.Options{Index: format})
 	old, next = evidencetest.Certify(t, evidencetest.IndexName), evidencetest.Certify(t, "Next")
 	a.export(a.world.Certificate.Armor(), old.Armor())
@@ -114,7 +114,7 @@ func rotated(t *testing.T, format policy.IndexFormat) (a *admins, old, next *ope
 
 func TestARetiredKeyStaysAvailableAndIsNoLongerTrusted(t *testing.T) {
 	t.Parallel()
-	a, old, next := rotated(t, policy.IndexPacman)
+	a, old, next := rotatedAdmins(t, policy.IndexPacman)
 	const pacman = "pacman/log.example.org-stable.main-keyring/log.example.org-stable.main"
 	files := a.files()
 	for name, want := range map[string]string{
@@ -150,7 +150,7 @@ func TestARetiredCertificateFromEvidenceMayLackItsRevocation(t *testing.T) {
 	p.Suites[0].Certificates[0].Fingerprint = evidencetest.Certify(t, "Next").Fingerprint()
 	a.policies = append(a.policies, a.world.Seal(t, p))
 	for _, given := range [][][]byte{nil, {a.world.Certificate.Armor()}} {
-		_, err = a.try(export.Options{Coordinator: a.coordinator, Bundle: write(t, data)}, given...)
+		_, err = a.tryExport(export.Options{Coordinator: a.fetchPolicies, Bundle: write(t, data)}, given...)
 		testkit.Check(t, err)
 		if strings.Contains(a.warnings, "may be revoked") != (given == nil) {
 			t.Errorf("with %d certificates: %s", len(given), a.warnings)
@@ -162,7 +162,7 @@ func TestUsersGetNoLinesThatInstallAMissingCertificate(t *testing.T) {
 	t.Parallel()
 	a := newAdmins(t, evidencetest.Options{Index: policy.IndexApt})
 	release := write(t, testkit.Must(a.world.Release(t, 1).Bundle(t).Encode()))
-	exported := testkit.Must(a.try(export.Options{Bundle: release}))
+	exported := testkit.Must(a.tryExport(export.Options{Bundle: release}))
 	if len(exported.Users.Repositories) > 0 {
 		t.Errorf("without the certificate of the index, users get %v", exported.Users.Repositories)
 	}
@@ -181,7 +181,7 @@ func TestUsersGetNoLinesThatInstallAMissingCertificate(t *testing.T) {
 
 func TestYearsOfExportsLeaveWhatOneExportWrites(t *testing.T) {
 	t.Parallel()
-	a, old, next := rotated(t, policy.IndexPacman)
+	a, old, next := rotatedAdmins(t, policy.IndexPacman)
 	overYears := a.files()
 	a.dir = t.TempDir()
 	a.export(next.Binary(), old.Binary(), a.world.Certificate.Binary())
@@ -192,16 +192,16 @@ func TestYearsOfExportsLeaveWhatOneExportWrites(t *testing.T) {
 
 func TestADirectoryNeverGoesBackToAnOlderPolicy(t *testing.T) {
 	t.Parallel()
-	a, _, _ := rotated(t, policy.IndexApt)
+	a, _, _ := rotatedAdmins(t, policy.IndexApt)
 	before := a.files()
 	away := export.Options{Coordinator: func(context.Context) ([]*attest.Envelope, error) { return nil, errors.New("away") }}
-	_, err := a.try(away)
+	_, err := a.tryExport(away)
 	testkit.Check(t, err)
 	if diff := cmp.Diff(before, a.files()); diff != "" || !strings.Contains(a.warnings, "there may be a newer policy") {
 		t.Errorf("warnings: %s\n%s", a.warnings, diff)
 	}
 	away.RequireServer = true
-	if _, err := a.try(away); err == nil {
+	if _, err := a.tryExport(away); err == nil {
 		t.Error("a required server is unavailable, and that is no error")
 	}
 }
@@ -220,7 +220,7 @@ func TestAPolicyThatTheAdminsDidNotSignIsNotExported(t *testing.T) {
 
 func TestSavedPoliciesSupplyTheHistoryAndNeverTheNewest(t *testing.T) {
 	t.Parallel()
-	a, _, _ := rotated(t, policy.IndexApt)
+	a, _, _ := rotatedAdmins(t, policy.IndexApt)
 	saved := t.TempDir()
 	for i, e := range a.policies {
 		data, err := e.Encode()
@@ -228,7 +228,7 @@ func TestSavedPoliciesSupplyTheHistoryAndNeverTheNewest(t *testing.T) {
 		testkit.Check(t, os.WriteFile(filepath.Join(saved, fmt.Sprintf("policy-%d.json", i+1)), data, 0o600))
 	}
 	a.dir, a.policies = t.TempDir(), a.policies[1:]
-	r, err := a.try(export.Options{Installation: saved})
+	r, err := a.tryExport(export.Options{Installation: saved})
 	testkit.Check(t, err)
 	if r.Policy.Serial != 2 || a.files()["policies/1.json"] == "" || !strings.Contains(a.warnings, "policy-3.json holds policy 3, but policy 2 is exported") {
 		t.Errorf("policy %d is exported; warnings: %s", r.Policy.Serial, a.warnings)
@@ -258,10 +258,10 @@ func TestTheVersionGrowsWithEveryChangeAndNoOutdatedFileUndoesOne(t *testing.T) 
 	grows(a.export())
 
 	// Neither policy nor certificates change, but the content does.
-	if _, err := a.try(export.Options{Keyring: "example"}); err == nil {
+	if _, err := a.tryExport(export.Options{Keyring: "example"}); err == nil {
 		t.Error("the package is renamed without --force")
 	}
-	r, err := a.try(export.Options{Keyring: "example", Force: true})
+	r, err := a.tryExport(export.Options{Keyring: "example", Force: true})
 	testkit.Check(t, err)
 	grows(r)
 	a.export()
@@ -272,7 +272,7 @@ func TestTheVersionGrowsWithEveryChangeAndNoOutdatedFileUndoesOne(t *testing.T) 
 
 func TestARevocationReachesTheClientsAndStays(t *testing.T) {
 	t.Parallel()
-	a, _, next := rotated(t, policy.IndexPacman)
+	a, _, next := rotatedAdmins(t, policy.IndexPacman)
 	before := a.export().Version
 	revocation, err := openpgp.Revoke(next, evidencetest.Ed25519("openpgp Next"), openpgp.Revocation{Created: evidencetest.Expires.Time(), Reason: openpgp.Compromised})
 	testkit.Check(t, err)
@@ -294,7 +294,7 @@ func TestARevocationReachesTheClientsAndStays(t *testing.T) {
 	}
 }
 
-// revocationOfIndexKey returns the revocation of the key that [rotated] leaves in use, and the revoked certificate.
+// revocationOfIndexKey returns the revocation of the key that [rotatedAdmins] leaves in use, and the revoked certificate.
 func revocationOfIndexKey(t *testing.T, c *openpgp.Certificate) ([]byte, *openpgp.Published) {
 	t.Helper()
 	signature := evidencetest.Revoke(t, c, evidencetest.Ed25519("openpgp Next"))
@@ -303,7 +303,7 @@ func revocationOfIndexKey(t *testing.T, c *openpgp.Certificate) ([]byte, *openpg
 
 func TestAnExportHasARevocationThatIsJoinedToItsCertificate(t *testing.T) {
 	t.Parallel()
-	a, _, next := rotated(t, policy.IndexApt)
+	a, _, next := rotatedAdmins(t, policy.IndexApt)
 	signature, want := revocationOfIndexKey(t, next)
 	a.export(append(next.Armor(), signature...))
 	if a.files()["stable.main.pgp"] != string(want.Binary()) {
@@ -313,7 +313,7 @@ func TestAnExportHasARevocationThatIsJoinedToItsCertificate(t *testing.T) {
 
 func TestAnExportKeepsTheRevocationInAKeyringThatItOverwrites(t *testing.T) {
 	t.Parallel()
-	a, _, next := rotated(t, policy.IndexApt)
+	a, _, next := rotatedAdmins(t, policy.IndexApt)
 	_, want := revocationOfIndexKey(t, next)
 	testkit.Check(t, os.WriteFile(filepath.Join(a.dir, "stable.main.asc"), want.Armor(), 0o600))
 	a.export(next.Armor())
@@ -324,11 +324,11 @@ func TestAnExportKeepsTheRevocationInAKeyringThatItOverwrites(t *testing.T) {
 
 func TestAnExportHasTheRevocationsThatARestoreHasCarriedOver(t *testing.T) {
 	t.Parallel()
-	a, _, next := rotated(t, policy.IndexApt)
+	a, _, next := rotatedAdmins(t, policy.IndexApt)
 	signature, want := revocationOfIndexKey(t, next)
 	installation := t.TempDir()
 	testkit.Check(t, revoked.Carry(installation, []revoked.Revocation{{Certificate: next, Signature: signature}}))
-	_, err := a.try(export.Options{Coordinator: a.coordinator, Installation: installation}, next.Armor())
+	_, err := a.tryExport(export.Options{Coordinator: a.fetchPolicies, Installation: installation}, next.Armor())
 	testkit.Check(t, err)
 	if a.files()["stable.main.pgp"] != string(want.Binary()) {
 		t.Error("the revocation is lost")
@@ -338,16 +338,16 @@ func TestAnExportHasTheRevocationsThatARestoreHasCarriedOver(t *testing.T) {
 // withRevocations returns the options for a coordinator that gives this answer about revocations.
 func (a *admins) withRevocations(revocations [][]byte, err error) export.Options {
 	return export.Options{
-		Coordinator: a.coordinator,
+		Coordinator: a.fetchPolicies,
 		Revocations: func(context.Context) ([][]byte, error) { return revocations, err },
 	}
 }
 
 func TestAnOutdatedCertificateGetsItsRevocationFromTheCoordinator(t *testing.T) {
 	t.Parallel()
-	a, _, next := rotated(t, policy.IndexApt)
+	a, _, next := rotatedAdmins(t, policy.IndexApt)
 	signature, want := revocationOfIndexKey(t, next)
-	_, err := a.try(a.withRevocations([][]byte{signature}, nil), next.Armor())
+	_, err := a.tryExport(a.withRevocations([][]byte{signature}, nil), next.Armor())
 	testkit.Check(t, err)
 	if a.files()["stable.main.pgp"] != string(want.Binary()) {
 		t.Error("the export lacks the revocation")
@@ -356,11 +356,11 @@ func TestAnOutdatedCertificateGetsItsRevocationFromTheCoordinator(t *testing.T) 
 
 func TestACoordinatorCannotForgeARevocation(t *testing.T) {
 	t.Parallel()
-	a, _, next := rotated(t, policy.IndexApt)
+	a, _, next := rotatedAdmins(t, policy.IndexApt)
 	before := a.files()
 	forged, _ := revocationOfIndexKey(t, next)
 	forged[len(forged)-2] ^= 1
-	_, err := a.try(a.withRevocations([][]byte{forged, nil, []byte("no packet")}, nil))
+	_, err := a.tryExport(a.withRevocations([][]byte{forged, nil, []byte("no packet")}, nil))
 	testkit.Check(t, err)
 	if diff := cmp.Diff(before, a.files()); diff != "" {
 		t.Errorf("the export has changed:\n%s", diff)
@@ -369,9 +369,9 @@ func TestACoordinatorCannotForgeARevocation(t *testing.T) {
 
 func TestAnExportWarnsIfTheCoordinatorDoesNotListRevocations(t *testing.T) {
 	t.Parallel()
-	a, _, next := rotated(t, policy.IndexApt)
+	a, _, next := rotatedAdmins(t, policy.IndexApt)
 	refusing := a.withRevocations(nil, bus.Errorf(bus.KindInvalid, "unknown member"))
-	_, err := a.try(refusing)
+	_, err := a.tryExport(refusing)
 	testkit.Check(t, err)
 	if !strings.Contains(a.warnings, "it runs an earlier version") {
 		t.Errorf("the warning does not name the cause: %s", a.warnings)
@@ -381,7 +381,7 @@ func TestAnExportWarnsIfTheCoordinatorDoesNotListRevocations(t *testing.T) {
 	}
 
 	_, want := revocationOfIndexKey(t, next)
-	_, err = a.try(refusing, want.Armor())
+	_, err = a.tryExport(refusing, want.Armor())
 	testkit.Check(t, err)
 	if a.files()["stable.main.pgp"] != string(want.Binary()) {
 		t.Error("after the advised step, the export lacks the revocation")
@@ -398,7 +398,7 @@ func TestNoPackageIsWrittenThatLacksAKeyInUse(t *testing.T) {
 
 func TestGnuPGReadsTheWebKeyDirectoryAndTheFilesOfKeys(t *testing.T) {
 	t.Parallel()
-	a, old, next := rotated(t, policy.IndexApt)
+	a, old, next := rotatedAdmins(t, policy.IndexApt)
 	home := t.TempDir()
 	testkit.Check(t, os.WriteFile(filepath.Join(home, "gpg.conf"), []byte("disable-dirmngr\nno-autostart\n"), 0o600))
 	client := filepath.Join(strings.TrimSpace(run(t, "gpgconf", "--list-dirs", "libexecdir")), "gpg-wks-client")

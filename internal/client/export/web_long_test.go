@@ -15,22 +15,22 @@ import (
 	"github.com/reprosign/reprosign/internal/client/export"
 )
 
-// shop is a system whose repository and installation page are on a web server. At first, oldKey signs the index.
-type shop struct {
+// webSystem is a system whose repository and installation page are on a web server. At first, oldKey signs the index.
+type webSystem struct {
 	*system
-	url             string
-	lines           string // as the page has them
-	oldKey, nextKey string
-	next            []byte
-	cutsDownloads   atomic.Bool
+	url                string
+	installCommands    string // as the page has them
+	oldKey, nextKey    string
+	next               []byte
+	truncatesDownloads atomic.Bool
 }
 
-func newShop(t *testing.T, a *admins) *shop {
-	s := &shop{system: &system{admins: a, work: workDir(t), usesLoopback: true}}
+func newWebSystem(t *testing.T, a *admins) *webSystem {
+	s := &webSystem{system: &system{admins: a, work: workDir(t), usesLoopback: true}}
 	mux := http.NewServeMux()
 	mux.Handle("/", http.FileServer(http.Dir(filepath.Join(s.work, "repo"))))
 	mux.HandleFunc("/install/", func(w http.ResponseWriter, r *http.Request) {
-		if s.cutsDownloads.Load() {
+		if s.truncatesDownloads.Load() {
 			w.Header().Set("Content-Length", "1000")
 			_, _ = w.Write([]byte("Types: deb\nUR"))
 			return
@@ -52,13 +52,13 @@ echo 'APT::Get::Assume-Yes "true";' >/etc/apt/apt.conf
 	s.next, s.nextKey = s.certificate("next", generate+"'Next <next@example.org>' ed25519 sign never")
 	s.signIndexWith(s.oldKey)
 	s.export(s.world.Certificate.Binary(), old)
-	s.lines = strings.Join(s.exportWeb(export.Options{URLs: []string{s.url}}).Offers[0].Install, "\n")
+	s.installCommands = strings.Join(s.exportWeb(export.Options{URLs: []string{s.url}}).Offers[0].Install, "\n")
 	return s
 }
 
-// newAptShop returns a shop that has released widget 1.0 from a tag.
-func newAptShop(t *testing.T) *shop {
-	s := newShop(t, newProject(t, "widget"))
+// newAptWebSystem returns a shop that has released widget 1.0 from a tag.
+func newAptWebSystem(t *testing.T) *webSystem {
+	s := newWebSystem(t, newProject(t, "widget"))
 	s.run(`mkdir -p widget/DEBIAN repo/dists/stable/main/binary-all
 printf 'Package: widget\nVersion: 1.0\nArchitecture: all\nMaintainer: Example\nDescription: widget\n' >widget/DEBIAN/control
 dpkg-deb --build widget repo`)
@@ -67,13 +67,13 @@ dpkg-deb --build widget repo`)
 }
 
 // release publishes the keyring package of a tag with the exported keys.
-func (s *shop) release(version, key string) {
+func (s *webSystem) release(version, key string) {
 	s.run("SOURCE_DATE_EPOCH=1 REPROSIGN_VERSION=" + version + " sh $TRUST/keyring/build repo")
 	s.signIndex(key)
 }
 
 // signIndex also removes apt's lists, because the server would call an index of the same second unchanged.
-func (s *shop) signIndex(key string) {
+func (s *webSystem) signIndex(key string) {
 	s.run(`rm -rf /var/lib/apt/lists/*
 cd repo
 list=main/binary-all/Packages
@@ -86,7 +86,7 @@ printf 'Suite: stable\nComponents: main\nArchitectures: all\nDate: %s\nSHA256:\n
 // aptUpgrade has no terminal and no input, so it fails if dpkg asks a question.
 const aptUpgrade = "apt-get update --error-on=any\napt-get upgrade"
 
-func (s *shop) wantUnknownKey(key string) {
+func (s *webSystem) wantUnknownKey(key string) {
 	s.t.Helper()
 	out, err := s.try(aptUpgrade)
 	if err == nil {
@@ -98,7 +98,7 @@ func (s *shop) wantUnknownKey(key string) {
 }
 
 // upgradeThroughRotation requires that upgrades alone bring the next key and retire the old key.
-func (s *shop) upgradeThroughRotation() {
+func (s *webSystem) upgradeThroughRotation() {
 	s.signIndexWith(s.oldKey, s.nextKey)
 	s.export(s.next)
 	s.release("1.1", s.oldKey)
@@ -114,7 +114,7 @@ func (s *shop) upgradeThroughRotation() {
 }
 
 // downgradeKeyring follows the advice of a rollback after a rotation, which must not undo the rotation.
-func (s *shop) downgradeKeyring() {
+func (s *webSystem) downgradeKeyring() {
 	s.signIndex(s.nextKey)
 	s.run("apt-get update --error-on=any\napt-get install --allow-downgrades widget-keyring=1.0")
 	s.signIndex(s.nextKey)
@@ -126,8 +126,8 @@ func (s *shop) downgradeKeyring() {
 
 func TestLongTheTwoLinesLastThroughARotation(t *testing.T) {
 	t.Parallel()
-	s := newAptShop(t)
-	s.run(s.lines)
+	s := newAptWebSystem(t)
+	s.run(s.installCommands)
 	s.run("echo '# an edit' >>/etc/apt/sources.list.d/widget.sources")
 	s.upgradeThroughRotation()
 	s.downgradeKeyring()
@@ -136,7 +136,7 @@ func TestLongTheTwoLinesLastThroughARotation(t *testing.T) {
 
 func TestLongTheKeyringPackageAlsoServesTheEntryOfTheLongerLines(t *testing.T) {
 	t.Parallel()
-	s := newAptShop(t)
+	s := newAptWebSystem(t)
 	lines := s.export().Users.Repositories[0].Lines
 	withoutCheck := strings.Join(lines[:len(lines)-1], "\n")
 	s.run("cd $TRUST\nrepository=" + s.url + "\n" + withoutCheck + "\napt-get install widget-keyring")
@@ -146,46 +146,46 @@ func TestLongTheKeyringPackageAlsoServesTheEntryOfTheLongerLines(t *testing.T) {
 
 func TestLongRepeatingTheLinesRepairsAMissedRotationEvenWithAnOlderPackage(t *testing.T) {
 	t.Parallel()
-	s := newAptShop(t)
-	s.run(s.lines)
+	s := newAptWebSystem(t)
+	s.run(s.installCommands)
 	s.release("1.1", s.nextKey) // This package still has only the old key.
 	s.signIndexWith(s.nextKey)
 	s.export(s.next)
 	s.wantUnknownKey(s.nextKey)
 
-	s.run(s.lines)
+	s.run(s.installCommands)
 	s.signIndex(s.nextKey)
 	s.run(aptUpgrade)
 }
 
 func TestLongAFailedDownloadLeavesAptWorking(t *testing.T) {
 	t.Parallel()
-	s := newAptShop(t)
-	if out, err := s.try(strings.Replace(s.lines, "/install/", "/mistyped/", 1)); err == nil {
+	s := newAptWebSystem(t)
+	if out, err := s.try(strings.Replace(s.installCommands, "/install/", "/mistyped/", 1)); err == nil {
 		t.Errorf("the lines succeed with a mistyped URL:\n%s", out)
 	}
 	s.run(aptUpgrade)
 
-	s.run(s.lines)
-	s.cutsDownloads.Store(true)
-	s.run(s.lines)
+	s.run(s.installCommands)
+	s.truncatesDownloads.Store(true)
+	s.run(s.installCommands)
 	s.run("cmp $TRUST/web/install/widget.sources /etc/apt/sources.list.d/widget.sources")
 }
 
 func TestLongTheTwoLinesInstallTheKeyringPackageForPacman(t *testing.T) {
 	t.Parallel()
-	s := newShop(t, newAdmins(t, evidencetest.Options{Index: policy.IndexPacman}))
+	s := newWebSystem(t, newAdmins(t, evidencetest.Options{Index: policy.IndexPacman}))
 	pacman := clients[policy.IndexPacman]
 	s.run("KEY=" + s.oldKey + "\n" + pacman.publish)
 	withoutKeys, _, _ := strings.Cut(pacman.setUp, "pacman-key --add")
 	s.run(withoutKeys + `printf '[options]\nArchitecture = auto\n' >/etc/pacman.conf`)
 
-	s.cutsDownloads.Store(true)
-	if out, err := s.try(s.lines); err == nil {
+	s.truncatesDownloads.Store(true)
+	if out, err := s.try(s.installCommands); err == nil {
 		t.Errorf("the lines succeed without the key:\n%s", out)
 	}
 	s.run(`test -z "$(pacman-conf --repo-list)"`)
 
-	s.cutsDownloads.Store(false)
-	s.run(s.lines + " --noconfirm\npacman -Q log.example.org-stable.main-keyring")
+	s.truncatesDownloads.Store(false)
+	s.run(s.installCommands + " --noconfirm\npacman -Q log.example.org-stable.main-keyring")
 }

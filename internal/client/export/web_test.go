@@ -60,8 +60,8 @@ func newProject(t *testing.T, source string) *admins {
 
 func (a *admins) exportWeb(o export.Options) *export.Web {
 	a.t.Helper()
-	o.Coordinator = a.coordinator
-	r, err := a.try(o)
+	o.Coordinator = a.fetchPolicies
+	r, err := a.tryExport(o)
 	testkit.Check(a.t, err)
 	return r.Web
 }
@@ -125,7 +125,7 @@ func TestEveryExportKeepsTheKeysOfOldRPMsAndPublishesNothingElseFromTheirFile(t 
 	secret := bytes.ReplaceAll(old.Armor(), []byte("PUBLIC"), []byte("PRIVATE"))
 	for _, content := range [][]byte{old.Binary(), append(old.Armor(), secret...), append(old.Armor(), "a passphrase"...)} {
 		testkit.Check(t, os.WriteFile(file, content, 0o600))
-		if _, err := a.try(export.Options{}); err == nil {
+		if _, err := a.tryExport(export.Options{}); err == nil {
 			t.Errorf("the export publishes %q", content)
 		}
 	}
@@ -138,7 +138,7 @@ func TestTheKeysOfOldRPMsCannotBringARevokedKeyBack(t *testing.T) {
 	a.export(a.world.Certificate.Armor(), a.revokedIndexKey())
 	file := filepath.Join(a.dir, "rpm-keys.asc")
 	testkit.Check(t, os.WriteFile(file, key.Armor(), 0o600))
-	if _, err := a.try(export.Options{}); !strings.Contains(fmt.Sprint(err), "whose signing key is revoked") {
+	if _, err := a.tryExport(export.Options{}); !strings.Contains(fmt.Sprint(err), "whose signing key is revoked") {
 		t.Errorf("got %v, want a refusal of the revoked key", err)
 	}
 	testkit.Check(t, os.Remove(file))
@@ -158,7 +158,7 @@ func TestTheAddressOfANewIndexForRPMDoesNotMoveTheCustomersOfApt(t *testing.T) {
 	if !strings.Contains(a.warnings, "pass --url stable.rpm=URL") {
 		t.Errorf("the export only warns: %q", a.warnings)
 	}
-	if _, err := a.try(export.Options{URLs: []string{"https://pkg.example.org/rpms"}}); err == nil {
+	if _, err := a.tryExport(export.Options{URLs: []string{"https://pkg.example.org/rpms"}}); err == nil {
 		t.Error("the export has guessed which index is at the address")
 	}
 	// Once both indexes are in one place, they move together.
@@ -177,11 +177,11 @@ func TestAnUnusableAddressChangesNothing(t *testing.T) {
 		"", "pkg.example.org", "https://ann:secret@example.org", "https://example.org/a b",
 		"https://example.org/?a=b", repositoryURL + "\nTrusted: yes", "stable.other=" + repositoryURL,
 	} {
-		if _, err := a.try(export.Options{URLs: []string{address}}); err == nil {
+		if _, err := a.tryExport(export.Options{URLs: []string{address}}); err == nil {
 			t.Errorf("%q is accepted", address)
 		}
 	}
-	if _, err := a.try(export.Options{WebURL: repositoryURL}); err == nil {
+	if _, err := a.tryExport(export.Options{WebURL: repositoryURL}); err == nil {
 		t.Error("a page without a repository is accepted")
 	}
 	if diff := cmp.Diff(before, a.files()); diff != "" {
@@ -196,7 +196,7 @@ func TestAnEditedManifestCannotPutCommandsIntoTheLines(t *testing.T) {
 		a.exportWeb(export.Options{URLs: []string{repositoryURL}, WebURL: "https://example.org"})
 		edited := strings.Replace(a.files()["export.json"], `"`+value+`"`, `"`+value+`; reboot"`, 1)
 		testkit.Check(t, os.WriteFile(filepath.Join(a.dir, "export.json"), []byte(edited), 0o644))
-		if _, err := a.try(export.Options{}); err == nil {
+		if _, err := a.tryExport(export.Options{}); err == nil {
 			t.Errorf("a command after %s is accepted", value)
 		}
 	}
@@ -213,7 +213,7 @@ func TestEachOfSeveralIndexesHasItsOwnAddressAndItsNameStaysText(t *testing.T) {
 		s.Certificates = append(slices.Clone(s.Certificates), policy.Certificate{Fingerprint: key.Fingerprint(), Use: policy.UseIndex, Index: "pacman"})
 	})
 	a.export(key.Armor())
-	if _, err := a.try(export.Options{URLs: []string{repositoryURL}}); err == nil {
+	if _, err := a.tryExport(export.Options{URLs: []string{repositoryURL}}); err == nil {
 		t.Error("the export has guessed which index is at the address")
 	}
 	a.exportWeb(export.Options{URLs: []string{"stable.main=" + repositoryURL, "stable.pacman=https://pkg.example.org/arch"}})

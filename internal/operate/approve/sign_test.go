@@ -24,28 +24,28 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// coordinator says what a test tells it to, also what a real one would not.
-type coordinator struct {
+// fakeCoordinator says what a test tells it to, also what a real one would not.
+type fakeCoordinator struct {
 	bus.Coordinator // nil: Sign asks for nothing else
 
 	mu        sync.Mutex
 	status    bus.ApprovedStatus // without a state the approval is unknown
 	evidence  []byte
 	delivered int
-	meanwhile func() // is called on delivery
+	onSubmit  func() // is called on delivery
 }
 
-func (c *coordinator) SubmitApproved(context.Context, bus.ApprovedSubmission) *bus.Error {
+func (c *fakeCoordinator) SubmitApproved(context.Context, bus.ApprovedSubmission) *bus.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.delivered++
-	if c.meanwhile != nil {
-		c.meanwhile()
+	if c.onSubmit != nil {
+		c.onSubmit()
 	}
 	return nil
 }
 
-func (c *coordinator) ApprovedStatus(context.Context, attest.Digest, int) (*bus.ApprovedStatus, *bus.Error) {
+func (c *fakeCoordinator) ApprovedStatus(context.Context, attest.Digest, int) (*bus.ApprovedStatus, *bus.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.status.State == "" {
@@ -54,26 +54,26 @@ func (c *coordinator) ApprovedStatus(context.Context, attest.Digest, int) (*bus.
 	return new(c.status), nil
 }
 
-func (c *coordinator) ApprovedEvidence(context.Context, attest.Digest) ([]byte, *bus.Error) {
+func (c *fakeCoordinator) ApprovedEvidence(context.Context, attest.Digest) ([]byte, *bus.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.evidence, nil
 }
 
-// office is a fixture with a coordinator on a real bus.
-type office struct {
+// busFixture is a fixture with a coordinator on a real bus.
+type busFixture struct {
 	*fixture
 
-	coordinator coordinator
+	coordinator fakeCoordinator
 	client      *publisher.Client
 }
 
-func newOffice(t *testing.T) *office {
+func newBusFixture(t *testing.T) *busFixture {
 	t.Helper()
 	b := bustest.Bus{ConnPatience: testkit.Patience}
 	server := bus.Identity{Role: bus.RoleCoordinator, Name: "coordinator"}
 	client := bus.Identity{Role: bus.RolePublisher, Name: "publisher"}
-	o := &office{fixture: newFixture(t, evidencetest.Options{Change: func(p *policy.Policy) {
+	o := &busFixture{fixture: newFixture(t, evidencetest.Options{Change: func(p *policy.Policy) {
 		p.Coordinators[0].NATS = b.Enrol(t, server.Role, server.Name)
 		p.Publishers[0].NATS = b.Enrol(t, client.Role, client.Name)
 	}})}
@@ -84,13 +84,13 @@ func newOffice(t *testing.T) *office {
 	return o
 }
 
-// answer sets what the coordinator says from now on. It has the evidence of signed, which may be nil.
-func (o *office) answer(state, reason string, signed *evidencetest.Approved, meanwhile func()) {
+// setResponse sets what the coordinator says from now on. It has the evidence of signed, which may be nil.
+func (o *busFixture) setResponse(state, reason string, signed *evidencetest.Approved, onSubmit func()) {
 	o.t.Helper()
 	c := &o.coordinator
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.status, c.delivered, c.meanwhile = bus.ApprovedStatus{State: state, Reason: reason}, 0, meanwhile
+	c.status, c.delivered, c.onSubmit = bus.ApprovedStatus{State: state, Reason: reason}, 0, onSubmit
 	if signed != nil {
 		var err error
 		c.evidence, err = signed.Bundle(o.t).Encode()
@@ -98,7 +98,7 @@ func (o *office) answer(state, reason string, signed *evidencetest.Approved, mea
 	}
 }
 
-func (o *office) expectNothingDelivered() {
+func (o *busFixture) expectNothingDelivered() {
 	o.t.Helper()
 	o.coordinator.mu.Lock()
 	defer o.coordinator.mu.Unlock()
@@ -107,7 +107,7 @@ func (o *office) expectNothingDelivered() {
 	}
 }
 
-func (o *office) sign(x *evidencetest.Approved, s approve.Signing) error {
+func (o *busFixture) sign(x *evidencetest.Approved, s approve.Signing) error {
 	if x.Approval.Kind == attest.ApprovedFile {
 		s.File = o.path(evidencetest.ImageName)
 	}
@@ -125,20 +125,20 @@ const (
 
 func TestNothingIsWrittenWithoutVerifiedEvidenceOfTheseBytes(t *testing.T) {
 	t.Parallel()
-	o := newOffice(t)
+	o := newBusFixture(t)
 	x := o.NewApprovedFile().Sign(t)
 	other, forged := o.NewApprovedFile(), o.NewApprovedFile()
 	other.SetFile([]byte("other bytes"))
 	forged.Holder = "stranger"
 	for _, wrong := range []*evidencetest.Approved{other, forged, o.NewApprovedTag()} {
-		o.answer(bus.ApprovedSigned, "", wrong.Sign(t), nil)
+		o.setResponse(bus.ApprovedSigned, "", wrong.Sign(t), nil)
 		expectError(t, o.sign(x, approve.Signing{}), failure.Unverified, "")
 	}
-	o.answer(bus.ApprovedRefused, "asking the signer: it is withdrawn", nil, nil)
+	o.setResponse(bus.ApprovedRefused, "asking the signer: it is withdrawn", nil, nil)
 	expectError(t, o.sign(x, approve.Signing{}), failure.Refused, "image.iso is refused: it is withdrawn")
-	o.answer(bus.ApprovedWaiting, "no witness has answered", nil, nil)
+	o.setResponse(bus.ApprovedWaiting, "no witness has answered", nil, nil)
 	expectError(t, o.sign(x, approve.Signing{Timeout: time.Nanosecond}), failure.Timeout, "no witness has answered")
-	o.answer(bus.ApprovedSigned, "", x, func() { o.write(evidencetest.ImageName, "the next image") })
+	o.setResponse(bus.ApprovedSigned, "", x, func() { o.write(evidencetest.ImageName, "the next image") })
 	expectError(t, o.sign(x, approve.Signing{}), failure.Failed, "changed while")
 	if written := o.read(signatureFile) + o.read(evidenceFile); written != "" {
 		t.Errorf("written: %.100s", written)
@@ -147,13 +147,13 @@ func TestNothingIsWrittenWithoutVerifiedEvidenceOfTheseBytes(t *testing.T) {
 
 func TestOnlyWhatWasMadeByApprovalIsReplacedWithoutForce(t *testing.T) {
 	t.Parallel()
-	o := newOffice(t)
+	o := newBusFixture(t)
 	release := o.Release(t, 1)
 	reproduced, err := release.Bundle(t).Encode()
 	testkit.Check(t, err)
 	x := o.NewApprovedFile().Sign(t)
 	for name, content := range map[string][]byte{signatureFile: openpgp.Armor(release.Signatures[0]), evidenceFile: reproduced} {
-		o.answer(bus.ApprovedSigned, "", x, nil)
+		o.setResponse(bus.ApprovedSigned, "", x, nil)
 		o.write(name, string(content))
 		expectError(t, o.sign(x, approve.Signing{}), failure.Usage, name+" exists")
 		o.expectNothingDelivered()
@@ -163,19 +163,19 @@ func TestOnlyWhatWasMadeByApprovalIsReplacedWithoutForce(t *testing.T) {
 	next := o.NewApprovedFile()
 	next.SetFile([]byte("the image of the next month"))
 	o.write(evidencetest.ImageName, string(next.Content))
-	o.answer(bus.ApprovedSigned, "", next.Sign(t), nil)
+	o.setResponse(bus.ApprovedSigned, "", next.Sign(t), nil)
 	testkit.Check(t, o.sign(next, approve.Signing{}))
 	if a := approve.Find(o.path(evidenceFile)); a.SigningApproval != next.Approval || o.read(signatureFile) != string(openpgp.Armor(next.Signature)) {
 		t.Error("signature and evidence are not those of the next image")
 	}
 
-	o.answer(bus.ApprovedSigned, "", nil, func() { o.write(signatureFile, "written during the wait") })
+	o.setResponse(bus.ApprovedSigned, "", nil, func() { o.write(signatureFile, "written during the wait") })
 	expectError(t, o.sign(next, approve.Signing{}), failure.Usage, signatureFile+" exists")
 }
 
 func TestAnApprovalThatCannotBeSignedIsNotDelivered(t *testing.T) {
 	t.Parallel()
-	o := newOffice(t)
+	o := newBusFixture(t)
 	x := o.NewApprovedFile()
 	x.Approval.At = attest.At(time.Now())
 	x.Approval.Until, x.Approvers = x.Approval.At.Add(time.Hour), o.Approvers[:1]
@@ -188,20 +188,20 @@ func TestAnApprovalThatCannotBeSignedIsNotDelivered(t *testing.T) {
 
 func TestATagIsCreatedOnceAndNeverReplaced(t *testing.T) {
 	t.Parallel()
-	o := newOffice(t)
+	o := newBusFixture(t)
 	repository := gitsourcetest.New(t, nil, "--object-format=sha256")
 	in := approve.Signing{Dir: repository.Dir}
 	x, other := o.NewApprovedTag(), o.NewApprovedTag()
 	other.SetTag(repository.Head())
 	x.SetTag(repository.Commit(nil))
-	o.answer(bus.ApprovedSigned, "", other.Sign(t), nil)
+	o.setResponse(bus.ApprovedSigned, "", other.Sign(t), nil)
 	expectError(t, o.sign(x, in), failure.Unverified, "the evidence is about the tag")
 
-	o.answer(bus.ApprovedSigned, "", x.Sign(t), nil)
+	o.setResponse(bus.ApprovedSigned, "", x.Sign(t), nil)
 	for range 2 {
 		testkit.Check(t, o.sign(x, in))
 	}
-	o.answer(bus.ApprovedSigned, "", other, nil)
+	o.setResponse(bus.ApprovedSigned, "", other, nil)
 	expectError(t, o.sign(other, in), failure.Refused, "exists in "+repository.Dir+" with other content")
 	o.expectNothingDelivered()
 	if object := repository.Git("cat-file", "tag", evidencetest.TagName); object+"\n" != x.Approval.Text+string(openpgp.Armor(x.Signature)) {
@@ -219,11 +219,11 @@ func TestATagIsCreatedOnceAndNeverReplaced(t *testing.T) {
 
 func TestOnlyAFileWithTheSignedNameGetsSignatureAndEvidence(t *testing.T) {
 	t.Parallel()
-	o := newOffice(t)
+	o := newBusFixture(t)
 	first := o.NewApprovedFile().Sign(t)
 	second := o.NewApprovedFile()
 	second.Approval.Name = "latest.iso"
-	o.answer(bus.ApprovedSigned, "", first, nil)
+	o.setResponse(bus.ApprovedSigned, "", first, nil)
 	for _, x := range []*evidencetest.Approved{first, second} {
 		dir := t.TempDir()
 		approval := &approve.Approval{SigningApproval: x.Approval, Envelope: x.Approve(t)}

@@ -48,7 +48,7 @@ func (s crashing) FinishApproved(ctx context.Context, approval attest.Digest, x 
 }
 
 // expectLogged waits for a statement about a signature, and counts these and the decisions.
-func (a *approving) expectLogged(t *testing.T, decisions, signatures int) {
+func (a *approvalFixture) expectLogged(t *testing.T, decisions, signatures int) {
 	t.Helper()
 	var decided, signed int
 	testkit.Eventually(t, "statement about the signature in the log", func() bool {
@@ -73,9 +73,9 @@ func (a *approving) expectLogged(t *testing.T, decisions, signatures int) {
 func TestE2EAnApprovedFileIsSignedOnceWhereverCoordinatorsCrash(t *testing.T) {
 	t.Parallel()
 	left := &crashes{done: map[string]bool{}}
-	a := newApproving(t, harness.Options{Coordinators: 2, Store: func(s coordinator.Store) coordinator.Store { return crashing{s, left} }})
-	x, state := a.image(t, "an image")
-	a.evidenceOf(t, a.submitApproved(t, a.signedBy(t, x, state, 0, 1)))
+	a := newApprovalFixture(t, harness.Options{Coordinators: 2, Store: func(s coordinator.Store) coordinator.Store { return crashing{s, left} }})
+	x, state := a.imageApproval(t, "an image")
+	a.awaitEvidence(t, a.submitApproved(t, a.signedBy(t, x, state, 0, 1)))
 	a.expectLogged(t, 1, 1)
 	testkit.Eventually(t, "the crash after the signature is stored", func() bool {
 		left.mu.Lock()
@@ -86,17 +86,17 @@ func TestE2EAnApprovedFileIsSignedOnceWhereverCoordinatorsCrash(t *testing.T) {
 
 func TestE2EAnApprovalSaysWhyItWaitsAndStopsWhenItEndsOrIsWithdrawn(t *testing.T) {
 	t.Parallel()
-	a := newApproving(t, harness.Options{Witnesses: 2})
-	x, state := a.image(t, "an image")
-	a.evidenceOf(t, a.submitApproved(t, a.signedBy(t, x, state, 0, 1)))
+	a := newApprovalFixture(t, harness.Options{Witnesses: 2})
+	x, state := a.imageApproval(t, "an image")
+	a.awaitEvidence(t, a.submitApproved(t, a.signedBy(t, x, state, 0, 1)))
 
 	a.WitnessServers[0].Away.Store(true)
-	x, state = a.image(t, "a withdrawn image")
+	x, state = a.imageApproval(t, "a withdrawn image")
 	withdrawn := a.submitApproved(t, a.signedBy(t, x, state, 0, 1))
 	a.awaitApproved(t, withdrawn, bus.ApprovedWaiting, "decided, waiting for the log; the log is waiting for cosignatures")
 	withdrawal := fileWithdrawal(t, x.SHA256, a.Admins[0])
 
-	x, state = a.image(t, "an image whose approval ends")
+	x, state = a.imageApproval(t, "an image whose approval ends")
 	x.Until = attest.At(time.Now().Add(time.Minute))
 	ending := a.submitApproved(t, a.signedBy(t, x, state, 0, 1))
 	a.awaitApproved(t, ending, bus.ApprovedWaiting, "decided")
@@ -118,20 +118,20 @@ func TestE2EAnApprovalSaysWhyItWaitsAndStopsWhenItEndsOrIsWithdrawn(t *testing.T
 	next := a.submitApproved(t, a.signedBy(t, x, state, 0, 1))
 	a.awaitApproved(t, next, bus.ApprovedWaiting, "asking the signer about the approval")
 	a.StartSigner(t)
-	a.evidenceOf(t, next)
+	a.awaitEvidence(t, next)
 }
 
 func TestE2EAnApprovalFollowsAPolicyThatRemovesAnApprover(t *testing.T) {
 	t.Parallel()
-	a := newApproving(t, harness.Options{Witnesses: 2})
-	x, state := a.image(t, "signed under the first policy")
+	a := newApprovalFixture(t, harness.Options{Witnesses: 2})
+	x, state := a.imageApproval(t, "signed under the first policy")
 	before := a.signedBy(t, x, state, 0, 1)
-	old, report := a.evidenceOf(t, a.submitApproved(t, before))
+	old, report := a.awaitEvidence(t, a.submitApproved(t, before))
 
 	a.WitnessServers[0].Away.Store(true)
-	x, state = a.image(t, "approved by two who stay")
+	x, state = a.imageApproval(t, "approved by two who stay")
 	stays := a.submitApproved(t, a.signedBy(t, x, state, 1, 2))
-	x, state = a.image(t, "approved by one who is removed")
+	x, state = a.imageApproval(t, "approved by one who is removed")
 	removed := a.submitApproved(t, a.signedBy(t, x, state, 0, 1))
 	a.awaitApproved(t, stays, bus.ApprovedWaiting, "decided")
 	a.awaitApproved(t, removed, bus.ApprovedWaiting, "decided")
@@ -146,11 +146,11 @@ func TestE2EAnApprovalFollowsAPolicyThatRemovesAnApprover(t *testing.T) {
 	<-a.Admitted
 	a.WitnessServers[0].Away.Store(false)
 
-	if _, r := a.evidenceOf(t, stays, next); r.Decision.Policy != next.Digest() {
+	if _, r := a.awaitEvidence(t, stays, next); r.Decision.Policy != next.Digest() {
 		t.Errorf("signed on a decision under policy %d", r.Decision.PolicySerial)
 	}
 	a.awaitApproved(t, removed, bus.ApprovedRefused, "approver-1")
-	a.evidenceOf(t, a.submitApproved(t, a.signedBy(t, x, state, 0, 1, 2)), next)
+	a.awaitEvidence(t, a.submitApproved(t, a.signedBy(t, x, state, 0, 1, 2)), next)
 	a.expectLogged(t, 5, 3)
 
 	// What was signed is still handed out, and verifies under the new policy with a proof.
@@ -185,14 +185,14 @@ func (s *forgetful) FinishApproved(ctx context.Context, approval attest.Digest, 
 
 func TestE2EASignatureWhoseAnswerWasLostIsGivenToTheNextApproval(t *testing.T) {
 	t.Parallel()
-	a := newApproving(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store { return &forgetful{Store: s} }})
-	x, state := a.image(t, "an image")
+	a := newApprovalFixture(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store { return &forgetful{Store: s} }})
+	x, state := a.imageApproval(t, "an image")
 	first := a.submitApproved(t, a.signedBy(t, x, state, 0, 1))
 	a.awaitApproved(t, first, bus.ApprovedRefused, "the answer was lost")
 	x.Reason = "approved again"
 	again := a.submitApproved(t, a.signedBy(t, x, state, 1, 2))
-	if _, r := a.evidenceOf(t, again); r.ID != first || a.awaitApproved(t, again, bus.ApprovedSigned, "").Earlier != first {
+	if _, r := a.awaitEvidence(t, again); r.ID != first || a.awaitApproved(t, again, bus.ApprovedSigned, "").Earlier != first {
 		t.Errorf("the evidence is of approval %v, expected %v", r.ID, first)
 	}
-	a.evidenceOf(t, first)
+	a.awaitEvidence(t, first)
 }

@@ -18,18 +18,18 @@ import (
 	"github.com/reprosign/reprosign/signer"
 )
 
-// approving is an installation in whose suite two of three approvers can have files and tags signed.
-type approving struct {
+// approvalFixture is an installation in whose suite two of three approvers can have files and tags signed.
+type approvalFixture struct {
 	*harness.Installation
 
 	device    *harness.Device
 	approvers []attest.SigningKey
 }
 
-func newApproving(t *testing.T, o harness.Options) *approving {
+func newApprovalFixture(t *testing.T, o harness.Options) *approvalFixture {
 	t.Helper()
 	certificate, device := harness.AnotherCertificate(t)
-	a := &approving{device: device}
+	a := &approvalFixture{device: device}
 	names := []string{"approver-1", "approver-2", "approver-3"}
 	o.Also = []signer.Certificate{certificate}
 	o.Change = func(p *policy.Policy) {
@@ -48,8 +48,8 @@ func newApproving(t *testing.T, o harness.Options) *approving {
 	return a
 }
 
-// image returns the approval of a file, which nobody has signed yet, and the file's hash state.
-func (a *approving) image(t *testing.T, content string) (attest.SigningApproval, attest.State) {
+// imageApproval returns the approval of a file, which nobody has signed yet, and the file's hash state.
+func (a *approvalFixture) imageApproval(t *testing.T, content string) (attest.SigningApproval, attest.State) {
 	t.Helper()
 	f, state, err := attest.HashArtifact(strings.NewReader(content), "image.iso", "file")
 	testkit.Check(t, err)
@@ -61,7 +61,7 @@ func (a *approving) image(t *testing.T, content string) (attest.SigningApproval,
 }
 
 // signedBy returns the submission of an approval that the approvers with these indexes have signed.
-func (a *approving) signedBy(t *testing.T, x attest.SigningApproval, state attest.State, first int, others ...int) bus.ApprovedSubmission {
+func (a *approvalFixture) signedBy(t *testing.T, x attest.SigningApproval, state attest.State, first int, others ...int) bus.ApprovedSubmission {
 	t.Helper()
 	e, err := x.Seal(a.approvers[first])
 	testkit.Check(t, err)
@@ -71,14 +71,14 @@ func (a *approving) signedBy(t *testing.T, x attest.SigningApproval, state attes
 	return bus.ApprovedSubmission{Approval: e, State: state}
 }
 
-func (a *approving) submitApproved(t *testing.T, q bus.ApprovedSubmission) attest.Digest {
+func (a *approvalFixture) submitApproved(t *testing.T, q bus.ApprovedSubmission) attest.Digest {
 	t.Helper()
 	testkit.Check(t, a.PublisherConn.SubmitApproved(t.Context(), q))
 	return q.Approval.Digest()
 }
 
 // awaitApproved waits until an approval is in a state, for a reason.
-func (a *approving) awaitApproved(t *testing.T, id attest.Digest, state, reason string) bus.ApprovedStatus {
+func (a *approvalFixture) awaitApproved(t *testing.T, id attest.Digest, state, reason string) bus.ApprovedStatus {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
@@ -96,8 +96,8 @@ func (a *approving) awaitApproved(t *testing.T, id attest.Digest, state, reason 
 	}
 }
 
-// evidenceOf waits for the signature, and verifies its evidence under a policy.
-func (a *approving) evidenceOf(t *testing.T, id attest.Digest, pinned ...*attest.Envelope) ([]byte, *evidence.ApprovedReport) {
+// awaitEvidence waits for the signature, and verifies its evidence under a policy.
+func (a *approvalFixture) awaitEvidence(t *testing.T, id attest.Digest, pinned ...*attest.Envelope) ([]byte, *evidence.ApprovedReport) {
 	t.Helper()
 	a.awaitApproved(t, id, bus.ApprovedSigned, "")
 	data, err := a.PublisherConn.ApprovedEvidence(t.Context(), id)
@@ -111,9 +111,9 @@ func (a *approving) evidenceOf(t *testing.T, id attest.Digest, pinned ...*attest
 
 func TestApprovedBytesAreSignedOnceUntilTheyAreWithdrawn(t *testing.T) {
 	t.Parallel()
-	a := newApproving(t, harness.Options{})
-	x, state := a.image(t, "an image")
-	_, otherState := a.image(t, "an imagf")
+	a := newApprovalFixture(t, harness.Options{})
+	x, state := a.imageApproval(t, "an image")
+	_, otherState := a.imageApproval(t, "an imagf")
 	ended, otherSuite, otherLog := x, x, x
 	ended.Until, otherSuite.Suite, otherLog.Log = x.At+1, "testing", "other.example.org"
 	for cause, q := range map[string]bus.ApprovedSubmission{
@@ -133,13 +133,13 @@ func TestApprovedBytesAreSignedOnceUntilTheyAreWithdrawn(t *testing.T) {
 
 	q := a.signedBy(t, x, state, 0, 1)
 	id := a.submitApproved(t, q)
-	first, report := a.evidenceOf(t, id)
+	first, report := a.awaitEvidence(t, id)
 	if _, err := report.CheckFile(x.Name, strings.NewReader("an image")); err != nil {
 		t.Error(err)
 	}
 	x.Reason = "approved again"
 	for _, again := range []bus.ApprovedSubmission{q, a.signedBy(t, x, state, 1, 2)} {
-		if same, _ := a.evidenceOf(t, a.submitApproved(t, again)); !bytes.Equal(same, first) {
+		if same, _ := a.awaitEvidence(t, a.submitApproved(t, again)); !bytes.Equal(same, first) {
 			t.Error("the same bytes got other evidence")
 		}
 	}

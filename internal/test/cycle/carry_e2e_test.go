@@ -32,17 +32,17 @@ type permanent struct {
 
 func (p *permanent) Tasks(ctx context.Context, name string, slots int, handle func(context.Context, bus.TaskMessage)) error {
 	return p.Conn.Tasks(ctx, name, slots, func(ctx context.Context, m bus.TaskMessage) {
-		if p.taken != nil {
-			p.taken(&m)
+		if p.onTask != nil {
+			p.onTask(&m)
 		}
 		handle(ctx, m)
 		p.handled.Add(1)
 	})
 }
 
-func (s *scheduled) startPermanent(t *testing.T, changes ...func(*onceRun)) *permanent {
+func (s *scheduledRebuilder) startPermanent(t *testing.T, changes ...func(*onceRun)) *permanent {
 	t.Helper()
-	p := &permanent{onceRun: &onceRun{of: s, spool: t.TempDir()}}
+	p := &permanent{onceRun: &onceRun{owner: s, spool: t.TempDir()}}
 	for _, change := range changes {
 		change(p.onceRun)
 	}
@@ -72,11 +72,11 @@ func (p *permanent) awaitHandled(t *testing.T) {
 }
 
 // holdBuilds makes builds wait until finish is called. Each build first sends its version.
-func (s *scheduled) holdBuilds(t *testing.T) (begun chan string, finish func()) {
+func (s *scheduledRebuilder) holdBuilds(t *testing.T) (begun chan string, finish func()) {
 	t.Helper()
 	begun = make(chan string, 100)
 	open := make(chan struct{})
-	s.backend.during = func(job backend.Job, _ io.Writer) error {
+	s.backend.onBuild = func(job backend.Job, _ io.Writer) error {
 		begun <- job.Version
 		select {
 		case <-open:
@@ -89,7 +89,7 @@ func (s *scheduled) holdBuilds(t *testing.T) (begun chan string, finish func()) 
 
 // awaitVote waits until the newest attempt at the request of a release has the first rebuilder's
 // vote, and returns that attempt. With later, it must be another attempt than the release.
-func (s *scheduled) awaitVote(t *testing.T, release attest.Digest, later bool) attest.Digest {
+func (s *scheduledRebuilder) awaitVote(t *testing.T, release attest.Digest, later bool) attest.Digest {
 	t.Helper()
 	var voted attest.Digest
 	testkit.Eventually(t, "the vote", func() bool {
@@ -101,7 +101,7 @@ func (s *scheduled) awaitVote(t *testing.T, release attest.Digest, later bool) a
 	return voted
 }
 
-func (s *scheduled) wantBuilds(t *testing.T, want int64) {
+func (s *scheduledRebuilder) wantBuilds(t *testing.T, want int64) {
 	t.Helper()
 	if n := s.backend.builds.Load(); n != want {
 		t.Errorf("%d builds, want %d", n, want)
@@ -109,7 +109,7 @@ func (s *scheduled) wantBuilds(t *testing.T, want int64) {
 }
 
 // editPolicy changes the policy, and waits for the attempt that follows a release.
-func (s *scheduled) editPolicy(t *testing.T, release attest.Digest, change func(*policy.Policy)) {
+func (s *scheduledRebuilder) editPolicy(t *testing.T, release attest.Digest, change func(*policy.Policy)) {
 	t.Helper()
 	s.SubmitPolicy(t, s.Successor(t, change))
 	s.Await(t, release, "followed by another attempt", func(s *harness.Status) bool { return s.Newest != release })
@@ -126,11 +126,11 @@ func wantDeliverable(t *testing.T, spool string, release attest.Digest) {
 
 func TestE2ETwoMachinesThatBothBuildAReleasePublishOneVote(t *testing.T) {
 	t.Parallel()
-	s := newScheduled(t, harness.Options{})
+	s := newScheduledRebuilder(t, harness.Options{})
 	begun, finish := s.holdBuilds(t)
 	release := s.open(t, "1.0")
 	// The bus takes the task back, as it does from a machine that is silent.
-	silent := s.startPermanent(t, func(r *onceRun) { r.taken = func(m *bus.TaskMessage) { m.Later(0) } })
+	silent := s.startPermanent(t, func(r *onceRun) { r.onTask = func(m *bus.TaskMessage) { m.Later(0) } })
 	<-begun
 	other := s.startPermanent(t)
 	<-begun
@@ -143,7 +143,7 @@ func TestE2ETwoMachinesThatBothBuildAReleasePublishOneVote(t *testing.T) {
 
 func TestE2EAVoteSurvivesAnOutageOfTheCoordinatorAndARestart(t *testing.T) {
 	t.Parallel()
-	s := newScheduled(t, harness.Options{})
+	s := newScheduledRebuilder(t, harness.Options{})
 	release := s.open(t, "1.0")
 	s.StopCoordinator()
 	first := s.startPermanent(t)
@@ -158,7 +158,7 @@ func TestE2EAVoteSurvivesAnOutageOfTheCoordinatorAndARestart(t *testing.T) {
 
 func TestE2EAVoteKeepsItsOutputsIfTheAnswerToItsDepositIsLost(t *testing.T) {
 	t.Parallel()
-	s := newScheduled(t, harness.Options{})
+	s := newScheduledRebuilder(t, harness.Options{})
 	release := s.open(t, "1.0")
 	var lost atomic.Bool
 	p := s.startPermanent(t, func(r *onceRun) {
@@ -176,7 +176,7 @@ func TestE2EAVoteKeepsItsOutputsIfTheAnswerToItsDepositIsLost(t *testing.T) {
 
 func TestE2EACoordinatorWithoutDepositsGetsTheVote(t *testing.T) {
 	t.Parallel()
-	s := newScheduled(t, harness.Options{})
+	s := newScheduledRebuilder(t, harness.Options{})
 	s.startPermanent(t, func(r *onceRun) {
 		r.deposit = func(bus.Deposit, func() (bus.Deposited, error)) (bus.Deposited, error) {
 			return bus.Deposited{}, bus.Errorf(bus.KindInvalid, "unknown member deposit")
@@ -187,11 +187,11 @@ func TestE2EACoordinatorWithoutDepositsGetsTheVote(t *testing.T) {
 
 func TestE2EAPolicyEditKeepsARunningAndAFinishedBuild(t *testing.T) {
 	t.Parallel()
-	s := newScheduled(t, harness.Options{})
+	s := newScheduledRebuilder(t, harness.Options{})
 	finished := s.open(t, "1.0")
 	running := s.open(t, "2.0")
 	begun, open := make(chan struct{}, 2), make(chan struct{})
-	s.backend.during = func(job backend.Job, _ io.Writer) error {
+	s.backend.onBuild = func(job backend.Job, _ io.Writer) error {
 		if job.Version == "2.0" {
 			begun <- struct{}{}
 			select {
@@ -223,7 +223,7 @@ func TestE2EOnceKeepsABuildAcrossAPolicyEditUnlessItAsksForAnother(t *testing.T)
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newScheduled(t, harness.Options{Change: func(p *policy.Policy) { p.Suites[0].MinIsolation = attest.IsolationUID }})
+			s := newScheduledRebuilder(t, harness.Options{Change: func(p *policy.Policy) { p.Suites[0].MinIsolation = attest.IsolationUID }})
 			begun, finish := s.holdBuilds(t)
 			release := s.open(t, "1.0")
 			r, run := s.prepare(t)
@@ -243,7 +243,7 @@ func TestE2EOnceKeepsABuildAcrossAPolicyEditUnlessItAsksForAnother(t *testing.T)
 
 func TestE2EABuildOutlastsTheDeadlineOfAnAttempt(t *testing.T) {
 	t.Parallel()
-	s := newScheduled(t, harness.Options{Change: func(p *policy.Policy) { p.Suites[0].Deadline, p.Suites[0].Retries = 5, 50 }})
+	s := newScheduledRebuilder(t, harness.Options{Change: func(p *policy.Policy) { p.Suites[0].Deadline, p.Suites[0].Retries = 5, 50 }})
 	begun, finish := s.holdBuilds(t)
 	s.startPermanent(t)
 	first := s.Submit(t, s.Request(t, "1.0", nil))
@@ -256,7 +256,7 @@ func TestE2EABuildOutlastsTheDeadlineOfAnAttempt(t *testing.T) {
 
 func TestE2EAfterDissentTheNextAttemptIsBuiltAnew(t *testing.T) {
 	t.Parallel()
-	s := newScheduled(t, harness.Options{})
+	s := newScheduledRebuilder(t, harness.Options{})
 	first := s.open(t, "1.0")
 	dissent := s.Statement(t, first, s.Rebuilders[1], harness.Build(t, "1.0", ""))
 	s.Deliver(t, harness.Message(t, "rebuilder-2", dissent))
@@ -270,10 +270,10 @@ func TestE2EAfterDissentTheNextAttemptIsBuiltAnew(t *testing.T) {
 
 func TestE2EOpenReleasesAreBuiltBeforeSignedOnes(t *testing.T) {
 	t.Parallel()
-	for name, start := range map[string]func(*testing.T, *scheduled){
-		"permanent": func(t *testing.T, s *scheduled) { s.startPermanent(t) },
-		"once":      func(t *testing.T, s *scheduled) { s.run(t).want(t, rebuilder.Summary{Answered: 3}, "") },
-		"after a restart": func(t *testing.T, s *scheduled) {
+	for name, start := range map[string]func(*testing.T, *scheduledRebuilder){
+		"permanent": func(t *testing.T, s *scheduledRebuilder) { s.startPermanent(t) },
+		"once":      func(t *testing.T, s *scheduledRebuilder) { s.run(t).want(t, rebuilder.Summary{Answered: 3}, "") },
+		"after a restart": func(t *testing.T, s *scheduledRebuilder) {
 			first := s.startPermanent(t)
 			testkit.Eventually(t, "a build", func() bool { return s.backend.builds.Load() > 0 })
 			first.stop()
@@ -282,7 +282,7 @@ func TestE2EOpenReleasesAreBuiltBeforeSignedOnes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newScheduled(t, harness.Options{Change: func(p *policy.Policy) { p.Suites[0].MaxDissent = 1 }})
+			s := newScheduledRebuilder(t, harness.Options{Change: func(p *policy.Policy) { p.Suites[0].MaxDissent = 1 }})
 			begun, finish := s.holdBuilds(t)
 			finish()
 			var releases []attest.Digest

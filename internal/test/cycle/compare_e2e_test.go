@@ -43,8 +43,8 @@ func tarballOf(t *testing.T, owner string, members ...string) harness.Built {
 
 func TestE2EExplainFindsTheSignedFileOfANameWithoutAVersion(t *testing.T) {
 	t.Parallel()
-	u := newTagger(t)
-	release := u.submit(t, failure.OK, "is open", tagged(t, "name: xz").Dir)
+	u := newTagSubmitter(t)
+	release := u.submit(t, failure.OK, "is open", newTaggedRepository(t, "name: xz").Dir)
 	b := harness.Build(t, "1.0", "", "xz@1.0@amd64@SHA256SUMS", "xz@1.0@amd64@xz-linux-x86_64")
 	for i := range b.Artifacts {
 		b.Artifacts[i].Kind = "file"
@@ -63,10 +63,10 @@ func TestE2EExplainFindsTheSignedFileOfANameWithoutAVersion(t *testing.T) {
 		{"SHA256SUMS", "other-1.0.tar", false},
 	} {
 		path := filepath.Join(strconv.Itoa(i), c.name)
-		u.shop.Write(t, path, strings.Repeat("a", 64)+"  "+c.listed+"\n")
+		u.workspace.Write(t, path, strings.Repeat("a", 64)+"  "+c.listed+"\n")
 		t.Run(c.name+" with "+c.listed, func(t *testing.T) {
 			t.Parallel() // explain waits some seconds for a rebuilder to upload the signed file
-			said := u.shop.Run(t, failure.OK, "reprosign", "explain", path)
+			said := u.workspace.Run(t, failure.OK, "reprosign", "explain", path)
 			if got := strings.Contains(said, "differs from the signed file"); got != c.found {
 				t.Errorf("the signed file is found: %t, want %t\n%s", got, c.found, said)
 			}
@@ -76,15 +76,15 @@ func TestE2EExplainFindsTheSignedFileOfANameWithoutAVersion(t *testing.T) {
 
 func TestE2EAPlantedFileReadsDifferentlyFromOtherOwners(t *testing.T) {
 	t.Parallel()
-	u := newTagger(t)
+	u := newTagSubmitter(t)
 	rebuilt := tarballOf(t, "root", "configure")
 	const planted, honest = "planted/" + xzTarball, "honest/" + xzTarball
-	u.shop.Write(t, planted, string(tarballOf(t, "root", "configure", plantedM4).Files[0]))
-	u.shop.Write(t, honest, string(tarballOf(t, "maintainer", "configure").Files[0]))
+	u.workspace.Write(t, planted, string(tarballOf(t, "root", "configure", plantedM4).Files[0]))
+	u.workspace.Write(t, honest, string(tarballOf(t, "maintainer", "configure").Files[0]))
 	const renamed, onlyRenamed = "planted/xz-utils-1.0.tar", "honest/xz-utils-1.0.tar"
-	u.shop.Write(t, renamed, string(tarballOf(t, "root", "configure", plantedM4).Files[0]))
-	u.shop.Write(t, onlyRenamed, string(rebuilt.Files[0]))
-	r := tagged(t, "name: xz")
+	u.workspace.Write(t, renamed, string(tarballOf(t, "root", "configure", plantedM4).Files[0]))
+	u.workspace.Write(t, onlyRenamed, string(rebuilt.Files[0]))
+	r := newTaggedRepository(t, "name: xz")
 	rebuilder := startExplainer(u.Installation, 0)
 
 	// submitAndWait has the rebuilders answer while submit --wait runs.
@@ -150,14 +150,14 @@ func TestE2EAPlantedFileReadsDifferentlyFromOtherOwners(t *testing.T) {
 
 	u.submit(t, failure.Refused, "they differ only in owners", r.Dir, "--claim", honest)
 	u.submit(t, failure.Refused, nameDiffers+"  members: 1 added", r.Dir, "--claim", renamed)
-	explain := func(file string) string { return u.shop.Run(t, failure.OK, "reprosign", "explain", file) }
+	explain := func(file string) string { return u.workspace.Run(t, failure.OK, "reprosign", "explain", file) }
 	harness.Expect(t, explain(honest), "differs from the signed file", "they differ only in owners")
 	said := explain(planted)
 	harness.Expect(t, said, "differs from the signed file", "added: "+plantedM4, "your file is not signed")
 	if strings.Contains(said, "an index may list it") {
 		t.Errorf("a file that differs may be listed:\n%s", said)
 	}
-	if left := testkit.Must(os.ReadDir(filepath.Join(u.shop.Dir, "tmp"))); len(left) != 1 {
+	if left := testkit.Must(os.ReadDir(filepath.Join(u.workspace.Dir, "tmp"))); len(left) != 1 {
 		t.Errorf("temporary files are left: %v", left)
 	}
 }

@@ -31,40 +31,40 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// unreproducible is a back-end of which no two builds give the same file.
-type unreproducible struct {
-	builds atomic.Int64
-	during func(job backend.Job, log io.Writer) error
+// unreproducibleBackend is a back-end of which no two builds give the same file.
+type unreproducibleBackend struct {
+	builds  atomic.Int64
+	onBuild func(job backend.Job, log io.Writer) error
 }
 
-func (*unreproducible) Name() string { return "command" }
+func (*unreproducibleBackend) Name() string { return "command" }
 
-func (*unreproducible) Check(backend.Job) error { return nil }
+func (*unreproducibleBackend) Check(backend.Job) error { return nil }
 
-func (*unreproducible) Fetch(context.Context, backend.Job, *backend.Site) (backend.Inputs, error) {
+func (*unreproducibleBackend) Fetch(context.Context, backend.Job, *backend.Site) (backend.Inputs, error) {
 	return backend.Inputs{{Name: "hello.tar.xz", SHA256: attest.SHA256([]byte("source")), Size: 6}}, nil
 }
 
-func (*unreproducible) Toolchain(context.Context, backend.Job) (map[string]string, error) {
+func (*unreproducibleBackend) Toolchain(context.Context, backend.Job) (map[string]string, error) {
 	return map[string]string{}, nil
 }
 
-func (u *unreproducible) Build(_ context.Context, job backend.Job, site *backend.Site, log io.Writer) (sandbox.Result, error) {
+func (u *unreproducibleBackend) Build(_ context.Context, job backend.Job, site *backend.Site, log io.Writer) (sandbox.Result, error) {
 	u.builds.Add(1)
-	if u.during != nil {
-		if err := u.during(job, log); err != nil {
+	if u.onBuild != nil {
+		if err := u.onBuild(job, log); err != nil {
 			return sandbox.Result{}, err
 		}
 	}
 	return sandbox.Result{}, os.WriteFile(filepath.Join(site.Out, "hello-"+job.Version), []byte(rand.Text()), 0o644)
 }
 
-// scheduled is the first rebuilder of an installation, as a job that runs from time to time.
-type scheduled struct {
+// scheduledRebuilder is the first rebuilder of an installation, as a job that runs from time to time.
+type scheduledRebuilder struct {
 	*harness.Installation
 
 	name    string
-	backend unreproducible
+	backend unreproducibleBackend
 	sandbox *sandbox.Sandbox
 
 	mu        sync.Mutex
@@ -73,9 +73,9 @@ type scheduled struct {
 
 var onceSandboxes atomic.Uint32
 
-func newScheduled(t *testing.T, o harness.Options) *scheduled {
+func newScheduledRebuilder(t *testing.T, o harness.Options) *scheduledRebuilder {
 	t.Helper()
-	s := &scheduled{Installation: harness.Start(t, o)}
+	s := &scheduledRebuilder{Installation: harness.Start(t, o)}
 	s.name = s.Rebuilders[0].Name()
 	dir, err := os.MkdirTemp("", "reprosign-once-") //nolint:usetesting // the users of builds must be able to pass through it
 	if err == nil {
@@ -92,7 +92,7 @@ func newScheduled(t *testing.T, o harness.Options) *scheduled {
 }
 
 // open submits a version, and waits until the bus has its task.
-func (s *scheduled) open(t *testing.T, version string) attest.Digest {
+func (s *scheduledRebuilder) open(t *testing.T, version string) attest.Digest {
 	t.Helper()
 	before := s.backlog(t)
 	release := s.Submit(t, s.Request(t, version, nil))
@@ -100,7 +100,7 @@ func (s *scheduled) open(t *testing.T, version string) attest.Digest {
 	return release
 }
 
-func (s *scheduled) backlog(t *testing.T) bus.Backlog {
+func (s *scheduledRebuilder) backlog(t *testing.T) bus.Backlog {
 	t.Helper()
 	s.Agents[s.name].RepeatUntil(time.Now().Add(testkit.Patience))
 	b, err := s.Agents[s.name].Backlog(t.Context(), s.name)
@@ -108,7 +108,7 @@ func (s *scheduled) backlog(t *testing.T) bus.Backlog {
 	return b
 }
 
-func (s *scheduled) sql(t *testing.T, query string, result ...any) {
+func (s *scheduledRebuilder) sql(t *testing.T, query string, result ...any) {
 	t.Helper()
 	db, err := pgx.Connect(t.Context(), s.DSN)
 	testkit.Check(t, err)
@@ -122,7 +122,7 @@ func (s *scheduled) sql(t *testing.T, query string, result ...any) {
 }
 
 // wantStatements checks how many different statements were ever published, and are stored.
-func (s *scheduled) wantStatements(t *testing.T, want int) {
+func (s *scheduledRebuilder) wantStatements(t *testing.T, want int) {
 	t.Helper()
 	var stored int
 	s.sql(t, `SELECT count(*) FROM reprosign.statements WHERE rebuilder = '`+s.name+`'`, &stored)
@@ -138,13 +138,13 @@ var errKilled = errors.New("killed")
 type onceRun struct {
 	*bus.Conn
 
-	of       *scheduled
+	owner    *scheduledRebuilder
 	spool    string // new unless it is set
-	patience time.Duration
+	timeout  time.Duration
 	key      attest.SigningKey
 	log      *slog.Logger
-	offers   error // the answer to offers of outputs
-	taken    func(*bus.TaskMessage)
+	offerErr error // the answer to offers of outputs
+	onTask   func(*bus.TaskMessage)
 	publish  func(send func() error) error
 	deposit  func(d bus.Deposit, ask func() (bus.Deposited, error)) (bus.Deposited, error)
 
@@ -155,11 +155,11 @@ type onceRun struct {
 
 func (r *onceRun) PublishVote(ctx context.Context, name string, votes ...bus.EncodedVote) error {
 	send := func() error {
-		r.of.mu.Lock()
-		if data := votes[0].Data(); !slices.ContainsFunc(r.of.published, func(p []byte) bool { return bytes.Equal(p, data) }) {
-			r.of.published = append(r.of.published, data)
+		r.owner.mu.Lock()
+		if data := votes[0].Data(); !slices.ContainsFunc(r.owner.published, func(p []byte) bool { return bytes.Equal(p, data) }) {
+			r.owner.published = append(r.owner.published, data)
 		}
-		r.of.mu.Unlock()
+		r.owner.mu.Unlock()
 		return r.Conn.PublishVote(ctx, name, votes...)
 	}
 	if r.publish == nil {
@@ -178,15 +178,15 @@ func (r *onceRun) Deposit(ctx context.Context, name string, d bus.Deposit) (bus.
 
 func (r *onceRun) TakeTask(ctx context.Context, name string) (*bus.TaskMessage, error) {
 	m, err := r.Conn.TakeTask(ctx, name)
-	if m != nil && r.taken != nil {
-		r.taken(m)
+	if m != nil && r.onTask != nil {
+		r.onTask(m)
 	}
 	return m, err
 }
 
 func (r *onceRun) Explain(ctx context.Context, name string, q bus.ExplainRequest) (bus.ExplainReply, error) {
-	if q.Offer != nil && r.offers != nil {
-		return bus.ExplainReply{}, r.offers
+	if q.Offer != nil && r.offerErr != nil {
+		return bus.ExplainReply{}, r.offerErr
 	}
 	return r.Conn.Explain(ctx, name, q)
 }
@@ -198,19 +198,19 @@ func (r *onceRun) Status(ctx context.Context, q bus.StatusRequest) (bus.StatusRe
 }
 
 // prepare returns a run and what starts it.
-func (s *scheduled) prepare(t *testing.T, changes ...func(*onceRun)) (r *onceRun, run func()) {
+func (s *scheduledRebuilder) prepare(t *testing.T, changes ...func(*onceRun)) (r *onceRun, run func()) {
 	t.Helper()
-	r = &onceRun{of: s, spool: t.TempDir(), patience: testkit.Patience, key: s.Rebuilders[0], log: harness.Logger(t)}
+	r = &onceRun{owner: s, spool: t.TempDir(), timeout: testkit.Patience, key: s.Rebuilders[0], log: harness.Logger(t)}
 	for _, change := range changes {
 		change(r)
 	}
 	r.Conn = s.Connect(t, bus.Identity{Role: bus.RoleRebuilder, Name: s.name})
-	r.RepeatUntil(time.Now().Add(r.patience))
+	r.RepeatUntil(time.Now().Add(r.timeout))
 	spool, err := rebuilder.OpenSpool(r.spool)
 	testkit.Check(t, err)
 	agent, err := rebuilder.New(rebuilder.Config{
 		Name: s.name, Key: r.key, Trust: s.Trust(t), Bus: r, Explainer: r.Conn, Spool: spool, Sandbox: s.sandbox, Slots: 1,
-		Backends: []backend.Backend{&s.backend}, Patience: r.patience, Drain: testkit.Patience, Log: r.log,
+		Backends: []backend.Backend{&s.backend}, Patience: r.timeout, Drain: testkit.Patience, Log: r.log,
 	})
 	testkit.Check(t, err)
 	return r, func() {
@@ -220,7 +220,7 @@ func (s *scheduled) prepare(t *testing.T, changes ...func(*onceRun)) (r *onceRun
 	}
 }
 
-func (s *scheduled) run(t *testing.T, changes ...func(*onceRun)) *onceRun {
+func (s *scheduledRebuilder) run(t *testing.T, changes ...func(*onceRun)) *onceRun {
 	t.Helper()
 	r, run := s.prepare(t, changes...)
 	run()
@@ -255,7 +255,7 @@ func killedAfterPublishing(before func()) func(*onceRun) {
 
 func TestE2EOnceAnswersWhatWaitsAndThenFindsNothing(t *testing.T) {
 	t.Parallel()
-	s := newScheduled(t, harness.Options{})
+	s := newScheduledRebuilder(t, harness.Options{})
 	s.run(t).want(t, rebuilder.Summary{}, "")
 	s.open(t, "1.0")
 	s.open(t, "1.1")
@@ -278,8 +278,8 @@ func TestE2EOnceAnswersWhatWaitsAndThenFindsNothing(t *testing.T) {
 
 func TestE2EOnceWithAFreshDiskRepeatsTheStatementOfAKilledRun(t *testing.T) {
 	t.Parallel()
-	for name, kill := range map[string]func(*testing.T, *scheduled){
-		"before it published": func(t *testing.T, s *scheduled) {
+	for name, kill := range map[string]func(*testing.T, *scheduledRebuilder){
+		"before it published": func(t *testing.T, s *scheduledRebuilder) {
 			s.run(t, killedBeforePublishing).wantKilled(t)
 			var sealed []byte
 			s.sql(t, `SELECT sealed FROM reprosign.deposits`, &sealed)
@@ -287,7 +287,7 @@ func TestE2EOnceWithAFreshDiskRepeatsTheStatementOfAKilledRun(t *testing.T) {
 				t.Error("the deposit can be read")
 			}
 		},
-		"before the answer to its deposit": func(t *testing.T, s *scheduled) {
+		"before the answer to its deposit": func(t *testing.T, s *scheduledRebuilder) {
 			s.run(t, func(r *onceRun) {
 				r.deposit = func(d bus.Deposit, ask func() (bus.Deposited, error)) (bus.Deposited, error) {
 					if stored, err := ask(); d.Sealed == nil {
@@ -297,17 +297,17 @@ func TestE2EOnceWithAFreshDiskRepeatsTheStatementOfAKilledRun(t *testing.T) {
 				}
 			}).wantKilled(t)
 		},
-		"after it published": func(t *testing.T, s *scheduled) {
+		"after it published": func(t *testing.T, s *scheduledRebuilder) {
 			s.run(t, killedAfterPublishing(func() {})).wantKilled(t)
 		},
-		"and the database has lost the deposit, while the vote waits on the bus": func(t *testing.T, s *scheduled) {
+		"and the database has lost the deposit, while the vote waits on the bus": func(t *testing.T, s *scheduledRebuilder) {
 			s.run(t, killedAfterPublishing(s.StopCoordinator)).wantKilled(t)
 			s.sql(t, `DELETE FROM reprosign.deposits`)
 			// The coordinator answers questions, but stores no vote until the next run has asked.
 			c, _, conn := s.NewCoordinator(t)
 			testkit.Check(t, c.Prepare(t.Context()))
 			asked := make(chan struct{})
-			api := askedAPI{c.API(), sync.OnceFunc(func() { close(asked) })}
+			api := depositHookAPI{c.API(), sync.OnceFunc(func() { close(asked) })}
 			testkit.Background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, api) })
 			testkit.Background(t, func(ctx context.Context) error { return conn.ServeLog(ctx, api) })
 			testkit.Background(t, func(ctx context.Context) error {
@@ -321,7 +321,7 @@ func TestE2EOnceWithAFreshDiskRepeatsTheStatementOfAKilledRun(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newScheduled(t, harness.Options{})
+			s := newScheduledRebuilder(t, harness.Options{})
 			s.open(t, "1.0")
 			kill(t, s)
 			s.run(t).want(t, rebuilder.Summary{Answered: 1}, "another run")
@@ -333,24 +333,24 @@ func TestE2EOnceWithAFreshDiskRepeatsTheStatementOfAKilledRun(t *testing.T) {
 	}
 }
 
-// askedAPI tells when it is asked for a deposit.
-type askedAPI struct {
+// depositHookAPI tells when it is asked for a deposit.
+type depositHookAPI struct {
 	bus.Coordinator
 
-	asked func()
+	onDeposit func()
 }
 
-func (a askedAPI) Deposit(ctx context.Context, name string, d bus.Deposit) (bus.Deposited, *bus.Error) {
-	a.asked()
+func (a depositHookAPI) Deposit(ctx context.Context, name string, d bus.Deposit) (bus.Deposited, *bus.Error) {
+	a.onDeposit()
 	return a.Coordinator.Deposit(ctx, name, d)
 }
 
 func TestE2EOnceEndsWhileTheCoordinatorIsDownAndLosesNoVote(t *testing.T) {
 	t.Parallel()
-	s := newScheduled(t, harness.Options{})
+	s := newScheduledRebuilder(t, harness.Options{})
 	s.open(t, "1.0")
 	s.run(t, killedAfterPublishing(s.StopCoordinator)).wantKilled(t)
-	r := s.run(t, func(r *onceRun) { r.patience = 200 * time.Millisecond })
+	r := s.run(t, func(r *onceRun) { r.timeout = 200 * time.Millisecond })
 	if bus.KindOf(r.err) != bus.KindUnavailable {
 		t.Fatalf("without a coordinator the run ended with %v", r.err)
 	}
@@ -361,7 +361,7 @@ func TestE2EOnceEndsWhileTheCoordinatorIsDownAndLosesNoVote(t *testing.T) {
 
 func TestE2EOnceBuildsNothingAgainAfterTheBusWasRestored(t *testing.T) {
 	t.Parallel()
-	s := newScheduled(t, harness.Options{})
+	s := newScheduledRebuilder(t, harness.Options{})
 	s.open(t, "1.0")
 	// restart starts the bus again on a copy of its streams.
 	restart := func(streams string) {
@@ -380,14 +380,14 @@ func TestE2EOnceBuildsNothingAgainAfterTheBusWasRestored(t *testing.T) {
 
 func TestE2EOnceTwiceAtTheSameTimePublishesOneStatement(t *testing.T) {
 	t.Parallel()
-	s := newScheduled(t, harness.Options{})
+	s := newScheduledRebuilder(t, harness.Options{})
 	s.open(t, "1.0")
 	// The first run loses its task during the build, as a laptop that is suspended does. Both
 	// runs have built and deposited before either publishes.
 	var built, deposited sync.WaitGroup
 	built.Add(2)
 	deposited.Add(2)
-	s.backend.during = func(backend.Job, io.Writer) error {
+	s.backend.onBuild = func(backend.Job, io.Writer) error {
 		built.Done()
 		built.Wait()
 		return nil
@@ -400,7 +400,7 @@ func TestE2EOnceTwiceAtTheSameTimePublishesOneStatement(t *testing.T) {
 			return send()
 		}
 	}
-	first, runFirst := s.prepare(t, together, func(r *onceRun) { r.taken = func(m *bus.TaskMessage) { m.Later(0) } })
+	first, runFirst := s.prepare(t, together, func(r *onceRun) { r.onTask = func(m *bus.TaskMessage) { m.Later(0) } })
 	second, runSecond := s.prepare(t, together)
 	var runs sync.WaitGroup
 	runs.Go(runFirst)
@@ -415,26 +415,26 @@ func TestE2EOnceTwiceAtTheSameTimePublishesOneStatement(t *testing.T) {
 	s.wantStatements(t, 1)
 }
 
-// lines is a log that calls a function with each line.
-type lines func(string)
+// lineWriter is a log that calls a function with each line.
+type lineWriter func(string)
 
-func (l lines) Write(p []byte) (int, error) {
+func (l lineWriter) Write(p []byte) (int, error) {
 	l(string(p))
 	return len(p), nil
 }
 
 func TestE2EOnceWaitsALimitedTimeForATaskThatAnotherRunHolds(t *testing.T) {
 	t.Parallel()
-	s := newScheduled(t, harness.Options{})
+	s := newScheduledRebuilder(t, harness.Options{})
 	s.open(t, "1.0")
 	var held *bus.TaskMessage
 	testkit.Eventually(t, "a task", func() bool {
 		held, _ = s.Agents[s.name].TakeTask(t.Context(), s.name)
 		return held != nil
 	})
-	s.run(t, func(r *onceRun) { r.patience = time.Millisecond }).want(t, rebuilder.Summary{Held: 1}, "")
+	s.run(t, func(r *onceRun) { r.timeout = time.Millisecond }).want(t, rebuilder.Summary{Held: 1}, "")
 	s.run(t, func(r *onceRun) {
-		r.log = slog.New(slog.NewTextHandler(lines(func(line string) {
+		r.log = slog.New(slog.NewTextHandler(lineWriter(func(line string) {
 			if strings.Contains(line, "waiting for tasks that another run holds") {
 				held.Later(0) // as the bus does after bus.AckWait
 			}
@@ -444,9 +444,9 @@ func TestE2EOnceWaitsALimitedTimeForATaskThatAnotherRunHolds(t *testing.T) {
 
 func TestE2EOnceReportsAFaultOnceAndKeepsTheReleaseOpen(t *testing.T) {
 	t.Parallel()
-	s := newScheduled(t, harness.Options{Rebuilders: 3, Threshold: 3})
+	s := newScheduledRebuilder(t, harness.Options{Rebuilders: 3, Threshold: 3})
 	release := s.open(t, "1.0")
-	s.backend.during = func(backend.Job, io.Writer) error {
+	s.backend.onBuild = func(backend.Job, io.Writer) error {
 		return backend.Fault(attest.CauseDisk, "free some space", errors.New("no space left"))
 	}
 	for range 3 {
@@ -460,7 +460,7 @@ func TestE2EOnceReportsAFaultOnceAndKeepsTheReleaseOpen(t *testing.T) {
 
 	// What failed before must not keep a new task from its turn.
 	var order []string
-	s.backend.during = func(job backend.Job, _ io.Writer) error {
+	s.backend.onBuild = func(job backend.Job, _ io.Writer) error {
 		order = append(order, job.Version)
 		return nil
 	}
@@ -474,9 +474,9 @@ func TestE2EOnceReportsAFaultOnceAndKeepsTheReleaseOpen(t *testing.T) {
 
 func TestE2EOnceBuildsNothingThatWasWithdrawnAndReportsNoFailureForIt(t *testing.T) {
 	t.Parallel()
-	s := newScheduled(t, harness.Options{Rebuilders: 3, Threshold: 3})
+	s := newScheduledRebuilder(t, harness.Options{Rebuilders: 3, Threshold: 3})
 	releases := []attest.Digest{s.open(t, "1.0"), s.open(t, "1.1")}
-	s.backend.during = func(job backend.Job, _ io.Writer) error {
+	s.backend.onBuild = func(job backend.Job, _ io.Writer) error {
 		if job.Version != "1.0" {
 			t.Errorf("%s is built after it was withdrawn", job.Version)
 		}
@@ -493,20 +493,20 @@ func TestE2EOnceBuildsNothingThatWasWithdrawnAndReportsNoFailureForIt(t *testing
 
 func TestE2EOnceUploadsTheLogOfAFailedBuildEvenIfOutputsAreRefused(t *testing.T) {
 	t.Parallel()
-	s := newScheduled(t, harness.Options{Rebuilders: 3, Threshold: 3})
+	s := newScheduledRebuilder(t, harness.Options{Rebuilders: 3, Threshold: 3})
 	release := s.open(t, "1.0")
-	s.backend.during = func(_ backend.Job, log io.Writer) error {
+	s.backend.onBuild = func(_ backend.Job, log io.Writer) error {
 		fmt.Fprintln(log, "hello.c:1: syntax error")
 		return &backend.Failure{Outcome: attest.BuildFailed, Err: errors.New("exit status 1")}
 	}
 	r := s.run(t, func(r *onceRun) {
-		r.offers = errors.New("no outputs today")
+		r.offerErr = errors.New("no outputs today")
 		r.publish = func(send func() error) error {
 			defer s.AwaitState(t, release, coordinator.Conflict) // under load this takes longer than a run waits
 			return send()
 		}
 	})
-	if !errors.Is(r.err, r.offers) || !strings.Contains(r.output, "build-failed in this run") {
+	if !errors.Is(r.err, r.offerErr) || !strings.Contains(r.output, "build-failed in this run") {
 		t.Errorf("run ended with %v and %q", r.err, r.output)
 	}
 	var log []byte
@@ -518,7 +518,7 @@ func TestE2EOnceUploadsTheLogOfAFailedBuildEvenIfOutputsAreRefused(t *testing.T)
 
 func TestE2EOnceTrustsNoDepositButItsOwnAndPrefersItsSpool(t *testing.T) {
 	t.Parallel()
-	s := newScheduled(t, harness.Options{})
+	s := newScheduledRebuilder(t, harness.Options{})
 	s.open(t, "1.0")
 	spool := t.TempDir()
 	kept := func(r *onceRun) { r.spool = spool }
@@ -539,24 +539,24 @@ func TestE2EOnceTrustsNoDepositButItsOwnAndPrefersItsSpool(t *testing.T) {
 	s.wantStatements(t, 1)
 }
 
-// beforeDeposits refuses the requests of scheduled agents, as an older coordinator does.
-type beforeDeposits struct{ bus.API }
+// apiWithoutDeposits refuses the requests of scheduled agents, as an older coordinator does.
+type apiWithoutDeposits struct{ bus.API }
 
-func (beforeDeposits) Deposit(context.Context, string, bus.Deposit) (bus.Deposited, *bus.Error) {
+func (apiWithoutDeposits) Deposit(context.Context, string, bus.Deposit) (bus.Deposited, *bus.Error) {
 	return bus.Deposited{}, bus.Errorf(bus.KindInvalid, "unknown member")
 }
 
-func (beforeDeposits) Schedule(context.Context, string, time.Duration) *bus.Error {
+func (apiWithoutDeposits) Schedule(context.Context, string, time.Duration) *bus.Error {
 	return bus.Errorf(bus.KindInvalid, "unknown member")
 }
 
 func TestE2EOnceBuildsNothingForAnOlderCoordinator(t *testing.T) {
 	t.Parallel()
-	s := newScheduled(t, harness.Options{})
+	s := newScheduledRebuilder(t, harness.Options{})
 	s.open(t, "1.0")
 	s.StopCoordinator()
 	c, _, conn := s.NewCoordinator(t)
-	testkit.Background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, beforeDeposits{c.API()}) })
+	testkit.Background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, apiWithoutDeposits{c.API()}) })
 	if r := s.run(t); r.err == nil || !strings.Contains(r.err.Error(), "too old") || s.backlog(t).New != 1 {
 		t.Errorf("run ended with %v, and left %+v", r.err, s.backlog(t))
 	}

@@ -21,20 +21,20 @@ import (
 
 func TestE2EOnceWaitsALimitedTimeForAKeyInSSHAgent(t *testing.T) {
 	t.Parallel()
-	s := newScheduled(t, harness.Options{})
+	s := newScheduledRebuilder(t, harness.Options{})
 	private, agent := evidencetest.Ed25519("rebuilder "+s.name), sshagenttest.New(t)
 	held, err := sshagent.Select(sshagenttest.PublicKey(t, private), agent.Socket)
 	testkit.Check(t, err)
 	key, err := attest.NewSigningKey(s.name, held)
 	testkit.Check(t, err)
-	s.backend.during = func(backend.Job, io.Writer) error {
+	s.backend.onBuild = func(backend.Job, io.Writer) error {
 		agent.Stop()
 		return nil
 	}
 	s.open(t, "1.0")
 
 	// The connection keeps the usual patience, so that only the wait for the key is short.
-	impatient, run := s.prepare(t, func(r *onceRun) { r.key, r.patience = key, time.Millisecond })
+	impatient, run := s.prepare(t, func(r *onceRun) { r.key, r.timeout = key, time.Millisecond })
 	impatient.RepeatUntil(time.Now().Add(testkit.Patience))
 	run()
 	impatient.want(t, rebuilder.Summary{Failed: 1}, "fix: keep the key available in ssh-agent")
@@ -42,7 +42,7 @@ func TestE2EOnceWaitsALimitedTimeForAKeyInSSHAgent(t *testing.T) {
 
 	s.run(t, func(r *onceRun) {
 		r.key = key
-		r.log = slog.New(slog.NewTextHandler(lines(func(line string) {
+		r.log = slog.New(slog.NewTextHandler(lineWriter(func(line string) {
 			if strings.Contains(line, "waiting for ssh-agent") {
 				agent.Start("")
 				agent.Add(private)

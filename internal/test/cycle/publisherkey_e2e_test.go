@@ -90,14 +90,14 @@ func TestE2EAQueuedRequestKeepsItsPlaceWhenItIsSubmittedWithTheNewKey(t *testing
 
 func TestE2ESubmitOfATagDoesNotContinueARequestThatIsQueuedUnderTheOldKey(t *testing.T) {
 	t.Parallel()
-	u := newTagger(t)
+	u := newTagSubmitter(t)
 	h := u.Installation
 	reportOneSlot(t, h)
 	h.SubmitSeveral(t, window)
-	repository := tagged(t, "name: queued")
+	repository := newTaggedRepository(t, "name: queued")
 	u.submit(t, failure.OK, "", repository.Dir)
 	makeRoom := replaceKeyWhileQueued(t, h)
-	keyFile := filepath.Join(u.shop.Dir, "publisher.pem")
+	keyFile := filepath.Join(u.workspace.Dir, "publisher.pem")
 	testkit.Check(t, os.Remove(keyFile))
 	testkit.Check(t, config.WriteKey(keyFile, evidencetest.Ed25519("next "+h.Publisher.Name())))
 

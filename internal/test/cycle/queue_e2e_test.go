@@ -74,7 +74,7 @@ func urgently(r bus.SubmitRequest) bus.SubmitRequest {
 
 func execute(t *testing.T, h *harness.Installation, sql string, result ...any) {
 	t.Helper()
-	(&scheduled{Installation: h}).sql(t, sql, result...)
+	(&scheduledRebuilder{Installation: h}).sql(t, sql, result...)
 }
 
 func TestE2EAQueuedRequestGetsItsDeadlineWhenItIsOpenedAndIsFollowedToItsSignature(t *testing.T) {
@@ -346,10 +346,10 @@ func TestE2ETheDashboardShowsThePositionInTheQueue(t *testing.T) {
 
 func TestE2EAnUrgentFixIsBuiltBeforeTasksThatWerePublishedEarlier(t *testing.T) {
 	t.Parallel()
-	s := newScheduled(t, harness.Options{})
+	s := newScheduledRebuilder(t, harness.Options{})
 	begun := make(chan string, 8)
 	proceed := make(chan struct{})
-	s.backend.during = func(job backend.Job, _ io.Writer) error {
+	s.backend.onBuild = func(job backend.Job, _ io.Writer) error {
 		begun <- job.Version
 		select {
 		case <-proceed:
@@ -381,13 +381,13 @@ func TestE2EAnUrgentFixIsBuiltBeforeTasksThatWerePublishedEarlier(t *testing.T) 
 
 func TestE2ECommandsFollowAQueuedTagAndMakeItUrgent(t *testing.T) {
 	t.Parallel()
-	u := newTagger(t)
+	u := newTagSubmitter(t)
 	reportOneSlot(t, u.Installation)
 	u.SubmitSeveral(t, window)
 	const position = "position 1 of 1 in the queue"
-	repository := tagged(t, "name: late\n")
+	repository := newTaggedRepository(t, "name: late\n")
 	id := u.submit(t, 0, position, repository.Dir)
-	u.update(t, "2")
+	u.updateArchive(t, "2")
 	if again := u.submit(t, 0, "continuing with that release", repository.Dir); again != id {
 		t.Errorf("the same tag is queued as %v and as %v", id, again)
 	}
@@ -402,17 +402,17 @@ func TestE2ECommandsFollowAQueuedTagAndMakeItUrgent(t *testing.T) {
 		{failure.Timeout, []string{"wait", id.Short(), "--timeout=0"}},
 		{failure.Timeout, []string{"fetch", id.String(), "--timeout=0"}},
 	} {
-		out := u.shop.Run(t, c.status, append([]string{"reprosign"}, c.args...)...)
+		out := u.workspace.Run(t, c.status, append([]string{"reprosign"}, c.args...)...)
 		if !strings.Contains(out, position) {
 			t.Errorf("%q does not show the position:\n%s", c.args, out)
 		}
 	}
-	if out := u.shop.Run(t, 0, "reprosign", "list"); !strings.Contains(out, "not shown: 1 request in the queue") {
+	if out := u.workspace.Run(t, 0, "reprosign", "list"); !strings.Contains(out, "not shown: 1 request in the queue") {
 		t.Errorf("list does not mention the queue:\n%s", out)
 	}
 	u.submit(t, 0, "is open", repository.Dir, "--urgent")
 
-	other := u.submit(t, 0, position, tagged(t, "name: later\n").Dir)
-	u.shop.Run(t, 0, "reprosign", "retry", other.String(), "--urgent")
+	other := u.submit(t, 0, position, newTaggedRepository(t, "name: later\n").Dir)
+	u.workspace.Run(t, 0, "reprosign", "retry", other.String(), "--urgent")
 	u.AwaitState(t, other, coordinator.Building)
 }

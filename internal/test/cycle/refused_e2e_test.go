@@ -186,9 +186,9 @@ func TestE2EANewSignerSignsWhatAnotherHasDecided(t *testing.T) {
 	})
 	t.Run("approval", func(t *testing.T) {
 		t.Parallel()
-		a := newApproving(t, harness.Options{})
+		a := newApprovalFixture(t, harness.Options{})
 		a.device.Fail(harness.ErrDeviceUnavailable)
-		x, state := a.image(t, "an image")
+		x, state := a.imageApproval(t, "an image")
 		id := a.submitApproved(t, a.signedBy(t, x, state, 0, 1))
 		a.awaitApproved(t, id, bus.ApprovedWaiting, "device is unavailable")
 		takeOver(t, a.Installation, a.device)

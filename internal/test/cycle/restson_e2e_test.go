@@ -92,15 +92,15 @@ func (c *adminClient) wantResting(t *testing.T, keys string, since int64, want .
 
 func TestE2EEveryIdAndFileWithdrawsWhatItIsAbout(t *testing.T) {
 	t.Parallel()
-	a := newApproving(t, harness.Options{})
+	a := newApprovalFixture(t, harness.Options{})
 	c := newAdminClient(t, a.Installation)
 	releases, builds := a.SubmitSeveral(t, 1)
 	a.VoteAll(t, releases[0], builds[0])
 	a.AwaitState(t, releases[0], coordinator.Signed)
 	r := a.EvidenceOf(t, releases[0])
-	x, state := a.image(t, "an image")
+	x, state := a.imageApproval(t, "an image")
 	q := a.signedBy(t, x, state, 0, 1)
-	data, report := a.evidenceOf(t, a.submitApproved(t, q))
+	data, report := a.awaitEvidence(t, a.submitApproved(t, q))
 	approved, err := evidence.ParseApproved(data)
 	testkit.Check(t, err)
 
@@ -133,7 +133,7 @@ func TestE2EEveryIdAndFileWithdrawsWhatItIsAbout(t *testing.T) {
 		t.Errorf("unknown bytes: %+v, %v, warnings %q", w, err, c.warnings)
 	}
 	foreign := evidencetest.New(t, evidencetest.Options{Derived: true}).Release(t, 1)
-	disguised, state := a.image(t, string(data))
+	disguised, state := a.imageApproval(t, string(data))
 	a.submitApproved(t, a.signedBy(t, disguised, state, 0, 1))
 	for arg, want := range map[string]string{
 		savedEncoded(t, foreign.Bundle(t).Encode):      "the coordinator has no release",
@@ -150,7 +150,7 @@ func TestE2EEveryIdAndFileWithdrawsWhatItIsAbout(t *testing.T) {
 
 func TestE2EAllThatRestsOnAKeyIsListedUntilAnAdminWithdrawsIt(t *testing.T) {
 	t.Parallel()
-	a := newApproving(t, harness.Options{})
+	a := newApprovalFixture(t, harness.Options{})
 	c := newAdminClient(t, a.Installation)
 	releases, builds := a.SubmitSeveral(t, 2)
 	signed, open := releases[0], releases[1]
@@ -160,11 +160,11 @@ func TestE2EAllThatRestsOnAKeyIsListedUntilAnAdminWithdrawsIt(t *testing.T) {
 	vote := a.Statement(t, open, a.Rebuilders[0], builds[1])
 	a.Publish(t, first, vote)
 	a.AwaitCounted(t, first, vote)
-	x, state := a.image(t, "approved by all")
+	x, state := a.imageApproval(t, "approved by all")
 	byAll := a.submitApproved(t, a.signedBy(t, x, state, 0, 1, 2))
-	_, report := a.evidenceOf(t, byAll)
+	_, report := a.awaitEvidence(t, byAll)
 	a.StopSigner()
-	x, state = a.image(t, "undecided")
+	x, state = a.imageApproval(t, "undecided")
 	undecided := a.submitApproved(t, a.signedBy(t, x, state, 0, 1))
 	exempt := make([]attest.Digest, search.MaxMatches+1) // more than one page
 	for i := range exempt {

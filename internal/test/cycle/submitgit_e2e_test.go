@@ -30,18 +30,18 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// tagger submits tags to a real coordinator. The test gives the rebuilders' answers.
-type tagger struct {
+// tagSubmitter submits tags to a real coordinator. The test gives the rebuilders' answers.
+type tagSubmitter struct {
 	*harness.Installation
 
-	shop     *harness.Workspace
-	packages *apttest.Archive
-	key      *gitsourcetest.Key // that must sign the tags of the source "signed"
+	workspace *harness.Workspace
+	packages  *apttest.Archive
+	key       *gitsourcetest.Key // that must sign the tags of the source "signed"
 }
 
-func newTagger(t *testing.T) *tagger {
+func newTagSubmitter(t *testing.T) *tagSubmitter {
 	t.Helper()
-	u := &tagger{packages: apttest.New(t, "trixie"), key: gitsourcetest.NewSSHKey(t)}
+	u := &tagSubmitter{packages: apttest.New(t, "trixie"), key: gitsourcetest.NewSSHKey(t)}
 	u.packages.Stock(t)
 	for _, name := range []string{"git", "gzip", "tar"} {
 		u.packages.Add(t, apttest.Package{Name: name, Version: "9"})
@@ -55,36 +55,36 @@ func newTagger(t *testing.T) *tagger {
 		p.Archives, s.Archives = []policy.Archive{u.packages.Policy}, []string{"trixie"}
 		p.Publishers[0].Sources = []string{"*"}
 	}})
-	u.shop = (&harness.Repository{Installation: u.Installation, IndexCertificate: u.Certificate}).NewWorkspace(t)
-	u.shop.Write(t, "tmp/.keep", "")
-	u.shop.Environ = append(u.shop.Environ, "REPROSIGN_KEY=publisher.pem", "TMPDIR="+filepath.Join(u.shop.Dir, "tmp"))
+	u.workspace = (&harness.Repository{Installation: u.Installation, IndexCertificate: u.Certificate}).NewWorkspace(t)
+	u.workspace.Write(t, "tmp/.keep", "")
+	u.workspace.Environ = append(u.workspace.Environ, "REPROSIGN_KEY=publisher.pem", "TMPDIR="+filepath.Join(u.workspace.Dir, "tmp"))
 	return u
 }
 
 // submit requires an exit status and a text, and returns the release that the command has printed.
-func (u *tagger) submit(t *testing.T, status int, says string, args ...string) attest.Digest {
+func (u *tagSubmitter) submit(t *testing.T, status int, wantOutput string, args ...string) attest.Digest {
 	t.Helper()
-	out := u.shop.Run(t, status, append([]string{
+	out := u.workspace.Run(t, status, append([]string{
 		"reprosign", "submit", "--suite", evidencetest.Suite, "--archive-keyring", u.packages.Keyring, "--cache", "cache",
 	}, args...)...)
-	if !strings.Contains(out, says) {
-		t.Errorf("%q does not say %q:\n%s", args, says, out)
+	if !strings.Contains(out, wantOutput) {
+		t.Errorf("%q does not say %q:\n%s", args, wantOutput, out)
 	}
-	if left, err := os.ReadDir(filepath.Join(u.shop.Dir, "tmp")); err != nil || len(left) != 1 {
+	if left, err := os.ReadDir(filepath.Join(u.workspace.Dir, "tmp")); err != nil || len(left) != 1 {
 		t.Errorf("%q leaves temporary files: %v, %v", args, left, err)
 	}
 	release, _ := attest.ParseDigest(regexp.MustCompile(`(?m)^[0-9a-f]{64}$`).FindString(out)) // zero if it was refused
 	return release
 }
 
-// update changes the archive, so that the same command would make another request.
-func (u *tagger) update(t *testing.T, version string) {
+// updateArchive changes the archive, so that the same command would make another request.
+func (u *tagSubmitter) updateArchive(t *testing.T, version string) {
 	t.Helper()
 	u.packages.Add(t, apttest.Package{Name: "libc6", Version: version})
 	u.packages.Publish(t, time.Now())
 }
 
-func (u *tagger) fail(t *testing.T, release attest.Digest) {
+func (u *tagSubmitter) failBuilds(t *testing.T, release attest.Digest) {
 	t.Helper()
 	u.AwaitState(t, release, coordinator.Building)
 	reply, err := u.PublisherConn.Status(t.Context(), bus.StatusRequest{Release: release, Task: true})
@@ -95,7 +95,7 @@ func (u *tagger) fail(t *testing.T, release attest.Digest) {
 	u.AwaitState(t, release, coordinator.Conflict)
 }
 
-func tagged(t *testing.T, file string) *gitsourcetest.Repository {
+func newTaggedRepository(t *testing.T, file string) *gitsourcetest.Repository {
 	t.Helper()
 	r := gitsourcetest.New(t, map[string]string{".reprosign.yaml": file})
 	r.Tag("v1.0")
@@ -104,10 +104,10 @@ func tagged(t *testing.T, file string) *gitsourcetest.Repository {
 
 func TestE2ESubmitOfATag(t *testing.T) {
 	t.Parallel()
-	u := newTagger(t)
+	u := newTagSubmitter(t)
 
 	t.Run("refuses what the agents would refuse", func(t *testing.T) {
-		server := httptest.NewServer(http.FileServerFS(os.DirFS(u.shop.Dir)))
+		server := httptest.NewServer(http.FileServerFS(os.DirFS(u.workspace.Dir)))
 		defer server.Close()
 		digest := attest.SHA256([]byte("other")).String()
 		input := func(name string) string {
@@ -131,9 +131,9 @@ func TestE2ESubmitOfATag(t *testing.T) {
 			{input("trust.json"), "expected " + digest, failure.Usage, nil},
 			{input("absent"), "404", failure.Failed, nil},
 		} {
-			u.submit(t, c.status, c.says, append(c.flags, tagged(t, "name: refused\n"+c.file).Dir)...)
+			u.submit(t, c.status, c.says, append(c.flags, newTaggedRepository(t, "name: refused\n"+c.file).Dir)...)
 		}
-		r := tagged(t, "name: signed")
+		r := newTaggedRepository(t, "name: signed")
 		u.submit(t, failure.Denied, "requires a signed tag", r.Target("v1.0"))
 		stranger := gitsourcetest.NewSSHKey(t)
 		r.SignTag("v1.0", stranger)
@@ -150,7 +150,7 @@ func TestE2ESubmitOfATag(t *testing.T) {
 	})
 
 	t.Run("tells the directories of a commit apart", func(t *testing.T) {
-		r := tagged(t, "")
+		r := newTaggedRepository(t, "")
 		r.Commit(map[string]string{"a/twin/README": "", "b/twin/README": ""})
 		r.SignTag("v2.0", u.key)
 		first := u.submit(t, failure.OK, "twin 2.0", r.Dir+"/a/twin")
@@ -164,15 +164,15 @@ func TestE2ESubmitOfATag(t *testing.T) {
 	})
 
 	t.Run("continues with the release of the commit", func(t *testing.T) {
-		r := tagged(t, "name: hello")
+		r := newTaggedRepository(t, "name: hello")
 		const again = "continuing with that release"
 		release := u.submit(t, failure.OK, "tag v1.0, commit "+r.Head(), r.Target("v1.0"), "--commit", r.Head())
-		u.update(t, "3")
+		u.updateArchive(t, "3")
 		if second := u.submit(t, failure.OK, again, r.Dir); second != release {
 			t.Errorf("while %v is open, %v was opened", release, second)
 		}
 		for range 2 { // nothing else makes the second of these requests differ from the first
-			u.fail(t, release)
+			u.failBuilds(t, release)
 			failed := release
 			release = u.submit(t, failure.OK, "requesting a new release", r.Dir)
 			if release == failed {
@@ -184,56 +184,56 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		b.Artifacts[0].Kind = "file"
 		u.VoteAll(t, release, b)
 		u.AwaitState(t, release, coordinator.Signed)
-		u.update(t, "4")
-		u.shop.Write(t, "dist/hello-1.0.tar.gz", string(b.Files[0]))
+		u.updateArchive(t, "4")
+		u.workspace.Write(t, "dist/hello-1.0.tar.gz", string(b.Files[0]))
 		for range 2 {
 			u.submit(t, failure.OK, "signed, verified: release "+release.String(), r.Dir, "--claim", "dist", "--wait", "--out", "dist")
-			u.shop.Run(t, failure.OK, "reprosign", "verify", "--dir", "dist", "--version", "v1.0")
+			u.workspace.Run(t, failure.OK, "reprosign", "verify", "--dir", "dist", "--version", "v1.0")
 		}
-		u.shop.Write(t, "dist/hello-1.0.tar.gz", "another build")
+		u.workspace.Write(t, "dist/hello-1.0.tar.gz", "another build")
 		u.submit(t, failure.Refused, "your hello-1.0.tar.gz is not one of its files", r.Dir, "--claim", "dist")
 
-		u.shop.Run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--reason", "it has a fault")
+		u.workspace.Run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--reason", "it has a fault")
 		u.AwaitState(t, release, coordinator.Withdrawn)
 		u.submit(t, failure.Refused, "withdrawn", r.Dir, "--no-environment")
 	})
 
 	t.Run("says that a release keeps its earlier tag", func(t *testing.T) {
-		r := tagged(t, "name: retagged")
+		r := newTaggedRepository(t, "name: retagged")
 		u.submit(t, failure.OK, "is open", r.Dir)
 		r.Git("tag", "--force", "--message", "another message", "v1.0")
 		u.submit(t, failure.OK, "the tag has changed", r.Dir)
 	})
 
 	t.Run("does not undo a withdrawal unless it is told to", func(t *testing.T) {
-		r := tagged(t, "name: stuck")
+		r := newTaggedRepository(t, "name: stuck")
 		release := u.submit(t, failure.OK, "is open", r.Dir)
-		u.shop.Run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--reason", "its packages are gone")
+		u.workspace.Run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--reason", "its packages are gone")
 		u.AwaitState(t, release, coordinator.Withdrawn)
-		u.update(t, "5")
+		u.updateArchive(t, "5")
 		u.submit(t, failure.Refused, "--again", r.Dir)
 		again := []string{r.Dir, "--inputs", "trust.json"}
-		u.fail(t, u.submit(t, failure.OK, "is open", again...))
+		u.failBuilds(t, u.submit(t, failure.OK, "is open", again...))
 		release = u.submit(t, failure.OK, "requesting a new release", again...)
-		u.update(t, "6")
+		u.updateArchive(t, "6")
 		u.submit(t, failure.OK, "continuing with that release", again...)
-		u.shop.Run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--reason", "it has a fault")
+		u.workspace.Run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--reason", "it has a fault")
 		u.AwaitState(t, release, coordinator.Withdrawn)
 		u.submit(t, failure.Refused, "withdrawn", again...)
 		u.submit(t, failure.OK, "is open", r.Dir, "--again")
 	})
 
 	t.Run("whose build has a file named as a signature does not pass the gate", func(t *testing.T) {
-		release := u.submit(t, failure.OK, "is open", tagged(t, "name: pair").Dir)
+		release := u.submit(t, failure.OK, "is open", newTaggedRepository(t, "name: pair").Dir)
 		b := harness.Build(t, "1.0", "", "pair-1.0.tar.gz", "pair-1.0.tar.gz.asc")
 		for i := range b.Artifacts {
 			b.Artifacts[i].Kind = "file"
-			u.shop.Write(t, "pair/"+b.Artifacts[i].Name, string(b.Files[i]))
+			u.workspace.Write(t, "pair/"+b.Artifacts[i].Name, string(b.Files[i]))
 		}
 		u.VoteAll(t, release, b)
-		u.shop.Run(t, failure.OK, "reprosign", "wait", release.String(), "--evidence", "pair")
+		u.workspace.Run(t, failure.OK, "reprosign", "wait", release.String(), "--evidence", "pair")
 		const want = "pair/pair-1.0.tar.gz: pair-1.0.tar.gz.asc is another file, not its signature"
-		if out := u.shop.Run(t, failure.Unverified, "reprosign", "verify", "--dir", "pair"); !strings.Contains(out, want) {
+		if out := u.workspace.Run(t, failure.Unverified, "reprosign", "verify", "--dir", "pair"); !strings.Contains(out, want) {
 			t.Errorf("want %q in:\n%s", want, out)
 		}
 	})
@@ -242,16 +242,16 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		rulesOf := func(release attest.Digest) project.Rules {
 			return project.RulesOf(testkit.Must(attest.ParseRequest(testkit.Must(u.Writer.Release(t.Context(), release)).Body.Payload)).Recipe)
 		}
-		r := tagged(t, "name: old")
+		r := newTaggedRepository(t, "name: old")
 		u.submit(t, failure.Usage, "version 9 of the built-in rules", r.Dir, "--rules", "9")
-		u.fail(t, u.submit(t, failure.OK, "is open", r.Dir, "--rules", "1"))
+		u.failBuilds(t, u.submit(t, failure.OK, "is open", r.Dir, "--rules", "1"))
 		release := u.submit(t, failure.OK, "requesting a new release", r.Dir)
 		if got := rulesOf(release); got != project.Rules2 {
 			t.Errorf("after a failed release, the rules are %v", got)
 		}
 		u.AwaitState(t, release, coordinator.Building)
 		u.submit(t, failure.Refused, "reprosign withdraw "+release.String(), r.Dir, "--rules", "1")
-		u.fail(t, release)
+		u.failBuilds(t, release)
 
 		release = u.submit(t, failure.OK, "is open", r.Dir, "--rules", "1")
 		u.AwaitState(t, release, coordinator.Building)
@@ -264,14 +264,14 @@ func TestE2ESubmitOfATag(t *testing.T) {
 			t.Errorf("%v is built again as %v, with rules %v", release, again, rulesOf(again))
 		}
 		// The names stay taken.
-		u.fail(t, u.submit(t, failure.OK, "continuing", r.Dir, "--again"))
-		u.shop.Run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--only-release", "--reason", "early")
+		u.failBuilds(t, u.submit(t, failure.OK, "continuing", r.Dir, "--again"))
+		u.workspace.Run(t, failure.OK, "reprosign", "withdraw", release.String(), "--as", "publisher", "--only-release", "--reason", "early")
 		u.AwaitState(t, release, coordinator.Withdrawn)
 		u.submit(t, failure.OK, "version 1 of the built-in rules", r.Dir, "--again")
 	})
 
 	t.Run("refuses a tag that was moved since", func(t *testing.T) {
-		r := tagged(t, "name: moved")
+		r := newTaggedRepository(t, "name: moved")
 		first := r.Head()
 		u.submit(t, failure.OK, "is open", r.Dir)
 		r.Commit(map[string]string{"README": "changed"})
@@ -282,12 +282,12 @@ func TestE2ESubmitOfATag(t *testing.T) {
 
 func TestE2EWhatWasSignedGetsTheSignatureOfTheNextKeyWithAgain(t *testing.T) {
 	t.Parallel()
-	u := newTagger(t)
-	u.shop.Write(t, "source.txt", "source")
-	u.shop.Write(t, "recipe.yaml", fmt.Sprintf("backend: command\nparameters: {command: copy, sha256: '%v'}\nsources: [{name: source.txt, sha256: '%[1]v', size: 6}]\n",
+	u := newTagSubmitter(t)
+	u.workspace.Write(t, "source.txt", "source")
+	u.workspace.Write(t, "recipe.yaml", fmt.Sprintf("backend: command\nparameters: {command: copy, sha256: '%v'}\nsources: [{name: source.txt, sha256: '%[1]v', size: 6}]\n",
 		attest.SHA256([]byte("source"))))
 	sources := map[string][]string{
-		"tag":    {tagged(t, "name: tag").Dir},
+		"tag":    {newTaggedRepository(t, "name: tag").Dir},
 		"recipe": {"recipe.yaml", "--source", "recipe", "--version", "1.0", "--arch", evidencetest.Architecture},
 	}
 	// sign has a release built, and returns its recipe.
@@ -307,7 +307,7 @@ func TestE2EWhatWasSignedGetsTheSignatureOfTheNextKeyWithAgain(t *testing.T) {
 	testkit.Check(t, u.RunningSigner.Hold(next))
 	fingerprint := next.Certificate.Fingerprint()
 	adoptPolicy(t, u.Installation, func(p *policy.Policy) { p.Suites[0].Certificates[0].Fingerprint = fingerprint })
-	u.update(t, "3")
+	u.updateArchive(t, "3")
 	u.submit(t, failure.OK, "no signature by certificate "+fingerprint+"; to get one, add --again", sources["tag"]...)
 	for name, args := range sources {
 		args = append(args, "--again")

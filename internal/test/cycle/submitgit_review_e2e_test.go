@@ -14,7 +14,7 @@ import (
 
 func TestE2ESubmitAsksAtATerminalBeforeItPassesOverABuildSystem(t *testing.T) {
 	t.Parallel()
-	u := newTagger(t)
+	u := newTagSubmitter(t)
 	r := gitsourcetest.New(t, map[string]string{"configure.ac": "AC_INIT"})
 	next := func(tag string) {
 		r.Commit(map[string]string{"NEWS": tag})
@@ -23,7 +23,7 @@ func TestE2ESubmitAsksAtATerminalBeforeItPassesOverABuildSystem(t *testing.T) {
 	answer := func(text string, status int, asked bool, flags ...string) {
 		t.Helper()
 		command := words.Shell(append([]string{"./reprosign", "submit", r.Dir, "--suite", evidencetest.Suite, "--no-environment"}, flags...)...)
-		out := u.shop.Run(t, status, "sh", "-c", `echo "$1" | script --quiet --return --command "$2" /dev/null`, "sh", text, command)
+		out := u.workspace.Run(t, status, "sh", "-c", `echo "$1" | script --quiet --return --command "$2" /dev/null`, "sh", text, command)
 		if strings.Contains(out, "cannot be replaced") != asked {
 			t.Errorf("asked: got %t, want %t:\n%s", !asked, asked, out)
 		}

@@ -42,16 +42,16 @@ const (
 	buildScript   = "#!/bin/sh\nexec cp \"$1\" \"$REPROSIGN_OUT/\"\n"
 )
 
-// estate is the installation as it is installed: every party a process of its own.
-type estate struct {
+// deployment is the installation as it is installed: every party a process of its own.
+type deployment struct {
 	*harness.Installation
 
-	dir    string
-	script []byte // the executable that agents build with
-	hsm    *nethsm.Device
-	trust  string // of the HSM, in settings
-	hsmURL string
-	index  *openpgp.Certificate // of the repository index
+	dir      string
+	script   []byte // the executable that agents build with
+	hsm      *nethsm.Device
+	hsmTrust string // of the HSM, in settings
+	hsmURL   string
+	index    *openpgp.Certificate // of the repository index
 
 	units   map[string]*harness.Unit
 	listen  map[string]string // where units serve their readiness
@@ -60,25 +60,25 @@ type estate struct {
 	neighbours *neighbours // nil if the coordinator runs database and bus itself
 }
 
-func newEstate(t *testing.T) *estate {
+func newDeployment(t *testing.T) *deployment {
 	t.Helper()
-	e := layOut(t)
+	e := prepareDeployment(t)
 	harness.BuildRacingPrograms(t, e.mkdir(t, "bin", 0o755))
 	e.startHSM(t)
-	e.ceremony(t, 0)
+	e.createKeysAndPolicy(t, 0)
 	e.startParties(t)
 	return e
 }
 
-// layOut makes the directory of an estate.
-func layOut(t *testing.T) *estate {
+// prepareDeployment makes the directory of an estate.
+func prepareDeployment(t *testing.T) *deployment {
 	t.Helper()
 	// Not t.TempDir: builds and PostgreSQL run as other users and must pass through.
 	dir, err := os.MkdirTemp("", "reprosign-estate-") //nolint:usetesting // see above
 	testkit.Check(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	testkit.Check(t, os.Chmod(dir, 0o711))
-	e := &estate{
+	e := &deployment{
 		Installation: &harness.Installation{}, dir: dir, script: []byte(buildScript),
 		units: map[string]*harness.Unit{}, listen: map[string]string{}, hsmURL: "https://" + boxtest.Address(t),
 	}
@@ -86,22 +86,22 @@ func layOut(t *testing.T) *estate {
 	return e
 }
 
-func (e *estate) path(name string) string { return filepath.Join(e.dir, name) }
+func (e *deployment) path(name string) string { return filepath.Join(e.dir, name) }
 
-func (e *estate) write(t *testing.T, name string, data []byte, mode os.FileMode) string {
+func (e *deployment) write(t *testing.T, name string, data []byte, mode os.FileMode) string {
 	t.Helper()
 	testkit.Check(t, os.WriteFile(e.path(name), data, mode))
 	return e.path(name)
 }
 
-func (e *estate) secret(t *testing.T, name string, data []byte) string {
+func (e *deployment) writeSecret(t *testing.T, name string, data []byte) string {
 	t.Helper()
 	testkit.Check(t, config.WriteSecretFile(e.path(name), data))
 	return e.path(name)
 }
 
-// unit starts a process with settings.
-func (e *estate) unit(t *testing.T, name, program string, settings map[string]any) {
+// startUnit starts a process with settings.
+func (e *deployment) startUnit(t *testing.T, name, program string, settings map[string]any) {
 	t.Helper()
 	e.listen[name] = boxtest.Address(t)
 	settings["listen"] = e.listen[name]
@@ -113,7 +113,7 @@ func (e *estate) unit(t *testing.T, name, program string, settings map[string]an
 }
 
 // startHSM starts and provisions a soft HSM with one key.
-func (e *estate) startHSM(t *testing.T) {
+func (e *deployment) startHSM(t *testing.T) {
 	t.Helper()
 	e.units["hsm"] = harness.StartUnit(t, e.dir, "hsm", "reprosign-softhsm",
 		"--state", e.path("hsm.state"), "--listen", e.hsmURL[len("https://"):])
@@ -123,11 +123,11 @@ func (e *estate) startHSM(t *testing.T) {
 		if _, after, found := bytes.Cut(log, []byte("listening https://")); err == nil && found {
 			line, _, _ := bytes.Cut(after, []byte("\n"))
 			_, trust, _ := bytes.Cut(line, []byte(" "))
-			e.trust = string(trust)
+			e.hsmTrust = string(trust)
 		}
-		return e.trust != ""
+		return e.hsmTrust != ""
 	})
-	trust, err := nethsm.ParseTrust(e.trust)
+	trust, err := nethsm.ParseTrust(e.hsmTrust)
 	testkit.Check(t, err)
 	const root = "the administrator's passphrase"
 	admin, err := nethsm.OpenAdmin(nethsm.Config{
@@ -150,7 +150,7 @@ func (e *estate) startHSM(t *testing.T) {
 	} {
 		testkit.Check(t, step())
 	}
-	e.secret(t, "hsm.passphrase", []byte(hsmPassphrase))
+	e.writeSecret(t, "hsm.passphrase", []byte(hsmPassphrase))
 	e.hsm, err = nethsm.Open(nethsm.Config{
 		URL: e.hsmURL, Trust: trust, User: hsmUser, Passphrase: func() (string, error) { return hsmPassphrase, nil },
 	})
@@ -159,7 +159,7 @@ func (e *estate) startHSM(t *testing.T) {
 }
 
 // certify makes the certificate of a key in the HSM, and a file of it.
-func (e *estate) certify(t *testing.T, id string, created attest.Time) *openpgp.Certificate {
+func (e *deployment) certify(t *testing.T, id string, created attest.Time) *openpgp.Certificate {
 	t.Helper()
 	device, err := e.hsm.Open(t.Context(), id)
 	testkit.Check(t, err)
@@ -171,8 +171,8 @@ func (e *estate) certify(t *testing.T, id string, created attest.Time) *openpgp.
 	return certificate
 }
 
-// ceremony makes everybody's keys, the certificates and the policy.
-func (e *estate) ceremony(t *testing.T, witnesses int) {
+// createKeysAndPolicy makes everybody's keys, the certificates and the policy.
+func (e *deployment) createKeysAndPolicy(t *testing.T, witnesses int) {
 	t.Helper()
 	now := attest.At(time.Now())
 	certificate := e.certify(t, hsmKey, now-3600)
@@ -211,7 +211,7 @@ func (e *estate) ceremony(t *testing.T, witnesses int) {
 	e.write(t, "policy.json", data, 0o644)
 }
 
-func (e *estate) startParties(t *testing.T) {
+func (e *deployment) startParties(t *testing.T) {
 	t.Helper()
 	coordinator := map[string]any{
 		"name": "coordinator", "policy": e.path("policy.json"), "opening_key": e.path("opening.pem"), "log_key": e.path("log.pem"),
@@ -228,16 +228,16 @@ func (e *estate) startParties(t *testing.T) {
 	nats := func(role bus.Role, name string) map[string]any {
 		return map[string]any{"url": e.URL, "seed": e.Seeds[bus.Identity{Role: role, Name: name}]}
 	}
-	e.unit(t, "coordinator", "reprosign-coordinator", coordinator)
-	e.unit(t, "signer", "reprosign-signer", map[string]any{
+	e.startUnit(t, "coordinator", "reprosign-coordinator", coordinator)
+	e.startUnit(t, "signer", "reprosign-signer", map[string]any{
 		"name": "signer", "policy": e.path("policy.json"), "key": e.path("statement.pem"), "state": e.path("signer-state"),
 		"nats":        nats(bus.RoleSigner, "signer"),
-		"nethsm":      map[string]any{"url": e.hsmURL, "trust": e.trust, "user": hsmUser, "passphrase": e.path("hsm.passphrase")},
+		"nethsm":      map[string]any{"url": e.hsmURL, "trust": e.hsmTrust, "user": hsmUser, "passphrase": e.path("hsm.passphrase")},
 		"certificate": []map[string]any{{"file": e.path(hsmKey + ".pgp"), "key": hsmKey}, {"file": e.path(hsmIndexKey + ".pgp"), "key": hsmIndexKey}},
 	})
 	for i, r := range e.Rebuilders {
 		name := r.Name()
-		e.unit(t, name, "reprosign-rebuilder", map[string]any{
+		e.startUnit(t, name, "reprosign-rebuilder", map[string]any{
 			"name": name, "policy": e.path("policy.json"), "key": e.path(name + ".pem"),
 			"spool": e.mkdir(t, name+"-spool", 0o700), "drain": "1s",
 			"nats":    nats(bus.RoleRebuilder, name),
@@ -249,24 +249,24 @@ func (e *estate) startParties(t *testing.T) {
 	e.PublisherConn = e.Connect(t, bus.Identity{Role: bus.RolePublisher, Name: e.Publisher.Name()})
 }
 
-func (e *estate) mkdir(t *testing.T, name string, mode os.FileMode) string {
+func (e *deployment) mkdir(t *testing.T, name string, mode os.FileMode) string {
 	t.Helper()
 	testkit.Check(t, os.Mkdir(e.path(name), mode))
 	return e.path(name)
 }
 
-// piece is a release of one file, whose build gives its source back.
-type piece struct {
+// fileRelease is a release of one file, whose build gives its source back.
+type fileRelease struct {
 	name    string
 	file    []byte
 	release attest.Digest
 }
 
-// submitPiece submits a release that has not been there before. Agents get the sources of
+// submitFileRelease submits a release that has not been there before. Agents get the sources of
 // every other one from the coordinators.
-func (e *estate) submitPiece(t *testing.T, version int) piece {
+func (e *deployment) submitFileRelease(t *testing.T, version int) fileRelease {
 	t.Helper()
-	p := piece{name: fmt.Sprintf("hello-%d.txt", version), file: fmt.Appendf(nil, "hello, version %d\n", version)}
+	p := fileRelease{name: fmt.Sprintf("hello-%d.txt", version), file: fmt.Appendf(nil, "hello, version %d\n", version)}
 	source := attest.Source{Name: p.name, SHA256: attest.SHA256(p.file), Size: int64(len(p.file))}
 	var q bus.SubmitRequest
 	if version%2 == 0 {
@@ -289,7 +289,7 @@ func (e *estate) submitPiece(t *testing.T, version int) piece {
 }
 
 // kill kills a party as it works.
-func (e *estate) kill(t *testing.T, victim string) {
+func (e *deployment) kill(t *testing.T, victim string) {
 	t.Helper()
 	if victim == "postgres" {
 		killPostmaster(t, e.path("state/postgresql"))
@@ -298,8 +298,8 @@ func (e *estate) kill(t *testing.T, victim string) {
 	e.units[victim].Kill(t)
 }
 
-// progress asks how far a release is; attempts after a killed build included.
-func (e *estate) progress(t *testing.T, p *piece) *harness.Status {
+// releaseStatus asks how far a release is; attempts after a killed build included.
+func (e *deployment) releaseStatus(t *testing.T, p *fileRelease) *harness.Status {
 	t.Helper()
 	s := e.Await(t, p.release, "answered", func(*harness.Status) bool { return true })
 	if s.Newest != p.release {
@@ -309,10 +309,10 @@ func (e *estate) progress(t *testing.T, p *piece) *harness.Status {
 }
 
 // wantSigned waits until a piece is signed and verifies all of it, offline.
-func (e *estate) wantSigned(t *testing.T, p *piece) {
+func (e *deployment) wantSigned(t *testing.T, p *fileRelease) {
 	t.Helper()
 	testkit.Await(t, "the signature of "+p.name, func() error {
-		if s := e.progress(t, p); s.State != string(coordinator.Signed) {
+		if s := e.releaseStatus(t, p); s.State != string(coordinator.Signed) {
 			return fmt.Errorf("its status is %+v", s)
 		}
 		return nil
@@ -336,14 +336,14 @@ func (e *estate) wantSigned(t *testing.T, p *piece) {
 	}
 }
 
-// wantCount checks the device's own count: the certificate's one, one of each
+// wantSignatureCount checks the device's own count: the certificate's one, one of each
 // release, and at most what was in hand when something was killed.
-func (e *estate) wantCount(t *testing.T, releases, kills int) {
+func (e *deployment) wantSignatureCount(t *testing.T, releases, kills int) {
 	t.Helper()
-	const ceremony, inHand = 1, 4
+	const ceremony, inFlight = 1, 4
 	made, err := e.hsm.Signatures(t.Context(), hsmKey)
 	testkit.Check(t, err)
-	least, most := uint64(ceremony+releases), uint64(ceremony+releases+inHand*kills)
+	least, most := uint64(ceremony+releases), uint64(ceremony+releases+inFlight*kills)
 	if made < least || made > most {
 		t.Errorf("the HSM counts %d signatures, want %d to %d", made, least, most)
 	}
@@ -352,18 +352,18 @@ func (e *estate) wantCount(t *testing.T, releases, kills int) {
 
 func TestE2EEveryPartyMayBeKilledInTheMiddle(t *testing.T) {
 	t.Parallel()
-	e := newEstate(t)
-	var all []piece
-	first := e.submitPiece(t, 1)
+	e := newDeployment(t)
+	var all []fileRelease
+	first := e.submitFileRelease(t, 1)
 	e.wantSigned(t, &first)
 	all = append(all, first)
 	kills := 0
 	for _, victim := range e.victims {
 		for _, moment := range []string{"while it builds", "while votes come in"} {
-			p := e.submitPiece(t, len(all)+1)
+			p := e.submitFileRelease(t, len(all)+1)
 			if moment == "while votes come in" {
 				testkit.Eventually(t, "a vote", func() bool {
-					for _, v := range e.progress(t, &p).Votes {
+					for _, v := range e.releaseStatus(t, &p).Votes {
 						if v.View != "pending" {
 							return true
 						}
@@ -381,12 +381,12 @@ func TestE2EEveryPartyMayBeKilledInTheMiddle(t *testing.T) {
 	for i := range all { // nothing that was signed is lost
 		e.wantSigned(t, &all[i])
 	}
-	e.wantCount(t, len(all), kills)
+	e.wantSignatureCount(t, len(all), kills)
 }
 
 func TestE2EAnIndexIsSignedOnceWhoeverIsKilled(t *testing.T) {
 	t.Parallel()
-	e := newEstate(t)
+	e := newDeployment(t)
 	a := &harness.Repository{Installation: e.Installation, IndexCertificate: e.index}
 	first := harness.WriteIndex(0, harness.PackageNamed("hello"))
 	a.WantSigned(t, first, a.AwaitIndex(t, a.RequestIndex(t, first), bus.IndexSigned))
@@ -422,18 +422,18 @@ func TestE2ENothingIsLostUnderRandomKills(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
-	e := newEstate(t)
-	all := make([]piece, releases)
+	e := newDeployment(t)
+	all := make([]fileRelease, releases)
 	killed := 0
 	for i := range all {
-		all[i] = e.submitPiece(t, i+1)
+		all[i] = e.submitFileRelease(t, i+1)
 		if i%2 == 1 {
 			victim := e.victims[random.IntN(len(e.victims))]
 			t.Logf("killing %s with %d releases submitted", victim, i+1)
 			e.kill(t, victim)
 			killed++
 			// The next kill finds the installation at work again, not still on its way up.
-			e.progress(t, &all[i])
+			e.releaseStatus(t, &all[i])
 		}
 	}
 	if killed != kills {
@@ -442,12 +442,12 @@ func TestE2ENothingIsLostUnderRandomKills(t *testing.T) {
 	for i := range all {
 		e.wantSigned(t, &all[i])
 	}
-	e.wantCount(t, releases, kills)
+	e.wantSignatureCount(t, releases, kills)
 }
 
 func TestE2EANewPolicyReachesEveryProcessAndSurvivesARestart(t *testing.T) {
 	t.Parallel()
-	e := newEstate(t)
+	e := newDeployment(t)
 	successor := e.Successor(t, func(p *policy.Policy) { p.Suites[0].Threshold = 3 })
 	e.SubmitPolicy(t, successor)
 	e.Use(t, successor)
@@ -455,13 +455,13 @@ func TestE2EANewPolicyReachesEveryProcessAndSurvivesARestart(t *testing.T) {
 		if restart {
 			e.kill(t, "coordinator")
 		}
-		p := e.submitPiece(t, version+1)
+		p := e.submitFileRelease(t, version+1)
 		e.wantSigned(t, &p)
-		if s := e.progress(t, &p); s.PolicySerial != 2 || s.Threshold != 3 {
+		if s := e.releaseStatus(t, &p); s.PolicySerial != 2 || s.Threshold != 3 {
 			t.Errorf("signed under policy %d by %d operators", s.PolicySerial, s.Threshold)
 		}
 	}
-	e.wantCount(t, 2, 1)
+	e.wantSignatureCount(t, 2, 1)
 }
 
 // killPostmaster ends the private PostgreSQL in a cluster directory.

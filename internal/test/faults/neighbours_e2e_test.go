@@ -35,16 +35,16 @@ type neighbours struct {
 
 // newNeighbouredEstate starts an estate whose neighbours are elsewhere. Its
 // programs are in a directory. Only an anchored one has a log of others.
-func newNeighbouredEstate(t *testing.T, programs string, anchored bool) *estate {
+func newNeighbouredEstate(t *testing.T, programs string, anchored bool) *deployment {
 	t.Helper()
-	e := layOut(t)
+	e := prepareDeployment(t)
 	testkit.Check(t, os.Symlink(programs, e.path("bin")))
 	n := &neighbours{}
 	e.neighbours = n
 	e.startHSM(t)
 	n.hsm = newFaultProxy(t, "tcp", boxtest.Address(t), dialer("tcp", strings.TrimPrefix(e.hsmURL, "https://")))
 	e.hsmURL = "https://" + n.hsm.address
-	e.ceremony(t, 2)
+	e.createKeysAndPolicy(t, 2)
 
 	for _, key := range e.Witnesses { // both must cosign; one can be away
 		w := e.StartWitness(t, key)
@@ -84,7 +84,7 @@ func newNeighbouredEstate(t *testing.T, programs string, anchored bool) *estate 
 }
 
 // startLog starts the log of others.
-func (n *neighbours) startLog(t *testing.T, e *estate) {
+func (n *neighbours) startLog(t *testing.T, e *deployment) {
 	t.Helper()
 	rekor := harness.NewRekor(t, harness.RekorDurable)
 	n.log = newFaultProxy(t, "tcp", boxtest.Address(t), dialer("tcp", strings.TrimPrefix(rekor.URL, "http://")))
@@ -131,9 +131,9 @@ func (n *neighbours) valve(o outage) *faultProxy {
 }
 
 // begin submits a release and takes the neighbour away.
-func (o outage) begin(t *testing.T, e *estate, version int) piece {
+func (o outage) begin(t *testing.T, e *deployment, version int) fileRelease {
 	t.Helper()
-	p := e.submitPiece(t, version)
+	p := e.submitFileRelease(t, version)
 	if v := e.neighbours.valve(o); o.fault == "stops" {
 		v.stop(t)
 	} else {
@@ -143,7 +143,7 @@ func (o outage) begin(t *testing.T, e *estate, version int) piece {
 }
 
 // wantReason checks that whoever asks is told what is being waited for.
-func (o outage) wantReason(t *testing.T, e *estate, p *piece) {
+func (o outage) wantReason(t *testing.T, e *deployment, p *fileRelease) {
 	t.Helper()
 	var said string
 	switch o.neighbour {
@@ -153,7 +153,7 @@ func (o outage) wantReason(t *testing.T, e *estate, p *piece) {
 	case "database", "bus":
 		said = e.readiness(t, "coordinator")
 	default:
-		s := e.progress(t, p)
+		s := e.releaseStatus(t, p)
 		said = fmt.Sprintf("%s: %s", s.State, s.Reason)
 	}
 	t.Logf("while the %s: %s", o, said)
@@ -163,7 +163,7 @@ func (o outage) wantReason(t *testing.T, e *estate, p *piece) {
 }
 
 // readiness is what a unit says of itself.
-func (e *estate) readiness(t *testing.T, unit string) string {
+func (e *deployment) readiness(t *testing.T, unit string) string {
 	t.Helper()
 	client := &http.Client{Timeout: testkit.Patience}
 	a, err := client.Get("http://" + e.listen[unit] + "/readyz?verbose")
@@ -176,7 +176,7 @@ func (e *estate) readiness(t *testing.T, unit string) string {
 
 // end brings the neighbour back and checks that all goes on, without anybody
 // having restarted anything.
-func (o outage) end(t *testing.T, e *estate, p *piece) {
+func (o outage) end(t *testing.T, e *deployment, p *fileRelease) {
 	t.Helper()
 	e.neighbours.valve(o).resume(t)
 	e.wantSigned(t, p)
@@ -198,5 +198,5 @@ func TestE2ESigningGoesOnAfterDatabaseBusHSMOrWitnessWasAway(t *testing.T) {
 		<-time.After(time.Second) // the length of the outage
 		o.end(t, e, &p)
 	}
-	e.wantCount(t, len(all), len(all))
+	e.wantSignatureCount(t, len(all), len(all))
 }

@@ -23,7 +23,7 @@ func TestLongSigningGoesOnAfterANeighbourWasAwayForASecond(t *testing.T) {
 			return err == nil
 		})
 	}
-	e.wantCount(t, len(outages()), len(outages()))
+	e.wantSignatureCount(t, len(outages()), len(outages()))
 }
 
 // TestLongSigningGoesOnAfterANeighbourWasAwayForTenMinutes has an estate for each
@@ -33,10 +33,10 @@ func TestLongSigningGoesOnAfterANeighbourWasAwayForTenMinutes(t *testing.T) {
 	programs := t.TempDir()
 	harness.BuildPrograms(t, programs)
 	all := outages()
-	estates, pieces := make([]*estate, len(all)), make([]piece, len(all))
+	estates, pieces := make([]*deployment, len(all)), make([]fileRelease, len(all))
 	for i, o := range all {
 		estates[i] = newNeighbouredEstate(t, programs, o.neighbour == "log of others")
-		first := estates[i].submitPiece(t, 1)
+		first := estates[i].submitFileRelease(t, 1)
 		estates[i].wantSigned(t, &first)
 		pieces[i] = o.begin(t, estates[i], 2)
 	}
@@ -45,7 +45,7 @@ func TestLongSigningGoesOnAfterANeighbourWasAwayForTenMinutes(t *testing.T) {
 		t.Run(o.String(), func(t *testing.T) {
 			o.wantReason(t, estates[i], &pieces[i])
 			o.end(t, estates[i], &pieces[i])
-			estates[i].wantCount(t, 2, 1)
+			estates[i].wantSignatureCount(t, 2, 1)
 		})
 	}
 }

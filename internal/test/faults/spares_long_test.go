@@ -28,7 +28,7 @@ type sickness struct {
 
 // startSpare starts a second process with the settings of a unit. It has its own way to each of
 // the neighbours, and startSpare returns what can befall it.
-func (e *estate) startSpare(t *testing.T, of string, neighbours map[string]*faultProxy) []sickness {
+func (e *deployment) startSpare(t *testing.T, of string, neighbours map[string]*faultProxy) []sickness {
 	t.Helper()
 	name := "spare-" + of
 	all := []sickness{{
@@ -49,7 +49,7 @@ func (e *estate) startSpare(t *testing.T, of string, neighbours map[string]*faul
 	}
 	var settings map[string]any
 	testkit.Check(t, toml.Unmarshal([]byte(text), &settings))
-	e.unit(t, name, "reprosign-"+of, settings)
+	e.startUnit(t, name, "reprosign-"+of, settings)
 	return all
 }
 
@@ -62,7 +62,7 @@ func TestLongSigningGoesOnBesideASickReplica(t *testing.T) {
 		e.startSpare(t, "coordinator", map[string]*faultProxy{"database": n.database, "bus": n.bus, "witness": n.witness}),
 		e.startSpare(t, "signer", map[string]*faultProxy{"HSM": n.hsm, "bus": n.bus})...)
 	repository := &harness.Repository{Installation: e.Installation, IndexCertificate: e.index}
-	first := e.submitPiece(t, 0)
+	first := e.submitFileRelease(t, 0)
 	e.wantSigned(t, &first)
 	faults := 0 // -run may choose some
 	for i, s := range all {
@@ -75,7 +75,7 @@ func TestLongSigningGoesOnBesideASickReplica(t *testing.T) {
 					return nil
 				})
 			}
-			under := e.submitPiece(t, 2*i+1)
+			under := e.submitFileRelease(t, 2*i+1)
 			index := harness.WriteIndex(i, harness.PackageNamed("hello"))
 			request := repository.RequestIndex(t, index)
 			faults++
@@ -89,12 +89,12 @@ func TestLongSigningGoesOnBesideASickReplica(t *testing.T) {
 				testkit.Check(t, err)
 			}
 			t.Logf("ten answers after %v", time.Since(begun).Round(time.Second))
-			later := e.submitPiece(t, 2*i+2)
+			later := e.submitFileRelease(t, 2*i+2)
 			repository.WantSigned(t, index, repository.AwaitIndex(t, request, bus.IndexSigned))
 			e.wantSigned(t, &under)
 			e.wantSigned(t, &later)
 			t.Logf("an index and two releases signed after %v", time.Since(begun).Round(time.Second))
 		})
 	}
-	e.wantCount(t, 1+2*faults, faults)
+	e.wantSignatureCount(t, 1+2*faults, faults)
 }

@@ -34,7 +34,7 @@ func TestLongSigningGoesOnAtAPromotedStandbyWhileThePrimaryStaysSilent(t *testin
 	pair := storetest.NewPair(t)
 	primary, rest, _ := strings.Cut(strings.TrimPrefix(pair.DSN, "host="), ",")
 	const socket = ".s.PGSQL.5432"
-	dir := layOut(t).dir // short enough for a socket
+	dir := prepareDeployment(t).dir // short enough for a socket
 	way := newFaultProxy(t, "unix", filepath.Join(dir, socket), dialer("unix", filepath.Join(primary, socket)))
 	signAcross(t, "host="+dir+","+rest, way.freeze, pair.Promote)
 }

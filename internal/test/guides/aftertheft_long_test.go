@@ -15,9 +15,9 @@ const withoutArchives = `reprosign() { if [ "$1" = submit ]; then set -- "$@" --
 const submitTheSample = "reprosign submit reprosign/sample/reprosign-sample_1.0.dsc --suite stable "
 
 // startOneMachine starts the installation that the page about stolen keys takes for granted.
-func startOneMachine(t *testing.T) examined {
+func startOneMachine(t *testing.T) doctorFixture {
 	t.Helper()
-	p := examined{harness.NewGuide(t, "solo").Machines["solo"]}
+	p := doctorFixture{harness.NewGuide(t, "solo").Machines["solo"]}
 	p.Mounts = withoutArchives
 	p.Run(t, `reprosign init --snapshots none --name log.example.org --user-id Example --hsm software --repository apt --dir ./reprosign
 cp reprosign/private/admin/example.pem alice.pem`)
@@ -27,7 +27,7 @@ cp reprosign/private/admin/example.pem alice.pem`)
 	return p
 }
 
-func (p examined) newestRelease(t *testing.T) string {
+func (p doctorFixture) newestRelease(t *testing.T) string {
 	t.Helper()
 	return strings.TrimSpace(p.Run(t, "reprosign list -o ids | sed -n 1p"))
 }
@@ -37,18 +37,18 @@ func TestLongTheOnlyRebuilderIsReplacedAfterATheftAsDoctorAndThePageSay(t *testi
 	const section = "operate/stolen-key.md#the-only-rebuilder"
 	p := startOneMachine(t)
 	p.Run(t, submitTheSample+"--wait --out dist")
-	p.says(t, "reprosign policy edit --stolen rebuilder:example --since 0 --key alice.pem", "no rebuilder left", section)
+	p.awaitOutput(t, "reprosign policy edit --stolen rebuilder:example --since 0 --key alice.pem", "no rebuilder left", section)
 
 	_, followed := p.Guide.Follow(t, section, func(_ *harness.Machine, text string) {
 		switch {
 		case strings.Contains(text, "--again"):
-			p.says(t, "reprosign doctor", "needed a key that is declared stolen", "repeat its `reprosign submit` command with --again")
+			p.awaitOutput(t, "reprosign doctor", "needed a key that is declared stolen", "repeat its `reprosign submit` command with --again")
 		case strings.Contains(text, "--replace-key"):
 			p.Run(t, "cp -r reprosign/private/rebuilder stolen-keys")
 		}
 	})
 	harness.Expect(t, followed, "If the rebuilder example is still installed, move the new keys there")
-	p.says(t, "reprosign doctor", "status 0", "!stolen")
+	p.awaitOutput(t, "reprosign doctor", "status 0", "!stolen")
 
 	// The file leads to the release that has confirmed it, and withdrawing it stops both releases.
 	confirming := p.newestRelease(t)
@@ -56,15 +56,15 @@ func TestLongTheOnlyRebuilderIsReplacedAfterATheftAsDoctorAndThePageSay(t *testi
 	printed := p.Run(t, "reprosign withdraw dist/*.deb --reason malware --as admin --key alice.pem")
 	harness.Expect(t, printed, "is in release "+confirming, "this also stops")
 	harness.Expect(t, p.Run(t, "reprosign status dist/*.deb || true"), "(stable): withdrawn", "release   "+confirming)
-	p.says(t, "reprosign list", "withdrawn", "!signed", "!stolen")
+	p.awaitOutput(t, "reprosign list", "withdrawn", "!signed", "!stolen")
 
 	// An operator who has not replaced the keys is told to do so.
 	p.Interrupt(t)
 	p.Run(t, "cp stolen-keys/* reprosign/private/rebuilder/")
 	p.Start(t, "reprosign run ./reprosign")
 	// doctor answers at once, and the test would end before run can handle Ctrl-C.
-	p.says(t, "reprosign list", "withdrawn")
-	p.says(t, "reprosign doctor", "the key of rebuilder example on this machine is declared stolen", section)
+	p.awaitOutput(t, "reprosign list", "withdrawn")
+	p.awaitOutput(t, "reprosign doctor", "the key of rebuilder example on this machine is declared stolen", section)
 }
 
 func TestLongAllCommandsGiveTheSameStepsAfterARevocationAndTheyWork(t *testing.T) {
@@ -77,16 +77,16 @@ cp revoked.asc reprosign/certificates/stable.asc`)
 	replace := "--beside " + old + " --remove-certificate " + old + " --key KEY"
 	const addKey, page = "reprosign signer add-key", "stolen-key.md#an-openpgp-signing-key"
 	harness.Expect(t, printed, addKey, replace, page)
-	p.says(t, "reprosign doctor", addKey, replace, page)
+	p.awaitOutput(t, "reprosign doctor", addKey, replace, page)
 	p.Run(t, submitTheSample)
-	p.says(t, "reprosign status reprosign-sample", "`reprosign doctor` prints the steps", page)
+	p.awaitOutput(t, "reprosign status reprosign-sample", "`reprosign doctor` prints the steps", page)
 
 	printed = p.Run(t, "reprosign signer add-key stable-2 --user-id Example")
 	harness.Expect(t, printed, "policy edit --add-certificate reprosign/certificates/stable-2.asc --beside", page)
-	p.says(t, "reprosign-signer key rotate revoked.asc reprosign/certificates/stable-2.asc", replace)
+	p.awaitOutput(t, "reprosign-signer key rotate revoked.asc reprosign/certificates/stable-2.asc", replace)
 	p.Run(t, "reprosign policy edit --add-certificate reprosign/certificates/stable-2.asc "+strings.Replace(replace, "KEY", "alice.pem", 1))
-	p.says(t, "reprosign status reprosign-sample", "(stable): signed", "attempt 2")
-	p.says(t, "reprosign doctor", "status 0")
+	p.awaitOutput(t, "reprosign status reprosign-sample", "(stable): signed", "attempt 2")
+	p.awaitOutput(t, "reprosign doctor", "status 0")
 
 	// Of three releases with the file, one has expired and two are signed.
 	p.Run(t, submitTheSample+"--again --wait --out dist")
@@ -124,13 +124,13 @@ func TestLongTheStepsForAStolenPublisherKeyRemoveTheThiefsFileUnderAnExemptName(
 		case strings.Contains(text, "xargs"):
 			// An index by the new key still lists the thief's file.
 			p.Run(t, "reprosign publish ./apt")
-			p.says(t, versions, "2.0")
+			p.awaitOutput(t, versions, "2.0")
 		case strings.Contains(text, "index exempt"):
-			p.says(t, versions, "!2.0")
+			p.awaitOutput(t, versions, "!2.0")
 		}
 	})
 	harness.Expect(t, printed, "listed     file kern_2.0_all.deb of index apt (stable)", "stopped: file kern_2.0_all.deb")
-	p.says(t, "reprosign list --rests-on publisher:publisher --since $SINCE", "!kern")
-	p.says(t, versions, "1.0", "!2.0")
+	p.awaitOutput(t, "reprosign list --rests-on publisher:publisher --since $SINCE", "!kern")
+	p.awaitOutput(t, versions, "1.0", "!2.0")
 	p.Run(t, "reprosign publish ./apt kern_1.1_all.deb")
 }

@@ -65,7 +65,7 @@ func (s *clockedVendor) releaseTo(t *testing.T, all customers) {
 	t.Helper()
 	s.release(t)
 	all.upgrade(t, s.version())
-	examined{s.server}.says(t, "reprosign doctor", "status 0")
+	doctorFixture{s.server}.awaitOutput(t, "reprosign doctor", "status 0")
 }
 
 // releaseAfter lets some days pass, follows doctor's advice, and releases a version that all must get.

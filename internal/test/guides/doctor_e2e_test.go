@@ -14,20 +14,20 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// examined is an installation from init, in /srv/r of a machine of its own.
-type examined struct{ *harness.Machine }
+// doctorFixture is an installation from init, in /srv/r of a machine of its own.
+type doctorFixture struct{ *harness.Machine }
 
-func newExamined(t *testing.T) examined {
+func newDoctorFixture(t *testing.T) doctorFixture {
 	t.Helper()
-	p := examined{harness.NewGuide(t, "one").Machines["one"]}
+	p := doctorFixture{harness.NewGuide(t, "one").Machines["one"]}
 	p.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --repository apt --dir /srv/r; mkdir apt")
 	p.Env = []string{"REPROSIGN_CONFIG=/srv/r/config.toml", "admin=/srv/r/private/admin/example.pem"}
 	return p
 }
 
-// says repeats a script until its output and exit status, as the line "status N", contain all
+// awaitOutput repeats a script until its output and exit status, as the line "status N", contain all
 // texts, and none of those that begin with "!". It returns the output.
-func (p examined) says(t *testing.T, script string, texts ...string) (said string) {
+func (p doctorFixture) awaitOutput(t *testing.T, script string, texts ...string) (said string) {
 	t.Helper()
 	testkit.Await(t, "the expected output", func() error {
 		said = p.Run(t, "status=0; { "+script+"\n} || status=$?; echo status $status")
@@ -41,8 +41,8 @@ func (p examined) says(t *testing.T, script string, texts ...string) (said strin
 	return said
 }
 
-// runSays waits until the newest reprosign run has printed a text, and returns all its output.
-func (p examined) runSays(t *testing.T, text string) (said string) {
+// awaitRunOutput waits until the newest reprosign run has printed a text, and returns all its output.
+func (p doctorFixture) awaitRunOutput(t *testing.T, text string) (said string) {
 	t.Helper()
 	testkit.Await(t, "a line of reprosign run", func() error {
 		data, err := os.ReadFile(p.Logs[len(p.Logs)-1])
@@ -56,20 +56,20 @@ func (p examined) runSays(t *testing.T, text string) (said string) {
 }
 
 const (
-	askReady   = "curl -s -w 'HTTP %{http_code}\\n' 127.0.0.1:9464/readyz"
-	askMetrics = "curl -s 127.0.0.1:9464/metrics"
-	askPage    = "curl -s 127.0.0.1:8080/"
-	askAsUser  = "reprosign explain nothing"
-	submitOne  = "reprosign submit /srv/r/sample/reprosign-sample_1.0.dsc --suite stable --no-environment"
+	getReadiness = "curl -s -w 'HTTP %{http_code}\\n' 127.0.0.1:9464/readyz"
+	getMetrics   = "curl -s 127.0.0.1:9464/metrics"
+	getDashboard = "curl -s 127.0.0.1:8080/"
+	userCommand  = "reprosign explain nothing"
+	submitOne    = "reprosign submit /srv/r/sample/reprosign-sample_1.0.dsc --suite stable --no-environment"
 )
 
 func TestE2EAnInstallationSaysWhatIsWrongUntilItIsRepaired(t *testing.T) {
 	t.Parallel()
-	p := newExamined(t)
-	p.says(t, "reprosign doctor", "stopped: no process of the installation runs", "reprosign run /srv/r", "ok: policy 1 is valid until", "status 1")
+	p := newDoctorFixture(t)
+	p.awaitOutput(t, "reprosign doctor", "stopped: no process of the installation runs", "reprosign run /srv/r", "ok: policy 1 is valid until", "status 1")
 	p.Start(t, "reprosign run /srv/r")
 	p.Ready(t)
-	p.says(t, "reprosign doctor", "ok: suite stable has 1 operator online", "note: the signing key is in a file", "status 0")
+	p.awaitOutput(t, "reprosign doctor", "ok: suite stable has 1 operator online", "note: the signing key is in a file", "status 0")
 	p.putOldCopiesBack(t)
 	p.letPolicyAndCertificateEndSoon(t)
 	p.loseACertificate(t)
@@ -77,21 +77,21 @@ func TestE2EAnInstallationSaysWhatIsWrongUntilItIsRepaired(t *testing.T) {
 }
 
 // loseASource submits a source whose server, the dashboard, answers 404.
-func (p examined) loseASource(t *testing.T) {
+func (p doctorFixture) loseASource(t *testing.T) {
 	t.Helper()
 	const submit, found = submitOne + " --url-base http://127.0.0.1:8080/none", "reprosign-sample_1.0.dsc: HTTP status 404"
-	p.says(t, submit, "source reprosign-sample_1.0.dsc cannot be downloaded", "HTTP status 404", "--no-source-check", "status 2")
+	p.awaitOutput(t, submit, "source reprosign-sample_1.0.dsc cannot be downloaded", "HTTP status 404", "--no-source-check", "status 2")
 	p.Run(t, submit+" --no-source-check >release")
-	p.says(t, submit+" --wait --timeout 1s", found, "!cannot be downloaded") // the release is known
-	for _, script := range []string{"reprosign status $(cat release)", "reprosign explain $(cat release)", askPage + "releases/$(cat release)"} {
-		p.says(t, script, found, "!let this rebuilder reach", "!network error")
+	p.awaitOutput(t, submit+" --wait --timeout 1s", found, "!cannot be downloaded") // the release is known
+	for _, script := range []string{"reprosign status $(cat release)", "reprosign explain $(cat release)", getDashboard + "releases/$(cat release)"} {
+		p.awaitOutput(t, script, found, "!let this rebuilder reach", "!network error")
 	}
-	p.says(t, "reprosign doctor", "warning: 1 release cannot be signed unless somebody acts", found, "ok: process ", " GiB free)", "status 7")
+	p.awaitOutput(t, "reprosign doctor", "warning: 1 release cannot be signed unless somebody acts", found, "ok: process ", " GiB free)", "status 7")
 	p.Run(t, "reprosign withdraw $(cat release) --reason 'wrong URL' --as admin --key $admin")
-	p.says(t, "reprosign doctor", "status 0")
+	p.awaitOutput(t, "reprosign doctor", "status 0")
 }
 
-func (p examined) letPolicyAndCertificateEndSoon(t *testing.T) {
+func (p doctorFixture) letPolicyAndCertificateEndSoon(t *testing.T) {
 	t.Helper()
 	// The next policy and a second certificate last a month.
 	soon := time.Now().UTC().AddDate(0, 1, 0).Format(time.RFC3339)
@@ -99,52 +99,52 @@ func (p examined) letPolicyAndCertificateEndSoon(t *testing.T) {
 printf '[[certificate]]\nfile = "/srv/r/certificates/next.asc"\nkey = "stable"\n' >>/srv/r/signer.toml
 reprosign policy edit --add-certificate /srv/r/certificates/next.asc --beside /srv/r/certificates/stable.asc --key $admin
 EDITOR="sed -i -E 's/^( *(expires|valid_until)):.*/\1: `+soon+`/'" reprosign policy edit --key $admin`)
-	p.says(t, askReady, "HTTP 200")
+	p.awaitOutput(t, getReadiness, "HTTP 200")
 
 	commands := []string{"reprosign policy edit --renew", "reprosign-signer key extend next.asc"}
-	said := p.says(t, "reprosign doctor", append(commands, "warning: policy 6 expires on", "warning: certificate next.asc of suite stable expires on", "status 7")...)
-	p.says(t, askPage, commands...)
-	p.says(t, askMetrics, `reprosign_expiring{name="",topic="policy"} 1`, `reprosign_findings{level="warning"} 2`)
+	said := p.awaitOutput(t, "reprosign doctor", append(commands, "warning: policy 6 expires on", "warning: certificate next.asc of suite stable expires on", "status 7")...)
+	p.awaitOutput(t, getDashboard, commands...)
+	p.awaitOutput(t, getMetrics, `reprosign_expiring{name="",topic="policy"} 1`, `reprosign_findings{level="warning"} 2`)
 	for _, command := range []string{submitOne + " -o json", "reprosign publish apt -o json", "reprosign index sign apt/dists/stable/Release -o json"} {
 		harness.Expect(t, p.Run(t, command+" >out.json; python3 -m json.tool out.json"), commands...)
 	}
 	// A publisher on another machine has only the bus.
-	p.says(t, "cp /srv/r/config.toml publisher.toml; reprosign doctor --config publisher.toml", append(commands, "ok: the coordinator answers", "status 7")...)
+	p.awaitOutput(t, "cp /srv/r/config.toml publisher.toml; reprosign doctor --config publisher.toml", append(commands, "ok: the coordinator answers", "status 7")...)
 
 	extend := regexp.MustCompile("`(reprosign-signer key extend .*?)`").FindStringSubmatch(said)[1]
 	p.Run(t, "reprosign policy edit --renew --key $admin; cd /srv/r/certificates; "+extend)
-	p.says(t, "reprosign doctor -o json", `"ok": true`, "status 0")
-	p.says(t, askAsUser, "!warning")
-	p.says(t, askPage, "Newest releases", "!expires")
+	p.awaitOutput(t, "reprosign doctor -o json", `"ok": true`, "status 0")
+	p.awaitOutput(t, userCommand, "!warning")
+	p.awaitOutput(t, getDashboard, "Newest releases", "!expires")
 }
 
-func (p examined) loseACertificate(t *testing.T) {
+func (p doctorFixture) loseACertificate(t *testing.T) {
 	t.Helper()
 	// The files tell the same when nothing runs, although an earlier policy is pinned.
 	p.Interrupt(t)
 	p.Run(t, "cp /srv/old.json /srv/r/policy.json")
-	p.says(t, "mv /srv/r/certificates/stable.asc .; reprosign doctor /srv/r", "ok: policy 7 is valid until", "cannot use the certificate file stable.asc", "status 1")
+	p.awaitOutput(t, "mv /srv/r/certificates/stable.asc .; reprosign doctor /srv/r", "ok: policy 7 is valid until", "cannot use the certificate file stable.asc", "status 1")
 
 	// Without a certificate it starts, and is ready after the repair.
 	p.Start(t, "reprosign run /srv/r")
-	if said := p.runSays(t, "error: the signer lacks certificate"); harness.Started.MatchString(said) {
+	if said := p.awaitRunOutput(t, "error: the signer lacks certificate"); harness.Started.MatchString(said) {
 		t.Errorf("reprosign run says:\n%s", said)
 	}
-	p.says(t, askReady, "the signer lacks certificate", "HTTP 503")
+	p.awaitOutput(t, getReadiness, "the signer lacks certificate", "HTTP 503")
 	p.Run(t, "mv stable.asc /srv/r/certificates")
 	p.Ready(t)
 }
 
 // putOldCopiesBack starts a copy that is three entries old, once beside a signer and once beside
 // an agent that knows better, and then the newest copy.
-func (p examined) putOldCopiesBack(t *testing.T) {
+func (p doctorFixture) putOldCopiesBack(t *testing.T) {
 	t.Helper()
 	p.Interrupt(t)
 	p.Run(t, "cp -a /srv/r/state /srv/old; cp /srv/r/policy.json /srv/old.json")
 	p.Start(t, "reprosign run /srv/r")
 	p.Ready(t)
 	p.Run(t, "for i in 1 2 3; do reprosign policy edit --renew --key $admin; done")
-	p.says(t, "sed -n 2p /srv/r/state/rebuilder/spool/checkpoint.txt; curl -s 127.0.0.1:9465/metrics", "4\n#", "reprosign_signer_log_size 4")
+	p.awaitOutput(t, "sed -n 2p /srv/r/state/rebuilder/spool/checkpoint.txt; curl -s 127.0.0.1:9465/metrics", "4\n#", "reprosign_signer_log_size 4")
 	p.Interrupt(t)
 	p.Run(t, "mv /srv/r/state /srv/new")
 
@@ -163,15 +163,15 @@ func (p examined) putOldCopiesBack(t *testing.T) {
 	for _, ahead := range []string{"signer", "rebuilder"} {
 		p.Run(t, fmt.Sprintf("rm -rf /srv/r/state; cp -a /srv/old /srv/r/state; rm -r /srv/r/state/%[1]s; cp -a /srv/new/%[1]s /srv/r/state", ahead))
 		p.Start(t, "reprosign run /srv/r")
-		if said := p.runSays(t, "error: log forked"); ahead == "signer" && strings.Contains(said, "all processes are ready") {
+		if said := p.awaitRunOutput(t, "error: log forked"); ahead == "signer" && strings.Contains(said, "all processes are ready") {
 			t.Errorf("reprosign run says:\n%s", said)
 		}
-		for _, script := range []string{askReady, askAsUser, submitOne + " --wait --timeout 0", "reprosign publish apt --timeout 1s", "reprosign doctor"} {
-			p.says(t, script, "log forked", "reprosign restore --in-place")
+		for _, script := range []string{getReadiness, userCommand, submitOne + " --wait --timeout 0", "reprosign publish apt --timeout 1s", "reprosign doctor"} {
+			p.awaitOutput(t, script, "log forked", "reprosign restore --in-place")
 		}
-		p.says(t, askAsUser+" --dashboard http://127.0.0.1:8080", "warning: Log forked")
-		p.says(t, askPage+"releases", "Nothing can be signed", "Log forked")
-		p.says(t, askPage+"checkpoint", "log.example.org\n1\n") // no second history
+		p.awaitOutput(t, userCommand+" --dashboard http://127.0.0.1:8080", "warning: Log forked")
+		p.awaitOutput(t, getDashboard+"releases", "Nothing can be signed", "Log forked")
+		p.awaitOutput(t, getDashboard+"checkpoint", "log.example.org\n1\n") // no second history
 		p.Interrupt(t)
 	}
 	p.Run(t, "rm -rf /srv/r/state apt; mkdir apt; mv /srv/new /srv/r/state")

@@ -12,11 +12,11 @@ import (
 
 func TestLongDoctorNamesReplicasAndMonitorsOnEachMachine(t *testing.T) {
 	t.Parallel()
-	p := examined{harness.NewGuide(t, "one").Machines["one"]}
+	p := doctorFixture{harness.NewGuide(t, "one").Machines["one"]}
 	p.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --dir /srv/r --address "+p.Address)
 	const edit = "reprosign --config /srv/r/config.toml policy edit --key /srv/r/private/admin/example.pem "
 	p.Start(t, "reprosign run /srv/r softhsm coordinator dashboard rebuilder")
-	p.says(t, "reprosign doctor /srv/r", "stopped: process signer", "ok: the database answers", "ok: the bus answers")
+	p.awaitOutput(t, "reprosign doctor /srv/r", "stopped: process signer", "ok: the database answers", "ok: the bus answers")
 
 	// Two signers with the same keys run elsewhere.
 	startSigner := func(n string) {
@@ -25,24 +25,24 @@ func TestLongDoctorNamesReplicasAndMonitorsOnEachMachine(t *testing.T) {
 	}
 	p.Run(t, "cp /srv/r/signer.toml /srv")
 	startSigner("1")
-	p.says(t, "reprosign doctor /srv/r", "runs on another machine", "!signer remove", "status 0")
+	p.awaitOutput(t, "reprosign doctor /srv/r", "runs on another machine", "!signer remove", "status 0")
 	p.Run(t, "rm /srv/r/signer.toml")
 	startSigner("2")
-	p.says(t, "reprosign doctor /srv/s2 -o json | grep -c 'signer signer/.* works'", "2\n")
+	p.awaitOutput(t, "reprosign doctor /srv/s2 -o json | grep -c 'signer signer/.* works'", "2\n")
 	second := p.Running[2]
 	defer second.Process.Kill() //nolint:errcheck // a frozen one would not end with a failed test
 	testkit.Check(t, second.Process.Signal(syscall.SIGSTOP))
-	p.says(t, "reprosign doctor /srv/r", "has been silent", "!stopped:", "status 1")
+	p.awaitOutput(t, "reprosign doctor /srv/r", "has been silent", "!stopped:", "status 1")
 	testkit.Check(t, second.Process.Kill())
 	_ = second.Wait() // it was killed
 	p.Running = p.Running[:2]
-	p.says(t, "reprosign doctor /srv/s2", "problem: no process", "ok: the coordinator answers", "!stopped:")
+	p.awaitOutput(t, "reprosign doctor /srv/s2", "problem: no process", "ok: the coordinator answers", "!stopped:")
 
 	p.Run(t, "reprosign join /srv/r/invitations/monitor.json --role monitor --name watcher --dir /srv/m; sed -i '1i max_serial = 1\\nevery = \"1s\"' /srv/m/monitor.toml")
 	p.Start(t, "reprosign run /srv/m")
-	p.says(t, "reprosign doctor /srv/m", "is not added yet", "status 1")
+	p.awaitOutput(t, "reprosign doctor /srv/m", "is not added yet", "status 1")
 	// This policy is unexpected, and retires the dead signer.
 	p.Run(t, edit+"--add /srv/m/monitor-request.txt")
-	p.says(t, "reprosign doctor /srv/m", "the alarm unexpected-policy", "status 7")
-	p.says(t, "reprosign doctor /srv/r", "monitor watcher reports: the alarm unexpected-policy", "status 7")
+	p.awaitOutput(t, "reprosign doctor /srv/m", "the alarm unexpected-policy", "status 7")
+	p.awaitOutput(t, "reprosign doctor /srv/r", "monitor watcher reports: the alarm unexpected-policy", "status 7")
 }

@@ -29,7 +29,7 @@ func TestE2EAnExpiredInstallationIsRenewedAndStartsWithEveryPin(t *testing.T) {
 	const submit = "reprosign submit reprosign/sample/reprosign-sample_1.0.dsc --suite stable --wait --timeout 3m "
 	one.Run(t, "cp first.json reprosign/policy.json")
 	one.Start(t, "reprosign run ./reprosign")
-	examined{one}.runSays(t, "policy 1 expired on")
+	doctorFixture{one}.awaitRunOutput(t, "policy 1 expired on")
 	harness.Expect(t, one.Run(t, "! "+submit), "expired")
 	one.Run(t, "reprosign policy edit --renew"+key)
 	harness.Expect(t, one.Run(t, submit), "signed, verified")

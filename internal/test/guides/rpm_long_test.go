@@ -214,12 +214,12 @@ func (v *rpmVendor) revokeKey(t *testing.T, certificate, version string) {
 cp revoked.asc OLD
 reprosign signer add-key last --key-type rsa4096 --user-id 'Example <last@example.org>'
 reprosign policy edit --add-certificate reprosign/certificates/last.asc --beside OLD --remove-certificate OLD --key ADMIN --yes`))
-	server := examined{v.Machine}
-	server.says(t, "reprosign doctor", "lists 3 packages with the signature of a revoked key", "status 1")
+	server := doctorFixture{v.Machine}
+	server.awaitOutput(t, "reprosign doctor", "lists 3 packages with the signature of a revoked key", "status 1")
 	harness.Expect(t, v.Run(t, "! reprosign publish /srv/rpms"), "hello-"+version+"-1.x86_64.rpm: the key that has signed it is revoked")
 	v.Run(t, harness.Block(t, rpmGuide+"after-a-theft", "keys"))
 	v.Run(t, "reprosign trust export --dir trust\ncp -r trust/web/. /srv/rpms")
-	server.says(t, "reprosign doctor", "!revoked key", "!status 1")
+	server.awaitOutput(t, "reprosign doctor", "!revoked key", "!status 1")
 	for _, c := range v.customers {
 		v.repeatLines(t, c)
 		harness.Expect(t, c.run(t, "rpm -e hello\n"+c.clean+"\n"+c.install+" hello\nrpm -q hello"), "hello-"+version+"-1.x86_64")

@@ -10,11 +10,11 @@ import (
 
 func TestE2ERunShowsProgressAndNoWarningAtANormalStart(t *testing.T) {
 	t.Parallel()
-	p := newExamined(t)
+	p := newDoctorFixture(t)
 	alarm := regexp.MustCompile(`level=(WARN|ERROR)|warning:|error:`)
 	for _, start := range []string{"first", "second"} {
 		p.Start(t, "reprosign run /srv/r")
-		said := p.runSays(t, "all processes are ready")
+		said := p.awaitRunOutput(t, "all processes are ready")
 		if alarm.MatchString(said) {
 			t.Errorf("the %s start has an alarm:\n%s", start, said)
 		}

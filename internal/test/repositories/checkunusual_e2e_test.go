@@ -116,10 +116,10 @@ type unusualTrial struct {
 	*checkFixture
 	dice
 
-	number  int
-	payload *packageFile
-	places  []*thief        // the sources that the stolen keys can write; the first is enabled
-	story   strings.Builder // what has happened, for the report of a failure
+	number     int
+	payload    *packageFile
+	places     []*thief        // the sources that the stolen keys can write; the first is enabled
+	transcript strings.Builder // what has happened, for the report of a failure
 
 	rotation policyRun       // all policies that the admins ever sign
 	current  int             // the position of the newest policy that the admins have published
@@ -168,7 +168,7 @@ func (u *unusualTrial) try(manager packageManager) (dangerous bool) {
 	u.run(u.verifier("disable", checkName))
 	u.perform(u.update, install)
 	if *unusualCase >= 0 {
-		u.t.Log(&u.story)
+		u.t.Log(&u.transcript)
 	}
 	return osfile.Exists(filepath.Join(u.root, scriptMarker))
 }
@@ -239,7 +239,7 @@ func (u *unusualTrial) liveHonestly(s machineSetup) []repositoryKey {
 	if u.oneIn(2) {
 		u.publishHonestly()
 		u.perform(u.update, u.verifier("refresh"))
-		if strings.Contains(u.story.String(), doesNotVerify) {
+		if strings.Contains(u.transcript.String(), doesNotVerify) {
 			u.fail("an honest index is refused")
 		}
 	}
@@ -258,7 +258,7 @@ func (u *unusualTrial) shuffledSources() []source {
 	}
 	shuffle(u.dice, sources)
 	for _, s := range sources {
-		u.note("source %s at %s, with a signature on: %s", s.name, s.url, s.signed)
+		u.logf("source %s at %s, with a signature on: %s", s.name, s.url, s.signed)
 	}
 	return sources
 }
@@ -284,17 +284,19 @@ func (x *thief) serveAs(name string, content []byte) {
 // perform runs scripts, each of which may fail.
 func (u *unusualTrial) perform(scripts ...string) {
 	for _, script := range scripts {
-		u.note("$ %s\n%s", script, u.attempt(script))
+		u.logf("$ %s\n%s", script, u.attempt(script))
 		// pacman crashes on some forged databases. The user then removes its lock, as pacman advises.
 		testkit.Check(u.t, os.RemoveAll(filepath.Join(u.root, "var/lib/pacman/db.lck")))
 	}
 }
 
-func (u *unusualTrial) note(format string, args ...any) { fmt.Fprintf(&u.story, format+"\n", args...) }
+func (u *unusualTrial) logf(format string, args ...any) {
+	fmt.Fprintf(&u.transcript, format+"\n", args...)
+}
 
 func (u *unusualTrial) fail(format string, args ...any) {
 	u.t.Helper()
-	u.t.Fatalf("%s\n%s\n%s", fmt.Sprintf(format, args...), &u.story, u.howToRepeat())
+	u.t.Fatalf("%s\n%s\n%s", fmt.Sprintf(format, args...), &u.transcript, u.howToRepeat())
 }
 
 func (u *unusualTrial) howToRepeat() string {

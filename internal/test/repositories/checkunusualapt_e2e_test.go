@@ -46,7 +46,7 @@ func (u *unusualTrial) randomDebianMachine() *randomMachine {
 		m.compressedLists = true
 		m.foreignArchitecture = true
 	}
-	u.note("%v", m)
+	u.logf("%v", m)
 	return m
 }
 
@@ -57,7 +57,7 @@ func (u *unusualTrial) randomAptSetup() machineSetup {
 	s.globalKeys = u.oneIn(3)
 	s.compressedLists = u.oneIn(3)
 	s.foreignArchitecture = u.oneIn(3)
-	u.note("deb822: %t, keys in trusted.gpg.d: %t, compressed lists: %t, i386: %t", s.deb822, s.globalKeys, s.compressedLists, s.foreignArchitecture)
+	u.logf("deb822: %t, keys in trusted.gpg.d: %t, compressed lists: %t, i386: %t", s.deb822, s.globalKeys, s.compressedLists, s.foreignArchitecture)
 	return s
 }
 
@@ -95,7 +95,7 @@ func (u *unusualTrial) writeUnusualRelease(x *thief, withLure bool) []byte {
 	list := lure + u.writeUnusualList(x)
 	// apt takes a package of any architecture from any list.
 	foreign := oneOf(u.dice, list, list, lure)
-	u.note("its list is %q, and for i386 %q", list, foreign)
+	u.logf("its list is %q, and for i386 %q", list, foreign)
 	lists := []field{{"main/binary-amd64/Packages", list}, {"main/binary-i386/Packages", foreign}}
 	architectures := "amd64 i386"
 	switch oneOf(u.dice, "plain", "plain", "plain", "plain", "compressed", "for all architectures") {
@@ -111,7 +111,7 @@ func (u *unusualTrial) writeUnusualRelease(x *thief, withLure bool) []byte {
 	}
 	// Under a second name too, the file keeps the honest suite, because apt objects if that changes.
 	release := x.releaseHead(evidencetest.Suite, architectures) + u.unusualDigests(lists)
-	u.note("its Release file is %q", release)
+	u.logf("its Release file is %q", release)
 	return []byte(release)
 }
 

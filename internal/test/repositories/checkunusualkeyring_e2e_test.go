@@ -32,7 +32,7 @@ func (u *unusualTrial) upgradeKeyring(s machineSetup) (together bool) {
 
 	// The user may have left the enabled source with the first key.
 	places := oneOf(u.dice, u.places, u.places, u.places[len(u.places)-1:])
-	u.note("all keys are now in the Signed-By of %s", places)
+	u.logf("all keys are now in the Signed-By of %s", places)
 	if s.embeddedKeys {
 		u.replaceInSources(places, regexp.QuoteMeta(embed(string(keys[0].Armor()))), embed(u.armored(keys)))
 		return true
@@ -54,7 +54,7 @@ func (u *unusualTrial) writeKeyring(dir string, keys []repositoryKey) (names []s
 		u.writeOnMachine(filepath.Join(dir, f.name), f.value)
 		names = append(names, f.name)
 	}
-	u.note("%s now has %s", dir, names)
+	u.logf("%s now has %s", dir, names)
 	return names
 }
 
@@ -104,7 +104,7 @@ func (u *unusualTrial) upgradePacmanKeyring(keys []repositoryKey) (packaged bool
 	if packaged {
 		file = "usr/share/pacman/keyrings/example.gpg"
 	}
-	u.note("pacman gets all keys from %s", file)
+	u.logf("pacman gets all keys from %s", file)
 	u.writeOnMachine(file, binaryKeyring(keys))
 	script := "export GNUPGHOME=/etc/pacman.d/gnupg\n"
 	for _, key := range keys {

@@ -98,7 +98,7 @@ func (u *unusualTrial) enableWithRandomTrust() {
 	u.current = oneOf(u.dice, 0, 1, u.rolls.IntN(len(u.rotation)))
 	given := u.randomExcerpt(u.current)
 	u.seen = append(u.seen, given...)
-	u.note("the user has %v", given)
+	u.logf("the user has %v", given)
 	file := u.in(fmt.Sprintf("trust-%d.json", u.number))
 	testkit.Check(u.t, os.WriteFile(file, testkit.Must(given.trustFile().Encode()), 0o644))
 	u.publishHonestly()
@@ -112,7 +112,7 @@ func (u *unusualTrial) publishHonestly() {
 	u.current = min(u.current+oneOf(u.dice, 0, 0, 1, 2, 3), len(u.rotation)-1)
 	trust := u.randomExcerpt(u.current)
 	u.seen = append(u.seen, trust...)
-	u.note("the admins publish %v", trust)
+	u.logf("the admins publish %v", trust)
 	for _, x := range u.places {
 		x.replay(released)
 	}

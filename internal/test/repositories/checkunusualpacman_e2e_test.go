@@ -72,7 +72,7 @@ func (u *unusualTrial) writeUnusualDatabase(x *thief, withLure bool) []byte {
 	}
 	at := oneOf(u.dice, 0, len(members))
 	members = slices.Insert(members, at, u.writeUnusualEntry(x)...)
-	u.note("its database has %q", members)
+	u.logf("its database has %q", members)
 	archive := tarOf(u.t, members)
 	return []byte(oneOf(u.dice, gzipped(u.t, archive), gzipped(u.t, archive), archive))
 }

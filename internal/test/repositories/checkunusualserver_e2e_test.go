@@ -50,12 +50,12 @@ func (u *unusualTrial) coverUp(s machineSetup) {
 	switch {
 	case s.globalKeys && x != u.thief && u.oneIn(2):
 		u.leaveListsBehind()
-		u.note("%s gets an index of the other repository", x)
+		u.logf("%s gets an index of the other repository", x)
 		x.source.key = u.otherKey
 		x.listByHand(truthful(u.libc))
 	case u.tool.format == policy.IndexApt && u.oneIn(8):
 		u.leaveListsBehind()
-		u.note("%s gets a new index of the admins", x)
+		u.logf("%s gets a new index of the admins", x)
 		u.publishIndex(x)
 	}
 }
@@ -70,13 +70,13 @@ func (u *unusualTrial) leaveListsBehind() {
 // replayGenuineFiles serves an index with its evidence, notices and policies, each from any time.
 func (u *unusualTrial) replayGenuineFiles() {
 	u.site.hidesMissing.Store(u.oneIn(4))
-	u.note("\nthe server answers 403 for missing files: %t", u.site.hidesMissing.Load())
+	u.logf("\nthe server answers 403 for missing files: %t", u.site.hidesMissing.Load())
 	stages := []stage{released, withdrawn, lifted, exempted, builtAlone}
 	for _, x := range u.places {
 		index := oneOf(u.dice, stages...)
 		notices := oneOf(u.dice, stages...)
 		trust := u.randomExcerpt(u.rolls.IntN(len(u.rotation)))
-		u.note("%s gets the index of stage %s, the notices of stage %s, and %v", x, index, notices, trust)
+		u.logf("%s gets the index of stage %s, the notices of stage %s, and %v", x, index, notices, trust)
 		x.replay(index)
 		x.www.Write(u.t, noticesPath, string(u.read(path.Join(string(notices), noticesPath))))
 		x.put(trustPath, trust.trustFile())
@@ -106,7 +106,7 @@ func (x *thief) removeUnwantedSignature() {
 // forge serves an unusual index that is signed with any of the stolen keys.
 func (u *unusualTrial) forge(x *thief) {
 	x.source.key = oneOf(u.dice, u.stolen...)
-	u.note("the thief writes %s, and signs with %v", x, x.source.key.UserIDs())
+	u.logf("the thief writes %s, and signs with %v", x, x.source.key.UserIDs())
 	if u.oneIn(2) {
 		u.forgeByHand(x)
 	} else {
@@ -119,7 +119,7 @@ func (u *unusualTrial) forgeByHand(x *thief) {
 	// Whoever serves an unsigned database may state any relations, with or without a stolen key.
 	withLure := x.source.signed != signedPackages
 	style := signatureStyle{onlyKeyID: u.oneIn(3), afterStranger: u.oneIn(6), onlyDetached: u.oneIn(4)}
-	u.note("the index is signed by hand: %+v", style)
+	u.logf("the index is signed by hand: %+v", style)
 	x.signByHand(u.writeUnusualIndex(x, withLure), style)
 }
 
@@ -128,7 +128,7 @@ func (u *unusualTrial) forgeByHand(x *thief) {
 // anyway.
 func (u *unusualTrial) forgeWithEvidence(x *thief) {
 	x.policies = u.rotation.upToLastWith(x.source.key).envelopes()
-	u.note("the index has evidence under policy %d", len(x.policies))
+	u.logf("the index has evidence under policy %d", len(x.policies))
 	x.signWithEvidence(u.writeUnusualIndex(x, false))
 }
 
@@ -169,14 +169,14 @@ func (u *unusualTrial) withholdSome(x *thief, patterns []string) {
 }
 
 func (u *unusualTrial) withhold(x *thief, pattern string) {
-	u.note("%s withholds %s", x, pattern)
+	u.logf("%s withholds %s", x, pattern)
 	for _, file := range testkit.Must(filepath.Glob(filepath.Join(x.www.Dir, pattern))) {
 		testkit.Check(u.t, os.Remove(file))
 	}
 }
 
 func (u *unusualTrial) corrupt(x *thief, pattern string) {
-	u.note("%s has garbage in %s", x, pattern)
+	u.logf("%s has garbage in %s", x, pattern)
 	for _, file := range testkit.Must(filepath.Glob(filepath.Join(x.www.Dir, pattern))) {
 		testkit.Check(u.t, os.WriteFile(file, []byte("<html>"), 0o644))
 	}

@@ -38,16 +38,16 @@ func copyOf(t *testing.T, dir, script string) string {
 	return w.Dir
 }
 
-func (p *publishing) releaseFile() string { return filepath.Join(p.dir, "dists/stable/Release") }
+func (p *publisherFixture) releaseFile() string { return filepath.Join(p.dir, "dists/stable/Release") }
 
 // wantStale publishes, and wants the refusal of a copy that lacks the last signed index.
-func (p *publishing) wantStale(t *testing.T, add ...string) {
+func (p *publisherFixture) wantStale(t *testing.T, add ...string) {
 	t.Helper()
 	p.wantStaleWith(t, "--supersede", add...)
 }
 
 // wantStaleWith is [publishing.wantStale] for a refusal whose hints contain advice.
-func (p *publishing) wantStaleWith(t *testing.T, advice string, add ...string) {
+func (p *publisherFixture) wantStaleWith(t *testing.T, advice string, add ...string) {
 	t.Helper()
 	made := p.IndexDevice.Made.Load()
 	_, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Add: add})
@@ -62,15 +62,15 @@ func (p *publishing) wantStaleWith(t *testing.T, advice string, add ...string) {
 
 func TestE2EPublishContinuesACopyWithoutLinks(t *testing.T) {
 	t.Parallel()
-	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
-	p.publish(t, nil, builtDeb(t, "p0", "1"))
+	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	p.publish(t, nil, buildDeb(t, "p0", "1"))
 	want := []string{"p0 1"}
 	damagedList := servedOnly + `; echo >"$1"/dists/stable/main/binary-amd64/Packages`
 	movedAway := followLinks + `; rm -r "$1"/dists/stable`
 	for i, script := range []string{followLinks, servedOnly, skipLinks, damagedList, movedAway} {
 		p.dir = copyOf(t, p.dir, script)
 		name := fmt.Sprint("p", i+1)
-		p.publish(t, nil, builtDeb(t, name, "1"))
+		p.publish(t, nil, buildDeb(t, name, "1"))
 		want = append(want, name+" 1")
 		wantListed(t, p.releaseFile(), want...)
 	}
@@ -78,13 +78,13 @@ func TestE2EPublishContinuesACopyWithoutLinks(t *testing.T) {
 
 	// The copy has an interrupted run, whose index is signed before the next run begins.
 	p.IndexDevice.Fail(key.ErrUnavailable)
-	interrupted := publisher.Publication{Dir: p.dir, Add: []string{builtDeb(t, "q", "1")}}
+	interrupted := publisher.Publication{Dir: p.dir, Add: []string{buildDeb(t, "q", "1")}}
 	if _, err := p.client.Publish(p.interruptAt(t, key.Fault(key.ErrUnavailable)), interrupted); err == nil {
 		t.Fatal("signed without the device")
 	}
 	p.IndexDevice.Recover()
 	p.dir = copyOf(t, p.dir, followLinks)
-	p.publish(t, nil, builtDeb(t, "r", "1"))
+	p.publish(t, nil, buildDeb(t, "r", "1"))
 	wantListed(t, p.releaseFile(), append(want, "q 1", "r 1")...)
 }
 
@@ -108,9 +108,9 @@ func TestE2EPacmanToolsContinueACopyWithoutLinks(t *testing.T) {
 
 func TestE2EPublishRefusesACopyThatLacksTheLastSignedIndex(t *testing.T) {
 	t.Parallel()
-	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
-	first, second := builtDeb(t, "first", "1"), builtDeb(t, "second", "1")
-	p.publish(t, nil, builtDeb(t, "hello", "1"))
+	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	first, second := buildDeb(t, "first", "1"), buildDeb(t, "second", "1")
+	p.publish(t, nil, buildDeb(t, "hello", "1"))
 	stale := copyOf(t, p.dir, `cp -a "$0"/. "$1"`)
 	withoutEvidence := copyOf(t, p.dir, `cp -a "$0"/. "$1"; rm "$1"/dists/stable/InRelease.evidence.json`)
 	withDamagedEvidence := copyOf(t, p.dir, servedOnly+`; echo >"$1"/dists/stable/InRelease.evidence.json`)
@@ -130,7 +130,7 @@ func TestE2EPublishRefusesACopyThatLacksTheLastSignedIndex(t *testing.T) {
 	if want := []string{"pool/stable/first_1_amd64.deb"}; !slices.Equal(result.Left, want) {
 		t.Errorf("%q left the index with --supersede, want %q", result.Left, want)
 	}
-	result = p.publish(t, nil, first, second, builtDeb(t, "hello", "2"))
+	result = p.publish(t, nil, first, second, buildDeb(t, "hello", "2"))
 	wantListed(t, p.releaseFile(), "first 1", "hello 2", "second 1")
 	if want := []string{"pool/stable/hello_1_amd64.deb"}; !slices.Equal(result.Left, want) {
 		t.Errorf("%q left the index, want %q", result.Left, want)
@@ -139,10 +139,10 @@ func TestE2EPublishRefusesACopyThatLacksTheLastSignedIndex(t *testing.T) {
 
 func TestE2EACopySupersedesAnIndexWhoseDateIsSecondsAhead(t *testing.T) {
 	t.Parallel()
-	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
 	var packages []string
 	for i := range 7 {
-		packages = append(packages, builtDeb(t, fmt.Sprint("p", i), "1"))
+		packages = append(packages, buildDeb(t, fmt.Sprint("p", i), "1"))
 	}
 	p.publish(t, nil, packages[0])
 	stale := copyOf(t, p.dir, `cp -a "$0"/. "$1"`)
@@ -159,13 +159,13 @@ func TestE2EACopySupersedesAnIndexWhoseDateIsSecondsAhead(t *testing.T) {
 func TestE2EOnlyOneOfTwoSimultaneousJobsIsSigned(t *testing.T) {
 	t.Parallel()
 	a := harness.StartRepository(t, attest.IndexReport, harness.Options{})
-	first, second := newPublishing(t, a), newPublishing(t, a)
-	first.publish(t, nil, builtDeb(t, "hello", "1"))
+	first, second := newPublisherFixture(t, a), newPublisherFixture(t, a)
+	first.publish(t, nil, buildDeb(t, "hello", "1"))
 	second.dir = copyOf(t, first.dir, servedOnly)
 
 	// The request of the first job waits for the device while the second job begins.
 	a.IndexDevice.Fail(key.ErrUnavailable)
-	waiting := publisher.Publication{Dir: first.dir, Add: []string{builtDeb(t, "first", "1")}}
+	waiting := publisher.Publication{Dir: first.dir, Add: []string{buildDeb(t, "first", "1")}}
 	if _, err := first.client.Publish(first.interruptAt(t, key.Fault(key.ErrUnavailable)), waiting); err == nil {
 		t.Fatal("signed without the device")
 	}
@@ -174,7 +174,7 @@ func TestE2EOnlyOneOfTwoSimultaneousJobsIsSigned(t *testing.T) {
 			a.IndexDevice.Recover()
 		}
 	}
-	_, err := second.client.Publish(t.Context(), publisher.Publication{Dir: second.dir, Add: []string{builtDeb(t, "second", "1")}})
+	_, err := second.client.Publish(t.Context(), publisher.Publication{Dir: second.dir, Add: []string{buildDeb(t, "second", "1")}})
 	harness.Expect(t, fmt.Sprint(err), "does not have the last signed index")
 	wantListed(t, second.releaseFile(), "hello 1")
 	first.publish(t, nil)
@@ -204,9 +204,9 @@ func (beforeIndexOrder) ContinueIndex(context.Context, coordinator.NewIndex, att
 func TestE2EPublishWorksWithACoordinatorThatCannotCheckTheCopy(t *testing.T) {
 	t.Parallel()
 	older := func(s coordinator.Store) coordinator.Store { return beforeIndexOrder{s} }
-	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{Store: older}))
-	p.publish(t, nil, builtDeb(t, "hello", "1"))
-	harness.Expect(t, fmt.Sprint(p.notices), "does not check that")
+	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{Store: older}))
+	p.publish(t, nil, buildDeb(t, "hello", "1"))
+	harness.Expect(t, fmt.Sprint(p.warnings), "does not check that")
 }
 
 func TestE2ERepoSignTellsWhatLeavesTheDatabase(t *testing.T) {
@@ -246,7 +246,7 @@ func TestE2EPublishRefusesAStaleCopyForPacman(t *testing.T) {
 
 func TestE2EPublishKeepsTheFieldsOfTheReleaseFile(t *testing.T) {
 	t.Parallel()
-	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
 	set := func(fields ...string) error {
 		_, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Fields: fields})
 		return err
@@ -258,13 +258,13 @@ func TestE2EPublishKeepsTheFieldsOfTheReleaseFile(t *testing.T) {
 		}
 	}
 	testkit.Check(t, set("label=Tools", "Origin=Example Ltd"))
-	p.publish(t, nil, builtDeb(t, "hello", "1"))
+	p.publish(t, nil, buildDeb(t, "hello", "1"))
 	wantStart("Origin: Example Ltd\nLabel: Tools\nSuite: stable\n")
 	wantApt(t, 0, p.dir, p.IndexCertificate)
 
 	testkit.Check(t, set("Label="))
 	wantStart("Origin: Example Ltd\nSuite: stable\n")
-	harness.Expect(t, fmt.Sprint(p.notices), "changed its 'Label' value from 'Tools' to ''")
+	harness.Expect(t, fmt.Sprint(p.warnings), "changed its 'Label' value from 'Tools' to ''")
 	for _, bad := range []string{"Origin", "Date=today", "Origin=a\nSuite: other", "Components=main contrib", "Components=../x", "Components=InRelease"} {
 		if err := set(bad); failure.StatusOf(err) != failure.Usage {
 			t.Errorf("--field %q: %v, want a usage error", bad, err)

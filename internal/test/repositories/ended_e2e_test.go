@@ -40,7 +40,7 @@ func (l *repoFixture) exemptBetween(at, until attest.Time, f *packageFile) {
 func (l *repoFixture) wantPublished(f *packageFile) string {
 	l.t.Helper()
 	printed := l.Run(l.t, 0, l.tool.command(l, edit{add: f})...)
-	l.signed(l.listed.after(edit{add: f}))
+	l.recordSigned(l.listed.after(edit{add: f}))
 	return printed
 }
 
@@ -92,5 +92,5 @@ func TestE2EALowerVersionIsPublishedOnceAnAdminHasWithdrawnTheListedOne(t *testi
 	w = attest.Withdrawal{Role: attest.RoleAdmin, By: l.Admins[0].Name(), File: attest.SHA256(l.read(higher.path)), Reason: "broken", At: w.At}
 	l.submitAndAwait(bus.WithdrawRequest{Withdrawal: testkit.Must(w.Seal(l.Admins[0]))})
 	l.wantPublished(lower)
-	l.compare()
+	l.wantClientMatchesModel()
 }

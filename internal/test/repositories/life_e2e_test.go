@@ -45,7 +45,7 @@ func liveWithEachTool(t *testing.T, steps int) {
 			t.Run(tool.name, func(t *testing.T) {
 				l := newRepoFixture(t, tool, programs)
 				l.random = rand.New(rand.NewPCG(*lifeSeed, uint64(i)))
-				l.live(steps)
+				l.runRandomSteps(steps)
 				l.installChecked(programs)
 			})
 		})
@@ -82,9 +82,9 @@ type model struct {
 	rule   attest.IndexRule
 	listed listing // by the last signed index
 	last   listing // by the last signed index that had the package
-	// obscure are the packages whose floor may be a version that the log does not know. The model does
+	// unknownFloor are the packages whose floor may be a version that the log does not know. The model does
 	// not know what may follow, so the operator adds no other file of these packages.
-	obscure map[string]bool
+	unknownFloor map[string]bool
 }
 
 func (m *model) allows(f *packageFile) bool {
@@ -107,12 +107,12 @@ func (m *model) forbidden(l listing) []*packageFile {
 	return slices.DeleteFunc(l.sorted(), m.allows)
 }
 
-func (m *model) signed(l listing) {
+func (m *model) recordSigned(l listing) {
 	for name, before := range m.listed {
 		now := l[name]
 		isRemoved := now == nil && before.release.IsZero()
 		isLowered := now != nil && now.number < before.number && now.release.IsZero()
-		m.obscure[name] = m.obscure[name] || isRemoved || isLowered
+		m.unknownFloor[name] = m.unknownFloor[name] || isRemoved || isLowered
 	}
 	m.listed = l
 	maps.Copy(m.last, l)
@@ -144,7 +144,7 @@ func (l listing) after(e edit) listing {
 
 func pick[T any](l *repoFixture, from ...T) T { return from[l.random.IntN(len(from))] }
 
-func (l *repoFixture) live(length int) {
+func (l *repoFixture) runRandomSteps(length int) {
 	steps := []func(){
 		l.addRebuilt, l.addRebuilt, l.addRebuilt, l.addUnknown, l.addUnknown, l.addEarlier, l.addEarlier, l.addEarlier,
 		l.remove, l.remove, l.addAndTakeBack, l.addExempt, l.addAfterExemption, l.withdraw, l.withdraw,
@@ -158,22 +158,22 @@ func (l *repoFixture) live(length int) {
 	}
 }
 
-// try runs a command, and compares its status and what a client then installs with the model.
-func (l *repoFixture) try(e edit) {
+// applyEdit runs a command, and compares its status and what a client then installs with the model.
+func (l *repoFixture) applyEdit(e edit) {
 	next := l.listed.after(e)
 	forbidden := l.forbidden(next)
 	l.t.Logf("  add %v, remove %v; rule %s forbids %v", e.add, e.remove, l.rule, forbidden)
 	if command := l.tool.command(l, e); len(forbidden) == 0 {
 		l.Run(l.t, 0, command...)
-		l.signed(next)
+		l.recordSigned(next)
 	} else {
 		l.Run(l.t, l.tool.refused, command...)
 		l.tool.undo(l, e)
 	}
-	l.compare()
+	l.wantClientMatchesModel()
 }
 
-func (l *repoFixture) compare() {
+func (l *repoFixture) wantClientMatchesModel() {
 	want := map[string]string{}
 	for name, f := range l.listed {
 		want[name] = f.version()
@@ -194,14 +194,14 @@ func (l *repoFixture) repair() {
 	}
 	forbidden = l.forbidden(l.listed)
 	if len(forbidden) > 0 {
-		l.try(edit{remove: forbidden})
+		l.applyEdit(edit{remove: forbidden})
 	}
 }
 
 // newFile builds a version of a package that is higher than all before.
 func (l *repoFixture) newFile() *packageFile {
 	f := &packageFile{name: pick(l, "alpha", "beta", "libgamma", "delta+x"), number: len(l.files) + 1}
-	for l.obscure[f.name] {
+	for l.unknownFloor[f.name] {
 		f.name += "x"
 	}
 	l.pack(f)
@@ -215,13 +215,13 @@ func (l *repoFixture) newRebuilt() *packageFile {
 	return f
 }
 
-// earlier returns a file that is not listed: one that was replaced, removed or refused. It leaves
+// pickUnlisted returns a file that is not listed: one that was replaced, removed or refused. It leaves
 // out two cases that the model does not know: other files of an obscure package, and a replaced file
 // after its exemption.
-func (l *repoFixture) earlier() *packageFile {
+func (l *repoFixture) pickUnlisted() *packageFile {
 	files := slices.DeleteFunc(slices.Clone(l.files), func(f *packageFile) bool {
-		isObscure := l.obscure[f.name] && l.last[f.name] != f
-		return l.listed[f.name] == f || isObscure || f.exemptionEnded
+		hasUnknownFloor := l.unknownFloor[f.name] && l.last[f.name] != f
+		return l.listed[f.name] == f || hasUnknownFloor || f.exemptionEnded
 	})
 	if len(files) == 0 {
 		return l.newFile()
@@ -229,15 +229,15 @@ func (l *repoFixture) earlier() *packageFile {
 	return pick(l, files[max(0, len(files)-8):]...)
 }
 
-func (l *repoFixture) addRebuilt() { l.try(edit{add: l.newRebuilt()}) }
+func (l *repoFixture) addRebuilt() { l.applyEdit(edit{add: l.newRebuilt()}) }
 
-func (l *repoFixture) addUnknown() { l.try(edit{add: l.newFile()}) }
+func (l *repoFixture) addUnknown() { l.applyEdit(edit{add: l.newFile()}) }
 
-func (l *repoFixture) addEarlier() { l.try(edit{add: l.earlier()}) }
+func (l *repoFixture) addEarlier() { l.applyEdit(edit{add: l.pickUnlisted()}) }
 
 func (l *repoFixture) remove() {
 	if len(l.listed) > 0 {
-		l.try(edit{remove: []*packageFile{pick(l, l.listed.sorted()...)}})
+		l.applyEdit(edit{remove: []*packageFile{pick(l, l.listed.sorted()...)}})
 	}
 }
 
@@ -246,18 +246,18 @@ func (l *repoFixture) addAndTakeBack() {
 	f := l.newRebuilt()
 	for _, e := range []edit{{add: f}, {remove: []*packageFile{f}}, {add: f}} {
 		l.Run(l.t, 0, l.tool.command(l, e)...)
-		l.signed(l.listed.after(e))
+		l.recordSigned(l.listed.after(e))
 	}
-	l.compare()
+	l.wantClientMatchesModel()
 }
 
 func (l *repoFixture) addExempt() {
-	f := pick(l, l.earlier, l.earlier, l.newFile)()
+	f := pick(l, l.pickUnlisted, l.pickUnlisted, l.newFile)()
 	if !f.exempt && !f.withdrawn {
 		l.exemptFor(f, 24*time.Hour)
 		f.exempt = true
 	}
-	l.try(edit{add: f})
+	l.applyEdit(edit{add: f})
 }
 
 func (l *repoFixture) addAfterExemption() {
@@ -265,11 +265,11 @@ func (l *repoFixture) addAfterExemption() {
 	until := l.exemptFor(f, 2*time.Second)
 	testkit.Eventually(l.t, "the end of the exemption", func() bool { return time.Now().After(until) })
 	f.exemptionEnded = true
-	l.try(edit{add: f})
+	l.applyEdit(edit{add: f})
 }
 
 func (l *repoFixture) withdraw() {
-	f := pick(l, append(l.listed.sorted(), l.earlier())...)
+	f := pick(l, append(l.listed.sorted(), l.pickUnlisted())...)
 	if !f.withdrawn {
 		l.t.Logf("  withdraw %v", f)
 		l.withdrawFile(f)
@@ -288,7 +288,7 @@ func (l *repoFixture) changePolicy() {
 		}
 	})
 	if len(l.forbidden(l.listed)) == 0 {
-		l.try(edit{})
+		l.applyEdit(edit{})
 	}
 }
 
@@ -299,17 +299,17 @@ func (l *repoFixture) interrupt() {
 	signal := pick(l, syscall.SIGKILL, syscall.SIGKILL, syscall.SIGTERM, noSignal)
 	l.t.Logf("  add %v, ended by %v", e.add, signal)
 	requested := l.runInterrupted(e, signal)
-	l.compare()
+	l.wantClientMatchesModel()
 	if !requested { // the time was over before that
 		l.tool.undo(l, e)
-		l.try(e)
+		l.applyEdit(e)
 		return
 	}
-	l.signed(l.listed.after(e))
+	l.recordSigned(l.listed.after(e))
 	if next := l.newRebuilt(); l.random.IntN(2) == 0 {
-		l.try(edit{add: next})
+		l.applyEdit(edit{add: next})
 	} else {
-		l.try(edit{})
+		l.applyEdit(edit{})
 	}
 }
 
@@ -321,5 +321,5 @@ func (l *repoFixture) misdate() {
 		l.t.Logf("  a Date that is %v off", offset)
 		l.requestDated(time.Now().Add(offset))
 	}
-	l.try(edit{})
+	l.applyEdit(edit{})
 }

@@ -125,7 +125,7 @@ func (l *repoFixture) installChecked(programs string) {
 	l.addRebuilt()
 	proven := func(f *packageFile) bool { return f.exempt || !f.release.IsZero() }
 	if others := slices.DeleteFunc(l.listed.sorted(), proven); len(others) > 0 {
-		l.try(edit{remove: others})
+		l.applyEdit(edit{remove: others})
 	}
 	var first []*packageFile
 	for name := range l.listed {

@@ -155,7 +155,7 @@ func (m *mirrorFixture) newUser(t *testing.T, tool mirrorTool, key *openpgp.Cert
 	machine := startHostApt(t, machineSetup{
 		programs:  filepath.Join(m.machine.Guide.Dir, "bin"),
 		sources:   []source{{name: "stable", url: url, key: repositoryKey{Certificate: key}, signed: signedIndex}},
-		installed: []string{builtDeb(t, "base", "1")},
+		installed: []string{buildDeb(t, "base", "1")},
 	})
 	return mirrorUser{machine, url, filepath.Join(m.vendor.Dir, "trust.json")}
 }

@@ -61,7 +61,7 @@ func TestE2EAMonitorAcceptsTheRPMsOfAnHonestRotationAndRevocation(t *testing.T) 
 	v.writeOldRPM("old", "legacy", "1")
 	v.shell(failure.OK, "reprosign publish www --keep all 1.0/*.rpm old/*.rpm")
 
-	newPublishing(t, v.Repository).changePolicy(t, func(s *policy.Suite) {
+	newPublisherFixture(t, v.Repository).changePolicy(t, func(s *policy.Suite) {
 		s.Certificates = slices.Clone(s.Certificates)
 		i := slices.IndexFunc(s.Certificates, func(c policy.Certificate) bool { return c.Use == policy.UseArtifacts })
 		s.Certificates[i].Fingerprint = next.Fingerprint()

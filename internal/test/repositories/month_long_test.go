@@ -60,7 +60,7 @@ func TestLongADistributionEnforcesTheQuorumForAMonth(t *testing.T) {
 		{"a version is dropped", m.dropVersion},
 		{"an update is rolled back", m.rollBack},
 		{"the exemptions end", m.endExemptions},
-		{"a client installs everything", m.life.compare},
+		{"a client installs everything", m.life.wantClientMatchesModel},
 	} {
 		begun := time.Now()
 		event.do()

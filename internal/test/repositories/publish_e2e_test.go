@@ -30,19 +30,19 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// publishing is the publisher of an archive, with a repository in dir.
-type publishing struct {
+// publisherFixture is the publisher of an archive, with a repository in dir.
+type publisherFixture struct {
 	*harness.Repository
 
-	client  *publisher.Client
-	dir     string
-	notices []string
-	onWait  func(reason string)
+	client   *publisher.Client
+	dir      string
+	warnings []string
+	onWait   func(reason string)
 }
 
-func newPublishing(t *testing.T, a *harness.Repository) *publishing {
+func newPublisherFixture(t *testing.T, a *harness.Repository) *publisherFixture {
 	t.Helper()
-	p := &publishing{Repository: a, dir: t.TempDir(), onWait: func(string) {}}
+	p := &publisherFixture{Repository: a, dir: t.TempDir(), onWait: func(string) {}}
 	id, waiting := bus.Identity{Role: bus.RolePublisher, Name: a.Publisher.Name()}, func(reason string) { p.onWait(reason) }
 	conn, err := bus.Connect(t.Context(), bus.Config{URL: a.URL, SeedFile: a.Seeds[id], Identity: id, Patience: testkit.Patience, Waiting: waiting})
 	if err != nil {
@@ -56,7 +56,7 @@ func newPublishing(t *testing.T, a *harness.Repository) *publishing {
 			if e.Kind == publisher.Waiting {
 				waiting(e.Text)
 			} else if e.Kind == publisher.Warning {
-				p.notices = append(p.notices, e.Text)
+				p.warnings = append(p.warnings, e.Text)
 			}
 		},
 	}
@@ -64,7 +64,7 @@ func newPublishing(t *testing.T, a *harness.Repository) *publishing {
 }
 
 // publish adds packages, and wants an error of this kind.
-func (p *publishing) publish(t *testing.T, want error, add ...string) *publisher.IndexResult {
+func (p *publisherFixture) publish(t *testing.T, want error, add ...string) *publisher.IndexResult {
 	t.Helper()
 	result, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Add: add})
 	if !errors.Is(err, want) {
@@ -74,7 +74,7 @@ func (p *publishing) publish(t *testing.T, want error, add ...string) *publisher
 }
 
 // interruptAt returns a context that ends when the client waits for a reason.
-func (p *publishing) interruptAt(t *testing.T, reason string) context.Context {
+func (p *publisherFixture) interruptAt(t *testing.T, reason string) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	t.Cleanup(cancel)
@@ -87,7 +87,7 @@ func (p *publishing) interruptAt(t *testing.T, reason string) context.Context {
 }
 
 // changePolicy brings the next policy into force, and does not wait for the restart of the bus.
-func (p *publishing) changePolicy(t *testing.T, change func(*policy.Suite)) {
+func (p *publisherFixture) changePolicy(t *testing.T, change func(*policy.Suite)) {
 	t.Helper()
 	e := p.Successor(t, func(next *policy.Policy) { change(&next.Suites[0]) })
 	p.SubmitPolicy(t, e)
@@ -113,7 +113,7 @@ func wantListed(t *testing.T, index string, want ...string) {
 	}
 }
 
-func builtDeb(t *testing.T, name, version string) string {
+func buildDeb(t *testing.T, name, version string) string {
 	t.Helper()
 	w := &harness.Workspace{Dir: t.TempDir()}
 	w.Write(t, "p/DEBIAN/control", fmt.Sprintf("Package: %s\nVersion: %s\nArchitecture: amd64\nMaintainer: A Person <person@example.org>\nDescription: %[1]s\n", name, version))
@@ -147,17 +147,17 @@ func TestE2ETheNextPublishFinishesOneThatWasKilledOrTimedOut(t *testing.T) {
 	w := a.NewWorkspace(t)
 	w.Write(t, "settings.toml", fmt.Sprintf("key = %q\n", filepath.Join(w.Dir, "publisher.pem")))
 	w.Environ = append(w.Environ, "REPROSIGN_CONFIG="+filepath.Join(w.Dir, "settings.toml"))
-	release, old := filepath.Join(w.Dir, "apt/dists/stable/Release"), builtDeb(t, "hello", "1")
+	release, old := filepath.Join(w.Dir, "apt/dists/stable/Release"), buildDeb(t, "hello", "1")
 	w.Run(t, 0, "reprosign", "publish", "apt", old)
 
 	a.IndexDevice.Fail(key.ErrLocked)
-	w.KillAt(t, "device is locked", "publish", "apt", builtDeb(t, "hello", "2"), "--remove", old)
-	if out := w.Run(t, 124, "reprosign", "publish", "apt", builtDeb(t, "never", "1"), "--timeout=0"); !strings.Contains(out, "device is locked") {
+	w.KillAt(t, "device is locked", "publish", "apt", buildDeb(t, "hello", "2"), "--remove", old)
+	if out := w.Run(t, 124, "reprosign", "publish", "apt", buildDeb(t, "never", "1"), "--timeout=0"); !strings.Contains(out, "device is locked") {
 		t.Errorf("the time-out does not say why:\n%s", out)
 	}
 	wantListed(t, release, "hello 1")
 	a.IndexDevice.Recover()
-	w.Run(t, 0, "reprosign", "publish", "apt", builtDeb(t, "world", "1"), "--remove", old)
+	w.Run(t, 0, "reprosign", "publish", "apt", buildDeb(t, "world", "1"), "--remove", old)
 	wantListed(t, release, "hello 2", "world 1")
 	if pool, err := os.ReadDir(filepath.Join(w.Dir, "apt/pool/stable")); err != nil || len(pool) != 2 {
 		t.Errorf("the pool has %v, %v", pool, err)
@@ -172,13 +172,13 @@ func TestE2ETheNextPublishFinishesOneThatWasKilledOrTimedOut(t *testing.T) {
 
 func TestE2EARefusedPublishChangesNothingAndBlocksNothing(t *testing.T) {
 	t.Parallel()
-	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
-	release, lower, world := filepath.Join(p.dir, "dists/stable/Release"), builtDeb(t, "hello", "1.9"), builtDeb(t, "world", "1")
-	p.publish(t, nil, builtDeb(t, "hello", "1.10"))
+	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	release, lower, world := filepath.Join(p.dir, "dists/stable/Release"), buildDeb(t, "hello", "1.9"), buildDeb(t, "world", "1")
+	p.publish(t, nil, buildDeb(t, "hello", "1.10"))
 	before := filesBelow(t, p.dir)
 	result := p.publish(t, publisher.ErrRefused, lower)
-	if said := fmt.Sprint(result.Verdict.Problems); !strings.Contains(said, "exempt") || !strings.Contains(fmt.Sprint(p.notices), "lower version than hello_1.10_amd64.deb") {
-		t.Errorf("the signer says %s, the client %q", said, p.notices)
+	if said := fmt.Sprint(result.Verdict.Problems); !strings.Contains(said, "exempt") || !strings.Contains(fmt.Sprint(p.warnings), "lower version than hello_1.10_amd64.deb") {
+		t.Errorf("the signer says %s, the client %q", said, p.warnings)
 	}
 	if diff := cmp.Diff(before, filesBelow(t, p.dir)); diff != "" {
 		t.Errorf("after the refusal (-before +after):\n%s", diff)
@@ -201,8 +201,8 @@ func TestE2EARefusedPublishChangesNothingAndBlocksNothing(t *testing.T) {
 
 func TestE2EADecisionThatIsNeverSignedDoesNotTakeTheNextDate(t *testing.T) {
 	t.Parallel()
-	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
-	hello, world := builtDeb(t, "hello", "1"), builtDeb(t, "world", "1")
+	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	hello, world := buildDeb(t, "hello", "1"), buildDeb(t, "world", "1")
 	r, err := repository.Open(p.dir, policy.IndexApt, "stable")
 	if err != nil {
 		t.Fatal(err)
@@ -220,7 +220,7 @@ func TestE2EADecisionThatIsNeverSignedDoesNotTakeTheNextDate(t *testing.T) {
 
 func TestE2EPublishKnowsTheSignersRefusalOfADate(t *testing.T) {
 	t.Parallel()
-	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
 	other, err := repository.Open(t.TempDir(), policy.IndexApt, "stable")
 	if err != nil {
 		t.Fatal(err)
@@ -239,14 +239,14 @@ func TestE2EPublishKnowsTheSignersRefusalOfADate(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir})
-	if !errors.Is(err, publisher.ErrRefused) || strings.Contains(err.Error(), "asking") || strings.Count(fmt.Sprint(p.notices), "retrying") != 1 {
-		t.Errorf("%v, after the notices %q", err, p.notices)
+	if !errors.Is(err, publisher.ErrRefused) || strings.Contains(err.Error(), "asking") || strings.Count(fmt.Sprint(p.warnings), "retrying") != 1 {
+		t.Errorf("%v, after the notices %q", err, p.warnings)
 	}
 }
 
 func TestE2EPublishWaitsForAnotherOne(t *testing.T) {
 	t.Parallel()
-	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
 	other, err := repository.Open(p.dir, policy.IndexApt, "stable")
 	if err != nil {
 		t.Fatal(err)
@@ -267,9 +267,9 @@ func TestE2EPublishWaitsForAnotherOne(t *testing.T) {
 func TestE2EPublishFollowsThePolicy(t *testing.T) {
 	t.Parallel()
 	a := harness.StartRepository(t, attest.IndexReport, harness.Options{})
-	p := newPublishing(t, a)
+	p := newPublisherFixture(t, a)
 	release := filepath.Join(p.dir, "dists/stable/Release")
-	p.publish(t, nil, builtDeb(t, "hello", "1"))
+	p.publish(t, nil, buildDeb(t, "hello", "1"))
 	if p.publish(t, nil) != nil {
 		t.Error("an index was signed although nothing has changed")
 	}
@@ -281,7 +281,7 @@ func TestE2EPublishFollowsThePolicy(t *testing.T) {
 
 	// This decision is never signed, because the next policy names another certificate.
 	a.IndexDevice.Fail(key.ErrUnavailable)
-	if _, err := p.client.Publish(p.interruptAt(t, key.Fault(key.ErrUnavailable)), publisher.Publication{Dir: p.dir, Add: []string{builtDeb(t, "hello", "2")}}); err == nil {
+	if _, err := p.client.Publish(p.interruptAt(t, key.Fault(key.ErrUnavailable)), publisher.Publication{Dir: p.dir, Add: []string{buildDeb(t, "hello", "2")}}); err == nil {
 		t.Fatal("signed without the device")
 	}
 	swap := func(s *policy.Suite) {
@@ -301,7 +301,7 @@ func TestE2EPublishFollowsThePolicy(t *testing.T) {
 
 func TestE2EPublishKeepsTwoIndexesWithOneNameApart(t *testing.T) {
 	t.Parallel()
-	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
 	p.publish(t, nil)
 	two := *p.Version
 	two.Suites = slices.Clone(two.Suites)

@@ -14,13 +14,13 @@ import (
 
 func TestE2EPublishTellsTheChangesOfTheInterruptedRunThatItFinishes(t *testing.T) {
 	t.Parallel()
-	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
 	for _, c := range []struct{ interrupted, next, want string }{
-		{"1", builtDeb(t, "hello", "2"), "[hello: nothing -> 1 (amd64) hello: 1 -> 2 (amd64)]"},
+		{"1", buildDeb(t, "hello", "2"), "[hello: nothing -> 1 (amd64) hello: 1 -> 2 (amd64)]"},
 		{"3", "missing.deb", "[hello: 2 -> 3 (amd64)]"},
 	} {
 		p.IndexDevice.Fail(key.ErrUnavailable)
-		interrupted := publisher.Publication{Dir: p.dir, Add: []string{builtDeb(t, "hello", c.interrupted)}}
+		interrupted := publisher.Publication{Dir: p.dir, Add: []string{buildDeb(t, "hello", c.interrupted)}}
 		if _, err := p.client.Publish(p.interruptAt(t, key.Fault(key.ErrUnavailable)), interrupted); err == nil {
 			t.Fatal("an index was published without the device")
 		}

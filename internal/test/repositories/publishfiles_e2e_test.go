@@ -19,12 +19,12 @@ import (
 
 func TestE2EPublishListsPackagesForDebuggersAndForTheInstaller(t *testing.T) {
 	t.Parallel()
-	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
 	symbols, installer := filepath.Join(t.TempDir(), "a.ddeb"), filepath.Join(t.TempDir(), "b.udeb")
-	testkit.Check(t, os.Rename(builtDeb(t, "hello-dbgsym", "1"), symbols), os.Rename(builtDeb(t, "hello-udeb", "1"), installer))
+	testkit.Check(t, os.Rename(buildDeb(t, "hello-dbgsym", "1"), symbols), os.Rename(buildDeb(t, "hello-udeb", "1"), installer))
 	p.publish(t, nil, symbols, installer)
 	p.dir = copyOf(t, p.dir, servedOnly)
-	p.publish(t, nil, builtDeb(t, "hello", "1"))
+	p.publish(t, nil, buildDeb(t, "hello", "1"))
 	wantListed(t, p.releaseFile(), "hello 1", "hello-dbgsym 1", "hello-udeb 1")
 	wantApt(t, 0, p.dir, p.IndexCertificate)
 
@@ -55,7 +55,7 @@ func TestE2EPublishListsPacmanPackagesOfEveryCompression(t *testing.T) {
 	wantListed(t, filepath.Join(p.dir, "core.db"), want...)
 	testkit.Must(os.Stat(filepath.Join(p.dir, "p3-debug-1-1-any.pkg.tar.xz")))
 	p.wantFilesForPacman(t, "p3-debug")
-	if said := fmt.Sprint(p.notices); strings.Contains(said, "lacks") {
+	if said := fmt.Sprint(p.warnings); strings.Contains(said, "lacks") {
 		t.Errorf("no file is missing, but it says %s", said)
 	}
 }

@@ -22,14 +22,14 @@ import (
 )
 
 // newPacmanPublishing has an index that is published as core, and two packages for it.
-func newPacmanPublishing(t *testing.T) (p *publishing, w *harness.Workspace, sesame, doc string) {
+func newPacmanPublishing(t *testing.T) (p *publisherFixture, w *harness.Workspace, sesame, doc string) {
 	t.Helper()
 	certificate, device := harness.AnotherCertificate(t)
 	h := harness.Start(t, harness.Options{Also: []signer.Certificate{certificate}, Change: func(p *policy.Policy) {
 		harness.AddIndex(p, attest.IndexReport, certificate.Certificate)
 		p.Suites[0].Indexes[0].Format, p.Suites[0].Indexes[0].PublishedAs = policy.IndexPacman, "core"
 	}})
-	p = newPublishing(t, &harness.Repository{Installation: h, IndexDevice: device, IndexCertificate: certificate.Certificate})
+	p = newPublisherFixture(t, &harness.Repository{Installation: h, IndexDevice: device, IndexCertificate: certificate.Certificate})
 	w = &harness.Workspace{Dir: t.TempDir(), Environ: append(os.Environ(), "LC_ALL=C")}
 	sesame, doc = filepath.Join(w.Dir, "sesame-1:2.3-1-x86_64.pkg.tar.zst"), filepath.Join(w.Dir, "sesame-doc-1:2.3-1-any.pkg.tar.zst")
 	for source, file := range map[string]string{"plain": sesame, "other-name": doc} {
@@ -42,7 +42,7 @@ func newPacmanPublishing(t *testing.T) (p *publishing, w *harness.Workspace, ses
 }
 
 // wantFilesForPacman has pacman, with the entry of the manual, list the files of a package.
-func (p *publishing) wantFilesForPacman(t *testing.T, name string) {
+func (p *publisherFixture) wantFilesForPacman(t *testing.T, name string) {
 	t.Helper()
 	w := &harness.Workspace{Dir: t.TempDir(), Environ: append(os.Environ(), "LC_ALL=C")}
 	w.Write(t, "key.asc", string(p.IndexCertificate.Armor()))
@@ -83,13 +83,13 @@ func TestE2EPacmanFindsTheFilesOfPublishedPackages(t *testing.T) {
 	}
 	p.publish(t, nil)
 	p.wantFilesForPacman(t, "sesame")
-	if len(p.notices) != 0 {
-		t.Errorf("notices: %q", p.notices)
+	if len(p.warnings) != 0 {
+		t.Errorf("notices: %q", p.warnings)
 	}
 }
 
 // checkAndSign wants the same kind of error from both.
-func (p *publishing) checkAndSign(t *testing.T, want error, path string) {
+func (p *publisherFixture) checkAndSign(t *testing.T, want error, path string) {
 	t.Helper()
 	x, err := publisher.ReadIndex(path)
 	if err != nil {
@@ -146,8 +146,8 @@ func TestE2ETheFilesDatabaseOfRepoAddIsSignedWithItsDatabase(t *testing.T) {
 
 	w.Run(t, 0, "sh", "-c", `echo damaged | gzip | tee "$0" >"$0.sig"`, files)
 	p.checkAndSign(t, nil, database)
-	if _, err := os.Stat(files + ".sig"); err == nil || p.IndexDevice.Made.Load() != 3 || !strings.Contains(fmt.Sprint(p.notices), "pacman -Fy will fail") {
-		t.Errorf("with a damaged files database: old signature %v, %d made, notices %q", err, p.IndexDevice.Made.Load(), p.notices)
+	if _, err := os.Stat(files + ".sig"); err == nil || p.IndexDevice.Made.Load() != 3 || !strings.Contains(fmt.Sprint(p.warnings), "pacman -Fy will fail") {
+		t.Errorf("with a damaged files database: old signature %v, %d made, notices %q", err, p.IndexDevice.Made.Load(), p.warnings)
 	}
 
 	// Both are signed, and no longer the newest.

@@ -14,7 +14,7 @@ import (
 // The signer learns a policy from the published log, and publishers at once.
 func TestE2EAnIndexWaitsUntilTheSignerCanKnowTheNewestPolicy(t *testing.T) {
 	t.Parallel()
-	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{Witnesses: 3}))
+	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{Witnesses: 3}))
 	p.publish(t, nil)
 	away := func(are bool) {
 		for _, w := range p.WitnessServers {

@@ -107,7 +107,7 @@ func TestE2ETheNextJobDeliversTheRPMsThatADeadJobHasGivenANewKeysSignature(t *te
 	v.shell(failure.OK, job("1.0"))
 	v.download()
 	v.shell(failure.OK, "cp -r www old")
-	newPublishing(t, v.Repository).changePolicy(t, func(s *policy.Suite) {
+	newPublisherFixture(t, v.Repository).changePolicy(t, func(s *policy.Suite) {
 		s.Certificates = slices.Clone(s.Certificates)
 		i := slices.IndexFunc(s.Certificates, func(c policy.Certificate) bool { return c.Use == policy.UseArtifacts })
 		s.Certificates[i].Fingerprint = next.Fingerprint()

@@ -110,7 +110,7 @@ func (l *repoFixture) wantOffered(files ...*packageFile) {
 	for _, f := range files {
 		l.listed[f.name] = f
 	}
-	l.compare()
+	l.wantClientMatchesModel()
 }
 
 func (l *repoFixture) poolPath(f *packageFile) string {
@@ -214,13 +214,13 @@ func TestE2EARestoreNamesWhatTheServerLacksAndLeavesOutWhatIsWithdrawn(t *testin
 func TestE2EANewDirectoryNeedsAVersionOfEachListedPackage(t *testing.T) {
 	t.Parallel()
 	s := newServedSuite(t, harness.Options{})
-	bad := builtDeb(t, "bad", "1")
-	all := []string{builtDeb(t, "hello", "1"), builtDeb(t, "world", "1"), bad}
+	bad := buildDeb(t, "bad", "1")
+	all := []string{buildDeb(t, "hello", "1"), buildDeb(t, "world", "1"), bad}
 	testkit.Must(s.client.Publish(t.Context(), publisher.Publication{Dir: s.dir, Add: all, Fields: []string{"Origin=Example"}}))
 	s.withdraw(attest.Withdrawal{File: attest.SHA256(testkit.Must(os.ReadFile(bad)))})
 
 	s.dir = t.TempDir()
-	newer := builtDeb(t, "hello", "2")
+	newer := buildDeb(t, "hello", "2")
 	s.wantStaleWith(t, wrongDirectory, newer)
 	s.publish(t, nil, newer, all[1])
 	wantListed(t, s.releaseFile(), "hello 2", "world 1")
@@ -257,8 +257,8 @@ func TestE2EPacmanGetsADatabaseFromAnotherDirectoryAtOnce(t *testing.T) {
 
 func TestE2EAnInterruptedRestoreCanBeRepeated(t *testing.T) {
 	t.Parallel()
-	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
-	p.publish(t, nil, builtDeb(t, "hello", "1"))
+	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	p.publish(t, nil, buildDeb(t, "hello", "1"))
 	mirror := p.dir
 	p.dir = filepath.Join(t.TempDir(), "lost")
 
@@ -282,14 +282,14 @@ type misleadingStore struct {
 	pieces atomic.Pointer[func([]byte, error) ([]byte, error)]
 }
 
-func newMisledPublishing(t *testing.T) (*publishing, *misleadingStore) {
+func newMisledPublishing(t *testing.T) (*publisherFixture, *misleadingStore) {
 	t.Helper()
 	s := &misleadingStore{}
 	wrap := func(store coordinator.Store) coordinator.Store {
 		s.Store = store
 		return s
 	}
-	return newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{Store: wrap})), s
+	return newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{Store: wrap})), s
 }
 
 func (s *misleadingStore) LastSignedIndex(ctx context.Context, suite, index string) (attest.Digest, error) {
@@ -310,7 +310,7 @@ func (s *misleadingStore) Piece(ctx context.Context, p bus.PieceOf) ([]byte, err
 // DropFiles keeps the files of earlier indexes.
 func (*misleadingStore) DropFiles(context.Context) error { return nil }
 
-func (p *publishing) restoreError(t *testing.T, dir string) error {
+func (p *publisherFixture) restoreError(t *testing.T, dir string) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
@@ -322,7 +322,7 @@ func TestE2EARestoreDoesNotBelieveTheCoordinator(t *testing.T) {
 	t.Parallel()
 	p, store := newMisledPublishing(t)
 	harness.Expect(t, fmt.Sprint(p.restoreError(t, t.TempDir())), "was never signed")
-	earlier := p.publish(t, nil, builtDeb(t, "hello", "1")).Request
+	earlier := p.publish(t, nil, buildDeb(t, "hello", "1")).Request
 	// Decisions have times in whole seconds.
 	decided := func() attest.Time {
 		x := testkit.Must(p.client.LastSigned(t.Context(), p.target()))
@@ -330,7 +330,7 @@ func TestE2EARestoreDoesNotBelieveTheCoordinator(t *testing.T) {
 	}
 	then := decided()
 	for i := 0; decided() == then; i++ {
-		p.publish(t, nil, builtDeb(t, "world", fmt.Sprint(i)))
+		p.publish(t, nil, buildDeb(t, "world", fmt.Sprint(i)))
 	}
 
 	otherList := func(data []byte, err error) ([]byte, error) {
@@ -340,7 +340,7 @@ func TestE2EARestoreDoesNotBelieveTheCoordinator(t *testing.T) {
 	harness.Expect(t, fmt.Sprint(p.restoreError(t, t.TempDir())), "does not match its digest")
 	store.pieces.Store(nil)
 
-	foreign := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	foreign := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
 	p.client.Trust, foreign.client.Trust = foreign.client.Trust, p.client.Trust
 	harness.Expect(t, fmt.Sprint(p.restoreError(t, t.TempDir())), "verifying the last signed index")
 	p.client.Trust = foreign.client.Trust
@@ -352,8 +352,8 @@ func TestE2EARestoreDoesNotBelieveTheCoordinator(t *testing.T) {
 func TestE2EARestoreGoesOnIfTheLastSignedIndexIsReplacedDuringItsDownload(t *testing.T) {
 	t.Parallel()
 	p, store := newMisledPublishing(t)
-	earlier := p.publish(t, nil, builtDeb(t, "hello", "1")).Request
-	p.publish(t, nil, builtDeb(t, "world", "1"))
+	earlier := p.publish(t, nil, buildDeb(t, "hello", "1")).Request
+	p.publish(t, nil, buildDeb(t, "world", "1"))
 	// The coordinator deletes the files of an index when it has signed the next index.
 	replace := func(data []byte, err error) ([]byte, error) {
 		if store.last.Swap(nil) != nil {
@@ -373,7 +373,7 @@ func TestE2EARestoreGoesOnIfTheLastSignedIndexIsReplacedDuringItsDownload(t *tes
 	}
 }
 
-func (p *publishing) target() publisher.IndexTarget {
+func (p *publisherFixture) target() publisher.IndexTarget {
 	suite := &p.Version.Suites[0]
 	return publisher.IndexTarget{Suite: suite, Index: &suite.Indexes[0]}
 }
@@ -381,7 +381,7 @@ func (p *publishing) target() publisher.IndexTarget {
 func TestE2EACoordinatorThatCannotGiveOutTheIndexStillProtectsIt(t *testing.T) {
 	t.Parallel()
 	p, store := newMisledPublishing(t)
-	hello, world := builtDeb(t, "hello", "1"), builtDeb(t, "world", "1")
+	hello, world := buildDeb(t, "hello", "1"), buildDeb(t, "world", "1")
 	p.publish(t, nil, hello, world)
 	older := func([]byte, error) ([]byte, error) { return nil, bus.Errorf(bus.KindInvalid, "unknown member") }
 	store.pieces.Store(&older)
@@ -419,6 +419,6 @@ func TestE2EAPublisherDownloadsOnlyTheFilesOfASignedIndex(t *testing.T) {
 	}
 
 	// The index has the form of another tool, which publish cannot continue.
-	p := newPublishing(t, a)
+	p := newPublisherFixture(t, a)
 	harness.Expect(t, fmt.Sprint(p.restoreError(t, t.TempDir())), "another tool has written it; it lists hello 1.0")
 }

@@ -158,8 +158,8 @@ func TestE2EOnlyAnAdminsWithdrawalTakesTheNewestVersionOutOfARestore(t *testing.
 
 func TestE2EARestoreAsksAtATerminalAndAdoptsOnlyTheIndexThatItHasShown(t *testing.T) {
 	t.Parallel()
-	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
-	hello := builtDeb(t, "hello", "1")
+	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	hello := buildDeb(t, "hello", "1")
 	p.publish(t, nil, hello)
 	signElsewhere := func(label string) {
 		testkit.Must(p.client.Publish(t.Context(), publisher.Publication{Dir: t.TempDir(), Add: []string{hello}, Fields: []string{"Description=" + label}}))

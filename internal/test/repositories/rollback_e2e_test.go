@@ -69,7 +69,7 @@ func (l *repoFixture) wantInstalled(files ...*packageFile) {
 	for _, f := range files {
 		l.listed[f.name] = f
 	}
-	l.compare()
+	l.wantClientMatchesModel()
 }
 
 // releaseOf builds one version of the Debian source "tools", with these binary packages and a licence.

@@ -38,7 +38,7 @@ var keysCreated = time.Now().Add(-time.Hour).Truncate(time.Second)
 
 // keyChange is a repository whose signer holds the next certificate of its index, and of its files.
 type keyChange struct {
-	*publishing
+	*publisherFixture
 
 	next, nextForFiles *openpgp.Certificate
 	devices            []*harness.Device
@@ -60,7 +60,7 @@ func newKeyChange(t *testing.T, format policy.IndexFormat) *keyChange {
 		harness.AddIndex(p, attest.IndexReport, held[0].Certificate)
 		p.Suites[0].Indexes[0].Format, p.Suites[0].Kinds = format, []string{packaging.Pacman}
 	}})
-	k.publishing = newPublishing(t, &harness.Repository{Installation: h, IndexDevice: k.devices[0], IndexCertificate: held[0].Certificate})
+	k.publisherFixture = newPublisherFixture(t, &harness.Repository{Installation: h, IndexDevice: k.devices[0], IndexCertificate: held[0].Certificate})
 	k.next, k.nextForFiles, k.devices = held[1].Certificate, held[2].Certificate, append(k.devices, h.Device)
 	return k
 }
@@ -121,7 +121,7 @@ func TestE2EAptClientsWithEitherKeyFollowAnUnchangedRepository(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k := newKeyChange(t, policy.IndexApt)
-			k.publish(t, nil, builtDeb(t, "hello", "1"))
+			k.publish(t, nil, buildDeb(t, "hello", "1"))
 			k.addNext(t)
 			sign(t, k)
 			wantApt(t, 0, k.dir, k.IndexCertificate)
@@ -131,7 +131,7 @@ func TestE2EAptClientsWithEitherKeyFollowAnUnchangedRepository(t *testing.T) {
 			made := k.devices[1].Made.Load()
 			sign(t, k)
 			if k.devices[1].Made.Load() != made {
-				t.Errorf("the index was signed again, although keys and rules are the same: %q", k.notices)
+				t.Errorf("the index was signed again, although keys and rules are the same: %q", k.warnings)
 			}
 
 			k.removeOld(t)
@@ -247,11 +247,11 @@ func TestE2EPacmanClientsGetOneSignatureByAKeyThatTheyHave(t *testing.T) {
 			wantPacman(t, k.dir, "late", k.IndexCertificate, k.Certificate)
 
 			k.removeOld(t)
-			k.notices = nil
+			k.warnings = nil
 			tool(t, k, w)
 			wantPacman(t, k.dir, "late", k.next, k.nextForFiles)
 			wantPacman(t, k.dir, "early", k.next, k.Certificate)
-			if said := fmt.Sprint(k.notices); !strings.Contains(said, "1 package, such as early-1-1-any.pkg.tar.zst") {
+			if said := fmt.Sprint(k.warnings); !strings.Contains(said, "1 package, such as early-1-1-any.pkg.tar.zst") {
 				t.Errorf("the package with the old signature is not named: %s", said)
 			}
 			k.wantExplained(t)
@@ -314,8 +314,8 @@ func TestE2EASecondCertificateThatTheSignerLacksIsAWarning(t *testing.T) {
 	k.changePolicy(t, func(s *policy.Suite) {
 		s.Certificates = append(slices.Clone(s.Certificates), policy.Certificate{Fingerprint: missing, Use: policy.UseIndex, Index: "main"})
 	})
-	k.publish(t, nil, builtDeb(t, "hello", "1"))
-	if said := fmt.Sprint(k.notices); !strings.Contains(said, "not signed by certificate "+missing) {
+	k.publish(t, nil, buildDeb(t, "hello", "1"))
+	if said := fmt.Sprint(k.warnings); !strings.Contains(said, "not signed by certificate "+missing) {
 		t.Errorf("notices: %s", said)
 	}
 	wantApt(t, 0, k.dir, k.IndexCertificate)
@@ -325,7 +325,7 @@ func TestE2EASecondCertificateThatTheSignerLacksIsAWarning(t *testing.T) {
 func TestE2EAnIndexThatTheLogHasLostIsSignedAgainWithOtherBytes(t *testing.T) {
 	t.Parallel()
 	lost := newKeyChange(t, policy.IndexApt)
-	lost.publish(t, nil, builtDeb(t, "hello", "1"))
+	lost.publish(t, nil, buildDeb(t, "hello", "1"))
 	k := newKeyChange(t, policy.IndexApt)
 	k.dir = lost.dir
 	release := filepath.Join(k.dir, "dists/stable/Release")
@@ -337,7 +337,7 @@ func TestE2EAnIndexThatTheLogHasLostIsSignedAgainWithOtherBytes(t *testing.T) {
 	if after, err := os.ReadFile(release); err != nil || bytes.Equal(after, before) {
 		t.Errorf("the same bytes have a second signature: %v", err)
 	}
-	if said := fmt.Sprint(k.notices); !strings.Contains(said, "restored from a backup") {
+	if said := fmt.Sprint(k.warnings); !strings.Contains(said, "restored from a backup") {
 		t.Errorf("notices: %s", said)
 	}
 	wantApt(t, 0, k.dir, k.IndexCertificate)

@@ -71,7 +71,7 @@ func TestE2EARollbackDeletesTheBadRPMWithTheSignatureOfEachKey(t *testing.T) {
 	v.releaseFor("1.0", "x86_64")
 	v.releaseFor("2.0", "x86_64")
 	v.shell(failure.OK, "reprosign publish www 1.0/* 2.0/* --keep all")
-	newPublishing(t, v.Repository).changePolicy(t, func(s *policy.Suite) {
+	newPublisherFixture(t, v.Repository).changePolicy(t, func(s *policy.Suite) {
 		s.Certificates = slices.Clone(s.Certificates)
 		i := slices.IndexFunc(s.Certificates, func(c policy.Certificate) bool { return c.Use == policy.UseArtifacts })
 		s.Certificates[i].Fingerprint = next.Fingerprint()

@@ -24,7 +24,7 @@ import (
 
 // servedSuite is a repository whose indexes are signed as by index sign. Its packages have only names.
 type servedSuite struct {
-	*publishing
+	*publisherFixture
 
 	t     *testing.T
 	count int // of indexes and requests, which must differ
@@ -32,7 +32,7 @@ type servedSuite struct {
 
 func newServedSuite(t *testing.T, o harness.Options) *servedSuite {
 	t.Helper()
-	return &servedSuite{publishing: newPublishing(t, harness.StartRepository(t, attest.IndexReport, o)), t: t}
+	return &servedSuite{publisherFixture: newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, o)), t: t}
 }
 
 func sumOfPackage(name string) attest.Digest {
@@ -93,7 +93,7 @@ func (s *servedSuite) sign(want error, names ...string) attest.Digest {
 	testkit.Check(s.t, err)
 	target, err := s.client.ChooseIndex(x, publisher.IndexName{})
 	testkit.Check(s.t, err)
-	s.notices = nil
+	s.warnings = nil
 	if _, err := s.client.CheckAndSignIndex(s.t.Context(), x, target); !errors.Is(err, want) {
 		s.t.Fatalf("signing an index of %q: %v, want %v", names, err, want)
 	}
@@ -116,7 +116,7 @@ func (s *servedSuite) verified(file attest.Digest) *evidencefile.File {
 	s.t.Helper()
 	data, err := os.ReadFile(s.pathOf(file))
 	if err != nil {
-		s.t.Fatalf("%v, after the warnings %q", err, s.notices)
+		s.t.Fatalf("%v, after the warnings %q", err, s.warnings)
 	}
 	f, err := evidencefile.Parse(data)
 	testkit.Check(s.t, err)
@@ -141,8 +141,8 @@ func (s *servedSuite) wantNoEvidence(name string) {
 // wantWarning wants the last run to have warned of this alone, or of nothing.
 func (s *servedSuite) wantWarning(want string) {
 	s.t.Helper()
-	if len(s.notices) != min(len(want), 1) || !strings.Contains(fmt.Sprint(s.notices), want) {
-		s.t.Errorf("warnings %q, want %q", s.notices, want)
+	if len(s.warnings) != min(len(want), 1) || !strings.Contains(fmt.Sprint(s.warnings), want) {
+		s.t.Errorf("warnings %q, want %q", s.warnings, want)
 	}
 }
 

@@ -36,7 +36,7 @@ func TestLongEveryToolServesEvidenceBelowTheBaseURL(t *testing.T) {
 			l.pack(f)
 			l.rebuild(f)
 			l.Run(t, 0, append([]string{"env"}, tool.command(l, edit{add: f})...)...)
-			s := servedSuite{publishing: &publishing{dir: l.in("www")}, t: t}
+			s := servedSuite{publisherFixture: &publisherFixture{dir: l.in("www")}, t: t}
 			s.verified(attest.SHA256(l.read(f.path)))
 			s.verified(attest.SHA256(l.read(indexes[tool.format])))
 		})
@@ -118,9 +118,9 @@ func TestLongPublishFillsAnOlderRepositoryWithoutANewIndex(t *testing.T) {
 		}
 		return beforeLookups{s}
 	}})
-	index := s.publish(t, nil, builtDeb(t, "hello", "1")).SHA256
-	if !strings.Contains(strings.Join(s.notices, "\n"), "coordinator is too old") {
-		t.Errorf("warnings: %q", s.notices)
+	index := s.publish(t, nil, buildDeb(t, "hello", "1")).SHA256
+	if !strings.Contains(strings.Join(s.warnings, "\n"), "coordinator is too old") {
+		t.Errorf("warnings: %q", s.warnings)
 	}
 	s.StopCoordinator()
 	upgraded = true
@@ -141,8 +141,8 @@ func (partlyUpgraded) ChangedFiles(context.Context, []string, int64) (bus.Change
 func TestLongPublishOnlyWarnsWhileSomeCoordinatorsAreOld(t *testing.T) {
 	t.Parallel()
 	s := newServedSuite(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store { return partlyUpgraded{s} }})
-	s.publish(t, nil, builtDeb(t, "hello", "1"))
-	if !strings.Contains(strings.Join(s.notices, "\n"), "upgrade all coordinators") {
-		t.Errorf("warnings: %q", s.notices)
+	s.publish(t, nil, buildDeb(t, "hello", "1"))
+	if !strings.Contains(strings.Join(s.warnings, "\n"), "upgrade all coordinators") {
+		t.Errorf("warnings: %q", s.warnings)
 	}
 }

@@ -164,7 +164,7 @@ func TestE2EServedEvidenceIsRepairedBeforeTheTrustFileChanges(t *testing.T) {
 	s.nextPolicy(func(p *policy.Policy) { p.Serial += 100 }) // as the policy of the restore does
 	s.sign(nil, "stays")
 	if s.trust().Policy.Digest() != s.Version.Digest {
-		t.Errorf("the trust file does not pass the lost policy: %q", s.notices)
+		t.Errorf("the trust file does not pass the lost policy: %q", s.warnings)
 	}
 }
 

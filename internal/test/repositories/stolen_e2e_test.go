@@ -21,7 +21,7 @@ import (
 // that the signer cannot tell what a stolen key was needed for.
 func newTwoOfThree(t *testing.T, rule attest.IndexRule) *servedSuite {
 	t.Helper()
-	return &servedSuite{publishing: newPublishing(t, harness.StartRepository(t, rule, harness.Options{Rebuilders: 3, Threshold: 2})), t: t}
+	return &servedSuite{publisherFixture: newPublisherFixture(t, harness.StartRepository(t, rule, harness.Options{Rebuilders: 3, Threshold: 2})), t: t}
 }
 
 // signedBy has a new release of a package signed on the votes of some rebuilders.

@@ -38,5 +38,5 @@ func TestE2EAPacmanRepositoryGoesOnAfterAThiefHasPublishedFromAnotherCopy(t *tes
 	l.exemptBetween(now, now.Add(time.Hour), good)
 	l.Run(t, 0, "./sign", "www", "--supersede")
 	l.wantPublished(l.packed("kernel", 2))
-	l.compare()
+	l.wantClientMatchesModel()
 }

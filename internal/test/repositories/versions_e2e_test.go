@@ -25,14 +25,14 @@ func TestE2EAfterAFileThatWasNeverRebuiltIsRemovedOneExemptionLetsThePackageRetu
 	l.wantPublished(l.rebuilt("other", 1))
 	l.rule = attest.IndexNew
 	l.nextPolicy(func(x *policy.Index) { x.Rule = l.rule })
-	l.try(edit{remove: []*packageFile{unknown}})
+	l.applyEdit(edit{remove: []*packageFile{unknown}})
 
 	next := l.rebuilt("hello", 2)
 	l.wantNotPublished(next, "ask the admins to exempt this file once")
 	l.exemptFor(next, time.Hour)
 	l.wantPublished(next)
 	l.wantPublished(l.rebuilt("hello", 3))
-	l.compare()
+	l.wantClientMatchesModel()
 }
 
 func TestE2EAptChoosesTheNewerVersionIfAReplacedVersionReturnsBesideIt(t *testing.T) {
@@ -50,5 +50,5 @@ func TestE2EAptChoosesTheNewerVersionIfAReplacedVersionReturnsBesideIt(t *testin
 	if list := string(l.read("www/dists/stable/main/binary-amd64/Packages")); !strings.Contains(list, old.path) {
 		t.Fatalf("the old version is not listed:\n%s", list)
 	}
-	l.compare()
+	l.wantClientMatchesModel()
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // republish replaces words in the .BUILDINFO of sesame.
-func (s *shop) republish(oldAndNew ...string) {
+func (s *archiveFixture) republish(oldAndNew ...string) {
 	text := strings.NewReplacer(oldAndNew...).Replace(pacmantest.BuildInfo("gcc-15.1-1-x86_64", "filesystem-2026-1-any"))
 	s.List(s.Pack("sesame", "1:2.0-1", "x86_64", pacmantest.Text(".BUILDINFO", text)))
 }
@@ -41,17 +41,17 @@ func uploaded(t *testing.T, plan archive.Plan, name string) string {
 func TestTheSettingsAreThoseThatMakerepropkgUses(t *testing.T) {
 	t.Parallel()
 	const dir, usual = "usr/share/devtools/makepkg.conf.d/", "CFLAGS=-O2\nRUSTFLAGS=-g\n"
-	with := func(more ...pacmantest.File) func(*shop) {
-		return func(s *shop) { s.List(s.Devtools("1:1.3-1", "CFLAGS=-O2", "RUSTFLAGS=-g", more...)) }
+	with := func(more ...pacmantest.File) func(*archiveFixture) {
+		return func(s *archiveFixture) { s.List(s.Devtools("1:1.3-1", "CFLAGS=-O2", "RUSTFLAGS=-g", more...)) }
 	}
-	byMakepkg := func(version string) func(*shop) {
-		return func(s *shop) {
+	byMakepkg := func(version string) func(*archiveFixture) {
+		return func(s *archiveFixture) {
 			s.Pack("devtools", "20210202-3", "any", pacmantest.Text("usr/share/devtools/makepkg-x86_64.conf", "CFLAGS=-O1"))
 			s.republish("devtools", "makepkg", "1:1.3-1-any", version)
 		}
 	}
 	for name, c := range map[string]struct {
-		change    func(*shop)
+		change    func(*archiveFixture)
 		want, why string
 	}{
 		"absolute link":       {change: with(pacmantest.Link(dir+"x86_64.conf.d/z.conf", "/"+dir+"conf.d/rust.conf")), want: usual + "RUSTFLAGS=-g\n"},
@@ -59,16 +59,19 @@ func TestTheSettingsAreThoseThatMakerepropkgUses(t *testing.T) {
 		"link out of it":      {change: with(pacmantest.Link(dir+"x86_64.conf.d/z.conf", strings.Repeat("../", 30)+"etc/passwd")), why: "escapes"},
 		"link to this system": {change: with(pacmantest.Link(dir+"x86_64.conf.d/z.conf", "/etc/passwd")), why: "no such file"},
 		"loop":                {change: with(pacmantest.Link(dir+"x86_64.conf.d/z.conf", "z.conf")), why: "too many levels"},
-		"unpublished version": {change: func(s *shop) { s.republish("1:1.3-1-any", "1.3.r2.gabc") }, want: usual},
+		"unpublished version": {change: func(s *archiveFixture) { s.republish("1:1.3-1-any", "1.3.r2.gabc") }, want: usual},
 		"before buildtool":    {change: byMakepkg("6.0.1"), want: "CFLAGS=-O1\n"},
 		"without devtools":    {change: byMakepkg("6.0.2")},
 		"with pacman's own parts": {
-			change: func(s *shop) { s.List(s.Pack("pacman", "7.0.0-1", "x86_64")); s.republish("gcc-15.1", "pacman-7.0.0") },
+			change: func(s *archiveFixture) {
+				s.List(s.Pack("pacman", "7.0.0-1", "x86_64"))
+				s.republish("gcc-15.1", "pacman-7.0.0")
+			},
 			want: "CFLAGS=-O2\n" +
 				`for part in /etc/makepkg.conf.d/*.conf; do case ${part##*/} in '*.conf'|'rust.conf') ;; *) source "$part" ;; esac; done` + "\nRUSTFLAGS=-g\n",
 		},
 	} {
-		s := newShop(t)
+		s := newArchiveFixture(t)
 		c.change(s)
 		plan, err := s.plan(t, sesame)
 		if got := uploaded(t, plan, "makepkg.conf"); got != c.want || (err == nil) != (c.why == "") || err != nil && !strings.Contains(err.Error(), c.why) {
@@ -79,7 +82,7 @@ func TestTheSettingsAreThoseThatMakerepropkgUses(t *testing.T) {
 
 func TestSourcesAreReadAsMakepkgReadsThem(t *testing.T) {
 	t.Parallel()
-	s := newShop(t)
+	s := newArchiveFixture(t)
 	for _, name := range []string{"makepkg.conf", "_sesame", "sesame.install"} {
 		s.write(t, name, name)
 	}
@@ -90,7 +93,7 @@ func TestSourcesAreReadAsMakepkgReadsThem(t *testing.T) {
 		"install = sesame.install", "source = ", "source = patches/fix.patch", "source = makepkg.conf", "source = _sesame",
 		"sha256sums = SKIP", "sha256sums = " + strings.ToUpper(attest.SHA256([]byte("a patch")).String()), "install = ", "changelog = ", "depends = ",
 	}
-	s.srcInfo(t, lines...)
+	s.writeSrcInfo(t, lines...)
 	plan, err := s.plan(t, sesame)
 	if err != nil {
 		t.Fatal(err)
@@ -103,7 +106,7 @@ func TestSourcesAreReadAsMakepkgReadsThem(t *testing.T) {
 	if diff, p := cmp.Diff(want, names), plan.Recipe.Parameters; diff != "" || p["escaped"] != "yes" || p["executable"] != "escaped-_sesame" {
 		t.Errorf("parameters %v, sources (-want +got):\n%s", p, diff)
 	}
-	s.srcInfo(t, append(lines, "b2sums = SKIP", "b2sums = 00")...)
+	s.writeSrcInfo(t, append(lines, "b2sums = SKIP", "b2sums = 00")...)
 	if _, err := s.plan(t, sesame); err == nil || !strings.Contains(err.Error(), "b2 is ") {
 		t.Errorf("a wrong BLAKE2 checksum: %v", err)
 	}
@@ -111,7 +114,7 @@ func TestSourcesAreReadAsMakepkgReadsThem(t *testing.T) {
 
 func TestAPKGBUILDWithTestsIsTriedAgainWithThem(t *testing.T) {
 	t.Parallel()
-	s := newShop(t)
+	s := newArchiveFixture(t)
 	const tested = pacmantest.PKGBUILD + "check() {\n  make test\n}\n"
 	if plan, err := s.plan(t, sesame); err != nil || plan.Try != (archive.Try{}) {
 		t.Errorf("without tests: %v, %v", plan.Try, err)
@@ -139,7 +142,7 @@ func TestAPKGBUILDWithTestsIsTriedAgainWithThem(t *testing.T) {
 
 func TestASrcInfoOutsideOfItsDirectoryIsNotRead(t *testing.T) {
 	t.Parallel()
-	s := newShop(t)
+	s := newArchiveFixture(t)
 	inside, outside := filepath.Join(s.dir, ".SRCINFO"), filepath.Join(t.TempDir(), "file")
 	if err := errors.Join(os.Rename(inside, outside), os.Symlink(outside, inside)); err != nil {
 		t.Fatal(err)

@@ -12,10 +12,10 @@ import (
 )
 
 // newShopPreparing has published sesame from a PKGBUILD whose prepare() runs these commands.
-func newShopPreparing(t *testing.T, commands string) *shop {
+func newShopPreparing(t *testing.T, commands string) *archiveFixture {
 	t.Helper()
 	pkgbuild := pacmantest.PKGBUILD + "prepare() {\n  " + commands + "\n}\n"
-	s := newShop(t)
+	s := newArchiveFixture(t)
 	s.write(t, "PKGBUILD", pkgbuild)
 	info := strings.Replace(pacmantest.BuildInfo("gcc-15.1-1-x86_64"), attest.SHA256([]byte(pacmantest.PKGBUILD)).String(), attest.SHA256([]byte(pkgbuild)).String(), 1)
 	s.List(s.Pack("sesame", "1:2.0-1", "x86_64", pacmantest.Text(".BUILDINFO", info)))
@@ -50,7 +50,7 @@ func TestAPKGBUILDIsPassedOverIfNoSourceHasItsSubmodules(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newShopPreparing(t, c.commands)
-			s.srcInfo(t, c.sources...)
+			s.writeSrcInfo(t, c.sources...)
 			target := sesame
 			target.Unattended = true
 			_, err := s.plan(t, target)

@@ -14,7 +14,7 @@ import (
 const crateWithoutDigest = "[[package]]\nname = 'a'\nversion = '1.0.0'\nsource = 'sparse+https://index.crates.io/'\n"
 
 // newRustShop has published sesame from a PKGBUILD that runs cargo fetch.
-func newRustShop(t *testing.T) *shop {
+func newRustShop(t *testing.T) *archiveFixture {
 	t.Helper()
 	return newShopPreparing(t, "cargo fetch --locked")
 }
@@ -26,7 +26,7 @@ func TestARecipeNamesTheLockFileDespiteASourceThatCannotBeSearched(t *testing.T)
 	s.Warn = func(text string) { warnings = append(warnings, text) }
 	s.write(t, "Cargo.lock", fmt.Sprintf("%schecksum = '%v'\n", crateWithoutDigest, attest.SHA256(nil)))
 	s.write(t, "damaged.zip", "PK\x03\x04")
-	s.srcInfo(t, "source = damaged.zip", "source = Cargo.lock")
+	s.writeSrcInfo(t, "source = damaged.zip", "source = Cargo.lock")
 	plan, err := s.plan(t, sesame)
 	testkit.Check(t, err)
 	if got := plan.Recipe.Parameters["locks"]; got != "Cargo.lock/Cargo.lock" {
@@ -41,7 +41,7 @@ func TestAPKGBUILDWhoseLockFileHasNoDigestsIsPassedOver(t *testing.T) {
 	t.Parallel()
 	s := newRustShop(t)
 	s.write(t, "Cargo.lock", crateWithoutDigest)
-	s.srcInfo(t, "source = Cargo.lock")
+	s.writeSrcInfo(t, "source = Cargo.lock")
 	_, err := s.plan(t, sesame)
 	if !errors.Is(err, archive.ErrUnbuildable) {
 		t.Fatalf("got %v", err)

@@ -22,13 +22,13 @@ import (
 var buildTime = time.Unix(1_700_000_000, 0)
 
 // serveArchive names the shop's Arch Linux Archive in the policy. The Internet Archive has no packages.
-func (s *shop) serveArchive(t *testing.T) {
+func (s *archiveFixture) serveArchive(t *testing.T) {
 	t.Helper()
 	s.Archives[0].Snapshots = s.ServeArchive(http.NotFound)
 }
 
 // rebuildersFind downloads the packages of a list from where rebuilders look.
-func (s *shop) rebuildersFind(t *testing.T, list buildenv.List) {
+func (s *archiveFixture) rebuildersFind(t *testing.T, list buildenv.List) {
 	t.Helper()
 	for _, p := range list.Packages {
 		seen, _ := time.Parse(buildenv.SnapshotForm, list.Indexes[p.Index].Snapshot) // zero for none
@@ -41,7 +41,7 @@ func (s *shop) rebuildersFind(t *testing.T, list buildenv.List) {
 
 func TestAnOldVersionIsClaimedFromTheArchLinuxArchive(t *testing.T) {
 	t.Parallel()
-	s := newShop(t)
+	s := newArchiveFixture(t)
 	s.serveArchive(t)
 	s.Archive.Release = "core-testing" // which the policy does not name
 	s.Retire(s.Pack("GCC", "14-1", "x86_64"), buildTime)
@@ -51,7 +51,7 @@ func TestAnOldVersionIsClaimedFromTheArchLinuxArchive(t *testing.T) {
 	s.List(s.Pack("sesame", "1:3.0-1", "x86_64"), s.Pack("sesame-doc", "1:3.0-1", "any"))
 	s.Retire(s.Pack("sesame", "1:2.0-1", "x86_64", built), buildTime)
 	s.Retire(s.Pack("sesame-doc", "1:2.0-1", "any", built), buildTime)
-	s.srcInfo(t, "pkgname = sesame-doc", "pkgname = sesame-unpublished")
+	s.writeSrcInfo(t, "pkgname = sesame-doc", "pkgname = sesame-unpublished")
 	var warnings string
 	s.Warn = func(message string) { warnings += message }
 	claims := func(name string, want ...string) {
@@ -103,7 +103,7 @@ func TestAnOldVersionIsClaimedFromTheArchLinuxArchive(t *testing.T) {
 
 func TestAVersionThatArchStillHasNeedsNoInternetArchive(t *testing.T) {
 	t.Parallel()
-	s := newShop(t)
+	s := newArchiveFixture(t)
 	s.Archives[0].Snapshots = s.ServeArchive(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
 	s.Base = "sesame"
 	built := pacmantest.Text(".BUILDINFO", pacmantest.BuildInfo("GCC-14-1-x86_64"))
@@ -111,7 +111,7 @@ func TestAVersionThatArchStillHasNeedsNoInternetArchive(t *testing.T) {
 	s.Retire(s.Pack("GCC", "14-1", "x86_64"), buildTime)
 	s.Retire(s.Pack("sesame", "1:2.0-1", "x86_64", built), buildTime)
 	s.Retire(s.Pack("sesame-doc", "1:2.0-1", "any", built), buildTime)
-	s.srcInfo(t, "pkgname = sesame-doc")
+	s.writeSrcInfo(t, "pkgname = sesame-doc")
 	for _, name := range []string{"sesame", "sesame-doc"} {
 		plan, err := s.plan(t, archive.Target{Name: name, Version: "1:2.0-1"})
 		testkit.Check(t, err)
@@ -124,7 +124,7 @@ func TestAVersionThatArchStillHasNeedsNoInternetArchive(t *testing.T) {
 
 func TestDependenciesAreFoundInTheSnapshotsAroundTheBuild(t *testing.T) {
 	t.Parallel()
-	s := newShop(t)
+	s := newArchiveFixture(t)
 	s.serveArchive(t)
 	var installed []packaging.InstalledPackage
 	for name, days := range map[string]int{"before": -1, "listed": 0, "later": 1} {
@@ -149,7 +149,7 @@ func TestDependenciesAreFoundInTheSnapshotsAroundTheBuild(t *testing.T) {
 
 func TestAPackageBelongsToAnArchiveThatPermitsItsKey(t *testing.T) {
 	t.Parallel()
-	s := newShop(t)
+	s := newArchiveFixture(t)
 	foreign := s.Archives[0]
 	foreign.Name, foreign.Keys = "foreign", []string{strings.Repeat("A", 40)}
 	s.Archives = append(s.Archives, s.Archives[0])

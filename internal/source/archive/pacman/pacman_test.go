@@ -30,8 +30,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// shop is an archive with a published package sesame 1:2.0-1, and where its PKGBUILD is.
-type shop struct {
+// archiveFixture is an archive with a published package sesame 1:2.0-1, and where its PKGBUILD is.
+type archiveFixture struct {
 	*pacmantest.Repository
 
 	archive.Config
@@ -39,25 +39,25 @@ type shop struct {
 	dir string
 }
 
-func newShop(t *testing.T) *shop {
+func newArchiveFixture(t *testing.T) *archiveFixture {
 	t.Helper()
 	r, c := pacmantest.Sesame(t)
-	return &shop{Repository: r, Config: c, dir: c.Packaging}
+	return &archiveFixture{Repository: r, Config: c, dir: c.Packaging}
 }
 
-func (s *shop) write(t *testing.T, name, content string) {
+func (s *archiveFixture) write(t *testing.T, name, content string) {
 	t.Helper()
 	if err := os.WriteFile(filepath.Join(s.dir, name), []byte(content), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func (s *shop) srcInfo(t *testing.T, lines ...string) {
+func (s *archiveFixture) writeSrcInfo(t *testing.T, lines ...string) {
 	t.Helper()
 	s.write(t, ".SRCINFO", pacmantest.SrcInfo(lines...))
 }
 
-func (s *shop) open(t *testing.T) *pacman.Catalog {
+func (s *archiveFixture) open(t *testing.T) *pacman.Catalog {
 	t.Helper()
 	archives, err := pacman.Open(t.Context(), s.Config)
 	if err != nil {
@@ -66,7 +66,7 @@ func (s *shop) open(t *testing.T) *pacman.Catalog {
 	return archives
 }
 
-func (s *shop) plan(t *testing.T, target archive.Target) (archive.Plan, error) {
+func (s *archiveFixture) plan(t *testing.T, target archive.Target) (archive.Plan, error) {
 	t.Helper()
 	archives, err := pacman.Open(t.Context(), s.Config)
 	if err != nil {
@@ -83,7 +83,7 @@ var sesame = archive.Target{Format: policy.IndexPacman, Name: "sesame"}
 
 func TestAPlanHasWhatAPublishedPackageWasBuiltWith(t *testing.T) {
 	t.Parallel()
-	s := newShop(t)
+	s := newArchiveFixture(t)
 	for _, target := range []archive.Target{sesame, {Name: "sesame", Version: "1:2.0-1", Architecture: "x86_64"}, {Name: "sesame", Version: "1:2.0-1"}} {
 		plan, err := s.plan(t, target)
 		if err != nil {
@@ -131,7 +131,7 @@ func TestAPlanHasWhatAPublishedPackageWasBuiltWith(t *testing.T) {
 
 func TestIrregularEntriesOfADatabaseAreLeftOut(t *testing.T) {
 	t.Parallel()
-	s := newShop(t)
+	s := newArchiveFixture(t)
 	var database bytes.Buffer
 	w := tar.NewWriter(&database)
 	for name, base := range map[string]string{"good": "good", "odd": "../../x"} {
@@ -154,7 +154,7 @@ func TestIrregularEntriesOfADatabaseAreLeftOut(t *testing.T) {
 
 func TestOldPackagesAreFoundByTheirNames(t *testing.T) {
 	t.Parallel()
-	s := newShop(t)
+	s := newArchiveFixture(t)
 	move := func(file, to string) {
 		if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
 			t.Fatal(err)
@@ -201,50 +201,53 @@ func TestAPlanIsRefusedIfItWouldBuildSomethingElse(t *testing.T) {
 	t.Parallel()
 	patch := "sha256sums = " + attest.SHA256([]byte("a patch")).String()
 	for name, c := range map[string]struct {
-		change func(*testing.T, *shop)
+		change func(*testing.T, *archiveFixture)
 		why    string
 	}{
-		"other PKGBUILD": {func(t *testing.T, s *shop) { t.Helper(); s.write(t, "PKGBUILD", "pkgname=evil\n") }, "not the one that the package was built from"},
-		"other patch":    {func(t *testing.T, s *shop) { t.Helper(); s.write(t, "fix.patch", "evil") }, "source fix.patch"},
-		"old .SRCINFO": {func(t *testing.T, s *shop) {
+		"other PKGBUILD": {func(t *testing.T, s *archiveFixture) { t.Helper(); s.write(t, "PKGBUILD", "pkgname=evil\n") }, "not the one that the package was built from"},
+		"other patch":    {func(t *testing.T, s *archiveFixture) { t.Helper(); s.write(t, "fix.patch", "evil") }, "source fix.patch"},
+		"old .SRCINFO": {func(t *testing.T, s *archiveFixture) {
 			t.Helper()
 			s.write(t, ".SRCINFO", "pkgbase = sesame\npkgver = 1\npkgrel = 1\n")
 		}, "describes sesame 1-1; regenerate it"},
-		"missing .SRCINFO": {func(t *testing.T, s *shop) { t.Helper(); _ = os.Remove(filepath.Join(s.dir, ".SRCINFO")) }, "makepkg --printsrcinfo"},
-		"missing patch":    {func(t *testing.T, s *shop) { t.Helper(); _ = os.Remove(filepath.Join(s.dir, "fix.patch")) }, "source fix.patch"},
-		"file of somebody else": {func(t *testing.T, s *shop) {
+		"missing .SRCINFO": {func(t *testing.T, s *archiveFixture) { t.Helper(); _ = os.Remove(filepath.Join(s.dir, ".SRCINFO")) }, "makepkg --printsrcinfo"},
+		"missing patch":    {func(t *testing.T, s *archiveFixture) { t.Helper(); _ = os.Remove(filepath.Join(s.dir, "fix.patch")) }, "source fix.patch"},
+		"file of somebody else": {func(t *testing.T, s *archiveFixture) {
 			t.Helper()
 			_ = os.Remove(filepath.Join(s.dir, "fix.patch"))
 			if err := os.Symlink(filepath.Join(s.Dir, "core.db"), filepath.Join(s.dir, "fix.patch")); err != nil {
 				t.Fatal(err)
 			}
 		}, "escapes"},
-		"path to somebody else": {func(t *testing.T, s *shop) { t.Helper(); s.srcInfo(t, "source = ../../key", patch) }, "key"},
-		"private git repository": {func(t *testing.T, s *shop) {
+		"path to somebody else": {func(t *testing.T, s *archiveFixture) { t.Helper(); s.writeSrcInfo(t, "source = ../../key", patch) }, "key"},
+		"private git repository": {func(t *testing.T, s *archiveFixture) {
 			t.Helper()
-			s.srcInfo(t, "source = sesame::git+ssh://example.org/x.git#tag=v2")
+			s.writeSrcInfo(t, "source = sesame::git+ssh://example.org/x.git#tag=v2")
 		}, "git clone --mirror URL"},
-		"Subversion": {func(t *testing.T, s *shop) { t.Helper(); s.srcInfo(t, "source = svn+https://example.org/x") }, "git repositories and URLs"},
-		"changed package": {func(t *testing.T, s *shop) {
+		"Subversion": {func(t *testing.T, s *archiveFixture) {
+			t.Helper()
+			s.writeSrcInfo(t, "source = svn+https://example.org/x")
+		}, "git repositories and URLs"},
+		"changed package": {func(t *testing.T, s *archiveFixture) {
 			t.Helper()
 			if err := os.WriteFile(filepath.Join(s.Dir, "sesame-1:2.0-1-x86_64.pkg.tar.zst"), []byte("evil"), 0o644); err != nil {
 				t.Fatal(err)
 			}
 		}, "no permitted key has signed this"},
-		"nothing installed": {func(t *testing.T, s *shop) {
+		"nothing installed": {func(t *testing.T, s *archiveFixture) {
 			t.Helper()
 			text, _, _ := strings.Cut(pacmantest.BuildInfo(), "installed")
 			s.List(s.Pack("sesame", "1:2.0-1", "x86_64", pacmantest.Text(".BUILDINFO", text)))
 		}, "lists no installed packages"},
-		"no archive": {func(_ *testing.T, s *shop) { s.Archives = nil }, "no archive for pacman"},
+		"no archive": {func(_ *testing.T, s *archiveFixture) { s.Archives = nil }, "no archive for pacman"},
 	} {
-		s := newShop(t)
+		s := newArchiveFixture(t)
 		c.change(t, s)
 		if _, err := s.plan(t, sesame); err == nil || !strings.Contains(err.Error(), c.why) {
 			t.Errorf("%s: got %v, want …%s…", name, err, c.why)
 		}
 	}
-	s := newShop(t)
+	s := newArchiveFixture(t)
 	for _, target := range []archive.Target{{Version: "1"}, {Name: "./sesame", Version: "1:2.0-1"}, {Name: "gone"}} {
 		if _, err := s.plan(t, target); err == nil {
 			t.Errorf("%v has a plan", target)
@@ -254,7 +257,7 @@ func TestAPlanIsRefusedIfItWouldBuildSomethingElse(t *testing.T) {
 
 func TestThePackagingIsDownloadedByItsTag(t *testing.T) {
 	t.Parallel()
-	s := newShop(t)
+	s := newArchiveFixture(t)
 	info, err := os.ReadFile(filepath.Join(s.dir, ".SRCINFO"))
 	if err != nil {
 		t.Fatal(err)
@@ -286,7 +289,7 @@ func TestThePackagingIsDownloadedByItsTag(t *testing.T) {
 
 func TestADirectoryIsPlannedByThePackagesBuiltThere(t *testing.T) {
 	t.Parallel()
-	s := newShop(t)
+	s := newArchiveFixture(t)
 	target := archive.Target{Directory: s.dir}
 	if _, err := s.plan(t, target); err == nil || !strings.Contains(err.Error(), "build it there with makepkg first") {
 		t.Errorf("nothing built: %v", err)
@@ -307,14 +310,14 @@ func TestADirectoryIsPlannedByThePackagesBuiltThere(t *testing.T) {
 
 func TestOnlySourcesThatRebuildersCanDownloadAreDownloaded(t *testing.T) {
 	t.Parallel()
-	s, private := newShop(t), t.TempDir()
+	s, private := newArchiveFixture(t), t.TempDir()
 	if err := os.WriteFile(filepath.Join(private, "key"), []byte("secret"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	server := httptest.NewServer(http.FileServer(http.Dir(private)))
 	defer server.Close()
 	for url, refused := range map[string]bool{"file://" + private + "/key": true, server.URL + "/key#part": false, server.URL + "/key": false} {
-		s.srcInfo(t, "source = key::"+url, "sha256sums = SKIP")
+		s.writeSrcInfo(t, "source = key::"+url, "sha256sums = SKIP")
 		plan, err := s.plan(t, sesame)
 		if (err != nil) != refused {
 			t.Errorf("%s: got %v", url, err)
@@ -327,10 +330,10 @@ func TestOnlySourcesThatRebuildersCanDownloadAreDownloaded(t *testing.T) {
 
 func TestAWrongDownloadOfASourceIsNotKept(t *testing.T) {
 	t.Parallel()
-	s := newShop(t)
+	s := newArchiveFixture(t)
 	server := httptest.NewServer(http.FileServer(http.Dir(s.dir)))
 	defer server.Close()
-	s.srcInfo(t, "source = code::"+server.URL+"/served", "sha256sums = "+attest.SHA256([]byte("right")).String())
+	s.writeSrcInfo(t, "source = code::"+server.URL+"/served", "sha256sums = "+attest.SHA256([]byte("right")).String())
 	for _, text := range []string{"wrong", "right"} {
 		s.write(t, "served", text)
 		if _, err := s.plan(t, sesame); (err == nil) != (text == "right") {
@@ -341,7 +344,7 @@ func TestAWrongDownloadOfASourceIsNotKept(t *testing.T) {
 
 func TestFilesOfAPlanAreRemovedAfterAMonth(t *testing.T) {
 	t.Parallel()
-	s := newShop(t)
+	s := newArchiveFixture(t)
 	if _, err := s.plan(t, sesame); err != nil {
 		t.Fatal(err)
 	}
@@ -359,7 +362,7 @@ func TestFilesOfAPlanAreRemovedAfterAMonth(t *testing.T) {
 
 func TestADiscardedPlanLeavesNoFilesOfItsOwn(t *testing.T) {
 	t.Parallel()
-	s := newShop(t)
+	s := newArchiveFixture(t)
 	plan, err := s.plan(t, sesame)
 	if err := errors.Join(err, plan.Discard()); err != nil {
 		t.Fatal(err)
@@ -371,7 +374,7 @@ func TestADiscardedPlanLeavesNoFilesOfItsOwn(t *testing.T) {
 
 func TestASignatureAndAnOldPackageComeFromTheNextMirrorAfterA503(t *testing.T) {
 	t.Parallel()
-	s := newShop(t)
+	s := newArchiveFixture(t)
 	s.Pack("g++", "1-1", "x86_64") // in no database
 	synctest.Test(t, func(t *testing.T) {
 		s.Archives[0].URLs = []string{"http://down.test", "http://up.test"}
@@ -397,7 +400,7 @@ func TestASignatureAndAnOldPackageComeFromTheNextMirrorAfterA503(t *testing.T) {
 
 func TestAFaultOfAMirrorDoesNotMoveAPackageToASnapshot(t *testing.T) {
 	t.Parallel()
-	s := newShop(t)
+	s := newArchiveFixture(t)
 	synctest.Test(t, func(t *testing.T) {
 		var reasons []string
 		s.Waiting = func(reason string) { reasons = append(reasons, reason) }
@@ -422,7 +425,7 @@ func TestAFaultOfAMirrorDoesNotMoveAPackageToASnapshot(t *testing.T) {
 
 func TestAllPackagesOfAPKGBUILDAreClaimedInEveryArchive(t *testing.T) {
 	t.Parallel()
-	s, extra := newShop(t), pacmantest.New(t, t.TempDir())
+	s, extra := newArchiveFixture(t), pacmantest.New(t, t.TempDir())
 	extra.Archive.Name, extra.Base = "extra", "sesame"
 	built := pacmantest.Text(".BUILDINFO", pacmantest.BuildInfo("gcc-15.1-1-x86_64", "filesystem-2026-1-any"))
 	extra.List(extra.Pack("sesame-doc", "1:2.0-1", "any", built), extra.Pack("sesame-dropped", "1:1.0-1", "any"))
