@@ -18,7 +18,8 @@ func approval() attest.Approval {
 	}
 }
 
-// admins are the keys of three admins, and approved is what the first n sealed.
+// approved returns the keys of three admins, and an approval that the first n of them have
+// signed. n must be at least 1.
 func approved(tb testing.TB, n int) (admins []attest.VerifierKey, e *attest.Envelope) {
 	tb.Helper()
 	for i, name := range []string{"alice", "bob", "carol"} {

@@ -21,7 +21,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// signedIndexes is what the store of a site knows of indexes.
+// signedIndexes holds the index data in the store of a fakeInstallation.
 type signedIndexes struct {
 	last      []*attest.Envelope
 	signers   []string

@@ -28,7 +28,7 @@ type fakeInstallation struct {
 	coordinator.StuckReader
 
 	mu       sync.Mutex
-	down     string // a server
+	down     string // host of the server that does not respond
 	open     []coordinator.Listed
 	dissent  []coordinator.LateDissent
 	suspects []coordinator.Suspect

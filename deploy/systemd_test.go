@@ -150,14 +150,16 @@ func TestTheTimerForBackupsOfTheHSMGetsNothingThatSigns(t *testing.T) {
 	}
 }
 
-// analyze runs systemd-analyze, whose mistakes in a file are lines, not a status.
-// verify returns what systemd objects to in a unit. A template is checked as instance 1: the
-// instance that systemd would make up is too long for the name of a user.
+// verify returns the problems that systemd-analyze reports for the unit file at path. A
+// template is checked as instance 1, because the instance name that systemd would make up
+// is too long for a user name.
 func verify(t *testing.T, path string) string {
 	t.Helper()
 	return analyze(t, "verify", "--man=no", "--recursive-errors=no", strings.Replace(path, "@.", "@1.", 1))
 }
 
+// analyze runs systemd-analyze and returns its output. Callers must check the output,
+// because systemd-analyze can report mistakes in a file and still exit with status 0.
 func analyze(t *testing.T, arguments ...string) string {
 	t.Helper()
 	out, err := exec.CommandContext(t.Context(), "systemd-analyze", arguments...).CombinedOutput()

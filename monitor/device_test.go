@@ -15,12 +15,12 @@ import (
 // fakeSignerMetrics is a signer's metrics listener.
 type fakeSignerMetrics struct {
 	certificate            string
-	made, lost             atomic.Int64 // signatures, and requests for them without an answer
-	repeated               atomic.Int64 // signatures that a signer which was killed may have had made
-	scrapes                atomic.Int64 // looks at the count
+	made, lost             atomic.Int64 // signatures made, and sign requests without a response
+	repeated               atomic.Int64 // signatures that may have been repeated after a signer was killed
+	scrapes                atomic.Int64 // successful requests for the metrics
 	recorded               atomic.Int64 // signatures that commands have recorded
 	unavailable, omitCount atomic.Bool
-	extraLines             atomic.Value // further lines
+	extraLines             atomic.Value // a string that is added to the response
 }
 
 func (m *fakeSignerMetrics) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -190,7 +190,7 @@ func TestASecretSignatureIsAnAlarmOnceTheLogIsQuiet(t *testing.T) {
 	s.wantRaised(t, "1 are unexplained", monitor.DeviceCount)
 }
 
-// twoHours is longer than a device keeps a count to itself.
+// twoHours, in seconds, is longer than a device delays storing its signature count.
 const twoHours = 2 * 60 * 60
 
 func TestWhatADeviceForgetsWithoutPowerIsNoAlarm(t *testing.T) {
@@ -259,6 +259,8 @@ func TestACountThatIsNotToBeHadIsAnAlarm(t *testing.T) {
 	s.wantRaised(t, "the signer's metrics have no reprosign_hsm_signatures", monitor.DeviceUnreachable)
 }
 
+// setCountLost sets whether the metrics report the key as uncounted instead of reporting
+// its signature count.
 func (m *fakeSignerMetrics) setCountLost(lost bool) {
 	m.omitCount.Store(lost)
 	m.extraLines.Store("")

@@ -64,7 +64,7 @@ func (s *monitorFixture) stop(t *testing.T) {
 	}
 }
 
-// restart is a crash: nothing is kept but the memory on the disk.
+// restart closes the monitor and starts a new one, so that only the state on disk is kept.
 func (s *monitorFixture) restart(t *testing.T) {
 	t.Helper()
 	s.stop(t)
@@ -106,7 +106,8 @@ func (s *monitorFixture) wantRaised(t *testing.T, text string, want ...monitor.K
 	}
 }
 
-// wantQuiet takes a look that must raise nothing; standing are the kinds that go on.
+// wantQuiet runs one pass, and checks that it raises no new alarm. standing lists the kinds
+// of the earlier alarms that must still be active, sorted.
 func (s *monitorFixture) wantQuiet(t *testing.T, standing ...monitor.Kind) {
 	t.Helper()
 	p := s.runPass(t)

@@ -37,7 +37,7 @@ func (m *fakeSignerMetrics) sign(t *testing.T, s *monitorFixture, attempt int) {
 	s.Publish(t)
 }
 
-// settled returns a scene whose count of 4 the device has certainly written.
+// settled returns a fixture whose device has certainly stored its count of 4.
 func settled(t *testing.T) (*monitorFixture, *fakeSignerMetrics) {
 	t.Helper()
 	s, m := newDeviceFixture(t)

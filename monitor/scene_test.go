@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// stateOf returns the state file of a scene's log.
+// stateOf returns the state file of a fixture's log.
 func stateOf(t *testing.T, s *monitorFixture) string {
 	t.Helper()
 	data, err := os.ReadFile(fileOf(t, s, "state.json"))

@@ -28,7 +28,8 @@ import (
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
-// device is an Ed25519 key that counts what it is asked and fails on request.
+// device is a fake HSM key that signs with Ed25519 and counts the calls of Sign. If fault
+// is set, Sign returns it.
 type device struct {
 	private    ed25519.PrivateKey
 	signCalls  atomic.Int64
@@ -49,25 +50,27 @@ func (d *device) Sign(_ context.Context, digest []byte) ([]byte, error) {
 	return ed25519.Sign(d.private, digest), nil
 }
 
-// bench is a signer beside a world and one of its releases.
+// bench is the signer's test fixture: a signer with a fake device and a fake log reader, in
+// a test installation with one release.
 type bench struct {
 	*evidencetest.World
 
 	release  *evidencetest.Release
-	attempt  int // that the release is
+	attempt  int // attempt number of release
 	reader   *fakeLogReader
 	device   *device
 	clock    attest.Time
 	signer   *signer.Signer
-	book     *promise.Book    // of the signer
+	book     *promise.Book    // the signer's promises
 	state    string           // the directory of the book
-	afterAsk func()           // called after each look of the signer's at the log, unless nil
+	afterAsk func()           // if set, called after each Ledger.Ask of the signer
 	now      func() time.Time // the clock of the signer
-	// The signer has these certificates beside the world's own, and reads these files of repositories.
+	// These fields configure the signer at its next start. certificates are used in
+	// addition to the World's certificate, and files provides the files of repositories.
 	certificates []signer.Certificate
 	files        signer.Files
 	linkKey      attest.SigningKey
-	shortFrom    attest.Time // its setting short_rpm_signatures_from
+	shortFrom    attest.Time // the setting short_rpm_signatures_from
 	// ledgerDir is the directory of the signer's copy of the log; empty means a new one at each start.
 	ledgerDir string
 	ledger    *ledger.Ledger
@@ -103,7 +106,7 @@ func (s *fakeLogReader) Read(_ context.Context, from int64, _ time.Duration) ([]
 
 func (s *fakeLogReader) Policies(context.Context) ([]*attest.Envelope, error) { return s.policies, nil }
 
-// publish shows the whole log as it is.
+// publish makes the current checkpoint and all entries of the log visible to the signer.
 func (b *bench) publish(t testing.TB) {
 	t.Helper()
 	b.reader.note, b.reader.entries = b.Log.Checkpoint(t), slices.Clone(b.Log.Entries)
@@ -114,27 +117,30 @@ func newBench(t testing.TB, o evidencetest.Options) *bench {
 	return newBenchAt(t, o, 1)
 }
 
-// newBenchAt is a bench whose release is a later attempt, the log having none before it.
+// newBenchAt returns a bench whose release has the given attempt number. The log contains
+// no earlier attempts.
 func newBenchAt(t testing.TB, o evidencetest.Options, attempt int) *bench {
 	t.Helper()
 	b := &bench{World: evidencetest.New(t, o), attempt: attempt, device: &device{private: evidencetest.Ed25519("openpgp " + evidencetest.Suite)}}
 	b.now = func() time.Time { return b.clock.Time() }
 	b.release = b.Release(t, attempt)
 	b.clock = b.release.Decided().Decided
-	// Published is the log up to the release's opening: the decision is to come.
+	// Publish the log only up to the release's opening, because the signer has yet to
+	// decide.
 	b.reader = &fakeLogReader{note: b.release.OpeningProof.Checkpoint, entries: slices.Clone(b.Log.Entries[:b.release.OpeningIndex+1])}
 	b.signer = b.newSigner(t, b.Envelope)
 	return b
 }
 
-// newSigner starts a signer that knows nothing yet but a pinned policy.
+// newSigner starts a signer that has a new state directory and trusts the policy pinned.
 func (b *bench) newSigner(t testing.TB, pinned *attest.Envelope) *signer.Signer {
 	t.Helper()
 	b.state = t.TempDir()
 	return b.startSigner(t, pinned)
 }
 
-// restart starts the signer again, with its promises and no copy of the log.
+// restart starts a new signer that keeps the promises. Its copy of the log starts empty,
+// unless b.ledgerDir is set.
 func (b *bench) restart(t testing.TB) {
 	t.Helper()
 	testkit.Check(t, b.book.Close())
@@ -171,7 +177,7 @@ func (b *bench) decideCase() bus.DecideCase {
 	return bus.DecideCase{Opening: r.Opening, Request: r.Request, Claim: r.Claim, Votes: slices.Clone(r.Votes), Artifacts: r.Artifacts}
 }
 
-// caseOf is a release for which all rebuilders vote.
+// caseOf returns a case for the release o in which all rebuilders vote for files.
 func (b *bench) caseOf(t testing.TB, o *evidencetest.Other, files ...attest.Artifact) bus.DecideCase {
 	t.Helper()
 	c := bus.DecideCase{Opening: o.Opening, Request: o.Request, Artifacts: files}
@@ -190,7 +196,7 @@ func (b *bench) decide(t *testing.T, c bus.DecideCase) bus.DecideResult {
 	return reply.Results[0]
 }
 
-// signRequest publishes what is logged and asks for the release's signatures.
+// signRequest publishes the log, and returns a request for the signatures of b.release.
 func (b *bench) signRequest(t *testing.T) bus.SignRequest {
 	t.Helper()
 	b.publish(t)
@@ -211,7 +217,8 @@ func toLogProof(p translog.Proof) bus.LogProof {
 	return out
 }
 
-// publishNextPolicy logs and publishes the policy that follows, changed.
+// publishNextPolicy logs and publishes the successor of b.Policy, and returns its envelope.
+// If change is not nil, it is applied to the new policy first.
 func (b *bench) publishNextPolicy(t *testing.T, change func(p *policy.Policy)) *attest.Envelope {
 	t.Helper()
 	p := b.Policy
@@ -225,7 +232,8 @@ func (b *bench) publishNextPolicy(t *testing.T, change func(p *policy.Policy)) *
 	return e
 }
 
-// wantDecided wants the decision that follows from the release's votes.
+// wantDecided checks that result contains the decision that follows from the votes of
+// b.release.
 func (b *bench) wantDecided(t *testing.T, result bus.DecideResult) {
 	t.Helper()
 	if result.Error != nil {

@@ -51,7 +51,8 @@ func witnessKey(t testing.TB) attest.SigningKey {
 	return k
 }
 
-// history is a log in memory, whose leaves are of one writer.
+// history is a log in memory. Its leaves contain a writer's name, so histories of different
+// writers are forks of each other.
 type history struct {
 	key    attest.SigningKey
 	origin string
@@ -85,7 +86,8 @@ func (h *history) checkpoint(t testing.TB, size int64) []byte {
 	return sign(t, fmt.Sprintf("%s\n%d\n%s\n", h.origin, size, root), h.key)
 }
 
-// request asks for a size, from an old one.
+// request returns the body of an add-checkpoint request that advances the log from size old
+// to size.
 func (h *history) request(t testing.TB, old, size int64) []byte {
 	t.Helper()
 	r := translog.AddCheckpoint{Old: old, Checkpoint: h.checkpoint(t, size)}
@@ -133,7 +135,7 @@ func newWitnessServer(t testing.TB, logs ...attest.SigningKey) *witnessServer {
 	return h
 }
 
-// open starts the witness anew over its memory.
+// open starts or restarts the witness with the state in h.config.Dir.
 func (h *witnessServer) open(t testing.TB) {
 	t.Helper()
 	if h.Witness != nil {
@@ -146,7 +148,8 @@ func (h *witnessServer) open(t testing.TB) {
 	h.Witness, h.url = w, server.URL
 }
 
-// post returns status, type and body.
+// post sends body to the add-checkpoint endpoint below url, and returns the response's
+// status, content type and body.
 func post(t testing.TB, url string, body []byte) (int, string, string) {
 	t.Helper()
 	resp, err := client.Post(url+"/add-checkpoint", "", bytes.NewReader(body))
@@ -157,6 +160,8 @@ func post(t testing.TB, url string, body []byte) (int, string, string) {
 	return resp.StatusCode, resp.Header.Get("Content-Type"), string(text)
 }
 
+// wantStatus posts body to the witness, checks that the response has the given status, and
+// returns the response body. what labels failures.
 func (h *witnessServer) wantStatus(t testing.TB, what string, body []byte, status int) string {
 	t.Helper()
 	got, kind, text := post(t, h.url, body)

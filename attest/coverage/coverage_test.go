@@ -18,18 +18,20 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// repository is a world whose one suite has an index, and who follows its log.
+// repository is a test installation whose suite has one apt index, together with a follower
+// of its log.
 type repository struct {
 	*evidencetest.World
 
 	follower    *translog.Follower
 	rules       *policy.Index
 	now         attest.Time
-	lastDecided *coverage.Listing // of the last decision
-	lastSigned  *coverage.Listing // of the last signed index; nil if that is before
+	lastDecided *coverage.Listing // listing of the last decided index
+	lastSigned  *coverage.Listing // listing of the last signed index; nil if it is lastDecided
 }
 
-// nothingStopped is a log whose releases all count. It saves the tests from signing their releases.
+// nothingStopped wraps a follower and reports no release as stopped, so that the tests need
+// not sign their releases.
 type nothingStopped struct{ *translog.Follower }
 
 func (nothingStopped) Stopped(_, _ string) error { return nil }
@@ -50,7 +52,7 @@ func newRepository(t testing.TB, rule attest.IndexRule) *repository {
 		t.Fatal(err)
 	}
 	r := &repository{World: w, follower: translog.NewFollower(chain), now: evidencetest.Opened + 1000}
-	r.follower.Trust(func(attest.Digest) bool { return true }) // the tests made them all
+	r.follower.Trust(func(attest.Digest) bool { return true }) // the tests created every entry
 	r.rules, err = w.Version.Suites[0].Index("main")
 	if err != nil {
 		t.Fatal(err)
@@ -58,7 +60,8 @@ func newRepository(t testing.TB, rule attest.IndexRule) *repository {
 	return r
 }
 
-// follow reads what was logged since, and wants none of it to be without effect.
+// follow passes the new log entries to the follower, and fails the test if the follower
+// finds a problem with any of them.
 func (r *repository) follow(t testing.TB) {
 	t.Helper()
 	facts, err := r.follower.Append(r.Log.Entries[r.follower.Size():])
@@ -72,7 +75,8 @@ func (r *repository) follow(t testing.TB) {
 	}
 }
 
-// decide logs a decision about each package, as built from a source with its name and version.
+// decide logs a decision for each package, as if it were built from a source with the same
+// name and version. It returns the release of the last package.
 func (r *repository) decide(t *testing.T, packages ...evidencetest.Package) (last *evidencetest.Other) {
 	t.Helper()
 	for _, p := range packages {
@@ -91,7 +95,8 @@ func (r *repository) wantSigned(t *testing.T, packages ...evidencetest.Package) 
 	}
 }
 
-// wantRefused publishes an index of which one package must be refused.
+// wantRefused publishes an index of packages, and fails the test unless exactly one package
+// is refused, with a reason that contains why.
 func (r *repository) wantRefused(t *testing.T, why string, packages ...evidencetest.Package) {
 	t.Helper()
 	if got := r.publish(t, packages...); got.Refused != 1 || !strings.Contains(got.Problems[0].Why, why) {
@@ -103,6 +108,8 @@ func hello(version string) evidencetest.Package {
 	return evidencetest.Package{Name: "hello", Version: version, Content: "hello " + version}
 }
 
+// buildListing returns the text of a Release file for an apt repository with packages, and
+// the listing parsed from it.
 func buildListing(t testing.TB, packages ...evidencetest.Package) (release string, l *coverage.Listing) {
 	t.Helper()
 	text, list := evidencetest.Repository(evidencetest.Opened, packages...)
@@ -117,13 +124,15 @@ func buildListing(t testing.TB, packages ...evidencetest.Package) (release strin
 	return text, l
 }
 
-// publish judges an index and, if it may be signed, logs its decision.
+// publish judges an index of packages and, unless a package is refused, logs the decision
+// to sign it.
 func (r *repository) publish(t *testing.T, packages ...evidencetest.Package) coverage.Result {
 	t.Helper()
 	text, now := buildListing(t, packages...)
 	return r.publishListing(t, text, now)
 }
 
+// publishListing is like publish for the index file text, whose parsed listing is now.
 func (r *repository) publishListing(t *testing.T, text string, now *coverage.Listing) coverage.Result {
 	t.Helper()
 	r.now++
@@ -283,13 +292,14 @@ func TestAnEndedExemptionIsNoReasonToKeepAFile(t *testing.T) {
 	}
 }
 
-// exempt has the admins exempt a file for ten seconds.
+// exempt logs an exemption of file that lasts ten seconds.
 func (r *repository) exempt(t *testing.T, file evidencetest.Package) {
 	t.Helper()
 	r.exemptUntil(t, file, r.now+10, r.Admins[0], r.Admins[1])
 }
 
-// exemptUntil has two admins exempt a file.
+// exemptUntil logs an exemption of file that ends at until, signed by the admins first and
+// second.
 func (r *repository) exemptUntil(t *testing.T, file evidencetest.Package, until attest.Time, first, second attest.SigningKey) {
 	t.Helper()
 	e := evidencetest.Exempt(t, []attest.SigningKey{first, second}, r.now, until, attest.SHA256([]byte(file.Content)))

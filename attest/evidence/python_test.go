@@ -24,15 +24,17 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// pythonDriver runs what examples/python verifies, one question a line.
+// pythonDriver is a script that reads one JSON question per line and passes it to the
+// verifier in examples/python.
 //
 //go:embed testdata/driver.py
 var pythonDriver string
 
 const pythonExample = "../../examples/python"
 
-// pythonInterpreter returns a Python that has the package "cryptography". It reads the
-// example, for go test to know that its results depend on it.
+// pythonInterpreter returns a Python interpreter that has the package "cryptography". It
+// also reads the example's source files, so that go test discards cached results when they
+// change.
 func pythonInterpreter(t *testing.T) string {
 	t.Helper()
 	sources, err := filepath.Glob(filepath.Join(pythonExample, "*.py"))
@@ -58,7 +60,8 @@ var findPython = sync.OnceValues(func() (string, error) {
 	return "", errors.New("no Python with the package cryptography: .ci/setup test installs it")
 })
 
-// pythonVerifier is the independent verifier, kept running. It remembers nothing between questions.
+// pythonVerifier is a running process of the independent verifier in examples/python. It
+// keeps no state between questions.
 type pythonVerifier struct {
 	mu  sync.Mutex
 	cmd *exec.Cmd
@@ -66,7 +69,7 @@ type pythonVerifier struct {
 	out *bufio.Reader
 }
 
-// sharedPython serves all tests, because it takes longer to start than to answer most of them.
+// sharedPython is shared by all tests, because starting it takes longer than most tests do.
 var sharedPython pythonVerifier
 
 func TestMain(m *testing.M) {
@@ -79,7 +82,8 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// question asks for a verdict on evidence, with a file or without, or on one document.
+// question is a request to the driver to verify either evidence, optionally with a file, or
+// a single document.
 type question struct {
 	What  string `json:"what"` // one of the driver's READERS
 	Data  []byte `json:"data"`
@@ -91,7 +95,7 @@ type question struct {
 	AcceptApproved bool `json:"acceptApproved,omitempty"`
 }
 
-// startPython starts the independent verifier, unless it runs.
+// startPython returns sharedPython, and starts its process on the first call.
 func startPython(t *testing.T) *pythonVerifier {
 	t.Helper()
 	p := &sharedPython
@@ -113,15 +117,15 @@ func startPython(t *testing.T) *pythonVerifier {
 // errRefused is a refusal by the independent verifier.
 var errRefused = errors.New("refused by the independent verifier")
 
-// ask returns nil if the answer is yes. A verifier that fails in any other way
-// than by refusing fails the test.
+// ask sends q and returns nil if the verifier accepts it, or an error that wraps errRefused
+// if the verifier refuses it. Any other failure of the verifier fails the test.
 func (p *pythonVerifier) ask(t *testing.T, q question) error {
 	t.Helper()
 	_, err := p.verdict(t, q)
 	return err
 }
 
-// verdict asks, and returns what the answer holds besides.
+// verdict is like ask, but also returns the verdict in the verifier's response.
 func (p *pythonVerifier) verdict(t *testing.T, q question) (json.RawMessage, error) {
 	t.Helper()
 	line, err := json.Marshal(q)
@@ -147,7 +151,8 @@ func (p *pythonVerifier) verdict(t *testing.T, q question) (json.RawMessage, err
 	return a.Verdict, nil
 }
 
-// encode spells a bundle as it is, whatever is wrong with it.
+// encode returns the canonical JSON of b without validating it, so that tests can encode
+// invalid bundles.
 func encode(t *testing.T, b *evidence.Bundle) []byte {
 	t.Helper()
 	data, err := attest.MarshalCanonical(b)
@@ -170,8 +175,9 @@ func TestIndependentVerifierAgreesOnChangedEvidence(t *testing.T) {
 	agreeOnChangedEvidence(t, startPython(t), "signed", r.Bundle(t), evidence.Trust{Policy: r.World.Envelope}, 16)
 }
 
-// agreeOnChangedEvidence compares verdicts on every stride-th change of a bundle.
-// Only the certificate's own signatures are left to gpg.
+// agreeOnChangedEvidence checks that the Go and Python verifiers agree on every stride-th
+// mutation of bundle. It skips mutations that Go rejects with openpgp.ErrBadSignature,
+// because the Python verifier leaves a certificate's own signatures to gpg.
 func agreeOnChangedEvidence(t *testing.T, p *pythonVerifier, what string, bundle *evidence.Bundle, trust evidence.Trust, stride int) {
 	t.Helper()
 	q := question{What: "evidence", Trust: encodeTrust(t, trust)}
@@ -252,7 +258,8 @@ func mutations(t *testing.T, data []byte, stride int) [][]byte {
 	return out
 }
 
-// withInt64Numbers makes json.Number values ones that are spelled as they are.
+// withInt64Numbers returns a copy of the decoded JSON value v in which each json.Number is
+// converted to int64.
 func withInt64Numbers(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
@@ -298,8 +305,9 @@ func TestIndependentVerifierCountsNoWitnessWhoseKeyItCannotUse(t *testing.T) {
 	}
 }
 
-// verifyWithMLDSA44 has the independent verifier verify evidence whose quorum needs a
-// witness with a key of type ML-DSA-44, after it ran a statement of Python.
+// verifyWithMLDSA44 runs the independent verifier on evidence whose quorum needs a witness
+// with an ML-DSA-44 key, and returns its output. The interpreter python executes the
+// statement before first.
 func verifyWithMLDSA44(t *testing.T, python, before string) (string, error) {
 	t.Helper()
 	w := evidencetest.New(t, evidencetest.Options{Witnesses: 3, MLDSA44: true})

@@ -84,7 +84,8 @@ func logLine(note []byte) []byte {
 	return lines[:bytes.IndexByte(lines, '\n')+1]
 }
 
-// policyStore is a store that knows policies, as the coordinator would have stored them.
+// policyStore is a store that returns the policies in all, as if the coordinator had stored
+// them.
 type policyStore struct {
 	*store.Writer
 

@@ -46,7 +46,8 @@ func newSequencer(t testing.TB, s sequencer.Store, key attest.SigningKey) *seque
 	return q
 }
 
-// connect opens a connection as the owner.
+// connect opens a direct connection to the database dsn, with the schema reprosign in its
+// search path.
 func connect(t testing.TB, dsn string) *pgx.Conn {
 	config, err := pgx.ParseConfig(dsn)
 	testkit.Check(t, err)
@@ -57,7 +58,8 @@ func connect(t testing.TB, dsn string) *pgx.Conn {
 	return c
 }
 
-// addLeaves puts n leaves into the outbox, each naming its writer.
+// addLeaves inserts n pending log leaves. Each leaf consists of writer and a number that
+// counts from 0.
 func addLeaves(t testing.TB, c *pgx.Conn, writer string, n int) {
 	t.Helper()
 	for i := range n {
@@ -199,7 +201,8 @@ func TestRunPublishesWhatIsAddedAndEndsWithItsContext(t *testing.T) {
 	}
 }
 
-// faultyStore is a store in which one step fails or is preceded by something.
+// faultyStore is a store whose methods a test can replace, to inject a failure or to act
+// before a step. If a hook is nil, the real method runs.
 type faultyStore struct {
 	*store.Writer
 

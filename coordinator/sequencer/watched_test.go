@@ -41,7 +41,7 @@ type testWitness struct {
 
 	key      attest.SigningKey
 	name     string
-	skew     atomic.Int64 // of its clock, in nanoseconds
+	skew     atomic.Int64 // offset of its clock, in nanoseconds
 	override atomic.Pointer[http.HandlerFunc]
 	requests atomic.Int64
 }
@@ -76,6 +76,7 @@ func newWitnessedLog(t testing.TB, witnesses int) *witnessedLog {
 	return w
 }
 
+// pin pins the current policy, and updates w.trust and w.set from it.
 func (w *witnessedLog) pin(t testing.TB) {
 	t.Helper()
 	var err error

@@ -283,8 +283,8 @@ func (o *outDir) isSignedByPublish(a attest.Artifact) bool {
 	return filepath.Ext(a.Name) == ".rpm" && len(indexes) > 0
 }
 
-// put writes the file name atomically: the file appears only after fill has succeeded and
-// the content is on disk.
+// writeFile writes the file name atomically: the file appears only after fill has succeeded
+// and the content is on disk.
 func (o *outDir) writeFile(name string, mode fs.FileMode, fill func(*os.File) error) error {
 	err := durable.File{Path: filepath.Join(o.path, name), Fill: fill, Mode: mode}.Write()
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {

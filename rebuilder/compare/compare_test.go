@@ -28,7 +28,7 @@ type fakeCoordinator struct {
 	files      map[attest.Digest][]byte
 	result     bus.ComparisonResult
 	text       []byte
-	done       func() // called when the text is whole
+	done       func() // called when the text is complete
 	interrupt  func() // if set, called in place of the next download
 }
 

@@ -29,19 +29,21 @@ type fakeLogReader struct {
 	note     []byte
 	entries  []translog.Entry
 	policies []*attest.Envelope
-	batch    int // entries of one answer
+	batch    int // maximum number of entries per Read
 	grown    chan struct{}
 	fault    error
 }
 
 func newFakeLogReader() *fakeLogReader { return &fakeLogReader{batch: 3, grown: make(chan struct{})} }
 
-// publish serves what a log holds now.
+// publish serves the current checkpoint and entries of log.
 func (s *fakeLogReader) publish(tb testing.TB, log *evidencetest.Log) {
 	tb.Helper()
 	s.setLog(log.Checkpoint(tb), log.Entries)
 }
 
+// setLog replaces the served checkpoint and entries, and wakes the calls of Read that are
+// waiting.
 func (s *fakeLogReader) setLog(note []byte, entries []translog.Entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,7 +77,8 @@ func (s *fakeLogReader) Read(ctx context.Context, from int64, wait time.Duration
 
 func (s *fakeLogReader) Policies(context.Context) ([]*attest.Envelope, error) { return s.policies, nil }
 
-// open opens a ledger in a directory until the test ends or it is closed.
+// open opens a ledger in dir that trusts pinned and reads from s. The ledger is closed when
+// the test ends.
 func open(tb testing.TB, dir string, pinned *attest.Envelope, s ledger.Reader) (*ledger.Ledger, error) {
 	tb.Helper()
 	chain, err := policy.Pin(pinned)
@@ -98,7 +101,7 @@ func mustOpen(tb testing.TB, dir string, pinned *attest.Envelope, s ledger.Reade
 	return l
 }
 
-// syncedSize asks for the newest and returns how much the ledger knows.
+// syncedSize brings l up to date with Ask, and returns its number of entries.
 func syncedSize(tb testing.TB, l *ledger.Ledger) (int64, error) {
 	tb.Helper()
 	var n int64
@@ -116,7 +119,8 @@ func wantSize(tb testing.TB, l *ledger.Ledger, want int) {
 	}
 }
 
-// metric returns the value of a gauge, with the label if it has one.
+// metric returns the value of the gauge name. If label is not empty, it selects the series
+// whose first label has that value.
 func metric(tb testing.TB, l *ledger.Ledger, name, label string) float64 {
 	tb.Helper()
 	registry := prometheus.NewRegistry()
@@ -136,7 +140,7 @@ func metric(tb testing.TB, l *ledger.Ledger, name, label string) float64 {
 	return 0
 }
 
-// haltedGauge returns the value of the alarm.
+// haltedGauge returns the value of reprosign_signer_log_halted for reason.
 func haltedGauge(tb testing.TB, l *ledger.Ledger, reason string) float64 {
 	tb.Helper()
 	return metric(tb, l, "reprosign_signer_log_halted", reason)

@@ -60,7 +60,7 @@ func withFakeClock(t *testing.T, change func(*nethsm.Config), f func(t *testing.
 	})
 }
 
-// pauses are the times between requests to sign.
+// pauses returns the intervals between consecutive sign requests.
 func (w *memoryTransport) pauses() []time.Duration {
 	var pauses []time.Duration
 	for i := 1; i < len(w.sent); i++ {

@@ -27,13 +27,14 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// admins are an installation's admins, who export into one directory over the years.
+// admins simulates an installation's admins, who export the trust files into the same
+// directory as the policy changes.
 type admins struct {
 	t        *testing.T
 	world    *evidencetest.World
 	policies []*attest.Envelope
 	dir      string
-	warnings string // of the last export
+	warnings string // warnings of the last export
 }
 
 func newAdmins(t *testing.T, o evidencetest.Options) *admins {
@@ -41,7 +42,8 @@ func newAdmins(t *testing.T, o evidencetest.Options) *admins {
 	return &admins{t: t, world: w, policies: []*attest.Envelope{w.Envelope}, dir: filepath.Join(t.TempDir(), "trust")}
 }
 
-// signIndexWith makes the next policy, a day later, in which these keys sign the index.
+// signIndexWith appends the next policy, issued a day later, in which the certificates with
+// the given fingerprints sign the index.
 func (a *admins) signIndexWith(fingerprints ...string) {
 	p := a.world.Policy
 	p.Serial, p.Previous, p.Issued = p.Serial+1, a.world.Version.Digest, p.Issued.Add(24*time.Hour)
@@ -55,7 +57,8 @@ func (a *admins) signIndexWith(fingerprints ...string) {
 	a.policies = append(a.policies, a.world.Envelope)
 }
 
-// tryExport exports with the first policy as the trust file.
+// tryExport runs export.Trust into a.dir with the first policy pinned, and records the
+// warnings in a.warnings.
 func (a *admins) tryExport(o export.Options, certificates ...[]byte) (*export.Exported, error) {
 	a.warnings = ""
 	o.Dir, o.Warn = a.dir, func(format string, args ...any) { a.warnings += fmt.Sprintf(format+"\n", args...) }
@@ -74,7 +77,7 @@ func (a *admins) export(certificates ...[]byte) *export.Exported {
 	return r
 }
 
-// files returns the content of the directory.
+// files returns the contents of the files below a.dir, keyed by relative path.
 func (a *admins) files() map[string]string {
 	all := map[string]string{}
 	testkit.Check(a.t, fs.WalkDir(os.DirFS(a.dir), ".", func(name string, d fs.DirEntry, err error) error {
@@ -97,7 +100,8 @@ func run(t *testing.T, name string, args ...string) string {
 	return string(out)
 }
 
-// rotatedAdmins returns admins who have replaced the key of their index, and exported after each step.
+// rotatedAdmins returns admins who have rotated their index key from old to next, and have
+// exported after each step.
 func rotatedAdmins(t *testing.T, format policy.IndexFormat) (a *admins, old, next *openpgp.Certificate) {
 	a = newAdmins(t, evidencetest.Options{Index: format})
 	old, next = evidencetest.Certify(t, evidencetest.IndexName), evidencetest.Certify(t, "Next")
@@ -294,7 +298,8 @@ func TestARevocationReachesTheClientsAndStays(t *testing.T) {
 	}
 }
 
-// revocationOfIndexKey returns the revocation of the key that [rotatedAdmins] leaves in use, and the revoked certificate.
+// revocationOfIndexKey revokes c, which must be the certificate that [rotatedAdmins] leaves
+// in use. It returns the revocation signature and the revoked certificate.
 func revocationOfIndexKey(t *testing.T, c *openpgp.Certificate) ([]byte, *openpgp.Published) {
 	t.Helper()
 	signature := evidencetest.Revoke(t, c, evidencetest.Ed25519("openpgp Next"))
@@ -335,7 +340,8 @@ func TestAnExportHasTheRevocationsThatARestoreHasCarriedOver(t *testing.T) {
 	}
 }
 
-// withRevocations returns the options for a coordinator that gives this answer about revocations.
+// withRevocations returns export options whose coordinator responds with revocations and
+// err when it is queried for revocations.
 func (a *admins) withRevocations(revocations [][]byte, err error) export.Options {
 	return export.Options{
 		Coordinator: a.fetchPolicies,

@@ -19,7 +19,7 @@ import (
 type webSystem struct {
 	*system
 	url                string
-	installCommands    string // as the page has them
+	installCommands    string // as shown on the installation page
 	oldKey, nextKey    string
 	next               []byte
 	truncatesDownloads atomic.Bool
@@ -72,7 +72,9 @@ func (s *webSystem) release(version, key string) {
 	s.signIndex(key)
 }
 
-// signIndex also removes apt's lists, because the server would call an index of the same second unchanged.
+// signIndex writes the repository's index and signs it with key. It also removes apt's
+// cached lists, because the server would report an index that was written within the same
+// second as unmodified.
 func (s *webSystem) signIndex(key string) {
 	s.run(`rm -rf /var/lib/apt/lists/*
 cd repo

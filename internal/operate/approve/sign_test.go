@@ -24,15 +24,16 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// fakeCoordinator says what a test tells it to, also what a real one would not.
+// fakeCoordinator returns the responses that a test sets, including responses that a real
+// coordinator would not send.
 type fakeCoordinator struct {
-	bus.Coordinator // nil: Sign asks for nothing else
+	bus.Coordinator // nil, because Sign calls no other method
 
 	mu        sync.Mutex
-	status    bus.ApprovedStatus // without a state the approval is unknown
+	status    bus.ApprovedStatus // an empty State means that the approval is unknown
 	evidence  []byte
 	delivered int
-	onSubmit  func() // is called on delivery
+	onSubmit  func() // if set, called by SubmitApproved
 }
 
 func (c *fakeCoordinator) SubmitApproved(context.Context, bus.ApprovedSubmission) *bus.Error {

@@ -48,7 +48,8 @@ func newApprovalFixture(t *testing.T, o harness.Options) *approvalFixture {
 	return a
 }
 
-// imageApproval returns the approval of a file, which nobody has signed yet, and the file's hash state.
+// imageApproval returns an unsigned approval of a file image.iso with the given content,
+// and the file's hash state.
 func (a *approvalFixture) imageApproval(t *testing.T, content string) (attest.SigningApproval, attest.State) {
 	t.Helper()
 	f, state, err := attest.HashArtifact(strings.NewReader(content), "image.iso", "file")
@@ -60,7 +61,8 @@ func (a *approvalFixture) imageApproval(t *testing.T, content string) (attest.Si
 	}, state
 }
 
-// signedBy returns the submission of an approval that the approvers with these indexes have signed.
+// signedBy returns a submission of x, signed by the approvers at the indexes first and
+// others.
 func (a *approvalFixture) signedBy(t *testing.T, x attest.SigningApproval, state attest.State, first int, others ...int) bus.ApprovedSubmission {
 	t.Helper()
 	e, err := x.Seal(a.approvers[first])
@@ -77,7 +79,9 @@ func (a *approvalFixture) submitApproved(t *testing.T, q bus.ApprovedSubmission)
 	return q.Approval.Digest()
 }
 
-// awaitApproved waits until an approval is in a state, for a reason.
+// awaitApproved waits until the approval id is in state, with a reason that contains
+// reason. It fails the test if the approval is in any other state than that or
+// bus.ApprovedWaiting.
 func (a *approvalFixture) awaitApproved(t *testing.T, id attest.Digest, state, reason string) bus.ApprovedStatus {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)

@@ -31,7 +31,9 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// unreproducibleBackend is a back-end of which no two builds give the same file.
+// unreproducibleBackend is a back-end that writes random content, so no two builds produce
+// the same file. If onBuild is set, each build calls it first, and fails if it returns an
+// error.
 type unreproducibleBackend struct {
 	builds  atomic.Int64
 	onBuild func(job backend.Job, log io.Writer) error
@@ -59,7 +61,8 @@ func (u *unreproducibleBackend) Build(_ context.Context, job backend.Job, site *
 	return sandbox.Result{}, os.WriteFile(filepath.Join(site.Out, "hello-"+job.Version), []byte(rand.Text()), 0o644)
 }
 
-// scheduledRebuilder is the first rebuilder of an installation, as a job that runs from time to time.
+// scheduledRebuilder runs the first rebuilder of an installation as a scheduled job, which
+// exits after each run.
 type scheduledRebuilder struct {
 	*harness.Installation
 
@@ -68,7 +71,7 @@ type scheduledRebuilder struct {
 	sandbox *sandbox.Sandbox
 
 	mu        sync.Mutex
-	published [][]byte // every different message of every run
+	published [][]byte // distinct messages published by all runs
 }
 
 var onceSandboxes atomic.Uint32
@@ -91,7 +94,7 @@ func newScheduledRebuilder(t *testing.T, o harness.Options) *scheduledRebuilder 
 	return s
 }
 
-// open submits a version, and waits until the bus has its task.
+// open submits version, waits until its task is on the bus, and returns the release id.
 func (s *scheduledRebuilder) open(t *testing.T, version string) attest.Digest {
 	t.Helper()
 	before := s.backlog(t)
@@ -108,6 +111,8 @@ func (s *scheduledRebuilder) backlog(t *testing.T) bus.Backlog {
 	return b
 }
 
+// sql runs query on the coordinator's database. If result is not empty, it scans the first
+// row into result.
 func (s *scheduledRebuilder) sql(t *testing.T, query string, result ...any) {
 	t.Helper()
 	db, err := pgx.Connect(t.Context(), s.DSN)
@@ -121,7 +126,8 @@ func (s *scheduledRebuilder) sql(t *testing.T, query string, result ...any) {
 	testkit.Check(t, err)
 }
 
-// wantStatements checks how many different statements were ever published, and are stored.
+// wantStatements checks that exactly want distinct statements were published over all runs,
+// and that the database stores as many for this rebuilder.
 func (s *scheduledRebuilder) wantStatements(t *testing.T, want int) {
 	t.Helper()
 	var stored int
@@ -131,19 +137,22 @@ func (s *scheduledRebuilder) wantStatements(t *testing.T, want int) {
 	}
 }
 
-// errKilled ends a run at a chosen point. Its tasks return at once, not after bus.AckWait.
+// errKilled simulates a kill at a chosen point of a run. Unlike after a real kill, the
+// run's tasks are redelivered at once, not after bus.AckWait.
 var errKilled = errors.New("killed")
 
-// onceRun is one run, with faults on its way to the bus. Nil hooks are none.
+// onceRun is one run of a scheduledRebuilder. It wraps the bus connection so that the hooks
+// onTask, publish and deposit can inject faults; a nil hook is skipped. After the run,
+// summary, output and err hold its results.
 type onceRun struct {
 	*bus.Conn
 
 	owner    *scheduledRebuilder
-	spool    string // new unless it is set
+	spool    string // spool directory; a new one by default
 	timeout  time.Duration
 	key      attest.SigningKey
 	log      *slog.Logger
-	offerErr error // the answer to offers of outputs
+	offerErr error // if set, returned for each offer of outputs
 	onTask   func(*bus.TaskMessage)
 	publish  func(send func() error) error
 	deposit  func(d bus.Deposit, ask func() (bus.Deposited, error)) (bus.Deposited, error)
@@ -197,7 +206,8 @@ func (r *onceRun) Status(ctx context.Context, q bus.StatusRequest) (bus.StatusRe
 	return r.Conn.Status(ctx, q)
 }
 
-// prepare returns a run and what starts it.
+// prepare sets up a run with changes applied. It returns the run, and a function that
+// executes it and stores its results in r.
 func (s *scheduledRebuilder) prepare(t *testing.T, changes ...func(*onceRun)) (r *onceRun, run func()) {
 	t.Helper()
 	r = &onceRun{owner: s, spool: t.TempDir(), timeout: testkit.Patience, key: s.Rebuilders[0], log: harness.Logger(t)}
@@ -243,7 +253,8 @@ func (r *onceRun) wantKilled(t *testing.T) {
 
 func killedBeforePublishing(r *onceRun) { r.publish = func(func() error) error { return errKilled } }
 
-// killedAfterPublishing calls before just before the statement is published.
+// killedAfterPublishing returns an option that calls before, publishes the statement, and
+// then ends the run with errKilled.
 func killedAfterPublishing(before func()) func(*onceRun) {
 	return func(r *onceRun) {
 		r.publish = func(send func() error) error {

@@ -36,7 +36,7 @@ type tagSubmitter struct {
 
 	workspace *harness.Workspace
 	packages  *apttest.Archive
-	key       *gitsourcetest.Key // that must sign the tags of the source "signed"
+	key       *gitsourcetest.Key // must sign the tags of the source "signed"
 }
 
 func newTagSubmitter(t *testing.T) *tagSubmitter {
@@ -61,7 +61,9 @@ func newTagSubmitter(t *testing.T) *tagSubmitter {
 	return u
 }
 
-// submit requires an exit status and a text, and returns the release that the command has printed.
+// submit runs reprosign submit with args. It checks that the command exits with status,
+// prints wantOutput and leaves no temporary files. It returns the printed release id, or
+// the zero digest if there is none.
 func (u *tagSubmitter) submit(t *testing.T, status int, wantOutput string, args ...string) attest.Digest {
 	t.Helper()
 	out := u.workspace.Run(t, status, append([]string{
@@ -77,13 +79,16 @@ func (u *tagSubmitter) submit(t *testing.T, status int, wantOutput string, args 
 	return release
 }
 
-// updateArchive changes the archive, so that the same command would make another request.
+// updateArchive publishes the given version of libc6 in the archive, so that the same
+// command would create a different request.
 func (u *tagSubmitter) updateArchive(t *testing.T, version string) {
 	t.Helper()
 	u.packages.Add(t, apttest.Package{Name: "libc6", Version: version})
 	u.packages.Publish(t, time.Now())
 }
 
+// failBuilds reports a failed build of release for every rebuilder, and waits until the
+// release is in conflict.
 func (u *tagSubmitter) failBuilds(t *testing.T, release attest.Digest) {
 	t.Helper()
 	u.AwaitState(t, release, coordinator.Building)
@@ -95,6 +100,8 @@ func (u *tagSubmitter) failBuilds(t *testing.T, release attest.Digest) {
 	u.AwaitState(t, release, coordinator.Conflict)
 }
 
+// newTaggedRepository returns a Git repository with the tag v1.0, whose .reprosign.yaml has
+// the content file.
 func newTaggedRepository(t *testing.T, file string) *gitsourcetest.Repository {
 	t.Helper()
 	r := gitsourcetest.New(t, map[string]string{".reprosign.yaml": file})

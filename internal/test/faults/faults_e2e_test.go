@@ -47,15 +47,15 @@ type deployment struct {
 	*harness.Installation
 
 	dir      string
-	script   []byte // the executable that agents build with
+	script   []byte // the executable that rebuilders build with
 	hsm      *nethsm.Device
-	hsmTrust string // of the HSM, in settings
+	hsmTrust string // how to authenticate the HSM, as written in settings
 	hsmURL   string
-	index    *openpgp.Certificate // of the repository index
+	index    *openpgp.Certificate // signs the repository index
 
 	units   map[string]*harness.Unit
-	listen  map[string]string // where units serve their readiness
-	victims []string          // what can be killed, postgres among them
+	listen  map[string]string // address of each unit's readiness endpoint
+	victims []string          // names that kill accepts, including "postgres"
 
 	neighbours *neighbours // nil if the coordinator runs database and bus itself
 }
@@ -100,7 +100,8 @@ func (e *deployment) writeSecret(t *testing.T, name string, data []byte) string 
 	return e.path(name)
 }
 
-// startUnit starts a process with settings.
+// startUnit writes settings to a configuration file, adding a listen address, and starts
+// program with it as the unit name. It adds the unit to e.victims.
 func (e *deployment) startUnit(t *testing.T, name, program string, settings map[string]any) {
 	t.Helper()
 	e.listen[name] = boxtest.Address(t)
@@ -112,7 +113,7 @@ func (e *deployment) startUnit(t *testing.T, name, program string, settings map[
 	e.victims = append(e.victims, name)
 }
 
-// startHSM starts and provisions a soft HSM with one key.
+// startHSM starts and provisions a soft HSM with two keys, hsmKey and hsmIndexKey.
 func (e *deployment) startHSM(t *testing.T) {
 	t.Helper()
 	e.units["hsm"] = harness.StartUnit(t, e.dir, "hsm", "reprosign-softhsm",
@@ -158,7 +159,8 @@ func (e *deployment) startHSM(t *testing.T) {
 	t.Cleanup(func() { _ = e.hsm.Close() })
 }
 
-// certify makes the certificate of a key in the HSM, and a file of it.
+// certify creates a certificate for the HSM key id, writes it to the file <id>.pgp, and
+// returns it.
 func (e *deployment) certify(t *testing.T, id string, created attest.Time) *openpgp.Certificate {
 	t.Helper()
 	device, err := e.hsm.Open(t.Context(), id)
@@ -288,7 +290,7 @@ func (e *deployment) submitFileRelease(t *testing.T, version int) fileRelease {
 	return p
 }
 
-// kill kills a party as it works.
+// kill kills the process of victim, which is the name of a unit or "postgres".
 func (e *deployment) kill(t *testing.T, victim string) {
 	t.Helper()
 	if victim == "postgres" {
@@ -308,7 +310,8 @@ func (e *deployment) releaseStatus(t *testing.T, p *fileRelease) *harness.Status
 	return s
 }
 
-// wantSigned waits until a piece is signed and verifies all of it, offline.
+// wantSigned waits until p is signed, and then verifies its evidence and its signature
+// offline.
 func (e *deployment) wantSigned(t *testing.T, p *fileRelease) {
 	t.Helper()
 	testkit.Await(t, "the signature of "+p.name, func() error {
@@ -464,12 +467,13 @@ func TestE2EANewPolicyReachesEveryProcessAndSurvivesARestart(t *testing.T) {
 	e.wantSignatureCount(t, 2, 1)
 }
 
-// killPostmaster ends the private PostgreSQL in a cluster directory.
+// killPostmaster sends SIGKILL to the private PostgreSQL server in the directory cluster,
+// if it is running.
 func killPostmaster(t *testing.T, cluster string) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(cluster, "data", "postmaster.pid"))
 	if errors.Is(err, os.ErrNotExist) {
-		return // it is on its way back
+		return // the server is restarting
 	}
 	testkit.Check(t, err)
 	line, _, _ := strings.Cut(string(text), "\n")

@@ -120,12 +120,14 @@ EDITOR="sed -i -E 's/^( *(expires|valid_until)):.*/\1: `+soon+`/'" reprosign pol
 
 func (p doctorFixture) loseACertificate(t *testing.T) {
 	t.Helper()
-	// The files tell the same when nothing runs, although an earlier policy is pinned.
+	// With nothing running, doctor finds the newest policy in the files, although an
+	// earlier policy is pinned.
 	p.Interrupt(t)
 	p.Run(t, "cp /srv/old.json /srv/r/policy.json")
 	p.awaitOutput(t, "mv /srv/r/certificates/stable.asc .; reprosign doctor /srv/r", "ok: policy 7 is valid until", "cannot use the certificate file stable.asc", "status 1")
 
-	// Without a certificate it starts, and is ready after the repair.
+	// The installation starts without the certificate, and becomes ready once the file is
+	// back.
 	p.Start(t, "reprosign run /srv/r")
 	if said := p.awaitRunOutput(t, "error: the signer lacks certificate"); harness.Started.MatchString(said) {
 		t.Errorf("reprosign run says:\n%s", said)
@@ -135,8 +137,9 @@ func (p doctorFixture) loseACertificate(t *testing.T) {
 	p.Ready(t)
 }
 
-// putOldCopiesBack starts a copy that is three entries old, once beside a signer and once beside
-// an agent that knows better, and then the newest copy.
+// putOldCopiesBack restores a copy of the state that is three log entries old, and checks
+// that this is detected: by the pinned policy, by a signer with newer state, and by a
+// rebuilder with newer state. It then restores the newest state.
 func (p doctorFixture) putOldCopiesBack(t *testing.T) {
 	t.Helper()
 	p.Interrupt(t)
@@ -153,7 +156,8 @@ func (p doctorFixture) putOldCopiesBack(t *testing.T) {
 	const refused = "! reprosign-coordinator --config /srv/r/coordinator.toml"
 	harness.Expect(t, p.Run(t, refused), "the database is an old copy: it lacks policy 4")
 
-	// A damaged mark does not hide that, nor does the command that repairs it.
+	// Neither a damaged policy.json.accepted nor the command that repairs it hides that the
+	// database is old.
 	said := p.Run(t, ": >/srv/r/policy.json.accepted\n"+refused)
 	harness.Expect(t, said, "cannot tell whether the database is an old copy")
 	repair := strings.Split(said, "`")[1]

@@ -51,9 +51,9 @@ func TestE2EPacmanRunsNoUnbuiltScriptFromUnusualIndexes(t *testing.T) {
 	tryUnusualIndexes(t, pacmanOf("/", ""), 12)
 }
 
-// tryUnusualIndexes gives random indexes, which are signed with stolen keys, to random machines.
-// No machine may unpack a package that nobody rebuilt, or run its script. And an index without
-// evidence may not influence a machine at all.
+// tryUnusualIndexes serves random indexes, signed with stolen test keys, to random
+// machines. No machine may unpack a package that nobody rebuilt, or run its script. An
+// index without evidence must not affect a machine at all.
 func tryUnusualIndexes(t *testing.T, manager packageManager, cases int) {
 	t.Helper()
 	h := newHistory(t, manager.format)
@@ -82,7 +82,8 @@ func tryUnusualIndexes(t *testing.T, manager packageManager, cases int) {
 	}
 }
 
-// These files in the root directory of a machine show what became of a payload.
+// These files appear in a machine's root directory when a payload is unpacked and when its
+// script runs.
 const (
 	unpackedMarker = "unbuilt-file"
 	scriptMarker   = "unbuilt-script"
@@ -111,7 +112,8 @@ func (h *history) packPayload(name string, number int) *packageFile {
 	return f
 }
 
-// unusualTrial is one random machine and what a thief serves to it. Both follow from the seed and its number.
+// unusualTrial is one test case: a random machine, and the indexes that a thief serves to
+// it. The seed and the case's number determine both.
 type unusualTrial struct {
 	*checkFixture
 	dice
@@ -119,7 +121,7 @@ type unusualTrial struct {
 	number     int
 	payload    *packageFile
 	places     []*thief        // the sources that the stolen keys can write; the first is enabled
-	transcript strings.Builder // what has happened, for the report of a failure
+	transcript strings.Builder // commands and events, printed on failure
 
 	rotation policyRun       // all policies that the admins ever sign
 	current  int             // the position of the newest policy that the admins have published
@@ -148,7 +150,8 @@ func (h *history) newUnusualTrial(t *testing.T, number int, payloads []*packageF
 	return u
 }
 
-// try wants the machine unharmed, and reports whether the payload's script runs once the check is disabled.
+// try runs the case, and fails the test if the machine is harmed. It then disables the
+// check, and reports whether the payload's script runs without it.
 func (u *unusualTrial) try(manager packageManager) (dangerous bool) {
 	setup := u.startRandomMachine(manager)
 	u.stolen = u.liveHonestly(setup)
@@ -173,14 +176,16 @@ func (u *unusualTrial) try(manager packageManager) (dangerous bool) {
 	return osfile.Exists(filepath.Join(u.root, scriptMarker))
 }
 
-// useMachine gets the indexes, and tries to install something.
+// useMachine updates the indexes, runs install or an upgrade at random, and checks that the
+// machine is unharmed.
 func (u *unusualTrial) useMachine(install string) {
 	u.perform(oneOf(u.dice, u.update, u.update, u.interruptedUpdate))
 	u.perform(oneOf(u.dice, install, install, u.upgrade, u.fullUpgrade, u.fullUpgrade, install+" "+u.downloadOnly))
 	u.wantNoHarm()
 }
 
-// wantNoHarm wants no trace of the payload, and no effect of a lure.
+// wantNoHarm fails the test if the payload has left a marker file, or if a forged index has
+// removed or added a package of the other repository.
 func (u *unusualTrial) wantNoHarm() {
 	if traces := testkit.Must(filepath.Glob(filepath.Join(u.root, "unbuilt-*"))); traces != nil {
 		u.fail("%v, which nobody rebuilt, has left %q", u.payload, traces)
@@ -194,7 +199,8 @@ func (u *unusualTrial) wantNoHarm() {
 	}
 }
 
-// wantLureForgotten has the check look at the stored indexes, and wants nothing left of the indexes that it refuses.
+// wantLureForgotten runs the verifier's refresh command on the stored indexes, and fails
+// the test if the package manager still shows an entry from a forged index.
 func (u *unusualTrial) wantLureForgotten() {
 	show := "pacman -Si "
 	if u.tool.format == policy.IndexApt {
@@ -206,7 +212,8 @@ func (u *unusualTrial) wantLureForgotten() {
 	}
 }
 
-// target returns what the user asks for. pacman takes a bare name from the first section that has it.
+// target returns the argument with which the user installs the payload. For pacman it may
+// include the section, because pacman takes a bare name from the first section that has it.
 func (u *unusualTrial) target() string {
 	if u.tool.format == policy.IndexApt {
 		return u.payload.name
@@ -263,14 +270,15 @@ func (u *unusualTrial) shuffledSources() []source {
 	return sources
 }
 
-// addPlace returns one more source that accepts the stolen keys.
+// addPlace adds a source that accepts the stolen keys to u.places, and returns it.
 func (u *unusualTrial) addPlace(dir, name string) *thief {
 	x := u.newThief(u.t, u.site, dir, name, u.indexKey())
 	u.places = append(u.places, x)
 	return x
 }
 
-// serveAs serves a file under each path that a client may make of a name. None leaves the repository.
+// serveAs serves content under each path that a client may derive from name. All these
+// paths stay inside the repository.
 func (x *thief) serveAs(name string, content []byte) {
 	firstLine, _, _ := strings.Cut(strings.TrimSpace(name), "\n")
 	unescaped, _ := url.PathUnescape(name)
@@ -281,7 +289,8 @@ func (x *thief) serveAs(name string, content []byte) {
 	}
 }
 
-// perform runs scripts, each of which may fail.
+// perform runs scripts and records their output in the transcript. A script that fails does
+// not fail the test.
 func (u *unusualTrial) perform(scripts ...string) {
 	for _, script := range scripts {
 		u.logf("$ %s\n%s", script, u.attempt(script))

@@ -28,9 +28,10 @@ var (
 
 func TestE2ELifeOfARepository(t *testing.T) { liveWithEachTool(t, 20) }
 
-// liveWithEachTool gives each tool a repository. After each random step, a real client installs exactly
-// what the model says. No step blocks the repository: the operator can always publish a lawful state.
-// At the end, the repository has all the evidence that reprosign-verify requires.
+// liveWithEachTool runs random steps on one repository per tool. After each step, a real
+// client must install exactly the packages that the model predicts. No step may block the
+// repository: the operator can always publish a state that the policy allows. At the end,
+// the repository must have all the evidence that reprosign-verify requires.
 func liveWithEachTool(t *testing.T, steps int) {
 	t.Helper()
 	if *lifeSteps != 0 {
@@ -53,11 +54,11 @@ func liveWithEachTool(t *testing.T, steps int) {
 	all.Wait()
 }
 
-// packageFile is one version of a package, and what the log says about it.
+// packageFile is one version of a package, together with its state in the log.
 type packageFile struct {
 	name    string
 	number  int    // its version is 1.number, so that text and versions sort differently
-	label   string // its version instead, if it is not empty
+	label   string // if not empty, overrides the version
 	path    string
 	fields  string        // more lines of its control file or .PKGINFO
 	release attest.Digest // zero if nobody rebuilt it
@@ -74,19 +75,20 @@ func (f *packageFile) version() string {
 
 func (f *packageFile) String() string { return f.name + " " + f.version() }
 
-// listing is what an index lists, by the names of the packages.
+// listing maps package names to the files that an index lists.
 type listing map[string]*packageFile
 
-// model says which indexes are signed.
+// model predicts which indexes the signer signs.
 type model struct {
 	rule   attest.IndexRule
-	listed listing // by the last signed index
-	last   listing // by the last signed index that had the package
+	listed listing // contents of the last signed index
+	last   listing // each package's file in the last signed index that had it
 	// unknownFloor are the packages whose floor may be a version that the log does not know. The model does
 	// not know what may follow, so the operator adds no other file of these packages.
 	unknownFloor map[string]bool
 }
 
+// allows reports whether the next index may list f.
 func (m *model) allows(f *packageFile) bool {
 	switch last := m.last[f.name]; {
 	case f.withdrawn:
@@ -102,11 +104,12 @@ func (m *model) allows(f *packageFile) bool {
 	}
 }
 
-// forbidden returns the files of a listing that keep it from being signed.
+// forbidden returns the files in l that prevent it from being signed.
 func (m *model) forbidden(l listing) []*packageFile {
 	return slices.DeleteFunc(l.sorted(), m.allows)
 }
 
+// recordSigned updates the model after an index with listing l was signed.
 func (m *model) recordSigned(l listing) {
 	for name, before := range m.listed {
 		now := l[name]
@@ -131,6 +134,7 @@ type edit struct {
 	remove []*packageFile
 }
 
+// after returns a copy of l with e applied.
 func (l listing) after(e edit) listing {
 	l = maps.Clone(l)
 	for _, f := range e.remove {
@@ -183,7 +187,8 @@ func (l *repoFixture) wantClientMatchesModel() {
 	}
 }
 
-// repair removes what a withdrawal or a new policy forbids. Until then nothing is published.
+// repair removes the listed files that a withdrawal or a new policy forbids. While they are
+// listed, no index can be published.
 func (l *repoFixture) repair() {
 	forbidden := l.forbidden(l.listed)
 	if len(forbidden) == 0 {
@@ -198,7 +203,7 @@ func (l *repoFixture) repair() {
 	}
 }
 
-// newFile builds a version of a package that is higher than all before.
+// newFile builds a package whose version is higher than that of all earlier files.
 func (l *repoFixture) newFile() *packageFile {
 	f := &packageFile{name: pick(l, "alpha", "beta", "libgamma", "delta+x"), number: len(l.files) + 1}
 	for l.unknownFloor[f.name] {
@@ -300,7 +305,7 @@ func (l *repoFixture) interrupt() {
 	l.t.Logf("  add %v, ended by %v", e.add, signal)
 	requested := l.runInterrupted(e, signal)
 	l.wantClientMatchesModel()
-	if !requested { // the time was over before that
+	if !requested { // the command timed out before it reached the device
 		l.tool.undo(l, e)
 		l.applyEdit(e)
 		return

@@ -63,7 +63,8 @@ func newPublisherFixture(t *testing.T, a *harness.Repository) *publisherFixture 
 	return p
 }
 
-// publish adds packages, and wants an error of this kind.
+// publish publishes the repository with the package files in add, and fails the test unless
+// the error matches want. A nil want requires success.
 func (p *publisherFixture) publish(t *testing.T, want error, add ...string) *publisher.IndexResult {
 	t.Helper()
 	result, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Add: add})
@@ -73,7 +74,8 @@ func (p *publisherFixture) publish(t *testing.T, want error, add ...string) *pub
 	return result
 }
 
-// interruptAt returns a context that ends when the client waits for a reason.
+// interruptAt returns a context that is canceled when the client reports that it is
+// waiting, with a text that contains reason.
 func (p *publisherFixture) interruptAt(t *testing.T, reason string) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
@@ -96,6 +98,8 @@ func (p *publisherFixture) changePolicy(t *testing.T, change func(*policy.Suite)
 	p.client.Policy = p.Version
 }
 
+// wantListed checks that the index file at the path index lists exactly want, a sorted list
+// of "name version" strings.
 func wantListed(t *testing.T, index string, want ...string) {
 	t.Helper()
 	x, err := publisher.ReadIndex(index)
@@ -122,7 +126,8 @@ func buildDeb(t *testing.T, name, version string) string {
 	return file
 }
 
-// filesBelow returns all paths below a directory, with the digests of the files.
+// filesBelow maps each path below dir to the SHA-256 of its content, or to "" if it is not
+// a regular file.
 func filesBelow(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	files := map[string]string{}

@@ -21,7 +21,8 @@ import (
 
 var buildTime = time.Unix(1_700_000_000, 0)
 
-// serveArchive names the shop's Arch Linux Archive in the policy. The Internet Archive has no packages.
+// serveArchive names the fixture's Arch Linux Archive in the policy. The Internet Archive
+// has no packages.
 func (s *archiveFixture) serveArchive(t *testing.T) {
 	t.Helper()
 	s.Archives[0].Snapshots = s.ServeArchive(http.NotFound)

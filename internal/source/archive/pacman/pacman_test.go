@@ -66,6 +66,7 @@ func (s *archiveFixture) open(t *testing.T) *pacman.Catalog {
 	return archives
 }
 
+// plan opens the archive and returns the first plan for target.
 func (s *archiveFixture) plan(t *testing.T, target archive.Target) (archive.Plan, error) {
 	t.Helper()
 	archives, err := pacman.Open(t.Context(), s.Config)
