@@ -33,9 +33,9 @@ type neighbours struct {
 	anchor    map[string]any
 }
 
-// newNeighbouredEstate starts an estate whose neighbours are elsewhere. Its
+// newDeploymentWithNeighbours starts an estate whose neighbours are elsewhere. Its
 // programs are in a directory. Only an anchored one has a log of others.
-func newNeighbouredEstate(t *testing.T, programs string, anchored bool) *deployment {
+func newDeploymentWithNeighbours(t *testing.T, programs string, anchored bool) *deployment {
 	t.Helper()
 	e := prepareDeployment(t)
 	testkit.Check(t, os.Symlink(programs, e.path("bin")))
@@ -191,7 +191,7 @@ func TestE2ESigningGoesOnAfterDatabaseBusHSMOrWitnessWasAway(t *testing.T) {
 	t.Parallel()
 	programs := t.TempDir()
 	harness.BuildRacingPrograms(t, programs)
-	e := newNeighbouredEstate(t, programs, false)
+	e := newDeploymentWithNeighbours(t, programs, false)
 	all := slices.DeleteFunc(outages(), func(o outage) bool { return e.neighbours.valve(o) == nil })
 	for i, o := range all {
 		p := o.begin(t, e, i+1)

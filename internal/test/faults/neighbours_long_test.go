@@ -13,7 +13,7 @@ import (
 func TestLongSigningGoesOnAfterANeighbourWasAwayForASecond(t *testing.T) {
 	programs := t.TempDir()
 	harness.BuildPrograms(t, programs)
-	e := newNeighbouredEstate(t, programs, true)
+	e := newDeploymentWithNeighbours(t, programs, true)
 	for i, o := range outages() {
 		p := o.begin(t, e, i+1)
 		<-time.After(time.Second)
@@ -35,7 +35,7 @@ func TestLongSigningGoesOnAfterANeighbourWasAwayForTenMinutes(t *testing.T) {
 	all := outages()
 	estates, pieces := make([]*deployment, len(all)), make([]fileRelease, len(all))
 	for i, o := range all {
-		estates[i] = newNeighbouredEstate(t, programs, o.neighbour == "log of others")
+		estates[i] = newDeploymentWithNeighbours(t, programs, o.neighbour == "log of others")
 		first := estates[i].submitFileRelease(t, 1)
 		estates[i].wantSigned(t, &first)
 		pieces[i] = o.begin(t, estates[i], 2)

@@ -56,7 +56,7 @@ func (e *deployment) startSpare(t *testing.T, of string, neighbours map[string]*
 func TestLongSigningGoesOnBesideASickReplica(t *testing.T) {
 	programs := t.TempDir()
 	harness.BuildRacingPrograms(t, programs)
-	e := newNeighbouredEstate(t, programs, false)
+	e := newDeploymentWithNeighbours(t, programs, false)
 	n := e.neighbours
 	all := append(
 		e.startSpare(t, "coordinator", map[string]*faultProxy{"database": n.database, "bus": n.bus, "witness": n.witness}),
