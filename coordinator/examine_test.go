@@ -23,7 +23,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// fakeInstallation stands in for all that an examiner asks, so that minutes pass at once.
+// fakeInstallation implements an examiner's dependencies in memory, so that tests can
+// simulate minutes with a fake clock.
 type fakeInstallation struct {
 	coordinator.StuckReader
 
@@ -106,7 +107,7 @@ func (s *fakeInstallation) Reports(context.Context) ([]health.Report, error) {
 	return all, nil
 }
 
-// cluster is the bus or the database of a site.
+// cluster simulates the bus servers or the database servers of a fakeInstallation.
 type cluster struct {
 	*fakeInstallation
 
@@ -126,19 +127,22 @@ func (c cluster) Servers(ctx context.Context) []health.Server {
 	})
 }
 
-// installationFault is what happens to a site, and what must be said about it.
+// installationFault describes a fault of one party, and the findings that the examiner must
+// report for it.
 type installationFault struct {
 	party string
-	// silentPrefix have names with this prefix. Their reports are lost for this long.
+	// The reports of parties whose names begin with silentPrefix are lost for the first
+	// silentSeconds seconds.
 	silentPrefix  string
 	silentSeconds int
-	reported      []health.Finding // by the party
+	reported      []health.Finding // findings that party reports itself
 	open          []coordinator.Listed
-	within        int // seconds until it is named
+	within        int // seconds within which party must be blamed
 	worst         health.Level
 }
 
-// advanceSecond lets a second pass, the nth of a fault.
+// advanceSecond simulates second n of fault f: it records the reports of the parties that
+// are not silent, and sleeps for a second.
 func (s *fakeInstallation) advanceSecond(t *testing.T, f installationFault, n int) {
 	s.mu.Lock()
 	s.down = f.party
@@ -176,6 +180,8 @@ func newFakeInstallation(t *testing.T, changes ...func(*policy.Policy)) (*fakeIn
 	})
 }
 
+// blamedParties returns the parties named in findings of level Warning or worse, sorted and
+// separated by spaces.
 func blamedParties(findings []health.Finding) string {
 	parties := map[string]bool{}
 	for _, f := range findings {

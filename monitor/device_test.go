@@ -12,7 +12,9 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// fakeSignerMetrics is a signer's metrics listener.
+// fakeSignerMetrics serves a signer's /metrics endpoint with values that the test sets.
+// While unavailable is set, it responds with status 503. While omitCount is set, it leaves
+// out the HSM's signature counts.
 type fakeSignerMetrics struct {
 	certificate            string
 	made, lost             atomic.Int64 // signatures made, and sign requests without a response
@@ -44,8 +46,9 @@ func (m *fakeSignerMetrics) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// newDeviceFixture returns a scene of a log with two signatures, made by a device that
-// has certified its key and lost one answer.
+// newDeviceFixture returns a fixture whose log has two signatures, and the metrics of its
+// signer. The device counts four signatures: these two, one that certified its key, and one
+// whose response was lost.
 func newDeviceFixture(t *testing.T) (*monitorFixture, *fakeSignerMetrics) {
 	t.Helper()
 	l := lawful(t, evidencetest.Options{})

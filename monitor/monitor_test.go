@@ -20,7 +20,8 @@ import (
 	"github.com/reprosign/reprosign/monitor/monitortest"
 )
 
-// monitorFixture is a monitor of one log, whose clock the test moves.
+// monitorFixture is a monitor that watches one log. The test controls its clock through
+// now.
 type monitorFixture struct {
 	*monitortest.Log
 
@@ -30,7 +31,8 @@ type monitorFixture struct {
 	change  func(*monitor.Config)
 }
 
-// newMonitorFixture returns a scene a minute after the log's last cosignature.
+// newMonitorFixture starts a monitor of l, with its clock a minute after the log's last
+// cosignature. If change is not nil, it adjusts the configuration first.
 func newMonitorFixture(t *testing.T, l *monitortest.Log, change func(*monitor.Config)) *monitorFixture {
 	t.Helper()
 	s := &monitorFixture{Log: l, now: l.World.Log.Now + 60, change: change}
@@ -87,7 +89,8 @@ func kinds(alarms []monitor.Alarm) []monitor.Kind {
 	return out
 }
 
-// wantRaised takes a look that must raise these kinds of alarms, and say the text.
+// wantRaised runs one pass, and checks that it raises exactly the kinds of alarms in want,
+// which must be sorted, and that the alarms contain text.
 func (s *monitorFixture) wantRaised(t *testing.T, text string, want ...monitor.Kind) {
 	t.Helper()
 	p := s.runPass(t)
@@ -321,7 +324,8 @@ func TestANameDecidedTwiceIsAnAlarm(t *testing.T) {
 	s.wantQuiet(t)
 }
 
-// logWithEntries returns a log of the same parties with other entries.
+// logWithEntries returns a new log that has the same parties and key as l, but contains
+// entries.
 func logWithEntries(t *testing.T, l *monitortest.Log, entries []translog.Entry) *monitortest.Log {
 	t.Helper()
 	w := *l.World

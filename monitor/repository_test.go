@@ -18,7 +18,8 @@ import (
 	"github.com/reprosign/reprosign/monitor/monitortest"
 )
 
-// repositoryFixture is a repository in a directory, with the log of its suite.
+// repositoryFixture is a monitorFixture whose monitor also watches an apt repository in
+// dir.
 type repositoryFixture struct {
 	*monitorFixture
 
@@ -40,14 +41,17 @@ func newRepositoryFixture(t *testing.T, rule attest.IndexRule) *repositoryFixtur
 	return p
 }
 
-// uncoveredPackage is a package that nobody decided about, in some version.
+// uncoveredPackage returns the Packages entry and the digest of a version of the package
+// "other", for which the log has no decision.
 func uncoveredPackage(version string) (entry string, sha256 attest.Digest) {
 	sha256 = attest.SHA256([]byte(version))
 	return fmt.Sprintf("Package: other\nVersion: %s\nArchitecture: amd64\nFilename: pool/other_%s_amd64.deb\nSize: 5\nSHA256: %v\n\n", version, version, sha256), sha256
 }
 
-// publishIndex publishes an index of the decided packages and of others, signed on a decision
-// that says the right numbers unless it is changed.
+// publishIndex signs an index and writes it to p.dir. The index lists the artifacts of
+// p.release, followed by the Packages entries in others. It succeeds the index before,
+// unless that is nil. The decision has the correct counts; if change is not nil, it can
+// alter the decision before it is signed.
 func (p *repositoryFixture) publishIndex(t *testing.T, before *evidencetest.Index, others string, change func(d *attest.IndexDecision)) *evidencetest.Index {
 	t.Helper()
 	var list strings.Builder

@@ -71,12 +71,13 @@ type bench struct {
 	files        signer.Files
 	linkKey      attest.SigningKey
 	shortFrom    attest.Time // the setting short_rpm_signatures_from
-	// ledgerDir is the directory of the signer's copy of the log; empty means a new one at each start.
+	// ledgerDir is the directory of the signer's copy of the log. If it is empty, each
+	// start uses a new directory.
 	ledgerDir string
 	ledger    *ledger.Ledger
 }
 
-// hookedLedger is a ledger that says when it was looked at.
+// hookedLedger is a ledger that calls b.afterAsk after each call of Ask.
 type hookedLedger struct {
 	*ledger.Ledger
 
@@ -91,7 +92,8 @@ func (w hookedLedger) Ask(ctx context.Context, patience time.Duration, ready fun
 	return err
 }
 
-// fakeLogReader serves what is published of a log.
+// fakeLogReader is a ledger.Reader that serves the published part of a log from memory. If
+// fault is set, Read returns it.
 type fakeLogReader struct {
 	note     []byte
 	entries  []translog.Entry

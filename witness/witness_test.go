@@ -114,7 +114,8 @@ func sign(t testing.TB, text string, keys ...attest.SigningKey) []byte {
 	return signed
 }
 
-// witnessServer is a witness over HTTP.
+// witnessServer is a witness behind an HTTP test server. The test controls its time through
+// clock.
 type witnessServer struct {
 	*witness.Witness
 

@@ -196,8 +196,9 @@ func agreeOnChangedEvidence(t *testing.T, p *pythonVerifier, what string, bundle
 	}
 }
 
-// mutations returns data with one value changed, in all ways that say something. Of these it
-// returns every stride-th.
+// mutations returns variants of the JSON document data. In each variant, one value is
+// changed, or one member is added or removed. Only every stride-th variant is returned, and
+// none that equals data.
 func mutations(t *testing.T, data []byte, stride int) [][]byte {
 	t.Helper()
 	var out [][]byte
@@ -284,7 +285,7 @@ func withInt64Numbers(v any) any {
 	return v
 }
 
-// changeLastByte changes the last character to another of the same kind.
+// changeLastByte replaces the last byte of s with '1', or with '2' if it is '1' already.
 func changeLastByte(s string) string {
 	if s == "" {
 		return s

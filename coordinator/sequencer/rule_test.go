@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// noteRewritingStore is a store whose newest note is of another time.
+// noteRewritingStore is a store that passes its newest checkpoint note through rewrite, to
+// simulate a note that was written at another time.
 type noteRewritingStore struct {
 	*store.Writer
 

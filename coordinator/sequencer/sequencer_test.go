@@ -72,7 +72,9 @@ func addLeaves(t testing.TB, c *pgx.Conn, writer string, n int) {
 	}
 }
 
-// verifyLog reads the published log as an outsider does and proves every entry.
+// verifyLog reads the published log from its checkpoint and tiles, as an outsider does, and
+// returns its leaves. It verifies the hash and the inclusion proof of every 97th leaf and
+// of the last leaf.
 func verifyLog(t testing.TB, dsn string, key attest.SigningKey, q *sequencer.Sequencer) []string {
 	t.Helper()
 	r, err := store.OpenReader(t.Context(), dsn)

@@ -111,7 +111,9 @@ func TestNoMoreTasksThanSlots(t *testing.T) {
 	}
 }
 
-// voteCollector collects what Votes hands over.
+// voteCollector records the votes that Votes delivers. It counts the deliveries of each
+// vote in seen and the size of each batch in batches. Once it has seen want different
+// votes, it closes complete and sets it to nil.
 type voteCollector struct {
 	mu       sync.Mutex
 	seen     map[string]int

@@ -22,7 +22,8 @@ import (
 
 const diffoscope = "/usr/bin/diffoscope"
 
-// fakeCoordinator is a coordinator that has one comparison to make, and takes its text.
+// fakeCoordinator hands out one comparison, serves its files, and records the result and
+// the text that the worker uploads.
 type fakeCoordinator struct {
 	comparison *bus.Comparison
 	files      map[attest.Digest][]byte
@@ -61,8 +62,10 @@ func (d *fakeCoordinator) OpenFile(_ context.Context, f bus.RepositoryFile) (io.
 	return io.NopCloser(bytes.NewReader(d.files[f.SHA256])), nil
 }
 
-// runComparison has a worker compare two files, and returns how it ended. The coordinator hands out the
-// comparison once, to a worker that is stopped at its first download. A second one has to repeat it.
+// runComparison runs a worker that compares first and second with program, and returns the
+// coordinator, which holds the result. The coordinator hands out the comparison only once,
+// to a worker that is stopped at its first download. A second worker must repeat the
+// comparison from the state file.
 func runComparison(t *testing.T, program string, timeout time.Duration, name string, first, second []byte) *fakeCoordinator {
 	t.Helper()
 	testkit.Require(t, testkit.Namespaces)
@@ -102,7 +105,7 @@ func runComparison(t *testing.T, program string, timeout time.Duration, name str
 	return d
 }
 
-// fakeDiffoscope installs a script in the place of diffoscope.
+// fakeDiffoscope writes a shell script that stands in for diffoscope, and returns its path.
 func fakeDiffoscope(t *testing.T, script string) string {
 	t.Helper()
 	file := filepath.Join(sandboxtest.Dir(t), "program")

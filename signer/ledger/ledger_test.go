@@ -23,7 +23,8 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// fakeLogReader serves a log in memory as a coordinator does.
+// fakeLogReader is a ledger.Reader that serves a log from memory, as a coordinator would.
+// If fault is set, Read returns it.
 type fakeLogReader struct {
 	mu       sync.Mutex
 	note     []byte
@@ -162,7 +163,8 @@ func read(tb testing.TB, path string) []byte {
 	return data
 }
 
-// sampleLog is a log with some of everything.
+// sampleLog returns a World whose log has a policy, two releases and a withdrawal, and a
+// reader that serves this log.
 func sampleLog(tb testing.TB) (*evidencetest.World, *fakeLogReader) {
 	tb.Helper()
 	w := evidencetest.New(tb, evidencetest.Options{})

@@ -19,7 +19,9 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
 )
 
-// memoryTransport carries requests to a soft HSM without a network, so that a fake clock can run.
+// memoryTransport is an http.RoundTripper that calls a soft HSM directly, without a
+// network, so that tests can use a fake clock. It treats a panic of the handler as a broken
+// connection.
 type memoryTransport struct {
 	server *nethsmtest.Server
 	sent   []time.Time // when requests to sign were sent
@@ -44,7 +46,8 @@ func (w *memoryTransport) RoundTrip(r *http.Request) (response *http.Response, e
 	return recorder.Result(), nil
 }
 
-// withFakeClock runs f with a key of a soft HSM under a fake clock.
+// withFakeClock runs f in a synctest bubble, with a key of a soft HSM and the transport to
+// that HSM. If change is not nil, it adjusts the client's configuration first.
 func withFakeClock(t *testing.T, change func(*nethsm.Config), f func(t *testing.T, w *memoryTransport, k key.Key)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {

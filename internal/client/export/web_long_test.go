@@ -56,7 +56,7 @@ echo 'APT::Get::Assume-Yes "true";' >/etc/apt/apt.conf
 	return s
 }
 
-// newAptWebSystem returns a shop that has released widget 1.0 from a tag.
+// newAptWebSystem returns a webSystem that has released widget 1.0 from a tag.
 func newAptWebSystem(t *testing.T) *webSystem {
 	s := newWebSystem(t, newProject(t, "widget"))
 	s.run(`mkdir -p widget/DEBIAN repo/dists/stable/main/binary-all

@@ -61,7 +61,7 @@ func (c *fakeCoordinator) ApprovedEvidence(context.Context, attest.Digest) ([]by
 	return c.evidence, nil
 }
 
-// busFixture is a fixture with a coordinator on a real bus.
+// busFixture is a fixture with a fakeCoordinator and a publisher client on a real bus.
 type busFixture struct {
 	*fixture
 
@@ -85,7 +85,9 @@ func newBusFixture(t *testing.T) *busFixture {
 	return o
 }
 
-// setResponse sets what the coordinator says from now on. It has the evidence of signed, which may be nil.
+// setResponse sets the status that the coordinator returns and its onSubmit hook, and
+// resets its count of deliveries. If signed is not nil, the coordinator serves its evidence
+// from now on.
 func (o *busFixture) setResponse(state, reason string, signed *evidencetest.Approved, onSubmit func()) {
 	o.t.Helper()
 	c := &o.coordinator

@@ -18,7 +18,8 @@ import (
 	"github.com/reprosign/reprosign/signer"
 )
 
-// approvalFixture is an installation in whose suite two of three approvers can have files and tags signed.
+// approvalFixture is an installation whose suite signs a file or tag once two of its three
+// approvers have approved it.
 type approvalFixture struct {
 	*harness.Installation
 
@@ -100,7 +101,9 @@ func (a *approvalFixture) awaitApproved(t *testing.T, id attest.Digest, state, r
 	}
 }
 
-// awaitEvidence waits for the signature, and verifies its evidence under a policy.
+// awaitEvidence waits until the approval id is signed, verifies its evidence, and returns
+// the evidence and the report. It trusts the policy pinned[0] if that is given, and
+// a.Pinned otherwise.
 func (a *approvalFixture) awaitEvidence(t *testing.T, id attest.Digest, pinned ...*attest.Envelope) ([]byte, *evidence.ApprovedReport) {
 	t.Helper()
 	a.awaitApproved(t, id, bus.ApprovedSigned, "")

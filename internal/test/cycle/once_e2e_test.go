@@ -344,7 +344,7 @@ func TestE2EOnceWithAFreshDiskRepeatsTheStatementOfAKilledRun(t *testing.T) {
 	}
 }
 
-// depositHookAPI tells when it is asked for a deposit.
+// depositHookAPI calls onDeposit before it passes a Deposit request to the coordinator.
 type depositHookAPI struct {
 	bus.Coordinator
 
@@ -426,7 +426,7 @@ func TestE2EOnceTwiceAtTheSameTimePublishesOneStatement(t *testing.T) {
 	s.wantStatements(t, 1)
 }
 
-// lineWriter is a log that calls a function with each line.
+// lineWriter is an io.Writer for logs that calls the function with the text of each Write.
 type lineWriter func(string)
 
 func (l lineWriter) Write(p []byte) (int, error) {
@@ -550,7 +550,8 @@ func TestE2EOnceTrustsNoDepositButItsOwnAndPrefersItsSpool(t *testing.T) {
 	s.wantStatements(t, 1)
 }
 
-// apiWithoutDeposits refuses the requests of scheduled agents, as an older coordinator does.
+// apiWithoutDeposits rejects the Deposit and Schedule requests of scheduled rebuilders, as
+// an older coordinator does.
 type apiWithoutDeposits struct{ bus.API }
 
 func (apiWithoutDeposits) Deposit(context.Context, string, bus.Deposit) (bus.Deposited, *bus.Error) {

@@ -30,7 +30,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// tagSubmitter submits tags to a real coordinator. The test gives the rebuilders' answers.
+// tagSubmitter submits Git tags to a real coordinator. No rebuilder runs: the test sends
+// the rebuilders' statements itself.
 type tagSubmitter struct {
 	*harness.Installation
 

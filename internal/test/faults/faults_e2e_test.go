@@ -42,7 +42,8 @@ const (
 	buildScript   = "#!/bin/sh\nexec cp \"$1\" \"$REPROSIGN_OUT/\"\n"
 )
 
-// deployment is the installation as it is installed: every party a process of its own.
+// deployment is an installation that runs as in production, with each party in a process of
+// its own.
 type deployment struct {
 	*harness.Installation
 
@@ -70,7 +71,8 @@ func newDeployment(t *testing.T) *deployment {
 	return e
 }
 
-// prepareDeployment makes the directory of an estate.
+// prepareDeployment creates the directory and the build script of a deployment. It starts
+// no process.
 func prepareDeployment(t *testing.T) *deployment {
 	t.Helper()
 	// Not t.TempDir: builds and PostgreSQL run as other users and must pass through.
@@ -173,7 +175,8 @@ func (e *deployment) certify(t *testing.T, id string, created attest.Time) *open
 	return certificate
 }
 
-// createKeysAndPolicy makes everybody's keys, the certificates and the policy.
+// createKeysAndPolicy creates the parties' keys, the certificates, and a policy with the
+// given number of witnesses.
 func (e *deployment) createKeysAndPolicy(t *testing.T, witnesses int) {
 	t.Helper()
 	now := attest.At(time.Now())
@@ -257,15 +260,16 @@ func (e *deployment) mkdir(t *testing.T, name string, mode os.FileMode) string {
 	return e.path(name)
 }
 
-// fileRelease is a release of one file, whose build gives its source back.
+// fileRelease is a release of one file, whose build copies the source to the output.
 type fileRelease struct {
 	name    string
 	file    []byte
 	release attest.Digest
 }
 
-// submitFileRelease submits a release that has not been there before. Agents get the sources of
-// every other one from the coordinators.
+// submitFileRelease submits a new release with the given version. For an even version, it
+// uploads the source to the coordinator; for an odd version, rebuilders read the source
+// from a file URL.
 func (e *deployment) submitFileRelease(t *testing.T, version int) fileRelease {
 	t.Helper()
 	p := fileRelease{name: fmt.Sprintf("hello-%d.txt", version), file: fmt.Appendf(nil, "hello, version %d\n", version)}
@@ -300,7 +304,8 @@ func (e *deployment) kill(t *testing.T, victim string) {
 	e.units[victim].Kill(t)
 }
 
-// releaseStatus asks how far a release is; attempts after a killed build included.
+// releaseStatus returns the status of p.release. If a newer attempt exists, as after a
+// killed build, it updates p.release so that the next call queries that attempt.
 func (e *deployment) releaseStatus(t *testing.T, p *fileRelease) *harness.Status {
 	t.Helper()
 	s := e.Await(t, p.release, "answered", func(*harness.Status) bool { return true })
@@ -339,8 +344,9 @@ func (e *deployment) wantSigned(t *testing.T, p *fileRelease) {
 	}
 }
 
-// wantSignatureCount checks the device's own count: the certificate's one, one of each
-// release, and at most what was in hand when something was killed.
+// wantSignatureCount checks the HSM's signature counter for hsmKey. It expects one
+// signature for the certificate and one per release, and allows up to four more per kill,
+// for requests that were in flight.
 func (e *deployment) wantSignatureCount(t *testing.T, releases, kills int) {
 	t.Helper()
 	const ceremony, inFlight = 1, 4

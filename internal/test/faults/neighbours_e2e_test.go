@@ -22,8 +22,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// neighbours are what an estate depends on, each on a machine of its own that can
-// stop or hang.
+// neighbours are the services that a deployment depends on. Each is behind a proxy that
+// simulates a machine that can stop or hang.
 type neighbours struct {
 	database, bus, hsm, witness, log *faultProxy
 
@@ -33,8 +33,9 @@ type neighbours struct {
 	anchor    map[string]any
 }
 
-// newDeploymentWithNeighbours starts an estate whose neighbours are elsewhere. Its
-// programs are in a directory. Only an anchored one has a log of others.
+// newDeploymentWithNeighbours starts a deployment that reaches the services it depends on
+// through fault proxies. programs is the directory of its executables. It has an external
+// log only if anchored is true.
 func newDeploymentWithNeighbours(t *testing.T, programs string, anchored bool) *deployment {
 	t.Helper()
 	e := prepareDeployment(t)

@@ -26,8 +26,8 @@ func TestLongSigningGoesOnAfterANeighbourWasAwayForASecond(t *testing.T) {
 	e.wantSignatureCount(t, len(outages()), len(outages()))
 }
 
-// TestLongSigningGoesOnAfterANeighbourWasAwayForTenMinutes has an estate for each
-// outage, so that all of them take place in the same ten minutes.
+// TestLongSigningGoesOnAfterANeighbourWasAwayForTenMinutes starts one deployment per
+// outage, so that all outages take place in the same ten minutes.
 func TestLongSigningGoesOnAfterANeighbourWasAwayForTenMinutes(t *testing.T) {
 	t.Parallel()
 	programs := t.TempDir()

@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// doctorFixture is an installation from init, in /srv/r of a machine of its own.
+// doctorFixture is a machine with an installation that reprosign init has created in
+// /srv/r.
 type doctorFixture struct{ *harness.Machine }
 
 func newDoctorFixture(t *testing.T) doctorFixture {
@@ -25,8 +26,9 @@ func newDoctorFixture(t *testing.T) doctorFixture {
 	return p
 }
 
-// awaitOutput repeats a script until its output and exit status, as the line "status N", contain all
-// texts, and none of those that begin with "!". It returns the output.
+// awaitOutput reruns script until its output contains each of texts, and returns that
+// output. A text with the prefix "!" must be absent instead. The script's exit status is
+// appended to the output as the line "status N".
 func (p doctorFixture) awaitOutput(t *testing.T, script string, texts ...string) (said string) {
 	t.Helper()
 	testkit.Await(t, "the expected output", func() error {
@@ -41,7 +43,8 @@ func (p doctorFixture) awaitOutput(t *testing.T, script string, texts ...string)
 	return said
 }
 
-// awaitRunOutput waits until the newest reprosign run has printed a text, and returns all its output.
+// awaitRunOutput waits until the most recently started reprosign run has printed text, and
+// returns all its output.
 func (p doctorFixture) awaitRunOutput(t *testing.T, text string) (said string) {
 	t.Helper()
 	testkit.Await(t, "a line of reprosign run", func() error {

@@ -83,8 +83,9 @@ type model struct {
 	rule   attest.IndexRule
 	listed listing // contents of the last signed index
 	last   listing // each package's file in the last signed index that had it
-	// unknownFloor are the packages whose floor may be a version that the log does not know. The model does
-	// not know what may follow, so the operator adds no other file of these packages.
+	// unknownFloor holds the packages whose floor may be a version that the log does not
+	// know. The model cannot predict which versions may follow, so the operator adds no
+	// other file of these packages.
 	unknownFloor map[string]bool
 }
 
@@ -162,7 +163,9 @@ func (l *repoFixture) runRandomSteps(length int) {
 	}
 }
 
-// applyEdit runs a command, and compares its status and what a client then installs with the model.
+// applyEdit runs the tool's command for e, and compares its exit status and the packages
+// that a client then installs with the model. If the model forbids the result, it expects a
+// refusal and undoes e.
 func (l *repoFixture) applyEdit(e edit) {
 	next := l.listed.after(e)
 	forbidden := l.forbidden(next)
@@ -220,9 +223,10 @@ func (l *repoFixture) newRebuilt() *packageFile {
 	return f
 }
 
-// pickUnlisted returns a file that is not listed: one that was replaced, removed or refused. It leaves
-// out two cases that the model does not know: other files of an obscure package, and a replaced file
-// after its exemption.
+// pickUnlisted returns a random recent file that is not listed because it was replaced,
+// removed or refused, or a new file if there is none. It skips two cases that the model
+// cannot predict: other files of a package in unknownFloor, and files whose exemption has
+// ended.
 func (l *repoFixture) pickUnlisted() *packageFile {
 	files := slices.DeleteFunc(slices.Clone(l.files), func(f *packageFile) bool {
 		hasUnknownFloor := l.unknownFloor[f.name] && l.last[f.name] != f

@@ -30,7 +30,8 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// publisherFixture is the publisher of an archive, with a repository in dir.
+// publisherFixture is a publisher client that publishes the repository in dir. It collects
+// the client's warnings, and calls onWait whenever the client reports that it is waiting.
 type publisherFixture struct {
 	*harness.Repository
 

@@ -30,7 +30,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// archiveFixture is an archive with a published package sesame 1:2.0-1, and where its PKGBUILD is.
+// archiveFixture is a pacman archive that publishes the package sesame 1:2.0-1. The
+// package's PKGBUILD is in dir.
 type archiveFixture struct {
 	*pacmantest.Repository
 
