@@ -93,7 +93,7 @@ func TestBodiesInTheLogStayWhenTheirRequestIsOpenedAnew(t *testing.T) {
 	n := h.open("hello", "1.0")
 	h.vote(n.ID, 0, build(t, "x", "planted.deb"))
 	h.vote(n.ID, 0, build(t, "y", "planted.deb"))
-	for i := 1; i < rebuilders-1; i++ { // as many statements as rebuilders: the house's rule of a conflict
+	for i := 1; i < rebuilders-1; i++ { // the other rebuilders, except the last, fail to build
 		h.report(n.ID, i, attest.BuildFailed)
 	}
 	h.evaluate()
