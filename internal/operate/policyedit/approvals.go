@@ -116,23 +116,23 @@ func (a Approvals) change(p *policy.Policy) error {
 }
 
 func parseApprovalRule(arg string) (rule policy.ApprovalRule, ok bool) {
-	word, who, hasValue := strings.Cut(arg, "=")
+	word, approvers, hasValue := strings.Cut(arg, "=")
 	kind := attest.ApprovedKind(word)
-	if !slices.Contains(attest.ApprovedKinds(), kind) || hasValue && who == "" {
+	if !slices.Contains(attest.ApprovedKinds(), kind) || hasValue && approvers == "" {
 		return rule, false
 	}
 	threshold := 0
-	if number, rest, found := strings.Cut(who, ":"); found {
+	if number, rest, found := strings.Cut(approvers, ":"); found {
 		n, err := strconv.Atoi(number)
 		if err != nil || n < 1 {
 			return rule, false
 		}
 		threshold = n
-		who = rest
+		approvers = rest
 	}
 	var names []string
-	if who != "" {
-		names = strings.Split(who, ",")
+	if approvers != "" {
+		names = strings.Split(approvers, ",")
 	}
 	return NewApprovalRule(kind, names, threshold), true
 }

@@ -59,8 +59,8 @@ func satisfies(group, other policy.Admins) bool {
 func changedUses(before, after *policy.Policy) (warnings []string) {
 	for i := range after.Suites {
 		for _, c := range after.Suites[i].Certificates {
-			was := before.ApprovedUses(c.Fingerprint) > 0
-			if Uses(before, c.Fingerprint) > 0 && was != (c.Use == policy.UseApproved) {
+			wasForApprovals := before.ApprovedUses(c.Fingerprint) > 0
+			if Uses(before, c.Fingerprint) > 0 && wasForApprovals != (c.Use == policy.UseApproved) {
 				warnings = append(warnings, fmt.Sprintf("certificate %s changes its use to %s: users who trust it can no longer tell from the key "+
 					"what was rebuilt and what was only approved; use a new key instead", c.Fingerprint, c.Use))
 			}

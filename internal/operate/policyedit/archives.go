@@ -16,14 +16,14 @@ func useArchives(p *policy.Policy, s *policy.Suite, archives []policy.Archive) {
 			names = append(names, a.Name)
 		}
 	}
-	inPolicy := map[string]string{}
+	nameInPolicy := map[string]string{}
 	for _, a := range archives {
 		a.With = slices.Clone(a.With)
 		for i, name := range a.With {
-			a.With[i] = inPolicy[name]
+			a.With[i] = nameInPolicy[name]
 		}
-		inPolicy[a.Name] = addArchive(p, a)
-		names = append(names, inPolicy[a.Name])
+		nameInPolicy[a.Name] = addArchive(p, a)
+		names = append(names, nameInPolicy[a.Name])
 	}
 	s.Archives = names
 }

@@ -107,10 +107,10 @@ func describeUse(c policy.Certificate, article string) string {
 // IndexKeysDiffer reports whether an index of before has different certificates in after.
 // It ignores suites that after lacks.
 func IndexKeysDiffer(before, after policy.Policy) bool {
-	return slices.ContainsFunc(before.Suites, func(was policy.Suite) bool {
-		is, err := after.Suite(was.Name)
-		return err == nil && slices.ContainsFunc(was.Indexes, func(x policy.Index) bool {
-			return !slices.Equal(was.IndexCertificates(x.Name), is.IndexCertificates(x.Name))
+	return slices.ContainsFunc(before.Suites, func(oldSuite policy.Suite) bool {
+		newSuite, err := after.Suite(oldSuite.Name)
+		return err == nil && slices.ContainsFunc(oldSuite.Indexes, func(x policy.Index) bool {
+			return !slices.Equal(oldSuite.IndexCertificates(x.Name), newSuite.IndexCertificates(x.Name))
 		})
 	})
 }

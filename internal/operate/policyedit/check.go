@@ -47,7 +47,7 @@ func Check(file, previous string, backends []string, now attest.Time) (Checked, 
 	if err != nil {
 		return Checked{}, err
 	}
-	c := Checked{Draft: d, Tally: Count(d.Admins, d.Envelope), Warnings: warnings(d.Policy, now), Unusable: checkWords(d.Policy, backends)}
+	c := Checked{Draft: d, Tally: Count(d.Admins, d.Envelope), Warnings: warnings(d.Policy, now), Unusable: checkUnmatchable(d.Policy, backends)}
 	if c.Unusable != nil && d.Envelope == nil {
 		return c, failure.Advise(fmt.Errorf("%s: %w", file, c.Unusable), "no release could ever match this; fix it before the admins sign")
 	}
@@ -70,9 +70,9 @@ var kinds = []string{
 	packaging.Deb, packaging.Executable, packaging.File, packaging.Pacman, packaging.RPM, packaging.Sdist, packaging.SourceRPM, packaging.Wheel,
 }
 
-// checkWords returns an error for the architectures, back-ends and kinds in p that no
+// checkUnmatchable returns an error for the architectures, back-ends and kinds in p that no
 // rebuilder can ever report.
-func checkWords(p policy.Policy, backends []string) error {
+func checkUnmatchable(p policy.Policy, backends []string) error {
 	var all []error
 	for i := range p.Rebuilders {
 		r := &p.Rebuilders[i]

@@ -31,14 +31,16 @@ func SecondLevelLabel(host string) string {
 // operator of a log or witness in the same domain. Under a second name, one organization would count
 // as two, and its witness as independent of its own log.
 func OperatorIn(p *policy.Policy, host string) string {
-	usual := OperatorOf(host)
-	former := SecondLevelLabel(host)
-	if p.Log.Operator == former && OperatorOf(p.Log.Origin) == usual {
-		return former
+	domainName := OperatorOf(host)
+	secondLevel := SecondLevelLabel(host)
+	if p.Log.Operator == secondLevel && OperatorOf(p.Log.Origin) == domainName {
+		return secondLevel
 	}
-	hasFormerName := func(w policy.Witness) bool { return w.Operator == former && OperatorOf(w.Key.Name()) == usual }
-	if slices.ContainsFunc(p.Witnesses.Keys, hasFormerName) {
-		return former
+	hasSecondLevelName := func(w policy.Witness) bool {
+		return w.Operator == secondLevel && OperatorOf(w.Key.Name()) == domainName
 	}
-	return usual
+	if slices.ContainsFunc(p.Witnesses.Keys, hasSecondLevelName) {
+		return secondLevel
+	}
+	return domainName
 }
