@@ -13,8 +13,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// AddApproved gives suite its first certificate for approved files and tags. It adds no
-// approval rule.
+// AddApproved gives suite its first certificate for approved files and tags, which are
+// signed on the word of several people instead of a rebuild. It does not add the rule that
+// says who may approve; [SetApprovalRule] does.
 func AddApproved(p *policy.Policy, suite string, key Signing) error {
 	s, err := p.Suite(suite)
 	if err != nil {
@@ -62,11 +63,12 @@ func SetApprovalRule(p *policy.Policy, suite string, rule policy.ApprovalRule) e
 	return nil
 }
 
-// Approvals is a change of one suite's rules for approvals.
+// Approvals is a change of one suite's approval rules. A rule says who may approve one kind
+// of object, "file" or "tag", and how many of them must.
 type Approvals struct {
 	Suite  string   // may be empty if only one suite has a certificate for approvals
 	Set    []string // KIND, or KIND=[THRESHOLD:][NAME,NAME…]
-	Remove []string // kinds
+	Remove []string // kinds whose rules are removed
 }
 
 // IsZero reports whether nothing is to be changed.

@@ -8,7 +8,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// approvalWarnings returns warnings about the approvers and approval rules of p.
+// approvalWarnings returns warnings about the approval rules of p, and about approvers that
+// no rule names. An approval rule says which people, and how many of them, can have a file
+// or Git tag signed without a rebuild.
 func approvalWarnings(p *policy.Policy) (warnings []string) {
 	add := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
 	named := map[string]bool{}
@@ -16,7 +18,8 @@ func approvalWarnings(p *policy.Policy) (warnings []string) {
 		for _, name := range rule.Approvers {
 			named[name] = true
 		}
-		// A rule with both defaults is covered by the warning about the admins.
+		// A rule that names neither approvers nor a threshold uses the admins' quorum,
+		// which has a warning of its own.
 		if e := eligible(p, s, rule); len(e.Keys) == e.Threshold && e.Threshold > 1 && (rule.Approvers != nil || rule.Threshold != 0) {
 			add("suite %s requires all %d approvers of %ss: if one is unavailable, no %[3]s is approved", s.Name, e.Threshold, rule.Kind)
 		}
@@ -51,11 +54,13 @@ func bypasses(p *policy.Policy, from *policy.Suite, fromRule *policy.ApprovalRul
 
 // satisfies reports whether every quorum of group is also a quorum of other.
 func satisfies(group, other policy.Admins) bool {
+	// In the worst case, a quorum of group includes all its members that other lacks.
 	outsiders := slices.DeleteFunc(slices.Clone(group.Keys), func(k attest.VerifierKey) bool { return indexOf(other.Keys, k.Name()) >= 0 })
 	return group.Threshold-len(outsiders) >= other.Threshold
 }
 
-// changedUses returns a warning for each certificate that gets or loses the use approved and stays in the policy.
+// changedUses returns a warning for each certificate in both policies that starts or stops
+// signing approved files and tags.
 func changedUses(before, after *policy.Policy) (warnings []string) {
 	for i := range after.Suites {
 		for _, c := range after.Suites[i].Certificates {

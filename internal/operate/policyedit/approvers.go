@@ -16,8 +16,9 @@ import (
 // maxApproverFile bounds the file with an approver's public key, in bytes.
 const maxApproverFile = 4 << 10
 
-// ReadApprover reads an approver's public key as reprosign keygen prints it. The argument is that
-// line, or a file that contains it.
+// ReadApprover reads the public key of an approver, a person who may approve the signing of
+// files or tags that nobody rebuilt. arg is the line that reprosign keygen prints, or a
+// file that contains it.
 func ReadApprover(arg string) (attest.VerifierKey, error) {
 	key, err := attest.ParseVerifierKey(arg)
 	if err != nil {

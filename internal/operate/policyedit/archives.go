@@ -6,9 +6,10 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// useArchives replaces the apt archives of s with archives, in which each archive must come
-// after the archives that its With names. It changes no existing archive of p, since other
-// suites may build with it.
+// useArchives replaces the apt archives of s, from which its build environments are
+// installed, with archives. If an archive names others in its With field, they must precede
+// it in archives. The existing archives of p are not changed, since other suites may build
+// with them.
 func useArchives(p *policy.Policy, s *policy.Suite, archives []policy.Archive) {
 	var names []string
 	for _, a := range p.SuiteArchives(s) {
@@ -28,8 +29,9 @@ func useArchives(p *policy.Policy, s *policy.Suite, archives []policy.Archive) {
 	s.Archives = names
 }
 
-// addArchive adds a to p unless p has an equivalent archive, and returns the archive's name
-// in p.
+// addArchive adds a to p, and returns its name there, which gets the prefix "debian-" if
+// a.Name is taken. If an archive of p has the same release, one of a's keys and a's first
+// component, addArchive returns that archive's name instead.
 func addArchive(p *policy.Policy, a policy.Archive) string {
 	for _, old := range p.Archives {
 		// Compare the keys too, because other repositories name their releases after

@@ -7,9 +7,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// AddCertificate gives the certificate added all uses of the certificate old. Both are
-// fingerprints of signing keys. The new certificate is listed after the old one, because
-// the first in the list is the certificate that all clients have.
+// AddCertificate gives the certificate added all uses of the certificate old, such as
+// signing a suite's files or one of its indexes. Both arguments are fingerprints of signing
+// keys. The new certificate is listed after the old one, because the first in the list is
+// the certificate that all clients have.
 func AddCertificate(p *policy.Policy, added, old string) error {
 	n := Uses(p, old)
 	if n == 0 {

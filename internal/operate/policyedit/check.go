@@ -26,14 +26,14 @@ type Checked struct {
 	Before   *Draft    // the previous policy, if one was named and the draft can follow it
 	Tally    Tally     // the signatures of the draft's own admins
 	Warnings []string  // settings that are valid but may be unintended
-	Keys     KeyReview // empty without Before; its warnings are among Warnings
+	Keys     KeyReview // retired keys that the draft brings back; zero without Before
 
 	Unusable    error // values that no release can match, in a policy that is already signed
 	BadPrevious error // why the previous policy cannot be used
 	Unverified  error // why the signatures are not enough; nil for YAML
 }
 
-// Err returns why the policy cannot come into force.
+// Err returns the errors BadPrevious and Unverified, joined.
 func (c Checked) Err() error { return errors.Join(c.BadPrevious, c.Unverified) }
 
 // Check checks the policy in file and, unless previous is empty, that it follows the policy
@@ -59,6 +59,7 @@ func Check(file, previous string, backends []string, now attest.Time) (Checked, 
 	if d.Envelope != nil {
 		c.Unverified = d.verify(c.Before)
 	}
+	// Advise returns nil for a nil error, so an unsigned draft stays without one.
 	if c.Tally.Missing > 0 {
 		c.Unverified = failure.Advise(c.Unverified, "it needs %s", c.Tally)
 	}
@@ -70,8 +71,8 @@ var kinds = []string{
 	packaging.Deb, packaging.Executable, packaging.File, packaging.Pacman, packaging.RPM, packaging.Sdist, packaging.SourceRPM, packaging.Wheel,
 }
 
-// checkUnmatchable returns an error for the architectures, back-ends and kinds in p that no
-// rebuilder can ever report.
+// checkUnmatchable returns an error for the values in p that no release can match: unknown
+// back-ends and kinds, and several architectures written as one string.
 func checkUnmatchable(p policy.Policy, backends []string) error {
 	var all []error
 	for i := range p.Rebuilders {
@@ -167,7 +168,7 @@ func raisedThresholds(before, after *policy.Policy) (warnings []string) {
 }
 
 // exemptNamesWarnings returns a warning for each index that stops honoring exemptions by
-// name.
+// name, which let it list any version of a package without a rebuild.
 func exemptNamesWarnings(before, after *policy.Policy) (warnings []string) {
 	for _, suite := range after.Suites {
 		for _, x := range suite.Indexes {
@@ -195,7 +196,8 @@ func hasExemptNames(p *policy.Policy, suite, index string) bool {
 	return err == nil && x.ExemptNames
 }
 
-// isListed reports whether any index may list the packages of suite.
+// isListed reports whether any index may list the packages of suite, either as the suite's
+// own index or through its Also field.
 func isListed(p *policy.Policy, suite string) bool {
 	for _, s := range p.Suites {
 		for _, x := range s.Indexes {
@@ -207,8 +209,8 @@ func isListed(p *policy.Policy, suite string) bool {
 	return false
 }
 
-// witnessWarnings returns a warning if p has too few independent witnesses for its verdicts
-// to count as witnessed.
+// witnessWarnings returns a warning if p has no witnesses, or if their quorum does not
+// require two operators other than the log's.
 func witnessWarnings(p policy.Policy) []string {
 	switch {
 	case p.Witnesses.IsZero():

@@ -9,13 +9,14 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// Confirmation is a change of whether suites sign only confirmed builds.
+// Confirmation is a change of whether suites sign only confirmed builds: files that the
+// publisher has built itself, and that a rebuilder has built identically.
 type Confirmation struct {
 	Required *bool  // nil changes nothing
 	Suite    string // empty for all suites
 }
 
-// Apply is a [Change].
+// Apply is a [Change] that sets ConfirmedBuilds in the selected suites.
 func (c Confirmation) Apply(p *policy.Policy) error {
 	if c.Required == nil {
 		return nil

@@ -13,12 +13,15 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// PartiesDiffer reports whether two policies admit different parties to the bus.
+// PartiesDiffer reports whether a and b list different names or NATS keys for the parties
+// on the message bus. A different order counts as a difference.
 func PartiesDiffer(a, b policy.Policy) bool { return !slices.Equal(parties(a), parties(b)) }
 
-// DismissedSigners returns the names of the signers that a policy removes, or whose keys it declares stolen.
+// DismissedSigners returns the names of the signers of before that after no longer names,
+// or whose keys it declares stolen.
 func DismissedSigners(before, after policy.Policy) (names []string) {
 	for _, s := range before.Signers {
+		// MaxInt64 matches a declaration that takes effect at any log entry.
 		_, stolen := after.StolenAt(s.Key, math.MaxInt64)
 		stays := slices.ContainsFunc(after.Signers, func(other policy.Party) bool { return other.Key.Name() == s.Key.Name() })
 		if stolen || !stays {

@@ -9,14 +9,19 @@ import (
 )
 
 // Derived is a change of the derived values that rebuilders vote on, and of how indexes
-// treat exemptions. A nil field changes nothing.
+// treat exemptions. A derived value is computed from a built file, such as a package's
+// dependencies. An exemption lets an index list a package that was not rebuilt. A nil field
+// changes nothing.
 type Derived struct {
-	Relations    *bool // of each index that Suite and Index match; an empty name matches all
-	KeepExempted *bool // of the same indexes
-	ExemptNames  *bool // of the same indexes
-	RPMHeaders   *bool // of Suite, which may be empty if the policy has only one
-	Suite        string
-	Index        string
+	Relations    *bool // compare the dependencies in an index with the package's; ignored for rpm
+	KeepExempted *bool // an exempted file may stay listed after its exemption ends
+	ExemptNames  *bool // honor exemptions for all versions of a package
+	RPMHeaders   *bool // also make the signature inside an rpm package
+	// Suite and Index select the indexes to change, and an empty name matches all.
+	// RPMHeaders applies to Suite, which may then be empty only if the policy has a single
+	// suite.
+	Suite string
+	Index string
 }
 
 // IsZero reports whether nothing is to be changed.
@@ -27,7 +32,7 @@ func (d Derived) ChangesIndexes() bool {
 	return d.Relations != nil || d.KeepExempted != nil || d.ExemptNames != nil
 }
 
-// Apply is a [Change].
+// Apply is a [Change] that stores the non-nil settings of d in p.
 func (d Derived) Apply(p *policy.Policy) error { return All(d.changeIndexes, d.setRPMHeaders)(p) }
 
 func (d Derived) changeIndexes(p *policy.Policy) error {

@@ -29,9 +29,9 @@ type Draft struct {
 	History  []*attest.Envelope // the policies before it, oldest first, if the file is a trust file
 }
 
-// Read reads the policy in the file at path, which is YAML, an envelope or a trust file.
-// For a trust file it returns the newest policy. It does not verify the policy's
-// signatures.
+// Read reads the policy in the file at path, which is YAML, a signed envelope, or a trust
+// file (a policy with its predecessors). For a trust file it returns the newest policy. It
+// does not verify the policy's signatures.
 func Read(path string) (Draft, error) {
 	data, err := userfile.ReadText(path, evidence.MaxTrust)
 	if err != nil {
@@ -53,6 +53,7 @@ func parse(data []byte) (Draft, error) {
 		return Draft{}, err
 	}
 	var t evidence.Trust
+	// Canonical JSON sorts its members, so a trust file begins with mediaType.
 	if bytes.HasPrefix(data, []byte(`{"mediaType":`)) {
 		t, err = evidence.ParseTrust(data)
 	} else {
@@ -68,8 +69,9 @@ func parse(data []byte) (Draft, error) {
 	return Draft{p, t.Policy, t.History}, err
 }
 
-// parseYAML parses an unsigned draft. A signed policy whose beginning is damaged also ends
-// up here, so the error may describe that damage instead.
+// parseYAML parses an unsigned draft. A signed policy that has lost its opening brace also
+// ends up here. So if parsing fails and data lacks the key "admins:" of a YAML policy,
+// parseYAML looks for damage from copying and pasting.
 func parseYAML(data []byte) (Draft, error) {
 	p, err := policy.ParseYAML(data)
 	if err != nil && !bytes.Contains(data, []byte("admins:")) {
@@ -126,7 +128,7 @@ func (d Draft) readPrevious(path string) (*Draft, error) {
 }
 
 // checkFollows returns an error if d cannot come after the policy with this serial and
-// digest.
+// digest. The digest can be compared only if d's serial is the very next one.
 func (d Draft) checkFollows(serial uint64, digest attest.Digest) error {
 	if d.Serial <= serial {
 		return fmt.Errorf("policy %d cannot follow policy %d: serials must increase", d.Serial, serial)

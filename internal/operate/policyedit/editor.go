@@ -51,6 +51,7 @@ func (e Editor) Edit(ctx context.Context, p *policy.Policy) error {
 
 func (e Editor) editUntilValid(ctx context.Context, file string) (policy.Policy, error) {
 	for {
+		// The shell splits the options in Command. "editor" is its $0, and file its $1.
 		if err := process.Run(ctx, e.Streams, "sh", "-c", e.Command+` "$1"`, "editor", file); err != nil {
 			return policy.Policy{}, err
 		}

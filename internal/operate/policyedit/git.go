@@ -24,7 +24,9 @@ func ForGit(like policy.Suite) policy.Suite {
 	return like
 }
 
-// TagKeyFile is a file with public keys that are to sign the tags of some sources.
+// TagKeyFile is a file of tag keys: the public keys of maintainers, one of whom must have
+// signed a Git tag before it is released. A tag rule in the policy lists the tag keys for a
+// source, which is the name of a project.
 type TagKeyFile struct {
 	// Source is the name of a source, or a pattern. If it is empty, a key that the suite
 	// already has keeps its sources, and a new key applies to all sources.
@@ -37,6 +39,7 @@ func ReadTagKeys(args []string) ([]TagKeyFile, error) {
 	var all []TagKeyFile
 	for _, arg := range args {
 		source, file, found := strings.Cut(arg, "=")
+		// The name of an existing file may itself contain "=".
 		if _, err := os.Stat(arg); err == nil || !found {
 			source = ""
 			file = arg
@@ -57,7 +60,8 @@ func ReadTagKeys(args []string) ([]TagKeyFile, error) {
 	return all, nil
 }
 
-// Git is a change of the tag keys, the images and the Debian release of one suite.
+// Git is a change of how one suite releases from Git: its tag keys, and the container
+// images and Debian release that its builds use.
 type Git struct {
 	Suite          string // may be empty if only one suite has the back-end git
 	TagKeys        []TagKeyFile
@@ -79,9 +83,9 @@ func (g Git) IsZero() bool {
 // Apply is a [Change]. A tag key replaces every key with the same fingerprint in the whole
 // policy, so that a renewal or a revocation takes effect everywhere.
 //
-// Apply rejects a key that signs files or indexes. The policy format allows it, but such a
-// key ends up in a file of tag keys only by mistake. A key for approved files and tags is
-// accepted, because it signs tags.
+// Apply rejects a key with which the policy signs built files or indexes. The policy format
+// allows it, but such a key ends up in a file of tag keys only by mistake. A key for
+// approved files and tags is accepted, because it signs tags.
 func (g Git) Apply(p *policy.Policy) error {
 	if g.IsZero() {
 		return nil

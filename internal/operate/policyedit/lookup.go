@@ -19,12 +19,14 @@ type Lookup struct {
 	TrustFile string
 
 	IsContinued bool  // the admin is signing an existing draft
-	Theft       Theft // the keys that the change declares stolen
+	Theft       Theft // the keys that the change declares stolen, if any
 }
 
 // AskCoordinator fetches the policy in force into p.Current, and the policy history into
-// p.Earlier. If a rebuilder's operator signs an existing draft and the bus denies access,
-// it reads the trust file instead.
+// p.Earlier. It also warns if l.Theft takes effect too late to affect a recent release.
+//
+// If a rebuilder's operator signs an existing draft and the message bus denies access,
+// AskCoordinator reads the policies from l.TrustFile instead.
 func (p *Proposal) AskCoordinator(ctx context.Context, l Lookup) error {
 	conn, err := l.Connect(ctx)
 	// The policy that admits a new admin to the bus may need that admin's signature.

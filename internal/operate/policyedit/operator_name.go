@@ -21,15 +21,17 @@ func OperatorOf(host string) string {
 }
 
 // SecondLevelLabel returns the second-to-last label of host, or its only label. Policies
-// from released versions may use it as an operator's name, such as co for log.acme.co.uk.
+// that older versions of reprosign wrote may use it as an operator's name, such as co for
+// log.acme.co.uk.
 func SecondLevelLabel(host string) string {
 	labels := strings.Split(host, ".")
 	return labels[max(0, len(labels)-2)]
 }
 
-// OperatorIn is like [OperatorOf], but returns the [SecondLevelLabel] if p has given that name to the
-// operator of a log or witness in the same domain. Under a second name, one organization would count
-// as two, and its witness as independent of its own log.
+// OperatorIn is like [OperatorOf], but returns the [SecondLevelLabel] of host if p already
+// uses that name for the operator of a log or witness whose host has the same OperatorOf.
+// Under a second name, one organization would count as two, and its witness as independent
+// of its own log.
 func OperatorIn(p *policy.Policy, host string) string {
 	domainName := OperatorOf(host)
 	secondLevel := SecondLevelLabel(host)
