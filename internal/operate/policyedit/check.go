@@ -131,7 +131,7 @@ func warnings(p policy.Policy, now attest.Time) []string {
 		add("all admins must sign: if one key is lost, the policy cannot be renewed")
 	}
 	w = append(w, expiringKeyWarnings(p)...)
-	w = append(w, doublingWarnings(&p)...)
+	w = append(w, duplicateRebuilderWarnings(&p)...)
 	w = append(w, tagWarnings(&p, now)...)
 	w = append(w, approvalWarnings(&p)...)
 	w = append(w, secureBootWarnings(&p)...)
@@ -142,7 +142,7 @@ func warnings(p policy.Policy, now attest.Time) []string {
 // successor of before.
 func ChangeWarnings(before, after policy.Policy) []string {
 	all := slices.Concat(expiringKeyWarnings(after), tagWarnings(&after, after.Issued), approvalWarnings(&after), changedUses(&before, &after))
-	all = slices.Concat(all, secureBootWarnings(&after), secureBootChanges(&before, &after), raisedThresholds(&before, &after), doublingWarnings(&after))
+	all = slices.Concat(all, secureBootWarnings(&after), secureBootChanges(&before, &after), raisedThresholds(&before, &after), duplicateRebuilderWarnings(&after))
 	all = slices.Concat(all, understaffedArchitectureWarnings(&before, &after), exemptNamesWarnings(&before, &after), unconfirmedIndexes(&before, &after))
 	all = append(all, newAbsenceWarnings(&before, &after)...)
 	if reflect.DeepEqual(before.Witnesses, after.Witnesses) {

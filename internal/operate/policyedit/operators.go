@@ -84,9 +84,9 @@ func (o Operators) Apply(p *policy.Policy) error {
 	if o.IsZero() {
 		return nil
 	}
-	majorities := make([]bool, len(p.Suites)) // suites that required a simple majority
+	wasMajority := make([]bool, len(p.Suites)) // suites that required a simple majority
 	for i := range p.Suites {
-		majorities[i] = p.Suites[i].Threshold == majority(p.Operators(&p.Suites[i]))
+		wasMajority[i] = p.Suites[i].Threshold == majority(p.Operators(&p.Suites[i]))
 	}
 	witnessMajority := p.Witnesses.IsZero() || p.Witnesses.Quorum == majority(len(p.Witnesses.Keys))
 	for _, step := range o.steps() {
@@ -102,12 +102,12 @@ func (o Operators) Apply(p *policy.Policy) error {
 	}
 	for i := range p.Suites {
 		s := &p.Suites[i]
-		m := p.Operators(s)
+		operators := p.Operators(s)
 		switch {
 		case o.Threshold > 0:
 			s.Threshold = o.Threshold
-		case majorities[i] || s.Threshold > m:
-			s.Threshold = majority(m)
+		case wasMajority[i] || s.Threshold > operators:
+			s.Threshold = majority(operators)
 		}
 		if o.Settle != nil {
 			s.Settle = *o.Settle
@@ -115,7 +115,7 @@ func (o Operators) Apply(p *policy.Policy) error {
 		if o.SettleFromQuorum != nil {
 			s.SettleFromQuorum = *o.SettleFromQuorum
 		}
-		s.MaxDissent = max(0, min(s.MaxDissent, m-s.Threshold, s.Threshold-1))
+		s.MaxDissent = max(0, min(s.MaxDissent, operators-s.Threshold, s.Threshold-1))
 	}
 	o.setQuorum(p, witnessMajority)
 	if o.CheckpointInterval != nil {

@@ -211,7 +211,7 @@ func (p Proposal) successor(at attest.Time, change Change) (policy.Policy, error
 	if err := change(&next); err != nil {
 		return next, err
 	}
-	return next, checkProgress(&p.Current.Policy, &next)
+	return next, checkRemainingParties(&p.Current.Policy, &next)
 }
 
 func (p Proposal) validSuccessor(at attest.Time, change Change) (policy.Policy, error) {

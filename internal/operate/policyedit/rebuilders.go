@@ -81,8 +81,8 @@ func replaceRebuilder(p *policy.Policy, old *policy.Rebuilder, r policydiff.Join
 	return nil
 }
 
-// doublingWarnings returns a warning for each operator whose rebuilders build the same releases.
-func doublingWarnings(p *policy.Policy) (warnings []string) {
+// duplicateRebuilderWarnings returns a warning for each operator whose rebuilders build the same releases.
+func duplicateRebuilderWarnings(p *policy.Policy) (warnings []string) {
 	for _, operator := range fleet.Operators(p) {
 		if doubling := fleet.DescribeDuplicates(p, operator); doubling != "" {
 			warnings = append(warnings, doubling+"; "+fleet.DuplicatesAdvice)

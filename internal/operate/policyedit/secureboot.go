@@ -58,11 +58,11 @@ func secureBootWarnings(p *policy.Policy) (warnings []string) {
 // certificate.
 func secureBootChanges(before, after *policy.Policy) (warnings []string) {
 	for i := range before.Suites {
-		was := &before.Suites[i]
-		for _, fingerprint := range was.SecureBoot {
-			if is, err := after.Suite(was.Name); err != nil || !slices.Contains(is.SecureBoot, fingerprint) {
+		oldSuite := &before.Suites[i]
+		for _, fingerprint := range oldSuite.SecureBoot {
+			if newSuite, err := after.Suite(oldSuite.Name); err != nil || !slices.Contains(newSuite.SecureBoot, fingerprint) {
 				warnings = append(warnings, fmt.Sprintf("certificate %s no longer signs for Secure Boot in suite %s; machines that have only this certificate refuse "+
-					"the suite's new programs, and start any program that its key signs until the certificate is removed from them", fingerprint, was.Name))
+					"the suite's new programs, and start any program that its key signs until the certificate is removed from them", fingerprint, oldSuite.Name))
 			}
 		}
 	}

@@ -111,13 +111,13 @@ func (d Draft) LoadKeys(files []string, before *Draft, note func(format string, 
 
 // Sign signs d with each of keys, which come from [Draft.LoadKeys]. If an admin has already
 // signed, it calls the callback again with the admin's name instead.
-func (d *Draft) Sign(keys []attest.SigningKey, again func(admin string)) (err error) {
+func (d *Draft) Sign(keys []attest.SigningKey, signedAlready func(admin string)) (err error) {
 	for _, key := range keys {
 		switch {
 		case d.Envelope == nil:
 			d.Envelope, err = d.Seal(key)
 		case HasSigned(d.Envelope, key.VerifierKey):
-			again(key.Name())
+			signedAlready(key.Name())
 		default:
 			err = d.Envelope.AddSignature(key)
 		}

@@ -29,10 +29,10 @@ func signsFiles(s *policy.Suite) bool {
 	return slices.ContainsFunc(s.Certificates, func(c policy.Certificate) bool { return c.Use == policy.UseArtifacts })
 }
 
-// checkProgress rejects a change that removes the last signer or the last rebuilder. An
+// checkRemainingParties rejects a change that removes the last signer or the last rebuilder. An
 // insecure policy may lack them only so that the first ones can join. It also rejects a
 // first signer that leaves the first suite without a signing key.
-func checkProgress(before, after *policy.Policy) error {
+func checkRemainingParties(before, after *policy.Policy) error {
 	const advice = "nothing was written; add its successor in the same command, with --add"
 	switch {
 	case len(before.Signers) > 0 && len(after.Signers) == 0:

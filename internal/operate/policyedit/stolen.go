@@ -45,7 +45,9 @@ type keyHolder struct {
 	serial uint64
 }
 
-func (h keyHolder) is(other keyHolder) bool { return h.key.Fingerprint() == other.key.Fingerprint() }
+func (h keyHolder) hasSameKey(other keyHolder) bool {
+	return h.key.Fingerprint() == other.key.Fingerprint()
+}
 
 func (h keyHolder) label() string { return h.role + ":" + h.key.Name() }
 
@@ -87,7 +89,7 @@ func (t Theft) Change(o Operators, known []*policy.Version) Change {
 			if err != nil {
 				return err
 			}
-			if !t.declare(p, h.key) || !slices.ContainsFunc(holders(p), h.is) {
+			if !t.declare(p, h.key) || !slices.ContainsFunc(holders(p), h.hasSameKey) {
 				continue
 			}
 			if err := removal.remove(h); err != nil {
@@ -141,7 +143,7 @@ func findHolder(name string, known []*policy.Version, next *policy.Policy) (keyH
 	found := holdersNamed(name, known)
 	current := known[len(known)-1]
 	replaced := slices.DeleteFunc(slices.Clone(found), func(h keyHolder) bool {
-		return h.serial != current.Serial || slices.ContainsFunc(holders(next), h.is)
+		return h.serial != current.Serial || slices.ContainsFunc(holders(next), h.hasSameKey)
 	})
 	switch {
 	case len(found) == 1:
@@ -161,16 +163,16 @@ func ambiguousHolder(name string, found []keyHolder, declared []policy.Stolen) e
 	err := failure.Usagef("--stolen: %d keys have had the name %s; name each stolen key", len(found), name)
 	var advice []string
 	for _, h := range slices.Backward(found) {
-		flag := h.label()
-		if slices.ContainsFunc(found, func(other keyHolder) bool { return other.label() == flag && !other.is(h) }) {
-			flag = h.key.String()
+		selector := h.label()
+		if slices.ContainsFunc(found, func(other keyHolder) bool { return other.label() == selector && !other.hasSameKey(h) }) {
+			selector = h.key.String()
 		}
 		key := fmt.Sprintf("the key of %s %s in policy %d", h.role, h.key.Name(), h.serial)
-		if i := slices.IndexFunc(declared, func(s policy.Stolen) bool { return h.is(keyHolder{key: s.Key}) }); i >= 0 {
+		if i := slices.IndexFunc(declared, func(s policy.Stolen) bool { return h.hasSameKey(keyHolder{key: s.Key}) }); i >= 0 {
 			err = failure.Usagef("--stolen: %s is declared stolen already, since entry %d", key, declared[i].Since)
-			advice = append(advice, fmt.Sprintf("to change the entry for %s: --stolen %s", key, flag))
+			advice = append(advice, fmt.Sprintf("to change the entry for %s: --stolen %s", key, selector))
 		} else {
-			advice = append(advice, fmt.Sprintf("only if %s is stolen: --stolen %s", key, flag))
+			advice = append(advice, fmt.Sprintf("only if %s is stolen: --stolen %s", key, selector))
 		}
 	}
 	for _, line := range advice {
@@ -240,7 +242,7 @@ func FindKey(name string, known []*policy.Version) (role string, key attest.Veri
 func holdersNamed(name string, known []*policy.Version) (found []keyHolder) {
 	for _, v := range slices.Backward(known) {
 		for _, h := range holders(&v.Policy) {
-			if slices.Contains([]string{h.key.Name(), h.label(), h.key.String()}, name) && !slices.ContainsFunc(found, h.is) {
+			if slices.Contains([]string{h.key.Name(), h.label(), h.key.String()}, name) && !slices.ContainsFunc(found, h.hasSameKey) {
 				found = append(found, h)
 			}
 		}
