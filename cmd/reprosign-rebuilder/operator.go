@@ -114,17 +114,17 @@ func loadKey(s settings.Rebuilder) (key attest.SigningKey, available func(contex
 	if err != nil {
 		return key, nil, fmt.Errorf("loading the key of %q: %w", s.Name, err)
 	}
-	held, inAgent := private.(*sshagent.Key)
+	agentKey, inAgent := private.(*sshagent.Key)
 	switch {
 	case !inAgent:
 		return key, func(context.Context) error { return nil }, nil
 	case config.AgentKey(s.Key) == nil: // otherwise the sandbox would not know to hide the socket
 		return key, nil, &program.UsageError{Err: errors.New("setting key: an OpenSSH public key must be in a regular file")}
-	case held.Socket() == "": // waiting would not help
+	case agentKey.Socket() == "": // waiting would not help
 		return key, nil, &program.UsageError{Err: fmt.Errorf("setting key selects a key in ssh-agent, but %s is not set; "+
 			"under systemd, set it with Environment= (docs/operate/keys-and-policy.md)", sshagent.SocketVariable)}
 	}
-	return key, held.Check, nil
+	return key, agentKey.Check, nil
 }
 
 // openRoots opens the store of build environments. It returns nil if the setting

@@ -50,9 +50,9 @@ func serve(ctx context.Context, s settings.Rebuilder) error {
 	if err != nil {
 		return err
 	}
-	connect, policies := p.Bus(bus.RoleRebuilder, s.Name), p.Expect("policy")
-	keys := p.Expect("key")
-	keys(o.keyAvailable)
+	connect, setPolicyCheck := p.Bus(bus.RoleRebuilder, s.Name), p.Expect("policy")
+	setKeyCheck := p.Expect("key")
+	setKeyCheck(o.keyAvailable)
 	if err := o.keyAvailable(ctx); err != nil {
 		p.Log.WarnContext(ctx, "votes will wait for ssh-agent", slog.Any("reason", err))
 	}
@@ -62,8 +62,8 @@ func serve(ctx context.Context, s settings.Rebuilder) error {
 			if err != nil {
 				return err
 			}
-			policies(agent.Ready)
-			keys(func(ctx context.Context) error {
+			setPolicyCheck(agent.Ready)
+			setKeyCheck(func(ctx context.Context) error {
 				if err := agent.CheckKey(ctx); err != nil {
 					return err
 				}

@@ -119,10 +119,10 @@ func secretPaths(s settings.Rebuilder) (secrets, sockets []string, err error) {
 	secrets = append([]string{s.Spool}, s.Sandbox.Secrets...)
 	var files []string
 	for _, file := range []string{s.Key, s.NATS.Seed} {
-		if held := config.AgentKey(file); held == nil {
+		if agentKey := config.AgentKey(file); agentKey == nil {
 			files = append(files, file)
-		} else if held.Socket() != "" {
-			sockets = []string{held.Socket()}
+		} else if agentKey.Socket() != "" {
+			sockets = []string{agentKey.Socket()}
 		}
 	}
 	if s.Packages.RegistryCredentials != "" {
@@ -147,9 +147,9 @@ func secretPaths(s settings.Rebuilder) (secrets, sockets []string, err error) {
 // files that the coordinators store.
 func enabledBackends(s settings.Rebuilder, open func(context.Context, attest.Source) (io.ReadCloser, error)) ([]backend.Backend, error) {
 	fetcher := backend.Fetcher{FileRoots: s.Sources.FileRoots, Open: open}
-	agent := backends.Config{Backends: s.Backends, Fetcher: fetcher, Environments: s.Packages.Dir != ""}
-	if agent.Environments {
-		agent.GoDir = filepath.Join(s.Packages.Dir, "go")
+	available := backends.Config{Backends: s.Backends, Fetcher: fetcher, Environments: s.Packages.Dir != ""}
+	if available.Environments {
+		available.GoDir = filepath.Join(s.Packages.Dir, "go")
 	}
-	return agent.Enabled()
+	return available.Enabled()
 }

@@ -104,7 +104,7 @@ func parseLifetime(text string) (time.Duration, error) {
 
 func certifySecureBootCommand(environ []string) *cobra.Command {
 	var file string
-	var n signingkey.CertifyX509Options
+	var options signingkey.CertifyX509Options
 	cmd := &cobra.Command{
 		Use:   "certify-secure-boot --config FILE --key ID --subject NAME --out FILE",
 		Short: "Create the X.509 certificate of an RSA key in the HSM, or a request for one",
@@ -122,14 +122,14 @@ output. reprosign secure-boot enable creates a key and its certificate in one st
 				return err
 			}
 			defer m.Close()
-			return m.Ceremony(cmd.OutOrStdout()).CertifyX509(cmd.Context(), n)
+			return m.Ceremony(cmd.OutOrStdout()).CertifyX509(cmd.Context(), options)
 		},
 	}
 	cmd.Flags().StringVar(&file, "config", "", "configuration file of the signer (TOML)")
-	cmd.Flags().StringVar(&n.ID, "key", "", "id of the key in the HSM")
-	cmd.Flags().StringVar(&n.Subject, "subject", "", "name in the certificate, which firmware shows")
-	cmd.Flags().StringVar(&n.Out, "out", "", "new file for the result")
-	cmd.Flags().BoolVar(&n.Request, "request", false, "write a certificate request (PKCS #10) instead")
+	cmd.Flags().StringVar(&options.ID, "key", "", "id of the key in the HSM")
+	cmd.Flags().StringVar(&options.Subject, "subject", "", "name in the certificate, which firmware shows")
+	cmd.Flags().StringVar(&options.Out, "out", "", "new file for the result")
+	cmd.Flags().BoolVar(&options.Request, "request", false, "write a certificate request (PKCS #10) instead")
 	program.Require(cmd, "config", "key", "subject", "out")
 	return cmd
 }

@@ -43,7 +43,7 @@ belong to you or to root, and others must not be able to replace it.`,
 // runE returns the RunE function of a subcommand whose first argument is a certificate
 // file. That function opens the signer's settings, from --config or by searching near the
 // certificate, and calls do.
-func (k *keyCommands) runE(do func(ctx context.Context, y signingkey.Ceremony, args []string) error) func(*cobra.Command, []string) error {
+func (k *keyCommands) runE(do func(ctx context.Context, ceremony signingkey.Ceremony, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		open, file := signerd.OpenMachine, k.config
 		if file == "" {
@@ -54,9 +54,9 @@ func (k *keyCommands) runE(do func(ctx context.Context, y signingkey.Ceremony, a
 			return err
 		}
 		defer m.Close()
-		y := m.Ceremony(cmd.OutOrStdout())
-		y.KeyID = k.id
-		return do(cmd.Context(), y, args)
+		ceremony := m.Ceremony(cmd.OutOrStdout())
+		ceremony.KeyID = k.id
+		return do(cmd.Context(), ceremony, args)
 	}
 }
 
@@ -78,12 +78,12 @@ old one expires.`,
 		Example: `  reprosign-signer key extend /etc/reprosign/certificates/stable.asc --until 2041-01-01
   reprosign-signer key extend stable.asc --until 2041-01-01 --out stable-2.asc`,
 		Args: cobra.ExactArgs(1),
-		RunE: k.runE(func(ctx context.Context, y signingkey.Ceremony, args []string) error {
+		RunE: k.runE(func(ctx context.Context, ceremony signingkey.Ceremony, args []string) error {
 			end, err := time.Parse(time.DateOnly, until)
 			if err != nil {
 				return &program.UsageError{Err: fmt.Errorf("--until %q is not a date, expected YYYY-MM-DD", until)}
 			}
-			return y.Extend(ctx, args[0], end, out)
+			return ceremony.Extend(ctx, args[0], end, out)
 		}),
 	}
 	cmd.Flags().StringVar(&until, "until", "", "day on which the certificate expires, at 00:00 UTC: YYYY-MM-DD")
@@ -108,9 +108,9 @@ status.`,
 		Example: `  reprosign-signer key merge /etc/reprosign/certificates/stable.asc extended.asc
   reprosign-signer key merge stable.asc by-alpha.asc by-beta.asc --admin admins.asc --out attested.asc`,
 		Args: cobra.MinimumNArgs(1),
-		RunE: k.runE(func(_ context.Context, y signingkey.Ceremony, args []string) error {
+		RunE: k.runE(func(_ context.Context, ceremony signingkey.Ceremony, args []string) error {
 			m.Certificate, m.Additions = args[0], args[1:]
-			return y.Merge(m)
+			return ceremony.Merge(m)
 		}),
 	}
 	cmd.Flags().StringArrayVar(&m.Admins, "admin", nil, "file with the OpenPGP certificates of one or more administrators; can be repeated")
@@ -130,8 +130,8 @@ The command writes old.asc, new.asc and announcement.asc, and prints the next st
 policy. If a primary key is offline, it says how to make that certification with gpg.`,
 		Example: `  reprosign-signer key rotate certificates/stable.asc certificates/stable-2.asc`,
 		Args:    cobra.ExactArgs(2),
-		RunE: k.runE(func(ctx context.Context, y signingkey.Ceremony, args []string) error {
-			return y.Rotate(ctx, args[0], args[1], dir)
+		RunE: k.runE(func(ctx context.Context, ceremony signingkey.Ceremony, args []string) error {
+			return ceremony.Rotate(ctx, args[0], args[1], dir)
 		}),
 	}
 	cmd.Flags().StringVar(&dir, "out", "rotation", "directory for the three files")
@@ -159,17 +159,17 @@ private/revocations when it creates a key.`,
 		Example: `  reprosign-signer key revoke certificates/stable.asc --reason superseded --out revoked.asc
   reprosign-signer key revoke certificates/stable.asc --revocation private/revocations/stable.asc`,
 		Args: cobra.ExactArgs(1),
-		RunE: k.runE(func(ctx context.Context, y signingkey.Ceremony, args []string) (err error) {
+		RunE: k.runE(func(ctx context.Context, ceremony signingkey.Ceremony, args []string) (err error) {
 			r.Certificate = args[0]
 			if list {
-				return y.ListSigned(r.Certificate)
+				return ceremony.ListSigned(r.Certificate)
 			}
 			if r.Stored == "" {
 				if r.Reason, err = parseReason(reason); err != nil {
 					return &program.UsageError{Err: err}
 				}
 			}
-			return y.Revoke(ctx, r)
+			return ceremony.Revoke(ctx, r)
 		}),
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "superseded, retired, compromised or unspecified")

@@ -121,7 +121,7 @@ func (a *app) printRebuilt(verdicts []installcheck.Verdict) {
 	rebuilt := map[packageFile]bool{}
 	builtOnce := map[packageFile]bool{}
 	var operators []int
-	var from []string
+	var repositories []string
 	var unwitnessed, insecure string
 	for _, v := range verdicts {
 		if v.Rebuilt == nil {
@@ -132,8 +132,8 @@ func (a *app) printRebuilt(verdicts []installcheck.Verdict) {
 			builtOnce[fileOf(v)] = true
 		}
 		operators = append(operators, v.Rebuilt.Operators)
-		if !slices.Contains(from, v.Repository) {
-			from = append(from, v.Repository)
+		if !slices.Contains(repositories, v.Repository) {
+			repositories = append(repositories, v.Repository)
 		}
 		if v.Rebuilt.Unwitnessed {
 			unwitnessed = ", unwitnessed"
@@ -148,6 +148,6 @@ func (a *app) printRebuilt(verdicts []installcheck.Verdict) {
 	}
 	if operators != nil {
 		a.Printf("%s: verified%s: %s from %s, built by at least %s%s%s", installcheck.OwnPackage, unwitnessed,
-			words.Count(len(rebuilt), "package"), words.And(from), words.Count(slices.Min(operators), "operator"), compared, insecure)
+			words.Count(len(rebuilt), "package"), words.And(repositories), words.Count(slices.Min(operators), "operator"), compared, insecure)
 	}
 }
