@@ -30,16 +30,20 @@ import (
 // build environment.
 const minFreeDisk = 20 << 30
 
-// check checks everything that a rebuilder with the settings s needs for its first task,
-// and reports the results to c. It may run while the rebuilder is running.
+// check implements the subcommand check. It tests whether a rebuilder with the settings s
+// could take its first task, and reports each result to c. It may run while the rebuilder
+// is running.
 func check(ctx context.Context, c *program.Checkup, s settings.Rebuilder) {
 	if !c.Report("settings", "complete", checkSettings(s)) {
 		return
 	}
+	// Start from the configured policy, and add the newer ones that the rebuilder has saved
+	// in its spool (its state directory).
 	trust := c.Policy(s.Policy, func(trust *policy.Chain) error { return rebuilder.RecallPolicies(s.Spool, trust) })
 	if trust != nil {
 		checkKey(ctx, c, s, trust.Newest())
 	}
+	// Nothing is built here, so the back-ends need no function that opens source files.
 	_, err := enabledBackends(s, nil)
 	c.Report("back-ends", "configured", err)
 	box, err := openSandbox(ctx, s, slog.New(slog.DiscardHandler))
@@ -71,7 +75,8 @@ func describeIsolation(box *sandbox.Sandbox) string {
 	return string(box.Level())
 }
 
-// checkKey checks that the votes of this rebuilder would count.
+// checkKey reports to c whether the attestation key can sign, and whether the policy
+// version lets it vote now.
 func checkKey(ctx context.Context, c *program.Checkup, s settings.Rebuilder, version *policy.Version) {
 	key, available, err := loadKey(s)
 	if err == nil {
@@ -84,9 +89,9 @@ func checkKey(ctx context.Context, c *program.Checkup, s settings.Rebuilder, ver
 	c.Report("attestation key", found, err)
 }
 
-// checkVoter returns a description of the architectures and suites for which key may vote
-// under the policy version. It returns an error if the key's votes would not count at the
-// time now.
+// checkVoter describes the architectures and suites (groups of releases) for which key may
+// vote. It returns an error unless the policy version lists key, the key is valid at the
+// time now, and it votes in at least one suite.
 func checkVoter(version *policy.Version, key attest.VerifierKey, now attest.Time) (string, error) {
 	r, err := version.Rebuilder(key.Name())
 	switch {
@@ -113,7 +118,8 @@ func checkVoter(version *policy.Version, key attest.VerifierKey, now attest.Time
 	return votes, nil
 }
 
-// checkEnvironments reports to c whether this machine can install build environments.
+// checkEnvironments reports to c whether this machine can install build environments, the
+// root file systems in which builds run.
 func checkEnvironments(ctx context.Context, c *program.Checkup, s settings.Rebuilder, box *sandbox.Sandbox) {
 	err := failure.InlineAdvice(box.CheckRoots(ctx))
 	if s.Packages.Dir == "" {
@@ -139,7 +145,8 @@ func checkFreeSpace(dir string) (string, error) {
 	return fmt.Sprintf("%d GB free", free>>30), nil
 }
 
-// checkArchives reports to c whether each archive in the policy has a reachable mirror.
+// checkArchives reports to c whether each archive in the policy has a reachable mirror. An
+// archive is a distribution's repository, from which sources and build environments come.
 func checkArchives(ctx context.Context, c *program.Checkup, version *policy.Version) {
 	for _, a := range version.Archives {
 		found, err := workingMirror(ctx, a)

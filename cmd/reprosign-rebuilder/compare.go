@@ -17,15 +17,16 @@ import (
 )
 
 const (
-	// autoDiffoscope is the value of diffoscope.program that enables comparisons only if
-	// diffoscope is usable.
+	// autoDiffoscope is the default of the setting diffoscope.program. diffoscope explains
+	// how two builds of a file differ. With this value, the rebuilder runs it if it is
+	// usable, and otherwise works without it.
 	autoDiffoscope = "auto"
 	// comparePollInterval is short, because a publisher may be waiting for the comparison.
 	comparePollInterval = 2 * time.Second
 )
 
 // diffoscopeProgram returns the path of diffoscope, or "" if it is disabled. The automatic
-// search does not use $PATH, because only programs below /usr can run in the sandbox.
+// search does not use $PATH, which may name directories that the sandbox does not have.
 func diffoscopeProgram(s settings.Rebuilder) string {
 	if s.Diffoscope.Program != autoDiffoscope {
 		return s.Diffoscope.Program
@@ -45,7 +46,9 @@ func comparerConfig(s settings.Rebuilder, box *sandbox.Sandbox) compare.Config {
 	}
 }
 
-// newComparer returns the function that runs diffoscope for the coordinators until its context ends.
+// newComparer returns a function that serves the coordinators' requests to compare files,
+// until its context ends. If diffoscope is disabled, that function returns at once. An
+// unusable diffoscope is an error unless the setting is autoDiffoscope.
 func newComparer(s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *program.Program) (func(context.Context) error, error) {
 	if s.Diffoscope.Program == "" {
 		return func(context.Context) error { return nil }, nil

@@ -19,7 +19,8 @@ import (
 	"github.com/reprosign/reprosign/rebuilder"
 )
 
-// defaultEvery is the default of the setting once.every, the interval between two runs.
+// defaultEvery is the default of the setting once.every, in which the operator declares how
+// often the subcommand once is run.
 const defaultEvery = 24 * time.Hour
 
 func onceCommand(environ []string) *cobra.Command {
@@ -52,10 +53,12 @@ The next run continues any work that this run leaves unfinished.`
 	return cmd
 }
 
+// once builds the waiting releases, and prints its progress and a summary to out.
 func once(ctx context.Context, out io.Writer, s settings.Rebuilder) error {
 	if err := checkSettings(s); err != nil {
 		return &program.UsageError{Err: err}
 	}
+	// The empty address means that the program listens on no port.
 	p, err := program.New(s.Log, "")
 	if err != nil {
 		return err
@@ -85,8 +88,9 @@ func once(ctx context.Context, out io.Writer, s settings.Rebuilder) error {
 	})
 }
 
-// connectWithTimeout connects to the bus. Connecting, and later requests on the connection,
-// fail once the other side has been unavailable for the setting once.patience.
+// connectWithTimeout connects to the message bus, and gives up after the setting
+// once.patience. The same setting limits how long later requests are retried after
+// temporary failures.
 func (o *operator) connectWithTimeout(ctx context.Context, s settings.Bus) (*bus.Conn, error) {
 	c := o.config
 	ctx, cancel := context.WithTimeoutCause(ctx, c.Patience, fmt.Errorf("gave up after %v", c.Patience))

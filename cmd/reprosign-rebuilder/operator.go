@@ -21,8 +21,8 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// operator assembles a rebuilder from its settings, for both the serve and the once
-// command.
+// operator assembles a [rebuilder.Agent], which builds releases and votes on them, from the
+// settings. The serve and once commands both use it.
 type operator struct {
 	settings settings.Rebuilder
 	program  *program.Program
@@ -55,9 +55,9 @@ func loadOperator(s settings.Rebuilder, p *program.Program) (*operator, error) {
 	return o, err
 }
 
-// withAgent opens the spool, the sandbox, the bus connection and the store of build
-// environments, and calls use with an agent that uses them. It releases them when use
-// returns.
+// withAgent opens the spool (the directory with the rebuilder's work and statements), the
+// sandbox, the bus connection and the store of build environments, and calls use with an
+// agent that uses them. It closes the spool, the connection and the store when use returns.
 func (o *operator) withAgent(ctx context.Context, connect func(context.Context, settings.Bus) (*bus.Conn, error), use func(*rebuilder.Agent) error) error {
 	s, c := o.settings, o.config
 	err := makeDirectories(s)
@@ -71,7 +71,8 @@ func (o *operator) withAgent(ctx context.Context, connect func(context.Context, 
 	if c.Sandbox, err = openSandbox(ctx, s, c.Log); err != nil {
 		return err
 	}
-	// The connection outlives ctx: a draining rebuilder still publishes.
+	// The connection outlives ctx, because a rebuilder that is shutting down still
+	// publishes the votes of its last builds.
 	if o.conn, err = connect(ctx, s.NATS); err != nil {
 		return err
 	}
@@ -93,6 +94,9 @@ func (o *operator) withAgent(ctx context.Context, connect func(context.Context, 
 	return use(agent)
 }
 
+// openSpool opens the spool. With the setting replay, it marks the stored statements as
+// pending again, so that a coordinator that was restored from a backup gets those it has
+// lost.
 func openSpool(s settings.Rebuilder) (*rebuilder.Spool, error) {
 	spool, err := rebuilder.OpenSpool(s.Spool)
 	if err != nil || !s.Replay {
@@ -118,7 +122,9 @@ func loadKey(s settings.Rebuilder) (key attest.SigningKey, available func(contex
 	switch {
 	case !inAgent:
 		return key, func(context.Context) error { return nil }, nil
-	case config.AgentKey(s.Key) == nil: // otherwise the sandbox would not know to hide the socket
+	// Only config.AgentKey tells the sandbox which agent socket to hide from builds, and it
+	// reads only regular files.
+	case config.AgentKey(s.Key) == nil:
 		return key, nil, &program.UsageError{Err: errors.New("setting key: an OpenSSH public key must be in a regular file")}
 	case agentKey.Socket() == "": // waiting would not help
 		return key, nil, &program.UsageError{Err: fmt.Errorf("setting key selects a key in ssh-agent, but %s is not set; "+

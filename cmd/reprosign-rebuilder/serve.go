@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/roots"
 )
 
+// defaults returns the default settings. Sizes in the settings are in GiB.
 func defaults() settings.Rebuilder {
 	s := settings.Rebuilder{Slots: 1, Drain: config.Duration(time.Minute), Keep: rebuilder.DefaultKeep >> 30, Explain: true}
 	s.Log, s.Backends = settings.DefaultLog, backends.Defaults()
@@ -38,6 +39,8 @@ func newCommand(environ []string) *cobra.Command {
 	return cmd
 }
 
+// serve runs a rebuilder until ctx ends. It builds releases, compares files that differ,
+// and, if packages.listen is set, serves its downloaded packages over HTTP.
 func serve(ctx context.Context, s settings.Rebuilder) error {
 	if err := checkSettings(s); err != nil {
 		return &program.UsageError{Err: err}
@@ -50,6 +53,8 @@ func serve(ctx context.Context, s settings.Rebuilder) error {
 	if err != nil {
 		return err
 	}
+	// Register the readiness checks before the program starts to serve them. Each fails
+	// until it is set, and the final checks can be set only once the agent exists.
 	connect, setPolicyCheck := p.Bus(bus.RoleRebuilder, s.Name), p.Expect("policy")
 	setKeyCheck := p.Expect("key")
 	setKeyCheck(o.keyAvailable)

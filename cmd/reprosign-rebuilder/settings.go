@@ -24,8 +24,8 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// checkSettings returns an error for missing or invalid settings that the packages that use
-// them would detect late, at the first task, or not at all.
+// checkSettings returns an error if a required setting is missing or a number is out of
+// range. Without this check, some mistakes would show only at the first task.
 func checkSettings(s settings.Rebuilder) error {
 	if err := program.CheckRequired(
 		program.Required{Setting: "name", Value: s.Name, What: "the rebuilder's name in the policy"},
@@ -59,15 +59,17 @@ func checkSettings(s settings.Rebuilder) error {
 		}
 	}
 	uids := cmp.Or(s.Sandbox.UIDCount, sandbox.DefaultUIDCount)
+	// As root, the sandbox runs each concurrent build under its own user id.
 	if os.Geteuid() == 0 && s.Slots > uids {
 		return fmt.Errorf("setting slots is %d, and sandbox.uid_count %d: each build requires its own user id", s.Slots, uids)
 	}
 	return nil
 }
 
-// makeDirectories creates the directories that the builds' users must be able to traverse.
-// Call it before opening the spool and the store of packages, which would create a missing
-// parent with a private mode.
+// makeDirectories creates the sandbox's work directory and the parent of packages.dir,
+// which the unprivileged users that run builds must be able to traverse. Call it before
+// opening the spool (the rebuilder's state directory) and the store of packages, which
+// would create a missing parent with a private mode.
 func makeDirectories(s settings.Rebuilder) error {
 	if err := makePassable(s.Sandbox.WorkDir); err != nil {
 		return fmt.Errorf("setting sandbox.work_dir: %w", err)
@@ -112,9 +114,10 @@ func openSandbox(ctx context.Context, s settings.Rebuilder, log *slog.Logger) (*
 	})
 }
 
-// secretPaths returns the files, directories and sockets that no build may access. The
+// secretPaths returns the files, directories and sockets that builds must not access. The
 // paths in secrets are absolute, because a build has a different working directory. For a
-// key in ssh-agent, the agent's socket replaces the key file.
+// key in ssh-agent, it returns the agent's socket instead of the key file, which holds only
+// the public key.
 func secretPaths(s settings.Rebuilder) (secrets, sockets []string, err error) {
 	secrets = append([]string{s.Spool}, s.Sandbox.Secrets...)
 	var files []string

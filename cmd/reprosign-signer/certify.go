@@ -19,12 +19,13 @@ import (
 const (
 	day  = 24 * time.Hour
 	year = 365 * day
-	// maxLifetime is far below any overflow. A certificate cannot represent dates after the
-	// year 2106.
+	// maxLifetime limits --lifetime, so that a time.Duration cannot overflow. OpenPGP's
+	// 32-bit timestamps end in the year 2106.
 	maxLifetime = 50 * year
 )
 
-// certification holds the flags of the certify command.
+// certification holds the flags of the certify command, which creates the OpenPGP
+// certificate of a key in the hardware security module (HSM).
 type certification struct {
 	file            string // the signer's settings file
 	key, userID     string

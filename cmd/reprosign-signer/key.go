@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/program"
 )
 
-// keyCommands builds the subcommands of "key", and holds their common flags.
+// keyCommands builds the subcommands of "key", and holds their common flags: config is
+// --config, and id is --key.
 type keyCommands struct {
 	environ    []string
 	config, id string
@@ -41,8 +42,9 @@ belong to you or to root, and others must not be able to replace it.`,
 }
 
 // runE returns the RunE function of a subcommand whose first argument is a certificate
-// file. That function opens the signer's settings, from --config or by searching near the
-// certificate, and calls do.
+// file. That function opens the signer's settings, from --config or by searching the usual
+// places. It then calls do with a [signingkey.Ceremony], which carries out operations on
+// keys and certificates with those settings.
 func (k *keyCommands) runE(do func(ctx context.Context, ceremony signingkey.Ceremony, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		open, file := signerd.OpenMachine, k.config
@@ -174,7 +176,7 @@ private/revocations when it creates a key.`,
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "superseded, retired, compromised or unspecified")
 	reasons := cobra.FixedCompletions([]string{"superseded", "retired", "compromised", "unspecified"}, cobra.ShellCompDirectiveNoFileComp)
-	_ = cmd.RegisterFlagCompletionFunc("reason", reasons) // the flag exists, and has no other completion
+	_ = cmd.RegisterFlagCompletionFunc("reason", reasons) // fails only for an unknown flag or a second registration
 	cmd.Flags().StringVar(&r.Stored, "revocation", "", "file with a revocation that was made before, or by gpg")
 	cmd.Flags().BoolVar(&list, "list", false, "only list what the key signed, and say whether the log has its revocation")
 	cmd.Flags().StringVar(&r.Out, "out", "revoked.asc", "new file for the revoked certificate")

@@ -1,5 +1,6 @@
 // Command reprosign-signer decides which releases may be signed, and signs them with the
-// hardware security module. It connects only to the message bus and to that device.
+// hardware security module or key service that its settings name. It receives its requests
+// over the message bus.
 //
 //	$ reprosign-signer --config /etc/reprosign/signer.toml
 //

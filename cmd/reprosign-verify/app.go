@@ -37,6 +37,8 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	return failure.StatusOf(err)
 }
 
+// execute parses args and runs the command that they select. The root command verifies
+// files.
 func (a *app) execute(ctx context.Context, args []string) error {
 	root := a.verifyCommand()
 	root.AddCommand(a.installCommands()...)
@@ -56,15 +58,17 @@ func (a *app) execute(ctx context.Context, args []string) error {
 		return err
 	}
 	err = console.ExplainUsage(cmd, err)
-	// A script must not mistake a successful help or other subcommand for the verification
-	// of a file that has the same name. Every verification passes --trust, because no
-	// setting can replace that flag.
+	// No action has run, so cobra has either rejected the arguments or run a built-in
+	// command such as help. If args contain --trust, the caller meant to verify a file,
+	// which may be named "help" or like a subcommand. Fail in that case, so that a script
+	// does not take the exit status 0 for a verification.
 	if slices.ContainsFunc(args, isTrustFlag) && (err == nil || cmd.Flags().Lookup("trust") == nil) {
 		if err == nil {
 			err = errors.New("nothing was verified")
 		}
 		err = failure.Advise(err, "if a file has the name of a command or a flag, write ./ before it")
 	}
+	// This returns nil if err is nil.
 	return failure.New(failure.Usage, err)
 }
 

@@ -17,9 +17,12 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck/apt"
 )
 
-// aptDownload is the hook that apt runs at each step of its work. It acts only after --download-only.
+// aptDownload names the JSON hook that apt calls at each step of an installation. The hook
+// acts only when apt has downloaded packages without installing them, as with
+// --download-only.
 const aptDownload = "apt-download"
 
+// hookCommand returns the hidden command that apt and pacman run as a hook.
 func (a *app) hookCommand() *cobra.Command {
 	return a.withMachine(&cobra.Command{
 		Use:       "hook (apt | pacman | apt-download)",
@@ -28,6 +31,8 @@ func (a *app) hookCommand() *cobra.Command {
 		ValidArgs: []string{string(policy.IndexApt), string(policy.IndexPacman), aptDownload},
 		Args:      cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
 	}, func(ctx context.Context, m *installcheck.Machine, args []string) error {
+		// Prefix messages with this program's name, because they appear amid the package
+		// manager's output.
 		a.Program = installcheck.OwnPackage
 		if args[0] == aptDownload {
 			return a.refreshAfterDownload(ctx, m)
@@ -36,6 +41,8 @@ func (a *app) hookCommand() *cobra.Command {
 	})
 }
 
+// refreshAfterDownload handles one call of the aptDownload hook. After a download, it
+// fetches the packages' evidence, so that they can later be installed without the network.
 func (a *app) refreshAfterDownload(ctx context.Context, m *installcheck.Machine) error {
 	downloaded, err := apt.AwaitDownload(ctx, installcheck.Scratch{State: m.State})
 	if err != nil || !downloaded {
@@ -44,6 +51,8 @@ func (a *app) refreshAfterDownload(ctx context.Context, m *installcheck.Machine)
 	return a.ReportButWorst(m.Refresh(ctx), failure.StatusOf)
 }
 
+// checkTransaction verifies the packages that manager is about to install, and prints the
+// results. An error makes the package manager abort.
 func (a *app) checkTransaction(ctx context.Context, m *installcheck.Machine, manager policy.IndexFormat) error {
 	verdicts, err := m.Check(ctx, manager, a.stdin)
 	if errors.Is(err, installcheck.ErrOnlyWarn) {
@@ -81,8 +90,9 @@ func titleOf(v installcheck.Verdict) string {
 	return title + " from " + v.Repository
 }
 
-// printExceptions prints a line for each package that is refused, unverified, allowed by
-// the user or exempt. It returns the number of refused packages.
+// printExceptions prints a line for each verdict whose package is refused, unverified,
+// allowed by the user, or exempt (the repository's admins permit it without a rebuild). It
+// returns the number of refused packages.
 func (a *app) printExceptions(verdicts []installcheck.Verdict) int {
 	refused := map[packageFile]bool{}
 	var advised []string // many packages may have the same reason
@@ -115,8 +125,9 @@ func (a *app) printExceptions(verdicts []installcheck.Verdict) int {
 	return len(refused)
 }
 
-// printRebuilt prints one summary line for the verified packages. The line states the
-// weakest guarantee among them, such as the lowest number of operators.
+// printRebuilt prints one summary line for the rebuilt packages, if there are any. The line
+// states the weakest guarantee among them, such as the lowest number of operators who built
+// a package.
 func (a *app) printRebuilt(verdicts []installcheck.Verdict) {
 	rebuilt := map[packageFile]bool{}
 	builtOnce := map[packageFile]bool{}
