@@ -32,8 +32,8 @@ func (c *Chain) To(target attest.Digest, also ...attest.Digest) []*attest.Envelo
 	// policy that cannot be omitted.
 	runs := []adminRun{c.newAdminRun(0, 0)}
 	wanted := func(v *Version) bool { return slices.Contains(also, v.Digest) }
-	oldest := slices.IndexFunc(c.versions[:last+1], wanted)
-	unbroken := oldest >= 0 && last-oldest <= maxUnbroken
+	oldestWanted := slices.IndexFunc(c.versions[:last+1], wanted)
+	keepAllFromWanted := oldestWanted >= 0 && last-oldestWanted <= maxUnbroken
 	// Compute the shortest path to each policy in turn.
 	for i := 1; i <= last; i++ {
 		from, found := c.bestPredecessor(runs, c.versions[i])
@@ -43,7 +43,7 @@ func (c *Chain) To(target attest.Digest, also ...attest.Digest) []*attest.Envelo
 		predecessor[i] = from.best
 		own := c.newAdminRun(i, from.steps+1)
 		switch current := &runs[len(runs)-1]; {
-		case !found || wanted(c.versions[i]) || unbroken && i >= oldest:
+		case !found || wanted(c.versions[i]) || keepAllFromWanted && i >= oldestWanted:
 			// This policy cannot be omitted, so no later path may start before it.
 			runs = append(runs[:0], own)
 		case own.Threshold != current.Threshold || !slices.Equal(own.fingerprints, current.fingerprints):
@@ -74,11 +74,11 @@ type adminRun struct {
 // newAdminRun returns a run that consists of the policy at index i, whose shortest path has
 // the length steps.
 func (c *Chain) newAdminRun(i, steps int) adminRun {
-	t := adminRun{Admins: c.versions[i].Admins, best: i, steps: steps}
-	for _, key := range t.Keys {
-		t.fingerprints = append(t.fingerprints, key.Fingerprint())
+	run := adminRun{Admins: c.versions[i].Admins, best: i, steps: steps}
+	for _, key := range run.Keys {
+		run.fingerprints = append(run.fingerprints, key.Fingerprint())
 	}
-	return t
+	return run
 }
 
 // bestPredecessor returns the run through which the path to v is shortest. It searches runs
@@ -86,12 +86,12 @@ func (c *Chain) newAdminRun(i, steps int) adminRun {
 // that run would strand a verifier who pinned one of its policies. found is false if the
 // admins of the newest run did not sign v.
 func (c *Chain) bestPredecessor(runs []adminRun, v *Version) (shortest adminRun, found bool) {
-	for _, t := range slices.Backward(runs) {
-		if !c.signedByAdminsOf(t, v) {
+	for _, run := range slices.Backward(runs) {
+		if !c.signedByAdminsOf(run, v) {
 			break
 		}
-		if !found || t.steps < shortest.steps {
-			shortest = t
+		if !found || run.steps < shortest.steps {
+			shortest = run
 			found = true
 		}
 	}
@@ -105,22 +105,22 @@ type policySigner struct{ policy, key attest.Digest }
 // signedByAdminsOf reports whether the threshold of t's admins signed v. It caches results,
 // and verifies further signatures only while the known signers are too few, so the cost
 // does not grow with the chain. The caller must hold c.mu for writing.
-func (c *Chain) signedByAdminsOf(t adminRun, v *Version) bool {
+func (c *Chain) signedByAdminsOf(run adminRun, v *Version) bool {
 	if c.signedBy == nil {
 		c.signedBy = map[policySigner]bool{}
 	}
-	missing := t.Threshold
-	for _, key := range t.fingerprints {
+	missing := run.Threshold
+	for _, key := range run.fingerprints {
 		if c.signedBy[policySigner{v.Digest, key}] {
 			missing--
 		}
 	}
-	for i, key := range t.fingerprints {
+	for i, key := range run.fingerprints {
 		pair := policySigner{v.Digest, key}
 		if _, known := c.signedBy[pair]; known || missing <= 0 {
 			continue
 		}
-		c.signedBy[pair] = len(v.Envelope.SignedBy(t.Keys[i:i+1])) > 0
+		c.signedBy[pair] = len(v.Envelope.SignedBy(run.Keys[i:i+1])) > 0
 		if c.signedBy[pair] {
 			missing--
 		}

@@ -38,15 +38,15 @@ func (p Policy) checkHead() error {
 }
 
 func (p Policy) checkAdmins() error {
-	k, a := p.Admins.Threshold, len(p.Admins.Keys)
-	if err := checkCount("admins", a, 1, MaxAdmins); err != nil {
+	threshold, admins := p.Admins.Threshold, len(p.Admins.Keys)
+	if err := checkCount("admins", admins, 1, MaxAdmins); err != nil {
 		return err
 	}
-	if k < 1 || k > a {
-		return malformed("admins: threshold %d of %d keys", k, a)
+	if threshold < 1 || threshold > admins {
+		return malformed("admins: threshold %d of %d keys", threshold, admins)
 	}
-	if k < secureAdmins && !p.Insecure {
-		return malformed("admins: threshold %d, at least %d needed unless the policy is insecure", k, secureAdmins)
+	if threshold < secureAdmins && !p.Insecure {
+		return malformed("admins: threshold %d, at least %d needed unless the policy is insecure", threshold, secureAdmins)
 	}
 	return nil
 }
@@ -102,19 +102,19 @@ func (p Policy) checkParties() error {
 	return nil
 }
 
-func (p Policy) checkPublisher(b *Publisher) error {
-	if b.Quota < 1 || b.Quota > MaxQuota {
-		return malformed("quota %d, 1 to %d allowed", b.Quota, MaxQuota)
+func (p Policy) checkPublisher(publisher *Publisher) error {
+	if publisher.Quota < 1 || publisher.Quota > MaxQuota {
+		return malformed("quota %d, 1 to %d allowed", publisher.Quota, MaxQuota)
 	}
-	if err := checkList("suite", b.Suites, attest.CheckName); err != nil {
+	if err := checkList("suite", publisher.Suites, attest.CheckName); err != nil {
 		return err
 	}
-	for _, name := range b.Suites {
+	for _, name := range publisher.Suites {
 		if _, err := p.Suite(name); err != nil {
 			return fmt.Errorf("%w: %w", attest.ErrMalformed, err)
 		}
 	}
-	return checkList("source pattern", b.Sources, checkSourcePattern)
+	return checkList("source pattern", publisher.Sources, checkSourcePattern)
 }
 
 func (r *Rebuilder) check() error {

@@ -46,7 +46,7 @@ func (d Dispute) Judge() (attest.Complaint, error) {
 	if err != nil {
 		return attest.Complaint{}, unjustified("%w", err)
 	}
-	release, err := d.verifiedCase()
+	releaseCase, err := d.verifiedCase()
 	if err != nil {
 		return attest.Complaint{}, unjustified("%w", err)
 	}
@@ -62,8 +62,8 @@ func (d Dispute) Judge() (attest.Complaint, error) {
 		by      string
 		release attest.Digest
 	}{{"complaint", c.Release}, {"statement", statement.Release}, {"decision", decision.Release}} {
-		if named.release != release.Release {
-			return attest.Complaint{}, unjustified("the %s is about release %s, not about %s", named.by, named.release.Short(), release.Release.Short())
+		if named.release != releaseCase.Release {
+			return attest.Complaint{}, unjustified("the %s is about release %s, not about %s", named.by, named.release.Short(), releaseCase.Release.Short())
 		}
 	}
 	if digest := d.Decision.Digest(); c.Decision != digest {
@@ -72,7 +72,7 @@ func (d Dispute) Judge() (attest.Complaint, error) {
 	if slices.Contains(decision.Votes, c.Statement) {
 		return attest.Complaint{}, unjustified("the decision lists the statement")
 	}
-	if reason := release.reasonToOmit(statement, decision); reason != "" {
+	if reason := releaseCase.reasonToOmit(statement, decision); reason != "" {
 		return attest.Complaint{}, unjustified("the signer had to leave the statement out: %s", reason)
 	}
 	if d.isListFull(c.Rebuilder, decision) {

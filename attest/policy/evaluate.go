@@ -142,7 +142,7 @@ func (t *tally) setOutcome(v *Verdict) {
 	maxDissent := t.suite.MaxDissent
 	opening := &t.c.Opening
 	mayAgree := t.agree + t.outstanding
-	next := opening.Deadline + 1 // when time alone changes the outcome
+	nextChange := opening.Deadline + 1 // when time alone changes the outcome
 	switch {
 	case t.c.withdrawn(): // rule 4
 		v.Outcome = Withdrawn
@@ -177,19 +177,19 @@ func (t *tally) setOutcome(v *Verdict) {
 		v.Outcome = Agreed
 		v.Set = t.candidate
 		v.Reproduced = t.c.Policy.SLSAProperties && t.agree >= slsaReproducers
-		next = opening.Deadline.Add(Grace) + 1
+		nextChange = opening.Deadline.Add(Grace) + 1
 	default: // rule 13
 		v.Outcome = Waiting
 		if t.agree >= threshold {
 			t.why = whySettle
-			next = min(next, t.settleDeadline())
+			nextChange = min(nextChange, t.settleDeadline())
 		}
 	}
 	if v.Outcome != Agreed && t.at > opening.Deadline { // rule 13
 		t.expire(v, whyDeadline)
 		return
 	}
-	v.Next = min(next, t.c.Policy.Expires, t.nextKeyExpiry)
+	v.Next = min(nextChange, t.c.Policy.Expires, t.nextKeyExpiry)
 }
 
 // expire marks v as Expired for the given reason, and allows the coordinator to open
