@@ -34,9 +34,10 @@ type Version struct {
 	Envelope *attest.Envelope
 }
 
-// Chain is the sequence of policies that are linked to a pinned policy, oldest first.
-// Policies are never removed. Its methods are safe for concurrent use, but callers must not
-// modify the versions that they return.
+// Chain is the sequence of policies that are linked to a pinned policy, oldest first. The
+// pinned policy is the one that the caller trusts from the start (see [Pin]). Policies are
+// never removed. The methods are safe for concurrent use, but callers must not modify the
+// versions that they return.
 type Chain struct {
 	mu       sync.RWMutex
 	versions []*Version
@@ -63,10 +64,10 @@ func Pin(e *attest.Envelope) (*Chain, error) {
 // must name the newest policy's digest. Adding a policy that is already in the chain does
 // nothing and returns nil.
 //
-// The error wraps [ErrTwoPolicies] if a properly signed policy has the serial of a
-// different known policy, and [ErrStale] for an unknown policy with a lower serial than the
-// newest. If this program cannot parse the policy, the error wraps [ErrUnreadable] only if
-// the newest policy's admins signed it.
+// For a properly signed policy, the error wraps [ErrTwoPolicies] if a different known
+// policy has its serial, or else [ErrStale] if its serial is lower than the newest. If this
+// program cannot parse the policy, the error wraps [ErrUnreadable] only if the newest
+// policy's admins signed it.
 func (c *Chain) Add(e *attest.Envelope) error {
 	v, err := readVersion(e)
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 )
 
 // Concerns returns an error unless decision d is about this case: d must name the same
-// release, request and policy, and must agree with the request on whether the votes were
-// blind.
+// release, request and policy. It must also agree with the request on whether the votes
+// were blind, that is, cast before the publisher's own files were public.
 func (c *Case) Concerns(d attest.Decision) error {
 	if d.Release != c.Release {
 		return errors.New("it is about another release")
@@ -21,6 +21,8 @@ func (c *Case) Concerns(d attest.Decision) error {
 	if d.Policy != c.Policy.Digest || d.PolicySerial != c.Policy.Serial {
 		return fmt.Errorf("it was made under policy %d, the release was opened under policy %d", d.PolicySerial, c.Policy.Serial)
 	}
+	// The votes are blind exactly if the publisher's files were not public, so the two
+	// flags must differ.
 	if d.Blind == c.Request.ClaimPublic {
 		return errors.New("it contradicts the request about whether the votes were blind")
 	}

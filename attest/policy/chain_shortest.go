@@ -6,19 +6,19 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// To returns the signed policies for an evidence bundle, oldest first. They include the
-// oldest known policy, the policy with the digest target, and each policy between the two
-// whose digest is in also. To omits as many other policies as it can, provided that a
-// verifier who pinned any known policy can still reach target through the remaining
-// policies (see [Chain.Add]). It returns nil if target is not in the chain.
+// To returns a short sequence of signed policies, oldest first, that leads to the policy
+// with the digest target. Evidence bundles carry this sequence. To returns nil if target is
+// not in the chain.
 //
-// If the chain has a policy that its predecessor's admins did not sign, which can happen
-// after a new policy was pinned, the result begins with the newest such policy up to
-// target.
+// The sequence begins with the oldest known policy. But if some policy up to target lacks
+// the signatures of its predecessor's admins, which can happen after a new policy was
+// pinned (trusted from the start), it begins with the newest such policy.
 //
-// To omits no policy after the oldest policy in also, so that a verifier who pinned a newer
-// policy can walk back to it through the Previous digests (see [Chain.Precede]). This does
-// not apply if that policy is more than 64 policies before target.
+// Between the beginning and target, To omits as many policies as it can, provided that a
+// verifier who pinned any policy in that range can still reach target with [Chain.Add]. It
+// keeps the policies whose digests are in also. If the oldest of them is at most 64
+// policies before target, it keeps every later policy too, so that a verifier who pinned a
+// newer policy can walk back with [Chain.Precede].
 func (c *Chain) To(target attest.Digest, also ...attest.Digest) []*attest.Envelope {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -46,8 +46,11 @@ func (c *Chain) To(target attest.Digest, also ...attest.Digest) []*attest.Envelo
 		case !found || wanted(c.versions[i]) || keepAllFromWanted && i >= oldestWanted:
 			// This policy cannot be omitted, so no later path may start before it.
 			runs = append(runs[:0], own)
+		// The admins changed, so a new run begins.
 		case own.Threshold != current.Threshold || !slices.Equal(own.fingerprints, current.fingerprints):
 			runs = append(runs, own)
+		// The admins are the same, and the path to this policy is no longer than the run's
+		// best.
 		case own.steps <= current.steps:
 			*current = own
 		}
@@ -102,9 +105,9 @@ func (c *Chain) bestPredecessor(runs []adminRun, v *Version) (shortest adminRun,
 // fingerprint.
 type policySigner struct{ policy, key attest.Digest }
 
-// signedByAdminsOf reports whether the threshold of t's admins signed v. It caches results,
-// and verifies further signatures only while the known signers are too few, so the cost
-// does not grow with the chain. The caller must hold c.mu for writing.
+// signedByAdminsOf reports whether the threshold of run's admins signed v. It caches the
+// result for each key, and stops verifying signatures once the threshold is reached. The
+// caller must hold c.mu for writing.
 func (c *Chain) signedByAdminsOf(run adminRun, v *Version) bool {
 	if c.signedBy == nil {
 		c.signedBy = map[policySigner]bool{}

@@ -15,8 +15,10 @@ func unjustified(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrUnjustified, fmt.Errorf(format, args...))
 }
 
-// Dispute is a complaint together with the envelopes needed to judge it. The caller need
-// not verify the envelopes; [Dispute.Judge] does.
+// Dispute is a complaint together with the envelopes needed to judge it. In a complaint, a
+// rebuilder asserts that a decision left out its statement, although the coordinator had
+// signed a receipt for that statement. The caller need not verify the envelopes;
+// [Dispute.Judge] does.
 type Dispute struct {
 	// Policy is the policy under which the release was opened. Newest is the newest known
 	// policy, or nil. It is needed if the rebuilder or the coordinator has changed its key
@@ -34,9 +36,9 @@ type Dispute struct {
 
 // Judge verifies the complaint, and returns it if it is justified. A complaint is justified
 // if a coordinator signed a receipt that it counted the rebuilder's statement about the
-// release, the release's decision does not list that statement, and the policy gives the
-// signer no reason to omit it. Otherwise the error wraps [ErrUnjustified] and gives the
-// reason.
+// release, the release's decision does not list that statement, and neither the policy nor
+// the limit [MaxListed] made the signer omit it. Otherwise the error wraps [ErrUnjustified]
+// and gives the reason.
 //
 // A justified complaint proves that a counted statement was missing when the decision was
 // made. It does not show whether the coordinator or the signer lost the statement, whether
@@ -158,6 +160,9 @@ func (c *Case) reasonToOmit(v Vote, d attest.Decision) string {
 	if err != nil {
 		return err.Error()
 	}
+	// Count v alone, as of the decision's time. addStatement and listAccepted record in
+	// t.ignored why they leave a statement out. listAccepted needs the decided set, because
+	// it omits a vote for that set under an expired key.
 	t := newTally(c, suite, d.Decided, c.Opening.Opened)
 	t.addStatement(&v)
 	t.candidate = d.Set

@@ -20,19 +20,18 @@ type Seen struct {
 }
 
 // Confirm evaluates a decision again with the witnesses' timestamps, because the
-// coordinator and the signer could set their own clocks to any time. The coordinator, the
-// signer and the offline verifier call it before they rely on a decision. The caller must
-// have checked that d follows from c (see [Follows]) and comes after its opening in the
-// log.
+// coordinator and the signer could set their own clocks to any time. The caller must have
+// checked that d follows from c (see [Follows]) and comes after its opening, the entry that
+// starts the release, in the log.
 //
-// The case must still be Agreed on the decided set under two stricter conditions:
+// The case must still be Agreed on the decided artifact set under two stricter conditions:
 //
 //   - It is evaluated at the later of the decision's own time and seen.Decision. So a
-//     decision fails if the witnesses saw it too late for the deadline, or after the expiry
-//     of the policy or of a key that the agreement depends on.
+//     decision fails if the witnesses saw it more than [Grace] after the deadline, or after
+//     the expiry of the policy or of a key that the agreement depends on.
 //   - Rebuilder keys must have been valid from the earliest of the opening's own time,
-//     seen.Opening and seen.Decision. The last counts because a checkpoint that includes
-//     the decision also includes the opening.
+//     seen.Opening and seen.Decision. seen.Decision is among these because a checkpoint
+//     that includes the decision also includes the opening.
 //
 // Errors wrap [ErrTooLate].
 func Confirm(c Case, d attest.Decision, seen Seen) error {

@@ -7,7 +7,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// checkClaims refuses a request without a claim in a suite of confirmed builds.
+// checkClaims refuses a request without a claim if the suite requires confirmed builds. A
+// claim ([attest.Claim]) commits the publisher to the digests of its own build, and a build
+// is confirmed if the rebuilders produce the same files.
 func (s *Suite) checkClaims(r *attest.Request) error {
 	if s.ConfirmedBuilds && r.Claim.IsZero() {
 		return fmt.Errorf("suite %q signs only confirmed builds, and the request claims no files; submit it with --claim and all files of your own build", s.Name)
@@ -17,7 +19,8 @@ func (s *Suite) checkClaims(r *attest.Request) error {
 
 // unclaimed returns the names of the built files that are missing from claim, if the suite
 // requires confirmed builds and claim lists individual files. Otherwise it returns nil.
-// Derived values need no claim, because rebuilders compute them from the claimed bytes.
+// Derived values, such as an rpm header, need no claim, because rebuilders compute them
+// from the claimed files.
 func (s *Suite) unclaimed(claim *attest.Claim, built attest.Artifacts) (names []string) {
 	if !s.ConfirmedBuilds || claim == nil || claim.Files == nil {
 		return nil
@@ -30,8 +33,8 @@ func (s *Suite) unclaimed(claim *attest.Claim, built attest.Artifacts) (names []
 	return names
 }
 
-// checkConfirmed refuses an index through which a suite of confirmed builds would list the
-// unconfirmed builds of another suite.
+// checkConfirmed returns an error if s requires confirmed builds, but one of its indexes
+// also accepts the packages of a suite that does not.
 func (p Policy) checkConfirmed(s *Suite) error {
 	if !s.ConfirmedBuilds {
 		return nil

@@ -7,11 +7,12 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Changes says in sentences how a policy differs from the one before it: which rules are
-// gone, which are new, and whose keys were replaced.
+// Changes compares p with the earlier policy before. It returns the lines of
+// [Policy.Sentences] that are gone, the lines that were added, and the labels of the
+// parties whose keys were replaced.
 //
-// Deprecated: it misses what [Policy.Sentences] does not say. Use reprosign policy check
-// --previous, which shows every member that changes.
+// Deprecated: Changes misses differences that [Policy.Sentences] does not describe. Use
+// reprosign policy check --previous, which shows every member that changes.
 func (p *Policy) Changes(before *Policy) (gone, added, keys []string) {
 	old, now := before.Sentences(), p.Sentences()
 	for _, s := range old {
@@ -38,6 +39,8 @@ func (p *Policy) Changes(before *Policy) (gone, added, keys []string) {
 // namedKey is a verifier key or NATS key, with a label for its owner.
 type namedKey struct{ who, key string }
 
+// namedKeys returns the keys that [Policy.Changes] compares. A party has two entries: its
+// verifier key, and its NATS key, which is empty if the role has none.
 func (p *Policy) namedKeys() []namedKey {
 	list := []namedKey{{"log " + p.Log.Origin, p.Log.Key.String()}}
 	add := func(role string, key attest.VerifierKey, nats string) {

@@ -7,9 +7,12 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Derivations returns, sorted, the derived values that the policy uses for releases of s. A
-// request may not ask for any other. So a program that does not support a derived value
-// meets it only under a policy that the program cannot read either.
+// Derivations returns, sorted, the kinds of derived values that releases of s may have. A
+// derived value is computed from a built file and voted on with it, for example an rpm
+// header or the Authenticode digest of an EFI program.
+//
+// A request may not ask for any other kind. A program that is too old to support a kind
+// therefore never meets it, because it cannot read the policy that enables it.
 func (p *Policy) Derivations(s *Suite) []attest.Derivation {
 	var list []attest.Derivation
 	if s.SecureBoot != nil {
@@ -24,8 +27,9 @@ func (p *Policy) Derivations(s *Suite) []attest.Derivation {
 	return list
 }
 
-// ComparesRelations reports whether an index with Relations set accepts decisions of suite,
-// either because it belongs to suite or because it lists suite in Also.
+// ComparesRelations reports whether the relations of suite's packages, such as their
+// dependencies, are compared with an index. This is so if an index with Relations set
+// belongs to suite or lists suite in Also.
 func (p *Policy) ComparesRelations(suite string) bool {
 	for i := range p.Suites {
 		s := &p.Suites[i]

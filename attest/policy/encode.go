@@ -18,6 +18,7 @@ func Parse(payload []byte) (Policy, error) {
 	if err := attest.UnmarshalStrict(payload, MaxPolicy, &s); err != nil {
 		return Policy{}, fmt.Errorf("parsing policy: %w", err)
 	}
+	// The stated format must be the one that Encode would write for this content.
 	if s.Format != s.Policy.signed().Format {
 		return Policy{}, fmt.Errorf("parsing policy: %w", malformed("format %d, its members are of format %d; format 1 is not written", s.Format, s.Policy.Format()))
 	}

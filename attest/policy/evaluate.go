@@ -12,14 +12,19 @@ import (
 // of votes and objections does not matter, so the coordinator, the signer and the offline
 // verifier reach the same verdict from the same case.
 //
-// Evaluate counts operators, not rebuilders. Below, m is the number of distinct operators
-// that the suite invites for the architecture, and n is the suite's threshold. Rules 1 to 3
-// count the statements:
+// A rebuilder's statement is either a vote for a set of artifacts or a report of a failed
+// build. An [Objection] is a withdrawal of the release, or evidence that a rebuilder cast
+// two different votes. The claim holds the digests of the publisher's own build. A release
+// is one attempt at a request, and begins with its opening.
+//
+// Evaluate counts operators, not rebuilders. Below, n is the suite's threshold, and
+// max_dissent and settle_from_quorum are settings of the suite. Rules 1 to 3 count the
+// statements:
 //
 //  1. A statement is accepted if it names this release, its rebuilder is invited, and that
 //     rebuilder's key was valid when the release was opened. A vote must also meet the
 //     suite's minimum isolation, and may have the level none only if the policy is
-//     insecure. All other statements are ignored.
+//     insecure. A report needs a key that is still valid. All other statements are ignored.
 //  2. An operator has equivocated if it voted for two different sets, or if an objection
 //     reports its equivocation. It then supports no set. An operator that voted for one set
 //     supports that set, whatever failures it reported before or afterwards. A vote under a
@@ -30,9 +35,9 @@ import (
 //     If the claim covers only some files, only sets that contain those files can lead, and
 //     in a suite of confirmed builds only sets that contain no other file. A is the number
 //     of operators that support the candidate or, in a tie, each leading set. D, the
-//     dissent, is the number that voted for another set or equivocated. O is the number
-//     that are outstanding: they have not voted, and have a rebuilder with a valid key that
-//     has not answered.
+//     dissent, is the number that equivocated or voted for a set that is not the candidate.
+//     O is the number that are outstanding: they are not counted in A or D, and have a
+//     rebuilder with a valid key that has not answered.
 //
 // The first of the following rules that applies determines the outcome:
 //
@@ -42,7 +47,7 @@ import (
 //     not match the request's salted digest, the attempt exceeds the suite's retries, the
 //     deadline is later than the suite allows, or the policy was not in force at the
 //     opening.
-//  6. The outcome is Conflict if n operators support one set that contradicts the claim,
+//  6. The outcome is Conflict if n operators support one set that does not fit the claim,
 //     and A < n.
 //  7. The outcome is Conflict if A + O + the number of recoverable operators is below n,
 //     because no set can reach n in any attempt. An operator that is not counted in A, D or
@@ -53,18 +58,18 @@ import (
 //  9. From the policy's expiry on, or more than [Grace] after the deadline, the outcome is
 //     Expired, with Retry set.
 //  10. The outcome is Expired, with Retry set, if A + O + the number of retrying operators
-//     is below n. An operator is retrying if it is not outstanding, and one of its
-//     rebuilders with a valid key has sent only reports of machine faults, each of which
-//     announces a retry before the deadline.
+//     is below n. A recoverable operator is retrying if one of its rebuilders with a valid
+//     key has not reported build-failed, and has announced a retry before the deadline in
+//     each of its reports.
 //  11. If A ≥ n and D > max_dissent, the outcome is Held until the deadline.
-//  12. The outcome is Agreed if A ≥ n, and either O + D ≤ max_dissent or the settle time has
-//     passed since the opening. With settle_from_quorum, a nonzero settle time must also
-//     have passed since the n-th agreeing operator finished its build, unless the deadline
-//     has been reached.
+//  12. The outcome is Agreed if A ≥ n, and either O + D ≤ max_dissent or the suite's settle
+//     time, its wait for outstanding operators, has passed since the opening. With
+//     settle_from_quorum, a nonzero settle time must also have passed since the n-th
+//     agreeing operator finished its build, unless the deadline has been reached.
 //  13. Otherwise the outcome is Waiting until the deadline. After the deadline, Waiting and
 //     Held become Expired, with Retry set.
 //
-// The rules guarantee three properties:
+// The rules guarantee three properties, at a given time:
 //
 //   - A case that is Agreed stays Agreed on the same set after a report or a vote for that
 //     set. It also does after any vote of an operator that was outstanding while O + D ≤
@@ -94,6 +99,8 @@ func evaluate(c Case, at, since attest.Time) Verdict {
 	t.count()
 	v := t.verdict()
 	t.setOutcome(&v)
+	// Explanation is the detailed sentence. Progress omits what must stay secret until the
+	// decision.
 	v.Explanation, v.ExplanationCode = t.explain(&v, true)
 	v.Progress, v.ProgressCode = t.explain(&v, false)
 	return v

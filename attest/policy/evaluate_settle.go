@@ -6,13 +6,14 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// settleDeadline returns the time at which a quorum stops waiting for the operators that
-// have not answered (rule 12 of [Evaluate]). The caller must have checked that at least n
-// operators agree, and that the suite tolerates the dissent.
+// settleDeadline returns the time at which a release that has its quorum stops waiting for
+// the operators that have not answered (rule 12 of [Evaluate]). The length of that wait is
+// the suite's settle time. The caller must have checked that the agreeing operators reach
+// the threshold, and that the suite tolerates those who disagree.
 //
-// The quorum's time comes from the rebuilders' clocks, and the deadline from the
-// coordinator. Neither can end the wait before the settle time has passed since the
-// opening.
+// With SettleFromQuorum, the wait depends on times that the rebuilders and the coordinator
+// choose: the ends of the builds and the release's deadline. The result is therefore never
+// earlier than the settle time after the release was opened.
 func (t *tally) settleDeadline() attest.Time {
 	wait := t.suite.Settle.Duration()
 	afterOpening := t.c.Opening.Opened.Add(wait)
@@ -24,9 +25,9 @@ func (t *tally) settleDeadline() attest.Time {
 	return max(afterOpening, afterQuorum)
 }
 
-// quorumTime returns the time at which the n-th agreeing operator finished its build,
-// according to its vote. A further vote can only make that time earlier, so a voter beyond
-// the quorum cannot delay the release.
+// quorumTime returns the time at which as many agreeing operators as the threshold requires
+// had finished their builds, according to their votes. A further agreeing vote can only
+// make that time earlier, so it cannot delay the release.
 func (t *tally) quorumTime() attest.Time {
 	var finished []attest.Time
 	for i := range t.operators {
