@@ -171,8 +171,8 @@ func (t *tally) headline(v *Verdict, detailed bool) (string, ReasonKind) {
 	case whyPolicy:
 		return fmt.Sprintf("policy %d expired at %s before the release was decided; the admins must sign its successor", t.c.Policy.Serial, t.formatTime(t.c.Policy.Expires)), ReasonOther
 	case whyDeadline:
-		have, _ := t.describeAgreement(v, detailed)
-		return fmt.Sprintf("the deadline of %s passed before the release was decided; %s", t.formatTime(t.c.Opening.Deadline), have), ReasonDeadline
+		agreement, _ := t.describeAgreement(v, detailed)
+		return fmt.Sprintf("the deadline of %s passed before the release was decided; %s", t.formatTime(t.c.Opening.Deadline), agreement), ReasonDeadline
 	case whyCount, whyDissent, whySettle:
 	}
 	return t.describeAgreement(v, detailed)
@@ -249,21 +249,21 @@ func (t *tally) describeSplit(v *Verdict) string {
 // not enough, what the suite requires. Without detailed, and below the threshold, it states
 // how many have answered instead.
 func (t *tally) describeAgreement(v *Verdict, detailed bool) (string, ReasonKind) {
-	agree, answered := len(v.Agree), v.Operators-len(v.Waiting)
-	have := fmt.Sprintf("%d of %s", agree, operatorsWithVerb(v.Operators, agree, "agrees", "agree"))
-	switch dissent := t.agree >= v.Threshold && t.dissent > t.suite.MaxDissent; {
-	case dissent && !detailed:
+	agree, answeredCount := len(v.Agree), v.Operators-len(v.Waiting)
+	agreement := fmt.Sprintf("%d of %s", agree, operatorsWithVerb(v.Operators, agree, "agrees", "agree"))
+	switch tooMuchDissent := t.agree >= v.Threshold && t.dissent > t.suite.MaxDissent; {
+	case tooMuchDissent && !detailed:
 		return "more operators differ than the suite allows", ReasonOther
-	case dissent && t.suite.MaxDissent > 0:
-		return fmt.Sprintf("%s, but the suite allows at most %d dissenting", have, t.suite.MaxDissent), ReasonEnoughAgree
-	case dissent:
-		return have + ", but the suite allows no dissent", ReasonEnoughAgree
+	case tooMuchDissent && t.suite.MaxDissent > 0:
+		return fmt.Sprintf("%s, but the suite allows at most %d dissenting", agreement, t.suite.MaxDissent), ReasonEnoughAgree
+	case tooMuchDissent:
+		return agreement + ", but the suite allows no dissent", ReasonEnoughAgree
 	case agree >= v.Threshold:
-		return have, ReasonEnoughAgree
+		return agreement, ReasonEnoughAgree
 	case detailed:
-		return fmt.Sprintf("%s, %d needed", have, v.Threshold), ReasonOther
+		return fmt.Sprintf("%s, %d needed", agreement, v.Threshold), ReasonOther
 	}
-	return fmt.Sprintf("%d of %s, %d must agree", answered, operatorsWithVerb(v.Operators, answered, "has answered", "have answered"), v.Threshold), ReasonOther
+	return fmt.Sprintf("%d of %s, %d must agree", answeredCount, operatorsWithVerb(v.Operators, answeredCount, "has answered", "have answered"), v.Threshold), ReasonOther
 }
 
 // describeWait returns the last clause of the explanation: whom the release is waiting for,
@@ -443,8 +443,8 @@ func joinNames(names []string) string {
 // operatorsWithVerb returns the end of a phrase such as "2 of 3 operators agree", from "3"
 // on. It uses the singular verb one if some or all is 1, and otherwise the plural verb
 // many.
-func operatorsWithVerb(all, some int, one, many string) string {
-	if some == 1 || all == 1 {
+func operatorsWithVerb(all, subjects int, one, many string) string {
+	if subjects == 1 || all == 1 {
 		many = one
 	}
 	return plural(all, "operator", "operators") + " " + many

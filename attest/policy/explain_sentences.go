@@ -34,19 +34,19 @@ func (p *Policy) Sentences() []string {
 	if p.SLSAProperties {
 		addLine("If two or more operators built a release, its decision says SLSA_BUILD_REPRODUCED.")
 	}
-	for _, r := range p.Archives {
-		addLine("Archive %s is %s at %s, signed by %s.", r.Name, r.Release, strings.Join(r.URLs, ", "), strings.Join(r.Keys, ", "))
-		if r.Buildinfo != "" {
-			addLine("  Its .buildinfo files are at %s.", r.Buildinfo)
+	for _, archive := range p.Archives {
+		addLine("Archive %s is %s at %s, signed by %s.", archive.Name, archive.Release, strings.Join(archive.URLs, ", "), strings.Join(archive.Keys, ", "))
+		if archive.Buildinfo != "" {
+			addLine("  Its .buildinfo files are at %s.", archive.Buildinfo)
 		}
-		if r.BuiltIn != nil || r.SnapshotKeys != nil {
-			keys, releases := r.Vouching(true)
-			addLine("  Its snapshots at %s are of %s, signed by %s.", r.Snapshots, strings.Join(releases, ", "), strings.Join(keys, ", "))
+		if archive.BuiltIn != nil || archive.SnapshotKeys != nil {
+			keys, releases := archive.Vouching(true)
+			addLine("  Its snapshots at %s are of %s, signed by %s.", archive.Snapshots, strings.Join(releases, ", "), strings.Join(keys, ", "))
 		}
 	}
 	for i := range p.Publishers {
-		b := &p.Publishers[i]
-		addLine("Publisher %s may request releases of %s in %s, at most %d at a time.", b.Key.Name(), sourceNames(b.Sources), strings.Join(b.Suites, ", "), b.Quota)
+		publisher := &p.Publishers[i]
+		addLine("Publisher %s may request releases of %s in %s, at most %d at a time.", publisher.Key.Name(), sourceNames(publisher.Sources), strings.Join(publisher.Suites, ", "), publisher.Quota)
 	}
 	for i := range p.Rebuilders {
 		r := &p.Rebuilders[i]

@@ -134,11 +134,11 @@ func whyUnreadable(payload []byte, h Head, cause error) string {
 		return fmt.Sprintf("is of format %d, this program reads formats up to %d; install a reprosign that reads policy format %d, CHANGELOG.md says which",
 			h.Format, known, h.Format)
 	}
-	what := attest.CleanReason(cause.Error())
+	problem := attest.CleanReason(cause.Error())
 	err := json.Unmarshal(payload, &signedPolicy{}, json.RejectUnknownMembers(true))
 	unknown, ok := errors.AsType[*json.SemanticError](err)
 	if ok && errors.Is(unknown, json.ErrUnknownName) {
-		what = fmt.Sprintf("this program does not know its member %q", clip(string(unknown.JSONPointer)))
+		problem = fmt.Sprintf("this program does not know its member %q", clip(string(unknown.JSONPointer)))
 	}
-	return fmt.Sprintf("names no later format than %d, which this program reads, and yet %s; install a newer reprosign", h.Format, what)
+	return fmt.Sprintf("names no later format than %d, which this program reads, and yet %s; install a newer reprosign", h.Format, problem)
 }
