@@ -8,8 +8,9 @@ import (
 )
 
 // tally is the working state of one call of [Evaluate]. It collects the statements per
-// rebuilder, combines them per operator, and counts the operators (rules 1 to 3). The
-// letters A, D and O refer to those rules.
+// rebuilder, combines them per operator, and counts the operators. A statement is either a
+// vote for a set of artifacts or a report of a failed build. The rule numbers and the
+// letters A, D and O refer to the documentation of Evaluate.
 type tally struct {
 	c     *Case
 	suite *Suite
@@ -22,12 +23,13 @@ type tally struct {
 	operators  []operator
 	rebuilders []rebuilderTally // rebuilders[i] belongs to invited[i]
 	accepted   []accepted
-	ignored    map[attest.Digest]string
+	// ignored maps the digest of each statement that does not count to the reason.
+	ignored map[attest.Digest]string
 
-	candidate    attest.Digest // zero if there is none
+	candidate    attest.Digest // the leading or claimed set; zero if there is none
 	agree        int           // A: operators that support the candidate or, in a tie, each leading set
-	againstClaim int           // size of the largest group that supports one set contradicting the claim
-	dissent      int           // D
+	againstClaim int           // most operators that support one set that does not fit the publisher's claim
+	dissent      int           // D: operators that equivocated or voted for a set that is not the candidate
 
 	outstanding   int         // O: operators that have not answered, and may still vote in this attempt
 	recoverable   int         // operators that cannot agree now, but may in another attempt (rule 7)
@@ -45,25 +47,35 @@ type operator struct {
 	hasValidKey  bool // one of its rebuilders has a key that is still valid
 	unanswered   bool // a rebuilder with a valid key has not answered
 	retriesBuild bool // a rebuilder with a valid key announced a retry before the deadline
-	// ended is the most recoverable failure among its rebuilders.
+	// ended is the most recoverable failure among its rebuilders, that is, the failure
+	// after which another build is most likely to succeed.
 	ended ending
 	last  *Vote // the last report with that ending
+	// late summarizes its statements that arrived after voting closed.
 	late  lateResult
 	class class
 
 	finished attest.Time // the earliest end of a build among its votes under valid keys
 }
 
-// class determines which of a [Verdict]'s lists contains an operator.
+// class is the standing of an operator. It determines which of a [Verdict]'s lists contains
+// the operator.
 type class int
 
 const (
+	// It may still vote.
 	classWaiting class = iota
+	// It has no valid key.
 	classLapsed
+	// It supports the candidate.
 	classAgree
+	// It voted for a set that is not the candidate.
 	classDiffer
+	// It cast two different votes.
 	classEquivocated
+	// Its build failed or timed out.
 	classFailed
+	// Its machine or a download failed.
 	classErrored
 	numClasses // the number of classes
 )
@@ -171,8 +183,9 @@ func (t *tally) rebuilderIndex(rebuilder string) int {
 	return slices.IndexFunc(t.invited, func(r *Rebuilder) bool { return r.Key.Name() == rebuilder })
 }
 
-// reasonToIgnore returns why statement v does not count (rule 1), or "" if it is accepted.
-// index is the result of [tally.rebuilderIndex] for v's rebuilder.
+// reasonToIgnore returns why statement v does not count (rule 1), or "". It does not check
+// whether the key has expired since the opening. index is the result of
+// [tally.rebuilderIndex] for v's rebuilder.
 func (t *tally) reasonToIgnore(v *Vote, index int) string {
 	if v.Release != t.c.Release {
 		return "names another release"
@@ -226,7 +239,8 @@ func (t *tally) addReport(s *rebuilderTally, v *Vote) {
 		s.ended = ended
 		s.last = v
 	}
-	// A source that fails to build fails in the same way at every try.
+	// A source that fails to build would fail again, so a retry cannot help. Again is the
+	// time of the retry that the report announces.
 	if ended == endedFailed || v.Again().IsZero() || v.Again() >= t.c.Opening.Deadline {
 		s.noRetry = true
 	}
@@ -281,9 +295,10 @@ func (t *tally) chooseCandidate() {
 	}
 }
 
-// fitsClaim reports whether set is compatible with the claim. Without a claim, every set
-// is. If the claim lists individual files, a set also fits if its artifact list is known
-// and contains those files, and in a suite of confirmed builds no other file.
+// fitsClaim reports whether set is compatible with the claim, the digests of the
+// publisher's own build. Without a claim, every set fits. Otherwise the claimed set fits.
+// If the claim lists individual files, another set fits if its artifact list is known and
+// contains those files, and in a suite of confirmed builds no other file.
 func (t *tally) fitsClaim(set attest.Digest) bool {
 	c := t.c
 	if c.Claim == nil || c.Claim.Set == set {
@@ -335,6 +350,7 @@ func (t *tally) classify(o *operator) {
 		t.outstanding++
 	case o.class == classDiffer, o.class == classEquivocated:
 		t.dissent++
+	// Another attempt may succeed with a new key, or after a timeout or a machine fault.
 	case o.class == classLapsed, o.class != classAgree && o.ended > endedFailed:
 		t.recoverable++
 		if t.willRetry(o) {

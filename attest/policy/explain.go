@@ -13,19 +13,28 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
-// why is the reason for an outcome. It selects the first clause of the explanation; see
-// [tally.headline]. The zero value, whyCount, selects the plain count of votes.
+// why is the reason for an outcome. It selects the first clause of the sentence that
+// explains a verdict; see [tally.headline]. The zero value, whyCount, selects the plain
+// count of votes.
 type why int
 
 const (
 	whyCount why = iota
 	whyWithdrawn
+	// A quorum built files that do not fit the claim, the digests of the publisher's own
+	// build.
 	whyClaim
+	// Too few operators can still agree.
 	whyOutOfReach
+	// The time of the evaluation is before the release was opened.
 	whyClock
+	// The policy expired.
 	whyPolicy
+	// The deadline passed.
 	whyDeadline
+	// More operators disagree than the suite allows.
 	whyDissent
+	// A quorum agrees, but the release still waits for the other operators.
 	whySettle
 )
 
@@ -36,7 +45,8 @@ const (
 	headClaim     = "a rebuilt file differs from the one that the publisher built"
 )
 
-// maxNames is how many operators or files an explanation names before it counts the rest.
+// maxNames is the length of the longest list of operators or files that an explanation
+// gives in full.
 const maxNames = 6
 
 // explain returns one sentence that explains v, and the matching reason code. The sentence
@@ -70,6 +80,8 @@ func (t *tally) explain(v *Verdict, detailed bool) (string, ReasonCode) {
 		differ := t.dissentersByPhrase()
 		code.Differ = len(differ) > 0 || len(t.lateOperators(lateDiffers)) > 0
 		for _, how := range slices.Sorted(maps.Keys(differ)) {
+			// Only a group can differ "from one another", so the singular drops that
+			// phrase.
 			add(differ[how], "differs"+strings.TrimPrefix(how, fromOneAnother), "differ"+how)
 		}
 		add(v.Equivocated, "voted for two sets", "voted for two sets")
@@ -94,8 +106,9 @@ func (t *tally) explain(v *Verdict, detailed bool) (string, ReasonCode) {
 
 const fromOneAnother = " from one another"
 
-// dissentersByPhrase groups the sorted names of the operators that voted for another set by
-// the result of [tally.describeDifference].
+// dissentersByPhrase groups the operators that did not vote for the candidate (the leading
+// or claimed set) by the result of [tally.describeDifference]. The names in each group are
+// sorted.
 func (t *tally) dissentersByPhrase() map[string][]string {
 	by := map[string][]string{}
 	for i := range t.operators {
@@ -110,12 +123,14 @@ func (t *tally) dissentersByPhrase() map[string][]string {
 	return by
 }
 
-// describeDifference returns the phrase that follows "differs" in an explanation, such as "
-// from the claim in a.deb". It returns "" if set simply differs from the candidate.
+// describeDifference returns the phrase that follows "differs" in an explanation, such as
+// "from the claim in a.deb", with a leading space. It returns "" if set simply differs from
+// the candidate.
 func (t *tally) describeDifference(set attest.Digest) string {
 	claim := t.c.Claim
 	built, known := t.c.Lists[set]
 	switch {
+	// Without the list of claimed files or of built files, no file can be named.
 	case claim != nil && (claim.Files == nil || !known && t.candidate.IsZero()):
 		return " from the claim"
 	case t.onlyUnclaimed(set):
@@ -139,7 +154,8 @@ func (t *tally) describeDifference(set attest.Digest) string {
 	return ""
 }
 
-// onlyUnclaimed reports whether a set has all claimed files, and fails only because it has others too.
+// onlyUnclaimed reports whether set has all claimed files, but also unclaimed files, which
+// a suite of confirmed builds forbids.
 func (t *tally) onlyUnclaimed(set attest.Digest) bool {
 	built := t.c.Lists[set]
 	return len(t.suite.unclaimed(t.c.Claim, built)) > 0 && len(t.c.Claim.Contradicted(built)) == 0
@@ -160,8 +176,9 @@ func (t *tally) headline(v *Verdict, detailed bool) (string, ReasonKind) {
 		case v.Retry:
 			return "in this attempt " + reach, ReasonAttemptFailed
 		}
-		// The first vote against the claim can end a release by rule 7 before rule 6
-		// applies. Give the same reason in both cases.
+		// The first vote against the claim can put the quorum out of reach (rule 7 of
+		// [Evaluate]) before a whole quorum contradicts the claim (rule 6). Give the same
+		// reason in both cases.
 		if builders := t.unitedAgainstClaim(); builders > 0 {
 			return t.claimHeadline(v, builders)
 		}
@@ -197,8 +214,9 @@ func (t *tally) claimHeadline(v *Verdict, builders int) (string, ReasonKind) {
 	return fmt.Sprintf("%s (%d of %d operators built the same)", head, builders, v.Operators), kind
 }
 
-// unitedAgainstClaim returns how many operators have voted, in time or late, if all of them voted for one
-// set that does not fit the claim. Otherwise it returns 0.
+// unitedAgainstClaim returns how many operators have voted, in time or late, if all of them
+// voted for one set that does not fit the claim, and at least one of those votes counts.
+// Otherwise it returns 0.
 func (t *tally) unitedAgainstClaim() int {
 	if t.againstClaim == 0 {
 		return 0
@@ -219,9 +237,10 @@ func (t *tally) unitedAgainstClaim() int {
 	return builders
 }
 
-// describeSplit describes how many builds agree with each other, including builds that came
-// too late to count. It returns "" if no counted vote differs, if all builds are equal, or
-// if enough of them are equal to reach the threshold.
+// describeSplit describes how many builds agree with each other. It includes builds that
+// came too late to count, and omits operators that cast two different votes. It returns ""
+// if no counted vote differs, if all builds are equal, or if enough of them are equal to
+// reach the threshold.
 func (t *tally) describeSplit(v *Verdict) string {
 	builds, most := 0, 0
 	bySet := map[attest.Digest]int{}
@@ -246,8 +265,9 @@ func (t *tally) describeSplit(v *Verdict) string {
 }
 
 // describeAgreement returns a clause that states how many operators agree and, if that is
-// not enough, what the suite requires. Without detailed, and below the threshold, it states
-// how many have answered instead.
+// not enough, what the suite requires. If detailed is false, the clause gives that number
+// only for a quorum without too much dissent. Below the threshold it states how many
+// operators have answered instead.
 func (t *tally) describeAgreement(v *Verdict, detailed bool) (string, ReasonKind) {
 	agree, answeredCount := len(v.Agree), v.Operators-len(v.Waiting)
 	agreement := fmt.Sprintf("%d of %s", agree, operatorsWithVerb(v.Operators, agree, "agrees", "agree"))
@@ -274,6 +294,8 @@ func (t *tally) describeWait(v *Verdict) string {
 	if t.c.Opening.Attempt <= t.suite.Retries {
 		then = fmt.Sprintf("then attempt %d follows", t.c.Opening.Attempt+1)
 	}
+	// The release waits for operators that have sent nothing and, while it lacks a quorum,
+	// for operators that announced a retry.
 	waiting := t.operatorNames(func(o *operator) bool {
 		return o.class == classWaiting && o.late == lateNone || v.Outcome == Waiting && t.why == whyCount && t.willRetry(o)
 	})
@@ -284,6 +306,7 @@ func (t *tally) describeWait(v *Verdict) string {
 		return ""
 	case v.Outcome != Waiting:
 		return "no answer from " + joinNames(waiting)
+	// A quorum agrees, and the wait for the others ends before the release expires.
 	case t.why == whySettle && t.settleDeadline() <= t.c.Opening.Deadline && t.settleDeadline() < t.c.Policy.Expires:
 		until, then = t.settleDeadline(), "then it is signed without it"
 		if len(waiting) > 1 {
@@ -294,8 +317,8 @@ func (t *tally) describeWait(v *Verdict) string {
 }
 
 // describeFailures returns sorted clauses that state which operators failed to build and
-// why. Operators with the same reason share a clause. It also returns the reason code of
-// the first clause.
+// why. Operators with the same reason share a clause, and operators that sent a late vote
+// are omitted. It also returns the reason code of the first clause.
 func (t *tally) describeFailures(detailed bool) (clauses []string, first ReasonCode) {
 	codes := map[string]ReasonCode{}
 	operatorsByReason := map[string][]string{}
@@ -346,7 +369,7 @@ var gitRemedies = map[string]string{
 
 // describeFailure returns the text and the reason code for a failure report. The text
 // states why the build failed and, if the report has them, the suggested fix and the time
-// of the next try.
+// of the rebuilder's retry.
 func (t *tally) describeFailure(report *Vote, detailed bool) (string, ReasonCode) {
 	text, cause := "could not build", causeTexts[report.Cause()]
 	switch report.Outcome {
@@ -362,6 +385,8 @@ func (t *tally) describeFailure(report *Vote, detailed bool) (string, ReasonCode
 		}
 	case attest.Built:
 	}
+	// A report describes a mismatch as what was requested and what was found. If requested
+	// is empty, found is a plain error message.
 	requested, found := report.Environment[attest.EnvironmentRequested], report.Environment[attest.EnvironmentFound]
 	remedy := report.Environment[attest.EnvironmentRemedy]
 	fromGit := t.c.Request.Recipe.Backend == attest.GitBackend
@@ -441,8 +466,8 @@ func joinNames(names []string) string {
 }
 
 // operatorsWithVerb returns the end of a phrase such as "2 of 3 operators agree", from "3"
-// on. It uses the singular verb one if some or all is 1, and otherwise the plural verb
-// many.
+// on. In this example, subjects is 2 and all is 3. The verb is the singular, one, if either
+// number is 1, and otherwise the plural, many.
 func operatorsWithVerb(all, subjects int, one, many string) string {
 	if subjects == 1 || all == 1 {
 		many = one

@@ -9,9 +9,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Sentences returns the rules of the policy in plain English, with one or two sentences per
-// line. An indented line belongs to the suite or archive that the last unindented line
-// introduced.
+// Sentences describes the main rules of the policy in plain English, one topic per line. An
+// indented line belongs to the suite or archive that the last unindented line introduced.
 func (p *Policy) Sentences() []string {
 	var all []string
 	addLine := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
@@ -40,6 +39,7 @@ func (p *Policy) Sentences() []string {
 			addLine("  Its .buildinfo files are at %s.", archive.Buildinfo)
 		}
 		if archive.BuiltIn != nil || archive.SnapshotKeys != nil {
+			// With true, Vouching returns the keys and releases that apply to snapshots.
 			keys, releases := archive.Vouching(true)
 			addLine("  Its snapshots at %s are of %s, signed by %s.", archive.Snapshots, strings.Join(releases, ", "), strings.Join(keys, ", "))
 		}
@@ -110,6 +110,7 @@ func (p *Policy) SuiteSentences(s *Suite) []string {
 	return all
 }
 
+// sentence returns the line of [Policy.SuiteSentences] that describes the index.
 func (x *Index) sentence() string {
 	needs := map[attest.IndexRule]string{attest.IndexReport: "no package", attest.IndexNew: "each new package", attest.IndexAll: "each package"}
 	text := fmt.Sprintf("Index %s for %s has rule %s: %s needs a decision. It is requested by %s.",
@@ -141,6 +142,8 @@ func (x *Index) sentence() string {
 	return text
 }
 
+// sentence returns the line of [Policy.SuiteSentences] that states what the certificate
+// signs.
 func (c Certificate) sentence() string {
 	what := "Its artifacts are"
 	switch c.Use {
@@ -208,6 +211,7 @@ func sourceNames(patterns []string) string {
 	return strings.Join(patterns, ", ")
 }
 
+// isolationRules describes what each minimum isolation level requires.
 var isolationRules = map[attest.Isolation]string{
 	attest.IsolationNone:   "Builds need not be separated from the rebuilder and its keys",
 	attest.IsolationUID:    "Each build must run as a separate user, or be isolated more strictly",

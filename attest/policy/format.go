@@ -11,9 +11,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 )
 
-// laterFormats has one function for each policy format after the first. laterFormats[i]
-// reports whether a policy uses a feature that format i+2 introduced: a new member, or a
-// new value of an existing member.
+// laterFormats has one function for each policy format after the first. A policy's format
+// number tells older programs that they cannot read it. laterFormats[i] reports whether a
+// policy uses a feature that format i+2 introduced: a new JSON member, or a new value of an
+// existing member.
 //
 // When you add such a feature, add a format here, in docs/reference/policy.md and in the
 // table of CHANGELOG.md. If the newest format has not been released yet, extend that format
@@ -66,7 +67,7 @@ type signedPolicy struct {
 	Format uint64 `json:"format,omitzero"` // absent for 1
 }
 
-// signed returns p with its format number.
+// signed returns p in the form that admins sign. Format 1 is left implicit.
 func (p Policy) signed() signedPolicy {
 	s := signedPolicy{Policy: p}
 	if f := p.Format(); f > 1 {
@@ -135,6 +136,7 @@ func whyUnreadable(payload []byte, h Head, cause error) string {
 			h.Format, known, h.Format)
 	}
 	problem := attest.CleanReason(cause.Error())
+	// Decode again, to name the unknown member if there is one.
 	err := json.Unmarshal(payload, &signedPolicy{}, json.RejectUnknownMembers(true))
 	unknown, ok := errors.AsType[*json.SemanticError](err)
 	if ok && errors.Is(unknown, json.ErrUnknownName) {

@@ -25,8 +25,8 @@ func (c *Chain) Check(e *attest.Envelope) error {
 	return nil
 }
 
-// Oldest returns the first policy of the chain: the pinned one, or the oldest
-// that [Chain.Precede] put before it.
+// Oldest returns the first policy of the chain: the policy that was passed to [Pin], or the
+// oldest that [Chain.Precede] put before it.
 func (c *Chain) Oldest() *Version {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -34,7 +34,7 @@ func (c *Chain) Oldest() *Version {
 }
 
 // Precede prepends the policy in e to the chain. Readers of the log use it because they
-// need the keys of policies older than the pinned policy to verify old entries.
+// need the keys of policies older than the one passed to [Pin] to verify old entries.
 //
 // The chain's oldest policy must name e as its predecessor. That digest authenticates e, so
 // Precede does not verify its signatures. If the digest matches but this program cannot
