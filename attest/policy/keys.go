@@ -68,28 +68,28 @@ func (p Policy) checkKeys() error {
 		keys[key] = holder
 		return nil
 	}
-	for _, h := range p.roleKeys() {
-		who := fmt.Sprintf("%s %q", h.role, clip(h.key.Name()))
-		if h.key.Algorithm() != h.alg {
-			return malformed("%s: key is %v, expected %v", who, h.key.Algorithm(), h.alg)
+	for _, entry := range p.roleKeys() {
+		who := fmt.Sprintf("%s %q", entry.role, clip(entry.key.Name()))
+		if entry.key.Algorithm() != entry.alg {
+			return malformed("%s: key is %v, expected %v", who, entry.key.Algorithm(), entry.alg)
 		}
 		// The names of the log and of witnesses follow the rules of C2SP instead.
-		if h.role != roleLog && h.role != roleWitness {
-			if err := attest.CheckName(h.key.Name()); err != nil {
-				return fmt.Errorf("%s: %w", h.role, err)
+		if entry.role != roleLog && entry.role != roleWitness {
+			if err := attest.CheckName(entry.key.Name()); err != nil {
+				return fmt.Errorf("%s: %w", entry.role, err)
 			}
 		}
-		if names[[2]string{h.role, h.key.Name()}] {
-			return malformed("two keys of role %s are named %q", h.role, h.key.Name())
+		if names[[2]string{entry.role, entry.key.Name()}] {
+			return malformed("two keys of role %s are named %q", entry.role, entry.key.Name())
 		}
-		names[[2]string{h.role, h.key.Name()}] = true
-		if err := checkUnique(h.key.Fingerprint(), who); err != nil {
+		names[[2]string{entry.role, entry.key.Name()}] = true
+		if err := checkUnique(entry.key.Fingerprint(), who); err != nil {
 			return err
 		}
-		if h.role == roleLog || h.role == roleWitness || h.role == roleAdmin || h.role == roleApprover || h.role == roleLink {
+		if entry.role == roleLog || entry.role == roleWitness || entry.role == roleAdmin || entry.role == roleApprover || entry.role == roleLink {
 			continue
 		}
-		nkey, err := parseNKey(h.nats)
+		nkey, err := parseNKey(entry.nats)
 		if err != nil {
 			return fmt.Errorf("%s: %w", who, err)
 		}

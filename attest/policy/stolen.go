@@ -48,9 +48,9 @@ func (p Policy) checkStolen() error {
 		}
 		stolen[s.Key.Fingerprint()] = true
 	}
-	for _, h := range p.roleKeys() {
-		if stolen[h.key.Fingerprint()] {
-			return malformed("the key of %s %q is declared stolen; replace it, or remove the %s", h.role, clip(h.key.Name()), h.role)
+	for _, entry := range p.roleKeys() {
+		if stolen[entry.key.Fingerprint()] {
+			return malformed("the key of %s %q is declared stolen; replace it, or remove the %s", entry.role, clip(entry.key.Name()), entry.role)
 		}
 	}
 	return nil

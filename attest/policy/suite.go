@@ -12,7 +12,7 @@ import (
 // checkSuites checks each suite, and refuses a certificate that has several uses without being shared.
 func (p Policy) checkSuites() error {
 	names := map[string]bool{}
-	fingerprints := map[string]Certificate{}
+	certificates := map[string]Certificate{}
 	checks := []func(*Suite) error{p.checkBuildAndSigningRules, (*Suite).checkGit, (*Suite).checkTimes, p.checkQuorum, p.checkIndexes, p.checkApprovals, p.checkBuildEnvironment, p.checkSecureBoot, p.checkConfirmed}
 	for i := range p.Suites {
 		s := &p.Suites[i]
@@ -29,7 +29,7 @@ func (p Policy) checkSuites() error {
 			}
 		}
 		for _, c := range s.Certificates {
-			other, taken := fingerprints[c.Fingerprint]
+			other, taken := certificates[c.Fingerprint]
 			if taken && (other.Use == UseApproved) != (c.Use == UseApproved) {
 				return malformed("suite %q: certificate %s has the uses %s and %s; one with use %s has no other, so that users can tell by the key what was not rebuilt",
 					s.Name, c.Fingerprint, other.Use, c.Use, UseApproved)
@@ -37,7 +37,7 @@ func (p Policy) checkSuites() error {
 			if taken && !(other.Shared && c.Shared) {
 				return malformed("suite %q: certificate %s serves another suite or use already; to permit this, set shared: true wherever it is listed", s.Name, c.Fingerprint)
 			}
-			fingerprints[c.Fingerprint] = c
+			certificates[c.Fingerprint] = c
 		}
 	}
 	return nil
@@ -106,9 +106,9 @@ func (s *Suite) checkTimes() error {
 	if s.Settle < 0 || s.Settle > s.Deadline {
 		return malformed("settle time %v, 0s to the deadline of %v allowed", s.Settle, s.Deadline)
 	}
-	const oldest = Seconds(LongestCheckpointAge / time.Second)
-	if s.MaxCheckpointAge < 0 || s.MaxCheckpointAge > oldest {
-		return malformed("max_checkpoint_age %v, 1s to %v allowed", s.MaxCheckpointAge, oldest)
+	const longestAge = Seconds(LongestCheckpointAge / time.Second)
+	if s.MaxCheckpointAge < 0 || s.MaxCheckpointAge > longestAge {
+		return malformed("max_checkpoint_age %v, 1s to %v allowed", s.MaxCheckpointAge, longestAge)
 	}
 	if s.Retries < 0 || s.Retries > MaxRetries {
 		return malformed("%d retries, 0 to %d allowed", s.Retries, MaxRetries)

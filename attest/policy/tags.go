@@ -74,7 +74,7 @@ func (s *Suite) RequiresSignedTags() bool {
 
 // checkGitRequest refuses a request that the suite's tag rules or images forbid.
 func (s *Suite) checkGitRequest(r *attest.Request) error {
-	from, isGit := r.Recipe.Git()
+	git, isGit := r.Recipe.Git()
 	rule := s.TagRule(r.Source)
 	if rule == nil && s.SignedTagsOnly {
 		return fmt.Errorf("suite %q releases only signed Git tags, and has no tag key for source %q; "+
@@ -84,14 +84,14 @@ func (s *Suite) checkGitRequest(r *attest.Request) error {
 		return fmt.Errorf("suite %q releases source %q only from a signed Git tag (tag rule %q), not with back-end %q; submit git+URL@TAG",
 			s.Name, clip(r.Source), rule.Source, clip(r.Recipe.Backend))
 	}
-	if from.Image == "" || slices.Contains(s.Images, from.Image) {
+	if git.Image == "" || slices.Contains(s.Images, git.Image) {
 		return nil
 	}
-	if err := CheckImage(from.Image); err != nil {
+	if err := CheckImage(git.Image); err != nil {
 		return fmt.Errorf("suite %q does not allow the image of this recipe: %w", s.Name, err)
 	}
 	return fmt.Errorf("suite %q does not allow the image of this recipe; the admins add it with: reprosign policy edit --suite %s --image %s --key KEY",
-		s.Name, s.Name, from.Image)
+		s.Name, s.Name, git.Image)
 }
 
 // CheckFileName returns an error if a release of source may not contain a file with the
@@ -218,11 +218,11 @@ func (r *TagRule) check() error {
 
 func (r *TagRule) sentence() string {
 	sources := "Source " + r.Source
-	prefix, open := strings.CutSuffix(r.Source, "*")
+	prefix, isPrefix := strings.CutSuffix(r.Source, "*")
 	switch {
 	case r.Source == "*":
 		sources = "Each source without a rule of its own"
-	case open:
+	case isPrefix:
 		sources = "Each source that begins with " + prefix + " and has no narrower rule"
 	}
 	keys := make([]string, len(r.Keys))
