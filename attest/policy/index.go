@@ -23,7 +23,7 @@ const (
 
 // formatFeatures lists the optional policy members that are allowed with an index format.
 type formatFeatures struct {
-	validity, unchecked, architecture, relations, publishedAs bool // of an [Index]
+	validity, unchecked, architecture, relations, publishedAs bool // the fields of [Index] with these names
 	// archive is true if an [Archive] may have this format. If components is true, such an
 	// archive must list components; otherwise it must not.
 	archive, components bool
@@ -43,8 +43,8 @@ func IndexFormats() []IndexFormat { return slices.Sorted(maps.Keys(indexFormats)
 // that it must meet. It is signed with the certificates that have the use [UseIndex] and
 // name this index.
 type Index struct {
-	// Also lists other suites whose decisions also cover packages in this index. This lets
-	// a package move from a testing suite to a stable suite without a rebuild.
+	// Also lists other suites whose decisions count for the packages in this index. This
+	// lets a package move from a testing suite to a stable suite without a rebuild.
 	Also []string `json:"also,omitzero"`
 	// Architecture is the architecture that all packages in a pacman database must have,
 	// unless theirs is "any". It distinguishes databases with the same name. If it is
@@ -54,8 +54,9 @@ type Index struct {
 	// ExemptNames lets the index list the packages of an [attest.NameExemption] without a decision.
 	ExemptNames bool        `json:"exemptNames,omitzero"`
 	Format      IndexFormat `json:"format"`
-	// KeepExempted makes the admins' statements about a file last. A file that is already
-	// listed may stay after its exemption ends, and a version that an admin has withdrawn
+	// KeepExempted extends the effect of the admins' statements about a file. A file that
+	// is already listed may stay after the end of its exemption (the admins' temporary
+	// permission to list it without a decision). And a version that an admin has withdrawn
 	// no longer blocks lower versions.
 	KeepExempted bool   `json:"keepExempted,omitzero"`
 	Name         string `json:"name"`
@@ -65,16 +66,18 @@ type Index struct {
 	// index.
 	PublishedAs string   `json:"publishedAs,omitzero"`
 	Publishers  []string `json:"publishers"` // who may request it
-	// Relations makes the signer compare each entry with the fields of its package that the
-	// rebuilders voted on, see [attest.DeriveRelations].
-	Relations bool             `json:"relations,omitzero"`
-	Rule      attest.IndexRule `json:"rule"`
-	// Unchecked holds patterns ([path.Match]) for files that the Release file lists but
+	// Relations makes the signer compare each index entry's relations, such as its
+	// dependencies, with those that the rebuilders read from the package. See
+	// [attest.DeriveRelations].
+	Relations bool `json:"relations,omitzero"`
+	// Rule selects the packages that need a decision: none, the new ones, or all.
+	Rule attest.IndexRule `json:"rule"`
+	// Unchecked holds patterns ([path.Match]) for files that apt's Release file lists but
 	// that may be missing from the repository that the signer reads. The content that
 	// clients get for a missing file is not checked.
 	Unchecked []string `json:"unchecked,omitzero"`
-	// Validity is the longest time from Date to Valid-Until. If it is set, an index
-	// without Valid-Until is refused. See [Index.LongestValidity].
+	// Validity is the longest time from a Release file's Date to its Valid-Until. If it is
+	// set, a Release file without Valid-Until is refused. See [Index.LongestValidity].
 	Validity Seconds `json:"validity,omitzero"`
 }
 
@@ -286,8 +289,8 @@ func (p *Policy) AdmitIndex(publisher, suite, index string) (*Suite, *Index, err
 	return s, x, nil
 }
 
-// MayMiss reports whether the named file, which a Release file lists, may be missing from
-// the repository that the signer reads.
+// MayMiss reports whether name matches a pattern in Unchecked. A Release file may list such
+// a file although it is missing from the repository that the signer reads.
 func (x *Index) MayMiss(name string) bool {
 	return slices.ContainsFunc(x.Unchecked, func(pattern string) bool {
 		match, _ := path.Match(pattern, name) // checkFilePattern has refused malformed patterns

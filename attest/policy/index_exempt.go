@@ -7,7 +7,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// exemptsNames reports whether any index of the suite honors exemptions by name.
+// exemptsNames reports whether any index of the suite honors exemptions by name. With such
+// an exemption ([attest.NameExemption]), the admins temporarily let an index list any
+// version of a package without a decision to sign it.
 func (s *Suite) exemptsNames() bool {
 	return slices.ContainsFunc(s.Indexes, func(x Index) bool { return x.ExemptNames })
 }

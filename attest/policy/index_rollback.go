@@ -7,7 +7,8 @@ import (
 )
 
 // AdmitRollback returns an error unless rollback r names this policy's log, and an existing
-// suite and index. It verifies no signature.
+// suite and index. A rollback is the admins' permission for an index to offer an earlier
+// version of a package again. AdmitRollback verifies no signature.
 func (p *Policy) AdmitRollback(r attest.Rollback) error {
 	if r.Log != p.Log.Origin {
 		return fmt.Errorf("the rollback is for the log %s, not for %s", r.Log, p.Log.Origin)

@@ -12,8 +12,8 @@ import (
 type roleKey struct {
 	role string
 	key  attest.VerifierKey
-	alg  attest.Algorithm // the algorithm that the role needs; [Witnesses.Check] checks it for witnesses
-	nats string           // empty if the role has no NATS key
+	alg  attest.Algorithm // the required algorithm; for a witness, the key's own, which [Witnesses.Check] checks
+	nats string           // the key for logging in to the NATS server; empty if the role has none
 }
 
 // Roles that have no NATS key.
@@ -73,7 +73,8 @@ func (p Policy) checkKeys() error {
 		if entry.key.Algorithm() != entry.alg {
 			return malformed("%s: key is %v, expected %v", who, entry.key.Algorithm(), entry.alg)
 		}
-		// The names of the log and of witnesses follow the rules of C2SP instead.
+		// The names of the log and of witnesses follow the C2SP specifications for
+		// transparency logs instead.
 		if entry.role != roleLog && entry.role != roleWitness {
 			if err := attest.CheckName(entry.key.Name()); err != nil {
 				return fmt.Errorf("%s: %w", entry.role, err)
@@ -86,6 +87,7 @@ func (p Policy) checkKeys() error {
 		if err := checkUnique(entry.key.Fingerprint(), who); err != nil {
 			return err
 		}
+		// These roles have no NATS key.
 		if entry.role == roleLog || entry.role == roleWitness || entry.role == roleAdmin || entry.role == roleApprover || entry.role == roleLink {
 			continue
 		}
@@ -100,7 +102,8 @@ func (p Policy) checkKeys() error {
 	return p.checkMonitors(checkUnique)
 }
 
-// The form of a public user nkey: base32 of prefix, Ed25519 key and CRC-16.
+// A public user nkey, which is NATS's form of a public key, is the base32 encoding of a
+// prefix byte, an Ed25519 key and a CRC-16.
 const (
 	nkeyUser = 20 << 3 // shows as a leading U
 	nkeySize = 1 + 32 + 2

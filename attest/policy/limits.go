@@ -20,8 +20,8 @@ const (
 	MaxPublishers = 1024
 	MaxRebuilders = 128
 	MaxSuites     = 128
-	// MaxEntries bounds each list of names or patterns in a publisher, a rebuilder or a
-	// suite.
+	// MaxEntries bounds the general lists of names or patterns in a publisher, a rebuilder
+	// or a suite.
 	MaxEntries = 1024
 	// MaxCertificates bounds a suite's certificates for artifacts, old and new together.
 	MaxCertificates = 8
@@ -32,7 +32,8 @@ const (
 	MaxApprovedCertificates = 2
 	// MaxSecureBootCertificates bounds a suite's certificates for Secure Boot in the same way.
 	MaxSecureBootCertificates = 2
-	// MaxTagKeys bounds the keys of one tag rule.
+	// MaxTagKeys bounds the keys of one [TagRule], which lists the keys that may sign a
+	// source's Git tags.
 	MaxTagKeys = 64
 	// MaxTagKey bounds an OpenPGP key of a tag rule, in bytes. An RSA key of 4,096 bits
 	// with three subkeys has 6 KB.
@@ -68,8 +69,9 @@ const (
 	LongestCheckpointAge = 7 * 24 * time.Hour
 	// MaxRetries bounds the attempts after the first.
 	MaxRetries = attest.MaxAttempts - 1
-	// maxUnbroken is how many policies back [Chain.To] includes every policy in a bundle.
-	// Even if all are of the maximum size, they leave room for the rest of the bundle.
+	// maxUnbroken bounds the consecutive policies that [Chain.To] keeps in an evidence
+	// bundle so that a verifier can walk back through them. Even if all are of the maximum
+	// size, they leave room for the rest of the bundle.
 	maxUnbroken = 64
 	// Grace is how long after its deadline a release whose quorum is complete
 	// may still be decided.

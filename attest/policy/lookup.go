@@ -11,7 +11,8 @@ import (
 // name.
 var ErrUnknown = errors.New("not in the policy")
 
-// ErrUnknownSuite is [ErrUnknown] for a suite, and wraps it.
+// ErrUnknownSuite indicates that the policy has no suite with the requested name. It wraps
+// [ErrUnknown].
 var ErrUnknownSuite = fmt.Errorf("%w", ErrUnknown)
 
 func unknown(what, name string) error { return fmt.Errorf("%s %q: %w", what, clip(name), ErrUnknown) }
@@ -46,8 +47,8 @@ func (p *Policy) Rebuilder(name string) (*Rebuilder, error) {
 	return nil, unknown("rebuilder", name)
 }
 
-// PublisherKey returns the key of a publisher. Like the methods for the other
-// roles, it can be passed as an [attest.Keys].
+// PublisherKey returns the key of a publisher. Like [Policy.RebuilderKey] and similar
+// methods, it can be passed as an [attest.Keys].
 func (p *Policy) PublisherKey(name string) (attest.VerifierKey, error) {
 	publisher, err := p.Publisher(name)
 	if err != nil {
@@ -66,12 +67,13 @@ func (p *Policy) RebuilderKey(name string) (attest.VerifierKey, error) {
 	return rebuilder.Key, nil
 }
 
-// CoordinatorKey returns the opening key of a coordinator.
+// CoordinatorKey returns the key with which the named coordinator signs the openings of
+// releases.
 func (p *Policy) CoordinatorKey(name string) (attest.VerifierKey, error) {
 	return partyKey("coordinator", p.Coordinators, name)
 }
 
-// SignerKey returns the statement key of a signer.
+// SignerKey returns the key with which the named signer signs its decisions.
 func (p *Policy) SignerKey(name string) (attest.VerifierKey, error) {
 	return partyKey("signer", p.Signers, name)
 }
@@ -95,8 +97,8 @@ func (p *Policy) AdminKey(name string) (attest.VerifierKey, error) {
 	return attest.VerifierKey{}, unknown("admin", name)
 }
 
-// AuthorKey returns the key of a withdrawal's author, given the role and the name in the
-// withdrawal. Only admins and publishers may withdraw.
+// AuthorKey returns the key of the author of a withdrawal, a statement that stops a release
+// or file. role and name come from the withdrawal. Only admins and publishers may withdraw.
 func (p *Policy) AuthorKey(role attest.Role, name string) (attest.VerifierKey, error) {
 	switch role {
 	case attest.RoleAdmin:

@@ -6,9 +6,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Monitor is a log monitor that may report alarms to the coordinators. It signs nothing and
-// no verdict depends on it, so it has only a NATS key. A monitor that only reads the log
-// need not be in the policy.
+// Monitor is a process that watches the log, and may report alarms to the coordinators. It
+// signs no statement and no verdict depends on it, so it has only a key for logging in to
+// the NATS server. A monitor that only reads the log need not be in the policy.
 type Monitor struct {
 	Name string `json:"name"`
 	NATS string `json:"nats"`

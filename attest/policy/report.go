@@ -6,18 +6,20 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// ending classifies how a build failed. A higher value is more recoverable: another attempt
+// ending classifies how a build failed. A higher value is more recoverable: building again
 // may succeed after any failure except endedFailed.
 //
-// Among one rebuilder's reports the least recoverable counts, because a try that got past a
-// machine fault reveals more about the source. Among an operator's rebuilders the most
-// recoverable counts.
+// Among one rebuilder's failure reports the least recoverable counts, because a build that
+// got past a machine fault reveals more about the source. Among an operator's rebuilders
+// the most recoverable counts, because any one of them can still cast the operator's vote.
 type ending int
 
 const (
 	noFailure ending = iota
+	// The source does not build.
 	endedFailed
 	endedTimedOut
+	// The machine or a download failed.
 	endedErrored
 )
 
@@ -43,8 +45,8 @@ func (v *Vote) after(other *Vote) bool {
 	return bytes.Compare(v.Statement[:], other.Statement[:]) > 0
 }
 
-// willRetry reports whether o has failed to build, but announced a retry within this
-// attempt.
+// willRetry reports whether o has failed to build, but announced a retry before the
+// release's deadline.
 func (t *tally) willRetry(o *operator) bool {
 	return o.retriesBuild && (o.class == classErrored || o.class == classFailed)
 }
@@ -58,11 +60,12 @@ const (
 	lateFailure
 	lateAgrees
 	lateDiffers
-	lateEquivocates // its operator voted for another set before
+	lateEquivocates // its operator also voted for another set
 )
 
 // addLateStatements records the statements that arrived too late to count. They affect only
-// views and explanations.
+// the results shown for each rebuilder ([View]) and the explanations. Late votes are
+// compared with t.candidate, the leading or claimed artifact set.
 func (t *tally) addLateStatements() {
 	reference := t.candidate
 	if t.agree == 0 && reference.IsZero() {
@@ -74,8 +77,9 @@ func (t *tally) addLateStatements() {
 	}
 }
 
-// lowestLateSet returns the lowest digest among the late votes' sets that fit the claim, or zero.
-// Choosing the lowest makes the result independent of the votes' order.
+// lowestLateSet returns the lowest digest among the late votes' sets that fit the
+// publisher's claim (the digests of its own build), or zero. Choosing the lowest makes the
+// result independent of the votes' order.
 func (t *tally) lowestLateSet() attest.Digest {
 	var lowest attest.Digest
 	for _, v := range t.c.Late {

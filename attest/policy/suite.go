@@ -9,7 +9,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// checkSuites checks each suite, and refuses a certificate that has several uses without being shared.
+// checkSuites validates each suite. It also refuses a certificate that is listed more than
+// once, in one suite or in several, unless each entry is marked as shared. A certificate
+// with [UseApproved], which signs files that nobody rebuilt, may have no other use.
 func (p Policy) checkSuites() error {
 	names := map[string]bool{}
 	certificates := map[string]Certificate{}
@@ -129,11 +131,13 @@ func (p Policy) checkBuildEnvironment(s *Suite) error {
 	return p.checkArchiveNames("archives", s.Archives)
 }
 
-// checkQuorum validates the suite's rebuilders, threshold, tolerated dissent and minimum
-// isolation. The threshold n is compared with m, the number of distinct operators among the
-// rebuilders. Unless the policy is insecure, n must be more than half of m, because
-// otherwise two different sets could both reach n.
+// checkQuorum validates the suite's rebuilders, threshold, minimum isolation and tolerated
+// dissent (how many operators may build different files). The threshold n is compared with
+// m, the number of distinct operators among the rebuilders. Unless the policy is insecure,
+// n must be more than half of m, because otherwise two different artifact sets could both
+// reach n.
 func (p Policy) checkQuorum(s *Suite) error {
+	// The list may be empty only while the policy has no rebuilders at all.
 	if len(p.Rebuilders) > 0 {
 		if err := checkList("rebuilder", s.Rebuilders, attest.CheckName); err != nil {
 			return err
@@ -185,8 +189,9 @@ func (s *Suite) CheckRelease(source string, set attest.Artifacts) error {
 	return nil
 }
 
-// CheckArtifacts refuses a set that is malformed, has a file of a kind that the suite does not
-// list, or has a derived value that the suite does not sign.
+// CheckArtifacts refuses a set that is malformed, or has a file of a kind that the suite
+// does not list. It also refuses an Authenticode digest or rpm header if the suite does not
+// make that kind of signature.
 func (s *Suite) CheckArtifacts(set attest.Artifacts) error {
 	if err := set.Check(); err != nil {
 		return fmt.Errorf("suite %q: %w", s.Name, err)

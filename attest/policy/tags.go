@@ -33,7 +33,8 @@ func (s *Suite) TagRule(source string) *TagRule { return s.narrowestTagRule(sour
 
 // narrowestTagRule returns the most specific rule for which covers returns true, or nil.
 // Exact patterns take precedence over prefixes, and longer patterns over shorter ones.
-// covers receives the rule's pattern and name, both normalized with [NormalName].
+// covers is called with the rule's pattern and with name, both normalized with
+// [NormalName].
 func (s *Suite) narrowestTagRule(name string, covers func(pattern, name string) bool) *TagRule {
 	if s.Tags == nil {
 		return nil
@@ -65,9 +66,9 @@ func (s *Suite) TagKeys(source string) []TagKey {
 	return nil
 }
 
-// RequiresSignedTags reports whether every release of the suite needs a signed tag. If not,
-// a publisher can release some source without a signed tag, and that source's packages can
-// declare any package name.
+// RequiresSignedTags reports whether the suite requires a signed tag for every source,
+// through SignedTagsOnly or a rule for *. If not, a publisher may be able to release some
+// source without a signed tag, and that source's packages can declare any package name.
 func (s *Suite) RequiresSignedTags() bool {
 	return s.SignedTagsOnly || slices.ContainsFunc(s.Tags, func(r TagRule) bool { return r.Source == "*" })
 }
@@ -102,8 +103,10 @@ func (s *Suite) checkGitRequest(r *attest.Request) error {
 // source may use a reserved name only if it has tag keys, and all of them are in the most
 // specific rule that reserves the name.
 //
-// A qualified name (docs/spec/git-backend.md) must be qualified for source. The rules then
-// apply to its short name.
+// A qualified name, such as hello@1.2@amd64@SHA256SUMS, begins with a source and ends with
+// the name that the build gave the file (docs/spec/git-backend.md). It must begin with
+// source, and the rules apply to its last part. The rule for * does not reserve a last part
+// that has no version in it.
 func (s *Suite) CheckFileName(source, file string) error {
 	owner, file := outputname.Split(file)
 	if owner != "" && owner != source {
@@ -121,8 +124,12 @@ func (s *Suite) CheckFileName(source, file string) error {
 }
 
 var (
+	// versionAtStart matches the rest of a normalized name that is empty or begins with a
+	// version, such as "-1-0-tar-gz".
 	versionAtStart = regexp.MustCompile(`^(-v?[0-9]|$)`)
-	versionInside  = regexp.MustCompile(`[0-9]\.[0-9]|-v?[0-9]+\.`)
+	// versionInside matches a file name that contains a version, such as hello-1.0.tar.gz
+	// or hello-v2.zip.
+	versionInside = regexp.MustCompile(`[0-9]\.[0-9]|-v?[0-9]+\.`)
 )
 
 // reservesFileName reports whether file looks like a file of a source that pattern matches.

@@ -29,7 +29,8 @@ func (k TagKey) Equal(other TagKey) bool {
 }
 
 // Fingerprint returns the fingerprint as gpg or ssh-keygen -l prints it, or "" if the key
-// cannot be read.
+// cannot be read. If OpenPGP holds several certificates, their fingerprints are joined with
+// "+".
 func (k TagKey) Fingerprint() string {
 	if k.SSH != "" {
 		blob, ok := sshBlob(k.SSH)

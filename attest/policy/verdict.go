@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// verdict returns a verdict with the operator lists, the views, and the accepted and
-// ignored statements. [tally.setOutcome] adds the outcome.
+// verdict returns a verdict with the lists of operators, the result of each rebuilder, and
+// the accepted and ignored statements. [tally.setOutcome] adds the outcome.
 func (t *tally) verdict() Verdict {
 	v := Verdict{Threshold: t.suite.Threshold, Operators: len(t.operators), Views: make(map[string]View, len(t.rebuilders))}
 	lists := v.lists()
@@ -45,6 +45,8 @@ func (t *tally) view(s *rebuilderTally) View {
 		return ViewEquivocated
 	case s.voted && o.class == classDiffer:
 		return ViewDiffers
+	// The key has lapsed (it is not valid for this release), so only a differing vote is
+	// shown.
 	case s.lapsed:
 		return ViewPending
 	case !s.voted && s.late == lateDiffers:
@@ -59,9 +61,11 @@ func (t *tally) view(s *rebuilderTally) View {
 	return ViewPending
 }
 
-// listAccepted returns the statements that a decision lists. It takes at most [MaxListed] of each
-// rebuilder, votes before reports, so that no rebuilder can make a decision too long to sign.
-// It lists a vote under a lapsed key only if the vote dissents.
+// listAccepted returns the sorted digests of the statements that a decision lists, and
+// records the other accepted statements as ignored. It takes at most [MaxListed] of each
+// rebuilder, votes before failure reports, so that no rebuilder can make a decision too
+// long to sign. It lists a vote under an expired key only if the vote differs from
+// t.candidate, the leading or claimed artifact set.
 func (t *tally) listAccepted() []attest.Digest {
 	slices.SortFunc(t.accepted, func(a, b accepted) int {
 		if a.vote != b.vote {
@@ -70,8 +74,9 @@ func (t *tally) listAccepted() []attest.Digest {
 			}
 			return 1
 		}
-		// Keep each rebuilder's earliest vote within the limit, so that a verifier computes
-		// the same quorum time.
+		// With SettleFromQuorum, the wait for other operators starts when a quorum has
+		// finished building. Keep each rebuilder's earliest vote within the limit, so that
+		// a verifier computes the same start.
 		if t.suite.SettleFromQuorum && a.vote && a.finished != b.finished {
 			return cmp.Compare(a.finished, b.finished)
 		}
