@@ -29,14 +29,14 @@ func (c *tileCache) reader(size int64, read func([]tlog.Tile) ([][]byte, error))
 	return func(want []tlog.Tile) ([][]byte, error) {
 		out := make([][]byte, len(want))
 		var missing []tlog.Tile
-		var at []int // in want
+		var missingAt []int // in want
 		c.mu.Lock()
 		for i, t := range want {
 			if data := c.tiles[tileKey{t.L, t.N}]; len(data) >= t.W*tlog.HashSize {
 				out[i] = data
 				continue
 			}
-			missing, at = append(missing, t), append(at, i)
+			missing, missingAt = append(missing, t), append(missingAt, i)
 		}
 		c.mu.Unlock()
 		if len(missing) == 0 {
@@ -53,7 +53,7 @@ func (c *tileCache) reader(size int64, read func([]tlog.Tile) ([][]byte, error))
 			// are complete in the published tree.
 			covered := size>>(translog.TileHeight*t.L) - t.N<<translog.TileHeight
 			published := data[i][:min(int64(len(data[i])), covered*tlog.HashSize)]
-			out[at[i]] = published
+			out[missingAt[i]] = published
 			c.put(tileKey{t.L, t.N}, published)
 		}
 		return out, nil

@@ -45,15 +45,15 @@ func (s *Sequencer) examineLog(err error) health.Finding {
 		return health.Forked(f.why)
 	}
 	f := health.Finding{Level: health.Stopped, Topic: health.Log}
-	var lacks *missingError
+	var missing *missingError
 	switch {
 	case err == nil, errors.As(err, new(*earlyError)):
 		f.Level, f.Text = health.OK, fmt.Sprintf("log %s has size %d", s.key.Name(), s.signed.Size)
 	case errors.Is(err, coordinator.ErrForked):
 		f = health.Forked("the database does not continue what was signed")
 		f.Detail = err.Error()
-	case errors.As(err, &lacks):
-		f.Text, f.Advice = "the log is "+lacks.message, waitAdvice(s.lastRule, lacks.removable)
+	case errors.As(err, &missing):
+		f.Text, f.Advice = "the log is "+missing.message, waitAdvice(s.lastRule, missing.removable)
 	default:
 		// The finding is about this coordinator, because another one may be able to write
 		// the log.
@@ -91,17 +91,17 @@ func waitAdvice(r rule, removable []string) string {
 func (s *Sequencer) examineWitnesses() []health.Finding {
 	r := s.lastRule
 	all := s.witnessesOf(r)
-	reachable := 0
+	withAddress := 0
 	for _, w := range all {
 		if w.url != "" {
-			reachable++
+			withAddress++
 		}
 	}
 	needed := witnesscount.ToStart(len(r.set.Keys), r.set.Quorum)
 	findings := make([]health.Finding, len(all))
 	for i, w := range all {
 		findings[i] = w.finding()
-		if w.url == "" && reachable < needed {
+		if w.url == "" && withAddress < needed {
 			findings[i].Level = health.Stopped
 			findings[i].Text += ", and the log requires " + words.Count(needed, "witness")
 		}

@@ -39,7 +39,7 @@ func (a *API) routesV0(serve func(string, Handler)) {
 // buildV0 finds the package that a path names. In version 0 a build has one attestation and
 // one output of diffoscope, so each package is a build of its own.
 func buildV0(in *inventory, r *http.Request) (binaryPackage, error) {
-	return find(in.packages, r, "id")
+	return findByPathID(in.packages, r, "id")
 }
 
 // packageV0 is a binaryPackage in version 0.

@@ -179,13 +179,13 @@ func oneOf[T record](read func(context.Context) ([]T, error)) Handler {
 		if err != nil {
 			return nil, err
 		}
-		return find(all, r, "id")
+		return findByPathID(all, r, "id")
 	}
 }
 
-func find[T record](all []T, r *http.Request, name string) (T, error) {
+func findByPathID[T record](all []T, r *http.Request, wildcard string) (T, error) {
 	var none T
-	id, err := numberIn(r, name)
+	id, err := numberIn(r, wildcard)
 	if err != nil {
 		return none, err
 	}
@@ -224,7 +224,7 @@ func artifactV1(in *inventory, r *http.Request) (binaryPackage, error) {
 	if err != nil {
 		return binaryPackage{}, err
 	}
-	p, err := find(in.packages, r, "artifact")
+	p, err := findByPathID(in.packages, r, "artifact")
 	if err != nil || p.BuildID != id {
 		return binaryPackage{}, ErrNotFound
 	}
@@ -261,7 +261,7 @@ func (a *API) buildArtifact(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return find(artifacts, r, "artifact")
+	return findByPathID(artifacts, r, "artifact")
 }
 
 func (a *API) countBuilds(r *http.Request) (any, error) {
