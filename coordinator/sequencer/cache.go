@@ -29,7 +29,7 @@ func (c *tileCache) reader(size int64, read func([]tlog.Tile) ([][]byte, error))
 	return func(want []tlog.Tile) ([][]byte, error) {
 		out := make([][]byte, len(want))
 		var missing []tlog.Tile
-		var missingAt []int // in want
+		var missingAt []int // index in want of each missing tile
 		c.mu.Lock()
 		for i, t := range want {
 			if data := c.tiles[tileKey{t.L, t.N}]; len(data) >= t.W*tlog.HashSize {

@@ -15,8 +15,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// fork is the error for a database that does not continue what the log has signed. It
-// describes the evidence, and wraps [coordinator.ErrForked].
+// fork is the error for a database that does not continue what the log has signed, for
+// example after a restore from an old backup. Signing its tree would give the log two
+// histories. A fork describes the evidence, and wraps [coordinator.ErrForked].
 type fork struct {
 	why  string
 	note []byte // the checkpoint that proves it, if there is one
@@ -28,13 +29,13 @@ func (f *fork) Error() string {
 
 func (f *fork) Unwrap() error { return coordinator.ErrForked }
 
-// checkSizeWithWitnesses checks that the witnesses have not cosigned a larger tree than the
-// database has. The check runs before this process first signs. It runs again after a
-// change of the log key and after a database error, because the same address may then lead
-// to an older copy of the database.
+// checkSizeWithWitnesses asks the witnesses to confirm that they have not cosigned a larger
+// tree than the database has. It requires enough confirmations that any quorum includes one
+// of the confirming witnesses.
 //
-// So many witnesses must confirm the size that every earlier quorum includes at least one
-// of them.
+// After one success it does nothing until s.sizeConfirmed is cleared. That happens when the
+// log key changes, and when publishing fails with a database error, because the same
+// address may then lead to an older copy of the database.
 func (s *Sequencer) checkSizeWithWitnesses(ctx context.Context, r rule) error {
 	if s.sizeConfirmed || !r.witnessed() {
 		return nil
@@ -93,7 +94,9 @@ func (s *Sequencer) checkUndisputed(ctx context.Context, r rule, all []*witness)
 	var last error
 	for i, w := range all {
 		c := contradictions[i]
-		if c == nil || c.size >= 0 && c.size <= tree.Size { // no contradiction, or another replica was ahead
+		// Skip a size that the database has reached too: another replica was merely ahead.
+		// A negative size means that the witness rejected our consistency proof.
+		if c == nil || c.size >= 0 && c.size <= tree.Size {
 			continue
 		}
 		disputing++
@@ -124,6 +127,8 @@ func (s *Sequencer) checkContinues(ctx context.Context, key attest.VerifierKey, 
 	}
 	if c.Size <= tree.Size {
 		root, err := tlog.TreeHash(c.Size, s.hashes(ctx))
+		// The database continues the note if it had the same root at that size, or if the
+		// note's tree is empty.
 		if err != nil || root == c.Root || c.Size == 0 {
 			return err
 		}
@@ -144,10 +149,11 @@ type disproof struct {
 // names that party in messages. If note is signed with the log's current key and the
 // database does not continue it, the log is forked. Compare then stores note as a disproof,
 // and the sequencer signs nothing while the contradiction lasts. Any other note is ignored,
-// so the party need not be trusted.
+// so the party need not be trusted. If the log has no policy, Compare does nothing.
 //
-// An error that wraps [coordinator.ErrForked] means that the log is forked and the store
-// cannot keep the disproof across a restart. Other errors come from the database.
+// A fork is not reported as an error, unless the store has no means to keep the disproof
+// across a restart; that error wraps [coordinator.ErrForked]. Other errors come from the
+// database.
 func (s *Sequencer) Compare(ctx context.Context, who string, note []byte) error {
 	if s.trust == nil {
 		return nil

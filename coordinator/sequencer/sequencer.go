@@ -37,6 +37,7 @@ const (
 	// entry may be unable to reach the witnesses.
 	recheckInterval = time.Second
 
+	// firstPause and longPause bound the backoff after a failed Drain.
 	firstPause = 100 * time.Millisecond
 	longPause  = 10 * time.Second
 
@@ -90,16 +91,18 @@ type Sequencer struct {
 	rounds    observe.Rounds
 	inFlight  sync.WaitGroup // running exchanges with witnesses
 	proofs    tileCache
-	delay     atomic.Value                     // string, see Delay
-	forked    atomic.Bool                      // see Halted
-	findings  atomic.Pointer[[]health.Finding] // of the last round
-	disproof  atomic.Pointer[disproof]         // see Compare
+	delay     atomic.Value                     // the string that Delay returns
+	forked    atomic.Bool                      // the value that Halted returns
+	findings  atomic.Pointer[[]health.Finding] // health findings of the last round
+	disproof  atomic.Pointer[disproof]         // a checkpoint from another party that contradicts the database; set by Compare
 
-	mu             sync.Mutex // held while the sequencer reads the committed tree, signs it, and stores the checkpoint
-	key            attest.SigningKey
-	lastRule       rule
+	mu  sync.Mutex // held while the sequencer reads the committed tree, signs it, and stores the checkpoint
+	key attest.SigningKey
+	// lastRule holds the policy's log key and witnesses, as publish last read them.
+	lastRule rule
+	// signed is the newest tree that this process knows to be signed, by any replica.
 	signed         coordinator.Tree
-	loaded         bool                // signed is the last tree that any replica has signed
+	loaded         bool                // loadLastSigned has initialized signed
 	sizeConfirmed  bool                // the witnesses have confirmed that they know no larger tree than the database's
 	disproofLoaded bool                // the sequencer has checked for a stored disproof
 	witnesses      map[string]*witness // by verifier key
@@ -225,15 +228,18 @@ func (s *Sequencer) logFailure(ctx context.Context, err error, pause time.Durati
 	}
 }
 
-// Drain integrates all waiting entries, and publishes checkpoints that cover them. It publishes one checkpoint
-// for each batch, or one for up to a hundred batches if the log has witnesses. It fails if the policy's
-// interval between checkpoints has not passed.
+// Drain integrates all waiting entries, and publishes checkpoints that cover them. It
+// publishes one checkpoint for each batch, or one for up to a hundred batches if the log
+// has witnesses. It fails if it needs cosignatures before the policy's interval between
+// checkpoints has passed.
 func (s *Sequencer) Drain(ctx context.Context) error {
 	for {
 		n, err := s.integrate(ctx)
 		if err == nil {
 			err = s.publish(ctx)
 		}
+		// A witness has cosigned a larger tree for another replica, so start again from
+		// that tree.
 		if errors.Is(err, errOvertaken) {
 			continue
 		}
@@ -280,11 +286,14 @@ func (s *Sequencer) Delay() string {
 
 const halted = "halted: log forked, the database does not continue what was signed"
 
-// Halted reports whether the last round has found the log forked.
+// Halted reports whether an attempt to publish a checkpoint has found the log forked, which
+// means that the database does not continue what was signed. It is reset when a later
+// attempt succeeds or only has to wait for witnesses or for the checkpoint interval.
 func (s *Sequencer) Halted() bool { return s.forked.Load() }
 
-// publish signs the committed tree and stores the checkpoint, unless a replica has already done so. It records
-// the reason for a delay, which the status of each decided release shows.
+// publish signs the committed tree and stores the checkpoint, unless a replica has already
+// done so. If it must wait for witnesses or for the checkpoint interval, or if the log is
+// forked, it records that reason for the status of the decided releases.
 func (s *Sequencer) publish(ctx context.Context) error {
 	defer s.rounds.Begin("publishing a checkpoint")()
 	s.mu.Lock()
@@ -379,6 +388,7 @@ func (s *Sequencer) loadLastSigned(ctx context.Context) error {
 	}
 	stored, note, err := s.store.Checkpoint(ctx)
 	if errors.Is(err, coordinator.ErrNotFound) {
+		// The log has no checkpoint yet, so start from the empty tree.
 		s.signed = coordinator.Tree{Root: tlog.Hash(attest.SHA256(nil))}
 		s.loaded = true
 		return nil

@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// ApprovedReader reads the files and tags that are signed by approval. It is a separate
-// interface so that code which counts rebuilds cannot find an approved file by accident.
+// ApprovedReader reads the files and tags that are signed because people approved them,
+// without a rebuild. It is a separate interface so that code which counts rebuilds cannot
+// find an approved file by accident.
 type ApprovedReader interface {
 	// Approved returns up to limit approvals that match f and whose decision is in the
 	// published log, newest first.
@@ -35,7 +36,8 @@ type ChangeReader interface {
 	NoLongerReproduced(ctx context.Context, limit int) (coordinator.ChangedPackages, error)
 }
 
-// NameExemptionReader lists the packages that are exempt by name at present.
+// NameExemptionReader lists the current exemptions by name. Such an exemption lets an index
+// list any version of a package without the rebuilders' agreement.
 type NameExemptionReader interface {
 	NameExemptions(ctx context.Context) ([]coordinator.NameExemption, error)
 }
@@ -44,7 +46,8 @@ type NameExemptionReader interface {
 // rates of these versions.
 type PublishedReader interface {
 	// PublishedCounts counts the packages by suite and by the rating of their published
-	// version. From the day since on, the counts are also split by day.
+	// version, which says how it counts toward the rate. Counts for days on or after since
+	// are also split by day.
 	PublishedCounts(ctx context.Context, since time.Time) ([]standing.Count, error)
 	// PublishedHistory is like [RateReader.RateHistory] for the published versions.
 	PublishedHistory(ctx context.Context, steps int) ([]standing.Rate, error)
@@ -71,8 +74,9 @@ type RateReader interface {
 	// RatedCounts is like [StandingReader.StandingCounts], but also splits the counts by
 	// rating.
 	RatedCounts(ctx context.Context, since time.Time) ([]standing.Count, error)
-	// RateHistory samples the rate at evenly spaced times, oldest first. steps is the
-	// number of intervals.
+	// RateHistory divides the recorded history into steps equal intervals, and returns the
+	// rate that was in effect at each boundary, oldest first. A rate that spans several
+	// boundaries is returned once.
 	RateHistory(ctx context.Context, steps int) ([]standing.Rate, error)
 }
 
@@ -81,18 +85,19 @@ type RevocationReader interface {
 	Revocations(ctx context.Context) ([][]byte, error)
 }
 
-// SHA512Reader finds files by the digest that an OpenPGP signature covers. If the Reader of a board
-// does not implement it, the route does not exist.
+// SHA512Reader finds files by SHA-512, the digest that an OpenPGP signature covers. If the
+// dashboard's store does not implement it, the dashboard has no such lookup.
 type SHA512Reader interface {
 	// ReleasesWith returns up to limit releases whose logged decision includes file, newest
 	// first. An empty suite matches all suites.
 	ReleasesWith(ctx context.Context, file attest.Digest512, suite string, limit int) ([]*coordinator.View, error)
 }
 
-// StandingReader reads the [coordinator.Standing] of packages, and their tries.
+// StandingReader reads the current result of each package (its [coordinator.Standing]), and
+// its tries, the releases that were opened for the same build of one version.
 type StandingReader interface {
-	// StandingCounts counts the packages by suite and result. From the day since on, the
-	// counts are also split by day.
+	// StandingCounts counts the packages by suite and result. Counts for days on or after
+	// since are also split by day.
 	StandingCounts(ctx context.Context, since time.Time) ([]coordinator.StandingCount, error)
 	// Standings returns up to limit standings, most recently opened first. It uses only the
 	// fields Suite, Source, Architecture and Result of f.

@@ -8,8 +8,8 @@ import (
 // DisproofStore persists a checkpoint that contradicts the database, so that the evidence
 // of a fork survives a restart.
 type DisproofStore interface {
-	// KeepDisproof stores the checkpoint note, and who presented it. It replaces any
-	// earlier checkpoint.
+	// KeepDisproof stores note, a signed checkpoint, and who presented it. It replaces a
+	// different checkpoint that was stored earlier.
 	KeepDisproof(ctx context.Context, who string, note []byte) error
 	// Disproof returns the values that KeepDisproof stored last. note is nil if there are
 	// none.

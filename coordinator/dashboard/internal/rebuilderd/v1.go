@@ -10,8 +10,12 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// binaryPackage is an installable file. It has an artifact ID only if it has an
-// attestation, or if assignComparisonIDs gave it one.
+// binaryPackage is an installable file, as version 1 of rebuilderd's HTTP API describes it.
+// The dashboard serves that API so that the clients of rebuilderd, another rebuilding
+// service, can read reprosign's results. In these records, Release is the name of a suite.
+//
+// A package has an artifact ID only if it has an attestation, or if [assignComparisonIDs]
+// gave it one so that clients request its diffoscope report.
 type binaryPackage struct {
 	numbered
 
@@ -31,11 +35,11 @@ type binaryPackage struct {
 	LastSeen         *string             `json:"last_seen"`
 	SeenInLastSync   bool                `json:"seen_in_last_sync"`
 	Insecure         bool                `json:"insecure,omitzero"`   // an extension; rebuilderd's clients ignore unknown members
-	Reproduction     standing.Comparison `json:"comparison,omitzero"` // of its release; GOOD alone does not say that two builds agree
+	Reproduction     standing.Comparison `json:"comparison,omitzero"` // whether two builds of its release agree, which the status GOOD does not imply
 
 	builtAt    *string
 	releaseID  attest.Digest
-	comparison int // its number in the release
+	comparison int // number of its diffoscope report within the release; 0 if it has none
 }
 
 type sourcePackage struct {
@@ -103,7 +107,7 @@ type worker struct {
 	Name     string  `json:"name"`
 	Address  string  `json:"address"` // always empty
 	Status   *string `json:"status"`
-	LastPing string  `json:"last_ping"` // its newest answer, or when it was last seen
+	LastPing string  `json:"last_ping"` // when the rebuilder was last seen; the Unix epoch if never
 	IsOnline bool    `json:"is_online"`
 }
 
@@ -183,6 +187,8 @@ func oneOf[T record](read func(context.Context) ([]T, error)) Handler {
 	}
 }
 
+// findByPathID returns the record whose ID is the value of the named wildcard in r's path,
+// or [ErrNotFound] if no record has that ID.
 func findByPathID[T record](all []T, r *http.Request, wildcard string) (T, error) {
 	var none T
 	id, err := numberIn(r, wildcard)
@@ -304,6 +310,7 @@ func (a *API) distinct(value func(binaryPackage) string) Handler {
 				values[value(p)] = true
 			}
 		}
+		// Append to an empty slice, so that the JSON for no values is [] and not null.
 		return append([]string{}, slices.Sorted(maps.Keys(values))...), nil
 	}
 }

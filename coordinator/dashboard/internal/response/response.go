@@ -40,14 +40,14 @@ type File struct {
 	Cache       string
 	Encoding    string    // Content-Encoding; empty for none
 	Varies      bool      // the response varies by Accept-Encoding
-	ByAccept    bool      // it varies by Accept too
+	ByAccept    bool      // the response varies by Accept
 	Name        string    // the file name of a download; empty to show the content inline
 	Modified    time.Time // zero if that is not known
 	ETag        string    // precomputed for a large file that is sent often; if empty, Tag computes it
 }
 
-// Tag returns the file's ETag. It hashes the bytes as they are sent, so the two encodings
-// of a file have different tags.
+// Tag returns f.ETag if it is set, and otherwise a hash of the bytes as they are sent, so
+// that the two encodings of a file have different tags.
 func (f File) Tag() string {
 	if f.ETag != "" {
 		return f.ETag
@@ -76,8 +76,9 @@ func (f File) Compressed(r *http.Request) (File, error) {
 	return f, nil
 }
 
-// AcceptsGzip reports whether header, the value of Accept-Encoding, lists gzip with a
-// weight above zero.
+// AcceptsGzip reports whether header, the value of Accept-Encoding, permits gzip. The first
+// gzip item decides: it must have no parameter, or a weight above zero such as "q=0.5". The
+// wildcard * is ignored.
 func AcceptsGzip(header string) bool {
 	for item := range strings.SplitSeq(header, ",") {
 		coding, weight, weighed := strings.Cut(item, ";")
