@@ -35,8 +35,8 @@ func (s *Sequencer) Proof(ctx context.Context, index int64, under *policy.Versio
 
 // covering returns the tree and the signed checkpoint that [Sequencer.Proof] uses.
 func (s *Sequencer) covering(ctx context.Context, index int64, under *policy.Version) (coordinator.Tree, []byte, error) {
-	seen := under != nil && !under.Witnesses.IsZero()
-	tree, note, err := s.store.Covering(ctx, index, seen)
+	needCosigned := under != nil && !under.Witnesses.IsZero()
+	tree, note, err := s.store.Covering(ctx, index, needCosigned)
 	if under == nil || err == nil && accepted(note, under) {
 		return tree, note, err
 	}

@@ -240,12 +240,12 @@ func (s *Sequencer) renew(ctx context.Context, r rule, tree coordinator.Tree) er
 	if err != nil || stored.Size != tree.Size {
 		return err
 	}
-	stale := policy.DefaultMaxCheckpointAge
+	maxAge := policy.DefaultMaxCheckpointAge
 	for _, suite := range s.trust.Newest().Suites {
-		stale = min(stale, suite.CheckpointAge())
+		maxAge = min(maxAge, suite.CheckpointAge())
 	}
-	_, otherKey := translog.OpenCheckpoint(note, r.key.VerifierKey)
-	if at, _, err := r.set.Time(note); err == nil && otherKey == nil && time.Since(at.Time()) < stale/renewals {
+	_, keyErr := translog.OpenCheckpoint(note, r.key.VerifierKey)
+	if at, _, err := r.set.Time(note); err == nil && keyErr == nil && time.Since(at.Time()) < maxAge/renewals {
 		return s.probeFailedWitnesses(ctx, r, tree)
 	}
 	if err := s.checkSizeWithWitnesses(ctx, r); err != nil {

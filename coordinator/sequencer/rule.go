@@ -68,12 +68,12 @@ func (s *Sequencer) rule(ctx context.Context) (rule, error) {
 // [coordinator.ErrForked].
 func (s *Sequencer) openStored(ctx context.Context, note []byte) (translog.Checkpoint, error) {
 	c, err := translog.OpenCheckpoint(note, s.key.VerifierKey)
-	unknown := fmt.Errorf("%w: newest checkpoint: %w", coordinator.ErrForked, err)
+	errUnknownKey := fmt.Errorf("%w: newest checkpoint: %w", coordinator.ErrForked, err)
 	switch {
 	case err == nil:
 		return c, nil
 	case s.trust == nil:
-		return translog.Checkpoint{}, unknown
+		return translog.Checkpoint{}, errUnknownKey
 	}
 	stored, err := s.store.Policies(ctx, 0)
 	if err != nil {
@@ -91,7 +91,7 @@ func (s *Sequencer) openStored(ctx context.Context, note []byte) (translog.Check
 			return c, nil
 		}
 	}
-	return translog.Checkpoint{}, unknown
+	return translog.Checkpoint{}, errUnknownKey
 }
 
 // newSeen returns the [coordinator.Seen] for the checkpoint note, which a quorum had
