@@ -15,13 +15,14 @@ import (
 )
 
 const (
-	// maxRetryAfter limits the pause that a witness can request, so that one wrong response
-	// cannot stop the log indefinitely.
+	// maxRetryAfter limits the pause that a witness (a party that cosigns the log's
+	// checkpoints) can request, so that one wrong response cannot stop the log
+	// indefinitely.
 	maxRetryAfter = time.Hour
 
-	// headStart is how long a replica waits, in addition to the checkpoint interval, after
-	// its round has failed. This leaves the next round to another replica, which may be
-	// able to reach the witnesses.
+	// headStart is how long a replica of the coordinator waits, in addition to the
+	// checkpoint interval, after its round of requests to the witnesses has failed. This
+	// leaves the next round to another replica, which may be able to reach the witnesses.
 	headStart = time.Second
 )
 
@@ -40,8 +41,9 @@ func (e *rateLimitError) Error() string {
 	return "limits requests until " + e.until.UTC().Format("15:04:05 MST")
 }
 
-// checkRateLimit returns a [rateLimitError] if resp asks for a pause, with the status 429
-// or with a Retry-After header.
+// checkRateLimit returns a [rateLimitError] if resp asks for a pause. The pause is the one
+// that [httpclient.RetryAfter] finds, up to maxRetryAfter. A 429 response without one gets
+// longBackOff.
 func checkRateLimit(resp *http.Response) error {
 	pause := min(httpclient.RetryAfter(resp), maxRetryAfter)
 	if resp.StatusCode == http.StatusTooManyRequests && pause == 0 {
@@ -65,8 +67,8 @@ func (s *Sequencer) shareLimit(ctx context.Context, w *witness, result error) {
 	}
 }
 
-// applySharedPauses applies to the witnesses in all the rate limits that any replica has
-// stored. It returns the number of witnesses that are not paused.
+// applySharedPauses loads the rate limits that the replicas have stored, and applies them
+// to the given witnesses. It returns how many of these witnesses have no stored limit.
 func (s *Sequencer) applySharedPauses(ctx context.Context, all []*witness) (int, error) {
 	store, shared := s.store.(optional.PaceStore)
 	if !shared {
@@ -84,8 +86,8 @@ func (s *Sequencer) applySharedPauses(ctx context.Context, all []*witness) (int,
 	return n, err
 }
 
-// recentFailure returns the error of the last round if it is too early to retry, and
-// otherwise nil.
+// recentFailure returns the error of the last round if the policy has a checkpoint interval
+// and it is too early to retry. Otherwise it returns nil.
 func (s *Sequencer) recentFailure(r rule) error {
 	if r.interval > 0 && time.Since(s.lastRoundEnd) < r.interval+headStart {
 		return s.failure

@@ -12,15 +12,15 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Proof returns an inclusion proof for the entry at index that a verifier with the policy
-// under accepts: the checkpoint is signed with that policy's log key and cosigned by its
-// witnesses. If under is nil, any checkpoint will do.
+// Proof returns an inclusion proof for the entry at index. The proof's checkpoint satisfies
+// under, the verifier's policy: it is signed with that policy's log key and cosigned by a
+// quorum of its witnesses. If under is nil, any checkpoint will do.
 //
-// Proof prefers the smallest published checkpoint that covers the entry, because it has the
-// earliest time. If the policy does not accept that checkpoint, for example because the
-// entry is older than the policy's log key or witnesses, Proof uses the newest checkpoint.
-// The error wraps [coordinator.ErrNotFound] if no acceptable checkpoint covers the entry
-// yet.
+// Proof prefers the smallest published checkpoint that covers the entry (and has
+// cosignatures, if the policy needs them), because it has the earliest time. If the policy
+// does not accept that checkpoint, for example because the entry is older than the policy's
+// log key or witnesses, Proof uses the newest checkpoint. The error wraps
+// [coordinator.ErrNotFound] if neither covers the entry and satisfies the policy.
 func (s *Sequencer) Proof(ctx context.Context, index int64, under *policy.Version) (translog.Proof, error) {
 	tree, note, err := s.covering(ctx, index, under)
 	if err != nil {

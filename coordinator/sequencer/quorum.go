@@ -17,15 +17,17 @@ import (
 )
 
 // gracePeriod is how long a round waits for the other witnesses once it has enough
-// responses. A later cosignature is left out of the checkpoint, but still updates the state
-// of its witness.
+// responses. A round runs one exchange (the requests for a cosignature or a tree size) with
+// each available witness concurrently. A later cosignature is left out of the checkpoint,
+// but still updates the state of its witness.
 const gracePeriod = 50 * time.Millisecond
 
-// missingError reports that too few witnesses have responded, and names the missing ones.
-// The condition is temporary.
+// missingError reports that too few exchanges with witnesses have succeeded, and names the
+// missing witnesses. The condition is temporary.
 type missingError struct {
 	message string
-	// removable names the failing witnesses whose removal from the policy would end the wait.
+	// removable names the failing witnesses that an admin is advised to remove from the
+	// policy.
 	removable []string
 }
 
@@ -124,6 +126,7 @@ func collect(ctx context.Context, answers <-chan exchangeResult, pending, enough
 			if a.err == nil {
 				lines[a.from] = a.line
 			}
+			// Remember the error if it is a localError.
 			errors.As(a.err, &local)
 		case <-graceOver:
 			return lines, nil
@@ -184,6 +187,8 @@ func (s *Sequencer) collectCosignatures(ctx context.Context, r rule, tree coordi
 	}
 	note := signed
 	for _, w := range s.witnessesOf(r) {
+		// Limit the capacity, so that append copies and does not write into signed, which
+		// slow exchanges may still be reading.
 		note = append(note[:len(note):len(note)], lines[w]...)
 	}
 	at, _, err := r.set.Time(note)
@@ -207,8 +212,8 @@ func (s *Sequencer) cosignExchange(r rule, tree coordinator.Tree, signed []byte)
 }
 
 // probeFailedWitnesses sends the checkpoint of tree to the witnesses whose last exchange
-// failed, so that an idle replica detects their recovery. It does not wait for the
-// responses.
+// failed and whose backoff is over, so that an idle replica detects their recovery. It does
+// not wait for the responses, and does nothing if the policy has a checkpoint interval.
 func (s *Sequencer) probeFailedWitnesses(ctx context.Context, r rule, tree coordinator.Tree) error {
 	failed := slices.DeleteFunc(s.witnessesOf(r), func(w *witness) bool { return !w.failing() })
 	if len(failed) == 0 || r.interval > 0 { // with an interval, the next checkpoint serves as the probe
@@ -224,8 +229,8 @@ func (s *Sequencer) probeFailedWitnesses(ctx context.Context, r rule, tree coord
 	return err
 }
 
-// renewals is how many times the newest checkpoint is cosigned again within the maximum age
-// that signers accept.
+// renewals divides the maximum age of a checkpoint that signers accept. The newest
+// checkpoint is cosigned again when it has reached that fraction of the age.
 const renewals = 3
 
 // renew obtains new cosignatures for the newest checkpoint if its cosignatures are getting
@@ -237,6 +242,8 @@ func (s *Sequencer) renew(ctx context.Context, r rule, tree coordinator.Tree) er
 		return nil
 	}
 	stored, note, err := s.store.Checkpoint(ctx)
+	// If the sizes differ, another replica has published meanwhile, and there is nothing to
+	// renew.
 	if err != nil || stored.Size != tree.Size {
 		return err
 	}

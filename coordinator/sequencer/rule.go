@@ -62,10 +62,10 @@ func (s *Sequencer) rule(ctx context.Context) (rule, error) {
 }
 
 // openStored verifies and parses a checkpoint from the database. The checkpoint may be
-// signed with the log key of an earlier policy, even one that is older than the pinned
-// policy. So openStored also accepts the keys of the policies in the database, which is
-// sufficient for a checkpoint from the same database. If no key fits, the error wraps
-// [coordinator.ErrForked].
+// signed with the log key of an earlier policy, even one that is older than the first
+// policy in s.trust. So openStored also accepts the keys of the unverified policies in the
+// database, which is sufficient for a checkpoint from the same database. If no key fits,
+// the error wraps [coordinator.ErrForked].
 func (s *Sequencer) openStored(ctx context.Context, note []byte) (translog.Checkpoint, error) {
 	c, err := translog.OpenCheckpoint(note, s.key.VerifierKey)
 	errUnknownKey := fmt.Errorf("%w: newest checkpoint: %w", coordinator.ErrForked, err)
@@ -98,7 +98,8 @@ func (s *Sequencer) openStored(ctx context.Context, note []byte) (translog.Check
 // cosigned at the time at. The store uses it to confirm the decisions that this checkpoint
 // is the first to cover.
 func (s *Sequencer) newSeen(note []byte, at attest.Time) coordinator.Seen {
-	// The signatures of the checkpoint are verified once for each policy, not for each decision.
+	// Cache each policy that accepts the checkpoint, so that its signatures are not
+	// verified again for each decision.
 	verified := map[attest.Digest]bool{}
 	cosigned := func(v *policy.Version) bool {
 		verified[v.Digest] = verified[v.Digest] || accepted(note, v)
@@ -109,13 +110,14 @@ func (s *Sequencer) newSeen(note []byte, at attest.Time) coordinator.Seen {
 	}}
 }
 
-// confirm checks the decision d against the witnesses' time. cosigned reports whether the
-// checkpoint satisfies a policy. An error that wraps [policy.ErrTooLate] makes the release
-// expire.
+// confirm checks that the witnesses cosigned the decision d in time, under the policy of
+// its release c. cosigned reports whether the checkpoint satisfies a policy. An error that
+// wraps [policy.ErrTooLate] makes the release expire.
 func (s *Sequencer) confirm(c coordinator.Case, d attest.Decision, seen policy.Seen, cosigned func(*policy.Version) bool) error {
 	version, known := s.trust.ByDigest(c.Opening.Policy)
 	if !known {
-		// The policy is older than the pinned policy. The next attempt uses a newer one.
+		// The policy is older than the first policy in s.trust. The release's next attempt
+		// uses a newer one.
 		return fmt.Errorf("%w: policy %d of the release is no longer known", policy.ErrTooLate, c.Opening.PolicySerial)
 	}
 	if version.Witnesses.IsZero() {

@@ -47,8 +47,9 @@ func grow(old coordinator.Tree, leaves []tlog.Hash, read func([]tlog.Tile) ([][]
 	return tree, tiles, nil
 }
 
-// tileHashes is a [tlog.HashReader] over stored tiles and over fresh, the hashes that are
-// not stored yet. It keeps the tiles that it has read.
+// tileHashes is a [tlog.HashReader] over the stored tiles of the log's Merkle tree, and
+// over fresh, the hashes that are not stored yet, by their [tlog.StoredHashIndex]. It keeps
+// the tiles that it has read.
 type tileHashes struct {
 	fresh map[int64]tlog.Hash
 	tiles map[tileKey][]byte

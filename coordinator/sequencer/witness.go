@@ -130,7 +130,8 @@ func (w *witness) end(now time.Time, err error) {
 	}
 }
 
-// pauseUntil records a rate limit that a replica has stored for the witness.
+// pauseUntil records a rate limit that a replica has stored for the witness, unless the
+// witness is already paused for about as long.
 func (w *witness) pauseUntil(until time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -157,7 +158,7 @@ func (w *witness) setCosignedSize(size int64) {
 	w.cosignedSize = size
 }
 
-// failing reports whether the last exchange has failed, and no other has begun.
+// failing reports whether the last exchange has failed, and no other is running.
 func (w *witness) failing() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -35,8 +35,9 @@ func lockApprovals(ctx context.Context, tx pgx.Tx) error {
 }
 
 // RequestApproved stores the verified approval a, whose envelope is e, and queues it for
-// the signer. state is the hash state of the approved bytes. An approval that was refused
-// earlier is queued again.
+// the signer. An approval is several people's permission to sign a file or Git tag that
+// nobody rebuilt. state is the hash state of the approved bytes, from which the signer
+// completes the signature's digest. An approval that was refused earlier is queued again.
 //
 // It returns a [bus.KindDenied] error if an admin has withdrawn the bytes, or if an
 // approval of other content holds the tag's name.
@@ -133,6 +134,8 @@ func checkTagFree(ctx context.Context, tx pgx.Tx, a attest.SigningApproval, at a
 func (w *Writer) ApprovedStatus(ctx context.Context, approval attest.Digest) (*bus.ApprovedStatus, error) {
 	s := &bus.ApprovedStatus{Approval: approval}
 	err := w.txConfirmed(ctx, "reading approval "+approval.Short(), func(tx pgx.Tx) (bool, error) {
+		// An approval can share the signature of an earlier approval of the same bytes.
+		// signed_under is then that approval's decision, and s.Earlier its digest.
 		err := tx.QueryRow(ctx, `
 			SELECT CASE WHEN w.approval IS NULL THEN p.state ELSE 'refused' END, COALESCE(`+withdrawnBecause+`, p.reason),
 			       i.index, NULLIF(d.approval, p.approval)

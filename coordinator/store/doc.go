@@ -5,23 +5,24 @@
 //
 // A [Writer] serves the coordinator, and implements [coordinator.Store] and
 // [coordinator.LogStore]. A [Reader] serves the dashboard. Each switches to its own
-// database role when it connects, so a more privileged login gains nothing. The writer's
-// role may insert signed statements, but not change or delete them. The reader's role sees
-// the views of the schema public_face.
+// database role when it connects, so its queries do not run with the privileges of its
+// login. The writer's role may insert votes and decisions, but not change or delete them.
+// The reader's role sees the views of the schema public_face.
 //
 // Call [Migrate] first, as the owner of the database, then [OpenWriter] or [OpenReader].
 //
 // # Concurrency
 //
-// A transaction that changes a release first locks the release's row. The locking query may
-// return only that row and columns that never change. Votes must be counted in a later
-// query: a count in or before the locking query would miss votes that commit while it
-// waits, and the quorum would never be recorded (docs/design/invariants.md, 6). Rows are
-// locked in the order of their ids.
+// A transaction locks a release's row before it reads the data on which a change of that
+// release depends. The locking query may return only that row and columns that never
+// change. Votes must be counted in a later query: a count in or before the locking query
+// would miss votes that commit while it waits, and the quorum would never be recorded
+// (docs/design/invariants.md, 6). A transaction that waits for several releases locks them
+// in the order of their ids.
 //
-// Workers lease their work. Each lease has a fencing token, the fence, which the worker
-// must present with its result. Notifications (LISTEN/NOTIFY) only wake workers sooner; the
-// rows determine which work is due.
+// Workers lease their work. Each lease has a fencing token, the fence, with which the store
+// rejects a worker that has lost its lease. Notifications (LISTEN/NOTIFY) only wake workers
+// sooner; the rows determine which work is due.
 //
 // # SQL conventions
 //
@@ -35,10 +36,10 @@
 //
 // # Failover
 //
-// With a synchronous standby, nothing is signed or acknowledged before the standby has it.
-// A row can be visible before it is replicated. So a Writer also waits for the standby when
-// it finds that data is already stored, and when it reads data that leads to a signature or
-// a receipt.
+// With a synchronous standby, a vote or decision is not acknowledged, and nothing is signed
+// for it, before the standby has it. A row can be visible before it is replicated. So a
+// Writer also waits for the standby when it finds that data is already stored, and when it
+// reads data that leads to a signature or a receipt.
 //
 // # Errors
 //
@@ -47,5 +48,6 @@
 // and it can be repeated. New connections go to a server of the connection string that
 // responds; a Writer requires a writable server.
 //
-// Errors contain no part of the connection string except the servers' addresses.
+// An error from connecting names the servers' addresses, but not the user, password or
+// database of the connection string.
 package store
