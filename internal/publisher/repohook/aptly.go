@@ -177,17 +177,17 @@ func (a *aptly) carryOver(dir string) error {
 	if osfile.IgnoreMissing(err) != nil {
 		return err
 	}
-	var inner []string
+	var nested []string
 	return walk(a.served, func(name string, e fs.DirEntry) error {
 		from := filepath.Join(a.served, name)
 		to := filepath.Join(dir, name)
 		if !e.Type().IsRegular() && isDistribution(from) {
-			inner = append(inner, name+"/")
+			nested = append(nested, name+"/")
 		}
-		isInner := slices.ContainsFunc(inner, func(prefix string) bool { return strings.HasPrefix(name+"/", prefix) })
-		isNamed := isByHash(name) && strings.Contains(string(release), "\n "+e.Name()+" ")
+		isNested := slices.ContainsFunc(nested, func(prefix string) bool { return strings.HasPrefix(name+"/", prefix) })
+		isListedByHash := isByHash(name) && strings.Contains(string(release), "\n "+e.Name()+" ")
 		switch {
-		case e.IsDir(), !isInner && !isNamed, osfile.Exists(to), !osfile.Exists(from):
+		case e.IsDir(), !isNested && !isListedByHash, osfile.Exists(to), !osfile.Exists(from):
 			return nil
 		case isDistribution(from):
 			return copyLink(from, to)

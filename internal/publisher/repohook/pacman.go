@@ -63,7 +63,7 @@ func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
 	p := publication{h, filepath.Clean(r.dir), r.versions, r.file(packagesKind), r.served(packagesKind), r.publish}
 	// Detect a repeat of an interrupted repo-remove. If resume publishes that version,
 	// nothing is left to do.
-	repeated := r.removes() && len(r.packages) > 0 && slices.Equal(readNote(r.versions.path(pending, removedNote)), r.packages)
+	repeated := r.isRepoRemove() && len(r.packages) > 0 && slices.Equal(readNote(r.versions.path(pending, removedNote)), r.packages)
 	interrupted, _ := os.Readlink(r.versions.path(pending))
 	if err := p.resume(ctx); err != nil {
 		return err
@@ -175,7 +175,7 @@ func (r *pacman) verifyServed(ctx context.Context) error {
 
 func (r *pacman) writeNotes(dir string, before, after entries) error {
 	notes := map[string][]string{}
-	if r.remove {
+	if r.deleteUnlisted {
 		listed := after.files()
 		for file := range before.files() {
 			if !listed[file] {
@@ -183,7 +183,7 @@ func (r *pacman) writeNotes(dir string, before, after entries) error {
 			}
 		}
 	}
-	if r.removes() {
+	if r.isRepoRemove() {
 		notes[removedNote] = r.packages
 	}
 	for name, lines := range notes {

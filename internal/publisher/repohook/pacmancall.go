@@ -9,11 +9,11 @@ import (
 
 // pacmanCall is a call of repo-add or repo-remove.
 type pacmanCall struct {
-	tool     string
-	options  []string // the options that are passed on to the tool
-	packages []string
-	remove   bool // delete the files of packages that leave the database
-	verify   bool // check the signature of the old database
+	tool           string
+	options        []string // the options that are passed on to the tool
+	packages       []string
+	deleteUnlisted bool // delete the files of packages that leave the database
+	verify         bool // check the signature of the old database
 
 	dir, name, ending string // of the database: /srv/pacman, core and .tar.gz
 }
@@ -32,7 +32,7 @@ func parsePacmanCall(command []string) (*pacmanCall, error) {
 		case "-k", "--key":
 			i++
 		case "-R", "--remove": // the tool would delete them before the database is signed
-			c.remove = true
+			c.deleteUnlisted = true
 		case "-v", "--verify":
 			c.verify = true
 		default:
@@ -58,5 +58,5 @@ func parsePacmanCall(command []string) (*pacmanCall, error) {
 	return c, err
 }
 
-// removes reports whether the tool is repo-remove.
-func (c *pacmanCall) removes() bool { return filepath.Base(c.tool) == "repo-remove" }
+// isRepoRemove reports whether the tool is repo-remove.
+func (c *pacmanCall) isRepoRemove() bool { return filepath.Base(c.tool) == "repo-remove" }

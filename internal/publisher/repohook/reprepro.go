@@ -30,8 +30,8 @@ func (h *Hook) Reprepro(ctx context.Context, release string, outputs []string, g
 
 func (h *Hook) signForReprepro(ctx context.Context, release, root string, outputs []string) error {
 	dir, name := filepath.Split(release)
-	ending, named := strings.CutPrefix(name, "Release")
-	if !named {
+	ending, isRelease := strings.CutPrefix(name, "Release")
+	if !isRelease {
 		return fmt.Errorf("%w: %s is not a Release file", ErrUsage, release)
 	}
 	// reprepro writes the lists and the pool itself, with the same umask as this file.
@@ -80,10 +80,10 @@ func exportCommand(release string, getenv func(string) string) string {
 	conf := absolute(cmp.Or(getenv("REPREPRO_CONF_DIR"), filepath.Join(base, "conf")))
 	dists := absolute(cmp.Or(getenv("REPREPRO_DIST_DIR"), filepath.Join(out, "dists")))
 	command := []string{"reprepro", "-b", base}
-	for _, o := range []struct{ option, dir, usual string }{
+	for _, o := range []struct{ option, dir, defaultDir string }{
 		{"--confdir", conf, filepath.Join(base, "conf")}, {"--outdir", out, base}, {"--distdir", dists, filepath.Join(out, "dists")},
 	} {
-		if o.dir != o.usual {
+		if o.dir != o.defaultDir {
 			command = append(command, o.option, o.dir)
 		}
 	}

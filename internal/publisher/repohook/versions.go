@@ -96,11 +96,11 @@ func (v versions) discard(dir string) error {
 // still be reading.
 func (v versions) promote(serve func() error) error {
 	before, _ := os.Readlink(v.path(current)) // there may be none
-	now, err := os.Readlink(v.path(pending))
+	next, err := os.Readlink(v.path(pending))
 	if err != nil {
 		return err
 	}
-	if err := durable.ReplaceLink(v.path(current), now); err != nil {
+	if err := durable.ReplaceLink(v.path(current), next); err != nil {
 		return err
 	}
 	if err := serve(); err != nil {
@@ -111,7 +111,7 @@ func (v versions) promote(serve func() error) error {
 	}
 	entries, err := os.ReadDir(string(v))
 	for _, e := range entries {
-		if name := e.Name(); e.IsDir() && len(name) == versionNameLength && name != now && name != before {
+		if name := e.Name(); e.IsDir() && len(name) == versionNameLength && name != next && name != before {
 			err = errors.Join(err, os.RemoveAll(v.path(name)))
 		}
 	}
