@@ -21,8 +21,10 @@ import (
 )
 
 // aptly is one distribution that aptly has written below the directory staging, and that
-// the hook publishes below the directory published. There, dists/NAME is a symlink to the
-// current version in dists/.NAME (see [versions]).
+// the hook publishes below the directory published. The hook copies each state of the index
+// into a directory of its own, called a version (see [versions]). The published dists/NAME
+// is a symlink to the current version in dists/.NAME, so clients switch to a signed index
+// atomically.
 type aptly struct {
 	staging, published string
 	staged, served     string // dists/NAME below staging, and below published
@@ -118,6 +120,8 @@ func openAptly(staging, published, distribution string) (*aptly, error) {
 	return a, nil
 }
 
+// versionsBelow returns the directory of a distribution's versions. The name is escaped
+// because it may contain a slash, as stable/updates does.
 func versionsBelow(published, distribution string) versions {
 	return versions(filepath.Join(published, "dists", "."+url.PathEscape(distribution)))
 }
@@ -131,8 +135,9 @@ func isDistribution(dir string) bool {
 
 func isByHash(name string) bool { return strings.Contains("/"+name, "/by-hash/") }
 
-// copyIndex copies the staged distribution into dir, without its signatures and nested
-// distributions. It sets the modification time of the files to date.
+// copyIndex copies the staged distribution into dir, without its signatures, evidence,
+// by-hash symlinks and nested distributions. It sets the modification time of the copies to
+// date.
 func (a *aptly) copyIndex(dir string, date time.Time) error {
 	return walk(a.staged, func(name string, e fs.DirEntry) error {
 		from := filepath.Join(a.staged, name)
@@ -177,6 +182,8 @@ func (a *aptly) carryOver(dir string) error {
 	if osfile.IgnoreMissing(err) != nil {
 		return err
 	}
+	// nested collects the path prefixes of the nested distributions. walk visits a
+	// directory before its contents.
 	var nested []string
 	return walk(a.served, func(name string, e fs.DirEntry) error {
 		from := filepath.Join(a.served, name)
@@ -185,10 +192,16 @@ func (a *aptly) carryOver(dir string) error {
 			nested = append(nested, name+"/")
 		}
 		isNested := slices.ContainsFunc(nested, func(prefix string) bool { return strings.HasPrefix(name+"/", prefix) })
+		// A by-hash list is named after its checksum, with which a file's line in Release
+		// begins.
 		isListedByHash := isByHash(name) && strings.Contains(string(release), "\n "+e.Name()+" ")
 		switch {
+		// Skip directories, files that clients do not need, files that dir already has, and
+		// dangling symlinks.
 		case e.IsDir(), !isNested && !isListedByHash, osfile.Exists(to), !osfile.Exists(from):
 			return nil
+		// A nested distribution that this hook has published is a symlink to its own
+		// current version.
 		case isDistribution(from):
 			return copyLink(from, to)
 		default:

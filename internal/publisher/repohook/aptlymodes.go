@@ -13,9 +13,9 @@ import (
 // hashName matches the names of the lists in by-hash.
 var hashName = regexp.MustCompile(`^[0-9a-f]{32,128}$`)
 
-// repairModes makes the version in dir and its packages readable for the web server. A
-// package may be a hard link into aptly's pool, where its mode then changes too, so call
-// repairModes only for a signed index.
+// repairModes tries to make the new index in dir and its packages readable for the web
+// server, and warns if it cannot. A package may be a hard link into aptly's pool, where its
+// mode then changes too, so call repairModes only for a signed index.
 func (a *aptly) repairModes(dir string) error {
 	names, err := a.indexFiles(dir)
 	if err != nil {
@@ -34,9 +34,9 @@ func (a *aptly) repairModes(dir string) error {
 	return nil
 }
 
-// indexFiles returns the files of the version in dir that clients download, relative to
-// a.published. It omits other files, such as the operator's own files that
-// [aptly.carryOver] has taken from a nested distribution.
+// indexFiles returns the files below dir that clients download, relative to a.published. It
+// recognizes them by their base names. This leaves out the operator's own files, which
+// [aptly.carryOver] may have copied into dir along with a nested distribution.
 func (a *aptly) indexFiles(dir string) ([]string, error) {
 	release, err := readRelease(filepath.Join(dir, "Release"))
 	if err != nil {

@@ -14,8 +14,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// newPackages is the directory in a version that holds its new packages until it is published.
-// aptly may delete them from its own pool before an interrupted call is finished.
+// newPackages is the subdirectory of a version (one copy of the index; see [versions]) that
+// holds its new packages until it is published. The hook needs its own links to them,
+// because aptly may delete them from its pool before a later call of the hook finishes an
+// interrupted one.
 const newPackages = ".packages"
 
 // stagePackages links the package files that the version in dir lists, and that are not
@@ -33,6 +35,7 @@ func (a *aptly) stagePackages(dir string) error {
 		}
 		from := filepath.Join(a.staging, name)
 		to := filepath.Join(a.published, name)
+		// Skip a file that is already published with the same content.
 		if osfile.Exists(to) && (checksum != "" && served[name] == checksum || sameContent(to, from)) {
 			continue
 		}
@@ -78,6 +81,8 @@ func listedFiles(dir string) (map[string]string, error) {
 	return files, nil
 }
 
+// readList adds the files that a Packages or Sources list names to files, which maps each
+// path to its checksum.
 func readList(list string, files map[string]string) error {
 	f, err := os.Open(list)
 	if err != nil {
@@ -92,6 +97,7 @@ func readList(list string, files map[string]string) error {
 		if err != nil {
 			return err
 		}
+		// An entry in Packages has one Filename. An entry in Sources lists several Files.
 		if name := entry.Get("Filename"); name != "" {
 			files[name] = entry.Get("SHA256")
 			continue

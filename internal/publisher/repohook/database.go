@@ -82,13 +82,13 @@ func eachMember(database string, visit func(entry, file string, size int64, cont
 	}
 }
 
-// writeDatabase writes a database of the given kind with the entries all to the path to.
-// For a files database it takes the file lists from plain, the uncompressed archive that
-// the tool wrote.
+// writeDatabase writes a pacman database with the entries all to the path to. kind is
+// [packagesKind] or [filesKind]. A files database also lists the files in each package;
+// these lists come from plain, the uncompressed archive that repo-add or repo-remove wrote.
 //
-// Every member gets date as its time, which makes each version unique. The signer does not
-// sign the same bytes again after another index, but a repository must be able to return to
-// an earlier state.
+// Every member gets date as its time, so that two databases with the same packages still
+// differ. The signer does not sign the same bytes again after another index, but a
+// repository must be able to return to an earlier state.
 func (r *pacman) writeDatabase(ctx context.Context, to, kind string, all entries, plain string, date time.Time) error {
 	if len(all) == 0 {
 		return errors.Join(writeFile(to, func(w io.Writer) error { return writeEmpty(w, date) }), touch(date, to))
@@ -109,7 +109,8 @@ func (r *pacman) writeDatabase(ctx context.Context, to, kind string, all entries
 	if err != nil {
 		return err
 	}
-	// bsdtar supports every compression suffix that repo-add does.
+	// Compress the archive by the suffix of to (-a); "@" makes bsdtar copy an archive's
+	// members. bsdtar supports every compression suffix that repo-add does.
 	if err := r.run(ctx, "bsdtar", "--format", "ustar", "-caf", to, "@"+dated); err != nil {
 		return err
 	}
@@ -177,6 +178,8 @@ func (d database) finish(kind string) error {
 // longer directory gets no header, which readers do not need.
 const maxDirectory = 99
 
+// writeDesc writes the directory and the description of entry, and removes entry from
+// d.remaining.
 func (d database) writeDesc(entry string) error {
 	text := d.remaining[entry]
 	delete(d.remaining, entry)

@@ -41,8 +41,8 @@ type Signer interface {
 	// Resume is like Sign, for an index that was requested before. It never waits for
 	// packages.
 	Resume(ctx context.Context, index, root string) error
-	// UpdatePackages updates the signatures beside the packages in dir that a database lists, see
-	// [publisher.Client.UpdatePackageSignatures].
+	// UpdatePackages updates the signature files of the packages that database lists. The
+	// packages are in dir. See [publisher.Client.UpdatePackageSignatures].
 	UpdatePackages(ctx context.Context, database, dir string) error
 	// Verify checks a database against the evidence beside it.
 	Verify(ctx context.Context, database string) error
@@ -57,7 +57,8 @@ type Hook struct {
 	Stdout, Stderr io.Writer
 	// Warn reports a problem that does not stop the hook.
 	Warn func(format string, args ...any)
-	// Unlisted, if set, is called for each package file that leaves the index.
+	// Unlisted, if set, is called with the path of each package file that the served index
+	// lists and the newly signed index does not.
 	Unlisted func(file string)
 }
 

@@ -34,8 +34,9 @@ const (
 	removedNote  = ".removed"  // the arguments of repo-remove
 )
 
-// pacman holds the state of one change to a pacman database. The files that clients
-// download are symlinks into the current version in the directory .NAME (see [versions]).
+// pacman holds the state of one change to a pacman database. Each state of the database is
+// stored in a directory of its own, called a version, below the directory .NAME (see
+// [versions]). The files that clients download are symlinks into the current version.
 type pacman struct {
 	*Hook
 	*pacmanCall
@@ -61,8 +62,8 @@ func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
 		return err
 	}
 	p := publication{h, filepath.Clean(r.dir), r.versions, r.file(packagesKind), r.served(packagesKind), r.publish}
-	// Detect a repeat of an interrupted repo-remove. If resume publishes that version,
-	// nothing is left to do.
+	// Detect a repeat of an interrupted repo-remove. If resume publishes the version of the
+	// interrupted call, nothing is left to do. A missing symlink reads as "".
 	repeated := r.isRepoRemove() && len(r.packages) > 0 && slices.Equal(readNote(r.versions.path(pending, removedNote)), r.packages)
 	interrupted, _ := os.Readlink(r.versions.path(pending))
 	if err := p.resume(ctx); err != nil {
@@ -79,6 +80,8 @@ func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
 		if err := r.write(ctx, dir, date); err != nil {
 			return err
 		}
+		// Fail before any package signature changes if the policy has no index for this
+		// database.
 		if _, err := h.Signer.Find(ctx, filepath.Join(dir, p.index)); err != nil {
 			return err
 		}
@@ -89,9 +92,10 @@ func (h *Hook) Pacman(ctx context.Context, command []string) (err error) {
 	})
 }
 
-// checkServed returns an error if the repository was copied without its symlinks. The hook
-// would mistake such a copy for a new repository, and get a database signed that lacks all
-// earlier packages.
+// checkServed returns an error if signed versions exist, but the served database and the
+// symlink "current" are missing. That happens if the repository was copied without its
+// symlinks. The hook would mistake such a copy for a new repository, and get a database
+// signed that lacks all earlier packages.
 func (r *pacman) checkServed() error {
 	database := r.served(packagesKind)
 	if osfile.Exists(database) || osfile.NameExists(r.versions.path(current)) || !r.versions.anyHas(r.file(packagesKind)+signatureEnding) {
@@ -104,8 +108,8 @@ func (r *pacman) checkServed() error {
 func (r *pacman) file(kind string) string   { return r.name + kind + r.ending }
 func (r *pacman) served(kind string) string { return filepath.Join(r.dir, r.file(kind)) }
 
-// write runs the tool on a copy of the served databases, and writes both new databases and
-// their notes into dir.
+// write runs repo-add or repo-remove on a copy of the served databases, and writes both new
+// databases and their notes into dir. It skips the tool if the call names no packages.
 func (r *pacman) write(ctx context.Context, dir string, date time.Time) (err error) {
 	work := filepath.Join(dir, "work")
 	if err := webfile.MakeDirectory(work); err != nil {
@@ -173,6 +177,8 @@ func (r *pacman) verifyServed(ctx context.Context) error {
 	}
 }
 
+// writeNotes writes those of [obsoleteNote] and [removedNote] into dir that apply to the
+// call. before and after are the database's entries before and after the change.
 func (r *pacman) writeNotes(dir string, before, after entries) error {
 	notes := map[string][]string{}
 	if r.deleteUnlisted {
@@ -201,7 +207,7 @@ func readNote(path string) []string {
 }
 
 // publicNames maps each file name that clients may request to the name of the corresponding
-// file in a version.
+// file in a version. For example, both core.db and core.db.tar.gz map to core.db.tar.gz.
 func (r *pacman) publicNames() map[string]string {
 	names := map[string]string{}
 	for _, kind := range kinds {
@@ -238,7 +244,8 @@ func (r *pacman) publish(dir string) error {
 	return r.versions.promote(func() error { return r.removeObsolete(dir) })
 }
 
-// repairModes lets the web server read the version in dir, and the packages that it lists.
+// repairModes tries to let the web server read the version in dir and the packages that it
+// lists, and warns if it cannot.
 func (r *pacman) repairModes(dir string) {
 	names := webfile.Find(r.dir, filepath.Join("."+r.name, filepath.Base(dir)), func(string) bool { return true })
 	for _, file := range publisher.ReadListed(filepath.Join(dir, r.file(packagesKind))) {

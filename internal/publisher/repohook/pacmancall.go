@@ -7,7 +7,9 @@ import (
 	"strings"
 )
 
-// pacmanCall is a call of repo-add or repo-remove.
+// pacmanCall is a parsed command line of repo-add or repo-remove. The hook runs that tool
+// on a copy of the database, and handles the options for signing, verifying and deleting
+// files itself.
 type pacmanCall struct {
 	tool           string
 	options        []string // the options that are passed on to the tool
@@ -15,7 +17,9 @@ type pacmanCall struct {
 	deleteUnlisted bool // delete the files of packages that leave the database
 	verify         bool // check the signature of the old database
 
-	dir, name, ending string // of the database: /srv/pacman, core and .tar.gz
+	// The database /srv/pacman/core.db.tar.gz has the dir /srv/pacman, the name core and
+	// the ending .tar.gz.
+	dir, name, ending string
 }
 
 // databaseName splits a name as repo-add does, at the last ".db".
@@ -28,10 +32,11 @@ func parsePacmanCall(command []string) (*pacmanCall, error) {
 	var words []string
 	for i := 1; i < len(command); i++ {
 		switch word := command[i]; word {
-		case "-s", "--sign", "--include-sigs": // the signer signs, and refuses signatures in entries
+		case "-s", "--sign", "--include-sigs": // ignored: the signer signs, and refuses signatures in entries
 		case "-k", "--key":
+			// Skip the key's name too.
 			i++
-		case "-R", "--remove": // the tool would delete them before the database is signed
+		case "-R", "--remove": // the tool would delete package files before the database is signed
 			c.deleteUnlisted = true
 		case "-v", "--verify":
 			c.verify = true

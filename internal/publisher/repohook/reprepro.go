@@ -17,9 +17,9 @@ import (
 // afterwards. outputs are the paths for the inline and the detached signature; an empty
 // path discards that signature. getenv reads the variables that reprepro sets for hooks.
 //
-// An interrupted call leaves no pending state. reprepro's database has the change, so the
-// next export of the changed list contains it. reprepro also tracks which lists are served,
-// so the hook must not publish any itself.
+// Unlike the other hooks, Reprepro does not finish an interrupted call later. reprepro's
+// database already has the change, so the next export of the changed package list contains
+// it. reprepro also tracks which lists are served, so the hook must not publish any itself.
 func (h *Hook) Reprepro(ctx context.Context, release string, outputs []string, getenv func(string) string) error {
 	if err := h.signForReprepro(ctx, release, getenv("REPREPRO_OUT_DIR"), outputs); err != nil {
 		return failure.Advise(err, "reprepro keeps the change in its database, so repeating an include or remove command does not export it. "+
@@ -30,6 +30,7 @@ func (h *Hook) Reprepro(ctx context.Context, release string, outputs []string, g
 
 func (h *Hook) signForReprepro(ctx context.Context, release, root string, outputs []string) error {
 	dir, name := filepath.Split(release)
+	// reprepro calls the file Release.new, and the signatures get the same ending.
 	ending, isRelease := strings.CutPrefix(name, "Release")
 	if !isRelease {
 		return fmt.Errorf("%w: %s is not a Release file", ErrUsage, release)
@@ -88,8 +89,8 @@ func exportCommand(release string, getenv func(string) string) string {
 		}
 	}
 	command = append(command, "export")
-	// The directory's name is the Codename. The Release file may have another one, if
-	// FakeComponentPrefix is set.
+	// The directory's path below dists is the codename that reprepro expects. The Codename
+	// in the Release file can differ from it, if FakeComponentPrefix is set.
 	if codename, below := strings.CutPrefix(filepath.Dir(absolute(release)), dists+"/"); below {
 		codename, _, _ = strings.Cut(codename, "/snapshots/")
 		command = append(command, codename)

@@ -14,14 +14,15 @@ import (
 // PublisherSigner implements [Signer] with a [publisher.Client]. Call Close when it is no
 // longer needed.
 type PublisherSigner struct {
-	// Connect creates the client. It is called on first use, so that a hook adds its advice
-	// to connection errors too.
+	// Connect creates the client. It is called on first use, and so inside a [Hook] method,
+	// which can then add its advice on how to recover to a connection error too.
 	Connect func(context.Context) (*publisher.Client, error)
-	// Trust returns the trust against which databases are verified. It needs no connection.
+	// Trust returns the trusted policy against which Verify checks a database. It needs no
+	// connection.
 	Trust func() (evidence.Trust, error)
-	// Report is called with the result for each index that was signed or refused.
+	// Report is called with the result of each signing request that produced one.
 	Report func(*publisher.IndexResult) error
-	// Name restricts the indexes of the policy that a file is matched against.
+	// Name restricts which of the policy's indexes an index file may belong to.
 	Name publisher.IndexName
 
 	client *publisher.Client
@@ -75,6 +76,8 @@ func (s *PublisherSigner) Resume(ctx context.Context, index, root string) error 
 	return s.sign(ctx, index, root, false)
 }
 
+// sign implements Sign and Resume. If mayAwaitPackages is false, it does not wait for
+// listed packages that are not signed yet, even if the client is configured to.
 func (s *PublisherSigner) sign(ctx context.Context, index, root string, mayAwaitPackages bool) error {
 	x, target, err := s.choose(ctx, index)
 	if err != nil {
@@ -87,7 +90,7 @@ func (s *PublisherSigner) sign(ctx context.Context, index, root string, mayAwait
 	if result == nil {
 		return err
 	}
-	result.Written = nil // clients get these files under other names
+	result.Written = nil // do not report these paths; clients get the files under other names
 	return errors.Join(s.Report(result), err)
 }
 

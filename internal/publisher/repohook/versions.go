@@ -81,7 +81,7 @@ func (v versions) anyHas(file string) bool {
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return osfile.Exists(v.path(e.Name(), file)) })
 }
 
-// discard deletes a version that was never published.
+// discard deletes the unpublished version in dir, and the symlink "pending".
 func (v versions) discard(dir string) error {
 	if err := osfile.IgnoreMissing(os.Remove(v.path(pending))); err != nil {
 		return err
@@ -123,7 +123,7 @@ func (v versions) promote(serve func() error) error {
 type publication struct {
 	*Hook
 
-	root     string // of the repository that clients get
+	root     string // the directory that is served to clients
 	versions versions
 	index    string                 // name of the file that is signed
 	served   string                 // path of the index that clients get
@@ -139,12 +139,13 @@ func (p publication) resume(ctx context.Context) error {
 		return osfile.IgnoreMissing(err)
 	}
 	dir := p.versions.path(name)
+	// Without its index file, the pending version cannot be signed.
 	if !osfile.Exists(filepath.Join(dir, p.index)) {
 		return p.versions.discard(dir)
 	}
 	p.Warn("an earlier call was interrupted; finishing it first")
-	// Check the settings first. Only a refusal of this very request may cancel it, not a
-	// mistake in the settings.
+	// Look the index up in the policy first. A mistake in the hook's settings then fails
+	// here, and is not taken for a refusal, which would cancel the interrupted call.
 	if _, err := p.Signer.Find(ctx, filepath.Join(dir, p.index)); err != nil {
 		return failure.Advise(err, "to cancel the interrupted call instead, delete %s", p.versions.path(pending))
 	}
