@@ -39,8 +39,8 @@ type Profile struct {
 // The profiles. Rebuilders' votes and the signer's decisions depend on which inputs can be
 // decoded, so the inputs that a profile accepts must not change between versions.
 var (
-	Files   = Profile{maxDictionary: MaxWindow, lowMemory: true} // artifacts and layers of images
-	Indexes = Profile{maxDictionary: maxIndexDictionary}         // of repositories
+	Files   = Profile{maxDictionary: MaxWindow, lowMemory: true} // for artifacts and the layers of container images
+	Indexes = Profile{maxDictionary: maxIndexDictionary}         // for repository indexes
 )
 
 // Gzip returns a decoder for one or more gzip members.

@@ -16,8 +16,12 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
+// keepField matches the field of a Release file that sets how many versions of a package
+// the index lists.
 var keepField = regexp.MustCompile(`(?im)^` + indexrecord.KeepField + `[ \t]*:(.*)`)
 
+// parseRelease parses an apt Release file. It does not open the package lists that the file
+// names.
 func parseRelease(content []byte) (*Index, error) {
 	r, err := repoindex.ParseRelease(content)
 	if err != nil {
@@ -41,11 +45,13 @@ func parseRelease(content []byte) (*Index, error) {
 	return x, nil
 }
 
+// lists are the package lists that a Release file names. Each list can exist in several
+// forms, such as Packages, Packages.gz and Packages.xz.
 type lists []repoindex.List
 
-// distinct returns all without each list that duplicates an earlier list of the same
-// component. Lists are duplicates if they have the same forms (plain and compressed) with
-// the same content, and mayMiss allows the same forms to be missing. mayMiss may be nil.
+// distinct returns the lists that do not duplicate an earlier list of the same component.
+// Two lists are duplicates if their forms have the same suffixes, sizes and digests, and
+// mayMiss allows the same forms to be missing. mayMiss may be nil.
 func (all lists) distinct(mayMiss func(name string) bool) lists {
 	var kept lists
 	seen := map[string]bool{}
@@ -64,7 +70,8 @@ func (all lists) distinct(mayMiss func(name string) bool) lists {
 	return kept
 }
 
-// readDigests returns the digests of the packages in all lists. It reads the first form of each list that exists.
+// readDigests returns the digests of the packages in the distinct lists. It reads the first
+// form of each list that exists, and skips a list that exists in no form.
 func (all lists) readDigests(open func(repoindex.File) (io.ReadCloser, error)) (digests []attest.Digest, _ error) {
 	for _, l := range all.distinct(nil) {
 		for _, form := range append([]repoindex.File{l.File}, l.Packed...) {
@@ -113,7 +120,8 @@ func scanDigests(list repoindex.File, open func(repoindex.File) (io.ReadCloser, 
 	return digests, lines.Err()
 }
 
-// parseDigest reads a SHA-256. Like package repoindex, it also accepts capitals.
+// parseDigest parses a SHA-256 digest in hexadecimal. Like package repoindex, it also
+// accepts uppercase digits.
 func parseDigest(text []byte) (digest attest.Digest, ok bool) {
 	err := digest.UnmarshalText(text)
 	if err != nil {

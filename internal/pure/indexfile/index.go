@@ -31,13 +31,16 @@ type Index struct {
 	// Codename and Suite are the names of its repository. Either can be empty.
 	Codename, Suite string
 	Dates           indexformat.Dates
-	// Keep is the value of the field that sets how many versions of a package are listed.
-	// It can be empty.
+	// Keep is the index file's setting for how many versions of a package it lists,
+	// unparsed. It is empty if the file has no such setting.
 	Keep string
-	// Lists are the lists of packages that the index file names, in every compressed form.
+	// Lists are the separate package lists that the index file names, in their plain and
+	// compressed forms.
 	Lists []repoindex.File
 
-	needed func(mayMiss func(name string) bool) []repoindex.File // nil if there are no lists
+	// needed and read implement [Index.Needed] and [Index.Read]. needed is nil if the
+	// format has no separate lists.
+	needed func(mayMiss func(name string) bool) []repoindex.File
 	read   func(open func(repoindex.File) (io.ReadCloser, error), mayMiss func(name string) bool, each func(repoindex.Entry) error) error
 	// readDistinct, readAgain and digests are optional fast paths. If one is nil, read is
 	// used instead.
@@ -60,12 +63,13 @@ func Parse(f *indexformat.Format, content []byte) (*Index, error) {
 }
 
 // Read calls each for every listed package, and stops at the first error. Do not use the
-// entries before it returns nil. open and mayMiss are as for [repoindex.Release.Read].
+// entries before it returns nil. open opens a package list, and mayMiss reports whether a
+// list may be missing; see [repoindex.Release.Read].
 func (x *Index) Read(open func(repoindex.File) (io.ReadCloser, error), mayMiss func(name string) bool, each func(repoindex.Entry) error) error {
 	return x.read(open, mayMiss, each)
 }
 
-// ReadDistinct is like [Index.Read], but skips a list that equals an earlier list of the
+// ReadDistinct is like [Index.Read], but may skip a list that equals an earlier list of the
 // same component, as the lists of several architectures often do. Use it if it does not
 // matter which of these lists a package is in. open must find a file by its digest.
 func (x *Index) ReadDistinct(open func(repoindex.File) (io.ReadCloser, error), mayMiss func(name string) bool, each func(repoindex.Entry) error) error {
@@ -75,8 +79,8 @@ func (x *Index) ReadDistinct(open func(repoindex.File) (io.ReadCloser, error), m
 	return x.readDistinct(open, mayMiss, each)
 }
 
-// ReadAgain is like [Index.Read], but uses recall as [repoindex.Release.ReadAgain] does, if
-// the format supports that.
+// ReadAgain is like [Index.Read], but uses recall to look up cached entries instead of
+// parsing them again, if the format supports that. See [repoindex.Release.ReadAgain].
 func (x *Index) ReadAgain(open func(repoindex.File) (io.ReadCloser, error), mayMiss func(name string) bool, recall repoindex.Recall, each func(repoindex.Entry) error) error {
 	if x.readAgain == nil {
 		return x.read(open, mayMiss, each)
@@ -116,8 +120,10 @@ func (x *Index) IsCalled(name string) bool {
 // OtherRepository is the advice for an index file that belongs to another repository.
 const OtherRepository = "another repository needs its own index (reprosign index add)"
 
-// CheckName returns an error unless the index file belongs to the repository that the policy names. If the
-// policy names none, CheckName compares with signed, the last signed index, which is nil if there is none.
+// CheckName returns an error unless the index file belongs to the repository that rules
+// names. If rules names none, CheckName compares with signed, the last signed index, which
+// is nil if there is none. It returns nil for a format whose index files do not name their
+// repository.
 func (x *Index) CheckName(rules *policy.Index, signed *Index) error {
 	if x.Format.Unnamed {
 		return nil

@@ -18,6 +18,7 @@ var apt = Format{
 	ManyArchitectures: true,
 	ManyVersions:      true,
 
+	// Each signature has a scheme, a function for its path, and an encoder for its file.
 	Signatures: []Signature{
 		{cleartext, besideRelease("InRelease"), openpgp.EncodeCleartext},
 		{detached, besideRelease("Release.gpg"), func(_, packet []byte) ([]byte, error) { return openpgp.Armor(packet), nil }},
@@ -38,6 +39,7 @@ var apt = Format{
 	},
 
 	recognizes: func(content []byte) bool { return isText(content) && !isXML(content) },
+	// The evidence is named after InRelease, the file that clients download.
 	evidenceOf: func(index string) string {
 		dir, _ := path.Split(index)
 		return dir + "InRelease"
@@ -66,8 +68,9 @@ func identifyDeb(name, version, architecture string) (knownAs, filePrefix string
 	return strings.ToLower(name), name + "_" + version + "_" + architecture + "."
 }
 
-// isText reports whether content is text rather than a tar archive. An archive has a NUL in
-// its first block or, if it is compressed, other non-text bytes.
+// isText guesses from the first 512 bytes whether content is text rather than a tar
+// archive. An archive has a NUL in its first block or, if it is compressed, other non-text
+// bytes.
 func isText(content []byte) bool {
 	head := content[:min(len(content), 512)]
 	if len(head) == 0 || head[0] > unicode.MaxASCII {

@@ -2,8 +2,10 @@ package indexformat
 
 import "github.com/reprosign/reprosign/attest/policy"
 
-// ServesAllOf reports whether every client of an index that can install a package for the architecture b
-// can also install a package for the architecture a.
+// ServesAllOf reports whether every client that can install a package for architecture b
+// can also install a package for architecture a. For example, Debian's "all" serves every
+// client of "amd64". In a format with one architecture per index, every package serves
+// every client.
 func (f *Format) ServesAllOf(a, b string) bool {
 	return !f.ManyArchitectures || a == b || a == f.AnyArchitecture
 }

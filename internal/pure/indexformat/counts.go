@@ -7,8 +7,12 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// CheckCounts returns an error if the rule or the package counts that d records contradict
-// rules.
+// CheckCounts returns an error if the rule or the package counts in the index decision d
+// contradict rules, the policy's settings for that index.
+//
+// The index's rule determines which packages it may list. A package is covered if the log
+// has a decision to sign its file, and exempt if the admins permit it without one. A kept
+// package stays only because the previous index listed it.
 func CheckCounts(d attest.IndexDecision, rules *policy.Index) error {
 	c := d.Counts
 	if d.Rule != rules.Rule {
@@ -17,6 +21,8 @@ func CheckCounts(d attest.IndexDecision, rules *policy.Index) error {
 	if d.Previous.IsZero() && c.Kept > 0 {
 		return fmt.Errorf("%d packages are kept from an index before, but it is the first one", c.Kept)
 	}
+	// Relations are a package's dependencies and similar fields. Only a policy that
+	// compares them can leave some uncompared.
 	if c.Uncompared > 0 && !rules.Relations {
 		return fmt.Errorf("%d packages are counted as uncompared, but the policy compares no relations", c.Uncompared)
 	}

@@ -13,9 +13,9 @@ import (
 const maxAhead = 5 * time.Minute
 
 // ErrLaterDate is wrapped at the end of a refusal that the publisher can resolve by writing
-// the same packages into an index with a later Date. Either the Date is not later than that
-// of the previous index, or a change of the policy has outdated the decision. Released
-// versions of the publisher get no error code and recognize the refusal by this text, so it
+// the same packages into an index with a later Date. For example, the Date is not later
+// than that of the previous index, or a change of the policy has outdated the signer's
+// decision to sign the index. Older publishers recognize the refusal by this text, so it
 // must not change.
 var ErrLaterDate = errors.New("write the index again, with a later Date")
 

@@ -3,9 +3,8 @@
 // publisher share these definitions. Package indexfile parses the index files.
 //
 // Each format is one [Format] value in a file of its own. Callers get it from [Lookup],
-// which rejects unknown formats, and never compare its name. It is safe for a format to
-// leave a boolean field unset: false either causes more checks, or disables a feature other
-// than signing the index.
+// which rejects unknown formats, and should test its fields rather than its name. Phrase a
+// new boolean field so that false is the safe value, because a format may leave it unset.
 //
 // Packages under attest import this package, so it performs no I/O and does not read the
 // clock.
@@ -62,7 +61,7 @@ type Format struct {
 	// names of the signature files can be derived from it. It is empty if any name is
 	// allowed.
 	FilePrefix string
-	// IsFileName reports whether a file with this name is an index and not a package.
+	// IsFileName guesses from a file's name whether the file is an index and not a package.
 	IsFileName func(name string) bool
 	// ClientPath returns the path of the file that clients download first, relative to the
 	// repository's URL. name is the name under which the index is published.
@@ -80,8 +79,10 @@ type Format struct {
 	ClientsVerifyPackages bool
 	// AnyArchitecture is the architecture of packages that run on all machines.
 	AnyArchitecture string
-	// ArchitectureFamily returns the architectures between which some client chooses, including the given
-	// architecture, with the most preferred first. It is nil if each client accepts only its own architecture.
+	// ArchitectureFamily returns the compatible architectures among which a client may
+	// choose, including the given one, the most preferred first. It returns nil for a name
+	// that is no machine's architecture. The field is nil if the format has no such
+	// families.
 	ArchitectureFamily func(architecture string) []string
 	// CompareVersions orders versions of packages as clients do.
 	CompareVersions func(a, b string) int

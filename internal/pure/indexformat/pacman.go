@@ -18,6 +18,8 @@ var pacman = Format{
 	SelfContained: true,
 	FilesDatabase: true,
 
+	// pacman expects the binary signature packet, without armor, in a file with the suffix
+	// .sig.
 	Signatures: []Signature{
 		{detached, func(index string) string { return index + ".sig" }, func(_, packet []byte) ([]byte, error) { return packet, nil }},
 	},

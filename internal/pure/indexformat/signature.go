@@ -9,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 )
 
-// Signature describes one of the signatures over an index. Its functions take and return the
-// signature as a binary OpenPGP packet.
+// Signature describes one of the signatures over an index, such as InRelease or Release.gpg
+// for apt. Its functions pass a signature as a binary OpenPGP packet; only Encode produces
+// the form that is stored in a file.
 type Signature struct {
 	scheme
 
@@ -24,7 +25,7 @@ type Signature struct {
 // scheme holds the functions that create, parse and verify one kind of signature.
 type scheme struct {
 	kind attest.SignatureKind
-	// Sign signs an index file.
+	// Sign signs the content of an index file, and returns the signature packet.
 	Sign func(*openpgp.Certificate, crypto.Signer, []byte, openpgp.Options) ([]byte, error)
 	// Parse parses a signature without verifying it. It rejects a signature of another
 	// kind.

@@ -2,9 +2,9 @@ package indexrecord
 
 import "strconv"
 
-// KeepField is the field of the Release file that stores how many versions of each package
-// the index keeps. As part of the index, the setting survives wherever the index does: in
-// an object store, and on the server. apt ignores the field.
+// KeepField is the field of an apt Release file that stores how many versions of each
+// package the index lists. Because the setting is part of the index, every copy of the
+// repository has it, whether in an object store or on a server. apt ignores the field.
 const KeepField = "X-Reprosign-Keep"
 
 // VersionsKept parses a value of [KeepField]. It returns 1 for the empty value, which means

@@ -53,14 +53,16 @@ const Unrecorded = math.MinInt64
 // KeepAll is the [Span].Keep of an index that keeps all versions of a package.
 const KeepAll = math.MaxInt32
 
-// Span is an uninterrupted period during which an index listed a file in one component.
+// Span is an uninterrupted period during which an index listed a file in one component. The
+// period is measured in the numbers of the successive signed versions of the index. A file
+// that leaves and returns has several spans.
 type Span struct {
 	File
 
 	Component string `json:"component"`
-	// Entered is the number of the first signed index with the file, and Left the number of
-	// the first index without it. Later indexes have higher numbers, and indexes from
-	// before the record have negative numbers. Left is zero while the file is listed.
+	// Entered is the number of the signed index that added the file, and Left the number of
+	// the next index without it. Later indexes have higher numbers, and indexes from before
+	// the record have negative numbers. Left is zero while the file is listed.
 	Entered int64 `json:"entered"`
 	Left    int64 `json:"left"`
 	// Keep is the number of versions per package that the index numbered Left was
@@ -69,7 +71,8 @@ type Span struct {
 	Keep int `json:"keep"`
 }
 
-// IsListed reports whether the last signed index has the file.
+// IsListed reports whether the span is still open, so that it includes the last signed
+// index.
 func (s Span) IsListed() bool { return s.Left == 0 }
 
 // End returns Left, or [math.MaxInt64] if the file is still listed, so that the ends of

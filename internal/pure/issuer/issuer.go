@@ -30,7 +30,8 @@ func KeyIDOf(fingerprint string) KeyID {
 	return KeyID(fingerprint[max(0, len(fingerprint)-2*idSize):])
 }
 
-// These numbers are from RFC 9580.
+// These numbers are from RFC 9580: a size, a packet type, and the critical flag and the
+// types of subpackets.
 const (
 	idSize            = 8 // bytes
 	signaturePacket   = 2
@@ -121,6 +122,7 @@ func issuersOf(body cryptobyte.String) ([]KeyID, error) {
 	if !body.ReadUint8(&version) {
 		return nil, errTruncated
 	}
+	// lengthSize is the size in bytes of the length that precedes each subpacket area.
 	var lengthSize int
 	switch version {
 	case 2, 3:
@@ -152,6 +154,8 @@ func issuersOf(body cryptobyte.String) ([]KeyID, error) {
 // issuersOfV3 returns the issuer of a signature of version 2 or 3, which has the key ID at
 // a fixed offset. body begins after the version byte.
 func issuersOfV3(body cryptobyte.String) ([]KeyID, error) {
+	// The key ID follows a length byte, the signature type, and four bytes of creation
+	// time.
 	const typeAndTime = 6
 	var id []byte
 	if !body.Skip(typeAndTime) || !body.ReadBytes(&id, idSize) {
@@ -197,6 +201,8 @@ func issuersInSubpackets(subpackets []*packet.OpaqueSubpacket) ([]KeyID, error) 
 // idInFingerprint returns the key ID in versioned, which is a key version byte followed by
 // a fingerprint. It returns nil if the fingerprint's length does not match the version.
 func idInFingerprint(versioned []byte) []byte {
+	// The ID of a version 4 key is the end of its 20-byte fingerprint. Later versions use
+	// the beginning of a 32-byte fingerprint.
 	switch {
 	case len(versioned) == 1+20 && versioned[0] == 4:
 		return versioned[len(versioned)-idSize:]

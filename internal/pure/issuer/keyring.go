@@ -29,7 +29,8 @@ const (
 	endKeys   = "-----END PGP PUBLIC KEY BLOCK-----"
 )
 
-// Certificate has the id of a primary key, followed by the ids of its subkeys.
+// Certificate lists the key IDs of one OpenPGP certificate: that of the primary key,
+// followed by those of its subkeys.
 type Certificate []KeyID
 
 // Certificates returns the certificates in a keyring, which may be binary or armored. It includes expired and
@@ -75,6 +76,8 @@ func decodeKeyBlock(block string) ([]byte, error) {
 	return packets, nil
 }
 
+// certificatesIn returns the certificates in a binary keyring. Each primary key begins a
+// new certificate.
 func certificatesIn(keyring []byte) ([]Certificate, error) {
 	var all []Certificate
 	packets := packet.NewOpaqueReader(bytes.NewReader(keyring))
@@ -110,6 +113,9 @@ func idOfKey(body []byte) (KeyID, error) {
 	if len(body) == 0 {
 		return "", errors.New("a key in the keyring is empty")
 	}
+	// A fingerprint is the hash of a prefix byte, the body's length, and the body. The
+	// version determines the hash, the prefix and the size of the length (RFC 9580, section
+	// 5.5.4).
 	length := binary.BigEndian.AppendUint32(nil, uint32(len(body)))
 	switch version := body[0]; version {
 	case 4:

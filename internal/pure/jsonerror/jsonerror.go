@@ -12,9 +12,9 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// Plain rewords an error of the JSON decoder in terms of the JSON text. It returns nil and
-// all other errors unchanged. Call it before wrapping err, because the wrapper's text would
-// be lost.
+// Plain rewords an error of the JSON decoder in terms of the JSON text. It returns any
+// other error, and nil, unchanged. Call it before wrapping err, because it drops the text
+// of wrappers.
 func Plain(err error) error {
 	if wrong, ok := errors.AsType[*json.SemanticError](err); ok {
 		return plainValue(wrong)
