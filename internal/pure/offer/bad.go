@@ -189,8 +189,8 @@ func (j *jointChoice) checkNotOvertaken(q Request, offers, named []indexFile) er
 			}
 			// This index never listed the bad release, so versions cannot be compared. If
 			// the order is unknown, assume that the offer is newer.
-			isEarlier, _ := j.isLater(bad, offered)
-			return !isEarlier
+			isBadLater, _ := j.isLater(bad, offered)
+			return !isBadLater
 		}
 		if !offered.index.isBad[offered.SHA256] && all(named, overtakes) {
 			return offered.index.refuse(q, ErrOvertaken, offered.File)

@@ -89,8 +89,8 @@ func (r *record) fileIn(slot Slot) *File {
 	return nil
 }
 
-// lists reports whether f occurs anywhere in the history, even if it has left since.
-func (r *record) lists(f File) bool {
+// hasEverListed reports whether f occurs anywhere in the history, even if it has left since.
+func (r *record) hasEverListed(f File) bool {
 	_, isListed := r.firstListed[f.SHA256]
 	return isListed
 }
@@ -107,7 +107,7 @@ func (d Difference) Outranked() []Rival {
 	for _, s := range d.entered() {
 		// A file for all architectures that loses in its own slot loses in every slot.
 		chosen := d.after.offerIn(Slot{s.Name, s.Component, s.Architecture})
-		if d.before.lists(chosen.File) && !d.entersWithOtherVersion(s) {
+		if d.before.hasEverListed(chosen.File) && !d.entersWithOtherVersion(s) {
 			rivals = append(rivals, Rival{s.File, chosen.File})
 		}
 	}
@@ -118,7 +118,7 @@ func (d Difference) Outranked() []Rival {
 // package of s for some of the same machines.
 func (d Difference) entersWithOtherVersion(s Span) bool {
 	return slices.ContainsFunc(d.after.byPackage[s.Name], func(other Span) bool {
-		return !d.before.lists(other.File) && other.Version != s.Version && d.after.Format.ShareClients(s.Architecture, other.Architecture)
+		return !d.before.hasEverListed(other.File) && other.Version != s.Version && d.after.Format.ShareClients(s.Architecture, other.Architecture)
 	})
 }
 
@@ -130,7 +130,7 @@ func (d Difference) SameVersions() []Rival {
 	var rivals []Rival
 	for _, s := range d.entered() {
 		for _, old := range d.before.byPackage[s.Name] {
-			isReplaced := !d.after.lists(old.File) && d.after.Format.ShareClients(s.Architecture, old.Architecture)
+			isReplaced := !d.after.hasEverListed(old.File) && d.after.Format.ShareClients(s.Architecture, old.Architecture)
 			if isReplaced && d.after.compare(s.File, old.File) == 0 {
 				rivals = append(rivals, Rival{s.File, old.File})
 			}
@@ -141,5 +141,5 @@ func (d Difference) SameVersions() []Rival {
 
 // entered returns the spans of the files that only the later index lists.
 func (d Difference) entered() []Span {
-	return filter(d.after.Spans, func(s Span) bool { return !d.before.lists(s.File) })
+	return filter(d.after.Spans, func(s Span) bool { return !d.before.hasEverListed(s.File) })
 }

@@ -27,7 +27,7 @@ func (c *choice) findPermitted(returning, after []Span) []Span {
 			return c.isExposedBelowFloor(s, dropped, after)
 		case !slices.Contains(returning, s): // The host serves the file, but the last signed index lacks it.
 			return isBelowEarlier && c.isHighestOfItsKind(s, after)
-		case c.followers[s.SHA256] && !c.signed.lists(s.File): // This may be a plain upgrade.
+		case c.followers[s.SHA256] && !c.signed.hasEverListed(s.File): // This may be a plain upgrade.
 			return isBelowEarlier
 		}
 		// Any other returning file needs a permission.
