@@ -20,14 +20,15 @@ var (
 	objectStart = regexp.MustCompile(`(?m)^([ \t>]*)(["'\x60]*)\{(\\?"|[“„])\w+(?:\\?"|[”“]):\S`)
 	// lineBreak matches a plain line break, and the line break of the mail encoding quoted-printable.
 	lineBreak = regexp.MustCompile(`\A=?\n`)
-	// objectEnd matches the end of an object that is written without spaces.
+	// objectEnd matches the end of an object that is written without spaces, either "}]} or
+	// a last member such as "a":"b"}.
 	objectEnd = regexp.MustCompile(`"(?:\}\]\}+|:"[^"\s]*"\}+)\s*\z`)
 )
 
 // CheckPasted returns an error that describes how a one-line JSON object, such as a
-// proposal, was damaged by being pasted into a mail or a chat. It returns nil for valid
-// JSON, and for damage that it does not recognize. The error never quotes the text, which
-// may hold a secret.
+// proposed policy, was damaged by being pasted into a mail or a chat. It returns nil for
+// valid JSON, and for damage that it does not recognize. The error never quotes the text,
+// which may hold a secret.
 //
 // CheckPasted repairs nothing, because line wrapping may have replaced a space that belongs
 // to a value.

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// Mark is the prefix of the line that describes an insecure policy. Released programs
-	// print it too, so scripts search for it.
+	// Mark is the prefix of the line that describes an insecure policy. It must not change,
+	// because scripts search for it in the output of released programs.
 	Mark = "insecure policy: "
 
 	unisolated = "DO NOT RELY ON IT: builds without isolation count, and can read the rebuilder's key"
@@ -26,7 +26,8 @@ type Level struct {
 	// Signs describes which builds are signed, such as "the publisher's build, confirmed by
 	// 1 rebuilder". It may be empty.
 	Signs string `json:"signs"`
-	// Confirmed is true if all described suites require confirmed builds.
+	// Confirmed is true if all described suites require confirmed builds, which the
+	// publisher and a rebuilder have built identically.
 	Confirmed bool `json:"confirmed"`
 	// Missing are the protections that the policy lacks, such as "a second admin".
 	Missing []string `json:"missing"`
@@ -46,6 +47,7 @@ func Of(p *policy.Policy) Level {
 		each = append(each, describeSigning(s)+" (suite "+s.Name+")")
 		l.Signs = describeSigning(s)
 	}
+	// If all suites sign alike, one description stands for all. Otherwise list each suite.
 	if slices.ContainsFunc(p.Suites, func(s policy.Suite) bool { return describeSigning(&s) != l.Signs }) {
 		l.Signs = strings.Join(each, "; ")
 	}
@@ -55,8 +57,10 @@ func Of(p *policy.Policy) Level {
 	return l
 }
 
-// OfSuite returns the level of p for a release in the given suite. A verifier may have
-// witnesses of its own, so the caller determines whether the release is unwitnessed.
+// OfSuite returns the level of p for a release in the given suite. Signs and Confirmed
+// describe that suite; the other fields are as for [Lacks]. A verifier may have witnesses
+// of its own, so the caller determines whether the release is unwitnessed, that is, whether
+// too few independent witnesses have cosigned the log.
 func OfSuite(p *policy.Policy, suite string, unwitnessed bool) Level {
 	l := Lacks(p, unwitnessed)
 	if s, err := p.Suite(suite); err == nil {
@@ -66,9 +70,8 @@ func OfSuite(p *policy.Policy, suite string, unwitnessed bool) Level {
 	return l
 }
 
-// Lacks returns a level that lists only the protections that p lacks, and leaves Signs and
-// Confirmed unset. Use it for an index or an approval, whose signature does not stand for
-// one build.
+// Lacks returns a level that has only Missing and Unisolated set, for all suites of p. Use
+// it for an index or an approval, whose signature does not stand for one build.
 func Lacks(p *policy.Policy, unwitnessed bool) Level {
 	l := Level{Missing: []string{}}
 	l.Unisolated = slices.ContainsFunc(p.Suites, func(s policy.Suite) bool { return s.MinIsolation == attest.IsolationNone })
@@ -148,9 +151,9 @@ func (l Level) OfOldTrustFile(serial uint64) string {
 	return text
 }
 
-// Shorten returns caveats without the "unwitnessed" caveat if the line about the insecure
-// policy already mentions the witnesses. It is meant for text output; JSON keeps both
-// caveats.
+// Shorten returns caveats, the warnings that accompany a verification result, without the
+// "unwitnessed" caveat if the line about the insecure policy already mentions the
+// witnesses. It is meant for text output; JSON keeps both caveats.
 func Shorten(caveats []string) []string {
 	namesWitnesses := func(c string) bool { return strings.HasPrefix(c, Mark) && strings.Contains(c, witnesses) }
 	if !slices.ContainsFunc(caveats, namesWitnesses) {
@@ -159,7 +162,9 @@ func Shorten(caveats []string) []string {
 	return slices.DeleteFunc(slices.Clone(caveats), func(c string) bool { return strings.HasPrefix(c, "unwitnessed: ") })
 }
 
-// Describes reports whether a caveat only describes the installation, and so is no reason for a warning at each release.
+// Describes reports whether caveat is the line about an insecure policy, and does not warn
+// of builds without isolation. Such a line only describes how reprosign is set up, and is
+// no reason for a warning at each release.
 func Describes(caveat string) bool {
 	return strings.HasPrefix(caveat, Mark) && !strings.Contains(caveat, unisolated)
 }

@@ -6,9 +6,14 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-// alignTargets adjusts the targets so that all indexes offer the same release of each
-// source, as far as they can list its packages. That release is the release of a wanted
-// file, or else the highest release that any index has found in its own history.
+// alignTargets adjusts a rollback so that the indexes of a repository offer the same
+// release of each source, where that is safe and they can list its packages.
+//
+// It does so by changing targets. A target is the file that an index will offer in a [Slot]
+// (one package on one architecture) after the rollback. The common release is that of a
+// wanted file, which the user passed as the version to go back to. Without one, it is the
+// highest release that any index has found in its own history to replace the bad (rolled
+// back) release.
 func (j *jointChoice) alignTargets() {
 	// A wanted file is for one index. Move the other indexes to its release.
 	for _, wanted := range j.wanted {
@@ -50,8 +55,8 @@ func (c *choice) followWanted(wanted File) {
 
 // mayCatchUp reports whether the rollback of the release of bad may raise an index to
 // another index's target. That is the case if some index serves the release now, or has no
-// [Host] and its last release of the source is bad. A rollback of an old version, or of a
-// version that was never served, must not publish anything else.
+// [Host] (the state of its server) and its last release of the source is bad. A rollback of
+// an old version, or of a version that was never served, must not publish anything else.
 func (j *jointChoice) mayCatchUp(bad File) bool {
 	return slices.ContainsFunc(j.choices, func(c *choice) bool {
 		// Without a host, the bad release may already have left the index, through a
@@ -62,7 +67,7 @@ func (j *jointChoice) mayCatchUp(bad File) bool {
 }
 
 // catchUp sets this index's targets to the release that leader offers in place of bad, in
-// the slots where that is a higher version than this index would offer.
+// the slots where that is safe and is a higher version than this index would offer.
 func (c *choice) catchUp(leader *choice, bad File) {
 	target := leader.findTargetOf(bad)
 	if target == nil || c.isAtOrAbove(leader, *target) {
@@ -114,9 +119,10 @@ func (c *choice) findTargetOf(f File) *Span {
 	return new(slices.MaxFunc(offers, func(a, b Span) int { return c.CompareSources(a.File, b.File) }))
 }
 
-// findFollowers returns the files with which this index can offer the release of f, a file
-// of another index. They come from the history and from [History].Unlisted. Barred files
-// and files that the publisher removed are left out.
+// findFollowers returns the followers of f, a file of another index: the files with which
+// this index can offer the release of f. They come from the history and from
+// [History].Unlisted. It leaves out barred (bad or withdrawn) files, and files that the
+// publisher removed, unless the rollback undoes the removal.
 //
 // It returns nil if this index neither lists f's source nor has a barred file of it.
 // Otherwise, if f was rebuilt and no file of its release is known, it adds the release to

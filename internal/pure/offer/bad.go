@@ -2,8 +2,10 @@ package offer
 
 import "slices"
 
-// findBad resolves the requests into bad releases and wanted files, and stores them in j
-// and its choices.
+// findBad resolves the requests of a rollback into bad releases and wanted files, and
+// stores them in j and in its choices, of which there is one per index. A bad release is a
+// release that the rollback withdraws. A wanted file is a file that the user passed as the
+// version to go back to.
 func (j *jointChoice) findBad(requests []Request) error {
 	// A request without a file names a bad release.
 	for _, q := range filter(requests, func(q Request) bool { return q.File == nil }) {
@@ -107,7 +109,8 @@ func (j *jointChoice) addLastRelease(q Request, withName []*choice) error {
 	if err != nil {
 		return err
 	}
-	// A last release that predates the record may itself be the result of a rollback.
+	// A last release that predates the recorded history may itself be the result of a
+	// rollback.
 	for _, last := range uncertain {
 		if j.releases.isSameRelease(last.File, bad.File) {
 			return last.index.refuse(q, ErrUnrecorded, last.File)
@@ -157,8 +160,9 @@ func (j *jointChoice) addReplaced(q Request, named []indexFile) error {
 	return nil
 }
 
-// findHigherOffer looks up the last offer in the slots of each of files, and returns the
-// highest offer that has a higher version than its file. It returns nil if there is none.
+// findHigherOffer returns the highest offer that one of files would downgrade, or nil if
+// there is none. An offer is the file that machines choose in a [Slot] (one package on one
+// architecture). For a slot that is empty now, its last offer counts.
 func (c *choice) findHigherOffer(files []Span) *Span {
 	var higher []Span
 	for _, s := range files {

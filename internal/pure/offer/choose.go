@@ -8,17 +8,19 @@ import (
 )
 
 // Choose plans one rollback for the indexes of a repository, and returns a plan for each
-// history, in the same order. The goal is to offer each machine what it would be offered if
-// the bad releases had never been published. Withdrawn files are skipped, and files that
-// the publisher has removed stay out. The same releases are bad in all indexes, and all
-// indexes end on the same release if they can list its packages.
+// history, in the same order. The requests name bad releases, which are to be withdrawn, or
+// wanted files, which are the versions to go back to.
+//
+// The goal is to offer each machine what it would be offered if the bad releases had never
+// been published, and to end on the same release in all indexes. Withdrawn files are
+// skipped. For each affected [Slot] (one package on one architecture), Choose picks a
+// target: the file that the index offers there after the rollback.
 //
 // The plans depend only on the histories and the requests. So after an interrupted
-// rollback, the plans contain the remaining work, and after a finished rollback, they
-// contain no changes.
+// rollback, the plans contain the remaining work.
 //
-// The error is a [*Refusal]. With [ErrNoEarlier], Choose also returns the plans, which only
-// take files out.
+// The error is a [*Refusal]. With [ErrNoEarlier], Choose also returns the plans, which then
+// take out a bad release without a replacement.
 func Choose(histories []*History, requests ...Request) ([]*Plan, error) {
 	j := newJointChoice(histories)
 	// Step 1: determine the bad releases and the wanted files.
@@ -112,8 +114,9 @@ func (j *jointChoice) checkSomethingStays() error {
 
 // choice is the state of a [jointChoice] for one index.
 type choice struct {
-	// record is the history on which the next index builds. Without a [Host], it is the
-	// same as signed. With a host, see [record.continuedOnHost].
+	// record is the history on which the next index builds. It is the same as signed,
+	// unless a [Host] describes what the repository's server really serves; see
+	// [record.continuedOnHost].
 	*record
 
 	signed   *record // the history as signed; the signer compares the next index with it
@@ -131,14 +134,15 @@ type choice struct {
 	wanted []Span // the files that the user passed as targets for this index
 
 	// undone records the publications that the rollback undoes. It maps the number of a
-	// signed index to files whose sources are affected: what that index removed of these
-	// sources may return. See [choice.isDepartureUndone].
+	// signed index to files that stand for their sources. The files of these sources that
+	// left with that index may return. See [choice.isDepartureUndone].
 	undone     map[int64][]File
 	targets    map[Slot]*Span // the new offer of each affected slot; nil means that the slot becomes empty
 	unrecorded map[Slot]bool  // true if the slot's proper target may predate the history
 
 	followers map[attest.Digest]bool // the targets that were chosen to match another index
-	// lacking becomes [Plan].Lacking.
+	// lacking has the releases that another index goes back to, but of which this index
+	// knows no file.
 	lacking []Release
 }
 
@@ -202,6 +206,7 @@ func (c *choice) findTargets() {
 	}
 }
 
+// countUndone returns the number of files in c.undone.
 func (c *choice) countUndone() (files int) {
 	for _, brought := range c.undone {
 		files += len(brought)

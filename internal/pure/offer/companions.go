@@ -2,18 +2,20 @@ package offer
 
 import "slices"
 
-// CompanionMismatch warns that machines go back to Offer, but do not get Companion, a
-// package of the same release. Packages of one release often depend on each other's exact
-// version, so these machines may be unable to install Offer.
+// CompanionMismatch warns that a rollback takes some machines back to the file Offer, but
+// does not give them the version of Companion, another package of the same release.
+// Packages of one release often depend on each other's exact version, so these machines may
+// be unable to install Offer.
 type CompanionMismatch struct {
 	Offer     File
 	Companion File
 	Instead   *File // the version of Companion's package that the machines get instead; nil for none
 }
 
-// findMismatches checks the companions of each new offer in changes, and returns a mismatch
-// for each companion whose version the same machines do not get. after are the files that
-// the index lists after the rollback.
+// findMismatches looks at each file that changes newly offer to machines, and returns a
+// mismatch for each of its companions whose version the same machines do not get. It
+// reports a companion only once. after are the files that the index lists after the
+// rollback.
 func (r *record) findMismatches(changes []Change, after []Span) []CompanionMismatch {
 	var mismatches []CompanionMismatch
 	for _, change := range filter(changes, func(c Change) bool { return c.Differs() && c.After != nil }) {

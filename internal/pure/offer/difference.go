@@ -14,7 +14,8 @@ type Difference struct {
 	before, after *record
 }
 
-// Between compares the entries of two indexes. It leaves out the packages whose entries are the same in both.
+// Between compares the entries of two indexes. It leaves out the packages for which both
+// list the same files in the same components.
 func Between(format *indexformat.Format, before, after []repoindex.Entry) Difference {
 	changed := changedPackages(before, after)
 	recordOf := func(entries []repoindex.Entry) *record {
@@ -24,7 +25,8 @@ func Between(format *indexformat.Format, before, after []repoindex.Entry) Differ
 	return Difference{recordOf(before), recordOf(after)}
 }
 
-// changedPackages returns the names of the packages that have a file in only one of two indexes.
+// changedPackages returns the names of the packages that have a file that only one of two
+// indexes lists in some component.
 func changedPackages(before, after []repoindex.Entry) map[string]bool {
 	type listing struct {
 		file      attest.Digest
@@ -47,8 +49,8 @@ func changedPackages(before, after []repoindex.Entry) map[string]bool {
 	return changed
 }
 
-// withoutRepeats removes duplicate spans, which occur if a file is in the lists of several
-// architectures.
+// withoutRepeats removes duplicates from spans. Here a [Span] stands for one listed file in
+// one component, so duplicates occur if a file is in the lists of several architectures.
 func withoutRepeats(spans []Span) []Span {
 	seen := map[Span]bool{}
 	return filter(spans, func(s Span) bool {
@@ -58,7 +60,9 @@ func withoutRepeats(spans []Span) []Span {
 	})
 }
 
-// Updates returns the offers that differ between the two indexes, sorted by package.
+// Updates returns the offers that differ between the two indexes, sorted by package. An
+// offer is the file that machines choose in a [Slot], which is one package on one
+// architecture.
 func (d Difference) Updates() []Update {
 	both := newRecord(&History{Format: d.after.Format, Spans: slices.Concat(d.before.Spans, d.after.Spans)})
 	slots := map[Slot]bool{}
@@ -95,13 +99,13 @@ func (r *record) hasEverListed(f File) bool {
 	return isListed
 }
 
-// Rival pairs a new file with another file of its package that some machines have
-// installed, or get instead.
+// Rival pairs a new file with another file of its package: either the file that machines
+// choose instead, or the file that it replaces.
 type Rival struct{ New, Other File }
 
-// Outranked returns the new files that no machine chooses, because the index already had a
-// higher version. It omits a file that enters together with another version of its package,
-// because the publisher then lists older versions on purpose.
+// Outranked returns the new files that no machine chooses, because machines prefer a file
+// that the earlier index already had. It omits a file that enters together with another
+// version of its package, because the publisher then lists older versions on purpose.
 func (d Difference) Outranked() []Rival {
 	var rivals []Rival
 	for _, s := range d.entered() {

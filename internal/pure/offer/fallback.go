@@ -5,13 +5,13 @@ import "slices"
 // Fallback is a file for another architecture that the machines of a slot install after a rollback, because no
 // file is left for their own. For example, an x86_64 machine installs an rpm for i686.
 type Fallback struct {
-	Change // of the machines' own slot
+	Change // the machines' own slot (package and architecture), and how its file changes
 
 	File File
 }
 
-// findFallbacks returns a fallback for each slot in offers whose machines will install a
-// file of another architecture. after are the files that the index lists after the
+// findFallbacks returns a fallback for each slot in offers for which [choice.findPreferred]
+// picks a file of another architecture. after are the files that the index lists after the
 // rollback.
 func (c *choice) findFallbacks(offers []Change, after []Span) []Fallback {
 	if c.Format.ArchitectureFamily == nil {
@@ -47,8 +47,10 @@ func (c *choice) findPreferred(slot Slot, spans []Span) *Span {
 }
 
 // findPermittedFallbacks returns the files in after that need the admins' permission
-// because they become fallbacks. A fallback needs it if the machines' own slot has ever had
-// a higher version that no admin's withdrawal drops from the floor.
+// because they become fallbacks. The signer refuses a version below the floor, which is the
+// version that clients got from earlier indexes. So a fallback needs a permission if the
+// machines' own slot has ever had a higher version, unless an admin has withdrawn that
+// version or is about to.
 func (c *choice) findPermittedFallbacks(fallbacks []Fallback, after []Span) []Span {
 	return filter(after, func(s Span) bool {
 		return slices.ContainsFunc(fallbacks, func(f Fallback) bool {

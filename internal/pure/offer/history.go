@@ -62,13 +62,14 @@ type History struct {
 	Releases  map[attest.Digest]Release    // the first release of each file that was rebuilt
 	Withdrawn map[attest.Digest]Withdrawal // as of now
 
-	// Host describes the remote that serves the index. If it is nil, clients are assumed to
-	// get the last signed index.
+	// Host describes the server or object store that serves the index. If it is nil,
+	// clients are assumed to get the last signed index.
 	Host *Host
 	// Decided maps each release to the log index of its first decision. It orders two
 	// releases if the histories do not show which came first.
 	Decided map[Release]int64
-	// Unlisted has package files that the index has never listed; see [Plan].Lacking.
+	// Unlisted has package files that the index has never listed, but may offer in order to
+	// match another index. The caller adds them for the releases in [Plan].Lacking.
 	Unlisted []File
 }
 

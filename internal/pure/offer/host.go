@@ -6,10 +6,10 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Host describes the state of one index on the remote that serves it to clients. The
-// coordinator's record contains every index that was signed, including those of interrupted
-// publishing jobs and those requested with a stolen publisher key. Only the host shows
-// which of them have reached clients.
+// Host describes the state of one index on the server or object store that serves it to
+// clients. A rollback needs it because the recorded [History] contains every index that was
+// signed, including those of interrupted publishing jobs and those requested with a stolen
+// publisher key. Only the host shows which of them have reached clients.
 type Host struct {
 	Served []File // the files that the host's index lists
 	// Carried are the files that the next index takes over from an index that was signed but never uploaded.
@@ -43,8 +43,9 @@ func (r *record) continuedOnHost() *record {
 		return r
 	}
 	continued := *r.History
-	// Drop the spans of the last signed index, and then reopen the last span of each file
-	// that the host serves or carries.
+	// A [Span] is a period during which the index listed a file. Drop the spans that are
+	// still open, and then reopen the last span of each file that the host serves or
+	// carries.
 	continued.Spans = filter(r.Spans, func(s Span) bool { return !s.IsListed() })
 	for _, f := range slices.Concat(r.Host.Served, r.Host.Carried) {
 		if len(r.byPackage[f.Name]) == 0 {
@@ -61,9 +62,9 @@ func (r *record) continuedOnHost() *record {
 }
 
 // findUnserved returns the files that have left the index and that the host has apparently
-// never served. Such a file has a higher version than the current offer, or is missing on
-// the host. It must not become a target merely because it is in the history. Without a
-// host, findUnserved returns nil.
+// never served. Such a file has a higher version than the file that machines choose now, or
+// is missing on the host. A rollback must not go back to it merely because it is in the
+// history. Without a host, findUnserved returns nil.
 func (r *record) findUnserved() map[attest.Digest]bool {
 	if r.Host == nil {
 		return nil
@@ -90,7 +91,8 @@ func (r *record) isMissingOnHost(s Span) bool {
 	return slices.ContainsFunc(r.byPackage[s.Name], isOlderWithTrace) && !slices.ContainsFunc(r.releaseOf(s.File), hasTrace)
 }
 
-// servedIn returns the file that clients get in slot now, or nil.
+// servedIn returns the file that clients get now in slot (one package on one architecture),
+// or nil.
 func (c *choice) servedIn(slot Slot) *Span {
 	return c.highest(filter(c.spansIn(slot), func(s Span) bool { return s.IsListed() && c.isServed[s.SHA256] }))
 }
