@@ -20,7 +20,7 @@ func SpansOf(listed []repoindex.Entry) []Span {
 // index's offer, and After the planned offer.
 func (p *Plan) CompareWith(format *indexformat.Format, listed []repoindex.Entry) []Change {
 	r := newRecord(&History{Format: format, Spans: SpansOf(listed)})
-	var lacking []Change
+	var differing []Change
 	for _, planned := range p.Offers {
 		change := Change{Slot: planned.Slot, After: planned.After}
 		if planned.After != nil && planned.Component == "" {
@@ -30,8 +30,8 @@ func (p *Plan) CompareWith(format *indexformat.Format, listed []repoindex.Entry)
 			change.Before = &offered.File
 		}
 		if change.Differs() {
-			lacking = append(lacking, change)
+			differing = append(differing, change)
 		}
 	}
-	return lacking
+	return differing
 }

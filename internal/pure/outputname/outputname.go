@@ -34,7 +34,7 @@ func Decided(q attest.Request, name, kind string) string {
 	if !tagpackage.Applies(q.Recipe) {
 		return name
 	}
-	if isUnique(q, name, kind) || IsQualified(name) {
+	if keepsShortName(q, name, kind) || IsQualified(name) {
 		return name
 	}
 	long := strings.Join([]string{q.Source, q.Version, packaging.Architecture(q.Architecture), name}, separator)
@@ -46,9 +46,9 @@ func Decided(q attest.Request, name, kind string) string {
 	return long
 }
 
-// isUnique reports whether name needs no qualification because it is specific to one
+// keepsShortName reports whether name needs no qualification because it is specific to one
 // release. Indexes list packages under such names.
-func isUnique(q attest.Request, name, kind string) bool {
+func keepsShortName(q attest.Request, name, kind string) bool {
 	switch kind {
 	case packaging.File, packaging.Executable:
 		return namesRelease(name, q.Source, q.Version) || namesOtherRelease(name, q.Source, kind)

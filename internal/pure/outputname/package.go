@@ -14,16 +14,16 @@ func Package(name, version string) (packaging.FileName, bool) {
 	if IsQualified(name) {
 		return packaging.FileName{}, false
 	}
-	named, usual := packaging.ParseFileName(name)
+	parsed, isConventional := packaging.ParseFileName(name)
 	// Some names that goreleaser writes merely resemble the conventional form.
 	// ParseFileName then mistakes the v of the tag, or the word linux, for a part of the
 	// version.
-	misread := named.Version == "v"+version || strings.HasSuffix(named.Version, "-linux")
-	if !usual || misread {
-		if p, ok := tagpackage.Guess(name, named.Kind, version); ok {
+	misread := parsed.Version == "v"+version || strings.HasSuffix(parsed.Version, "-linux")
+	if !isConventional || misread {
+		if p, ok := tagpackage.Guess(name, parsed.Kind, version); ok {
 			return packaging.FileName{Kind: p.Kind, Name: p.Name, Version: p.Version, Architecture: p.Architecture}, true
 		}
 	}
-	named.Version = packaging.FullVersion(named.Version, version)
-	return named, usual
+	parsed.Version = packaging.FullVersion(parsed.Version, version)
+	return parsed, isConventional
 }
