@@ -6,7 +6,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-// SpansOf returns the history of an index of which only the present entries are known.
+// SpansOf returns the history of an index of which only the present entries are known. Each
+// entry becomes a [Span], a period during which the index listed a file, that has an
+// unknown start and is still open.
 func SpansOf(listed []repoindex.Entry) []Span {
 	spans := make([]Span, len(listed))
 	for i, e := range listed {
@@ -15,9 +17,10 @@ func SpansOf(listed []repoindex.Entry) []Span {
 	return spans
 }
 
-// CompareWith compares the plan with an index that has the entries listed. It returns a
-// change for each slot in which that index does not offer the planned file. Before is the
-// index's offer, and After the planned offer.
+// CompareWith compares the rollback plan with an index that has the entries listed. It
+// returns a change for each [Slot] (one package on one architecture) of p.Offers in which
+// machines would not get the planned file from that index. Before is the file that they
+// would get, and After the planned file.
 func (p *Plan) CompareWith(format *indexformat.Format, listed []repoindex.Entry) []Change {
 	r := newRecord(&History{Format: format, Spans: SpansOf(listed)})
 	var differing []Change

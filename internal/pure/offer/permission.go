@@ -9,8 +9,11 @@ import (
 
 // findPermitted returns the files in after that the next index may list only with the
 // admins' permission. after are all files of the next index, and returning those that the
-// rollback brings back. The signer compares the next index with the last signed index,
-// whether or not that was ever served.
+// rollback brings back.
+//
+// The signer refuses to go below a package's floor, the version that clients got from
+// earlier indexes, unless the admins permit it. It compares the next index with the last
+// signed index, whether or not that was ever served.
 func (c *choice) findPermitted(returning, after []Span) []Span {
 	stays := digestsOf(after)
 	signed := filter(c.signed.Spans, Span.IsListed)
@@ -27,7 +30,9 @@ func (c *choice) findPermitted(returning, after []Span) []Span {
 			return c.isExposedBelowFloor(s, dropped, after)
 		case !slices.Contains(returning, s): // The host serves the file, but the last signed index lacks it.
 			return isBelowEarlier && c.isHighestOfItsKind(s, after)
-		case c.followers[s.SHA256] && !c.signed.hasEverListed(s.File): // This may be a plain upgrade.
+		// The file is new here, and was chosen to match another index. This may be a plain
+		// upgrade.
+		case c.followers[s.SHA256] && !c.signed.hasEverListed(s.File):
 			return isBelowEarlier
 		}
 		// Any other returning file needs a permission.
@@ -35,7 +40,8 @@ func (c *choice) findPermitted(returning, after []Span) []Span {
 	})
 }
 
-// isHighestOfItsKind reports whether no file in spans has a higher version than s for the same component and architecture.
+// isHighestOfItsKind reports whether no file in spans has a higher version than s for the
+// same package, component and architecture.
 func (c *choice) isHighestOfItsKind(s Span, spans []Span) bool {
 	return !slices.ContainsFunc(spans, func(other Span) bool {
 		isSameKind := other.Name == s.Name && other.Component == s.Component && other.Architecture == s.Architecture
@@ -44,8 +50,9 @@ func (c *choice) isHighestOfItsKind(s Span, spans []Span) bool {
 }
 
 // isExposedBelowFloor reports whether s, which stays listed, needs the admins' permission
-// because the higher versions in leaving no longer hide it. One admin's withdrawal is
-// enough only if s was directly below withdrawn files of its own architecture.
+// because machines will choose it once the higher versions in leaving are gone. It needs
+// none if it only takes the place of files of its own architecture, and an admin withdraws
+// all higher versions that have left or leave now.
 //
 // For example, suppose that the index lists 1.0, 1.1 and the bad 1.2. Going back to 1.1
 // needs no permission. Going back to 1.0 does, because 1.1 leaves without being withdrawn.
@@ -94,8 +101,8 @@ func (h *History) Permission(p *Plan, permitted []File) attest.Rollback {
 		r.Entries = append(r.Entries, f.RollbackEntry)
 		isEntry[f.SHA256] = true
 	}
-	// The statement must name every higher version of the permitted packages: under Beside
-	// if it stays listed, and otherwise under Replaces.
+	// The statement must name every higher version of the permitted packages that is not
+	// itself an entry: under Beside if it stays listed, and otherwise under Replaces.
 	stays := digestsOf(p.after)
 	for _, s := range h.Spans {
 		isLower := func(f File) bool { return f.Name == s.Name && h.compare(f, s.File) < 0 }

@@ -5,11 +5,13 @@ import (
 	"slices"
 )
 
-// Plan describes what a rollback does to one index. Its lists of files are sorted by file
-// name.
+// Plan describes what a rollback does to one index. The rollback withdraws the bad
+// releases. For each affected [Slot] (one package on one architecture) it picks a target,
+// which becomes the slot's offer: the file that machines choose there. The fields of type
+// []File are sorted by file name.
 type Plan struct {
-	// Releases has one file of each bad release. Bad has all files of these releases that
-	// the index has ever listed. An admin withdraws them.
+	// Releases has one file of each bad release that the index has listed. Bad has all
+	// files of these releases that the index has ever listed. An admin withdraws them.
 	Releases []File
 	Bad      []File
 
@@ -22,7 +24,9 @@ type Plan struct {
 	// left for their own.
 	Fallbacks []Fallback
 
-	Reasons    []Reason // why the target is not simply the version before the bad version
+	Reasons []Reason // why the target is not simply the version before the bad version
+	// Mismatches are the packages of a target's release that machines do not get along with
+	// it.
 	Mismatches []CompanionMismatch
 	// Lacking are the releases that another index goes back to, but of which this history
 	// has no file. The caller should add their packages for this index to
@@ -106,8 +110,9 @@ func (c *choice) compareOffers(moved, after []Span) []Change {
 	for slot := range c.targets {
 		slots[slot] = true
 	}
-	// Also include the other packages of the affected sources. On a host, any of them may
-	// differ from the last signed index.
+	// Also include the other packages of the affected sources in two cases: with a [Host],
+	// where the served files may differ from the last signed index, and if there are no
+	// targets, so that the plan still shows what is offered.
 	if c.Host != nil || len(c.targets) == 0 {
 		moved = append(moved, filter(after, func(s Span) bool { return c.joint.concerns(s.File) })...)
 	}
@@ -130,6 +135,7 @@ func (c *choice) compareOffers(moved, after []Span) []Change {
 	return changes
 }
 
+// filesOf returns the files of spans without duplicates, sorted by file name.
 func filesOf(spans []Span) []File {
 	var files []File
 	for _, s := range spans {

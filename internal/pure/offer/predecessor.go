@@ -6,9 +6,15 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-// findPredecessor returns the file that slot would offer if the void files had never been
-// published, or nil if the slot would be empty. As side effects, it undoes the publications
-// of the void files that it skips on the way to that file, and sets c.unrecorded[slot].
+// findPredecessor returns the target of a rollback for slot (one package on one
+// architecture): the file that the slot would offer if the void files had never been
+// published, or nil if it would be empty. A file is void if it is bad (being rolled back),
+// withdrawn, or was never served. The search works on the [Span] values of the history,
+// each a period during which the index listed a file.
+//
+// As side effects, it sets c.unrecorded[slot], and undoes the publications of the void
+// files that it skips. To undo a publication means to note in c.undone that the files that
+// it displaced may return.
 //
 // For example, suppose that an index keeps one version, and has listed 1.1, then the
 // withdrawn 1.2, and then the bad 1.3. Both 1.3 and 1.2 are undone. No good version would
@@ -33,9 +39,9 @@ func (c *choice) findPredecessor(slot Slot) *Span {
 		reachesBeforeRecord = reachesBeforeRecord || s.Entered == indexrecord.Unrecorded
 	}
 	if best != nil && best.Left < 0 {
-		// For a file that left before the record begins, it is unknown when its successor
-		// entered the index. Only the file's own departure identifies the publication to
-		// undo.
+		// A negative Left means that the file left before the recorded history begins. It
+		// is then unknown when its successor entered the index, so only the file's own
+		// departure identifies the publication to undo.
 		c.undo(best.Left, best.File)
 	}
 	c.unrecorded[slot] = reachesBeforeRecord && c.mayHaveOlderRival(best, slot)

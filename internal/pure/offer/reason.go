@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// A Reason explains why a rollback skips or chooses a version.
+// A Reason tells the user why a rollback skips or chooses a version, when it does not
+// simply go back to the version before the bad one.
 type Reason struct {
 	Source, Version string // the version is from [History.SourceVersionOf]
 	Cause           Cause
@@ -56,8 +57,8 @@ func (c *choice) findReasons(changes []Change) []Reason {
 }
 
 // findSkipped returns the files that change skips, the highest version first. These are the
-// files of the slot that are not bad, are above the new offer, and are not above the
-// highest listed or bad version.
+// files of its [Slot] (one package on one architecture) that are not bad, are above
+// change.After, and are not above the highest listed or bad version.
 func (c *choice) findSkipped(change Change) []Span {
 	spans := c.spansIn(change.Slot)
 	from := c.highest(filter(spans, func(s Span) bool { return s.IsListed() || c.isBad[s.SHA256] }))
@@ -69,12 +70,14 @@ func (c *choice) findSkipped(change Change) []Span {
 	return skipped
 }
 
-// whySkipped returns the cause for which s is not the target of slot. It returns "" for a
-// file that newer versions would have pushed out anyway.
+// whySkipped returns the cause for which the rollback does not go back to s in slot. It
+// returns "" if no cause applies, as for a file that newer versions would have pushed out
+// anyway.
 func (c *choice) whySkipped(s Span, slot Slot) Cause {
 	switch {
 	case c.Withdrawn[s.SHA256] != NotWithdrawn:
 		return IsWithdrawn
+	// The user has passed a file of this source as the version to go back to.
 	case len(c.joint.ofSource(c.joint.wanted, s.File)) > 0:
 		return IsAboveWanted
 	case !s.IsListed() && c.wasPassedOver(s, slot):

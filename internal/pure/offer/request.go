@@ -13,8 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-// Request is one argument of the rollback command. It names either a bad release or a
-// wanted file.
+// Request is one argument of the rollback command. It names either a bad release, which is
+// to be withdrawn, or a wanted file, which is the version to go back to.
 type Request struct {
 	Name    string // of a binary package, a source package or a Git project
 	Version string // of the bad release; empty means the last release
@@ -62,8 +62,9 @@ func (c *choice) refuseBetween(q Request, reason error, other, rival File) error
 	return &Refusal{Request: q, Reason: reason, Other: other, Rival: rival}
 }
 
-// spansNamed returns the spans whose binary package, source package or Git project is
-// called name, the most recently entered first.
+// spansNamed returns the spans (the periods during which the index listed a file) whose
+// binary package, source package or Git project is called name, the most recently entered
+// first.
 func (r *record) spansNamed(name string) []Span {
 	named := filter(r.Spans, func(s Span) bool {
 		return slices.Contains([]string{s.Name, s.Source, r.Releases[s.SHA256].Source}, name)
@@ -79,8 +80,8 @@ func (r *record) spansNamed(name string) []Span {
 // release is still the last release afterwards, and a repeated command goes no further
 // back.
 //
-// isCertain is false if no span begins a release, or if the release predates the record and
-// is not withdrawn. The release may then be the result of a rollback.
+// isCertain is false if no span begins a release, or if the release predates the recorded
+// history and is not withdrawn. The release may then be the result of a rollback.
 func (r *record) findLastRelease(name string) (last *Span, isCertain bool) {
 	named := r.spansNamed(name)
 	if len(named) == 0 {
@@ -122,8 +123,10 @@ func (r *record) findUpstreamVersion(q Request) *Span {
 }
 
 // beginsRelease reports whether s marks the publication of a new release: no file of its
-// release in among entered earlier, and s became an offer when it entered. If a file of the
-// release lowered an offer at that time, the index was a rollback and not a release.
+// release in among entered earlier, and s became an offer when it entered. An offer is the
+// file that machines choose in a [Slot], which is one package on one architecture. If a
+// file of the release lowered an offer at that time, the index was a rollback and not a
+// release.
 func (r *record) beginsRelease(s Span, among []Span) bool {
 	for _, other := range among {
 		if !r.isSameRelease(s.File, other.File) {

@@ -9,7 +9,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-// Slot is one package as the machines of one architecture see it. A slot has at most one offer.
+// Slot is one package as the machines of one architecture see it. A slot has at most one
+// offer: the file that these machines choose, which is the highest listed version.
 type Slot struct {
 	Package   string
 	Component string
@@ -24,7 +25,9 @@ func sortedSlots[V any](slots map[Slot]V) []Slot {
 	})
 }
 
-// record is a [History] with lookup tables.
+// record is a [History] with lookup tables. The history consists of [Span] values, each a
+// period during which the index listed a file. The periods are measured in the numbers of
+// the successive signed indexes.
 type record struct {
 	*History
 
@@ -46,7 +49,8 @@ func newRecord(h *History) *record {
 
 // slotsOf returns the slots in which s can be the offer. An architecture-independent file
 // has its own slot, and also a slot for each architecture for which the history has a file
-// of its package.
+// of its package. In a format with one architecture per index, every file has a single
+// slot.
 func (r *record) slotsOf(s Span) []Slot {
 	if !r.Format.ManyArchitectures {
 		return []Slot{{s.Name, s.Component, r.Format.AnyArchitecture}}
@@ -134,9 +138,9 @@ func (r *record) wasPushedOut(s Span, slot Slot, counts func(Span) bool) bool {
 }
 
 // wasRemoved reports whether the publisher removed s: it left although the index had room
-// for it in some slot. A removal also deletes the file from the host. So if the host still
-// has the file, it has only left an index that was never served, and does not count as
-// removed.
+// for it in some slot. A removal also deletes the file from the [Host], the server of the
+// repository. So if the host still has the file, it has only left an index that was never
+// served, and does not count as removed.
 func (r *record) wasRemoved(s Span) bool {
 	hadRoom := func(slot Slot) bool { return !r.wasPushedOut(s, slot, func(Span) bool { return true }) }
 	return !s.IsListed() && !r.Host.holds(s.File) && slices.ContainsFunc(r.slotsOf(s), hadRoom)

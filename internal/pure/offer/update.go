@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// Update describes how the offer of a package changes for the machines of some
-// architectures.
+// Update describes how the offer of a package (the file that machines choose to install)
+// changes for the machines of some architectures.
 type Update struct {
 	Package   string `json:"package"`
 	Component string `json:"component,omitzero"`
@@ -39,7 +39,8 @@ func (u Update) String() string {
 }
 
 // summarize merges changes into one update for each pair of old and new version. changes
-// must have all slots of one package in one component, including the unchanged slots.
+// must have an element for each architecture of one package in one component, even if its
+// offer stays the same.
 func summarize(format *indexformat.Format, changes []Change) []Update {
 	var updates []Update
 	for _, c := range filter(changes, Change.Differs) {

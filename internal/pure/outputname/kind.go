@@ -9,11 +9,12 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// Kind returns the kind of the file called name in a release of q. It agrees with
-// [packaging.KindOf], except for the pacman packages and sdists of a Git tag: nfpm and most
-// Python build back-ends write the metadata at the end of the archive, where KindOf does
-// not look. A pacman package is then recognized by its name; [packaging.Read] rejects the
-// file if it is not really such a package.
+// Kind returns the kind of the file called name in a release for the request q. It agrees
+// with [packaging.KindOf], except for the pacman packages and Python source distributions
+// (sdists) built from a Git tag. The packaging tool nfpm and most Python build back-ends
+// write the metadata at the end of the archive, where KindOf does not look. A pacman
+// package is then recognized by its name; [packaging.Read] rejects the file if it is not
+// really such a package.
 func Kind(q attest.Request, name string, r io.ReaderAt, size int64) string {
 	kind := packaging.KindOf(r, size)
 	if kind != packaging.File || !tagpackage.Applies(q.Recipe) {

@@ -1,9 +1,10 @@
 // Package outputname maps the name of a built file to its name in votes and in the log, and
 // back (docs/spec/git-backend.md, "Names").
 //
-// Within a suite, a name is permanently bound to one content and one source. So a name that
-// other releases may use too, such as SHA256SUMS, is qualified: hello@1.2@amd64@SHA256SUMS.
-// Users see the short name, and files on disk have it.
+// Within a suite, a name is permanently bound to one content and one source. So in the
+// release of a Git tag, a name that other releases may use too, such as SHA256SUMS, is
+// qualified: hello@1.2@amd64@SHA256SUMS. Its last part is the short name, which users see
+// and which files on disk have.
 package outputname
 
 import (
@@ -20,8 +21,8 @@ const separator = "@"
 var (
 	// qualified matches SOURCE@VERSION@ARCHITECTURE@NAME. Only NAME can contain the separator.
 	qualified = regexp.MustCompile(`\A([\w.+-]+)@[\w.+~-]+@[\w-]+@([A-Za-z0-9].*)\z`)
-	// afterVersion matches the text that follows a version in a name, unless that text
-	// continues the version. After 1.0, it matches .zip but not .1.
+	// afterVersion matches the text that follows a version in a name, unless that text may
+	// continue the version. After 1.0, it matches .zip but not .1 or -v2.
 	afterVersion = regexp.MustCompile(`\A(\z|[-_.]([A-Za-uw-z]|v[A-Za-z]))`)
 	// anyRelease matches a name that begins with some project and a version with a dot.
 	anyRelease = regexp.MustCompile(`\A(.+?)[-_]v?[0-9]+\.[0-9]`)
@@ -29,7 +30,8 @@ var (
 )
 
 // Decided returns the name under which rebuilders vote on the file called name in a release
-// of q. kind is the result of [Kind]. The result for the same arguments must never change.
+// for the request q: either name itself or its qualified form. kind is the result of
+// [Kind]. The result for the same arguments must never change.
 func Decided(q attest.Request, name, kind string) string {
 	if !tagpackage.Applies(q.Recipe) {
 		return name
@@ -46,8 +48,9 @@ func Decided(q attest.Request, name, kind string) string {
 	return long
 }
 
-// keepsShortName reports whether name needs no qualification because it is specific to one
-// release. Indexes list packages under such names.
+// keepsShortName reports whether name must stay unqualified. That is the case for a plain
+// file or executable whose name contains a release, for a deb, rpm or pacman package whose
+// name contains a version, and for all other kinds. Indexes list packages under such names.
 func keepsShortName(q attest.Request, name, kind string) bool {
 	switch kind {
 	case packaging.File, packaging.Executable:
@@ -86,8 +89,9 @@ func namesOtherRelease(name, source, kind string) bool {
 	return kind == packaging.Executable || archive.MatchString(name)
 }
 
-// DecidedSet returns a copy of a sorted set with the names of [Decided]. A derived value is renamed
-// together with its file. The order is kept, so the copy may not be sorted.
+// DecidedSet returns a copy of a sorted set with the names of [Decided]. A derived value
+// (one that rebuilders compute from a file, and whose name begins with the file's) is
+// renamed together with its file. The order is kept, so the copy may not be sorted.
 func DecidedSet(q attest.Request, set attest.Artifacts) attest.Artifacts {
 	renamed := make(attest.Artifacts, len(set))
 	for i, a := range set {

@@ -7,9 +7,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// Package derives from the name of a decided file the package under which users search for
-// it. It returns false if the name indicates no package. version is the version of the
-// file's release.
+// Package returns the package that a file name in the log indicates, so that users can
+// search for the file by package. version is the version of the file's release. It returns
+// false if the name indicates no package, as for a qualified name such as
+// hello@1.2@amd64@SHA256SUMS.
 func Package(name, version string) (packaging.FileName, bool) {
 	if IsQualified(name) {
 		return packaging.FileName{}, false

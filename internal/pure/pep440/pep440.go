@@ -28,7 +28,8 @@ var pythonVersion = regexp.MustCompile(`^v?(?:(\d+)!)?(\d+(?:\.\d+)*)` +
 // versionParts is a version in a form that compares with ==. A part is empty if it is absent.
 type versionParts struct{ epoch, release, pre, post, dev, local string }
 
-// normalVersion returns the parts of a version, or false if it is not a version by PEP 440.
+// normalVersion returns the normalized parts of a version, or false if [pythonVersion] does
+// not match it.
 func normalVersion(version string) (versionParts, bool) {
 	m := pythonVersion.FindStringSubmatch(strings.ToLower(version))
 	if m == nil {
