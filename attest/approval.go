@@ -14,13 +14,14 @@ type ApprovalKind string
 
 // The kinds of approvals.
 const (
-	// ApprovalLift lifts withdrawals: the files that they cover may be signed again,
-	// in new releases. The withdrawn releases stay withdrawn.
+	// ApprovalLift lifts withdrawals, the statements that stop a release or file. The files
+	// that they cover may be signed again, in new releases. The withdrawn releases stay
+	// withdrawn.
 	ApprovalLift ApprovalKind = "lift-withdrawal"
 	// ApprovalListing exempts files from the rules of repository indexes until a given
-	// time: an index may list them although no decision covers them, or although a newer
-	// version was listed before. Withdrawn files are still refused. If several approvals
-	// name the same file, the newest applies; see [Period.Supersedes].
+	// time: an index may list them although the log has no decision to sign them, or
+	// although a higher version was listed before. Withdrawn files are still refused. If
+	// several approvals name the same file, the newest applies; see [Period.Supersedes].
 	ApprovalListing ApprovalKind = "index-exemption"
 )
 
@@ -40,11 +41,13 @@ const MaxApproved = 64
 // An approval lists digests, not names of releases or files, so it cannot be replayed for a
 // newer withdrawal or file.
 type Approval struct {
-	Kind    ApprovalKind
-	Digests []Digest // of the withdrawals, or of the files (SHA-256), sorted, 1 to [MaxApproved]
-	Reason  string   // public explanation for human readers
-	At      Time     // creation time, by the author's clock
-	Until   Time     // end of an [ApprovalListing], at most [MaxExemption] after At; zero for other kinds
+	Kind ApprovalKind
+	// Digests identifies the withdrawals to lift, or holds the SHA-256 of the files to
+	// exempt. It is sorted, and has 1 to [MaxApproved] items.
+	Digests []Digest
+	Reason  string // public explanation for human readers
+	At      Time   // creation time, by the author's clock
+	Until   Time   // end of an [ApprovalListing], at most [MaxExemption] after At; zero for other kinds
 }
 
 // Check returns nil if the approval is well-formed, else an error that wraps [ErrMalformed].
@@ -88,6 +91,7 @@ func (a Approval) Encode() ([]byte, error) {
 	return writeStatement(a.walk)
 }
 
+// walk reads or writes a as an in-toto statement in canonical JSON.
 func (a *Approval) walk(w *canonical.Walk) {
 	walkTime(w, beginStatement+`{"at":`, &a.At)
 	canonical.Word(w, `,"kind":`, &a.Kind)

@@ -7,8 +7,8 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// GroundApproval is the ground of a decision about a file or Git tag that enough people
-// approved but nobody rebuilt.
+// GroundApproval is the [Ground], or justification, of a decision about a file or Git tag
+// that enough people approved but nobody rebuilt.
 const GroundApproval Ground = "approval"
 
 // ApprovedDecision is the signer's decision to sign the file or tag that a
@@ -17,7 +17,7 @@ const GroundApproval Ground = "approval"
 // Its in-toto subject is the approval, never the file, so a tool that only compares
 // subjects cannot mistake it for a [Decision] about a reproduced file.
 type ApprovedDecision struct {
-	Signer    string    // name of the statement key
+	Signer    string    // name of the signer's key that signs this decision
 	Approval  *Envelope // the SigningApproval with the approvers' signatures
 	Approvers []string  // sorted names of the approvers whose signatures count
 	// Threshold is the number of signatures that were required, and Eligible is the number
@@ -105,6 +105,7 @@ func (d ApprovedDecision) Encode() ([]byte, error) {
 	return writeStatement(d.walk)
 }
 
+// walk reads or writes d as an in-toto statement in canonical JSON.
 func (d *ApprovedDecision) walk(w *canonical.Walk) {
 	w.Text(beginStatement + `{"approval":`)
 	approval := canonical.Present(w, &d.Approval)
@@ -118,12 +119,13 @@ func (d *ApprovedDecision) walk(w *canonical.Walk) {
 	canonical.Number(w, `,"policySerial":`, &d.PolicySerial)
 	canonical.Word(w, `,"signer":`, &d.Signer)
 	canonical.Number(w, `,"threshold":`, &d.Threshold)
+	// The subject follows from the embedded approval, so parsing only compares it.
 	subject := approval.Digest()
 	w.HexAgain(`},"predicateType":"`+ApprovedDecisionType+oneSubject+`"`, subject[:])
 	w.Text(`},"name":"approval"}]}`)
 }
 
-// Seal signs the decision with a statement key.
+// Seal signs the decision with the signer's statement key.
 func (d ApprovedDecision) Seal(key SigningKey) (*Envelope, error) {
 	return sealStatement("approved decision", d.Signer, key, d.Encode)
 }

@@ -81,9 +81,13 @@ func (a SigningApproval) Subject() string {
 	return "file " + a.Name
 }
 
-// State returns the SHA-512 state of the approved bytes. For a file, it checks delivered
-// against the approval and returns it. For a tag, it computes the state from a.Text, and
-// delivered must be empty. If delivered is unacceptable, the error wraps [ErrBadState].
+// State returns the [State] of the approved bytes: the unfinished SHA-512 hash from which
+// the signer computes a signature without having the file. delivered is the state that came
+// with the request.
+//
+// For a file, State checks delivered against the approval and returns it. For a tag, it
+// computes the state from a.Text, and delivered must be empty. If delivered is
+// unacceptable, the error wraps [ErrBadState].
 func (a SigningApproval) State(delivered State) (State, error) {
 	if a.Kind != ApprovedTag {
 		if err := delivered.Check(a.Artifact()); err != nil {
@@ -157,6 +161,7 @@ func (a SigningApproval) Encode() ([]byte, error) {
 	return writeStatement(a.walk)
 }
 
+// walk reads or writes a as an in-toto statement in canonical JSON.
 func (a *SigningApproval) walk(w *canonical.Walk) {
 	walkTime(w, beginStatement+`{"at":`, &a.At)
 	canonical.Word(w, `,"kind":`, &a.Kind)

@@ -6,9 +6,9 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// ApprovedSigned is the signer's statement that the HSM made the single signature that an
-// [ApprovedDecision] allows. It is logged, so that monitors can compare the log with the
-// HSM's signature count.
+// ApprovedSigned is the signer's statement that the signing device (HSM) made the single
+// signature that an [ApprovedDecision] allows. It is logged, so that monitors can compare
+// the log with the HSM's signature count.
 type ApprovedSigned struct {
 	Signer      string
 	Decision    Digest
@@ -39,6 +39,7 @@ func (s ApprovedSigned) Encode() ([]byte, error) {
 	return writeStatement(s.walk)
 }
 
+// walk reads or writes s as an in-toto statement in canonical JSON.
 func (s *ApprovedSigned) walk(w *canonical.Walk) {
 	canonical.Word(w, beginStatement+`{"certificate":`, &s.Certificate)
 	canonical.Number(w, `,"logIndex":`, &s.LogIndex)
@@ -48,7 +49,7 @@ func (s *ApprovedSigned) walk(w *canonical.Walk) {
 	w.Text(`},"name":"decision"}]}`)
 }
 
-// Seal signs the statement with a statement key.
+// Seal signs the statement with the signer's statement key.
 func (s ApprovedSigned) Seal(key SigningKey) (*Envelope, error) {
 	return sealStatement("approved signed", s.Signer, key, s.Encode)
 }

@@ -1,7 +1,7 @@
 package attest
 
-// EnvironmentList is the key in [Rebuild].Environment that holds the digest of the build
-// environment, if the recipe pins one.
+// EnvironmentList is the key in [Rebuild].Environment that holds the digest of the list of
+// packages in the build environment, if the recipe pins such a list.
 const EnvironmentList = "environment"
 
 // Optional keys in [Rebuild].Environment that explain why a build produced no artifacts.
@@ -16,15 +16,15 @@ const (
 	// fault.
 	EnvironmentRemedy = "remedy"
 	// EnvironmentAgain holds the time at which the rebuilder will retry the build, in the
-	// text form of a [Time]. If it is absent, the rebuilder has given up.
+	// text form of a [Time]. It is absent if the rebuilder announces no retry.
 	EnvironmentAgain = "again"
 )
 
 // Cause is a machine-readable reason why a build produced no artifacts.
 type Cause string
 
-// The causes. The first three are faults of the source or the request, and so occur on
-// every machine. The others are faults of one machine.
+// The causes. The first three blame the source or the request, so other rebuilders are
+// expected to report them too. The others may be specific to one machine.
 const (
 	CauseSource        Cause = "source"        // the source does not build
 	CauseContradiction Cause = "contradiction" // name, version or architecture differ from the request

@@ -6,9 +6,10 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// Complaint is a rebuilder's report that a decision omits one of its statements, although
-// the coordinator confirmed in a receipt that the statement was counted. The complaint, the
-// receipt and the statement together prove the omission; policy.Dispute.Judge checks them.
+// Complaint is a rebuilder's report that the signer's decision about a release omits one of
+// the rebuilder's statements, such as a vote. The coordinator had confirmed in a signed
+// [Receipt] that it stored the statement before voting ended. The complaint, the receipt
+// and the statement together prove the omission; policy.Dispute.Judge checks them.
 type Complaint struct {
 	Rebuilder string
 	Release   Digest
@@ -45,6 +46,7 @@ func (c Complaint) Encode() ([]byte, error) {
 	return writeStatement(c.walk)
 }
 
+// walk reads or writes c as an in-toto statement in canonical JSON.
 func (c *Complaint) walk(w *canonical.Walk) {
 	walkTime(w, beginStatement+`{"issued":`, &c.Issued)
 	canonical.Word(w, `,"rebuilder":`, &c.Rebuilder)

@@ -16,8 +16,11 @@ import (
 )
 
 // The algorithms of witness keys, numbered by their signed-note types in C2SP
-// tlog-cosignature. A witness key signs only timestamped checkpoints. [VerifierKey.Verify]
-// and [SigningKey.Sign] always fail with such a key, so it cannot sign votes.
+// tlog-cosignature. A witness is a party that checks that the log only grows, and then
+// cosigns the log's checkpoint (its size and root hash) together with a timestamp.
+//
+// [VerifierKey.Verify] and [SigningKey.Sign] always fail with a witness key, so it cannot
+// sign votes.
 const (
 	Cosignature Algorithm = 0x04 // Ed25519
 	// CosignatureMLDSA44 is ML-DSA-44, a post-quantum algorithm.
@@ -52,7 +55,8 @@ func NewMLDSA44CosignatureKey(name string, public *mldsa.PublicKey) (VerifierKey
 	return VerifierKey{name: name, alg: CosignatureMLDSA44, raw: string(public.Bytes()), ml: public}, nil
 }
 
-// NewCosigningKey returns the signing key of a witness. It must be Ed25519 or ML-DSA-44.
+// NewCosigningKey returns the signing key of a witness. signer must have an Ed25519 or
+// ML-DSA-44 key.
 func NewCosigningKey(name string, signer crypto.Signer) (SigningKey, error) {
 	var k VerifierKey
 	var err error

@@ -9,8 +9,8 @@ import (
 
 // Derivation is a way to compute a small value from a built file
 // (docs/spec/derived-values.md). The signer cannot compute the value without the file, so
-// rebuilders vote on it too: it is a member of their artifact set, with the derivation as
-// its kind.
+// rebuilders vote on it too: they add it to the [Artifacts] in their vote, as an artifact
+// whose kind is the derivation.
 //
 // The value that a derivation yields for a file must never change, because rebuilders of
 // all versions must agree on it.
@@ -43,7 +43,8 @@ func SplitDerived(name string) (file string, d Derivation) {
 	return file, Derivation(rest)
 }
 
-// IsDerived reports whether a name in a set or a decision refers to a derived value rather than a file.
+// IsDerived reports whether an artifact's name refers to a derived value rather than a
+// file.
 func IsDerived(name string) bool { return strings.Contains(name, "/") }
 
 // Hash is like [HashArtifact], but hashes the value that d derived from file, and names the
@@ -138,7 +139,8 @@ func (r Recipe) Derivations() ([]Derivation, error) {
 	return list, nil
 }
 
-// WithDerivations returns a copy of the recipe that lists exactly these derivations.
+// WithDerivations returns a copy of the recipe whose [DeriveParameter] names the
+// derivations in list. Unknown derivations are ignored.
 func (r Recipe) WithDerivations(list ...Derivation) Recipe {
 	var words []string
 	for _, d := range Derivations() {

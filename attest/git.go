@@ -15,8 +15,8 @@ type GitSource struct {
 	Subdirectory string `json:"subdirectory,omitzero"`
 }
 
-// Git returns the parameters that name the recipe's origin, unchecked. ok is false for a
-// recipe of another back-end.
+// Git returns the repository, tag, commit, image and subdirectory from the recipe's
+// parameters, without validating them. ok is false for a recipe of another back-end.
 func (r Recipe) Git() (g GitSource, ok bool) {
 	if r.Backend != GitBackend {
 		return GitSource{}, false

@@ -9,19 +9,22 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// GroundCoverage is the ground of a decision about a repository index that satisfies its
-// [IndexRule].
+// GroundCoverage is the [Ground], or justification, of a decision about a repository index
+// that satisfies its [IndexRule].
 const GroundCoverage Ground = "coverage"
 
-// IndexRule determines which packages of an index must be covered. A package is covered if
-// the log has a decision about exactly its bytes.
+// IndexRule determines which packages of an index must be covered, unless the admins exempt
+// them. A package is covered if the log has a decision to sign exactly its bytes, and the
+// index describes it as that decision does.
 type IndexRule string
 
 // The rules, from the weakest to the strictest.
 const (
 	IndexReport IndexRule = "report" // no package must be covered; uncovered packages are only counted
-	IndexNew    IndexRule = "new"    // packages that the last signed index did not list must be covered
-	IndexAll    IndexRule = "all"    // every package must be covered
+	// IndexNew requires this of packages that the last signed index did not list in the
+	// same way.
+	IndexNew IndexRule = "new"
+	IndexAll IndexRule = "all" // unchanged packages must be covered too
 )
 
 // IndexRules returns all rules, from the weakest to the strictest.
@@ -40,26 +43,27 @@ func KeyOfPackage(name, architecture string) Key {
 	return KeyOf(SHA256([]byte(name + "\x00" + architecture)))
 }
 
-// Removed identifies a package file that the index no longer lists. The file may return as
-// long as no other version of the package has been listed. A file is recorded under two
-// package keys, because that other version can be for a specific architecture or for all
-// architectures.
+// Removed identifies a package file that left the index without a successor. The file may
+// return as long as no other version of the package has been listed. That other version can
+// be for a specific architecture or for all architectures, so a file is recorded twice,
+// with two values of Package.
 type Removed struct {
 	Package Key
 	File    Key // key of the file's SHA-256
 }
 
 // Counts breaks down the packages of an index by the reason why they may be listed. The
-// remaining packages, Packages - Covered - Exempt - Kept, have no decision, and the rule
-// requires none.
+// remaining packages, Packages - Covered - Exempt - Kept, are not covered, which only
+// [IndexReport] allows.
 type Counts struct {
 	Packages int // all packages
-	Covered  int // packages with a decision about exactly their bytes
-	Exempt   int // packages that the admins exempted, see [ApprovalListing] and [NameExemption]
-	Kept     int // packages that are not covered, but were listed before
-	// Uncompared counts the covered packages whose relations could not be compared, because
-	// they were decided before rebuilders had to vote on relations. It applies only to an
-	// index that compares relations.
+	Covered  int // covered packages, as [IndexRule] defines them
+	Exempt   int // uncovered packages with an [ApprovalListing] or a [NameExemption]
+	Kept     int // other uncovered packages that stay from the last signed index
+	// Uncompared counts the covered packages whose relations (dependencies, conflicts and
+	// similar fields) could not be compared with the index, because they were decided
+	// before rebuilders had to vote on relations. It applies only to an index that compares
+	// relations.
 	Uncompared int
 }
 
@@ -71,7 +75,7 @@ type Counts struct {
 // left the index, in Removed and Barred. These lists tell a signer which files may not
 // return, even if it never read the older indexes.
 type IndexDecision struct {
-	Signer       string // name of the statement key
+	Signer       string // name of the signer's key that signs this decision
 	Request      Digest
 	Policy       Digest // digest of the policy in force at the decision
 	PolicySerial uint64
@@ -87,11 +91,12 @@ type IndexDecision struct {
 	// Previous is the decision about the previous index, zero for the first one.
 	Previous Digest
 	Counts   Counts
-	// Removed lists files that were listed before, and of whose package the index now lists
-	// no other version, or only a lower version. It is sorted by package, then by file.
+	// Removed lists the files that have just left the index with no other version of their
+	// package in their place. For an rpm file that leaves, it also holds records that
+	// encode the file's epoch; see package coverage. It is sorted by package, then by file.
 	Removed []Removed
-	// Barred lists the files that another version of their package has replaced. They may
-	// return only as docs/spec/coverage.md allows. It is sorted.
+	// Barred lists the files that another version of their package has just replaced. They
+	// may return only as docs/spec/coverage.md allows. It is sorted.
 	Barred []Key
 }
 
@@ -171,12 +176,14 @@ func (d IndexDecision) Encode() ([]byte, error) {
 	return payload, err
 }
 
+// walk reads or writes d as an in-toto statement in canonical JSON.
 func (d *IndexDecision) walk(w *canonical.Walk) {
 	walkPacked(w, beginStatement+`{"barred":`, &d.Barred)
 	canonical.Number(w, `,"counts":{"covered":`, &d.Counts.Covered)
 	canonical.Number(w, `,"exempt":`, &d.Counts.Exempt)
 	canonical.Number(w, `,"kept":`, &d.Counts.Kept)
 	canonical.Number(w, `,"packages":`, &d.Counts.Packages)
+	// The member is omitted if its value is 0.
 	if w.Has(`,"uncompared":`, `0`, d.Counts.Uncompared != 0) {
 		canonical.Number(w, "", &d.Counts.Uncompared)
 	}
@@ -220,7 +227,7 @@ func walkPacked[T any](w *canonical.Walk, before string, list *[]T) {
 	}
 }
 
-// Seal signs the decision with a statement key.
+// Seal signs the decision with the signer's statement key.
 func (d IndexDecision) Seal(key SigningKey) (*Envelope, error) {
 	return sealStatement("index decision", d.Signer, key, d.Encode)
 }

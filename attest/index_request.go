@@ -11,8 +11,8 @@ import (
 // largest pacman database is 10 MiB.
 const MaxIndex = 64 << 20
 
-// IndexFile is the signed file that a package manager reads first: apt's Release file or
-// a pacman database. Size is in bytes.
+// IndexFile identifies the signed file that a package manager reads first, such as apt's
+// Release file or a pacman database. Size is in bytes.
 type IndexFile struct {
 	SHA256 Digest
 	SHA512 Digest512
@@ -29,6 +29,7 @@ type IndexRequest struct {
 	File      IndexFile
 }
 
+// indexSubject is the name of the index file in the subject of an in-toto statement.
 const indexSubject = "index"
 
 // check returns an error if f lacks a digest or its size is out of range.
@@ -70,6 +71,7 @@ func (r IndexRequest) Encode() ([]byte, error) {
 	return writeStatement(r.walk)
 }
 
+// walk reads or writes r as an in-toto statement in canonical JSON.
 func (r *IndexRequest) walk(w *canonical.Walk) {
 	canonical.Word(w, beginStatement+`{"index":`, &r.Index)
 	canonical.Word(w, `,"publisher":`, &r.Publisher)
