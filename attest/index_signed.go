@@ -7,9 +7,9 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// IndexSigned is the signer's statement that the HSM made the listed signatures for an
-// [IndexDecision]. It is logged, so that monitors can compare the log with the HSM's
-// signature count.
+// IndexSigned is the signer's statement that the signing device (HSM) made the listed
+// signatures for an [IndexDecision]. It is logged, so that monitors can compare the log
+// with the HSM's signature count.
 type IndexSigned struct {
 	Signer      string
 	Decision    Digest
@@ -55,6 +55,7 @@ func (s IndexSigned) Encode() ([]byte, error) {
 	return writeStatement(s.walk)
 }
 
+// walk reads or writes s as an in-toto statement in canonical JSON.
 func (s *IndexSigned) walk(w *canonical.Walk) {
 	canonical.Word(w, beginStatement+`{"certificate":`, &s.Certificate)
 	canonical.Number(w, `,"logIndex":`, &s.LogIndex)
@@ -68,7 +69,7 @@ func (s *IndexSigned) walk(w *canonical.Walk) {
 	w.Text(`},"name":"decision"}]}`)
 }
 
-// Seal signs the statement with a statement key.
+// Seal signs the statement with the signer's statement key.
 func (s IndexSigned) Seal(key SigningKey) (*Envelope, error) {
 	return sealStatement("index signed", s.Signer, key, s.Encode)
 }

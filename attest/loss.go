@@ -18,9 +18,12 @@ const (
 	maxLostText = 1024
 )
 
-// Lost lists name reservations and withdrawals from an earlier log that were lost when the
-// database was restored. The items can only forbid signatures, so they need no proof. If an
-// item is wrong, the admins lift it by naming its ID in an [ApprovalLift].
+// Lost lists restrictions from log entries that were lost when the database was restored
+// from a backup. A [LostName] keeps a name from being signed with other content, and a
+// [LostWithdrawal] keeps a withdrawn release or file from being signed.
+//
+// The items can only forbid signatures, so they need no proof. If an item is wrong, the
+// admins lift it by naming its ID in an [ApprovalLift].
 type Lost struct {
 	Names       []LostName       `json:"names,omitempty"`
 	Withdrawals []LostWithdrawal `json:"withdrawals,omitempty"`
@@ -31,10 +34,10 @@ type Lost struct {
 type LostName struct {
 	Suite   string `json:"suite"`
 	Source  string `json:"source,omitzero"`  // empty if the file is known only from an index
-	Version string `json:"version,omitzero"` // of the source; empty if it is not known
+	Version string `json:"version,omitzero"` // the source's version; empty if it is not known
 	Name    string `json:"name"`
 	Tag     bool   `json:"tag,omitzero"`
-	SHA256  Digest `json:"sha256"` // of the file, or of the tag's text
+	SHA256  Digest `json:"sha256"` // digest of the file, or of the tag's text
 }
 
 // LostWithdrawal describes a lost [Withdrawal] and the release or files that it stopped.
@@ -44,7 +47,8 @@ type LostWithdrawal struct {
 	By        string `json:"by"`
 	// Request identifies the request of the withdrawn release. It is zero if the withdrawal names a file.
 	Request Digest `json:"request,omitzero"`
-	// OnlyRelease is true if the withdrawal covers no files, or if it was lifted.
+	// OnlyRelease is true if the withdrawal stops only its release and no files, as it does
+	// after the admins have lifted it.
 	OnlyRelease bool     `json:"onlyRelease,omitzero"`
 	Files       []Digest `json:"files,omitempty"` // SHA-256 of the files that it covers
 	// Signed is the withdrawal's envelope, or nil if no copy survived. It does not affect
@@ -176,7 +180,8 @@ func (l Loss) Encode() ([]byte, error) {
 	return payload, err
 }
 
-// Seal signs the statement with an opening key.
+// Seal signs the statement with the coordinator's opening key, the key that also opens
+// releases.
 func (l Loss) Seal(key SigningKey) (*Envelope, error) {
 	return sealStatement("loss", l.Coordinator, key, l.Encode)
 }
@@ -187,6 +192,8 @@ func ParseLoss(payload []byte) (Loss, error) {
 	if err := UnmarshalStrict(payload, MaxPayload, &s); err != nil {
 		return Loss{}, fmt.Errorf("parsing loss: %w", err)
 	}
+	// Encode validates the predicate and derives the type and subject from it, so comparing
+	// its output with payload checks the whole statement.
 	reencoded, err := s.Predicate.Encode()
 	if err != nil {
 		return Loss{}, fmt.Errorf("parsing %w", err)

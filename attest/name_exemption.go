@@ -13,14 +13,16 @@ const NameExemptionType = specBase + "name-exemption/v1"
 // MaxExemptNames is the largest number of packages in one [NameExemption].
 const MaxExemptNames = 2048
 
-// NameExemption lets the repository indexes of a suite list any version of the named
-// packages without a decision, until a given time. The publisher alone then chooses the
-// bytes and relations of these packages. The exemption must be signed by as many admins as
-// the newest policy requires. If several exemptions name the same package, the newest
-// applies; see [Period.Supersedes].
+// NameExemption lets the repository indexes of a suite list the named packages until a
+// given time, although the log has no decision to sign their files. It applies to indexes
+// whose policy enables exemptions by name. The publisher alone then chooses the bytes and
+// dependencies of these packages.
 //
-// Unlike an [ApprovalListing], it permits neither a lower version nor the return of a
-// replaced file.
+// The exemption must be signed by as many admins as the newest policy requires. If several
+// exemptions name the same package, the newest applies; see [Period.Supersedes].
+//
+// Unlike an [ApprovalListing], it permits neither a downgrade nor the return of a file that
+// another version has replaced.
 type NameExemption struct {
 	Period // Until is at most [MaxExemption] after At
 
@@ -30,8 +32,9 @@ type NameExemption struct {
 	Reason   string   // public explanation for human readers
 }
 
-// CheckPackageName returns an error unless s is a valid package name for apt or pacman.
-// Glob patterns are rejected. The error wraps [ErrMalformed].
+// CheckPackageName returns an error unless s has 1 to [MaxText] letters, digits and
+// characters of "@._+-", and begins with neither a hyphen nor a dot. The error wraps
+// [ErrMalformed].
 func CheckPackageName(s string) error {
 	if s == "" || len(s) > MaxText {
 		return malformed("package name %q has %d bytes, 1 to %d allowed", clip(s), len(s), MaxText)
@@ -92,6 +95,7 @@ func (x NameExemption) Encode() ([]byte, error) {
 	return writeStatement(x.walk)
 }
 
+// walk reads or writes x as an in-toto statement in canonical JSON.
 func (x *NameExemption) walk(w *canonical.Walk) {
 	walkTime(w, beginStatement+`{"at":`, &x.At)
 	canonical.Word(w, `,"log":`, &x.Log)

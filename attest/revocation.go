@@ -14,12 +14,12 @@ const (
 
 // Revocation adds the revocation of an OpenPGP key to the log. A coordinator signs the
 // statement only because each log entry needs an author. The revocation takes its authority
-// from Signature, which is made by the certificate's primary key and verified by each
-// reader of the log.
+// from Signature, which the certificate's primary key made, and which readers of the log
+// can verify themselves.
 type Revocation struct {
 	Coordinator string
-	// Certificate is the binary OpenPGP certificate without its revocations, as evidence
-	// contains it.
+	// Certificate is the binary OpenPGP certificate without its revocations, in the same
+	// form as in an evidence bundle.
 	Certificate []byte
 	// Signature is one binary OpenPGP packet that revokes the primary key or the signing subkey.
 	Signature []byte
@@ -48,16 +48,19 @@ func (r Revocation) Encode() ([]byte, error) {
 	return writeStatement(r.walk)
 }
 
+// walk reads or writes r as an in-toto statement in canonical JSON.
 func (r *Revocation) walk(w *canonical.Walk) {
 	w.Base64(beginStatement+`{"certificate":`, &r.Certificate)
 	canonical.Word(w, `,"coordinator":`, &r.Coordinator)
 	w.Base64(`,"signature":`, &r.Signature)
+	// The subject follows from the signature, so parsing only compares it.
 	subject := SHA256(r.Signature)
 	w.HexAgain(`},"predicateType":"`+RevocationType+oneSubject+`"`, subject[:])
 	w.Text(`},"name":"signature"}]}`)
 }
 
-// Seal signs the revocation with an opening key.
+// Seal signs the revocation with the coordinator's opening key, the key that also opens
+// releases.
 func (r Revocation) Seal(key SigningKey) (*Envelope, error) {
 	return sealStatement("revocation", r.Coordinator, key, r.Encode)
 }

@@ -24,8 +24,9 @@ const maxHigherFiles = 4 * MaxRollbackEntries
 // files, although it has listed higher versions. It must be signed by as many admins as the
 // newest policy requires.
 //
-// Unlike an [ApprovalListing], it is no substitute for votes. It also names the higher
-// versions that the admins saw, so a publisher cannot reuse it to undo a later release.
+// Unlike an [ApprovalListing], it does not excuse the older files from being rebuilt. It
+// names the higher versions that the admins saw, so a publisher cannot reuse it to undo a
+// later release.
 type Rollback struct {
 	Period // when the index may go back; the entries may stay listed afterwards
 
@@ -33,9 +34,9 @@ type Rollback struct {
 	Suite   string
 	Index   string
 	Entries []RollbackEntry // sorted by SHA256, 1 to [MaxRollbackEntries]
-	// Replaces lists the SHA-256 of the files that Entries replace. Beside lists the
-	// SHA-256 of higher versions that must stay listed, because other machines install
-	// them. Both are sorted.
+	// Replaces lists the SHA-256 of the higher versions that Entries replace. Beside lists
+	// the SHA-256 of higher versions that must stay listed, because machines of another
+	// architecture or component install them. Both are sorted.
 	Replaces []Digest
 	Beside   []Digest
 	Reason   string // public explanation for human readers
@@ -47,7 +48,9 @@ type RollbackEntry struct {
 	Name         string `json:"name"`
 	Version      string `json:"version"`
 	Architecture string `json:"architecture"`
-	Relations    Digest `json:"relations"` // SHA-256 of the text that docs/spec/relations.md defines
+	// Relations is the SHA-256 of the entry's dependencies, conflicts and similar fields,
+	// in the text form of docs/spec/relations.md.
+	Relations Digest `json:"relations"`
 }
 
 // Check returns nil if the permission is well-formed, else an error that wraps [ErrMalformed].
@@ -122,6 +125,8 @@ func (r Rollback) Encode() ([]byte, error) {
 	return writeStatement(r.walk)
 }
 
+// walk reads or writes r as an in-toto statement in canonical JSON. The entries are its
+// subjects.
 func (r *Rollback) walk(w *canonical.Walk) {
 	walkTime(w, beginStatement+`{"at":`, &r.At)
 	walkDigests(w, `,"beside":`, &r.Beside)

@@ -39,7 +39,7 @@ func ParseTag(text string) (Tag, error) {
 	if m == nil {
 		return Tag{}, malformed("the tag does not start with the lines object, type commit, tag and tagger, and an empty line")
 	}
-	at, _ := strconv.ParseInt(m[5], 10, 64) // at most ten digits
+	at, _ := strconv.ParseInt(m[5], 10, 64) // cannot fail: tagLines allows at most ten digits
 	t := Tag{Commit: m[1], Name: m[2], Tagger: m[3], Email: m[4], At: Time(at), Zone: m[6], Message: text[len(m[0]):]}
 	if err := t.check(); err != nil {
 		return Tag{}, err
@@ -120,7 +120,8 @@ func CheckTagName(s string) error {
 	return nil
 }
 
-// isGitTagName applies the rules of git to a name that is known to be printable ASCII.
+// isGitTagName reports whether git allows s as the name of a tag. s must have passed
+// checkText.
 func isGitTagName(s string) bool {
 	if strings.ContainsAny(s, `~^:?*[\`) || strings.Contains(s, "..") || strings.Contains(s, "@{") {
 		return false

@@ -46,7 +46,8 @@ func set(members ...[]byte) []byte {
 	return element(asn1.SET, slices.SortedFunc(slices.Values(members), bytes.Compare)...)
 }
 
-// tagged returns the constructed element [n].
+// tagged returns a constructed element with the context-specific tag n, written [n] in
+// ASN.1.
 func tagged(n asn1.Tag, members ...[]byte) []byte {
 	return element(n.ContextSpecific().Constructed(), members...)
 }

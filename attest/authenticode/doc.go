@@ -8,5 +8,5 @@
 // other tools.
 //
 // The package encodes PKCS #7 itself, because libraries for it import crypto/x509, which
-// packages below attest may not use.
+// the packages in the directory attest may not use.
 package authenticode

@@ -54,12 +54,15 @@ func Open(der []byte) (*Signature, error) {
 	if len(der) > MaxSignature {
 		return nil, malformed("PKCS #7 signature of %d bytes, at most %d allowed", len(der), MaxSignature)
 	}
-	// Extract the variable parts from their fixed positions. Re-encoding them and comparing
-	// the result with der then checks everything else.
+	// Extract the variable parts from their fixed positions, which follow the nesting in
+	// [Signature.encode]. Re-encoding them and comparing the result with der then checks
+	// everything else.
 	signedData := member(der, 1, 0)
 	indirectData := member(signedData, 2, 1, 0)
 	certificate := member(signedData, 3, 0)
 	signerInfo := member(signedData, 4, 0)
+	// Member 5 of signerInfo is the RSA signature value, and member 3 holds the
+	// authenticated attributes.
 	value := contentOf(member(signerInfo, 5))
 	s := &Signature{Description: descriptionIn(member(signerInfo, 3))}
 	copy(s.Digest[:], contentOf(member(indirectData, 1, 1)))
@@ -89,12 +92,15 @@ func checkDescription(text string) error {
 func descriptionIn(attributes []byte) string {
 	for i := range 3 {
 		if bytes.Equal(member(attributes, i, 0), oidOpusInfo) {
+			// The path descends through the attribute's set of values, the SpcSpOpusInfo
+			// and its programName to the string.
 			return string(contentOf(member(attributes, i, 1, 0, 0, 0)))
 		}
 	}
 	return ""
 }
 
+// verify checks value, a raw RSA signature, against s and the key of its certificate.
 func (s *Signature) verify(value []byte) error {
 	if rsa.VerifyPKCS1v15(s.Certificate.key, crypto.SHA256, s.signedDigest(), value) != nil {
 		return ErrBadSignature

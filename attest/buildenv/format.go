@@ -11,14 +11,17 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// format holds the checks that differ between apt and pacman archives.
+// format holds the checks of a build environment's [List] that differ between apt and
+// pacman archives. An archive is the distribution's repository from which the packages
+// come.
 type format struct {
 	// signedPackages is true if every package must have a signature, and false if none may
 	// have one.
 	signedPackages bool
 	// check validates the fields of an index that depend on the format.
 	check func(Index) error
-	// vouch implements [List.Vouch] for the packages of one index.
+	// vouch checks that the archive has signed the given packages, directly or through the
+	// index x. It implements [List.Vouch] for one index.
 	vouch func(x Index, archive policy.Archive, keys openpgp.Keyring, packages map[string]Package, open func(File) (io.ReadCloser, error)) error
 }
 

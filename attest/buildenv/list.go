@@ -27,10 +27,12 @@ const (
 // SourceName is the file name of the list among a recipe's sources.
 const SourceName = "build-environment.json"
 
-// List describes a build environment. Packages is the complete set of installed packages.
+// List describes a build environment: the complete set of installed packages, and the
+// signatures with which a distribution's repositories (archives) vouch for them.
+// [List.Vouch] verifies these signatures.
 type List struct {
 	Architecture string             `json:"architecture"` // named as in the distribution
-	Format       policy.IndexFormat `json:"format"`       // of its packages
+	Format       policy.IndexFormat `json:"format"`       // package format: apt or pacman
 	// Indexes are the archives' signed indexes that vouch for the packages.
 	Indexes []Index `json:"indexes"`
 	// Keyring holds the OpenPGP certificates that verify the archives' signatures. A key is
@@ -47,9 +49,9 @@ type File struct {
 
 // Index identifies the state of an archive at one point in time.
 type Index struct {
-	Archive string `json:"archive"` // its name in the policy
-	// Lists are the package lists that contain the installed packages, named as in the
-	// Release file.
+	Archive string `json:"archive"` // the archive's name in the policy
+	// Lists are apt's package lists that contain the installed packages, named as in the
+	// Release file. A pacman archive has none.
 	Lists []PackageList `json:"lists,omitzero"`
 	// Release is apt's InRelease file. A pacman archive has none: its packages are signed.
 	Release File `json:"release,omitzero"`
@@ -72,8 +74,8 @@ type Package struct {
 	Architecture string `json:"architecture"`
 	Index        int    `json:"index"` // position in List.Indexes of the index that vouches for it
 	Name         string `json:"name"`
-	Path         string `json:"path"`                // of the file, below the archive's URL
-	Signature    []byte `json:"signature,omitempty"` // of a pacman package: the binary OpenPGP signature
+	Path         string `json:"path"`                // the file's path below the archive's URL
+	Signature    []byte `json:"signature,omitempty"` // binary OpenPGP signature; only for pacman
 	Version      string `json:"version"`
 }
 

@@ -13,17 +13,19 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
-// ErrUnvouched is wrapped by errors about a list that no permitted archive vouches for. The
-// fault lies with the publisher, so every rebuilder gets the same error.
+// ErrUnvouched is wrapped by errors about a build environment that no permitted archive (a
+// distribution's repository) vouches for. The fault lies with the publisher who wrote the
+// [List], not with the rebuilder.
 var ErrUnvouched = errors.New("no permitted archive vouches for it")
 
 func unvouched(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrUnvouched, fmt.Errorf(format, args...))
 }
 
-// Vouch checks that one of archives vouches for every package of l: for apt through a
-// signed index that lists the package, and for pacman through a signature over the package
-// itself. If that is not so, the error wraps [ErrUnvouched].
+// Vouch checks that one of archives vouches for each package of l: for apt through a signed
+// index that lists the package, and for pacman through a signature over the package itself.
+// If a signature is not accepted or a package is not listed, the error wraps
+// [ErrUnvouched].
 //
 // open must return the file with the given digest. Vouch opens InRelease files and package
 // lists for apt, and each package for pacman. It compares package lists with the size and
@@ -44,6 +46,7 @@ func (l List) Vouch(archives []policy.Archive, open func(File) (io.ReadCloser, e
 		if at < 0 {
 			return unvouched("the policy does not let this suite build with the archive %q", x.Archive)
 		}
+		// The policy may accept further keys for an index from a snapshot.
 		fingerprints, _ := archives[at].Vouching(x.Snapshot != "")
 		keys, err := openpgp.ReadKeyring(l.Keyring, fingerprints)
 		if err != nil {
@@ -105,6 +108,7 @@ func (x Index) vouchApt(archive policy.Archive, keys openpgp.Keyring, wanted map
 			delete(wanted, p)
 		}
 	}
+	// Any package that is still wanted is in none of the lists. Report one of them.
 	for _, p := range wanted {
 		return unvouched("no list names package %s with this file", p)
 	}
