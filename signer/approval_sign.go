@@ -116,7 +116,7 @@ func (s *Signer) warrantForApprovedDecision(v ledger.View, c *approvedCase, d tr
 	// write such a report.
 	own, _ := s.promises.Given(d.Decision.Certificate, c.approval.SHA512)
 	if own.Statement == d.Statement {
-		w.signed = d.Signed || s.cache.has(w.order().subject())
+		w.signed = d.Signed || s.cache.has(w.order().cacheKey())
 	}
 	var err error
 	if w.signed {

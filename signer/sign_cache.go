@@ -20,7 +20,7 @@ const maxCachedSignatures = 1 << 12
 // after it uses the cache.
 type signatureCache struct {
 	mu         sync.Mutex
-	signatures map[string]*cachedSignature // by [order.subject]
+	signatures map[string]*cachedSignature // by [order.cacheKey]
 	ring       []string                    // the subjects of finished signatures
 	oldest     int                         // the place in ring that the next subject overwrites
 }

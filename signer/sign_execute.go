@@ -111,7 +111,7 @@ func (s *Signer) signAll(ctx context.Context, orders []order) ([][]byte, error) 
 		group.Go(func() error {
 			sign := func() ([]byte, error) { return s.signAndCount(ctx, o) }
 			err := s.recoverPanic(ctx, func() (err error) {
-				signatures[i], err = s.cache.signature(ctx, o.subject(), sign)
+				signatures[i], err = s.cache.signature(ctx, o.cacheKey(), sign)
 				return err
 			})
 			if err != nil {
@@ -147,7 +147,7 @@ func (s *Signer) signAndCount(ctx context.Context, o order) ([]byte, error) {
 // them and the log will never report them, so the metric explains the difference to monitors.
 func (s *Signer) discardSignatures(orders []order) {
 	for _, o := range orders {
-		if s.cache.remove(o.subject()) {
+		if s.cache.remove(o.cacheKey()) {
 			s.metrics.repeated.Inc()
 		}
 	}

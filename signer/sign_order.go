@@ -47,10 +47,10 @@ type efiProgram struct {
 	description string        // tells the reader where the evidence is
 }
 
-// subject returns the key of the signature in the [signatureCache]: its certificate, signed
+// cacheKey returns the key of the signature in the [signatureCache]: its certificate, signed
 // bytes, decision and kind. These four values and the promise determine the rest of the
 // signature.
-func (o order) subject() string {
+func (o order) cacheKey() string {
 	return o.certificate + string(o.promise.SHA512[:]) + string(o.promise.Decision.Statement[:]) + string(o.kind)
 }
 

@@ -11,8 +11,8 @@ import (
 // second for a secret signature (docs/design/invariants.md, 11).
 func (s *Signer) NoteEntry(log *translog.Follower, fact *translog.Fact, statement *attest.Envelope) {
 	countIfOvertaken := func(signer, certificate string, sha512 attest.Digest512, signatures int) {
-		_, begun := s.promises.Given(certificate, sha512)
-		if begun && signer != s.key.Name() {
+		_, promised := s.promises.Given(certificate, sha512)
+		if promised && signer != s.key.Name() {
 			s.metrics.repeated.Add(float64(signatures))
 		}
 	}

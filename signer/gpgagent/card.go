@@ -41,21 +41,21 @@ func (s *session) locate(grip string) (keyStorage, error) {
 	if kind != "T" {
 		return keyStorage{locked: protection != "C" && cached != "1", tries: unknownTries}, nil
 	}
-	h := keyStorage{token: true, locked: true, tries: unknownTries}
+	storage := keyStorage{token: true, locked: true, tries: unknownTries}
 	if !isHex(serial) { // a TPM
-		return h, nil
+		return storage, nil
 	}
 	if err := s.findCard(grip, serial); err != nil {
-		return h, err
+		return storage, err
 	}
-	h.counts = slot == "OPENPGP.1"
+	storage.counts = slot == "OPENPGP.1"
 	if strings.HasPrefix(slot, "OPENPGP.") {
-		h.tries = s.tries(grip)
+		storage.tries = s.tries(grip)
 	}
-	if h.tries == 0 {
-		return h, errBlocked
+	if storage.tries == 0 {
+		return storage, errBlocked
 	}
-	return h, nil
+	return storage, nil
 }
 
 // findCard fails unless a card with the key is inserted. SERIALNO also makes scdaemon notice a

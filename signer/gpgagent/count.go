@@ -19,14 +19,14 @@ func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 	grip := strings.ToUpper(id)
 	var count uint64
 	err := d.withKeySession(ctx, id, func(ctx context.Context, s *session) error {
-		h, err := s.locate(grip)
+		storage, err := s.locate(grip)
 		if err != nil {
 			return err
 		}
-		if err := d.checkUnlockable(ctx, h, grip); err != nil {
+		if err := d.checkUnlockable(ctx, storage, grip); err != nil {
 			return err
 		}
-		if !h.counts {
+		if !storage.counts {
 			return key.ErrNoCount
 		}
 		count, err = s.count(grip)
@@ -40,18 +40,18 @@ func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 
 // checkUnlockable returns an error if the next signature is likely to fail for lack of a
 // usable PIN or a touch.
-func (d *Device) checkUnlockable(ctx context.Context, h keyStorage, grip string) error {
-	if !h.locked {
+func (d *Device) checkUnlockable(ctx context.Context, storage keyStorage, grip string) error {
+	if !storage.locked {
 		return nil
 	}
-	secret, _, err := d.readPIN(h)
+	secret, _, err := d.readPIN(storage)
 	if err != nil {
 		return err
 	}
 	if err := d.guard.Check(ctx, secret); err != nil {
 		return classifyGuardError(err)
 	}
-	if h.tries == 1 && len(secret) > 0 {
+	if storage.tries == 1 && len(secret) > 0 {
 		return errLastTry
 	}
 	return d.recentFailure(grip, len(secret) > 0)

@@ -113,12 +113,12 @@ type request struct {
 	session *session
 	grip    string
 
-	storage  keyStorage
-	secret   []byte   // the PIN; empty if a person enters it
-	others   [][]byte // to try if a key in a file refuses secret
-	answered bool     // secret was sent
-	loopback bool     // the agent requests the PIN from this program, not from a pinentry
-	try      *pin.Try // not nil once the PIN was sent
+	storage    keyStorage
+	secret     []byte   // the PIN; empty if a person enters it
+	others     [][]byte // to try if a key in a file refuses secret
+	secretSent bool     // secret was sent
+	loopback   bool     // the agent requests the PIN from this program, not from a pinentry
+	try        *pin.Try // not nil once the PIN was sent
 }
 
 // sign signs digest, and returns the agent's response to PKSIGN, an S-expression.
@@ -146,12 +146,12 @@ func (r *request) sign(ctx context.Context, hashID int, digest []byte) ([]byte, 
 func (r *request) command(ctx context.Context, line string) (reply, error) {
 	for {
 		answer, err := r.session.command(line, func(question string) ([]byte, error) { return r.answer(ctx, question) })
-		if len(r.others) == 0 || !r.answered || !agentErrorIn(err).is(codeBadPassphrase) {
+		if len(r.others) == 0 || !r.secretSent || !agentErrorIn(err).is(codeBadPassphrase) {
 			return answer, err
 		}
 		r.secret = r.others[0]
 		r.others = r.others[1:]
-		r.answered = false
+		r.secretSent = false
 	}
 }
 
@@ -206,7 +206,7 @@ func (r *request) answer(ctx context.Context, question string) (data []byte, err
 		return nil, fmt.Errorf("%w: gpg-agent asks a person to insert the card, or to confirm the use of the key", key.ErrUnavailable)
 	case keyword != "PASSPHRASE" || len(r.secret) == 0:
 		return nil, unexpected(question)
-	case r.answered: // it asks again, so the first answer was wrong
+	case r.secretSent: // it asks again, so the first answer was wrong
 		return nil, agentError{code: codeBadPassphrase}
 	}
 	if r.storage.tries == 1 {
@@ -220,7 +220,7 @@ func (r *request) answer(ctx context.Context, question string) (data []byte, err
 			return nil, classifyGuardError(err)
 		}
 	}
-	r.answered = true
+	r.secretSent = true
 	return r.secret, nil
 }
 
