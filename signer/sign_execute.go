@@ -16,14 +16,16 @@ import (
 // lower limit of its own, so this number only keeps the device's queue full.
 const maxParallel = 8
 
-// deviceError marks an error that occurred after the guards had permitted the signatures.
+// deviceError marks an error from step 3 of [Signer.execute], after the checks had
+// permitted the signatures.
 type deviceError struct{ error }
 
 func (e deviceError) Unwrap() error { return e.error }
 
-// execute makes the signatures of a warrant, and returns one for each order. Every
-// signature that a running signer gets from the device is made here, whether for a release,
-// a repository index or an approval.
+// execute makes the signatures of w, and returns one for each order. A [warrant] is a
+// verified request: the logged decision that permits signing, and an [order] that describes
+// each signature. The signatures of releases, repository indexes and approvals are all made
+// here.
 //
 // Before this function, [Signer.releaseWarrant], [Signer.indexWarrant] or
 // [Signer.approvedWarrant] has found the decision in the signer's own copy of the log. It
@@ -47,11 +49,13 @@ func (s *Signer) execute(ctx context.Context, w *warrant) ([][]byte, error) {
 		return nil, err
 	}
 
-	// Step 2: Store on disk which decision each signature will name.
+	// Step 2: Store a promise for each order: a record on disk of the decision that the
+	// signature will name.
 	//
-	// The coordinator can hide a signature from the log, and the signer can crash right after step 3.
-	// Without the promise, a later decision about the same bytes would then get a second, different
-	// signature. With it, a repeated request gets the same signature, byte for byte.
+	// The coordinator can hide a signature from the log, and the signer can crash right
+	// after step 3. Without the promise, a later decision about the same bytes would then
+	// get a second, different signature. With it, a repeated request gets the same
+	// signature, byte for byte.
 	if err := s.storePromises(w); err != nil {
 		return nil, err
 	}
@@ -69,8 +73,9 @@ func (s *Signer) execute(ctx context.Context, w *warrant) ([][]byte, error) {
 
 	// Step 4: Check the warrant again, against the log as it is now.
 	//
-	// A device can hang, or wait for a person's touch, for minutes. A stop that an admin published in that
-	// time must still hold, so the signatures leave this process only if the check passes.
+	// A device can hang, or wait for a person's touch, for minutes. A withdrawal that an
+	// admin published in that time must still take effect, so the signatures leave this
+	// process only if the check passes.
 	err = s.checkAgainstLog(ctx, nil, func(v ledger.View) error { return s.checkWarrant(v, w) })
 	if errors.Is(err, errNoLog) {
 		// Nothing is known to forbid the signatures. They stay in the cache for the coordinator's retry.
@@ -137,14 +142,17 @@ func (s *Signer) signAndCount(ctx context.Context, o order) ([]byte, error) {
 	}
 	s.signatures.Add(1)
 	s.metrics.signatures.Inc()
+	// If the log reports the signature already, or an earlier process promised it, the
+	// device may have counted it twice.
 	if o.logged || s.promises.Earlier(o.certificate, o.promise.SHA512) {
 		s.metrics.repeated.Inc()
 	}
 	return signature, nil
 }
 
-// discardSignatures drops signatures that were stopped while the device made them. The device has counted
-// them and the log will never report them, so the metric explains the difference to monitors.
+// discardSignatures removes the signatures of orders from the cache, after step 4 of
+// [Signer.execute] has failed. The device has counted them although they are not handed
+// out, so it adds them to the metric that explains such differences to monitors.
 func (s *Signer) discardSignatures(orders []order) {
 	for _, o := range orders {
 		if s.cache.remove(o.cacheKey()) {

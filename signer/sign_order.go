@@ -17,8 +17,9 @@ type order struct {
 	name        string // what is signed, for error messages
 	certificate string // the fingerprint of the certificate that signs
 	kind        attest.SignatureKind
-	// promise holds the SHA-512 of the signed bytes, and the decision that the signature names. If the
-	// bytes were decided before, that decision is older than the warrant's decision.
+	// promise is the record that the signer stores on disk before it signs. It holds the
+	// SHA-512 of the signed bytes, and the decision that the signature names. If the same
+	// bytes were decided before, that can be an older decision than the one in the request.
 	promise promise.Promise
 	// created is the time of that decision, and also the time of the signature.
 	created attest.Time
@@ -47,9 +48,8 @@ type efiProgram struct {
 	description string        // tells the reader where the evidence is
 }
 
-// cacheKey returns the key of the signature in the [signatureCache]: its certificate, signed
-// bytes, decision and kind. These four values and the promise determine the rest of the
-// signature.
+// cacheKey returns the key of the signature in the [signatureCache]: its certificate, the
+// digest of the signed bytes, its decision and its kind.
 func (o order) cacheKey() string {
 	return o.certificate + string(o.promise.SHA512[:]) + string(o.promise.Decision.Statement[:]) + string(o.kind)
 }

@@ -5,10 +5,12 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// NoteEntry implements [ledger.Observer]. It counts as repeated the signatures that this
-// signer has promised, but that another signer has reported to the log. The device may have
-// made each of them twice, with the same bytes. Without this count, monitors would take the
-// second for a secret signature (docs/design/invariants.md, 11).
+// NoteEntry implements [ledger.Observer]. It detects that another signer has overtaken this
+// one: the log entry reports that signer's signature over bytes for which this signer has a
+// promise, the record that it stores just before it signs. The device may then have made
+// the same signature twice, so NoteEntry adds it to the metric of repeated signatures.
+// Otherwise monitors, which compare the device's count with the log, would take the second
+// for a secret signature (docs/design/invariants.md, 11).
 func (s *Signer) NoteEntry(log *translog.Follower, fact *translog.Fact, statement *attest.Envelope) {
 	countIfOvertaken := func(signer, certificate string, sha512 attest.Digest512, signatures int) {
 		_, promised := s.promises.Given(certificate, sha512)

@@ -17,13 +17,14 @@ const notInThisLog = "which is not in this log, and another signature over the s
 var errBeingSigned = refusal(bus.KindNotReady, "the same bytes are being signed on another decision")
 
 // decisionToName returns the decision that the certificate's signature over the bytes with
-// the digest sha512 must name.
+// the digest sha512 must name. Before it signs, the signer stores that choice on disk as a
+// promise, so that the same bytes never get a second, different signature.
 //
-// If the signer has promised a decision, it returns that decision. If there is no promise,
-// or a restore has lost its decision, it returns the first decision about these bytes in
-// the log that is not older than the certificate, so that all signers choose alike. It
-// returns a refusal if the log lacks the decision, because a signature must name a decision
-// that everybody can find.
+// If there is a promise, decisionToName returns its decision. If there is none, or its
+// decision was lost when the log was restored from a backup, it returns the log's first
+// decision about these bytes under which the certificate may sign, so that all signers
+// choose alike. It returns a refusal if the log lacks the decision, because a signature
+// must name a decision that everybody can find.
 func (s *Signer) decisionToName(v ledger.View, certificate string, sha512 attest.Digest512) (translog.Decided, error) {
 	promised, given := s.promises.Given(certificate, sha512)
 	if !given || v.Lost(promised.Statement) {
@@ -41,10 +42,11 @@ func (s *Signer) decisionToName(v ledger.View, certificate string, sha512 attest
 	return *r.Decision, nil
 }
 
-// usesShortForm reports whether the certificate's signature over a has the short form.
-// named is the decision that the signature names. A promise takes precedence over the
-// signer's setting, because the setting may have changed since. Without a promise, all
-// signers with the same setting choose alike.
+// usesShortForm reports whether the certificate's signature over a has the short form,
+// which [Config].ShortRPMSignaturesFrom selects for rpm headers. named is the decision that
+// the signature names. A promise of that decision takes precedence over the setting,
+// because the setting may have changed since. Otherwise all signers with the same setting
+// choose alike.
 func (s *Signer) usesShortForm(certificate string, a attest.Artifact, named translog.Decided) bool {
 	promised, given := s.promises.Given(certificate, a.SHA512)
 	if given && promised.Statement == named.Statement {

@@ -11,20 +11,24 @@ import (
 )
 
 // warrant is a verified request for signatures: the logged decision that permits them, and
-// an order for each. Releases, indexes and approvals each create a warrant by their own
-// rules. This file has the guards that apply to all three. [Signer.execute] runs them.
+// an [order] that describes each signature. Releases, indexes and approvals each create a
+// warrant by their own rules. This file has the checks that apply to all three.
+// [Signer.execute] runs them.
 type warrant struct {
 	loggedDecision
 
-	suite   string
+	suite string
+	// decided is the time of the decision.
 	decided attest.Time
 	orders  []order
 	// checkMaySign refuses a certificate unless the suite lets it make this kind of signature.
 	checkMaySign func(suite *policy.Suite, certificate string) error
-	// checkNotStopped applies the stops that only this kind of signature has, such as the withdrawal of
-	// a release. The ledger is locked while it runs.
+	// checkNotStopped refuses for reasons that are specific to releases, indexes or
+	// approvals, such as the withdrawal of a release. The ledger (the signer's copy of the
+	// log) is locked while it runs.
 	checkNotStopped func(ledger.View) error
-	// promisedOther is the refusal if some of the bytes are promised to another decision.
+	// promisedOther is the refusal to return if the signer has already bound some of the
+	// bytes to another decision, by a promise on disk.
 	promisedOther error
 }
 
@@ -34,8 +38,9 @@ type loggedDecision struct {
 
 	// late is true if the decision's policy had already ended when the decision entered the log.
 	late bool
-	// signed is true if the signatures exist, and the signer only returns them again. It may do so with
-	// keys that have since expired or left the policy, but not with keys that were stolen.
+	// signed is true for an approval whose signature exists, so that the signer only
+	// returns it again. It may do so with keys that have since expired or left the policy,
+	// but not with keys that were stolen.
 	signed bool
 	// advice tells the reader of a refusal how to get a new decision.
 	advice error
@@ -79,7 +84,8 @@ func (s *Signer) checkWarrant(v ledger.View, w *warrant) error {
 	return nil
 }
 
-// checkCertificate refuses a certificate unless both the decision's policy and the newest policy name it.
+// checkCertificate refuses a certificate unless w.checkMaySign accepts it under both the
+// decision's policy and the newest policy.
 func (w *warrant) checkCertificate(newest *policy.Version, certificate string) error {
 	for _, version := range []*policy.Version{w.Policy, newest} {
 		suite, err := version.Suite(w.suite)
@@ -93,10 +99,11 @@ func (w *warrant) checkCertificate(newest *policy.Version, certificate string) e
 	return nil
 }
 
-// checkDecision returns a refusal if the newest policy voids the decision: the decision
-// depends on a stolen key, or it is not signed yet and fails checkNotOutdated. The end of
-// the decision's own policy does not void it. Otherwise each renewal of the policy would
-// strand every release that is decided but not yet signed.
+// checkDecision returns a refusal if the decision depends on a key that the newest policy
+// declares stolen. Unless d.signed is set, it also applies checkNotOutdated.
+//
+// A decision that was logged in time stays valid after its policy has ended. Otherwise each
+// renewal of the policy would strand every release that is decided but not yet signed.
 func (d loggedDecision) checkDecision(newest *policy.Version) error {
 	if err := d.CheckNotStolen(newest); err != nil {
 		return refusal(bus.KindDenied, "%w; %w", err, d.advice)

@@ -23,7 +23,9 @@ const (
 
 var errProtocol = errors.New("not an answer of gpg-agent")
 
-// session is one connection in the Assuan protocol. It is not safe for concurrent use.
+// session is one connection to gpg-agent, in GnuPG's line-based Assuan protocol. The agent
+// responds to a command with status lines (S), data lines (D) and requests for more data
+// (INQUIRE), and ends with OK or ERR. A session is not safe for concurrent use.
 type session struct {
 	in  *bufio.Reader
 	out io.Writer
@@ -56,6 +58,8 @@ func (s *session) command(line string, inquire inquirer) (reply, error) {
 // read reads the response to a command, or the agent's greeting.
 func (s *session) read(inquire inquirer) (reply, error) {
 	r := reply{status: map[string]string{}}
+	// cancelled is the error of inquire. It is returned once the agent has ended its
+	// response.
 	var cancelled error
 	for range maxLines {
 		line, err := s.in.ReadSlice('\n')
@@ -170,6 +174,7 @@ func parseAgentError(line string) error {
 	if err != nil {
 		return fmt.Errorf("%w: error with the number %.20q", errProtocol, number)
 	}
+	// libgpg-error packs the source into bits 24 to 30, and the code into the low 16 bits.
 	return agentError{source: n >> 24 & 0x7f, code: n & 0xffff, text: words.Plain(text)}
 }
 

@@ -21,9 +21,9 @@ type keyStorage struct {
 	counts bool // it is the signing slot of an OpenPGP card; the other slots count no signatures
 }
 
-// locate returns how the key grip is stored. It fails if the key's card is not inserted or
-// is blocked. Call it before signing, because without the card the agent would wait for a
-// person.
+// locate returns how the agent stores the key whose keygrip (GnuPG's key id) is grip. It
+// fails if the key's card is not inserted or reports a blocked PIN. Call it before signing,
+// because without the card the agent would wait for a person.
 func (s *session) locate(grip string) (keyStorage, error) {
 	r, err := s.command("KEYINFO "+grip, nil)
 	if err != nil {
@@ -38,6 +38,8 @@ func (s *session) locate(grip string) (keyStorage, error) {
 	slot := f[3]
 	cached := f[4]
 	protection := f[5]
+	// Kind T is a key on a token. For a key in a file, protection C means that it has no
+	// passphrase, and cached 1 that the agent has the passphrase already.
 	if kind != "T" {
 		return keyStorage{locked: protection != "C" && cached != "1", tries: unknownTries}, nil
 	}
@@ -62,6 +64,7 @@ func (s *session) locate(grip string) (keyStorage, error) {
 // card that was inserted again. The errors name no serial number, because they become public.
 func (s *session) findCard(grip, serial string) error {
 	r, err := s.command("SCD SERIALNO --demand="+serial, nil)
+	// If the agent reports an error for this card, use whichever card is inserted.
 	if agentErrorIn(err).code != 0 {
 		r, err = s.command("SCD SERIALNO", nil)
 	}
@@ -77,7 +80,8 @@ func (s *session) findCard(grip, serial string) error {
 	if inserted == serial {
 		return nil
 	}
-	// Since version 2.3, GnuPG uses any card that has the key.
+	// Since version 2.3, GnuPG uses any card that has the key. Unless the agent denies that
+	// the card has it, err is nil or a failure of the connection.
 	if _, err := s.command("SCD KEYINFO "+grip, nil); agentErrorIn(err).code == 0 {
 		return err
 	}
@@ -88,7 +92,8 @@ func (s *session) findCard(grip, serial string) error {
 func (s *session) tries(grip string) int {
 	r, _ := s.command("SCD GETATTR CHV-STATUS "+grip, nil)
 	// The seven fields are: whether each signature needs the PIN, three maximum lengths,
-	// and three retry counters.
+	// and three retry counters. The first counter is that of the user's PIN. After an error
+	// there are no fields.
 	f := strings.Fields(strings.ReplaceAll(r.status["CHV-STATUS"], "+", " "))
 	if len(f) != 7 {
 		return unknownTries

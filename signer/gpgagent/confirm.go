@@ -7,15 +7,18 @@ import (
 )
 
 // ConfirmPIN reports whether the configured PIN is known to be right. Call it after a
-// signature, which does not prove that if the key was already unlocked. For a key in a
-// file, it makes the agent verify the passphrase regardless of its cache. It sends no PIN
-// to a card. A wrong PIN is an error, as for a signature.
+// signature: a key that was already unlocked signs without the PIN, so the signature alone
+// proves nothing. Unless the agent has accepted the PIN before, ConfirmPIN makes it verify
+// the passphrase of a key in a file, regardless of its cache. It sends no PIN to a card. A
+// wrong PIN is an error, as for a signature.
 func (d *Device) ConfirmPIN(ctx context.Context, id string) (confirmed bool, err error) {
 	if d.pinAccepted.Load() {
 		return true, nil
 	}
 	err = d.withKeySession(ctx, id, func(ctx context.Context, s *session) error {
 		r := &request{device: d, session: s, grip: strings.ToUpper(id)}
+		// There is nothing to verify for a card, or if the agent does not take the PIN from
+		// this program (loopback mode).
 		if err := r.prepare(ctx); err != nil || r.storage.token || !r.loopback {
 			return err
 		}

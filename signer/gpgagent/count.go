@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// Signatures implements [key.Device]. It returns the signature counter of the card that is
-// inserted now. It fails if the key cannot sign, as far as that can be detected without
+// Signatures implements [key.Device]. For the signing key of an OpenPGP card, it returns
+// the signature counter of the card that is inserted now. For other keys, the error wraps
+// [key.ErrNoCount]. It fails if the key cannot sign, as far as that can be detected without
 // signing. It sends no PIN.
 func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 	grip := strings.ToUpper(id)
@@ -85,9 +86,10 @@ func newUnanswered() prometheus.Counter {
 // Collectors returns the device's metrics.
 func (d *Device) Collectors() []prometheus.Collector { return []prometheus.Collector{d.unanswered} }
 
-// mayHaveSigned reports whether a card may have signed in spite of err, for example because
-// it was touched too late. A request that lacked the PIN or the touch must not count,
-// because it could then mask a secret signature.
+// mayHaveSigned reports whether a card may have signed although the request failed with
+// err, for example because a person touched it after this program had stopped waiting. A
+// request that failed for lack of the PIN or a touch is excluded: monitors would accept it
+// as the explanation of a secret signature.
 func mayHaveSigned(err error) bool {
 	return err != nil && !errors.Is(err, errNoTouch) && !errors.Is(err, key.ErrLocked) && !errors.Is(err, key.ErrUnauthorized)
 }

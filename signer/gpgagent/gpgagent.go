@@ -44,7 +44,7 @@ type Config struct {
 	// PIN returns the PIN of the card or the passphrase of the keys. It is called for each
 	// use, so the PIN can change. If it is nil or returns nothing, the agent prompts a
 	// person with its pinentry. It may return the raw content of a file. A card is then
-	// sent the first line, unless that looks like a mistake.
+	// sent the first non-blank line, unless that looks like a mistake.
 	PIN func() ([]byte, error)
 	// State is the directory for the file that stops further tries after a wrong PIN, usually the
 	// signer's state. If it is empty, only this Device remembers a wrong PIN.
@@ -59,14 +59,18 @@ type Config struct {
 // Device is a gpg-agent. It is safe for concurrent use.
 type Device struct {
 	config Config
+	// guard keeps a refused PIN from being sent again, because a few wrong PINs block a
+	// card.
 	guard  *pin.Guard
 	closed atomic.Bool
 	// pinAccepted is set once the agent has requested the configured PIN and accepted it.
 	pinAccepted atomic.Bool
 	// signLock is held during a signature, because a card makes one signature at a time,
 	// and a person answers one prompt at a time.
-	signLock   chan struct{}
-	failures   sync.Map // of type failure, by keygrip
+	signLock chan struct{}
+	failures sync.Map // the last [failure] of each key, by keygrip
+	// unanswered counts the requests that a card may have counted, although no signature
+	// came back.
 	unanswered prometheus.Counter
 }
 
@@ -183,7 +187,8 @@ func (d *Device) Close() error {
 
 // readPIN returns the configured PIN for a key stored in h. secret is empty if a person
 // must enter it. A key in a file has no limit on wrong tries, so for such a key others
-// holds the other possible readings of the configured text.
+// holds further candidates, such as the configured text with and without surrounding white
+// space.
 func (d *Device) readPIN(h keyStorage) (secret []byte, others [][]byte, err error) {
 	saved, err := d.config.PIN()
 	all := secrettext.Passphrases(saved)

@@ -15,9 +15,9 @@ import (
 const (
 	// waitNoticeDelay is how long a signature may take before [Config].Waiting is called.
 	waitNoticeDelay = 2 * time.Second
-	// failureLifetime is how long a key is reported as unhealthy after a signature failed
-	// for lack of a PIN or a touch, unless another signature succeeds. The agent cannot
-	// report whether the next signature would need a person too.
+	// failureLifetime is the longest time for which a key is reported as unhealthy after a
+	// signature failed for lack of a PIN or a touch. The agent cannot report whether the
+	// next signature would need a person too.
 	failureLifetime = 10 * time.Minute
 	// minCardPIN is the length below which scdaemon refuses a PIN without asking the card.
 	minCardPIN = 6
@@ -107,7 +107,9 @@ func (d *Device) recentFailure(grip string, hasPIN bool) error {
 	return f.err
 }
 
-// request is the state of one operation on a key that may need the PIN.
+// request is the state of one operation on a key that may need the PIN. A few wrong PINs
+// block a card, so the request records each try of the PIN with the device's [pin.Guard],
+// which withholds a PIN that was refused.
 type request struct {
 	device  *Device
 	session *session
@@ -115,10 +117,10 @@ type request struct {
 
 	storage    keyStorage
 	secret     []byte   // the PIN; empty if a person enters it
-	others     [][]byte // to try if a key in a file refuses secret
-	secretSent bool     // secret was sent
+	others     [][]byte // further candidates for the passphrase of a key in a file
+	secretSent bool     // secret was sent to the agent
 	loopback   bool     // the agent requests the PIN from this program, not from a pinentry
-	try        *pin.Try // not nil once the PIN was sent
+	try        *pin.Try // the guard's record of this try; nil if there is none yet
 }
 
 // sign signs digest, and returns the agent's response to PKSIGN, an S-expression.
@@ -224,7 +226,7 @@ func (r *request) answer(ctx context.Context, question string) (data []byte, err
 	return r.secret, nil
 }
 
-// conclude records with the guard whether the PIN was accepted. It returns failed, the
+// conclude records the outcome of a try of the PIN with the guard. It returns failed, the
 // error of the command, converted to an error of package key where it recognizes the cause.
 // An error from the guard takes precedence.
 func (r *request) conclude(ctx context.Context, failed error) (err error) {
@@ -267,8 +269,10 @@ func (r *request) outcome(failed error) pin.Outcome {
 	switch {
 	case failed == nil:
 		return pin.Accepted
+	// The agent did not request the configured PIN.
 	case r.try == nil && len(r.secret) > 0:
 		return pin.Unchecked
+	// The PIN is too short for a card, so its retry counter would not show the refusal.
 	case wrong && r.try != nil && len(r.secret) < minCardPIN:
 		return pin.Refused
 	}
