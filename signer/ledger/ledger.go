@@ -156,7 +156,7 @@ func (l *Ledger) loadState(begun bool) error {
 // an entry, loadFile empties the file, so that the ledger reads the log again.
 func (l *Ledger) loadFile() error {
 	began := time.Now()
-	var rejected, foreign, mayLackApproval bool
+	var rejectedPolicy, foreign, mayLackApproval bool
 	cut, err := l.file.load(func(n line) error {
 		switch {
 		case n.Head != nil:
@@ -166,7 +166,7 @@ func (l *Ledger) loadFile() error {
 			}
 			return nil
 		case n.Fact != nil:
-			rejected = rejected || n.Fact.MayBePolicy()
+			rejectedPolicy = rejectedPolicy || n.Fact.MayBePolicy()
 			foreign = foreign || n.Fact.Kind == translog.KindForeign
 			mayLackApproval = mayLackApproval || n.Fact.MayBeNewerApproval()
 			return l.follower.Learn(*n.Fact)
@@ -181,7 +181,7 @@ func (l *Ledger) loadFile() error {
 	// An entry that an earlier version has skipped as foreign may be a revocation.
 	mayLackEntry := foreign && l.head.Form < fileForm
 	// An entry that was rejected under another pinned policy may be the policy that is pinned now.
-	mayLackPin := rejected && l.head.Pinned != l.pinned.Digest && l.follower.Pending() != nil
+	mayLackPin := rejectedPolicy && l.head.Pinned != l.pinned.Digest && l.follower.Pending() != nil
 	if mayLackEntry || mayLackApproval || mayLackPin {
 		if err := l.awaitAgain(l.note); err != nil {
 			return err
