@@ -2,9 +2,9 @@ package key
 
 import "errors"
 
-// The kinds of failure. An error from a [Device] or [Key] wraps exactly one of them, or the
-// context's error if the caller gave up; test with [errors.Is]. The comment of each kind
-// says how the caller should react.
+// The kinds of failure that a [Device] or [Key] reports; test for them with [errors.Is]. If
+// the caller gave up, the error wraps the context's error instead. The comments say how the
+// caller should react.
 var (
 	// ErrUnavailable means that the device is unreachable, is unplugged, or failed during a
 	// request. Retry with backoff.
@@ -44,7 +44,7 @@ var (
 	ErrClosed = errors.New("device closed")
 )
 
-// faults has a sentence for each kind of failure.
+// faults holds the sentences that [Fault] returns.
 var faults = []struct {
 	kind error
 	text string

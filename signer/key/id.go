@@ -7,8 +7,7 @@ const MaxIDBytes = 128
 
 // CheckID returns an error that wraps ErrMisconfigured unless id has 1 to [MaxIDBytes]
 // ASCII letters, digits, '_', '.' and '-', and begins with a letter or digit. These are the
-// ids that a NetHSM accepts. Other devices use the same rule, so that a configuration moves
-// between devices unchanged. Such an id is also safe in a URL path and a file name.
+// ids that a NetHSM accepts. Such an id is also safe in a URL path and a file name.
 func CheckID(id string) error {
 	if len(id) == 0 || len(id) > MaxIDBytes {
 		return fmt.Errorf("%w: id of %d bytes, expected 1 to %d", ErrMisconfigured, len(id), MaxIDBytes)

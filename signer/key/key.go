@@ -13,8 +13,8 @@
 // time.
 //
 // Errors are of a few kinds, such as [ErrUnavailable] and [ErrLocked]. The kind tells the
-// caller whether to wait, alert or stop. Package keytest is the conformance suite that
-// every device passes.
+// caller whether to wait, alert or stop. Package keytest is the conformance suite for
+// devices.
 package key
 
 import (
@@ -27,9 +27,9 @@ import (
 )
 
 const (
-	// DigestSize is the length in bytes of what a [Key] signs: the SHA-512 digest of an OpenPGP v4 signature. Anything
-	// longer or shorter is refused, for Ed25519 too, so that a key behind this interface cannot be made to sign a
-	// message of the caller's choice.
+	// DigestSize is the length in bytes of what a [Key] signs: the SHA-512 digest of an
+	// OpenPGP v4 signature. Anything longer or shorter is refused, even by an Ed25519 key,
+	// which could otherwise sign a message of any length.
 	DigestSize = sha512.Size
 
 	// MinRSABits is the shortest modulus of an RSA key. No verifier should have to trust a shorter key. The rules for
@@ -68,10 +68,10 @@ type Device interface {
 	// (docs/design/invariants.md, 11). It includes signatures whose response was lost. It
 	// never decreases while the device keeps its state.
 	//
-	// Signatures is also the signer's health check, so every call must query the device,
-	// and must not make a signature. Only a device without a count may reuse a recent
-	// result. Such a device returns ErrNoCount, but only if it has responded, holds the
-	// key, and knows of nothing that prevents signing.
+	// Signatures is also the signer's health check. It must not make a signature. A device
+	// with a count must be queried on every call. A device without a count may reuse a
+	// recent result, and returns ErrNoCount if it has responded, holds the key, and knows
+	// of nothing that prevents signing.
 	Signatures(ctx context.Context, id string) (count uint64, err error)
 
 	// Close releases the device's connections. Later calls, on the device or on keys that
@@ -112,8 +112,9 @@ func CheckDigest(digest []byte) error {
 	return nil
 }
 
-// Verify checks a signature exactly as [Key].Sign makes it. The error is ErrWrongSignature; it names neither digest nor
-// signature, which may belong to a release under embargo.
+// Verify checks a signature exactly as [Key].Sign makes it. The error wraps
+// ErrWrongSignature. It names neither the digest nor the signature, because a release's
+// digests are secret until its decision is logged.
 func Verify(public crypto.PublicKey, digest, signature []byte) error {
 	switch public := public.(type) {
 	case ed25519.PublicKey:

@@ -19,23 +19,25 @@ import (
 // operator removes the ledger's file, [Open] removes this file too.
 const awaitedName = "awaited.json"
 
-// awaited records state that the ledger has seen in the log, but that the ledger's file
-// does not hold. The ledger provides no view until the log shows that state again.
-// Otherwise a coordinator could make the signer forget it by withholding it.
+// awaited records state that the ledger (the signer's copy of the log) has seen in the log,
+// but that the ledger's file does not hold. The ledger provides no view of the log until
+// the log shows that state again. Otherwise a coordinator could make the signer forget it
+// by withholding it.
 type awaited struct {
 	// Checkpoint is the newest checkpoint of a file that the ledger has emptied. The log must continue it.
 	Checkpoint []byte `json:"checkpoint,omitzero"`
 	// Policy is a policy that the admins signed, and that this program or an earlier
 	// version could not read.
 	Policy *attest.Envelope `json:"policy,omitzero"`
-	// Serial is the serial of the policy with which a next log began.
+	// Serial is the serial of the policy with which the admins replaced the old log by a
+	// new one. The log must reach that policy.
 	Serial uint64 `json:"serial,omitzero"`
 
 	reached translog.Checkpoint // Checkpoint, parsed
 }
 
-// loadAwaited loads l.awaited from its file. If begun is false, the ledger's file did not
-// exist, and loadAwaited deletes the file instead.
+// loadAwaited loads l.awaited from awaited.json. If begun is false, the ledger's file did
+// not exist, and loadAwaited deletes awaited.json instead.
 func (l *Ledger) loadAwaited(begun bool) error {
 	path := filepath.Join(l.directory, awaitedName)
 	if !begun {
@@ -78,9 +80,9 @@ func (l *Ledger) clearAwaited() error {
 	return err
 }
 
-// checkAwaited returns an error if the log lacks the pinned policy or anything in
-// l.awaited. Once the log has everything in l.awaited, it clears l.awaited. The caller must
-// have read the log to its end.
+// checkAwaited returns an error if the log lacks anything in l.awaited, or has not reached
+// the pinned policy (the one that the operator trusts). Once the log has everything in
+// l.awaited, it clears l.awaited. The caller must have read the log to its end.
 func (l *Ledger) checkAwaited() error {
 	a := l.awaited
 	if a.Checkpoint == nil && a.Policy == nil && a.Serial == 0 {
@@ -101,9 +103,9 @@ func (l *Ledger) checkAwaited() error {
 	return l.follower.Pending()
 }
 
-// checkAwaitedPolicy checks e, a policy that was once unreadable, or nil. It returns an
-// error if this program cannot read the policy either, or if the log now withholds the
-// policy.
+// checkAwaitedPolicy checks e, a policy that was once unreadable, or nil. Unless the
+// operator has pinned a newer policy, it returns an error if this program cannot read e
+// either, or if the log now withholds e.
 func (l *Ledger) checkAwaitedPolicy(e *attest.Envelope) error {
 	if e == nil {
 		return nil

@@ -5,8 +5,8 @@
 // the log's size and root before it provides a view, so that nobody can show it a shorter
 // or different log later.
 //
-// Call [Open] first and keep [Ledger.Run] running. [Ledger.Ask] then provides a view of
-// everything that was published before the call.
+// Call [Open] first and keep [Ledger.Run] running. [Ledger.Ask] then catches up with the
+// newest checkpoint that the reader serves, and provides a view of the log.
 //
 // # The file
 //
@@ -20,9 +20,10 @@
 // and provides no view until the log is at least as long as it was before. A second file
 // records that length.
 //
-// An entry's meaning does not depend on the pinned policy, so the file stays valid when
-// another policy of the chain is pinned. [Open] refuses a policy that contradicts the
-// policies in the file.
+// The operator pins a policy, which the ledger trusts from the start, and may later pin
+// another policy of the same chain. The ledger then keeps its file, unless an entry that it
+// has rejected may be that policy. [Open] refuses a policy that contradicts the policies in
+// the file.
 //
 // Anyone who can write to the file controls the signer's view of the log. Protect it like
 // the keys.
@@ -33,8 +34,9 @@
 //     file, and the ledger halts until a person has removed that file.
 //   - The admins signed a policy that this program cannot read ([ErrUnreadablePolicy]). The
 //     ledger halts until a newer program runs.
-//   - The admins began a next log that lacks verified entries ([ErrNextLog]). The ledger
-//     halts until its operator names that log.
+//   - The admins replaced the log by a next log, for example after they restored a backup,
+//     and that log lacks verified entries ([ErrNextLog]). The ledger halts until its
+//     operator names that log.
 //   - An envelope is not served ([ErrMissingBody]), the log has become shorter
 //     ([ErrShrunk]) or has not reached the pinned policy ([translog.ErrPinNotLogged]), or
 //     too few witnesses cosigned the checkpoint ([ErrUnwitnessed]). The ledger provides no

@@ -15,9 +15,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
-// ReadFacts calls visit for each fact in the ledger in directory, oldest first, and stops
-// at the first error. It works while a signer has the ledger open. It verifies nothing, so
-// use it only for reports.
+// ReadFacts calls visit for each fact (the stored meaning of a log entry) in the ledger in
+// directory, oldest first, and stops at the first error. It works while a signer has the
+// ledger open. It verifies nothing, so use it only for reports.
 func ReadFacts(directory string, visit func(translog.Fact) error) error {
 	f, err := os.Open(filepath.Join(directory, logName))
 	if err != nil {

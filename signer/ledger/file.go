@@ -18,20 +18,24 @@ import (
 
 const (
 	fileMode = 0o600
-	// maxLine bounds a line of the file, in bytes. The longest is the head of an
-	// earlier form, with all policies before the pinned one.
+	// maxLine bounds a line of the file, in bytes. It is large because older formats stored
+	// a chain of policies in the first line.
 	maxLine = 64 << 20
-	// fileForm is the version of the file's format. Raise it when facts gain members, or entries
-	// change their meaning. The ledger then discards older files and reads the log again.
+	// fileForm is the version of the file's format. Raise it when facts gain members, or
+	// entries change their meaning. Raise oldestKeptForm too if older files must be
+	// discarded.
 	fileForm = 7
-	// oldestKeptForm is the oldest format that is not discarded. It differs from fileForm
-	// only in knowing fewer kinds of entries. After a restore, such a file may be the only
-	// copy of the log, so its format forces a new reading of the log only if it has a
-	// foreign entry.
+	// oldestKeptForm is the oldest format that is not discarded outright. It differs from
+	// fileForm only in knowing fewer kinds of entries, and records the unknown kinds as
+	// [translog.KindForeign]. After the log was restored from a backup, such a file may be
+	// the only copy of some entries. So its format forces a new reading of the log only if
+	// it has a foreign entry.
 	oldestKeptForm = 6
 )
 
-// line is one line of the file. Exactly one of its members is set.
+// line is one line of the ledger's file, in JSON. Exactly one of its members is set. The
+// file begins with a head. It continues with one fact (an entry's meaning) for each entry
+// of the log, and a proof after each run of facts.
 type line struct {
 	Head  *head          `json:"head,omitzero"`
 	Fact  *translog.Fact `json:"fact,omitzero"`
@@ -41,7 +45,7 @@ type line struct {
 // head is the first line.
 type head struct {
 	Form   int           `json:"form"`
-	Pinned attest.Digest `json:"pinned"` // the policy when the file was begun
+	Pinned attest.Digest `json:"pinned"` // the policy that the operator had pinned when the file was begun
 }
 
 // proof ends a run of facts. It holds the checkpoint under which the ledger verified them,

@@ -34,18 +34,21 @@ const (
 type Config struct {
 	// Directory is where the ledger keeps its file. [Open] creates it if it is missing.
 	Directory string
-	// Trust is the policy chain whose newest policy is the pinned one. The ledger extends
-	// it from the log, and no other code may. A different policy of the same chain can be
-	// pinned at each start.
+	// Trust is a chain of policies that ends with the pinned policy, the one that the
+	// operator trusts from the start. The ledger extends the chain from the log, and no
+	// other code may. A different policy of the same chain can be pinned at each start.
 	Trust *policy.Chain
-	// NextLog is the origin of a next log that the ledger may follow, although that log lacks
-	// entries which the ledger has verified. See [ErrNextLog]. It can be empty.
+	// NextLog is the origin (name) of a log with which the admins have replaced the old
+	// one, for example after restoring a backup. The ledger may follow that log although it
+	// lacks entries which the ledger has verified; see [ErrNextLog]. NextLog can be empty.
 	NextLog string
 	Reader  Reader
 	Log     *slog.Logger // nil discards
 }
 
-// Ledger is a verified copy of the log's state. It is safe for concurrent use.
+// Ledger is a verified copy of the log's state. A [translog.Follower] turns each entry into
+// a fact (the entry's meaning) and holds the resulting state in memory. The ledger appends
+// the facts to its file. It is safe for concurrent use.
 type Ledger struct {
 	directory      string
 	allowedNextLog string // [Config].NextLog
@@ -59,23 +62,24 @@ type Ledger struct {
 	sem      chan struct{}
 	broken   error // permanent error: a fork, an unconfirmed next log, or a failed write
 	pinned   *policy.Version
-	head     head // zero until it is written
+	head     head // the file's first line; zero while the file is empty
 	follower *translog.Follower
 	file     *file
 	note     []byte      // the newest verified checkpoint
 	seen     attest.Time // when its witnesses saw it; zero without witnesses
 	awaited  awaited     // must appear in the log before Ask provides a view
-	lost     *lost       // nil until the log is read to its end
+	lost     *lost       // what earlier logs had and this one lacks; nil until it is read to its end
 
 	haltedMu sync.Mutex
 	halted   error // why the ledger has halted, or nil
 
 	ownMu sync.Mutex
-	own   map[attest.Digest]struct{}
+	// own holds the leaf hashes that [Ledger.Own] has recorded.
+	own map[attest.Digest]struct{}
 }
 
-// Open reads the ledger's file. If an earlier run has found a fork, Open reads nothing and
-// returns a halted ledger, which reports the fork to every caller.
+// Open reads the ledger's file. If an earlier run has found a fork, Open loads nothing and
+// returns a halted ledger, whose Ask and Ready report the fork.
 func Open(c Config) (*Ledger, error) {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	l := &Ledger{
@@ -111,7 +115,7 @@ func Open(c Config) (*Ledger, error) {
 	return l, nil
 }
 
-// Begun reports whether a ledger was ever kept in a directory.
+// Begun reports whether directory holds a ledger's file.
 func Begun(directory string) (bool, error) {
 	_, err := os.Lstat(filepath.Join(directory, logName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -178,7 +182,9 @@ func (l *Ledger) loadFile() error {
 	if err != nil {
 		return err
 	}
-	// An entry that an earlier version has skipped as foreign may be a revocation.
+	// A foreign entry is one that could not be authenticated as a party's statement. An
+	// earlier version of this program knew fewer kinds of entries, and may have taken a
+	// revocation for one.
 	mayLackEntry := foreign && l.head.Form < fileForm
 	// An entry that was rejected under another pinned policy may be the policy that is pinned now.
 	mayLackPin := rejectedPolicy && l.head.Pinned != l.pinned.Digest && l.follower.Pending() != nil
@@ -206,6 +212,8 @@ func (l *Ledger) loadCheckpoint(note []byte) error {
 		return err
 	}
 	l.note = note
+	// If the cosignatures do not satisfy the policy in force, the time stays unknown
+	// (zero).
 	l.seen, _ = l.witnessedAt(note, l.follower.InForce())
 	return nil
 }
@@ -261,16 +269,16 @@ func (l *Ledger) follow(ctx context.Context) error {
 type View struct {
 	*translog.Follower
 
-	// Seen is when the witnesses of the newest policy saw the newest verified
-	// checkpoint, zero if the policy has none.
+	// Seen is when the witnesses saw the newest verified checkpoint, or zero if the policy
+	// has no witnesses.
 	Seen attest.Time
 
 	lost *lost
 }
 
-// Ask calls use with a view of everything that was published before Ask was called. If
-// ready is not nil and returns false, Ask waits for further entries until ready returns
-// true or wait has passed, and then calls use either way.
+// Ask catches up with the newest checkpoint that the reader serves, and calls use with a
+// view of the log. If ready is not nil and returns false, Ask waits for further entries
+// until ready returns true or wait has passed, and then calls use either way.
 //
 // The ledger is locked while ready and use run, so they must be quick and must not keep the
 // view. Ask returns the error from use, or the reason why it has no verified view, such as
@@ -310,8 +318,8 @@ func (l *Ledger) askOnce(ctx context.Context, response *readResponse, ready func
 	return 0, true, use(v)
 }
 
-// lock acquires the ledger's lock. If ctx is done or the ledger is broken, it returns an
-// error, and the caller does not hold the lock.
+// lock acquires the ledger's lock. If ctx ends before it gets the lock, or l.broken is set,
+// it returns an error, and the caller does not hold the lock.
 func (l *Ledger) lock(ctx context.Context) error {
 	select {
 	case l.sem <- struct{}{}:

@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// signsSHA256 tests a [key.SHA256Device] for the same guarantees that the other subtests
-// check for [key.Key].
+// signsSHA256 tests [key.OpenSHA256] and the key that it returns: the signature verifies
+// and is counted, and unsuitable keys, digests and options are refused.
 func signsSHA256(t *testing.T, s Subject) {
 	for _, id := range []string{s.Ed25519, s.Missing, "", "../" + s.RSA} {
 		if _, err := key.OpenSHA256(t.Context(), s.Device, id); !errors.Is(err, key.ErrMisconfigured) {
