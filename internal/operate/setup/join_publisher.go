@@ -31,7 +31,7 @@ func planPublisher(_ context.Context, g joiner) (rolePlan, error) {
 		return rolePlan{}, err
 	}
 	s := g.completeCLI(settings.CLI{Name: name, Key: key}, publisherName, g.invitation.Bus, g.caFile())
-	for _, path := range filesOf(&s) {
+	for _, path := range pathFields(&s) {
 		*path = g.relative(*path)
 	}
 	p := g.cliPart(s, publisherName)

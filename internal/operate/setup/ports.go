@@ -43,8 +43,8 @@ func freePorts(ctx context.Context, address string) (p Ports, err error) {
 
 // freePort returns the lowest port, starting at usual, that is free at address and not
 // listed in taken.
-func freePort(ctx context.Context, address string, usual int, taken ...int) (int, error) {
-	for port := usual; ; port++ {
+func freePort(ctx context.Context, address string, first int, taken ...int) (int, error) {
+	for port := first; ; port++ {
 		if slices.Contains(taken, port) {
 			continue
 		}

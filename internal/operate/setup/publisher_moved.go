@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// filesOf returns pointers to the fields of s that contain paths.
-func filesOf(s *settings.CLI) []*string {
+// pathFields returns pointers to the fields of s that contain paths.
+func pathFields(s *settings.CLI) []*string {
 	return []*string{&s.Key, &s.Trust, &s.NATS.Seed, &s.NATS.CA}
 }
 
@@ -20,15 +20,15 @@ func filesOf(s *settings.CLI) []*string {
 // publisher's seed.
 func FollowMovedPublisher(file string, s *settings.CLI) {
 	seed := filepath.Join("private", publisherName, seedFile)
-	former, isUsual := strings.CutSuffix(s.NATS.Seed, "/"+seed)
-	if file == "" || !isUsual || osfile.NameExists(s.NATS.Seed) {
+	former, hasDefaultPath := strings.CutSuffix(s.NATS.Seed, "/"+seed)
+	if file == "" || !hasDefaultPath || osfile.NameExists(s.NATS.Seed) {
 		return
 	}
 	dir := filepath.Dir(file)
 	if !osfile.NameExists(filepath.Join(dir, seed)) {
 		return
 	}
-	for _, path := range filesOf(s) {
+	for _, path := range pathFields(s) {
 		name, isInside := strings.CutPrefix(*path, former+"/")
 		if isInside && osfile.NameExists(filepath.Join(dir, name)) {
 			*path = config.InputPath(file, name)

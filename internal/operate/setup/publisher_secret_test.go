@@ -38,7 +38,7 @@ func trustOf(t *testing.T, s settings.CLI) evidence.Trust {
 func wantUsablePublisher(t *testing.T, dir string) {
 	t.Helper()
 	s := loadCLI(t, dir)
-	for _, path := range filesOf(&s) {
+	for _, path := range pathFields(&s) {
 		if *path != "" && !(Place{Dir: dir}).Contains(*path) {
 			t.Errorf("%s is not in %s", *path, dir)
 		}

@@ -17,10 +17,10 @@ import (
 // is rebuilt yet.
 const defaultIndexRule = attest.IndexReport
 
-// usualRule returns the rule of the first index if no flag names one. With tag keys it is
+// defaultRule returns the rule of the first index if no flag names one. With tag keys it is
 // the rule all, because any other rule could admit packages that do not come from a signed
 // tag.
-func (a Answers) usualRule() attest.IndexRule {
+func (a Answers) defaultRule() attest.IndexRule {
 	if a.Git {
 		return attest.IndexAll
 	}
@@ -56,7 +56,7 @@ func (a Answers) checkRepository() error {
 	return nil
 }
 
-func (a Answers) rule() attest.IndexRule { return cmp.Or(attest.IndexRule(a.Rule), a.usualRule()) }
+func (a Answers) rule() attest.IndexRule { return cmp.Or(attest.IndexRule(a.Rule), a.defaultRule()) }
 
 // formats returns the formats of the first suite's indexes. It skips unknown names, which
 // [Answers.Check] rejects.
