@@ -12,10 +12,11 @@ import (
 	"github.com/reprosign/reprosign/internal/service/keyhealth"
 )
 
-// WarnOfRPMKeys returns a change that only warns, and does not modify the policy. It checks
-// each key that signs rpm headers under the next policy but not under current, and each key
-// that dnf begins to use. A policy contains only fingerprints, so the certificates come
-// from the signer whose settings are in signerFile.
+// WarnOfRPMKeys returns a change that only warns, and does not modify the policy. Of the
+// keys that the next policy adds to current, it warns of those that sign rpm headers but
+// that older versions of rpm cannot use, and of those that dnf uses and that expire. A
+// policy contains only fingerprints, so the certificates come from the signer whose
+// settings are in signerFile.
 func WarnOfRPMKeys(current *policy.Policy, signerFile string, warn func(string, ...any)) policyedit.Change {
 	return func(next *policy.Policy) error {
 		known := keyhealth.RPMKeys(current)
@@ -34,9 +35,10 @@ func WarnOfRPMKeys(current *policy.Policy, signerFile string, warn func(string, 
 	}
 }
 
-// warnOfExpiringKeys returns a change that only warns. It reports each expiring key that
+// warnOfExpiringKeys returns a change that only warns. It reports the expiring keys that
 // dnf uses under the next policy but not under current, because a key is easiest to replace
-// before customers have imported it.
+// before customers have imported it. It skips keys whose certificate it cannot read at the
+// signer.
 func warnOfExpiringKeys(current *policy.Policy, signerFile string, warn func(string, ...any)) policyedit.Change {
 	return func(next *policy.Policy) error {
 		known := keyhealth.DNFKeys(current)
@@ -71,8 +73,9 @@ func warnOfRPMKey(suite string, c Certificate, warn func(string, ...any)) {
 	}
 }
 
-// warnOfFileKeys warns of the keys for the files of s that rpm cannot use. It is called
-// when s gets an index for rpm, and so begins to sign rpm headers.
+// warnOfFileKeys warns if rpm cannot use a key that signs the files of s. It is called when
+// s gets an index for rpm, and so begins to sign rpm headers. It does nothing if s signs
+// them already.
 func (i Installer) warnOfFileKeys(a Addition, s *policy.Suite) {
 	signer, err := ReadSigner(a.Signer)
 	if err != nil || s.RPMHeaders {

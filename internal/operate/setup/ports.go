@@ -12,19 +12,21 @@ import (
 
 const loopback = "127.0.0.1"
 
-// Ports are where the processes listen.
+// Ports holds the TCP ports on which the processes of an installation listen. The ports of
+// the coordinator, the signer and the rebuilder serve health checks and metrics.
 type Ports struct {
 	Bus         int `toml:"bus"`
 	Dashboard   int `toml:"dashboard"`
-	Coordinator int `toml:"coordinator"` // this and the following are for health checks and metrics
+	Coordinator int `toml:"coordinator"`
 	Signer      int `toml:"signer"`
 	Rebuilder   int `toml:"rebuilder"`
-	// for the dashboard
+	// Pages serves the dashboard's health checks and metrics. The web pages themselves are
+	// on the port Dashboard.
 	Pages int `toml:"pages"`
 	HSM   int `toml:"hsm"` // of the software HSM
 }
 
-// DefaultPorts are the ports that the annotated settings use.
+// DefaultPorts are the ports that a new installation uses if they are free.
 var DefaultPorts = Ports{Bus: 4222, Dashboard: 8080, Coordinator: 9464, Signer: 9465, Rebuilder: 9466, Pages: 9467, HSM: 8443}
 
 // freePorts returns [DefaultPorts], with each port that is in use replaced by the next free
@@ -41,7 +43,7 @@ func freePorts(ctx context.Context, address string) (p Ports, err error) {
 	return p, nil
 }
 
-// freePort returns the lowest port, starting at usual, that is free at address and not
+// freePort returns the lowest port, starting at first, that is free at address and not
 // listed in taken.
 func freePort(ctx context.Context, address string, first int, taken ...int) (int, error) {
 	for port := first; ; port++ {

@@ -65,6 +65,8 @@ func encodeProcesses(list []Process) ([]byte, error) {
 	return append([]byte(processesHeader), data...), err
 }
 
+// processes returns the entries of [ProcessesFile] for parts, the programs that have a
+// settings file. The software HSM, if the installation uses it, comes first.
 func (in Installation) processes(parts []part) []Process {
 	var list []Process
 	if in.HSM == SoftwareHSM {
@@ -91,17 +93,18 @@ func (p Place) softHSMArgsAt(address string) []string {
 	return []string{"--plain", "--listen", address, "--state", p.HSMState()}
 }
 
-// HSMUser returns the user that the signer logs in as.
+// HSMUser returns the NetHSM user that the signer logs in as, in the form NAMESPACE~USER.
 func (in Installation) HSMUser() string { return in.HSMNamespace() + "~signer" }
 
-// HSMNamespace returns the namespace of the signing keys.
+// HSMNamespace returns the NetHSM namespace of the signing keys.
 func (in Installation) HSMNamespace() string { return in.Operator() }
 
 // ErrNoInstallation means that a directory contains no installation.
 var ErrNoInstallation = errors.New("no installation")
 
 // ReadProcesses reads [ProcessesFile] in dir. If that file is missing, the error wraps
-// [ErrNoInstallation]. It rejects programs other than reprosign's own and nats-server.
+// [ErrNoInstallation]. It accepts only the programs nats-server, reprosign and reprosign-*,
+// without a directory.
 func ReadProcesses(dir string) ([]Process, error) {
 	file := filepath.Join(dir, ProcessesFile)
 	data, err := userfile.ReadSaved(file, maxSettings)
@@ -146,8 +149,9 @@ func selectProcesses(dir string, names []string) ([]Process, error) {
 }
 
 // Programs returns the named processes of the installation in dir, or all processes if
-// names is empty, for [process.Keep]. It fails if the installation is blocked or was moved,
-// or if the health address of a process is in use. Call [LockRun] first.
+// names is empty, for [process.Keep] to run. It fails if the installation is blocked from
+// starting (see [Existing.Block]) or was moved, or if the health address of a process is in
+// use. Call [LockRun] first.
 func Programs(ctx context.Context, dir string, names []string) ([]process.Kept, error) {
 	list, err := selectProcesses(dir, names)
 	if err != nil {
@@ -180,6 +184,7 @@ func Programs(ctx context.Context, dir string, names []string) ([]process.Kept, 
 // readinessCheck returns the check that must pass before later processes start, or nil if
 // they need not wait for p.
 func (p Process) readinessCheck() func(context.Context) bool {
+	// listen is the index of the flag's value, or 0 if the flag is missing.
 	listen := slices.Index(p.Args, "--listen") + 1
 	switch {
 	case p.Program == softHSMProgram && listen > 0 && listen < len(p.Args):

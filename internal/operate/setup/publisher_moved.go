@@ -16,8 +16,8 @@ func pathFields(s *settings.CLI) []*string {
 
 // FollowMovedPublisher adjusts the paths in s if a publisher's directory was moved, and its
 // settings have absolute paths, as earlier versions of join wrote them. file is the file
-// from which s was read. It changes nothing while the former directory still has the
-// publisher's seed.
+// from which s was read. It detects a move by the publisher's seed (its private key for the
+// bus), and changes nothing while the seed is still in the former directory.
 func FollowMovedPublisher(file string, s *settings.CLI) {
 	seed := filepath.Join("private", publisherName, seedFile)
 	former, hasDefaultPath := strings.CutSuffix(s.NATS.Seed, "/"+seed)

@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// The keys in a publisher's secret have the names that join gives them.
+// The paths of the private keys inside a publisher's CI secret. They are the paths that
+// reprosign join uses.
 const (
 	packedKey  = "private/publisher/publisher.pem"
 	packedSeed = "private/publisher/" + seedFile
@@ -59,8 +60,10 @@ func checkPublisherSettings(s settings.CLI) error {
 	return nil
 }
 
-// checkNoOtherRole refuses settings that name a key of an admin, an approver or a rebuilder. That is
-// an easy mistake, because an admin may set key to an admin key in order to withdraw releases.
+// checkNoOtherRole refuses settings that name a key of an admin, an approver or a
+// rebuilder, so that such a key does not reach a CI job. The mistake is easy to make,
+// because an admin may point the setting "key" at an admin key in order to withdraw
+// releases.
 func checkNoOtherRole(s settings.CLI, p *policy.Version) error {
 	key, err := config.LoadKey(s.Key, s.Name)
 	if err != nil {

@@ -9,12 +9,16 @@ import (
 // rebuilderSettings is the name of a rebuilder's settings file.
 const rebuilderSettings = "rebuilder.toml"
 
-// rebuilderState returns the subdirectory name of the rebuilder's state directory.
+// rebuilderState returns the path of name inside the rebuilder's state directory.
+//
+// The location depends on the [Place]. If p.Instance is set, this machine runs the
+// rebuilder for an additional installation of that name. Otherwise the rebuilder runs under
+// systemd (p.System), or keeps all its files in one directory.
 func (p Place) rebuilderState(name string) string {
 	if p.Instance != "" {
 		return filepath.Join(instanceState, p.Instance, name)
 	}
-	if p.System() { // the unit's instance is 1
+	if p.System() { // The default unit is reprosign-rebuilder@1.service.
 		return p.state(rebuilderName, "1", name)
 	}
 	return p.state(rebuilderName, name)
@@ -37,6 +41,8 @@ func (p Place) RebuilderUnit() string {
 	return "reprosign-rebuilder@1.service"
 }
 
+// rebuilderFile returns the path of the rebuilder's settings file. The unit
+// reprosign-rebuilder@1.service reads rebuilder-1.toml.
 func (p Place) rebuilderFile() string {
 	if p.System() && p.Instance == "" {
 		return p.Public("rebuilder-1.toml")
@@ -60,6 +66,8 @@ func (p Place) RebuilderSettings(name, busURL, ca string, tools Tools) settings.
 	return s
 }
 
+// rebuilder returns the rebuilder's process with the settings s and the address health for
+// its health checks.
 func (p Place) rebuilder(s settings.Rebuilder, health string) part {
 	s.Listen = health
 	r := p.part(rebuilderName, health, s)

@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// The keys in a rebuilder's secret have the names that join gives them.
+// The paths of the private keys inside a rebuilder's CI secret. They are the paths that
+// reprosign join uses.
 const (
 	packedAttestationKey = "private/rebuilder/" + attestationFile
 	packedRebuilderSeed  = "private/rebuilder/" + seedFile
@@ -45,7 +46,8 @@ func RebuilderSecret(file string) (string, error) {
 	packed.NATS.Seed = secret.addKey(packedRebuilderSeed, s.NATS.Seed)
 	packed.NATS.CA = secret.addAuthority(s.NATS.CA)
 	packed.Policy = secret.addTrust(evidence.Trust{Policy: chain.Newest().Envelope})
-	secret.addSettings(rebuilderSettings, packed, "explain") // its default is true
+	// Write explain even if it is false, because its default is true.
+	secret.addSettings(rebuilderSettings, packed, "explain")
 	line, err := secret.encode()
 	if err != nil {
 		return "", err
@@ -66,9 +68,10 @@ func portableSettings(s settings.Rebuilder) settings.Rebuilder {
 	return portable
 }
 
-// checkRebuilderKeys returns an error unless s names the keys that the pinned policy or the request
-// in p lists for the rebuilder. It is not enough to refuse the admins' keys in pinned, because an
-// operator who has just joined as an admin is not among them.
+// checkRebuilderKeys returns an error unless s names the rebuilder's own keys, as listed in
+// the policy pinned or in the join request that is stored at p. This keeps an admin key out
+// of the secret. Refusing the admin keys of pinned would not be enough, because pinned does
+// not yet list an operator who has just joined as an admin.
 func (p Place) checkRebuilderKeys(s settings.Rebuilder, pinned *policy.Version) error {
 	key, err := config.LoadKey(s.Key, s.Name)
 	if err != nil {

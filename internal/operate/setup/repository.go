@@ -12,14 +12,14 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// defaultIndexRule is the rule of a new index unless the user names another. A stricter
-// rule would refuse the first index of an existing repository, because none of its packages
-// is rebuilt yet.
+// defaultIndexRule is the rule of a new index unless the user names another. A rule says
+// which packages of an index must be rebuilt. A stricter rule would refuse the first index
+// of an existing repository, because none of its packages is rebuilt yet.
 const defaultIndexRule = attest.IndexReport
 
-// defaultRule returns the rule of the first index if no flag names one. With tag keys it is
-// the rule all, because any other rule could admit packages that do not come from a signed
-// tag.
+// defaultRule returns the rule of the first index if no flag names one. For a suite that
+// releases signed Git tags it is the rule "all", because any other rule could admit
+// packages that do not come from a signed tag.
 func (a Answers) defaultRule() attest.IndexRule {
 	if a.Git {
 		return attest.IndexAll
@@ -27,7 +27,8 @@ func (a Answers) defaultRule() attest.IndexRule {
 	return defaultIndexRule
 }
 
-// checkRepository returns an error if an answer about the repository is invalid.
+// checkRepository returns an error if one of the user's answers to reprosign init about the
+// repository is invalid.
 func (a Answers) checkRepository() error {
 	if a.Repository == "" {
 		if a.Rule != "" || a.PublishedAs != "" || a.Shared {
@@ -80,6 +81,8 @@ func (a Answers) Indexes() []policy.Index {
 	var indexes []policy.Index
 	for _, format := range a.formats() {
 		x := policy.Index{Name: string(format.Name), Format: format.Name, Rule: a.rule(), Publishers: []string{publisherName}, KeepExempted: true}
+		// For rpm, the signer itself compares each index entry with its package. For other
+		// formats, rebuilders vote on a package's relations, such as its dependencies.
 		if !format.SignerReadsPackages {
 			x.Relations = true
 			x.PublishedAs = a.PublishedAs
@@ -102,8 +105,9 @@ func (a Answers) publishedAs() (name string) {
 	return name
 }
 
-// OneKey reports whether the key of the files signs the indexes too. An imported key must sign
-// both if clients verify both with the key that they trust.
+// OneKey reports whether one key signs both the files and the indexes. That is so if the
+// user passed --shared, or if the key is imported and clients verify packages as well as
+// the index with the key that they trust.
 func (a Answers) OneKey() bool {
 	verifiesPackages := func(f *indexformat.Format) bool { return f.ClientsVerifyPackages }
 	return a.Shared || a.Imported && slices.ContainsFunc(a.formats(), verifiesPackages)
@@ -164,7 +168,8 @@ type Repository struct {
 
 	// KeepsClients is true if clients that already trust the key need no change.
 	KeepsClients bool
-	// SharesKey is true if the key already had another use, after which its file is named.
+	// SharesKey is true if the key was added with --shared and already had another use in
+	// the policy. The name of the file Certificate then reflects that other use.
 	SharesKey bool
 }
 

@@ -21,7 +21,7 @@ type instructions struct {
 type client struct {
 	suite         string
 	index         policy.Index
-	certificate   string // name of its file, without a directory
+	certificate   string // base name of the certificate's file
 	fingerprint   string // of the certificate's primary key
 	signsPackages bool   // the same key signs the files of the suite
 }

@@ -21,8 +21,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/process"
 )
 
-// Restorable describes the machine in a backup as it will be after a restore to p. texts
-// maps the names of the backup's settings files to their contents. It changes nothing.
+// Restorable describes the machine in a backup as it will be after a restore to p. A
+// [Place] is where an installation keeps its files: one directory, or the system's
+// directories under systemd. texts maps the names of the backup's settings files to their
+// contents. Restorable changes nothing.
 func Restorable(p Place, texts map[string][]byte) (Existing, error) {
 	e, err := parseExisting(p, texts)
 	e.Data = p.DefaultData()
@@ -30,9 +32,10 @@ func Restorable(p Place, texts map[string][]byte) (Existing, error) {
 	return e, err
 }
 
-// CheckInstalled returns an error if this machine lacks a program or a systemd unit that
-// the backup needs, or if the backup cannot be restored to this kind of place. from is the
-// backup's original place, and units are its systemd units.
+// CheckInstalled checks that the backup can be restored on this machine. from is the
+// backup's original place, and units are its systemd units. If init set up the original
+// machine, the programs and units that init uses must be installed. Otherwise units must be
+// installed, and the backup cannot move between a directory and systemd.
 func (e Existing) CheckInstalled(from Place, units []string) error {
 	switch {
 	case e.FromInit():
@@ -68,8 +71,8 @@ func (e Existing) MakeDirectories() error {
 	if err := (Plan{Directories: list}).MakeDirectories(); err != nil || !e.PrivateDatabase() {
 		return err
 	}
-	// systemd makes the directory private, but PostgreSQL runs as another user until
-	// HandOver.
+	// Other users must be able to traverse the directory, which systemd makes private,
+	// because PostgreSQL runs as another user until [Installation.HandOver] is called.
 	return os.Chmod(e.Data.Coordinator, passableDir)
 }
 
@@ -100,7 +103,8 @@ func (e Existing) Adopt(ctx context.Context, from Place, hasUnits bool) error {
 // adoptPaths rewrites the paths in f to the locations where the files and data were
 // restored.
 func (e Existing) adoptPaths(from Place, f *settingsFile) {
-	for _, s := range slices.Backward(f.values) { // so that the earlier ones keep their offsets
+	// Edit from the end, so that earlier settings keep their offsets.
+	for _, s := range slices.Backward(f.values) {
 		if value := e.relocateSetting(from, s); value != s.value {
 			f.splice(s.start, s.end, "", value)
 		}
@@ -151,10 +155,10 @@ func (e Existing) dropIns() []File {
 	return append(files, backupDropIn())
 }
 
-// adoptSettings renames and converts the settings file of one process. was is the process
-// as init writes it at from, and now as init would write it here. Values that init wrote
-// become those for this place; in values that the operator has changed, paths are
-// relocated.
+// adoptSettings renames and converts the settings file of one process. The parameters was
+// and now describe that process as init writes it at from and at this place. Values that
+// init wrote become those for this place; in values that the operator has changed, paths
+// are relocated. The settings state and spool are always reset.
 func (in Installation) adoptSettings(ctx context.Context, from Place, was, now part) error {
 	if err := os.Rename(in.Public(filepath.Base(was.file)), now.file); err != nil {
 		return osfile.IgnoreMissing(err)
@@ -168,7 +172,8 @@ func (in Installation) adoptSettings(ctx context.Context, from Place, was, now p
 		return err
 	}
 	return in.edit(filepath.Base(now.file), func(f *settingsFile) {
-		for _, s := range slices.Backward(f.values) { // so that the earlier ones keep their offsets
+		// Edit from the end, so that earlier settings keep their offsets.
+		for _, s := range slices.Backward(f.values) {
 			value := in.relocateSetting(from, s)
 			switch {
 			case s.value == readerDSN, s.value == from.dashboardDSN():
@@ -178,9 +183,10 @@ func (in Installation) adoptSettings(ctx context.Context, from Place, was, now p
 				if s.value != "" && process.Find(s.value) == "" {
 					value = in.Go
 				}
-			case s.name == "state", s.name == "spool": // that is where the data was restored
+			case s.name == "state", s.name == "spool": // The data was restored to the default directories.
 				value = newDefaults.get(s.name)
-			case s.value == oldDefaults.get(s.name): // also a secret, which is a credential only under systemd
+			// This includes secrets, which are credentials only under systemd.
+			case s.value == oldDefaults.get(s.name):
 				value = newDefaults.get(s.name)
 			}
 			if value != s.value {
@@ -190,7 +196,8 @@ func (in Installation) adoptSettings(ctx context.Context, from Place, was, now p
 	})
 }
 
-// adoptDatabase replaces the dashboard's setting for the database, whose name depends on the place.
+// adoptDatabase replaces s, the dashboard's setting for the database, including its name.
+// The name is dsn under systemd, and dsn_file in a directory.
 func (in Installation) adoptDatabase(f *settingsFile, s setting) {
 	name := "dsn_file"
 	value := in.dashboardDSN()
@@ -231,6 +238,7 @@ func (in Installation) relocatePath(from Place, value string) string {
 	return value
 }
 
+// adoptProcesses adapts [ProcessesFile] to this place. Under systemd it removes the file.
 func (in Installation) adoptProcesses(from Place) error {
 	file := in.Public(ProcessesFile)
 	if in.System() {

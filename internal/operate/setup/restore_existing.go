@@ -17,8 +17,9 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 )
 
-// Locate returns the place that [InitOptions].Dir names. A directory must be missing, be empty, or
-// contain an installation.
+// Locate returns the [Place] of the installation that dir names, where dir is as in
+// [InitOptions]. A directory other than the system's must be missing, be empty, or contain
+// an installation.
 func Locate(dir string) (Place, error) {
 	if filepath.Clean(dir) == SystemSettings {
 		return Place{}, nil
@@ -58,15 +59,16 @@ func IsSettings(path string) bool {
 }
 
 // Existing describes a machine in any role according to its current settings files, whether
-// init, join or the operator wrote them. Its [Answers] are empty unless init set it up.
+// reprosign init, reprosign join or the operator wrote them. Its [Answers], the choices
+// made during init, are empty unless init set it up.
 type Existing struct {
 	Installation
 	Data Data
 
 	Pinned    string            // file with the pinned policy of the coordinator, or else the signer
 	Witnesses map[string]string // addresses in the coordinator's settings, by name
-	// Outside lists the keys, policies and certificates that the settings name, but that
-	// are outside the settings directory.
+	// Outside lists the keys, policies and certificates that the settings name by an
+	// absolute path outside the settings directory.
 	Outside []string
 
 	files map[string]*settingsFile // by name
@@ -170,7 +172,8 @@ func (e Existing) RunsCoordinator() bool { return e.has(coordinatorName) }
 // RunsSigner reports whether the machine has a signer.
 func (e Existing) RunsSigner() bool { return e.has(signerName) }
 
-// SigningKeys returns the files of the OpenPGP certificates in the signer's settings, without the keys' ids.
+// SigningKeys returns an entry for each OpenPGP certificate in the signer's settings. Only
+// the field File is set.
 func (e Existing) SigningKeys() (keys []signingkey.Key) {
 	if !e.RunsSigner() {
 		return nil
@@ -196,7 +199,7 @@ func (e Existing) DSN() string {
 	return strings.ReplaceAll(e.get(coordinatorName, "database.dsn"), Place{}.credentials(coordinatorName), e.Private(coordinatorName, ""))
 }
 
-// credentials returns the directory in which a process finds its passfile.
+// credentials returns the directory in which a process finds its PostgreSQL password file.
 func (p Place) credentials(process string) string {
 	if p.System() {
 		return "/run/credentials/reprosign-" + process + ".service"
@@ -219,6 +222,9 @@ func (e Existing) Device() string {
 	return ""
 }
 
+// witnessAddresses returns the URLs of the witnesses in the coordinator's settings f, by
+// name. It pairs names and URLs by position, and returns an empty map if their numbers
+// differ.
 func witnessAddresses(f *settingsFile) map[string]string {
 	lists := map[string][]string{}
 	for _, s := range f.values {
