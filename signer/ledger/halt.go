@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
-// The reasons why the ledger halts. While it is halted, the signer neither decides nor
-// signs.
+// The reasons why the ledger, the signer's verified copy of the log, halts. While it is
+// halted, the signer neither decides nor signs.
 var (
 	// ErrForked means that the log's key signed two histories, or that the served entries
 	// do not match the signed history. The halt lasts until a person removes the file that
@@ -28,8 +28,9 @@ var (
 	// ErrOldPolicy means that the log has entries under a policy that is older than all
 	// known policies.
 	ErrOldPolicy = translog.ErrOldPolicy
-	// ErrNextLog means that the admins began a next log that lacks entries which were
-	// verified before. The halt lasts until [Config].NextLog names that log.
+	// ErrNextLog means that the admins replaced the log, for example after restoring a
+	// backup, and that the next log lacks entries which were verified before. The halt
+	// lasts until [Config].NextLog names that log.
 	ErrNextLog = errors.New("the log has ended")
 	// ErrUnreadablePolicy means that the admins signed a policy that this program cannot
 	// read. The halt lasts until a newer version of the program is installed.
@@ -41,13 +42,14 @@ var (
 	ErrBadCheckpoint = errors.New("checkpoint is not the log's")
 )
 
+// The names of the ledger's file, and of the file that records a fork.
 const (
 	logName    = "log.jsonl"
 	forkedName = "forked.txt"
 )
 
-// withAdvice adds the operator's next step to an error about the pinned policy. It returns
-// other errors, and nil, unchanged.
+// withAdvice adds the operator's next step to an error about the pinned policy, the one
+// that the signer is configured to trust. It returns other errors, and nil, unchanged.
 func withAdvice(err error) error {
 	switch {
 	case errors.Is(err, policy.ErrOtherChain):
@@ -64,6 +66,8 @@ func withAdvice(err error) error {
 // [Open] returns a halted ledger.
 func (l *Ledger) recordFork(cause error, note []byte) error {
 	verified := l.note
+	// While the ledger reads the log again, the largest verified checkpoint is the one from
+	// before.
 	if l.awaited.reached.Size > l.follower.Confirmed().Size {
 		verified = l.awaited.Checkpoint
 	}

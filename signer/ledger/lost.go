@@ -24,9 +24,13 @@ const (
 	lostRetryDelay = 10 * time.Second
 )
 
-// lost holds the decisions, names and withdrawals that were in ended logs, and that the
-// present log lacks. The ledger has a copy of an ended log only if the operator has
-// confirmed a next log, so a coordinator alone cannot make a decision count as lost.
+// lost holds what the present log lacks of earlier logs. When the admins restore a backup,
+// they end the log and begin a next log without the newest entries. The signer must still
+// honor the withdrawals in those entries, and their names: the names of files and tags,
+// each bound to the content that was signed.
+//
+// The ledger has a copy of an ended log only if the operator has confirmed the next log, so
+// a coordinator alone cannot make a decision count as lost.
 type lost struct {
 	origin    string // of the present log
 	decisions map[attest.Digest]bool
@@ -34,7 +38,8 @@ type lost struct {
 	unlogged attest.Lost
 }
 
-// Lost reports whether a decision was in a log that has ended, and is not in this one.
+// Lost reports whether a decision is in the ledger's copy of an ended log, and is not in
+// the present log.
 func (v View) Lost(decision attest.Digest) bool { return v.lost != nil && v.lost.decisions[decision] }
 
 // CheckLostName is [translog.Follower.CheckName] for the log together with its lost decisions.
@@ -42,7 +47,8 @@ func (v View) CheckLostName(suite, source, name string, sha256 attest.Digest) er
 	return lostnames.Set{}.CheckName(v.Follower, suite, source, name, sha256)
 }
 
-// CheckLostTag refuses a tag whose name has another text in a lost decision.
+// CheckLostTag refuses the approval of a Git tag if a lost entry binds the tag's name to
+// another text, unless that text has been withdrawn.
 func (v View) CheckLostTag(a attest.SigningApproval) error {
 	return lostnames.Set{}.CheckTag(v.Follower, a)
 }
@@ -63,6 +69,7 @@ func (l *Ledger) findLost() error {
 		return err
 	}
 	found := &lost{origin: present.Origin, decisions: map[attest.Digest]bool{}}
+	// noteIfLost records f if it is a lost decision, and reports whether it is one.
 	noteIfLost := func(_ int64, f *translog.Fact) bool {
 		if lacksDecision(l.follower, f) {
 			found.decisions[f.Statement] = true

@@ -14,7 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/lostnames"
 )
 
-// largestVerified returns the largest checkpoint that the ledger has ever verified, or zero.
+// largestVerified returns the largest checkpoint of the present log that the ledger has
+// verified, or zero. While the ledger reads the log again, that is the checkpoint which it
+// had reached before.
 func (l *Ledger) largestVerified() translog.Checkpoint {
 	known := l.follower.Confirmed()
 	if known.Size >= l.awaited.reached.Size {
@@ -23,9 +25,11 @@ func (l *Ledger) largestVerified() translog.Checkpoint {
 	return l.awaited.reached
 }
 
-// nextLogPolicy returns the newest policy that the admins signed, if that policy replaces
-// the verified log by the log that signed the checkpoint in note. Otherwise it returns nil.
-// It returns an error if it found no such policy, but could not fetch or read all policies.
+// nextLogPolicy detects a next log, which the admins begin under a new origin (name) and
+// key, for example after restoring a backup. It returns the newest policy that the admins
+// signed, if that policy replaces the verified log by the log that signed the checkpoint in
+// note. Otherwise it returns nil. It returns an error if it found no such policy, but could
+// not fetch or read all policies.
 func (l *Ledger) nextLogPolicy(ctx context.Context, note []byte) (*policy.Version, error) {
 	ended := l.largestVerified()
 	if ended.Size == 0 || note == nil || translog.Origin(note) == ended.Origin {
@@ -44,8 +48,9 @@ func (l *Ledger) nextLogPolicy(ctx context.Context, note []byte) (*policy.Versio
 	return nil, incomplete
 }
 
-// lastPolicyOf returns the last policy in force that names a log, or else the policy in force now.
-// The two differ if the ledger has read a next log's policy before it could compare the checkpoint.
+// lastPolicyOf returns the last policy that was in force for the log with this origin, or
+// the policy in force now if there is none. The two differ if the ledger has read a next
+// log's policy before it could compare the checkpoint.
 func (l *Ledger) lastPolicyOf(origin string) *policy.Version {
 	for _, v := range slices.Backward(l.follower.Policies()) {
 		if v.Log.Origin == origin {

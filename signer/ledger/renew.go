@@ -13,9 +13,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
-// discardOldForm empties a file of an earlier form, whose facts may be incomplete or wrong for
-// this program. It first stores the file's newest checkpoint, so that a coordinator cannot
-// serve a shorter or different log when the ledger reads the log again.
+// discardOldForm empties the ledger's file if its format version is below oldestKeptForm,
+// because what it records about the log's entries may be incomplete or wrong for this
+// program. It first stores the file's newest checkpoint, so that a coordinator cannot serve
+// a shorter or different log when the ledger reads the log again.
 func (l *Ledger) discardOldForm() error {
 	form, err := l.file.form()
 	if err != nil {
@@ -37,7 +38,8 @@ func (l *Ledger) discardOldForm() error {
 	return l.file.empty()
 }
 
-// awaitProof calls [Ledger.awaitAgain] for the checkpoint in a line of the file.
+// awaitProof calls [Ledger.awaitAgain] for the checkpoint in data, a [proof] line of the
+// file.
 func (l *Ledger) awaitProof(data []byte) error {
 	var n line
 	if err := json.Unmarshal(data, &n); err != nil {
@@ -62,8 +64,8 @@ func (l *Ledger) awaitAgain(note []byte) error {
 	return l.storeAwaited(next)
 }
 
-// form returns the format version in the file's first line, or zero if that line is missing
-// or unreadable.
+// form returns the format version in the file's first line, or zero if that line is
+// missing, incomplete or not valid JSON.
 func (c *file) form() (int, error) {
 	if _, err := c.f.Seek(0, io.SeekStart); err != nil {
 		return 0, err

@@ -6,9 +6,9 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// Revocations returns the revocations among the entries that the ledger has read, without
-// contacting a coordinator. It also works while the ledger has halted, and fails only if
-// ctx ends before it gets the ledger's lock.
+// Revocations returns the revocations of signing certificates among the log entries that
+// the ledger has read, without contacting a coordinator. It also works while the ledger has
+// halted, and fails only if ctx ends before it gets the ledger's lock.
 func (l *Ledger) Revocations(ctx context.Context) ([]translog.RevocationFact, error) {
 	select {
 	case l.sem <- struct{}{}:

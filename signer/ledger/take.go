@@ -13,8 +13,10 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// prepare writes the head of a new file. While the log has not reached the pinned policy, it also
-// fetches the earlier policies, which show that the log's first entries belong to the pinned chain.
+// prepare gets the ledger ready to read entries. It writes the first line of a new file.
+// Until the log has reached the pinned policy (the one that the operator trusts), it also
+// fetches the earlier policies, which show that the log's first entries belong to the same
+// chain.
 func (l *Ledger) prepare(ctx context.Context) error {
 	if l.head.Form == 0 {
 		l.head = head{Form: fileForm, Pinned: l.pinned.Digest}
@@ -64,9 +66,12 @@ func (l *Ledger) fetch(ctx context.Context, from int64, wait time.Duration) (*re
 	return &readResponse{from, note, entries}, err
 }
 
-// catchUp reads and verifies the log up to the newest published checkpoint. It starts with
-// the earlier response s, unless s is nil or the ledger has advanced since s was fetched.
-// The caller holds the ledger's lock.
+// catchUp reads and verifies the log up to the newest published checkpoint. l.follower
+// checks each entry and returns its meaning as a fact, which the ledger appends to its
+// file.
+//
+// catchUp starts with the earlier response s, unless s is nil or the ledger has advanced
+// since s was fetched. The caller holds the ledger's lock.
 func (l *Ledger) catchUp(ctx context.Context, s *readResponse) error {
 	if err := l.prepare(ctx); err != nil {
 		return err
@@ -101,7 +106,8 @@ func (l *Ledger) applyResponse(ctx context.Context, s *readResponse) (done bool,
 	if done && err == nil {
 		err = l.findLost()
 	}
-	// A log that looks forked or shorter may be a next log, which the admins began after a restore.
+	// A log that looks forked or shorter may be a next log: a new log with a new key, which
+	// the admins began after restoring a backup.
 	if errors.Is(err, ErrForked) || errors.Is(err, ErrShrunk) {
 		next, lookupErr := l.nextLogPolicy(ctx, s.note)
 		if lookupErr != nil {
@@ -175,12 +181,13 @@ func (l *Ledger) verifyResponse(ctx context.Context, s *readResponse) (done bool
 }
 
 // appendEntries passes the entries whose index is below size to the follower, and writes
-// their facts to the file.
+// their facts to the file. If the ledger is reading the log again, the size that it had
+// verified before replaces size, and a different root at that size is a fork.
 func (l *Ledger) appendEntries(ctx context.Context, size int64, entries []translog.Entry) error {
 	first := l.follower.Size()
 	reached := l.awaited.reached
 	if first < reached.Size {
-		// The ledger is reading the log again. It stops at the size that it had verified, to compare the roots.
+		// Stop at the size that was verified before, to compare the roots.
 		size = reached.Size
 	}
 	for i, e := range entries {
@@ -254,9 +261,9 @@ func (l *Ledger) markBrokenOn(err error) error {
 	return l.broken
 }
 
-// checkCheckpoint refuses a checkpoint unless a policy's log key and witnesses have signed it, and
-// returns when the witnesses saw it. A log key counts only until the log has a policy with another
-// key, because the admins may have replaced a key that was stolen.
+// checkCheckpoint refuses the checkpoint note unless the log key and the witnesses of
+// policy v have signed it, and returns when the witnesses saw it. It does not try the keys
+// of other policies, because the admins may have replaced a key that was stolen.
 func (l *Ledger) checkCheckpoint(note []byte, v *policy.Version) (attest.Time, error) {
 	if _, err := translog.OpenCheckpoint(note, v.Log.Key); err != nil {
 		return 0, fmt.Errorf("%w of policy %d, the newest in the log: %w", ErrBadCheckpoint, v.Serial, err)
@@ -294,8 +301,8 @@ func openUnder(chain *policy.Chain, note []byte) (translog.Checkpoint, error) {
 	return translog.Checkpoint{}, fmt.Errorf("%w: %w", ErrBadCheckpoint, first)
 }
 
-// openNewest verifies a checkpoint under the log key of a known policy, or of one
-// that is among the entries still to be read.
+// openNewest verifies a checkpoint under the log key of a known policy, or of a later
+// policy that the reader serves and that continues the chain.
 func (l *Ledger) openNewest(ctx context.Context, note []byte) (translog.Checkpoint, error) {
 	c, err := openUnder(l.follower.Chain(), note)
 	if err == nil {

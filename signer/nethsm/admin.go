@@ -18,7 +18,8 @@ const MaxCertificateBytes = 1 << 20
 // Role determines what a user of the device may do. Each user has one role.
 type Role string
 
-// The device's roles. Only Operators sign, and only root users (those without a namespace) administer the device.
+// The device's roles. Only Operators sign, and only Administrators without a namespace
+// administer the device as a whole.
 const (
 	Administrator Role = "Administrator"
 	Operator      Role = "Operator"
@@ -83,7 +84,7 @@ func (a *Admin) Unlock(ctx context.Context, passphrase string) error {
 	}{passphrase})
 }
 
-// Lock makes the device refuse everything until it is unlocked.
+// Lock makes the device refuse to use its keys until it is unlocked.
 func (a *Admin) Lock(ctx context.Context) error {
 	return a.send(ctx, request{name: "lock", method: http.MethodPost, path: "lock"}, nil)
 }
@@ -112,7 +113,8 @@ func (a *Admin) AddUser(ctx context.Context, user, realName string, role Role, p
 	}{realName, role, passphrase})
 }
 
-// AddUserTag adds a tag to an Operator. It is not an error if the user already has the tag.
+// AddUserTag adds a tag to an Operator, which lets it use the keys with that tag. It is not
+// an error if the user already has the tag.
 func (a *Admin) AddUserTag(ctx context.Context, user, tag string) error {
 	if err := errors.Join(checkUserID(user), key.CheckID(tag)); err != nil {
 		return fmt.Errorf("adding a tag to a user: %w", err)

@@ -102,6 +102,7 @@ func restoreForm(backup []byte, passphrase string, now time.Time) (body []byte, 
 // backup. It never quotes a message that contains passphrase.
 func explainRestore(passphrase string) func(*response) error {
 	return func(a *response) error {
+		// If the result is nil, the client maps the status to an error as usual.
 		switch words := deviceMessage(a.body); {
 		case a.status == http.StatusUnauthorized:
 			return fmt.Errorf("%w: %w: restore to a new device, or to one after a factory reset", key.ErrMisconfigured, ErrProvisioned)

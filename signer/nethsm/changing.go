@@ -26,9 +26,10 @@ func SplitChanging(text string) (current, next string) {
 	return current, next
 }
 
-// choosePassphrase returns the passphrase to send. If there are two, it avoids the passphrase that
-// the device refused last. If the device has refused both, they take turns, and [client.admitLogin]
-// allows one try in each [loginPause].
+// choosePassphrase returns the passphrase to send, given text, the result of
+// [Config].Passphrase. If text has two, it avoids the passphrase that the device refused
+// last. If the device has refused both, they take turns, and [client.admitLogin] allows one
+// try in each [loginPause].
 func (c *client) choosePassphrase(text string) (string, error) {
 	current, next := SplitChanging(text)
 	if next == "" {
@@ -41,6 +42,8 @@ func (c *client) choosePassphrase(text string) (string, error) {
 	if refused == sha256.Sum256([]byte(current)) {
 		current, other = next, current
 	}
+	// The device has refused both. admitLogin limits the rate by the one that it refused
+	// last, which is other.
 	if before == sha256.Sum256([]byte(current)) {
 		return current, c.admitLogin(other)
 	}
@@ -54,7 +57,8 @@ func (c *client) sendWithEitherPassphrase(ctx context.Context, r request) (*resp
 	if !errors.Is(err, key.ErrUnauthorized) {
 		return a, err
 	}
-	// A public request contains no passphrase, and a secret body is overwritten when it is sent.
+	// A public request carries no credentials. A stream cannot be sent twice, because it is
+	// zeroed after sending.
 	if r.public || r.stream != nil {
 		return a, err
 	}
@@ -68,7 +72,8 @@ func (c *client) sendWithEitherPassphrase(ctx context.Context, r request) (*resp
 	return c.sendOnce(ctx, r)
 }
 
-// hasUntriedPassphrase reports whether there are two passphrases, of which the device has refused exactly one.
+// hasUntriedPassphrase reports whether there are two passphrases, of which exactly one is
+// recorded as refused.
 func (c *client) hasUntriedPassphrase() bool {
 	text, err := c.config.Passphrase()
 	current, next := SplitChanging(text)
