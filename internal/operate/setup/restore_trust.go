@@ -30,8 +30,8 @@ const (
 // Party returns the machine's party, and the file with its key. The file is empty if the settings name none.
 func (e Existing) Party() (party Party, keyFile string) {
 	for _, p := range []struct {
-		party                  Party
-		settings, name, stored string
+		party                             Party
+		settings, setting, credentialFile string
 	}{
 		{CoordinatorParty, coordinatorName, "opening_key", "opening.pem"},
 		{SignerParty, signerName, "key", statementFile},
@@ -40,7 +40,7 @@ func (e Existing) Party() (party Party, keyFile string) {
 		{PublisherParty, strings.TrimSuffix(commandSettings, settingsSuffix), "key", "publisher.pem"},
 	} {
 		if e.has(p.settings) {
-			return p.party, e.keyFile(p.party, p.settings, p.name, p.stored)
+			return p.party, e.keyFile(p.party, p.settings, p.setting, p.credentialFile)
 		}
 	}
 	return NoParty, ""
@@ -54,10 +54,10 @@ func (e Existing) RebuilderKey() string {
 
 // keyFile returns the file that a setting of a process names. If the setting names a systemd credential,
 // keyFile returns the file from which the unit loads it. stored is the name of that file.
-func (e Existing) keyFile(party Party, process, name, stored string) string {
-	file := e.inputPath(process, name)
+func (e Existing) keyFile(party Party, process, setting, credentialFile string) string {
+	file := e.inputPath(process, setting)
 	if strings.HasPrefix(file, "credential:") {
-		return e.Private(string(party), stored)
+		return e.Private(string(party), credentialFile)
 	}
 	return file
 }
@@ -80,7 +80,7 @@ func (p Place) Programs(name string, text []byte) []string {
 	}
 	found := programSettings("", values)
 	for _, process := range processes.Processes {
-		if !p.isUsual(process) {
+		if !p.isStandardProcess(process) {
 			found = append(found, fmt.Sprintf("%s %q", process.Program, process.Args))
 		}
 	}
@@ -122,9 +122,9 @@ func namesProgram(setting, value string) bool {
 	}
 }
 
-// isUsual reports whether init or join could have written process. Other arguments could
+// isStandardProcess reports whether init or join could have written process. Other arguments could
 // override the settings, or name a settings file that has not been checked.
-func (p Place) isUsual(process Process) bool {
+func (p Place) isStandardProcess(process Process) bool {
 	args := process.Args
 	if process.Program == softHSMProgram {
 		return len(args) > 2 && slices.Equal(args, p.softHSMArgsAt(args[2]))

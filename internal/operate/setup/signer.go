@@ -259,7 +259,7 @@ func (s *Signer) restrictToKey(name string, entry settings.Certificate, certify 
 	}
 }
 
-// addTable appends entry to the settings file as a table [[name]]. The file keeps its
+// addTable appends entry to the settings file as a table [[setting]]. The file keeps its
 // comments, mode and owner.
 func (s *Signer) addTable(name string, entry settings.KeyFile) error {
 	if err := s.appendTable(name, entry); err != nil {
