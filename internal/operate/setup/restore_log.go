@@ -10,11 +10,15 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// restoredPrefix matches the serial that a restore puts before the origin.
+// restoredPrefix matches the prefix that marks the origin (the name) of a restored log. A
+// restore from a backup can end the log and begin a new one. The new origin is the old one
+// preceded by the serial number of the new log's first policy, as in
+// 20260102150405.log.example.org.
 var restoredPrefix = regexp.MustCompile(`^(\d{14})\.`)
 
-// RestoredOrigin returns the origin of the log that a restore begins with the policy of this
-// serial, which is a time in 14 digits. Witnesses recognize a restore by it.
+// RestoredOrigin returns the origin of the log that a restore begins. serial is the serial
+// number of its first policy, which is a time in 14 digits, and before is the old origin.
+// The prefix of an earlier restore is replaced. Witnesses recognize a restore by this form.
 func RestoredOrigin(serial uint64, before string) string {
 	return fmt.Sprintf("%d.%s", serial, restoredPrefix.ReplaceAllString(before, ""))
 }
@@ -49,9 +53,11 @@ func endedLogs(policies []*policy.Version) (keys []attest.VerifierKey) {
 	return keys
 }
 
-// checkDescent returns an error if the offered policies are newer than pinned but do not
-// descend from it, as after the restore of an older backup. Signatures alone do not reveal
-// this, because serials may be skipped.
+// checkDescent checks that the offered policies descend from pinned, the older policy that
+// the witness trusts. After the restore of an older backup they may not, and signatures
+// alone do not reveal this, because serials may be skipped. If offered does not reach back
+// to pinned, the gap is accepted, unless pinned belongs to a restored log and another
+// restore has happened since.
 func (w witnessInstall) checkDescent(pinned *policy.Version, offered *policy.Chain) error {
 	oldest := offered.Oldest()
 	newest := offered.Newest()

@@ -27,8 +27,8 @@ func (p Place) edit(name string, change func(*settingsFile)) error {
 	return Rewrite(f.content())
 }
 
-// Pin replaces the pinned policy on a coordinator's machine with trust, and points the
-// settings of the local parties to that file.
+// Pin writes trust to the file with the policy that a coordinator's machine trusts, and
+// points the settings of the local coordinator, signer, rebuilder and command to that file.
 func (p Place) Pin(trust []byte) error {
 	file := p.Public(policyFile)
 	if err := durable.Install(file, trust, public); err != nil {
@@ -60,16 +60,16 @@ func (p Place) ReplaceLogKey(key []byte) error {
 // ConfirmedLog returns the origin that [Place.ConfirmLog] has stored, or "".
 func (e Existing) ConfirmedLog() string { return e.get(signerName, "next_log") }
 
-// ConfirmLog permits the signer to follow the next log origin, even though that log lacks
-// entries that the signer has verified.
+// ConfirmLog permits the signer to follow the new log named origin, even if that log lacks
+// entries that the signer has verified, as it may after a restore.
 func (p Place) ConfirmLog(origin string) error {
 	return p.edit(SignerFile, func(f *settingsFile) { f.set("next_log", origin) })
 }
 
-// RenewWitness gives the witness a new key and an empty state. With the old key and an
-// outdated state, it could cosign a second history. It returns the path of the witness's
-// updated request to the admins or, for a witness that was set up by hand, the new public
-// key.
+// RenewWitness prepares a restored witness: it creates a key if the key file is missing,
+// and resets the witness's state. The old key must be gone, because with an outdated state
+// it could cosign a second history. RenewWitness returns the path of the witness's updated
+// request to the admins or, if there is no request file, the public key.
 func (e Existing) RenewWitness(ctx context.Context) (string, error) {
 	if err := durable.InstallDirectory(e.Private(witnessName, ""), privateDir); err != nil {
 		return "", err

@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/process"
 )
 
-// UnitDirectory is the directory with the local changes to our units. [IsUnitFile]
-// identifies these files.
+// UnitDirectory is the directory with the local changes to reprosign's systemd units.
+// [IsUnitFile] identifies these files.
 const UnitDirectory = unitPath
 
 const unitForm = `reprosign-[\w@.-]*\.(service|timer)`
@@ -66,7 +66,8 @@ func (i Installer) Start(ctx context.Context, units []string) error {
 	return i.startServices(ctx, planOfUnits(units))
 }
 
-// Runs reports whether systemd or reprosign run has started one of these processes.
+// Runs reports whether one of the named processes, such as "signer", is running or starting
+// under systemd or reprosign run.
 func (p Place) Runs(ctx context.Context, names ...string) bool {
 	if !p.System() {
 		return slices.ContainsFunc(names, func(name string) bool {
@@ -94,7 +95,8 @@ func (e Existing) Block(reason string) error {
 
 // Unblock undoes [Existing.Block].
 func (e Existing) Unblock() error {
-	// The database may have been a private one when it was blocked.
+	// Always include the coordinator's data directory. Block marked it if the coordinator
+	// ran its own database then, and the settings may have changed since.
 	for _, dir := range append(e.blockDirs(), e.Data.Coordinator) {
 		if err := osfile.IgnoreMissing(config.Unblock(dir)); err != nil {
 			return err
@@ -103,7 +105,8 @@ func (e Existing) Unblock() error {
 	return nil
 }
 
-// blockDirs returns the directories that [Existing.Block] marks.
+// blockDirs returns the directories in which [Existing.Block] leaves a marker file. Under
+// systemd they include the settings of this machine's rebuilders for other installations.
 func (e Existing) blockDirs() []string {
 	dirs := []string{e.Public("")}
 	if e.PrivateDatabase() { // blocks the database even if the coordinator gets other settings

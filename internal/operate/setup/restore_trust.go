@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// Party is the most trusted role of a machine that has a key in the policy.
+// Party identifies a machine by the most trusted of its roles that have a key in the
+// policy.
 type Party string
 
 // The parties, the most trusted first. The key of a witness signs only checkpoints, and monitors
@@ -52,8 +53,9 @@ func (e Existing) RebuilderKey() string {
 	return e.keyFile(RebuilderParty, process, "key", "attestation.pem")
 }
 
-// keyFile returns the file that a setting of a process names. If the setting names a systemd credential,
-// keyFile returns the file from which the unit loads it. stored is the name of that file.
+// keyFile returns the file that a setting of process names. If the setting names a systemd
+// credential, keyFile returns the file from which the unit loads it, which is
+// credentialFile in the party's private directory.
 func (e Existing) keyFile(party Party, process, setting, credentialFile string) string {
 	file := e.inputPath(process, setting)
 	if strings.HasPrefix(file, "credential:") {
@@ -62,11 +64,11 @@ func (e Existing) keyFile(party Party, process, setting, credentialFile string) 
 	return file
 }
 
-// Programs returns the entries of a settings file that would run or load a program of its
-// author's choice. name is the file's path relative to p, the place for which it was
-// written, and text is its content. The result is empty for files as init and join write
-// them, except for the code of a signing device. If text cannot be parsed, all its lines
-// are returned.
+// Programs returns the entries of a settings file that could run or load a program of its
+// author's choice, so that a restore can show them before it trusts a backup. name is the
+// file's path relative to p, the place for which it was written, and text is its content.
+// The result is empty for files as init and join write them, except for the code of a
+// signing device. If text cannot be parsed, all its lines are returned.
 func (p Place) Programs(name string, text []byte) []string {
 	var values map[string]any
 	var processes processesDocument
@@ -108,13 +110,15 @@ func programSettings(name string, value any) (found []string) {
 	return found
 }
 
+// namesProgram reports whether value makes setting run or load code. Programs with the
+// expected base name, go or diffoscope, do not count.
 func namesProgram(setting, value string) bool {
 	switch setting {
 	case "golang.go":
 		return value != "" && path.Base(value) != "go"
 	case "diffoscope.program":
 		return value != "" && value != "auto" && path.Base(value) != "diffoscope"
-	case "hsm": // of the answers
+	case "hsm": // the device in init's [Answers]
 		return Answers{HSM: value}.Kind().Device().RunsCode
 	default:
 		namesCode := func(d settings.Device) bool { return d.RunsCode && d.Setting == setting }
@@ -122,11 +126,13 @@ func namesProgram(setting, value string) bool {
 	}
 }
 
-// isStandardProcess reports whether init or join could have written process. Other arguments could
-// override the settings, or name a settings file that has not been checked.
+// isStandardProcess reports whether process has a command line of the kind that init and
+// join write, or is a service without arguments. Other arguments could override the
+// settings, or name a settings file that has not been checked.
 func (p Place) isStandardProcess(process Process) bool {
 	args := process.Args
 	if process.Program == softHSMProgram {
+		// args[2] is the value of --listen, which may be any address.
 		return len(args) > 2 && slices.Equal(args, p.softHSMArgsAt(args[2]))
 	}
 	services := []string{"reprosign-coordinator", "reprosign-dashboard", "reprosign-rebuilder", "reprosign-signer"}

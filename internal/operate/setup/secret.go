@@ -18,11 +18,8 @@ import (
 // can have 48 KB.
 const MaxCISecret = 10_000
 
-// ciSecret collects the files that a CI job needs to act as one party. It takes single files and never
-// a directory, which may also contain the keys of other parties.
-//
-// The methods that add a file return its name in the secret, for use in the packed settings.
-// They keep the first error, which [ciSecret.encode] returns.
+// The methods that add a file keep the first error, which [ciSecret.encode] returns. A
+// string that they return is the file's name in the secret, for use in the packed settings.
 type ciSecret struct {
 	agentAdvice string // the next step if a key is in ssh-agent
 
@@ -44,7 +41,7 @@ func (c *ciSecret) add(name string, data []byte, err error) string {
 	return name
 }
 
-// addKey adds the private key or seed in the file path.
+// addKey adds the private key or NATS seed in the file path under name.
 func (c *ciSecret) addKey(name, path string) string {
 	key, held, err := config.ReadKeyFile(path)
 	if held != nil {
@@ -53,7 +50,8 @@ func (c *ciSecret) addKey(name, path string) string {
 	return c.add(name, key, err)
 }
 
-// addAuthority adds the certificates of the bus in the file path. If path is empty, it returns "".
+// addAuthority adds the CA certificates for the bus from the file path. If path is empty,
+// it adds nothing and returns "".
 func (c *ciSecret) addAuthority(path string) string {
 	if path == "" {
 		return ""

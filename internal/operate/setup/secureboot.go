@@ -17,8 +17,9 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
-// secureBootSuffix follows the suite's name in the id of its first key for Secure Boot. Names have
-// no underscores, so no other key has that id.
+// secureBootSuffix follows the suite's name in the id of its first key for Secure Boot.
+// Names of suites and indexes have no underscores, so the id cannot collide with the ids
+// derived from them.
 const secureBootSuffix = "_secureboot"
 
 // placeholderX509 stands for the fingerprint of a certificate that does not exist yet.
@@ -55,8 +56,9 @@ func addSecureBoot(s *policy.Suite, fingerprint string) policyedit.Change {
 }
 
 // secureBootCertificate returns the fingerprint of the Secure Boot certificate to put into
-// the policy. If k calls for a certificate and the signer is on this machine, it first
-// installs the key and the certificate there, except in a dry run.
+// the policy. That is the suite's first certificate if it has one and k names neither a key
+// nor a certificate. Otherwise, if the signer is on this machine, it installs the key and
+// the certificate there. A dry run installs nothing, and may return placeholderX509.
 func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite *policy.Suite, k SecureBootKey) (string, error) {
 	if suite.SecureBoot != nil && k.ID == "" && k.Certificate == "" && k.Import == "" {
 		return suite.SecureBoot[0], nil
@@ -66,6 +68,7 @@ func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite 
 	if err != nil {
 		return "", err
 	}
+	// here is true if the signer is on this machine. Its keys can be changed only then.
 	s, here, err := a.signer()
 	switch {
 	case !here && k.Import != "":
@@ -107,7 +110,8 @@ func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite 
 }
 
 // trySecureBoot returns an error if c cannot be added to suite. It runs before the signer
-// gets the key, so that a mistake leaves no unused key.
+// gets the key, so that a mistake leaves no unused key. c.Certificate is nil if the
+// certificate is yet to be created.
 func trySecureBoot(p policyedit.Proposal, s *Signer, suite *policy.Suite, c signingkey.X509) error {
 	if c.Certificate == nil {
 		return p.Try(addSecureBoot(suite, placeholderX509))

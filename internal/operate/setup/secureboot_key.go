@@ -17,10 +17,12 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// SecureBootKey describes how a signer gets a key and a certificate for Secure Boot.
+// SecureBootKey describes how a signer gets a key and a certificate for Secure Boot. The
+// key is kept in the signer's device (its HSM), which either creates it, imports it, or has
+// it already.
 type SecureBootKey struct {
 	ID          string // the key's name; the device creates it unless Certificate is set
-	Subject     string // of a new certificate; empty means the installation's owner and ID
+	Subject     string // of a new certificate; if empty, it is made of the installation's owner and ID
 	Certificate string // file with a certificate of a key that the device has already, or gets from Import
 	Import      string // file with the private key of Certificate
 
@@ -51,7 +53,9 @@ func (k *SecureBootKey) readFiles() (signingkey.X509, error) {
 	return c, nil
 }
 
-// subject returns the name in a new certificate, or "" if the owner is not known.
+// subject returns the subject of a new certificate: k.Subject if it is set, or else a name
+// such as "Example Secure Boot (stable)". It returns "" if that needs the owner and the
+// owner is not known.
 func (k SecureBootKey) subject(signerFile string) string {
 	owner := ownerOf(signerFile)
 	if k.Subject != "" || owner == "" {
@@ -175,8 +179,8 @@ func (i Installer) installX509(ctx context.Context, s *Signer, k SecureBootKey, 
 }
 
 // obtainX509 makes sure that the device has the key k, and returns its id and its
-// certificate. If c has no certificate, it creates both. Otherwise it imports the key of c,
-// or checks that the device already has it.
+// certificate. If c has no certificate, it creates a self-signed one, and the key if
+// necessary. Otherwise it imports the key of c, or checks that the device already has it.
 func (i Installer) obtainX509(ctx context.Context, s *Signer, k SecureBootKey, c signingkey.X509) (string, signingkey.X509, error) {
 	stop, err := s.wakeSoftHSM(ctx)
 	if err != nil {

@@ -17,11 +17,13 @@ import (
 const busTimeout = config.Duration(30 * time.Second)
 
 // shortRPMSignaturesAlways is the value of short_rpm_signatures_from for a new
-// installation: 2000-01-01T00:00:00Z. This fixed time precedes every decision, even if the
-// clock is corrected later.
+// installation: 2000-01-01T00:00:00Z. The setting is the time from which the signer's
+// decisions get the short form of rpm signatures. This fixed time precedes every decision,
+// even if the clock is corrected later.
 const shortRPMSignaturesAlways config.Time = 946684800
 
-// part is a program of the installation, together with the settings to write for it.
+// part is a program of the installation, together with the settings file that reprosign
+// init or reprosign join writes for it.
 type part struct {
 	name     string // the process's name in the output of reprosign run
 	program  string
@@ -153,8 +155,10 @@ func (in Installation) DashboardSettings() settings.Dashboard {
 	return s
 }
 
-// owner returns the name and the mail address in the signing key's user id, which users see anyway.
-// A web address would be a guess: the domain of a mail address may belong to somebody else.
+// owner returns the owner that the dashboard names. It uses the name and the mail address
+// in the signing key's user id, which users see anyway, and falls back to the operator's
+// name. A web address would be a guess: the domain of a mail address may belong to somebody
+// else.
 func (a Answers) owner() settings.Owner {
 	name, address, _ := strings.Cut(a.UserID, "<")
 	address, _, _ = strings.Cut(address, ">")
@@ -177,12 +181,14 @@ func (in Installation) publisher() part {
 	return in.cli(s, publisherName, in.localBusURL(), in.busCertificate())
 }
 
-// cli returns the settings file of the command reprosign, with completed settings.
+// cli returns the part for the command reprosign, after completing s with
+// [Place.completeCLI].
 func (p Place) cli(s settings.CLI, party, busURL, ca string) part {
 	return p.cliPart(p.completeCLI(s, party, busURL, ca), party)
 }
 
-// completeCLI completes the settings of the command reprosign, which connects with the seed of a party.
+// completeCLI fills in the trust file and the bus connection in s, the settings of the
+// command reprosign. The command logs in to the bus with the NATS key of party.
 func (p Place) completeCLI(s settings.CLI, party, busURL, ca string) settings.CLI {
 	s.Trust = p.Public(policyFile)
 	s.NATS.URL = busURL

@@ -36,7 +36,7 @@ type settingsFile struct {
 type setting struct {
 	name, value string // the name has dots: nats.url
 	start, end  int    // byte offsets of the value in the text, including its quotes
-	prefix      string // of its key, as written: "nats." in a dotted key
+	prefix      string // the text before the last part of its key: "nats." in nats.url = "…"
 	inline      bool   // it is in an inline table
 }
 
@@ -66,6 +66,7 @@ func (f *settingsFile) parse(saved []byte) {
 		if e := p.Expression(); e.Kind == unstable.KeyValue {
 			f.collect(e, section, false)
 		} else {
+			// e is a table header.
 			section, _ = f.keyOf(e)
 		}
 	}
@@ -81,6 +82,8 @@ func (f *settingsFile) keyOf(n *unstable.Node) (parts []string, prefix string) {
 	return parts, string(f.text[offsets[0]:offsets[len(offsets)-1]])
 }
 
+// collect appends the settings of the key-value pair to f.values, including those in a list
+// or an inline table. section is the name of the enclosing table.
 func (f *settingsFile) collect(pair *unstable.Node, section []string, inline bool) {
 	key, prefix := f.keyOf(pair)
 	key = slices.Concat(section, key)
@@ -131,8 +134,9 @@ func (f *settingsFile) get(name string) string {
 // [config.InputPath].
 func (f *settingsFile) inputPath(name string) string { return config.InputPath(f.path, f.get(name)) }
 
-// set sets the setting name to the string value. A missing setting is added to its table,
-// which must already have another string or integer, unless value is empty.
+// set sets the setting name to the string value. If the setting is missing and value is
+// empty, it does nothing. Otherwise it adds a missing setting to its table, which must
+// already have another string or integer.
 func (f *settingsFile) set(name, value string) {
 	s, found := f.find(name)
 	switch {
@@ -144,11 +148,12 @@ func (f *settingsFile) set(name, value string) {
 	}
 }
 
-// setNumber is [settingsFile.set] for an integer.
+// setNumber is like [settingsFile.set] for an integer. It writes n as a string, and then
+// removes the quotes.
 func (f *settingsFile) setNumber(name string, n int) {
 	f.set(name, strconv.Itoa(n))
 	if s, found := f.find(name); found {
-		f.parse(slices.Concat(f.text[:s.start], []byte(s.value), f.text[s.end:])) // without the quotes
+		f.parse(slices.Concat(f.text[:s.start], []byte(s.value), f.text[s.end:]))
 	}
 }
 
