@@ -37,9 +37,12 @@ const (
 	// device locks out all clients with this address and user name for a second.
 	loginPause = time.Minute
 
-	maxResponseBytes = 64 << 10 // a signature, a key, a tag list
-	maxListBytes     = 16 << 20
-	maxDrainBytes    = 256 << 10
+	maxResponseBytes = 64 << 10 // the default limit of a response body
+	// maxListBytes limits the larger JSON responses, such as a list of keys.
+	maxListBytes = 16 << 20
+	// maxDrainBytes limits how much of an unread body is discarded so that the connection
+	// can be reused.
+	maxDrainBytes = 256 << 10
 )
 
 // client sends requests to one device over persistent connections, at most Config.Workers
@@ -56,7 +59,7 @@ type client struct {
 	closed        bool
 	resumeAt      time.Time         // the client sends nothing before this time
 	refused       [sha256.Size]byte // digest of the passphrase that the device refused last, or zero
-	refusedBefore [sha256.Size]byte // digest of another passphrase that it refused before that, see [Changing]
+	refusedBefore [sha256.Size]byte // digest of the passphrase that it refused before that one; see [Changing]
 	refusedSince  time.Time         // when the device first refused the last passphrase
 	loginAt       time.Time         // when a single request may try that passphrase again
 }
@@ -157,7 +160,9 @@ func (e *networkError) failedToConnect() bool {
 	return errors.As(e.cause, &dial) && dial.Op == "dial"
 }
 
-// sendOnce makes one attempt at a request, as soon as a worker is free.
+// sendOnce makes one attempt at a request, after it has waited for a slot. If the device is
+// locked or refuses the credentials, it queries the device's state for a more precise
+// error.
 func (c *client) sendOnce(ctx context.Context, r request) (*response, error) {
 	if err := c.takeSlot(ctx); err != nil {
 		return nil, err

@@ -51,7 +51,7 @@ type Config struct {
 	// device refuses a passphrase, the client sends it at most once a minute. It tries a different passphrase at once.
 	Passphrase func() (string, error)
 
-	// Workers is the number of requests in flight, 1 to [MaxWorkers]; 0 is 1.
+	// Workers is the maximum number of requests in flight, 1 to [MaxWorkers]. Zero means 1.
 	Workers int
 
 	// RequestTimeout limits one attempt at a request, not counting the wait for a free
@@ -127,6 +127,8 @@ func PassphraseFile(path string) func() (string, error) {
 		if mode := info.Mode(); !mode.IsRegular() || mode.Perm()&forbidden != 0 {
 			return "", fmt.Errorf("%w: passphrase file %s has mode %v: make it a regular file with mode 0600, and change the passphrase if others could read it", key.ErrMisconfigured, path, mode)
 		}
+		// The two extra bytes leave room for a newline, and let checkPassphrase detect a
+		// passphrase that is too long.
 		data := make([]byte, maxPassphraseBytes+2)
 		defer clear(data)
 		n, err := readFull(file, data)

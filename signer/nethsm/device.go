@@ -1,17 +1,18 @@
 // Package nethsm signs with keys in a Nitrokey NetHSM, over its HTTP API.
 //
-// Call [Open] first, then [Device.Open] for each key.
+// The signer uses [Device], with the credentials of a user in the NetHSM's role Operator.
+// Call [Open] first, then [Device.Open] for each key. [Admin] administers devices.
 //
 // # Errors and retries
 //
-// The client retries a request that got no response, at most twice. That is safe, because a
-// signature changes nothing in the device but its count, and both kinds of key give the
-// same bytes again. If the device responds with an error status, the client returns one of
-// the errors of package key.
+// A Device retries a request that got no response, at most twice. That is safe, because a
+// signature changes nothing in the device but its count, and both Ed25519 and RSA keys give
+// the same bytes again. If the device responds with an error status, the client returns one
+// of the errors of package key.
 //
 // After status 401, the client lets only one request a minute use the refused passphrase,
-// until the device accepts it. After status 429 or 503, the client sends nothing for a
-// second.
+// until the device accepts it. After status 429 or 503, the client delays new requests for
+// a second.
 //
 // The client verifies every signature with the public key that it read when it opened the
 // key. This also detects firmware 3.0, which wraps an RSA digest a second time.
@@ -21,8 +22,6 @@
 // The device computes on one core, so the configuration limits the number of requests in
 // flight. The client keeps connections open, because a new connection costs more than ten
 // Ed25519 signatures. It closes an idle connection before a firewall can drop it.
-//
-// The signer uses [Device], with an Operator's credentials. [Admin] administers devices.
 package nethsm
 
 import (
@@ -143,6 +142,8 @@ type keyDescription struct {
 	Restrictions restrictions `json:"restrictions"`
 }
 
+// restrictions limits the use of a key to the Operators that have one of its tags. A key
+// without tags is unrestricted.
 type restrictions struct {
 	Tags []string `json:"tags"`
 }

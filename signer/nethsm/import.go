@@ -77,6 +77,7 @@ func (k KeyImport) encode() ([]byte, error) {
 	if len(public) > maxImportBytes/2 {
 		return nil, fmt.Errorf("%w: too many tags", key.ErrMisconfigured)
 	}
+	// Leave out the closing brace of public, to append one more member.
 	body := append(make([]byte, 0, maxImportBytes), public[:len(public)-1]...)
 	body = append(body, `,"private":{`...)
 	switch private := k.Private.(type) {

@@ -10,14 +10,16 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// Mechanism returns the one mechanism that a key of this type needs for signing, "" for a type that package key does not know.
+// Mechanism returns the NetHSM's name for the operation that a key of this type must permit
+// in order to sign, such as "EdDSA_Signature". It returns "" for a type other than
+// Curve25519 and RSA.
 func (t KeyType) Mechanism() string { return kinds[string(t)].mechanism }
 
 // KeyInfo describes a key in the device.
 type KeyInfo struct {
 	Type       KeyType
 	Mechanisms []string
-	Tags       []string         // without any, every Operator of the namespace may use the key
+	Tags       []string         // if empty, every Operator of the namespace may use the key
 	Public     crypto.PublicKey // nil unless the type is Curve25519 or RSA
 }
 

@@ -26,6 +26,7 @@ func (a *Admin) ListNamespaces(ctx context.Context) ([]string, error) {
 	return a.listIDs(ctx, "namespaces")
 }
 
+// listIDs returns the ids in the API's collection what, "keys" or "namespaces".
 func (a *Admin) listIDs(ctx context.Context, what string) ([]string, error) {
 	list, err := getJSON[[]struct {
 		ID string `json:"id"`

@@ -41,6 +41,8 @@ func newMetrics(host string) *metrics {
 	}
 }
 
+// observe counts and times one attempt at a request. a is nil if the attempt failed with
+// err.
 func (m *metrics) observe(request string, a *response, err error, took time.Duration) {
 	status := noStatus
 	var network *networkError

@@ -15,14 +15,18 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// kind holds everything that differs between Ed25519 and RSA keys.
+// kind describes how the NetHSM signs with one type of key, Ed25519 or RSA.
 type kind struct {
-	mode      string
+	// mode is the signature scheme that a request names.
+	mode string
+	// mechanism is the operation that the key must permit.
 	mechanism string
-	prefix    []byte // before the digest in the message
-	fits      func(crypto.PublicKey) bool
+	prefix    []byte // precedes the digest in the message that is sent
+	// fits reports whether a public key is of this type.
+	fits func(crypto.PublicKey) bool
 }
 
+// kinds is indexed by the NetHSM's name for the type of key.
 var kinds = map[string]kind{
 	"Curve25519": {
 		mode: "EdDSA", mechanism: "EdDSA_Signature",

@@ -66,6 +66,8 @@ func statusError(a *response, secret bool) error {
 	return err
 }
 
+// succeeded reports whether status is 2xx or 304, which the device returns if a tag to add
+// is already there.
 func succeeded(status int) bool {
 	return status >= 200 && status < 300 || status == http.StatusNotModified
 }

@@ -40,8 +40,9 @@ const (
 //	system                                      a certificate authority of the operating system vouches for the host name
 //	insecure-plain-http                         no TLS: passphrases travel in the clear
 //
-// Pins are the usual choice, since the certificate a device makes for itself names no host; two of them allow for a
-// change of certificates. The error is key.ErrMisconfigured.
+// The first form, a list of pins, is the usual choice, since the certificate that a device
+// makes for itself names no host. Two pins allow for a change of certificates. The error
+// wraps key.ErrMisconfigured.
 func ParseTrust(text string) (Trust, error) {
 	switch text {
 	case systemWord:
