@@ -88,12 +88,12 @@ func (c *Client) compareClaim(ctx context.Context, d *query.Release, paths []str
 		}
 		file := Comparison{Path: path}
 		if signed := signedCounterpart(d, path, paths); signed != nil {
-			file.OtherName = otherName(path, signed.Name)
+			file.OtherName = differingName(path, signed.Name)
 			if signed.SHA256 != digest {
 				file.Difference, file.Err = c.CompareWithSigned(ctx, d.Release, *signed, path)
 			}
 		} else if f, found := counterparts[path]; found {
-			file.OtherName = otherName(path, outputname.Short(f.Name))
+			file.OtherName = differingName(path, outputname.Short(f.Name))
 			if f.File.SHA256 != digest {
 				file.Difference, file.Err = c.compareWithRebuilt(ctx, d.Release, f, path)
 			}
@@ -108,9 +108,9 @@ func (c *Client) compareClaim(ctx context.Context, d *query.Release, paths []str
 	return all, nil
 }
 
-// otherName returns the built file's name built, or "" if the local file at path has that
+// differingName returns the built file's name built, or "" if the local file at path has that
 // name.
-func otherName(path, built string) string {
+func differingName(path, built string) string {
 	if name := filepath.Base(path); built == name || built == verify.ArchiveName(name) {
 		return ""
 	}
@@ -119,7 +119,7 @@ func otherName(path, built string) string {
 
 // indexByName returns the index of the local file that has a built file's name, or -1.
 func indexByName(paths []string, built string) int {
-	return slices.IndexFunc(paths, func(path string) bool { return otherName(path, built) == "" })
+	return slices.IndexFunc(paths, func(path string) bool { return differingName(path, built) == "" })
 }
 
 // pairRebuilt pairs each rebuilt file with the local file that it contradicts. It returns

@@ -110,7 +110,7 @@ func (r SignerRemoval) checkReplaced(s *Signer, newest *policy.Version) error {
 	if err != nil {
 		return err
 	}
-	if given, _ := os.ReadFile(r.handedOverFile()); !bytes.Equal(given, digest) {
+	if handedOver, _ := os.ReadFile(r.handedOverFile()); !bytes.Equal(handedOver, digest) {
 		return failure.Advise(failure.Usagef("signer %s has keys or passphrases that have not been handed over to a new signer", s.Name),
 			"nothing was changed; run reprosign invite signer --move --to KEY, and let a new signer join with that")
 	}
