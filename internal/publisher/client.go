@@ -1,12 +1,13 @@
 // Package publisher implements a publisher's requests to the coordinators. It prints
-// nothing: a [Client] reports its progress through a callback. Errors have a status and
-// advice, see [failure].
+// nothing: a [Client] reports its progress through a callback. Errors can carry an exit
+// status and advice, see [failure].
 //
 // # Releases
 //
 // [Client.Prepare] reads the source to build. [Client.SubmitSource] requests its releases,
-// with their claims and files. [Client.Wait] follows releases and verifies their evidence.
-// The same request is always the same release, so it is safe to call any of them again.
+// with their source files and claims (the digests of the publisher's own build).
+// [Client.Wait] follows releases and verifies their evidence. Repeating a request continues
+// its release, so it is safe to call any of them again.
 //
 // # Indexes
 //
@@ -14,9 +15,9 @@
 // [Client.SignIndex], which verifies the evidence and writes the signatures.
 // [Client.Publish] does all this for a repository that it manages itself.
 //
-// Only [ErrRefused] is final. After any other error the index may still be signed, and then
-// affects the indexes after it. So keep the file, and call [Client.SignIndex] again before
-// you write the next index.
+// Only [ErrRefused] is final. After any other error the index may still be signed, and
+// later indexes are then checked against it. So keep the file, and call [Client.SignIndex]
+// again before you write the next index.
 package publisher
 
 import (
@@ -50,10 +51,11 @@ type Client struct {
 	// Urgent requests that releases are opened at once, and built before others.
 	Urgent bool
 
-	// Deadline ends all waiting. It does not cancel a request in flight.
+	// Deadline limits how long the client waits for releases, indexes and files. It does
+	// not cancel a request in flight, or an upload that makes progress.
 	Deadline time.Time
-	// AwaitPackages makes the client request an index again for as long as it is refused
-	// because of packages that it may not list.
+	// AwaitPackages makes the client request an index again, until Deadline, while the
+	// index is refused because of packages that it may not list.
 	AwaitPackages bool
 
 	// Invocation formats the commands that errors and hints suggest.
@@ -66,7 +68,7 @@ type Client struct {
 	// Agents, if not nil, warns of missing rebuilders that a release waits for.
 	Agents *query.MissingAgents
 
-	signedRPMs *SignedIndex // see [Client.lastSignedRPMs]
+	signedRPMs *SignedIndex // the rpm index that [Client.lastSignedRPMs] has cached
 }
 
 // SetTimeout sets the deadline. Until then, the client also retries if a server is unavailable.

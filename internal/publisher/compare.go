@@ -22,12 +22,14 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// Comparison describes how a local file differs from the rebuilders' file.
+// Comparison describes how a file that the publisher built locally differs from the
+// rebuilders' file. It explains why the rebuilders contradict the publisher's claim, the
+// digests of its own build.
 type Comparison struct {
 	Path string
 	// OtherName is the name of the rebuilders' file, if it is not the local file's name.
 	OtherName string
-	// Difference is nil if only the name differs, or if Err explains why the members could
+	// Difference is nil if only the name differs, or if Err explains why the contents could
 	// not be compared.
 	Difference *archivediff.Difference
 	Err        error
@@ -54,9 +56,9 @@ func (e *SignedOtherwiseError) Error() string {
 }
 
 // CompareClaim compares the local files paths, which are part of a claim, with the
-// rebuilders' files of the release d, which is signed or in conflict. It omits the files
-// that are equal or have no counterpart. In a conflict, a counterpart must have the same
-// name.
+// rebuilders' files of the release d. The release is signed, or is in conflict with the
+// claim. The result omits the files that are equal or have no counterpart. In a conflict, a
+// counterpart must have the same name.
 func (c *Client) CompareClaim(ctx context.Context, d *query.Release, paths []string) ([]Comparison, error) {
 	return c.compareClaim(ctx, d, paths, false)
 }
@@ -108,8 +110,9 @@ func (c *Client) compareClaim(ctx context.Context, d *query.Release, paths []str
 	return all, nil
 }
 
-// differingName returns the built file's name built, or "" if the local file at path has that
-// name.
+// differingName returns built, the name of a rebuilders' file, if it differs from the name
+// of the local file at path, and "" otherwise. The local name also matches in the form that
+// [verify.ArchiveName] gives it.
 func differingName(path, built string) string {
 	if name := filepath.Base(path); built == name || built == verify.ArchiveName(name) {
 		return ""

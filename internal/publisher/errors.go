@@ -65,19 +65,21 @@ func AdviseRetry(err error) error {
 var (
 	// ErrNoSuite means that a source was submitted without a suite.
 	ErrNoSuite = errors.New("--suite is required; the policy lists the suites")
-	// ErrOtherDirectory means that the submitted directory is not a source.
+	// ErrOtherDirectory means that the submitted directory is neither the top of a Git
+	// checkout nor has a PKGBUILD.
 	ErrOtherDirectory = errors.New("a directory, but not the top of a Git checkout, and has no PKGBUILD")
 )
 
 // NotPackageError reports that a file cannot be published, because its name lacks the
 // suffix of a package.
 type NotPackageError struct {
-	File    string
+	File string
+	// endings lists the suffixes that are accepted. It is not empty.
 	endings []string
 }
 
 // PatternsIn returns the shell patterns that match the packages in dir, separated by
-// spaces.
+// spaces. If dir has none, it returns the pattern for the first accepted suffix.
 func (e *NotPackageError) PatternsIn(dir string) string {
 	files, _ := os.ReadDir(dir) // Without any files, the first ending serves as an example.
 	everyFile := words.Shell(filepath.Clean(dir)) + "/*"

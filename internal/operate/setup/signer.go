@@ -32,11 +32,14 @@ const SignerFile = "signer.toml"
 type Signer struct {
 	settings.Signer
 
-	file  string
-	keyID func(name string, public crypto.PublicKey) string // nil if the id of a key is its name
+	file string
+	// keyID returns the device's id for a key, given the name that the user chose for it.
+	// It is nil if the device uses the name as the id.
+	keyID func(name string, public crypto.PublicKey) string
 }
 
-// ReadSigner reads the settings of a signer that has a device of any [Kind].
+// ReadSigner reads a signer's settings from file. It returns an error if they name no
+// signing device.
 func ReadSigner(file string) (*Signer, error) {
 	file, err := filepath.Abs(file)
 	if err != nil {
@@ -79,12 +82,13 @@ func hsmSettings() []string {
 	return names
 }
 
-// Place returns the directory of the settings file as a [Place]. Its Dir is set even for
-// the system's directory.
+// Place returns the directory of the settings file as a [Place], which locates the signer's
+// other files. Its Dir is set even for /etc/reprosign, so its System method reports false.
 func (s *Signer) Place() Place { return Place{Dir: filepath.Dir(s.file)} }
 
-// OperatorPassphrase returns the file with the signer's passphrase or PIN. For a credential,
-// which only the unit gets, this is the file that the unit loads it from.
+// OperatorPassphrase returns the path of the file with the signer's passphrase or PIN for
+// its device, or "" if the settings name none. If they name a systemd credential, which
+// only the unit can read, it returns the file from which the unit loads the credential.
 func (s *Signer) OperatorPassphrase() string {
 	file := s.Kind().Device().Secret(s.Signer)
 	if strings.HasPrefix(file, "credential:") {
@@ -108,8 +112,8 @@ func (s *Signer) isOnThisMachine() (bool, error) {
 }
 
 // Administers reports whether this signer is responsible for changing and backing up its
-// NetHSM. It returns false for a signer that has joined without any of the administrative
-// secrets.
+// NetHSM. It returns false for a signer that was set up with reprosign join, which leaves a
+// request file, and that has none of the administrative secrets.
 func (s *Signer) Administers() bool {
 	return !osfile.NameExists(s.Place().requestOf(signerName)) || s.hasAdminSecrets()
 }
@@ -122,7 +126,8 @@ func (s *Signer) backsUpHSM() bool { return osfile.NameExists(s.Place().HSMBacku
 
 func (s *Signer) simulatesHSM() bool { return osfile.NameExists(s.dataPlace().HSMState()) }
 
-// dataPlace is [Signer.Place] for the paths of data, which are elsewhere under systemd.
+// dataPlace is like [Signer.Place], but locates the signer's data, which under systemd is
+// in /var/lib.
 func (s *Signer) dataPlace() Place {
 	if p := s.Place(); p.Dir != SystemSettings {
 		return p
@@ -130,7 +135,7 @@ func (s *Signer) dataPlace() Place {
 	return Place{}
 }
 
-// hsmAnswer returns the signer's device in the form of [Answers].HSM.
+// hsmAnswer returns the signer's device as a value for the flag --hsm ([Answers].HSM).
 func (s *Signer) hsmAnswer() string {
 	return s.Kind().Device().Prefix + s.location()
 }
@@ -171,7 +176,8 @@ func readCertificate(file string) (Certificate, error) {
 	return Certificate{c.Certificate(), file}, nil
 }
 
-// find returns the certificate with this fingerprint if the settings name it.
+// find returns the certificate with this fingerprint among those that the settings name. It
+// skips certificates that are unreadable or revoked.
 func (s *Signer) find(fingerprint string) (Certificate, bool) {
 	for _, held := range s.Certificates {
 		// The settings may name files that do not exist yet.
@@ -182,8 +188,9 @@ func (s *Signer) find(fingerprint string) (Certificate, bool) {
 	return Certificate{}, false
 }
 
-// entryOf returns the [[certificate]] table for the key id, or the table that the key would
-// get.
+// entryOf returns the [[certificate]] table for the key that the user calls id, or the
+// table that the key would get. If the device has its own ids, the table is also recognized
+// by its file name.
 func (s *Signer) entryOf(id string) settings.Certificate {
 	entry := settings.Certificate{File: s.Place().certificateOf(id), Key: id}
 	for _, held := range s.Certificates {
@@ -242,9 +249,9 @@ func (s *Signer) addKey(ctx context.Context, id, imported string, certify func(c
 	return c, nil
 }
 
-// restrictToKey wraps certify so that it fails unless the certificate is for the key that
-// entry names. This keeps a lost certificate from being replaced with the certificate of
-// another key.
+// restrictToKey wraps certify so that it fails if entry has a device id other than name,
+// and the certificate is not for the key with that id. This keeps a lost certificate from
+// being replaced with the certificate of another key.
 func (s *Signer) restrictToKey(name string, entry settings.Certificate, certify func(context.Context) ([]byte, error)) func(context.Context) ([]byte, error) {
 	return func(ctx context.Context) ([]byte, error) {
 		data, err := certify(ctx)

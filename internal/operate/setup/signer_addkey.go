@@ -27,8 +27,8 @@ type NewKey struct {
 	Signer string  // file with the signer's settings
 	UserID string  // of a key that the HSM creates
 	Type   KeyType // of that key
-	// Approved is true if the key is for approvals. The user id of a new key then notes
-	// this.
+	// Approved is true if the key signs files that people have approved instead of rebuilt.
+	// The user id of a new key then notes this.
 	Approved bool
 	Import   KeyImport
 }
@@ -62,6 +62,7 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *sig
 	if err := s.Uses().CheckOpenPGP(k.ID, nil); err != nil {
 		return Certificate{}, failure.New(failure.Usage, err)
 	}
+	// If the settings already have a table for this key, it supplies the defaults.
 	for _, held := range s.Certificates {
 		if held.Key == k.ID {
 			k.Type = cmp.Or(k.Type, KeyType(held.Type))
@@ -116,8 +117,9 @@ func (i Installer) awaitSigner(ctx context.Context, s *Signer, fingerprint strin
 	return ctx.Err()
 }
 
-// CreateKey creates the key of held, a table of the signer's settings, in hsm, unless it
-// already exists. It writes the key's revocation certificate, and then its certificate.
+// CreateKey creates the key that held names in hsm, and writes its revocation certificate
+// and then its certificate. held is a [[certificate]] table of the signer's settings. If
+// the certificate file already exists, CreateKey only reads it.
 func (s *Signer) CreateKey(ctx context.Context, hsm HSM, held settings.Certificate, hint func(format string, args ...any)) (Certificate, error) {
 	k := SigningKey{ID: held.Key, UserID: held.UserID, Type: KeyType(held.Type)}
 	k.forRPM = k.Type.impliesRPM()

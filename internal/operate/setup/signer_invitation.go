@@ -20,23 +20,29 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 )
 
-// signerSecrets is the part of an invitation that an additional signer cannot generate
-// itself: access to the device, and the certificates of the keys.
+// signerSecrets is the part of an invitation (the file with which a new party joins) that
+// another signer cannot generate itself: access to the signing device, and the certificates
+// of the keys. In a move, the new signer replaces the inviting one, and also gets the
+// secrets that administer the device.
 type signerSecrets struct {
 	HSM string `json:"hsm"` // as in [Answers], but a URL for the software HSM
-	// These are as in the table [nethsm].
+	// Trust, User, Tag and Boot are copied from the table [nethsm] of the signer's
+	// settings.
 	Trust string `json:"trust,omitzero"`
 	User  string `json:"user,omitzero"`
 	Tag   string `json:"tag,omitzero"`
 	Boot  string `json:"boot,omitzero"`
 
-	Move         bool         `json:"move,omitzero"`
+	// Move is true if the invitation is for a move.
+	Move bool `json:"move,omitzero"`
+	// NextLog and ShortFrom are the signer's settings next_log and
+	// short_rpm_signatures_from.
 	NextLog      string       `json:"nextLog,omitzero"`
 	ShortFrom    config.Time  `json:"shortRPMSignaturesFrom,omitzero"`
 	Keys         []invitedKey `json:"keys"`
 	Certificates namedFiles   `json:"certificates"`
-	Revocations  namedFiles   `json:"revocations"` // only in a move
-	Items        namedFiles   `json:"items"`       // see [Place.signerItems]
+	Revocations  namedFiles   `json:"revocations"` // revocation certificates; only in a move
+	Items        namedFiles   `json:"items"`       // the other files, by [signerItem] name
 }
 
 // invitedKey is a key in the device, and the name of its certificate's file.
@@ -48,6 +54,7 @@ type invitedKey struct {
 
 // signerItem is a file that an invitation carries if the inviting signer has it.
 type signerItem struct {
+	// name is the key in signerSecrets.Items, and what describes the file to the user.
 	name, path, what string
 	mode             fs.FileMode
 	onlyMoved        bool // sent only in a move, because signing does not need it
@@ -63,7 +70,8 @@ const (
 )
 
 // signerItems returns the items of a signer whose state directory is state. The items in
-// that directory are world-readable, because root writes them for the signer's user.
+// that directory have a world-readable mode, because root writes them for the signer's
+// user.
 func (p Place) signerItems(state string) []signerItem {
 	return []signerItem{
 		{passphraseItem, p.HSMOperator(), "passphrase or PIN of the signer in the device", private, false},
@@ -104,6 +112,8 @@ func (x *signerSecrets) check() error {
 	return nil
 }
 
+// inviteSigner adds the secrets of the signer at p to the invitation to, for an additional
+// signer.
 func inviteSigner(_ context.Context, _ Installer, p Place, to *Invitation) (err error) {
 	to.Signer, err = p.readSignerSecrets(false)
 	return err
@@ -140,6 +150,8 @@ func (p Place) readSignerSecrets(move bool) (*signerSecrets, error) {
 	return x, err
 }
 
+// readKeys adds the keys in uses and their certificates to x, together with any joined
+// certificate files in the same directories.
 func (x *signerSecrets) readKeys(uses signingkey.Uses) error {
 	for n, k := range slices.Concat(uses.OpenPGP, uses.SecureBoot) {
 		name := filepath.Base(k.File)
@@ -152,7 +164,9 @@ func (x *signerSecrets) readKeys(uses signingkey.Uses) error {
 }
 
 // readItem reads an item's file into x.Items. A missing file is an error only for the
-// passphrase and the link key, and only if the settings name them.
+// passphrase and the link key (the signer's setting link_key), and only if the settings
+// name them. These two are read from the path in the settings, unless that is a systemd
+// credential.
 func (x *signerSecrets) readItem(s *Signer, it signerItem) error {
 	switch {
 	case it.name == passphraseItem && s.OperatorPassphrase() == "": // the device needs none

@@ -19,9 +19,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/process"
 )
 
-// A signer moves in three steps, so that no mistake loses the only copy of a secret: it
-// invites its successor with all its secrets, the admins replace it in the policy, and then
-// it is removed.
+// A signer moves to another machine in three steps, so that no mistake loses the only copy
+// of a secret: it puts all its secrets into an invitation for its successor, the admins
+// replace it in the policy, and then it is removed.
 
 // handedOverFile returns the file that stores the [signerSecrets.digest] of the last
 // invitation for a move.
@@ -73,10 +73,11 @@ type SignerRemoval struct {
 	Paths []string // the files and directories to delete; none if there is no signer
 }
 
-// PlanSignerRemoval returns the files to delete for the signer in the directory of the file
-// settings. It returns an error unless newest has replaced that signer, and all its current
-// secrets were put into an invitation for a move. If a removal has already begun, it skips
-// these checks. It changes nothing.
+// PlanSignerRemoval returns the files to delete for the signer whose directory contains the
+// file settings. It returns an error unless the policy newest has replaced that signer, and
+// the signer's current secrets were put into an invitation for a move. If a removal has
+// already begun, it skips these checks. If there is no signer, it returns no paths. It
+// changes nothing.
 func PlanSignerRemoval(settings string, newest *policy.Version) (r SignerRemoval, err error) {
 	if r.Place, err = Locate(filepath.Dir(settings)); err != nil {
 		return r, err
@@ -101,6 +102,9 @@ func PlanSignerRemoval(settings string, newest *policy.Version) (r SignerRemoval
 	return r, nil
 }
 
+// checkReplaced returns an error if it is not safe to delete the signer s: its secrets
+// differ from those in the last invitation for a move, newest still lists it or lists no
+// signer, or its passphrase is in a file that the removal would miss.
 func (r SignerRemoval) checkReplaced(s *Signer, newest *policy.Version) error {
 	x, err := r.readSignerSecrets(true)
 	if err != nil {
@@ -152,12 +156,13 @@ func (i Installer) RemoveSigner(ctx context.Context, r SignerRemoval) error {
 	return nil
 }
 
-// withoutSigner returns the new content of the answers, the command's settings and
-// [ProcessesFile] once the signer is gone. It fails if reprosign run still runs the signer
-// or the software HSM.
+// withoutSigner returns the files to rewrite once the signer is gone: init's stored
+// [Answers], the settings of the command reprosign, and [ProcessesFile]. It fails if
+// reprosign run still runs the signer or the software HSM.
 func (p Place) withoutSigner() ([]fileContent, error) {
 	dashboard := ""
 	files, err := p.editAnswers(func(a *Answers) {
+		// By default only a machine with a signer has a rebuilder, so record it explicitly.
 		a.Rebuilder = a.HasRebuilder()
 		a.HSM = NoHSM
 		a.HSMTrust = ""

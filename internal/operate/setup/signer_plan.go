@@ -25,7 +25,9 @@ func (p Place) signerKeys() []File {
 	}
 }
 
-// deviceFiles returns the passphrases of the device, and the certificates of its first keys.
+// deviceFiles returns the files that init creates for the signing device, in order: its
+// passphrases, and the certificates of its first keys. If in.Sealed is set, the
+// administrative passphrases get no plain files.
 func (in Installation) deviceFiles() []File {
 	var files []File
 	if in.HSM == SoftwareHSM && !in.Sealed {
@@ -39,7 +41,9 @@ func (in Installation) deviceFiles() []File {
 	}
 	keys := in.Keys()
 	if in.Kind() == GPGAgent && slices.ContainsFunc(keys, func(k SigningKey) bool { return k.Imported }) {
-		slices.Reverse(keys) // the existing key checks the PIN before that becomes a new key's passphrase
+		// Handle the imported key first. Using it checks the PIN, before the PIN becomes a
+		// new key's passphrase.
+		slices.Reverse(keys)
 	}
 	for _, k := range keys {
 		what := "OpenPGP certificate, for everybody who verifies packages"
@@ -54,7 +58,8 @@ func (in Installation) deviceFiles() []File {
 	return files
 }
 
-// signerDirectories returns the directories of the signer and its device, which may be the software HSM.
+// signerDirectories returns the directories of the signer and its device. software is true
+// if the device is the software HSM.
 func (p Place) signerDirectories(software bool) []Directory {
 	list := []Directory{{p.certificateFile(""), publicDir}, {p.Private("hsm", ""), privateDir}, {p.Private(signerName, ""), privateDir}}
 	if !p.System() {
@@ -81,7 +86,8 @@ func (i Installer) newCertifier(in Installation, key KeyImport) (*certifier, err
 	return &certifier{installer: i, in: in, old: old}, err
 }
 
-// certify implements [Installation].Certify.
+// certify creates or imports the key k, and returns its certificate. It implements
+// [Installation].Certify.
 func (c *certifier) certify(ctx context.Context, k SigningKey) (certificate []byte, err error) {
 	if k.Imported && c.old == nil {
 		return nil, failure.Usagef("this installation was started with --import-key; pass the flag again, or --certificate if the device has the key")
@@ -106,7 +112,8 @@ func (c *certifier) close() {
 	c.old.Forget()
 }
 
-// checkNoDevice refuses the flags that are for a signer if init installs none.
+// checkNoDevice returns an error if a installs no signer, but o has flags for a signing
+// device or a signing key.
 func (o InitOptions) checkNoDevice(a Answers) error {
 	given := o.Answers
 	if a.HasSigner() || given.UserID+given.HSMTrust == "" && given.KeyType == "" && !given.Shared && !o.Seal && !o.PIN && o.Import == (KeyImport{}) {

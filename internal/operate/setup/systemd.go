@@ -73,8 +73,9 @@ func (i Installer) systemctl(ctx context.Context, args ...string) error {
 	return process.Run(ctx, process.Streams{Stdout: i.Output, Stderr: i.Output}, "systemctl", args...)
 }
 
-// HSMTimers returns the unit that backs up the installation's NetHSM, if that has a user for backups.
-// The software HSM needs none, because a backup of the machine has its keys.
+// HSMTimers returns the timer unit that backs up the installation's NetHSM, or nil if this
+// machine has no passphrase for the NetHSM's backup user. The software HSM needs no timer,
+// because a backup of the machine has its keys.
 func (in Installation) HSMTimers() []string {
 	if in.HSM == SoftwareHSM || !osfile.NameExists(in.HSMBackupUser()) {
 		return nil
@@ -86,7 +87,8 @@ func (in Installation) HSMTimers() []string {
 var ErrNoService = errors.New("the signer is not a service of this machine")
 
 // Restart makes systemd restart the signer if it is running, and does not wait for that. It
-// returns [ErrNoService] if systemd does not manage the signer.
+// returns [ErrNoService] if systemd is not running, or the signer's settings are not in
+// [SystemSettings].
 func (s *Signer) Restart(ctx context.Context) error {
 	if s.Place().Dir != SystemSettings || !osfile.NameExists(systemdRunDir) {
 		return ErrNoService

@@ -10,12 +10,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/process"
 )
 
-// Tools describes this machine's build tools, and the archives of its distribution.
+// Tools describes this machine's build tools, and the package archives of its distribution.
 type Tools struct {
 	Architecture string // as Debian calls it
 	Go           string // path of the go command; empty if there is none
 	Debian       bool   // whether it has the tools for Debian packages
-	Archives     []policy.Archive
+	// Archives is empty if [DebianRelease] finds no Debian release.
+	Archives []policy.Archive
 }
 
 // findTools detects the [Tools] of this machine.
