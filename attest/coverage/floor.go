@@ -211,12 +211,12 @@ func (pf *packageFloors) mayBeNewlyChosen(at place, p *listedFile) bool {
 	if !isUnchanged(p, pf.last[at]) || !isUnchanged(p, pf.offered[at]) {
 		return true
 	}
-	hides := func(other *listedFile) bool { return pf.newer(p, other) != p }
+	isHigher := func(other *listedFile) bool { return pf.newer(p, other) != p }
 	for other, last := range pf.last {
 		if !shareClients(other.architecture, at.architecture) {
 			continue
 		}
-		if hides(last) && !slices.ContainsFunc(pf.now[other], hides) {
+		if isHigher(last) && !slices.ContainsFunc(pf.now[other], isHigher) {
 			return true
 		}
 	}
