@@ -120,7 +120,7 @@ func (w *Writer) RetryApproved(ctx context.Context, j coordinator.ApprovedJob, r
 // other signatures after it was leased, the refusal does not apply to the new envelope, and
 // the approval waits for a new decision instead.
 func (w *Writer) RefuseApproved(ctx context.Context, j coordinator.ApprovedJob, reason string) error {
-	judged, err := j.Envelope.Encode()
+	leasedEnvelope, err := j.Envelope.Encode()
 	if err != nil {
 		return err
 	}
@@ -132,10 +132,10 @@ func (w *Writer) RefuseApproved(ctx context.Context, j coordinator.ApprovedJob, 
 		b := &pgx.Batch{}
 		exec(b, `
 			UPDATE approval_progress SET state = 'refused', reason = $3, claimable_at = NULL, hash_state = NULL
-			 WHERE approval = $1 AND envelope = $2`, id[:], judged, attest.CleanReason(reason))
+			 WHERE approval = $1 AND envelope = $2`, id[:], leasedEnvelope, attest.CleanReason(reason))
 		exec(b, `
 			UPDATE approval_progress SET reason = $3, decision = NULL
-			 WHERE approval = $1 AND envelope <> $2`, id[:], judged, awaitsDecision)
+			 WHERE approval = $1 AND envelope <> $2`, id[:], leasedEnvelope, awaitsDecision)
 		if err := send(ctx, tx, b); err != nil {
 			return err
 		}

@@ -153,13 +153,13 @@ func open(ctx context.Context, dsn string, s settings) (*pgxpool.Pool, error) {
 		// Connect only to a writable server, and drop all connections if it becomes
 		// read-only.
 		conn.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
-		usable := conn.OnPgError
+		keepsConnection := conn.OnPgError
 		conn.OnPgError = func(c *pgconn.PgConn, err *pgconn.PgError) bool {
 			if err.Code == codeReadOnly {
 				tracer.resetPool()
 				return false
 			}
-			return usable(c, err)
+			return keepsConnection(c, err)
 		}
 	}
 	pool, err := pgxpool.NewWithConfig(ctx, config)
@@ -209,14 +209,14 @@ func (s *settings) session() string {
 		)
 	}
 	if s.forceIndexScans {
-		for _, way := range []string{"enable_seqscan", "enable_hashjoin", "enable_mergejoin", "enable_bitmapscan"} {
-			set = append(set, [2]string{way, "off"})
+		for _, planType := range []string{"enable_seqscan", "enable_hashjoin", "enable_mergejoin", "enable_bitmapscan"} {
+			set = append(set, [2]string{planType, "off"})
 		}
 		set = append(set, [2]string{"plan_cache_mode", "force_generic_plan"}) // the best plan does not depend on the keys
 	}
 	calls := make([]string, len(set))
-	for i, name := range set {
-		calls[i] = fmt.Sprintf("set_config('%s', '%s', false)", name[0], name[1])
+	for i, setting := range set {
+		calls[i] = fmt.Sprintf("set_config('%s', '%s', false)", setting[0], setting[1])
 	}
 	// This setting covers migrations, and statements outside an explicit transaction.
 	calls = append(calls, "set_config('synchronous_commit', "+safeCommit+", false)")

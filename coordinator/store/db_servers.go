@@ -54,21 +54,21 @@ func (s *servers) choose(address string, others []string) {
 // dial connects to address. If the server is retired, now or later, the dial fails or the
 // connection is closed.
 func (s *servers) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	used := s.periodOf(address, false).ctx
-	if used.Err() != nil {
+	period := s.periodOf(address, false).ctx
+	if period.Err() != nil {
 		return nil, errRetired
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(used, cancel)()
+	defer context.AfterFunc(period, cancel)()
 	conn, err := dial(ctx, network, address)
 	switch {
-	case err != nil && used.Err() != nil:
+	case err != nil && period.Err() != nil:
 		return nil, errRetired // not context.Canceled: the caller has not canceled
 	case err != nil:
 		return nil, err
 	}
-	return usedConn{conn, context.AfterFunc(used, func() { _ = conn.Close() })}, nil
+	return usedConn{conn, context.AfterFunc(period, func() { _ = conn.Close() })}, nil
 }
 
 // usedConn is a connection that is closed when its server is retired.
