@@ -12,9 +12,11 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// ClaimApproved leases up to limit approvals for the duration lease, starting with those
-// that have been due longest. An approval is ready for the signer if it has no decision, or
-// if a published checkpoint covers its decision.
+// ClaimApproved leases up to limit waiting approvals for the duration lease, starting with
+// those that have been due longest. An approval is several people's permission to sign a
+// file or tag that nobody rebuilt. The signer handles it in two steps: it first issues a
+// decision, and signs only when that decision is in the published log. So an approval is
+// leased only if it has no decision, or if a published checkpoint covers its decision.
 func (w *Writer) ClaimApproved(ctx context.Context, limit int, lease time.Duration) ([]coordinator.ApprovedJob, error) {
 	var jobs []coordinator.ApprovedJob
 	err := w.txConfirmed(ctx, "leasing approvals", func(tx pgx.Tx) (bool, error) {
@@ -30,6 +32,7 @@ func (w *Writer) ClaimApproved(ctx context.Context, limit int, lease time.Durati
 			  LEFT JOIN withdrawn_approvals w ON w.approval = u.approval
 			 WHERE p.approval = u.approval
 			RETURNING p.envelope, p.hash_state, p.fence, p.attempts, p.decision, COALESCE(`+withdrawnBecause+`, ''),
+			          -- The number of decisions since the approval began to wait.
 			          (SELECT count(*) FROM approved_decisions d WHERE d.approval = p.approval AND d.stored_at >= p.waits_since)`, limit, lease, awaitsLog)
 		jobs, err = collect(rows, err, func(row pgx.CollectableRow) (j coordinator.ApprovedJob, err error) {
 			err = row.Scan(asEnvelope(&j.Envelope), (*[]byte)(&j.State), &j.Fence, &j.Attempts, digest{&j.Decision}, &j.Withdrawn, &j.Decisions)
@@ -45,7 +48,8 @@ func (w *Writer) ClaimApproved(ctx context.Context, limit int, lease time.Durati
 
 // DecideApproved stores the decision d with its log entry, and ends the job's lease. It
 // returns [coordinator.ErrSuperseded] if the decision's policy was replaced or has expired,
-// and [coordinator.ErrFenced] if the lease was lost.
+// [coordinator.ErrFenced] if the lease was lost, and the error of [checkSignable] if the
+// bytes may no longer be signed.
 func (w *Writer) DecideApproved(ctx context.Context, j coordinator.ApprovedJob, d coordinator.ApprovedDecision) error {
 	id, decision := j.Envelope.Digest(), d.Envelope.Digest()
 	return w.tx(ctx, "storing the decision about approval "+id.Short(), func(tx pgx.Tx) error {
@@ -76,9 +80,9 @@ func (w *Writer) DecideApproved(ctx context.Context, j coordinator.ApprovedJob, 
 	})
 }
 
-// logApprovedDecision stores d and appends it to the log, unless it is already stored. Two
-// requests to the signer within one second yield the same statement, and monitors raise an
-// alarm if it is logged twice.
+// logApprovedDecision stores d and appends it to the log, unless it is already stored.
+// Asking the signer twice within one second can yield the same statement, and monitors
+// raise an alarm if it is logged twice.
 func logApprovedDecision(ctx context.Context, tx pgx.Tx, d coordinator.ApprovedDecision) error {
 	decision := d.Envelope.Digest()
 	body := translog.BodyDigest(d.Envelope)
@@ -87,6 +91,7 @@ func logApprovedDecision(ctx context.Context, tx pgx.Tx, d coordinator.ApprovedD
 	if err := tx.QueryRow(ctx, `SELECT EXISTS (SELECT FROM approved_decisions WHERE digest = $1)`, decision[:]).Scan(&logged); err != nil || logged {
 		return err
 	}
+	// The zero digest means that the entry is under no release's embargo.
 	leaf, err := appendEntry(ctx, tx, d.Entry, attest.Digest{})
 	if err != nil {
 		return err
@@ -148,7 +153,9 @@ func (w *Writer) RefuseApproved(ctx context.Context, j coordinator.ApprovedJob, 
 // [bus.KindDenied] error if the file was withdrawn before the signature was stored.
 func (w *Writer) FinishApproved(ctx context.Context, approval attest.Digest, s coordinator.SignedApproved) error {
 	return w.tx(ctx, "storing the signature of approval "+approval.Short(), func(tx pgx.Tx) error {
-		if _, err := holdPolicy(ctx, tx); err != nil { // this lock also excludes withdrawals of files
+		// Withdrawals take the policy lock exclusively, so holding it keeps the file from
+		// being withdrawn before the commit.
+		if _, err := holdPolicy(ctx, tx); err != nil {
 			return err
 		}
 		if err := lockApprovals(ctx, tx); err != nil {

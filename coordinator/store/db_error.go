@@ -40,8 +40,9 @@ const (
 )
 
 // classify wraps a driver error in [coordinator.ErrUnavailable] or
-// [coordinator.ErrNotFound], if either applies. It returns other errors unchanged,
-// including context cancellation.
+// [coordinator.ErrNotFound], if either applies. It also turns a failure to connect into a
+// [connectError], which hides the user and database names. It returns a context
+// cancellation unchanged.
 func classify(err error) error {
 	if err == nil || errors.Is(err, context.Canceled) {
 		return err
@@ -61,8 +62,9 @@ func classify(err error) error {
 	return err
 }
 
-// isUnavailable reports whether err is a failure of the connection or the server after
-// which a retry may succeed.
+// isUnavailable reports whether err is transient, so that a retry may succeed: a failure of
+// the connection or the server, a conflict between transactions, or a statement or lock
+// timeout.
 func isUnavailable(err error) bool {
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
 		switch refused.Code {
@@ -96,7 +98,7 @@ func isUniqueViolation(err error, constraint string) bool {
 }
 
 // fenced converts [pgx.ErrNoRows] from a query for a leased row into
-// [coordinator.ErrFenced].
+// [coordinator.ErrFenced], which means that the worker has lost its lease.
 func fenced(err error) error {
 	if errors.Is(err, pgx.ErrNoRows) {
 		return coordinator.ErrFenced

@@ -15,9 +15,11 @@ import (
 // the row. They return [coordinator.ErrFenced] if the fence has changed or the row's work
 // is no longer pending.
 type lease struct {
-	table       string
-	row         string // SQL condition that selects the row; may use @id and @certificate
-	id          attest.Digest
+	table string
+	row   string // SQL condition that selects the row; may use @id and @certificate
+	id    attest.Digest
+	// certificate is set only for a release, which has one signing job for each
+	// certificate.
 	certificate string
 	fence       int64
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // channel is the name of the only LISTEN/NOTIFY channel. The payload of a notification is a
-// topic.
+// [coordinator.Topic], which names the kind of work that is waiting.
 const channel = "reprosign"
 
 // Backoff between attempts to reconnect the listener.
@@ -56,6 +56,7 @@ func coalesce(heard <-chan coordinator.Topic, out chan<- coordinator.Topic) {
 	var queue []coordinator.Topic
 	queued := map[coordinator.Topic]bool{}
 	for {
+		// While the queue is empty, to stays nil, which disables the send case.
 		var to chan<- coordinator.Topic
 		var next coordinator.Topic
 		if len(queue) > 0 {
@@ -158,8 +159,8 @@ const (
 
 // Changes returns a channel that receives a value when public data may have changed, until
 // ctx ends. Most changes are signaled at once, through the coordinators' notifications. But
-// replicas and some poolers do not deliver notifications, and not every change sends one.
-// So Changes also polls once a second whether any transaction has ended.
+// database replicas and some poolers do not deliver notifications, and not every change
+// sends one. So Changes also polls once a second whether any writing transaction has ended.
 func (r *Reader) Changes(ctx context.Context) <-chan struct{} {
 	changes := make(chan struct{}, 1)
 	signal := func() {
@@ -173,8 +174,8 @@ func (r *Reader) Changes(ctx context.Context) <-chan struct{} {
 	return changes
 }
 
-// pollSnapshot calls signal whenever the database's snapshot has changed, which indicates
-// that a transaction has ended. It returns when ctx ends.
+// pollSnapshot calls signal after its first query, and whenever the database's snapshot has
+// changed, which indicates that a writing transaction has ended. It returns when ctx ends.
 func (r *Reader) pollSnapshot(ctx context.Context, signal func()) {
 	var last string
 	every(ctx, changePollInterval, func() {
