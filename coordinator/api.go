@@ -127,8 +127,8 @@ func (c api) ListReleases(ctx context.Context, r bus.ListRequest) ([]*bus.Releas
 // reached reports whether state is want or a later state in the sequence agreed, logged,
 // signed.
 func reached(state, want State) bool {
-	way := []State{Agreed, Logged, Signed}
-	return slices.Index(way, state) >= slices.Index(way, want)
+	order := []State{Agreed, Logged, Signed}
+	return slices.Index(order, state) >= slices.Index(order, want)
 }
 
 // findView returns the release that r identifies. An artifact's digest matches only decided

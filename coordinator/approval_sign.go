@@ -174,17 +174,17 @@ func (c *Coordinator) finishApproved(ctx context.Context, j ApprovedJob, decisio
 	if reply.Made == nil || len(reply.Signatures) != 1 {
 		return errors.New("signer answered without exactly one signature and its statement")
 	}
-	made, err := attest.ParseApprovedSigned(reply.Made.Payload)
+	statement, err := attest.ParseApprovedSigned(reply.Made.Payload)
 	if err != nil {
 		return err
 	}
 	err = c.retryStore(ctx, func() error {
-		if made.Decision != decision { // the signature names an earlier decision about the same bytes
-			if p, err = c.proveApproved(ctx, j.Envelope, made.Decision); err != nil {
+		if statement.Decision != decision { // the signature names an earlier decision about the same bytes
+			if p, err = c.proveApproved(ctx, j.Envelope, statement.Decision); err != nil {
 				return err
 			}
 		}
-		signed, err := c.readSignedApproved(reply, made, p)
+		signed, err := c.readSignedApproved(reply, statement, p)
 		if err != nil {
 			return err
 		}
@@ -192,7 +192,7 @@ func (c *Coordinator) finishApproved(ctx context.Context, j ApprovedJob, decisio
 	})
 	if err == nil {
 		c.metrics.approved.WithLabelValues(bus.ApprovedSigned).Inc()
-		c.log.InfoContext(ctx, "signed by approval", slog.Any("approval", j.Envelope.Digest()), slog.Any("certificate", made.Certificate))
+		c.log.InfoContext(ctx, "signed by approval", slog.Any("approval", j.Envelope.Digest()), slog.Any("certificate", statement.Certificate))
 	}
 	return err
 }
@@ -200,16 +200,16 @@ func (c *Coordinator) finishApproved(ctx context.Context, j ApprovedJob, decisio
 // readSignedApproved checks that the signer's statement made names the decision p and the
 // signature in reply. It then builds the evidence bundle, which also verifies the
 // signature.
-func (c *Coordinator) readSignedApproved(reply bus.SignReply, made attest.ApprovedSigned, p provenApproved) (SignedApproved, error) {
-	s := SignedApproved{Decision: made.Decision, Certificate: reply.Certificate, Signature: reply.Signatures[0]}
-	if made.LogIndex != p.Proof.Index || made.Signature != attest.SHA256(s.Signature) {
+func (c *Coordinator) readSignedApproved(reply bus.SignReply, statement attest.ApprovedSigned, p provenApproved) (SignedApproved, error) {
+	s := SignedApproved{Decision: statement.Decision, Certificate: reply.Certificate, Signature: reply.Signatures[0]}
+	if statement.LogIndex != p.Proof.Index || statement.Signature != attest.SHA256(s.Signature) {
 		return s, fmt.Errorf("signer's statement is not about this signature on the decision at log entry %d", p.Proof.Index)
 	}
 	var err error
 	if _, s.Entry, err = openSigned(reply.Made, attest.OpenApprovedSigned, p.under, c.trust.Newest()); err != nil {
 		return s, err
 	}
-	certificate, err := certificateOf(s.Certificate, made.Certificate)
+	certificate, err := certificateOf(s.Certificate, statement.Certificate)
 	if err != nil {
 		return s, err
 	}

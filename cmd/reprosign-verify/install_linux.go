@@ -87,17 +87,17 @@ allow.`,
 	cmd.Flags().StringVar((*string)(&s.RefuseExempt), "refuse-exempt", "", "`names|all`: refuse packages that the admins have exempted by name, or all exempt packages")
 	cmd.Flags().BoolVar(&s.Warn, "warn", false, "warn about packages that fail the check, but install them anyway")
 	return a.withMachine(cmd, func(ctx context.Context, m *installcheck.Machine, args []string) error {
-		given := cmd.Flags().Changed
+		isSet := cmd.Flags().Changed
 		switch {
-		case given("apt") == given("pacman") || s.Location == "":
+		case isSet("apt") == isSet("pacman") || s.Location == "":
 			return failure.Usagef("pass either --apt URL or --pacman REPOSITORY")
 		case trustFile == "":
 			return failure.Usagef("pass --trust with the trust file that the repository's admins publish")
-		case given("operators") && s.Operators < 1:
+		case isSet("operators") && s.Operators < 1:
 			return failure.Usagef("--operators is %d, must be at least 1", s.Operators)
-		case given("refuse-exempt") && s.RefuseExempt != installcheck.RefuseNames && s.RefuseExempt != installcheck.RefuseAll:
+		case isSet("refuse-exempt") && s.RefuseExempt != installcheck.RefuseNames && s.RefuseExempt != installcheck.RefuseAll:
 			return failure.Usagef("--refuse-exempt is %q, must be names or all", s.RefuseExempt)
-		case given("apt"):
+		case isSet("apt"):
 			s.Manager = policy.IndexApt
 		default:
 			s.Manager = policy.IndexPacman
