@@ -15,11 +15,11 @@ import (
 func (c *Coordinator) API() bus.Coordinator { return api{c} }
 
 // api implements [bus.Coordinator], so that the handlers need not be exported methods of
-// Coordinator. Their errors are sent to other parties, so each handler converts them with
+// Coordinator. Their errors are sent to other parties, so the handlers convert them with
 // [toBusError].
 //
-// Its methods shadow the deprecated methods of Coordinator that have the same names and
-// that call them.
+// Coordinator still has a few deprecated methods, such as Status, that forward to api. The
+// methods of api with the same names shadow them.
 type api struct{ *Coordinator }
 
 // Status returns the public status of a release. If r.WaitFor names a state, it first waits
@@ -82,9 +82,9 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 	}
 }
 
-// awaitChange blocks until v may be out of date, or timeout fires. Reading a position in
-// the queue is expensive, so for a queued request only the opening of its release counts as
-// a change.
+// awaitChange blocks until v may be out of date, or timeout fires. If v is a request that
+// waits in the queue, only the opening of its release counts as a change, because reading
+// its position in the queue again is expensive.
 func (c *Coordinator) awaitChange(ctx context.Context, v *View, changed <-chan struct{}, timeout <-chan time.Time) error {
 	for {
 		select {
@@ -105,7 +105,8 @@ func (c *Coordinator) awaitChange(ctx context.Context, v *View, changed <-chan s
 }
 
 // ListReleases returns a page of the releases that match r, newest first. For the states
-// queued and [bus.ListEnded], it lists requests that have no release.
+// queued and [bus.ListEnded], it lists requests that have no release instead, in the order
+// of [queueReader].Queued.
 func (c api) ListReleases(ctx context.Context, r bus.ListRequest) ([]*bus.ReleaseStatus, *bus.Error) {
 	if State(r.State) == queued || r.State == bus.ListEnded {
 		list, err := c.listQueued(ctx, r)
@@ -131,15 +132,16 @@ func reached(state, want State) bool {
 	return slices.Index(order, state) >= slices.Index(order, want)
 }
 
-// findView returns the release that r identifies. An artifact's digest matches only decided
-// releases. A request's digest selects the newest attempt at that request.
+// findView returns the release that r identifies. A request can lead to several releases
+// (attempts), and its digest selects the newest one. A request without a release gets a
+// placeholder view, whose Release is the request's digest.
 func (c *Coordinator) findView(ctx context.Context, r bus.StatusRequest) (*View, error) {
 	var id attest.Digest
 	var err error
 	switch {
 	case !r.Release.IsZero():
 		view, err := c.reader.View(ctx, r.Release)
-		if errors.Is(err, ErrNotFound) { // for a queued request, submit has printed the request's digest
+		if errors.Is(err, ErrNotFound) { // users pass the digest of a queued request as a release ID
 			return c.viewOfRequest(ctx, r.Release)
 		}
 		return view, err
@@ -186,6 +188,8 @@ func (c *Coordinator) statusReply(ctx context.Context, v *View, withEvidence boo
 // that produced v cannot wait for a standby, and may still be connected to the former
 // primary.
 func (c *Coordinator) confirmDurable(ctx context.Context, v *View) error {
+	// Nothing can be lost if v has neither a final state nor artifacts, or if it is the
+	// placeholder for a request without a release.
 	if !v.Final && len(v.Artifacts) == 0 || v.Release == v.Request {
 		return nil
 	}
@@ -203,6 +207,7 @@ func releaseStatusOf(v *View) *bus.ReleaseStatus {
 		PolicySerial: v.PolicySerial, Policy: v.Policy, Threshold: v.Threshold, Operators: v.Operators,
 		Opened: v.Opened, Deadline: v.Deadline, TreeSize: v.TreeSize, Votes: []bus.VoteStatus{},
 	}
+	// LogIndex is -1 until the decision is in the log.
 	if v.LogIndex >= 0 {
 		s.LogIndex = &v.LogIndex
 		s.Ground = string(attest.GroundQuorum)
@@ -227,8 +232,8 @@ func releaseStatusOf(v *View) *bus.ReleaseStatus {
 // policyBytes keeps a reply with policies well below bus.MaxMessage.
 const policyBytes = bus.MaxMessage / 2
 
-// Policies returns the signed policies whose serial is greater than r.After, as many as fit
-// into one reply.
+// Policies returns the signed policies whose serial is greater than r.After, oldest first,
+// up to policyBytes in total. The reply's More is true if there are further policies.
 func (c *Coordinator) Policies(ctx context.Context, r bus.PolicyRequest) bus.PolicyReply {
 	policies, err := c.store.Policies(ctx, r.After)
 	fit := countFitting(policies, envelopeSize, policyBytes)
@@ -236,8 +241,8 @@ func (c *Coordinator) Policies(ctx context.Context, r bus.PolicyRequest) bus.Pol
 }
 
 // Receipts reports to rebuilder the outcome of the statements in r. The reply has the
-// stored rejections, and a newly signed receipt for the statements that were counted or
-// late.
+// stored rejections, and a newly signed receipt for the accepted statements, which lists
+// each as either counted or late.
 func (c *Coordinator) Receipts(ctx context.Context, rebuilder string, r bus.ReceiptsRequest) bus.ReceiptsReply {
 	if len(r.Statements) == 0 || len(r.Statements) > attest.MaxReceipt {
 		return bus.ReceiptsReply{Error: bus.Errorf(bus.KindInvalid, "%d statements, 1 to %d allowed", len(r.Statements), attest.MaxReceipt)}
@@ -291,6 +296,7 @@ func (c *Coordinator) withdraw(ctx context.Context, e *attest.Envelope) (bus.Wit
 		return c.withdrawFile(ctx, w, e)
 	}
 	err = c.withdrawRelease(ctx, w, e)
+	// w.Release may be the digest of a request that has no release yet.
 	if errors.Is(err, ErrNotFound) {
 		err = c.withdrawRequest(ctx, w)
 	}

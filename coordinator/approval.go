@@ -11,11 +11,12 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// ApprovedJob is a leased approval of a file or a tag. It needs the signer's decision or,
-// once that decision is in the published log, the signature.
+// ApprovedJob is a leased approval: a statement in which several people permit signing a
+// file or a Git tag that nobody rebuilt. It needs the signer's decision or, once that
+// decision is in the published log, the signature.
 type ApprovedJob struct {
 	Envelope  *attest.Envelope // the approval, as it was last delivered
-	State     attest.State     // the SHA-512 state of an approved file
+	State     attest.State     // intermediate SHA-512 state, with which the signer signs a file without reading it
 	Fence     int64            // the lease's fencing token
 	Attempts  int              // how often this step was leased, this time included
 	Decision  attest.Digest    // zero if there is no decision yet, or it was discarded
@@ -49,12 +50,12 @@ type SignedApproved struct {
 // decision, and then the signature. The methods that accept an [ApprovedJob] return
 // [ErrFenced] and change nothing if the job's lease was lost.
 type ApprovedStore interface {
-	// RequestApproved stores the verified approval a as waiting. If it is already waiting,
-	// e and state replace the stored envelope and hash state. A refused approval starts
-	// over, and a signed approval is unchanged.
+	// RequestApproved stores the verified approval a, whose envelope is e, as waiting. If
+	// it is already waiting, e and state replace the stored envelope and hash state. A
+	// refused approval starts over, and a signed approval is unchanged.
 	//
 	// It returns an error of kind [bus.KindDenied] if an admin has withdrawn the file, or
-	// if a tag of the same name is signed or decided with different content.
+	// if an approval of other content holds the tag's name.
 	RequestApproved(ctx context.Context, e *attest.Envelope, a attest.SigningApproval, state attest.State) error
 	// ApprovedStatus returns the status of the approval with the given digest, or
 	// [ErrNotFound].
@@ -81,9 +82,10 @@ type ApprovedStore interface {
 	RefuseApproved(ctx context.Context, j ApprovedJob, reason string) error
 
 	// FinishApproved stores the signature in s with its log entry, unless it is already
-	// stored. It marks as signed both approval and the approval that s.Decision is about.
-	// It requires no lease, so that a lost lease does not make the HSM sign again. It
-	// returns an error of kind [bus.KindDenied] if the file is withdrawn.
+	// stored. It marks approval as signed, and also the approval that s.Decision is about,
+	// which can be an earlier one for the same bytes. It requires no lease, so that a lost
+	// lease does not make the HSM sign again. It returns an error of kind [bus.KindDenied]
+	// if the file was withdrawn before the signature was stored.
 	FinishApproved(ctx context.Context, approval attest.Digest, s SignedApproved) error
 	// ShareApproved marks approval as signed with the signature that is stored for
 	// decision, which must be about the same bytes. It returns [ErrNotFound] if no such

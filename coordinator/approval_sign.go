@@ -17,14 +17,17 @@ const (
 	// approvedAtOnce limits concurrent approval jobs, to leave the signer capacity for
 	// releases and indexes.
 	approvedAtOnce = 1
-	// maxApprovalDecisions is the number of decisions without a signature after which a
-	// conflict no longer leads to another decision, so that a person investigates. Each
-	// decision is a log entry that monitors announce.
+	// maxApprovalDecisions limits the decisions about one approval. If the signer refuses
+	// to sign with [bus.KindConflict], the coordinator requests a new decision. Each
+	// decision is a log entry that monitors announce, so after this many a person must
+	// investigate.
 	maxApprovalDecisions = 5
 )
 
-// signApproved starts a job for each approval that is due. The job gets the signer's
-// decision or, once the decision is in the published log, the signature.
+// signApproved starts jobs for approvals that are due, up to approvedAtOnce at a time. An
+// approval is a statement in which several people permit signing a file or a Git tag that
+// nobody rebuilt. Its first job gets the signer's decision. Once that decision is in the
+// published log, a second job gets the signature.
 func (c *Coordinator) signApproved(ctx context.Context) error {
 	return runDueJobs(ctx, c.approved, c.store.ClaimApproved, func(j ApprovedJob) { c.runLeased(ctx, c.approved, c.approvedJob(j)) })
 }
@@ -47,7 +50,7 @@ func (c *Coordinator) approvedJob(j ApprovedJob) job {
 
 func (c *Coordinator) approvedStep(ctx context.Context, j ApprovedJob) error {
 	switch {
-	case j.Withdrawn != "": // the signer learns of it only from the published log
+	case j.Withdrawn != "": // the signer sees a withdrawal only once the log has published it
 		return bus.Errorf(bus.KindDenied, "%s", j.Withdrawn)
 	case j.Decision.IsZero():
 		return c.decideApproved(ctx, j)
@@ -71,6 +74,7 @@ func (c *Coordinator) decideApproved(ctx context.Context, j ApprovedJob) error {
 	switch {
 	case err != nil:
 		return err
+	// Signed is the digest of an earlier decision under which the same bytes were signed.
 	case reply.Approved != nil && !reply.Approved.Signed.IsZero():
 		return c.shareApproved(ctx, j, reply.Approved.Signed)
 	case reply.Approved == nil || reply.Approved.Decision == nil:
@@ -101,8 +105,8 @@ func (c *Coordinator) decideApproved(ctx context.Context, j ApprovedJob) error {
 	return err
 }
 
-// readApprovedDecision verifies the decision e under the policy that it names, and returns
-// both.
+// readApprovedDecision verifies the signature of the decision e under the policy that e
+// names. It returns the decision and that policy.
 func (c *Coordinator) readApprovedDecision(ctx context.Context, e *attest.Envelope) (d attest.ApprovedDecision, version *policy.Version, err error) {
 	if d, err = attest.ParseApprovedDecision(e.Payload); err != nil {
 		return d, nil, err
@@ -158,8 +162,8 @@ func (c *Coordinator) proveApproved(ctx context.Context, approval *attest.Envelo
 }
 
 // finishApproved requests the signature for a logged decision, and stores it with its
-// evidence. It retries the write while the database is unavailable; see
-// [Coordinator.retryStore].
+// evidence. It retries the write while the database is unavailable, because giving up would
+// make the HSM sign a second time.
 func (c *Coordinator) finishApproved(ctx context.Context, j ApprovedJob, decision attest.Digest) error {
 	p, err := c.proveApproved(ctx, j.Envelope, decision)
 	if err != nil {
@@ -171,6 +175,7 @@ func (c *Coordinator) finishApproved(ctx context.Context, j ApprovedJob, decisio
 	if err != nil {
 		return err
 	}
+	// reply.Made is the signer's statement that it has made the signature.
 	if reply.Made == nil || len(reply.Signatures) != 1 {
 		return errors.New("signer answered without exactly one signature and its statement")
 	}
@@ -197,9 +202,9 @@ func (c *Coordinator) finishApproved(ctx context.Context, j ApprovedJob, decisio
 	return err
 }
 
-// readSignedApproved checks that the signer's statement made names the decision p and the
-// signature in reply. It then builds the evidence bundle, which also verifies the
-// signature.
+// readSignedApproved checks that statement, the parsed form of reply.Made, names the log
+// entry of p and the signature in reply. It then builds the evidence bundle, which also
+// verifies the signature.
 func (c *Coordinator) readSignedApproved(reply bus.SignReply, statement attest.ApprovedSigned, p provenApproved) (SignedApproved, error) {
 	s := SignedApproved{Decision: statement.Decision, Certificate: reply.Certificate, Signature: reply.Signatures[0]}
 	if statement.LogIndex != p.Proof.Index || statement.Signature != attest.SHA256(s.Signature) {

@@ -24,7 +24,8 @@ type Bus interface {
 	// Votes calls handle with batches of vote messages until ctx ends. A batch is
 	// acknowledged when handle returns nil, and is redelivered if handle returns an error.
 	Votes(ctx context.Context, batch int, handle func(context.Context, []bus.Message) error) error
-	// AwaitVotes returns when the coordinators have stored every vote that is on the bus now.
+	// AwaitVotes returns nil when the coordinators have stored every vote that is on the
+	// bus now. It fails if that takes too long.
 	AwaitVotes(ctx context.Context) error
 	// PublishTask sends tasks to the rebuilders of suite.
 	PublishTask(ctx context.Context, suite string, tasks ...bus.Task) error
@@ -43,9 +44,9 @@ type Bus interface {
 
 // Prover proves entries of the evidence log.
 type Prover interface {
-	// Proof returns the inclusion proof of the entry at index, under the first published
-	// checkpoint that covers the entry and that the policy under accepts. It returns
-	// [ErrNotFound] if there is no such checkpoint yet.
+	// Proof returns the inclusion proof of the entry at index, under a published checkpoint
+	// that covers the entry and that the policy under accepts. The error wraps
+	// [ErrNotFound] if it finds no such checkpoint.
 	Proof(ctx context.Context, index int64, under *policy.Version) (translog.Proof, error)
 	// Delay returns the reason why the newest entries are not published, as a phrase that
 	// completes "the log is". It returns "" if nothing delays them.
@@ -58,22 +59,22 @@ type Config struct {
 	Reader StatusReader
 	Bus    Bus
 	Prover Prover
-	// Trust is the chain that ends with the pinned policy. The coordinator adds newer
-	// policies from the store to it.
+	// Trust is the chain of policies that ends with the pinned policy, the one that is
+	// trusted from the start. The coordinator adds newer policies from the store to it.
 	Trust *policy.Chain
-	// Key is the opening key, which the policy must list.
+	// Key signs openings, the statements that start releases. The policy must list it.
 	Key attest.SigningKey
 	// Batch is the maximum number of votes that one transaction commits; zero means 1000. A
 	// value of 1 commits each vote separately, which is several times as expensive.
 	Batch int
-	// OnPolicy, if not nil, is called when a policy newer than the pinned one is in force,
-	// before the consumers of its rebuilders are created. An embedded NATS server must
-	// learn of the new rebuilders first. OnPolicy is called again with the same policy
-	// until both it and the creation of the consumers have succeeded.
+	// OnPolicy, if not nil, is called when the newest stored policy has changed to one
+	// after the pinned policy. It runs before the bus consumers of that policy's rebuilders
+	// are created, because an embedded NATS server must learn of new rebuilders first. If
+	// either step fails, both are repeated.
 	OnPolicy func(ctx context.Context, v *policy.Version) error
 	// Unable, if not nil, returns an error while this replica should leave the work to
 	// other replicas. It must not block. While it returns an error, the replica's loops
-	// open no attempts, and neither acquire nor extend leases for the signer.
+	// open no releases, and neither acquire nor extend leases on work for the signer.
 	Unable func() error
 	// Dashboard is the public URL of the dashboard, for the links that commands print. It can be empty.
 	Dashboard string
@@ -82,17 +83,20 @@ type Config struct {
 	Log                       *slog.Logger // nil discards
 }
 
-// Coordinator moves releases through their states. Any number may run over one store.
+// Coordinator moves releases through their states: it opens them, counts the rebuilders'
+// votes, and requests decisions and signatures from the signer. Any number of replicas may
+// run over one store.
 type Coordinator struct {
-	store    Store
-	reader   StatusReader
-	bus      Bus
-	signer   bus.SignerClient // over bus
-	prover   Prover
-	trust    *policy.Chain
-	key      attest.SigningKey
-	log      *slog.Logger
-	metrics  *metrics
+	store   Store
+	reader  StatusReader
+	bus     Bus
+	signer  bus.SignerClient // over bus
+	prover  Prover
+	trust   *policy.Chain
+	key     attest.SigningKey
+	log     *slog.Logger
+	metrics *metrics
+	// notified when releases change state
 	events   *broadcast
 	logGrown *broadcast // notified when the log has a newer checkpoint
 	batch    int
@@ -101,19 +105,23 @@ type Coordinator struct {
 	unsignedAfter    time.Duration
 	retryAfter       time.Duration  // the first pause after an attempt that failed because of machine faults
 	decisionFailures failureTracker // failed requests to the signer for a release's decision
-	releases         *jobQueue
-	indexes          *jobQueue
+	// signing jobs for releases
+	releases *jobQueue
+	// signing jobs for repository indexes
+	indexes *jobQueue
+	// signing jobs for files and tags that people approved without a rebuild
 	approved         *jobQueue
 	pendingChecks    *semaphore.Weighted // limits the index checks that are running or waiting
 	activeCheck      *semaphore.Weighted // lets one index check at a time call the signer
 	readSlots        *semaphore.Weighted // limits concurrent reads of log entries and uploaded files
-	listedFilesGroup singleflight.Group  // see [Coordinator.recordListedFiles]
-	recordGroup      singleflight.Group  // see [Coordinator.recordLastSigned]
-	contentGroup     singleflight.Group  // see [Coordinator.readContentShared]
-	parties          busParties
-	deliveries       deliveries
-	dashboard        string       // the dashboard's public URL
-	unable           func() error // may be nil
+	listedFilesGroup singleflight.Group  // merges concurrent calls of recordListedFiles
+	recordGroup      singleflight.Group  // merges concurrent calls of recordLastSigned
+	contentGroup     singleflight.Group  // merges concurrent calls of readContentShared
+	// parties tracks the policy for whose parties the bus has been set up.
+	parties    busParties
+	deliveries deliveries
+	dashboard  string       // the dashboard's public URL
+	unable     func() error // may be nil
 }
 
 // New returns a coordinator. Call [Coordinator.Prepare] next. Then call [Coordinator.Run],
@@ -154,8 +162,8 @@ func (c *Coordinator) Prepare(ctx context.Context) error {
 }
 
 // Run runs the background loops and ingests votes, until ctx ends or an error occurs that a
-// retry cannot fix. It waits for running signing jobs before it returns. It returns nil if
-// ctx was canceled.
+// retry cannot fix. It waits for running signing jobs before it returns. Once the loops
+// have started, canceling ctx is not an error.
 func (c *Coordinator) Run(ctx context.Context) error {
 	defer c.releases.running.Wait()
 	defer c.indexes.running.Wait()
@@ -237,8 +245,8 @@ type loop struct {
 	// timed means that work can also become due without a notification, so the loop sets a
 	// timer too.
 	timed bool
-	// The loop pauses while [Config].Unable fails, so that it takes no work away from a
-	// healthy replica.
+	// needsAble pauses the loop while [Config].Unable fails, so that it takes no work away
+	// from a healthy replica.
 	needsAble bool
 	work      func(context.Context) error
 }
@@ -255,8 +263,8 @@ const (
 	// firstPause and longPause are the first and the longest backoff after an error.
 	firstPause = 100 * time.Millisecond
 	longPause  = 10 * time.Second
-	// longestSleep is the longest time between two rounds of a timed loop. It limits how
-	// late the loop notices a deadline that another replica has set, or a lease that
+	// longestSleep is the longest sleep of a timed loop after a successful round. It limits
+	// how late the loop notices a deadline that another replica has set, or a lease that
 	// another replica has abandoned.
 	longestSleep = 2 * time.Second
 	// unablePause is how often a paused loop checks whether its replica can work again.
@@ -322,7 +330,7 @@ func (c *Coordinator) runRound(ctx context.Context, l *loop) (time.Duration, err
 	if err != nil {
 		return 0, err
 	}
-	const pause = 10 * time.Millisecond // overdue work is being done by another replica
+	const pause = 10 * time.Millisecond // avoids spinning while another replica does overdue work
 	return min(max(due.Sub(now), pause), longestSleep), nil
 }
 

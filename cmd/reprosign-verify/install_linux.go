@@ -22,14 +22,15 @@ import (
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
-// installCommands returns the commands that set up and run the checks at install time for
-// apt and pacman.
+// installCommands returns the commands that manage the install-time check, in which apt or
+// pacman runs this program as a hook to verify packages before it installs them.
 func (a *app) installCommands() []*cobra.Command {
 	return []*cobra.Command{a.enableCommand(), a.statusCommand(), a.allowCommand(), a.refreshCommand(), a.disableCommand(), a.hookCommand()}
 }
 
-// withMachine adds the flag --state to cmd, and makes cmd call action with the Machine for
-// that directory. It returns cmd.
+// withMachine adds the flag --state to cmd, and makes cmd call action with an
+// [installcheck.Machine], which manages the check's configuration and saved state in that
+// directory. It returns cmd.
 func (a *app) withMachine(cmd *cobra.Command, action func(context.Context, *installcheck.Machine, []string) error) *cobra.Command {
 	state := cmd.Flags().String("state", installcheck.DefaultState, "directory with the configuration and the saved state of each repository")
 	cmd.RunE = a.runE(func(ctx context.Context, args []string) error {
@@ -89,6 +90,7 @@ allow.`,
 	return a.withMachine(cmd, func(ctx context.Context, m *installcheck.Machine, args []string) error {
 		isSet := cmd.Flags().Changed
 		switch {
+		// Both flags set s.Location, and exactly one of them must be used.
 		case isSet("apt") == isSet("pacman") || s.Location == "":
 			return failure.Usagef("pass either --apt URL or --pacman REPOSITORY")
 		case trustFile == "":
@@ -119,8 +121,9 @@ allow.`,
 	})
 }
 
-// printChecksum prints the checksum of the trust file that the user passed. The machine may
-// already trust a later policy.
+// printChecksum prints the checksum of the trust file that the user passed, which holds the
+// policy to start from. It can differ from the checksum in the status, because the machine
+// may already trust a later policy.
 func (a *app) printChecksum(trust evidence.Trust) error {
 	pinned, _, err := trust.Pinned()
 	if err != nil {
@@ -167,7 +170,7 @@ apt update runs this command, and so does apt-get --download-only. pacman runs n
 run this command yourself after pacman -Syw.`,
 		Args: namedArgs(),
 	}, func(ctx context.Context, m *installcheck.Machine, _ []string) error {
-		a.Program = installcheck.OwnPackage // apt update runs this command
+		a.Program = installcheck.OwnPackage // prefixes messages, which appear amid the output of apt update
 		return a.ReportButWorst(m.Refresh(ctx), failure.StatusOf)
 	})
 }

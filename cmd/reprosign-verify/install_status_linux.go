@@ -12,6 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
+// statusDocument is the output of the status command: the repositories whose packages are
+// verified before installation, and the last installation that the check refused.
 type statusDocument struct {
 	Schema       string                 `json:"schema"`
 	Repositories []*installcheck.Status `json:"repositories"`
@@ -86,6 +88,7 @@ func (a *app) printRefusal(r *installcheck.Refusal) {
 }
 
 func (a *app) printStatus(s *installcheck.Status) {
+	// s.Operators is the user's own minimum, and s.Threshold is the policy's.
 	required := words.Count(max(s.Operators, s.Threshold), "operator")
 	if s.Witnessed {
 		required += " and independent witnesses"

@@ -22,7 +22,8 @@ func (a *app) verifyCommand() *cobra.Command {
 	return cmd
 }
 
-// otherCommand matches the commands in hints that only reprosign has.
+// otherCommand matches a mention of a command that the full program reprosign has, and this
+// program lacks.
 var otherCommand = regexp.MustCompile(`\breprosign (attach|evidence|fetch|policy|sign|wait) `)
 
 // rewordHint adapts a hint that was written for reprosign to a user who has only this
@@ -35,7 +36,8 @@ func rewordHint(hint string) string {
 	return hint
 }
 
-// progress implements [verifycmd.Progress] with one line for each file.
+// progress implements [verifycmd.Progress] with one line for each file. Its readers fail
+// once their context ends, so that the user can interrupt the hashing of a large file.
 type progress struct{ *console.Console }
 
 func (p progress) Reading(ctx context.Context, what string, _ int64, from io.Reader) io.Reader {
