@@ -209,8 +209,8 @@ func (e *Examiner) report(ctx context.Context) {
 	own := slices.DeleteFunc(e.ownFindings(), func(f health.Finding) bool {
 		// Leave out transient findings. If the report gets stored, the database works
 		// again, and whatever failed because of it will soon recover.
-		passing := f.Topic == health.Database || f.Topic == health.Coordinator && e.servers.wereInterrupted()
-		return f.Role != health.RoleCoordinator || passing
+		transient := f.Topic == health.Database || f.Topic == health.Coordinator && e.servers.wereInterrupted()
+		return f.Role != health.RoleCoordinator || transient
 	})
 	r := health.Report{Role: health.RoleCoordinator, Name: e.config.Key.Name(), Instance: e.config.Instance, Findings: health.WithoutDetails(own)}
 	if err := e.config.Store.NoteReport(ctx, r); err != nil {

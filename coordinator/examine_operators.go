@@ -26,9 +26,9 @@ func ofOperators(p *policy.Policy, online map[string]int) []health.Finding {
 			Level: health.Note, Topic: health.Rebuilders, Name: "operator/" + operator,
 			Text: fmt.Sprintf("operator %s has one vote; its processes online: %s", operator, words.And(parts)),
 		}
-		if doubling := fleet.DescribeDuplicates(p, operator); doubling != "" {
+		if duplicates := fleet.DescribeDuplicates(p, operator); duplicates != "" {
 			f.Level = health.Warning
-			f.Text = doubling
+			f.Text = duplicates
 			f.Advice = fleet.DuplicatesAdvice
 		}
 		findings = append(findings, f)

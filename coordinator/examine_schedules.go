@@ -65,11 +65,11 @@ func suitesThatSettleWithin(p *policy.Policy, rebuilder string, pause policy.Sec
 // longerSettleAdvice returns the advice on how to raise the settle time above pause, so
 // that releases wait for the rebuilder.
 func longerSettleAdvice(p *policy.Policy, pause policy.Seconds) string {
-	const forTheBuild = policy.Seconds(30 * 60)
-	settle := pause + forTheBuild
+	const buildAllowance = policy.Seconds(30 * 60)
+	settle := pause + buildAllowance
 	// The flag sets the time of every suite, and no suite may wait beyond its deadline.
 	if slices.ContainsFunc(p.Suites, func(s policy.Suite) bool { return s.Deadline < settle }) {
-		return fmt.Sprintf("have an admin set settle to %v, and deadline to at least %v, with `reprosign policy edit --key KEY`", settle, 3*pause+forTheBuild)
+		return fmt.Sprintf("have an admin set settle to %v, and deadline to at least %v, with `reprosign policy edit --key KEY`", settle, 3*pause+buildAllowance)
 	}
 	return fmt.Sprintf("have an admin run `reprosign policy edit --settle %v --key KEY`", settle)
 }

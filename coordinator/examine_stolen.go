@@ -8,8 +8,8 @@ import (
 // ofStolenReleases warns as long as any release is in the state [Stolen].
 func ofStolenReleases(counts map[string]map[State]int) []health.Finding {
 	stolen := 0
-	for _, of := range counts {
-		stolen += of[Stolen]
+	for _, byState := range counts {
+		stolen += byState[Stolen]
 	}
 	if stolen == 0 {
 		return nil

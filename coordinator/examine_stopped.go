@@ -45,7 +45,7 @@ type stoppedPackages struct {
 type stoppedSearch struct {
 	files        []attest.Digest // sorted
 	certificates []string        // sorted
-	before       stoppedPackages // the result of the previous search in the same index
+	previous     stoppedPackages // the result of the previous search in the same index
 	done         chan struct{}
 
 	// These may be read when done is closed.
@@ -81,7 +81,7 @@ func (e *Examiner) searchStopped(ctx context.Context, x currentIndex) (*stoppedS
 		if !last.isDone() || last.hasResultOf(next) {
 			return last, nil
 		}
-		next.before = last.found
+		next.previous = last.found
 	}
 	go next.run(context.WithoutCancel(ctx), e.config.Store, x)
 	return next, nil
@@ -118,8 +118,8 @@ func (s *stoppedSearch) hasRevokedSignature(e repoindex.Entry) bool {
 	if len(s.certificates) == 0 {
 		return false
 	}
-	at, _ := rpmname.ParsePath(e.File) // readPackages has already rejected invalid paths
-	return slices.Contains(s.certificates, at.Certificate)
+	location, _ := rpmname.ParsePath(e.File) // readPackages has already rejected invalid paths
+	return slices.Contains(s.certificates, location.Certificate)
 }
 
 func printablePackage(e repoindex.Entry) indexhealth.ListedPackage {
@@ -146,7 +146,7 @@ func (s *stoppedSearch) await(ctx context.Context) (stoppedPackages, error) {
 	case <-ctx.Done():
 	}
 	if !s.isDone() {
-		return s.before, nil
+		return s.previous, nil
 	}
 	return s.found, s.err
 }
