@@ -18,9 +18,10 @@ import (
 
 // ExaminerConfig holds the dependencies and settings of an [Examiner].
 type ExaminerConfig struct {
-	// Trust is the chain that the [Coordinator] extends.
-	Trust     *policy.Chain
-	Key       attest.VerifierKey // the opening key
+	// Trust is the chain of policies, to which the [Coordinator] adds new ones.
+	Trust *policy.Chain
+	Key   attest.VerifierKey // this coordinator's key in the policy
+	// identifies this process in its reports
 	Instance  health.Instance
 	Sequencer interface {
 		Findings() []health.Finding
@@ -55,18 +56,21 @@ type ExaminerConfig struct {
 		DiskFull() bool
 		// Signing counts the releases whose decisions are logged and that wait for signatures.
 		Signing(ctx context.Context) (int, error)
-		// Unsignable describes at most limit logged releases whose signatures keep failing or were refused.
+		// Unsignable describes at most limit logged releases whose signatures keep failing
+		// or were recently refused.
 		Unsignable(ctx context.Context, limit int) (Stuck, error)
-		// Suspects returns the newest releases of suites, up to limit, that ended unsigned
-		// with a diagnosis that points at a machine. It ignores diagnoses older than
-		// within. count includes the releases beyond limit.
+		// Suspects returns up to limit releases of suites that ended unsigned with a
+		// diagnosis that points at a machine, newest diagnosis first. It ignores diagnoses
+		// older than within, and releases that an admin has withdrawn. count includes the
+		// releases beyond limit.
 		Suspects(ctx context.Context, suites []string, within time.Duration, limit int) (newest []Suspect, count int, err error)
-		// Paused counts the releases that a restore has paused.
+		// Paused counts the requests that wait for an admin after a backup was restored.
 		Paused(ctx context.Context) (int, error)
 		// Backlog returns the state that determines which request leaves the queue next.
 		Backlog(ctx context.Context) (backlog.State, error)
 		// Waits describes the steps of releases, indexes and approvals that have been
-		// pending for more than longer. It leaves out the queue and builds.
+		// pending for at least the duration longer. It leaves out the queue, builds, and
+		// releases whose signing is being retried.
 		Waits(ctx context.Context, longer time.Duration) ([]health.Wait, error)
 		// NoteReport stores the health report of a process.
 		NoteReport(ctx context.Context, r health.Report) error
@@ -81,11 +85,12 @@ type ExaminerConfig struct {
 	Log         *slog.Logger // nil discards
 }
 
-// Examiner collects health findings about the whole installation: current problems, and
-// things that expire soon. It is safe for concurrent use.
+// Examiner collects health findings about the whole installation (the coordinators,
+// signers, rebuilders and their servers): current problems, and things that expire soon. It
+// is safe for concurrent use.
 type Examiner struct {
 	config ExaminerConfig
-	// runs and caches examineOthers
+	// others runs examineOthers and caches its result.
 	others  *health.Recent
 	servers *servers
 
@@ -110,16 +115,16 @@ func NewExaminer(c ExaminerConfig) *Examiner {
 	return e
 }
 
-// Findings returns the findings about the whole installation, within two seconds. A problem
-// that stops this coordinator has the level [health.Stopped], even if another replica
-// works.
+// Findings returns the findings about the whole installation. If other processes are slow
+// to reply, it uses their previous findings instead of waiting. A problem that stops this
+// coordinator has the level [health.Stopped], even if another replica works.
 func (e *Examiner) Findings(ctx context.Context) []health.Finding {
 	others := e.others.Findings(ctx) // first, since the signer's checkpoint can halt the log
 	return health.Merge(e.ownFindings(), others)
 }
 
 // publicFindings returns the findings for other parties and the dashboard, without details.
-// These do not care which replica works, so a stopped coordinator is only a
+// Those readers do not care which replica works, so a stopped coordinator is only a
 // [health.Problem] while another replica works.
 func (e *Examiner) publicFindings(ctx context.Context) []health.Finding {
 	findings := e.Findings(ctx)
@@ -139,7 +144,8 @@ func (e *Examiner) ownFindings() []health.Finding {
 	for what, dir := range e.config.Directories {
 		findings = append(findings, health.OfDisk(what, dir))
 	}
-	// The disk of a private database was measured just now, so an earlier refusal is outdated.
+	// If the coordinator runs the database itself, the loop above has just measured its
+	// disk, which is more current than an earlier failed transaction.
 	if !e.hasPrivateDatabase() && e.config.Store.DiskFull() {
 		findings = append(findings, health.FullDisk(health.DatabaseDisk, "PostgreSQL has said so within the last minute; if you have freed space, this finding ends by itself"))
 	}
@@ -166,8 +172,9 @@ func (e *Examiner) examineOthers(ctx context.Context) []health.Finding {
 	return slices.Concat(streams, parties, work)
 }
 
-// compareCheckpoint passes a checkpoint that who has reported to the sequencer, which halts
-// the log if the database is an old copy. An empty checkpoint is ignored.
+// compareCheckpoint passes checkpoint to the sequencer, which halts the log if the
+// checkpoint shows that the database is an old copy. who names the party that reported it.
+// An empty checkpoint is ignored.
 func (e *Examiner) compareCheckpoint(ctx context.Context, who string, checkpoint []byte) {
 	if len(checkpoint) == 0 {
 		return
@@ -218,8 +225,8 @@ func (e *Examiner) report(ctx context.Context) {
 	}
 }
 
-// publish stores and returns the findings for the dashboard. It logs each finding that is
-// not in before.
+// publish stores and returns the findings for the dashboard. It logs those that are not in
+// before, the result of the previous call.
 func (e *Examiner) publish(ctx context.Context, before []health.Finding) []health.Finding {
 	ctx, cancel := context.WithTimeout(ctx, health.ReportPause)
 	defer cancel()

@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// dissentWindow is how long dissent or a [Suspect] is reported after the vote arrived,
-// unless the release is withdrawn.
+// dissentWindow is how long dissent (a vote for other files than the majority built) and a
+// [Suspect] are reported.
 const dissentWindow = 7 * 24 * time.Hour
 
 // LateDissent is a logged or signed release for which rebuilders voted for other files without
@@ -32,8 +32,8 @@ type LateDissentReader interface {
 	LateDissent(ctx context.Context, within time.Duration, limit int) (newest []LateDissent, count int, err error)
 }
 
-// examineDissent warns of dissent on decided releases. The vote has not stopped the signature, so
-// only a person can still act on it.
+// examineDissent warns of recent dissent on releases that the signer has decided to sign.
+// The dissenting vote has not stopped the signature, so only a person can still act on it.
 func (e *Examiner) examineDissent(ctx context.Context) ([]health.Finding, error) {
 	newest, count, err := e.config.Reader.LateDissent(ctx, dissentWindow, stuckListed)
 	if err != nil || count == 0 {

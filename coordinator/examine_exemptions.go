@@ -12,7 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// exemptionNotice is how long before the end of an exemption the warning begins.
+// exemptionNotice is how long before the end of an exemption the warning begins. An
+// exemption is the admins' temporary permission for an index to list a package that was not
+// rebuilt. It names either one file or, as an exemption by name, all versions of a package.
 const exemptionNotice = 14 * 24 * time.Hour
 
 // endedNameNotice is how long after the end of an exemption by name the warning stays. The coordinator
@@ -48,8 +50,9 @@ func (e *Examiner) examineExemptions(ctx context.Context, p *policy.Policy, now 
 	return append(findings, ofNameExemptions(p, names, now)...), nil
 }
 
-// ofEndingFiles returns the finding about file exemptions that end soon. It is a warning if
-// their end can block an index, and otherwise a note.
+// ofEndingFiles returns the finding about file exemptions that end soon. It is only a note
+// if every index of p has keep_exempted, which lets listed files stay after their exemption
+// ends. Otherwise it is a warning.
 func ofEndingFiles(p *policy.Policy, ending []Exemption) health.Finding {
 	advice := "listed files stay; the admins need `reprosign index exempt` again only for files that are not listed yet"
 	if keepsAllExempted(p) {
@@ -57,8 +60,8 @@ func ofEndingFiles(p *policy.Policy, ending []Exemption) health.Finding {
 		f.Level = health.Note
 		return f
 	}
-	// Even an index with the rule "report" refuses a version that a rollback has brought
-	// back.
+	// An index with the rule "report" tolerates packages that were not rebuilt, but even it
+	// refuses a version that a rollback has brought back.
 	advice += "; without keep_exempted, a version that a rollback has brought back is refused until `reprosign rollback` renews its exemption"
 	return ofEndingExemptions(p, "file", len(ending), ending[0].Until, advice)
 }
@@ -125,8 +128,8 @@ func allowsNameExemptions(p *policy.Policy, suite string) bool {
 }
 
 // ofEndingExemptions returns the warning that the exemptions of count items end soon, the
-// earliest at first. what is the noun for an item. advice is replaced if the end of an
-// exemption can block an index of p.
+// earliest at the time first. what is the noun for an item. If refusesEndedExemptions(p) is
+// true, it replaces advice with its own.
 func ofEndingExemptions(p *policy.Policy, what string, count int, first attest.Time, advice string) health.Finding {
 	if refusesEndedExemptions(p) {
 		advice = "an index that still lists such a file is then refused; the admins renew it with `reprosign index exempt`, " +
@@ -138,13 +141,15 @@ func ofEndingExemptions(p *policy.Policy, what string, count int, first attest.T
 	}
 }
 
-// refusesEndedExemptions reports whether the end of an exemption can block one of the policy's indexes.
+// refusesEndedExemptions reports whether an index of p is refused if it lists a package
+// that was not rebuilt and whose exemption has ended.
 func refusesEndedExemptions(p *policy.Policy) bool {
 	return slices.ContainsFunc(p.Suites, func(s policy.Suite) bool {
 		return slices.ContainsFunc(s.Indexes, func(x policy.Index) bool { return !x.KeepExempted && x.Rule != attest.IndexReport })
 	})
 }
 
+// keepsAllExempted reports whether every index of p has keep_exempted.
 func keepsAllExempted(p *policy.Policy) bool {
 	return !slices.ContainsFunc(p.Suites, func(s policy.Suite) bool {
 		return slices.ContainsFunc(s.Indexes, func(x policy.Index) bool { return !x.KeepExempted })

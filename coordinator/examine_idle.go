@@ -17,13 +17,17 @@ type pendingVote struct {
 	release   attest.Digest
 }
 
-// examineIdle reports rebuilders that are running but build nothing, although a release has
-// waited for their vote for [health.LongWait]. Their task or vote was lost, or they refuse
-// the task.
+// examineIdle reports rebuilders that are running but have built nothing for
+// [health.LongWait], although a release waits for their vote. Their task or vote was lost,
+// or they refuse the task. It checks the open releases with the nearest deadlines.
 func (e *Examiner) examineIdle(ctx context.Context, reports health.Reports, work map[string]WorkView, now attest.Time) ([]health.Finding, error) {
+	// Rebuild e.idle in each call, so that a vote's clock restarts when its rebuilder is no
+	// longer idle.
 	before := e.idle
 	e.idle = map[pendingVote]time.Time{}
 	open, err := e.config.Reader.NextDeadlines(ctx, stuckExamined)
+	// After a recent outage of the bus or the database, heartbeats and votes may only be
+	// delayed.
 	if err != nil || len(open) == 0 || reports.Interrupted {
 		return nil, err
 	}
@@ -51,8 +55,8 @@ func (e *Examiner) examineIdle(ctx context.Context, reports health.Reports, work
 	return findings, nil
 }
 
-// isIdle reports whether the rebuilder has sent a recent heartbeat, and is building
-// nothing.
+// isIdle reports whether the rebuilder is building nothing, and one of its processes is
+// running and has sent a recent heartbeat.
 func (w WorkView) isIdle(now attest.Time) bool {
 	return len(w.Building) == 0 && slices.ContainsFunc(w.Agents, func(a AgentView) bool {
 		return a.Status(now) == AgentRunning && now < a.Seen.Add(health.LongWait)

@@ -11,12 +11,14 @@ import (
 	"github.com/reprosign/reprosign/internal/service/indexhealth"
 )
 
-// searchWait is how long one examination waits for the background searches in indexes. A
-// search that takes longer continues, and a later examination reports its result.
+// searchWait is how long one examination waits for the goroutines that read the package
+// lists of signed indexes. One that takes longer continues, and a later examination reports
+// its result.
 const searchWait = time.Second
 
-// examineIndexes reports on the last signed version of each index: when it expires, whether its key
-// is still in the policy, which of its packages have been stopped since, and which products it lacks.
+// examineIndexes reports on the last signed version of each index: when it expires, whether
+// its key is still in the policy, which of its packages have since been withdrawn or had
+// their signing key revoked, and which released software it lacks.
 func (e *Examiner) examineIndexes(ctx context.Context) ([]health.Finding, error) {
 	indexes, err := currentIndexes(ctx, e.config.Store, e.config.Trust)
 	if err != nil {
@@ -65,7 +67,9 @@ func (e *Examiner) examineIndexes(ctx context.Context) ([]health.Finding, error)
 	return append(findings, e.examineProducts(waiting, newest, indexes)...), nil
 }
 
-// examineWithdrawn returns the finding about the withdrawn packages that an index still lists.
+// examineWithdrawn returns the finding about the withdrawn packages that an index still
+// lists. If a key signed one of the withdrawals after it was stolen, the finding blames the
+// thief.
 func (e *Examiner) examineWithdrawn(ctx context.Context, r indexhealth.Repository, listed stoppedPackages, newest *policy.Policy) (health.Finding, error) {
 	withdrawals, err := e.config.Store.WithdrawalsCovering(ctx, listed.withdrawnFiles)
 	if err != nil {

@@ -9,8 +9,10 @@ import (
 	"github.com/reprosign/reprosign/internal/status/fleet"
 )
 
-// ofOperators returns a finding for each operator that has several rebuilders or processes.
-// online maps a rebuilder's name to its number of online processes.
+// ofOperators returns a finding for each operator that has several rebuilders, or several
+// processes online. The finding is a reminder that an operator has one vote however many
+// machines it runs, or a warning if two of its rebuilders build the same releases. online
+// maps a rebuilder's name to its number of online processes.
 func ofOperators(p *policy.Policy, online map[string]int) []health.Finding {
 	var findings []health.Finding
 	for _, operator := range fleet.Operators(p) {

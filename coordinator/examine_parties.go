@@ -16,7 +16,7 @@ import (
 const signerGrace = time.Minute
 
 // namesOf returns the names of the monitors, coordinators or signers in p, depending on
-// role. Other roles send no reports, and get nil.
+// role. It returns nil for other roles.
 func namesOf(p *policy.Policy, role health.Role) (names []string) {
 	if role == health.RoleMonitor {
 		for _, m := range p.Monitors {
@@ -30,8 +30,9 @@ func namesOf(p *policy.Policy, role health.Role) (names []string) {
 	return names
 }
 
-// readReports returns the stored health reports. If the database fails, the result is
-// marked as Unknown; that failure has its own finding.
+// readReports returns the health reports that other processes store periodically. If the
+// database fails, the result is marked as Unknown; that failure has its own finding. The
+// result is marked as Interrupted if a recent outage may explain a missing report.
 func (e *Examiner) readReports(ctx context.Context) health.Reports {
 	ctx, cancel := context.WithTimeout(ctx, health.ProbeTimeout)
 	defer cancel()
@@ -56,8 +57,9 @@ func (e *Examiner) examineParties(ctx context.Context, reports health.Reports) [
 	return append(findings, e.examineSigners(ctx, reports, namesOf(p, health.RoleSigner))...)
 }
 
-// examineSigners returns the findings about the signers in names. It queries a single
-// signer directly, and relies on the stored reports if there are several.
+// examineSigners returns the findings about the signers in names. If there is one signer
+// process, it queries that process directly. If there are several, it uses their stored
+// reports, and queries only if none of these is current.
 func (e *Examiner) examineSigners(ctx context.Context, reports health.Reports, names []string) []health.Finding {
 	switch {
 	case len(names) == 0:
@@ -68,6 +70,8 @@ func (e *Examiner) examineSigners(ctx context.Context, reports health.Reports, n
 		}}
 	case !reports.Replicated(health.RoleSigner, names): // a direct reply is newer than the stored report
 		findings, answered := e.querySigner(ctx)
+		// After a recent outage, the silence may not be the signer's fault, so do not blame
+		// it by name.
 		if !answered && reports.Interrupted {
 			return findings
 		}
@@ -107,6 +111,7 @@ func (e *Examiner) recordSignerReply() {
 // bus is connected, a finding about the missing signer.
 func (e *Examiner) querySigner(ctx context.Context) (findings []health.Finding, answered bool) {
 	h, err := e.config.Bus.SignerHealth(ctx)
+	// A signer of an older version rejects the health request as invalid.
 	if bus.KindOf(err) == bus.KindInvalid {
 		h.Findings = []health.Finding{{
 			Level: health.Warning, Topic: health.Signer, Text: "the signer is an older version, which does not report when its certificates expire", Advice: "upgrade it",

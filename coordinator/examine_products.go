@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/indexhealth"
 )
 
-// A listing reads the packages of one signed index in the background, so that a large index delays no other finding.
+// A listing reads the packages of one signed index in the background, so that a large index
+// does not hold up the other health findings.
 type listing struct {
 	done chan struct{}
 
@@ -42,8 +43,10 @@ func (l *listing) await(ctx context.Context) bool {
 	return isClosed(l.done)
 }
 
-// examineProducts reports the formats in which a released product has no package. indexes are the last signed
-// indexes. A suite whose indexes are still being read when ctx ends is left to a later examination.
+// examineProducts reports the package formats in which a product has no package, or only
+// older versions than in another format. A product is the software that one of a suite's
+// rules for Git tags covers. indexes are the last signed indexes. A suite whose indexes are
+// still being read when ctx ends is left to a later examination.
 func (e *Examiner) examineProducts(ctx context.Context, newest *policy.Policy, indexes []currentIndex) []health.Finding {
 	e.updateListings(ctx, newest, indexes)
 	var findings []health.Finding
@@ -53,7 +56,9 @@ func (e *Examiner) examineProducts(ctx context.Context, newest *policy.Policy, i
 	return findings
 }
 
-// updateListings starts the missing listings, and drops the listings of replaced indexes.
+// updateListings starts a listing for each index that can contain products and has no
+// listing, or only a failed one. It drops the listings of all other indexes that are not in
+// indexes.
 func (e *Examiner) updateListings(ctx context.Context, newest *policy.Policy, indexes []currentIndex) {
 	listings := map[attest.Digest]*listing{}
 	for _, x := range indexes {

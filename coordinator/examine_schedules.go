@@ -11,8 +11,10 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// ofSchedules warns of each scheduled rebuilder whose pause between runs is longer than the
-// settle time of one of its suites.
+// ofSchedules warns of each scheduled rebuilder (one that runs periodically, as from cron)
+// that may miss releases. That is the case if its pause between runs is longer than the
+// settle time of one of its suites: the time for which a release waits for further votes
+// after it has enough.
 func ofSchedules(p *policy.Policy, work map[string]WorkView, now attest.Time) []health.Finding {
 	var findings []health.Finding
 	for i := range p.Rebuilders {
@@ -34,8 +36,10 @@ func ofSchedules(p *policy.Policy, work map[string]WorkView, now attest.Time) []
 	return findings
 }
 
-// pause returns the time from the last heartbeat of a scheduled agent to its next run, to the nearest minute.
-// It returns 0 if no scheduled agent is expected back, or if a permanent agent builds in the meantime.
+// pause returns the time from the last heartbeat of a scheduled agent (a process of the
+// rebuilder) to its next run, to the nearest minute. Of several such agents it uses the
+// last in w.Agents. It returns 0 if no scheduled agent is expected back, or if a permanent
+// agent builds in the meantime.
 func (w WorkView) pause(now attest.Time) policy.Seconds {
 	var pause time.Duration
 	for _, a := range w.Agents {
@@ -67,7 +71,8 @@ func suitesThatSettleWithin(p *policy.Policy, rebuilder string, pause policy.Sec
 func longerSettleAdvice(p *policy.Policy, pause policy.Seconds) string {
 	const buildAllowance = policy.Seconds(30 * 60)
 	settle := pause + buildAllowance
-	// The flag sets the time of every suite, and no suite may wait beyond its deadline.
+	// The flag --settle applies to every suite, and a suite's settle time must not exceed
+	// its deadline. If a deadline is too short, advise one that leaves room for three runs.
 	if slices.ContainsFunc(p.Suites, func(s policy.Suite) bool { return s.Deadline < settle }) {
 		return fmt.Sprintf("have an admin set settle to %v, and deadline to at least %v, with `reprosign policy edit --key KEY`", settle, 3*pause+buildAllowance)
 	}

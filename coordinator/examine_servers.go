@@ -37,6 +37,8 @@ func (s *servers) wereInterrupted() bool {
 	return time.Since(s.interrupted) < health.SilentAfter
 }
 
+// setBus records the state of the bus servers. found must list them in the same order in
+// every call.
 func (s *servers) setBus(found []health.Server) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -48,6 +50,8 @@ func (s *servers) setBus(found []health.Server) {
 	s.bus = found
 }
 
+// setDatabase records the state of the database servers. The lack of a primary that can
+// confirm commits counts as an outage.
 func (s *servers) setDatabase(found []health.Server) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,8 +80,8 @@ func (e *Examiner) databaseFindings() []health.Finding {
 func (e *Examiner) hasPrivateDatabase() bool { return e.config.Directories[health.DatabaseDisk] != "" }
 
 // examineStreams reports if the bus cannot store messages, or if a server's copy of the
-// streams is behind. It stays silent if the findings about the bus servers already explain
-// that.
+// streams is behind. It stays silent during a short or recent outage, and if the findings
+// about the bus servers are already as severe.
 func (e *Examiner) examineStreams(ctx context.Context) []health.Finding {
 	behind, err := e.config.Bus.CheckStreams(ctx)
 	bus := e.busFindings()

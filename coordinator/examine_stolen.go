@@ -5,7 +5,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// ofStolenReleases warns as long as any release is in the state [Stolen].
+// ofStolenReleases warns as long as any release is in the state [Stolen]: it relied on a
+// key that was later declared stolen, and no other release has confirmed its files. counts
+// holds the number of releases by suite and state.
 func ofStolenReleases(counts map[string]map[State]int) []health.Finding {
 	stolen := 0
 	for _, byState := range counts {

@@ -34,7 +34,8 @@ type LoggedWithdrawal struct {
 	Entry     int64
 }
 
-// stoppedPackages are the packages of a signed index that the next index may not list.
+// stoppedPackages are the packages of a signed index that the next index may not list,
+// because they were withdrawn or their signing key was revoked.
 type stoppedPackages struct {
 	withdrawn      []indexhealth.ListedPackage
 	withdrawnFiles []attest.Digest             // the digests of the packages in withdrawn
@@ -45,7 +46,7 @@ type stoppedPackages struct {
 type stoppedSearch struct {
 	files        []attest.Digest // sorted
 	certificates []string        // sorted
-	previous     stoppedPackages // the result of the previous search in the same index
+	previous     stoppedPackages // the result of the search that this one replaces
 	done         chan struct{}
 
 	// These may be read when done is closed.
@@ -53,9 +54,9 @@ type stoppedSearch struct {
 	err   error
 }
 
-// searchStopped returns a search for the withdrawn or revoked packages in x. It reuses the
-// previous search if that is still running or still valid, and otherwise starts a new one
-// in the background.
+// searchStopped returns a search for the withdrawn or revoked packages in x. If there is
+// nothing to look for, the search is already done. Otherwise it reuses the previous search
+// if that is still running or still valid, or starts a new one in the background.
 //
 // A distribution's package lists are large, so the examiner avoids reading them. The signer
 // signs no index that lists a stopped package, so only later withdrawals and revocations

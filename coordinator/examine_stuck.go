@@ -10,25 +10,28 @@ import (
 )
 
 const (
-	// stuckExamined is how many of the oldest open releases are examined, and how many of the newest.
-	// Agents take tasks in order, so those in between are mostly queued. The dashboard reads their
-	// votes for its first page, which must be fast.
+	// stuckExamined is how many open releases are examined at each end: those with the
+	// nearest deadlines, and the newest. Rebuilders take tasks in order, so those in
+	// between mostly just wait for their turn. The number is small because the dashboard's
+	// home page reads their votes.
 	stuckExamined = 50
 	// stuckListed is how many stuck releases are described.
 	stuckListed = 5
-	// unseenAfter is how long a release waits for a rebuilder that never sent a heartbeat, until
-	// the rebuilder counts as absent. The agents of the first version send none.
+	// unseenAfter is how long a release waits for a rebuilder that has never sent a
+	// heartbeat, before the rebuilder counts as absent. Rebuilders of the oldest version
+	// send none.
 	unseenAfter = time.Hour
 )
 
-// Stuck describes the open releases that cannot reach their threshold unless somebody acts.
+// Stuck describes releases that cannot be signed unless somebody acts.
 type Stuck struct {
-	Releases []StuckRelease // at most 5, those with the nearest deadlines
-	Count    int
-	More     bool // not all open releases were examined, so Count may be too low
+	Releases []StuckRelease // the first few, which are described in detail
+	// Count includes the releases that are not in Releases.
+	Count int
+	More  bool // not all open releases were examined, so Count may be too low
 }
 
-// StuckRelease is a release that cannot reach its threshold unless somebody acts.
+// StuckRelease is a release that cannot be signed unless somebody acts.
 type StuckRelease struct {
 	Listed
 
@@ -44,21 +47,23 @@ type StuckReader interface {
 	NextDeadlines(ctx context.Context, limit int) ([]Listed, error)
 	// Listing returns up to limit releases that match f, newest first.
 	Listing(ctx context.Context, f Filter, limit int) ([]Listed, error)
-	// VotesOf returns, for each of releases, the votes of all invited rebuilders, or of
-	// those named in only.
+	// VotesOf returns, for each of releases, the status of each invited rebuilder's vote.
+	// If only is not empty, it includes just the rebuilders in only.
 	VotesOf(ctx context.Context, releases []attest.Digest, only ...string) (map[attest.Digest][]VoteView, error)
 	// ReleasesOf returns the releases with the given IDs, without their votes and
 	// artifacts.
 	ReleasesOf(ctx context.Context, ids []attest.Digest) ([]*View, error)
 }
 
-// FindStuck returns the stuck releases among the 50 oldest and the 50 newest open releases.
-// A release is stuck if it is held, or if too few operators have built it or are expected
-// to. A rebuilder is not expected to build it if it has no agent online, or if it has
-// reported a failure other than a restart and is not building the release again.
+// FindStuck returns the stuck releases among the 50 open releases with the nearest
+// deadlines and the 50 newest that are being built. A release is stuck if it is held (too
+// many operators built different files), or if fewer operators than the threshold have
+// built it or are expected to. A rebuilder is not expected to build it if it has no process
+// online, or if it has reported a failure other than a restart and is not building the
+// release again.
 //
-// FindStuck uses only public data, so the result reveals nothing about builds under
-// embargo.
+// FindStuck uses only public data, so the result reveals nothing about builds whose digests
+// are still secret.
 func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[string]WorkView, now attest.Time) (Stuck, error) {
 	open, more, err := oldestAndNewest(ctx, r)
 	if err != nil || len(open) == 0 {
@@ -91,8 +96,9 @@ func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[st
 	return stuck, addReasons(ctx, r, stuck.Releases)
 }
 
-// Stuck reports whether a release that is being built is stuck in the sense of [FindStuck], and
-// names the rebuilders that it waits for and that have no agent online.
+// Stuck reports whether v is being built, and fewer operators than the threshold have built
+// it or are expected to. absent names the rebuilders that v waits for and that have no
+// process online.
 func (v *View) Stuck(work map[string]WorkView, now attest.Time) (stuck bool, absent []string) {
 	expected, absent := expectedOperators(Listed{Release: v.Release, Opened: v.Opened}, v.Votes, work, now)
 	return v.State == Building && expected < v.Threshold, absent
@@ -126,11 +132,13 @@ func expectedOperators(release Listed, votes []VoteView, work map[string]WorkVie
 	for _, v := range votes {
 		w, seen := work[v.Rebuilder]
 		switch failed := v.View == policy.ViewBuildFailed || v.View == policy.ViewInfraError; {
+		// The rebuilder has voted, or is building the release now.
 		case !failed && v.View != policy.ViewPending, slices.Contains(w.Building, release.Release):
 			operators[v.Operator] = true
 		// The rebuilder has failed and is not building again. It is neither expected nor
 		// absent.
 		case failed && v.Cause != attest.CauseRestart:
+		// The rebuilder is online, or may be one that sends no heartbeats.
 		case w.Online(now), !seen && now < release.Opened.Add(unseenAfter):
 			operators[v.Operator] = true
 		default:
