@@ -19,31 +19,31 @@ const (
 	roleBackup        = "Backup"
 )
 
-func administrator(c *call) bool     { return c.caller.Role == roleAdministrator }
-func rootAdministrator(c *call) bool { return administrator(c) && c.namespace() == "" }
-func operator(c *call) bool          { return c.caller.Role == roleOperator }
-func rootBackupUser(c *call) bool    { return c.caller.Role == roleBackup && c.namespace() == "" }
-func metricsReader(c *call) bool     { return c.caller.Role == roleMetrics }
+func isAdministrator(c *call) bool     { return c.caller.Role == roleAdministrator }
+func isRootAdministrator(c *call) bool { return isAdministrator(c) && c.namespace() == "" }
+func isOperator(c *call) bool          { return c.caller.Role == roleOperator }
+func isRootBackupUser(c *call) bool    { return c.caller.Role == roleBackup && c.namespace() == "" }
+func isMetricsReader(c *call) bool     { return c.caller.Role == roleMetrics }
 
-func administratorOrOperator(c *call) bool { return administrator(c) || operator(c) }
+func isAdministratorOrOperator(c *call) bool { return isAdministrator(c) || isOperator(c) }
 
-// administratorOfUser reports whether the caller administers the user in the path: as an
+// administersUser reports whether the caller administers the user in the path: as an
 // administrator of that user's namespace, or as an R-administrator if that namespace does
 // not exist.
-func administratorOfUser(c *call) bool {
+func administersUser(c *call) bool {
 	namespace := namespaceOf(c.arguments["user"])
-	return administrator(c) && (namespace == c.namespace() || c.namespace() == "" && !c.contents.Namespaces[namespace])
+	return isAdministrator(c) && (namespace == c.namespace() || c.namespace() == "" && !c.contents.Namespaces[namespace])
 }
 
-// readerOfUser reports whether the caller may read the user in the path: as that Operator
+// mayReadUser reports whether the caller may read the user in the path: as that Operator
 // itself, as an administrator of its namespace, or as an R-administrator.
-func readerOfUser(c *call) bool {
+func mayReadUser(c *call) bool {
 	namespace := namespaceOf(c.arguments["user"])
-	return administrator(c) && (namespace == c.namespace() || c.namespace() == "") || operator(c) && c.name == c.arguments["user"]
+	return isAdministrator(c) && (namespace == c.namespace() || c.namespace() == "") || isOperator(c) && c.name == c.arguments["user"]
 }
 
-func ownerOfPassphrase(c *call) bool {
-	return administratorOfUser(c) || operator(c) && c.name == c.arguments["user"]
+func maySetPassphrase(c *call) bool {
+	return administersUser(c) || isOperator(c) && c.name == c.arguments["user"]
 }
 
 // namespace returns the caller's namespace, which determines the keys that it sees.

@@ -48,81 +48,81 @@ var routes = []route{
 	{"health/state", anyState, map[string]method{"GET": {produces: typeJSON, handle: getState}}},
 	{"provision", unprovisioned, map[string]method{"POST": {handle: provision}}},
 	{"unlock", locked, map[string]method{"POST": {handle: unlock}}},
-	{"lock", operational, map[string]method{"POST": {allow: rootAdministrator, handle: lock}}},
-	{"random", operational, map[string]method{"POST": {allow: operator, produces: typeJSON, handle: random}}},
-	{"metrics", operational, map[string]method{"GET": {allow: metricsReader, produces: typeJSON, handle: getMetrics}}},
+	{"lock", operational, map[string]method{"POST": {allow: isRootAdministrator, handle: lock}}},
+	{"random", operational, map[string]method{"POST": {allow: isOperator, produces: typeJSON, handle: random}}},
+	{"metrics", operational, map[string]method{"GET": {allow: isMetricsReader, produces: typeJSON, handle: getMetrics}}},
 
-	{"config/time", operational, map[string]method{"PUT": {allow: rootAdministrator, body: jsonBody, handle: putTime}}},
+	{"config/time", operational, map[string]method{"PUT": {allow: isRootAdministrator, body: jsonBody, handle: putTime}}},
 	{"config/unattended-boot", operational, map[string]method{
-		"GET": {allow: rootAdministrator, produces: typeJSON, handle: getUnattendedBoot},
-		"PUT": {allow: rootAdministrator, body: jsonBody, handle: putUnattendedBoot},
+		"GET": {allow: isRootAdministrator, produces: typeJSON, handle: getUnattendedBoot},
+		"PUT": {allow: isRootAdministrator, body: jsonBody, handle: putUnattendedBoot},
 	}},
-	{"config/unlock-passphrase", operational, map[string]method{"PUT": {allow: rootAdministrator, body: jsonBody, handle: putUnlockPassphrase}}},
-	{"config/backup-passphrase", operational, map[string]method{"PUT": {allow: rootAdministrator, body: jsonBody, handle: putBackupPassphrase}}},
-	{"system/info", operational, map[string]method{"GET": {allow: rootAdministrator, produces: typeJSON, handle: getSystemInfo}}},
-	{"system/backup", operational, map[string]method{"POST": {allow: rootBackupUser, produces: typeBytes, handle: backup}}},
+	{"config/unlock-passphrase", operational, map[string]method{"PUT": {allow: isRootAdministrator, body: jsonBody, handle: putUnlockPassphrase}}},
+	{"config/backup-passphrase", operational, map[string]method{"PUT": {allow: isRootAdministrator, body: jsonBody, handle: putBackupPassphrase}}},
+	{"system/info", operational, map[string]method{"GET": {allow: isRootAdministrator, produces: typeJSON, handle: getSystemInfo}}},
+	{"system/backup", operational, map[string]method{"POST": {allow: isRootBackupUser, produces: typeBytes, handle: backup}}},
 	{"system/restore", unprovisioned | operational, map[string]method{
-		"POST": {allow: rootAdministrator, body: importBody, produces: typeJSON, handle: restore},
+		"POST": {allow: isRootAdministrator, body: importBody, produces: typeJSON, handle: restore},
 	}},
 
 	{"users", operational, map[string]method{
-		"GET":  {allow: administrator, produces: typeJSON, handle: listUsers},
-		"POST": {allow: administrator, handle: postUser},
+		"GET":  {allow: isAdministrator, produces: typeJSON, handle: listUsers},
+		"POST": {allow: isAdministrator, handle: postUser},
 	}},
 	{"users/{user}", operational, map[string]method{
-		"GET":    {allow: readerOfUser, produces: typeJSON, exists: userExists, handle: getUser},
-		"PUT":    {allow: administrator, body: jsonBody, handle: putUser},
-		"POST":   {allow: administrator, handle: postUser}, // users/ns~
-		"DELETE": {allow: administratorOfUser, exists: userExists, handle: deleteUser},
+		"GET":    {allow: mayReadUser, produces: typeJSON, exists: userExists, handle: getUser},
+		"PUT":    {allow: isAdministrator, body: jsonBody, handle: putUser},
+		"POST":   {allow: isAdministrator, handle: postUser}, // users/ns~
+		"DELETE": {allow: administersUser, exists: userExists, handle: deleteUser},
 	}},
 	{"users/{user}/passphrase", operational, map[string]method{
-		"POST": {allow: ownerOfPassphrase, exists: userExists, handle: postPassphrase},
+		"POST": {allow: maySetPassphrase, exists: userExists, handle: postPassphrase},
 	}},
 	{"users/{user}/tags", operational, map[string]method{
-		"GET": {allow: readerOfUser, produces: typeJSON, exists: operatorExists, handle: getUserTags},
+		"GET": {allow: mayReadUser, produces: typeJSON, exists: operatorExists, handle: getUserTags},
 	}},
 	{"users/{user}/tags/{tag}", operational, map[string]method{
-		"PUT":    {allow: administratorOfUser, body: noBodyOrBytes, exists: userExists, handle: putUserTag},
-		"DELETE": {allow: administratorOfUser, exists: userExists, handle: deleteUserTag},
+		"PUT":    {allow: administersUser, body: noBodyOrBytes, exists: userExists, handle: putUserTag},
+		"DELETE": {allow: administersUser, exists: userExists, handle: deleteUserTag},
 	}},
 
 	{"namespaces", operational, map[string]method{
-		"GET": {allow: rootAdministrator, produces: typeJSON, handle: listNamespaces},
+		"GET": {allow: isRootAdministrator, produces: typeJSON, handle: listNamespaces},
 	}},
 	{"namespaces/{namespace}", operational, map[string]method{
-		"PUT":    {allow: rootAdministrator, body: noBodyOrBytes, handle: putNamespace},
-		"DELETE": {allow: rootAdministrator, exists: namespaceExists, handle: deleteNamespace},
+		"PUT":    {allow: isRootAdministrator, body: noBodyOrBytes, handle: putNamespace},
+		"DELETE": {allow: isRootAdministrator, exists: namespaceExists, handle: deleteNamespace},
 	}},
 
 	{"keys", operational, map[string]method{
-		"GET":  {allow: administratorOrOperator, produces: typeJSON, handle: listKeys},
-		"POST": {allow: administrator, body: importBody, handle: importKey},
+		"GET":  {allow: isAdministratorOrOperator, produces: typeJSON, handle: listKeys},
+		"POST": {allow: isAdministrator, body: importBody, handle: importKey},
 	}},
 	{"keys/generate", operational, map[string]method{
-		"POST": {allow: administrator, body: jsonBody, handle: generateKey},
+		"POST": {allow: isAdministrator, body: jsonBody, handle: generateKey},
 	}},
 	{"keys/{prefix}*", operational, map[string]method{
-		"GET": {allow: administratorOrOperator, produces: typeJSON, handle: listKeys},
+		"GET": {allow: isAdministratorOrOperator, produces: typeJSON, handle: listKeys},
 	}},
 	{"keys/{key}", operational, map[string]method{
-		"GET":    {allow: administratorOrOperator, produces: typeJSON, exists: keyExists, handle: getKey},
-		"PUT":    {allow: administrator, body: importBody, handle: importKey},
-		"DELETE": {allow: administrator, exists: keyExists, handle: deleteKey},
+		"GET":    {allow: isAdministratorOrOperator, produces: typeJSON, exists: keyExists, handle: getKey},
+		"PUT":    {allow: isAdministrator, body: importBody, handle: importKey},
+		"DELETE": {allow: isAdministrator, exists: keyExists, handle: deleteKey},
 	}},
 	{"keys/{key}/public.pem", operational, map[string]method{
-		"GET": {allow: administratorOrOperator, produces: typePEM, exists: keyExists, handle: getPublicKey},
+		"GET": {allow: isAdministratorOrOperator, produces: typePEM, exists: keyExists, handle: getPublicKey},
 	}},
 	{"keys/{key}/cert", operational, map[string]method{
-		"GET":    {allow: administratorOrOperator, produces: typeBytes, exists: keyExists, handle: getCertificate},
-		"PUT":    {allow: administrator, body: bytesBody, exists: keyExists, handle: putCertificate},
-		"DELETE": {allow: administrator, exists: keyExists, handle: deleteCertificate},
+		"GET":    {allow: isAdministratorOrOperator, produces: typeBytes, exists: keyExists, handle: getCertificate},
+		"PUT":    {allow: isAdministrator, body: bytesBody, exists: keyExists, handle: putCertificate},
+		"DELETE": {allow: isAdministrator, exists: keyExists, handle: deleteCertificate},
 	}},
 	{"keys/{key}/restrictions/tags/{tag}", operational, map[string]method{
-		"PUT":    {allow: administrator, body: noBodyOrBytes, exists: keyExists, handle: putKeyTag},
-		"DELETE": {allow: administrator, exists: keyExists, handle: deleteKeyTag},
+		"PUT":    {allow: isAdministrator, body: noBodyOrBytes, exists: keyExists, handle: putKeyTag},
+		"DELETE": {allow: isAdministrator, exists: keyExists, handle: deleteKeyTag},
 	}},
 	{"keys/{key}/sign", operational, map[string]method{
-		"POST": {allow: operator, produces: typeJSON, exists: keyExists, handle: sign},
+		"POST": {allow: isOperator, produces: typeJSON, exists: keyExists, handle: sign},
 	}},
 }
 
