@@ -1,5 +1,6 @@
-// Package ceremony prepares a NetHSM for a signer: a namespace, an operator that can use
-// only the keys in it, and keys with their OpenPGP certificates.
+// Package ceremony prepares a NetHSM for a signer. It creates a namespace (a separate set
+// of users and keys), an operator (the NetHSM user as which the signer signs), and keys
+// with their OpenPGP certificates.
 //
 // Each step first checks what the device already has. So an interrupted ceremony can be run
 // again, with the same passphrases.
@@ -34,19 +35,20 @@ type Passphrase func() (string, error)
 type Device struct {
 	URL       string
 	Trust     nethsm.Trust
-	Namespace string // used only by the signer; empty only if User has no namespace
+	Namespace string // the signer's own namespace; may be empty only if User has none
 	User      string // the signer's user name; empty means NAMESPACE~signer
-	Tag       string // of that user and its keys; empty means [DefaultTag]
+	Tag       string // the tag of that user and its keys; empty means [DefaultTag]
 
 	Unlock         Passphrase // unlocks the device after a restart; needed if it is new
-	Administrator  Passphrase // of the user admin; set on the device if it is new
-	NamespaceAdmin Passphrase // of the administrator of the namespace
-	Operator       Passphrase // of the signer
+	Administrator  Passphrase // logs in the user admin; set on the device if it is new
+	NamespaceAdmin Passphrase // logs in the namespace's administrator
+	Operator       Passphrase // logs in the signer's user
 
 	// Step is called with a progress message for each step that was done or was already
 	// complete. It may be nil.
 	Step func(what string)
-	// Record has the same meaning as the field Record of [Users].
+	// Record is called before a key makes a signature, as [Users].Record describes. It may
+	// be nil.
 	Record func(id, purpose string) error
 }
 
@@ -117,6 +119,7 @@ func (d Device) provision(ctx context.Context, rootAdmin *nethsm.Admin) error {
 }
 
 func (d Device) addNamespace(ctx context.Context, rootAdmin *nethsm.Admin) error {
+	// The signer's user is outside of all namespaces, so none is needed.
 	if d.Namespace == "" && d.User != "" {
 		return nil
 	}

@@ -19,9 +19,10 @@ import (
 // because users' tools accept the signature.
 const testText = "This is a test signature by a key that was imported into a hardware security module. It stands for nothing.\n"
 
-// Users describes the operator and the administrator of a prepared namespace.
+// Users describes two NetHSM users of a prepared namespace: the operator, as which the
+// signer signs, and the administrator, who adds keys.
 type Users struct {
-	Operator        nethsm.Config // the signer's
+	Operator        nethsm.Config // the device's address and the signer's credentials
 	Admin           string        // the user who may add keys; empty means the administrator that [Hold] adds
 	AdminPassphrase Passphrase
 
@@ -34,7 +35,8 @@ type Users struct {
 	Record func(id, purpose string) error
 }
 
-// Held is a prepared device, to which keys can be added. Close it after use.
+// Held is a device that [Hold] has prepared, and to which keys can be added. Close it after
+// use.
 type Held struct {
 	users       Users
 	admin       *nethsm.Admin  // logged in as the administrator
@@ -51,6 +53,7 @@ func Enter(u Users) (*Held, error) {
 		u.Record = func(string, string) error { return nil }
 	}
 	if u.Admin == "" {
+		// The name is "namespace~admin", or just "admin" without a namespace.
 		u.Admin = strings.TrimPrefix(Namespace(u.Operator.User)+"~"+administrator, "~")
 	}
 	u.AdminPassphrase = sync.OnceValues(u.AdminPassphrase)
@@ -87,7 +90,8 @@ func (h *Held) hasKey(ctx context.Context, id string) (bool, error) {
 	return slices.Contains(ids, id), err
 }
 
-// tags returns the operator's tags, which restrict a new key to that operator.
+// tags returns the operator's tags. A key with tags can be used only by operators that have
+// one of them, so it fails if there are none.
 func (h *Held) tags(ctx context.Context) ([]string, error) {
 	admin, operator := h.users.Admin, h.users.Operator.User
 	if Namespace(admin) != Namespace(operator) {
@@ -205,10 +209,10 @@ type OldKey interface {
 	Use(ctx context.Context, use func(crypto.Signer) error) error
 }
 
-// Import imports old into the device as id, unless the device has that id already. It
-// checks that the device's key matches old's certificate, and signs a test text with it.
-// Set tried if an earlier call succeeded: the test signature is then skipped for an
-// existing key, because the device counts each signature.
+// Import imports old into the device as id and stores its certificate there, unless the
+// device has that id already. It checks that the device's key matches old's certificate,
+// and signs a test text with it. Set tried if an earlier call succeeded: the test signature
+// is then skipped for an existing key, because the device counts each signature.
 func (h *Held) Import(ctx context.Context, id string, old OldKey, tried bool) error {
 	had, err := h.hasKey(ctx, id)
 	if err != nil {

@@ -19,6 +19,8 @@ const (
 	roleBackup        = "Backup"
 )
 
+// isAdministrator and the following predicates are the access rules that [routes] names.
+// Each tests the authenticated caller of a request.
 func isAdministrator(c *call) bool     { return c.caller.Role == roleAdministrator }
 func isRootAdministrator(c *call) bool { return isAdministrator(c) && c.namespace() == "" }
 func isOperator(c *call) bool          { return c.caller.Role == roleOperator }
@@ -60,6 +62,7 @@ func namespaceOf(name string) string {
 	return namespace
 }
 
+// qualified returns "namespace~id", or id if namespace is empty.
 func qualified(namespace, id string) string {
 	if namespace == "" {
 		return id

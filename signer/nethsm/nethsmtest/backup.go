@@ -12,9 +12,11 @@ import (
 	"github.com/go-json-experiment/json"
 )
 
-// A backup has the real device's framing, so that a client can check it. The content of the
-// encrypted fields is specific to the soft HSM, and their key has no slow derivation. So
-// the soft HSM and a real device cannot restore each other's backups.
+// A backup has the real NetHSM's framing, so that a client can check it: backupMagic, a
+// version byte, a salt and encrypted fields, and from version 1 on an empty field and
+// backupTrailer. The content of the encrypted fields is specific to this simulator, and
+// their key has no slow derivation. So the simulator and a real device cannot restore each
+// other's backups.
 const (
 	backupMagic   = "_NETHSM_BACKUP_"
 	backupTrailer = "_NETHSM_BACKUP_END_"
@@ -39,6 +41,8 @@ type entry struct {
 	Config    *config `json:"config,omitzero"`
 }
 
+// config holds the device's settings in a backup. The fields are those of [contents] with
+// the same names.
 type config struct {
 	Backup     passphrase `json:"backup"`
 	TLS        identity   `json:"tls,omitzero"`
@@ -91,6 +95,7 @@ func (c *call) encodeBackup() ([]byte, error) {
 	seal(fieldDomainKey, unlock)
 	if version > 0 {
 		seal(fieldDeviceID, []byte(c.deviceID()))
+		// The simulator has no store key, so zeros take its place.
 		seal(fieldStoreKey, make([]byte, 32))
 	}
 	for _, e := range c.contents.entries() {
@@ -106,6 +111,7 @@ func (c *call) encodeBackup() ([]byte, error) {
 	return file, nil
 }
 
+// appendField appends field to file, after its length in three big-endian bytes.
 func appendField(file, field []byte) []byte {
 	n := len(field)
 	return append(append(file, byte(n>>16&0xff), byte(n>>8&0xff), byte(n&0xff)), field...)
@@ -120,6 +126,8 @@ func (c *contents) entries() []entry {
 		entries = append(entries, entry{Namespace: namespace})
 		for _, id := range slices.Sorted(maps.Keys(c.Keys[namespace])) {
 			stored := *c.Keys[namespace][id]
+			// A real device stores its count of signatures only now and then, and a backup
+			// lacks the rest.
 			stored.Operations -= stored.unwritten
 			entries = append(entries, entry{Name: id, Namespace: namespace, Key: &stored})
 		}

@@ -10,7 +10,8 @@ import (
 )
 
 // decode parses the request body into the struct value, and returns an error reply or nil.
-// It rejects unknown members. The caller checks for required members.
+// Like a real NetHSM, it accepts comments and unquoted member names, and rejects unknown
+// members. The caller checks for required members.
 func (c *call) decode(value any) *reply {
 	return decode(c.body, value)
 }

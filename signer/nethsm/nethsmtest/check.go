@@ -7,19 +7,22 @@ import (
 	"strings"
 )
 
-// call is the state of one request.
+// call is the state of one request to the simulated NetHSM.
 type call struct {
 	*Server
-	r         *http.Request
-	route     *route
-	method    method
+	r      *http.Request
+	route  *route
+	method method
+	// arguments holds the values of the route's placeholders, such as "key".
 	arguments map[string]string
 	body      []byte
-	tooLarge  bool
-	corrupt   bool // fault: spoil the signature
-	otherKey  bool // fault: store a different key than the imported one
+	// tooLarge is true if the body exceeded its limit.
+	tooLarge bool
+	corrupt  bool // fault: spoil the signature
+	otherKey bool // fault: store a different key than the imported one
 
-	caller  *user // nil on public methods
+	caller *user // nil on public methods
+	// name is the caller's user name.
 	name    string
 	changed bool // the contents must be saved
 }
@@ -72,6 +75,8 @@ func (c *call) checkMethod() *reply {
 // failed login it refuses even the right passphrase. A request without credentials does not
 // count as a failed login.
 func (c *call) authenticate() *reply {
+	// A method without an access rule is public, and an unprovisioned device has no users
+	// yet.
 	if c.method.allow == nil || c.state() == unprovisioned {
 		return nil
 	}
@@ -116,7 +121,7 @@ func (c *call) checkContentType() *reply {
 	case jsonBody:
 		ok = strings.EqualFold(header, typeJSON)
 	case importBody:
-		ok = err == nil // whether it is multipart turns out when it is parsed
+		ok = err == nil // the handler checks the media type
 	case bytesBody:
 		ok = media == typeBytes
 	case noBodyOrBytes:

@@ -44,11 +44,11 @@ type contents struct {
 	Namespaces map[string]bool            `json:"namespaces"` // the root namespace "" is not among them
 	Keys       map[string]map[string]*key `json:"keys"`       // by namespace, id
 	TLS        identity                   `json:"tls,omitzero"`
-	Backup     passphrase                 `json:"backup,omitzero"`     // its hash is the key of backups
-	Unattended bool                       `json:"unattended,omitzero"` // reported to clients, but has no effect on Load
+	Backup     passphrase                 `json:"backup,omitzero"`     // the backup passphrase; its hash is the key that encrypts backups
+	Unattended bool                       `json:"unattended,omitzero"` // a client has turned unattended boot on; has no effect on Load
 	Attended   bool                       `json:"attended,omitzero"`   // a client has explicitly turned unattended boot off; see [Load]
-	DeviceID   string                     `json:"deviceId,omitzero"`   // made when it is first needed
-	ClockAhead int64                      `json:"clockAhead,omitzero"` // in seconds
+	DeviceID   string                     `json:"deviceId,omitzero"`   // generated when it is first needed
+	ClockAhead int64                      `json:"clockAhead,omitzero"` // seconds by which the device's clock is ahead of the host's
 }
 
 type user struct {
@@ -59,13 +59,14 @@ type user struct {
 }
 
 type key struct {
-	Type        string   `json:"type"`
-	Mechanisms  []string `json:"mechanisms"`
-	Tags        []string `json:"tags"`
-	Label       string   `json:"label"`
-	Operations  uint64   `json:"operations"`
-	Certificate []byte   `json:"certificate,omitzero"` // nil: none
-	Secret      []byte   `json:"secret"`               // PKCS#8, or the bytes of a Generic key
+	Type       string   `json:"type"`
+	Mechanisms []string `json:"mechanisms"`
+	Tags       []string `json:"tags"`
+	Label      string   `json:"label"`
+	// Operations counts the key's signatures.
+	Operations  uint64 `json:"operations"`
+	Certificate []byte `json:"certificate,omitzero"` // nil: none
+	Secret      []byte `json:"secret"`               // PKCS#8, or the raw bytes of a Generic (symmetric) key
 
 	private   crypto.Signer // Secret parsed, nil for a Generic key
 	unwritten uint64        // the part of Operations that a real device would not have stored yet

@@ -13,6 +13,8 @@ func getInfo(*call) reply {
 	return encoded(http.StatusOK, map[string]string{"vendor": "Nitrokey GmbH", "product": "NetHSM"})
 }
 
+// getAlive serves health/alive, for which a NetHSM returns 200 only while it waits to be
+// provisioned or unlocked.
 func getAlive(c *call) reply { return healthIf(c.state()&(unprovisioned|locked) != 0) }
 func getReady(c *call) reply { return healthIf(c.state() == operational) }
 
@@ -29,6 +31,8 @@ func getState(c *call) reply {
 	return answer
 }
 
+// provision sets up a new device: it sets the unlock passphrase and the clock, and creates
+// the user admin.
 func provision(c *call) reply {
 	var request struct {
 		UnlockPassphrase string `json:"unlockPassphrase"`
@@ -56,6 +60,8 @@ func provision(c *call) reply {
 	return empty(http.StatusNoContent)
 }
 
+// unlock makes a locked device operational. After a wrong passphrase, it refuses the same
+// address for a moment. The limiter records unlocks under an empty user name.
 func unlock(c *call) reply {
 	address := clientAddress(c.r)
 	if c.attempts.paused(address, "") {

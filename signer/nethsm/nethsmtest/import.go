@@ -22,7 +22,8 @@ import (
 // otherBits is the length of the RSA key that Fault.OtherKey substitutes.
 const otherBits = 2048
 
-// importRequest is the JSON of an import; Private is absent beside a PEM file.
+// importRequest is the JSON of a request to import a key into the simulated NetHSM. Private
+// is unused if the request is multipart and carries the key as a PEM file.
 type importRequest struct {
 	Type         string       `json:"type"`
 	Mechanisms   []string     `json:"mechanisms"`
@@ -31,7 +32,8 @@ type importRequest struct {
 	Label        string       `json:"label"`
 }
 
-// privateParts are base64 of big-endian numbers (RSA), or of the seed, scalar or secret itself.
+// privateParts holds a private key in base64. An RSA key uses the first three fields, as
+// big-endian numbers. Other keys use Data, for the seed, scalar or secret.
 type privateParts struct {
 	PrimeP         string `json:"primeP"`
 	PrimeQ         string `json:"primeQ"`

@@ -15,9 +15,11 @@ import (
 
 const maxLabelBytes = 32
 
-// keys returns the keys in the caller's namespace.
+// keys returns the keys in the caller's namespace, by id. The handlers in this file serve
+// them under /keys, as a real NetHSM does.
 func (c *call) keys() map[string]*key { return c.contents.Keys[c.namespace()] }
 
+// key returns the key that the request's path names, or nil.
 func (c *call) key() *key { return c.keys()[c.arguments["key"]] }
 
 func keyExists(c *call) bool { return c.key() != nil }
@@ -27,7 +29,8 @@ func mayUse(u *user, k *key) bool {
 	return len(k.Tags) == 0 || slices.ContainsFunc(k.Tags, func(tag string) bool { return slices.Contains(u.Tags, tag) })
 }
 
-// listKeys serves both /keys and /keys/prefix*.
+// listKeys serves both /keys and /keys/prefix*. The query parameter filter selects the keys
+// that the caller may use, and label those with that label.
 func listKeys(c *call) reply {
 	prefix, withPrefix := c.arguments["prefix"]
 	if withPrefix && prefix == "" {
