@@ -13,17 +13,19 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// Operators is a change of who takes part in an installation.
+// Operators is a change of who takes part in an installation, and of the thresholds that
+// depend on their number. A new party is added from its join request, a file with its name
+// and public keys.
 type Operators struct {
 	Add, ReplaceKey                                 []string // files with requests, as reprosign join writes them
 	RemoveRebuilders, RemoveAdmins, RemoveWitnesses []string // names
 	RemoveCoordinators, RemoveSigners               []string // names
 	RemovePublishers, RemoveMonitors                []string // names
-	AddApprovers, ReplaceApprovers                  []string // for [ReadApprover]
+	AddApprovers, ReplaceApprovers                  []string // public keys, or files that contain them
 	RemoveApprovers                                 []string // names
 	// Threshold is the number of operators that must agree, in every suite. If it is 0, a
-	// suite that required a simple majority still does. WitnessQuorum works the same way
-	// for the witnesses.
+	// suite that required a simple majority still does, and so does a suite that is left
+	// with too few operators. WitnessQuorum works the same way for the witnesses.
 	Threshold, WitnessQuorum int
 	// AdminThreshold is the number of admins who must sign a policy, unless it is 0.
 	AdminThreshold int
@@ -33,13 +35,15 @@ type Operators struct {
 	// Witnesses lists witnesses to add without a request, in the form that [ParseWitnesses]
 	// accepts.
 	Witnesses []string
-	// CheckpointInterval replaces the policy's value, and Settle every suite's value, unless they are nil.
+	// CheckpointInterval is the least time between two checkpoints for the witnesses, and
+	// Settle is how long every suite waits for further votes. A nil value changes nothing.
 	CheckpointInterval, Settle *policy.Seconds
-	// SettleFromQuorum replaces every suite's value, unless it is nil.
+	// SettleFromQuorum makes every suite count Settle from the vote that completes the
+	// quorum. A nil value changes nothing.
 	SettleFromQuorum *bool
 
 	// Known lists the policies so far, oldest first. They are used to detect a request with
-	// retired keys.
+	// keys that one of them has removed.
 	Known []*policy.Version
 	// Show is called with each request that is read, so that the admin can confirm its
 	// checksum.
@@ -78,8 +82,8 @@ func (o Operators) IsZero() bool {
 		o.AdminThreshold == 0 && o.CheckpointInterval == nil && o.Settle == nil && o.SettleFromQuorum == nil
 }
 
-// Apply is a [Change]. It also adjusts the thresholds, and clears the insecure flag if the
-// policy no longer needs it.
+// Apply is a [Change]. Unless o is zero, it also adjusts the thresholds, and clears the
+// insecure flag if the policy no longer needs it.
 func (o Operators) Apply(p *policy.Policy) error {
 	if o.IsZero() {
 		return nil
@@ -115,6 +119,8 @@ func (o Operators) Apply(p *policy.Policy) error {
 		if o.SettleFromQuorum != nil {
 			s.SettleFromQuorum = *o.SettleFromQuorum
 		}
+		// Keep the number of operators that may disagree valid: at most those outside the
+		// threshold, and fewer than the threshold.
 		s.MaxDissent = max(0, min(s.MaxDissent, operators-s.Threshold, s.Threshold-1))
 	}
 	o.setQuorum(p, witnessMajority)

@@ -15,6 +15,7 @@ const Quota = 100
 
 // namesOf returns the names of the parties with role, in the order of the policy's list.
 func namesOf(p *policy.Policy, role string) (names []string) {
+	// A monitor has no verifier key, so holders does not list it.
 	if role == policydiff.RoleMonitor {
 		for _, m := range p.Monitors {
 			names = append(names, m.Name)
@@ -38,7 +39,7 @@ func findParty(p *policy.Policy, flag, role, name string) (int, error) {
 	return 0, failure.Usagef("%s: the policy has no %s %q; it has %s", flag, role, name, cmp.Or(strings.Join(names, ", "), "none"))
 }
 
-// addParty adds the party of r to p, in the requested role.
+// addParty adds the party of the join request r to p, in the requested role.
 func (o Operators) addParty(p *policy.Policy, r policydiff.JoinRequest) error {
 	if slices.Contains(namesOf(p, r.RequestedRole()), r.Party()) {
 		return o.explainTakenName(p, r)
@@ -87,7 +88,8 @@ func addPublisher(p *policy.Policy, r policydiff.JoinRequest) {
 	p.Publishers = append(p.Publishers, b)
 }
 
-// replaceParty gives a party the keys of a request. Its rights stay, and the old keys no longer count.
+// replaceParty gives an existing party the keys in the join request r. The party keeps its
+// suites and permissions. A witness also gets the operator and URL in r.
 func replaceParty(p *policy.Policy, r policydiff.JoinRequest) error {
 	i, err := findParty(p, "--replace-key", r.RequestedRole(), r.Party())
 	if err != nil {

@@ -65,9 +65,11 @@ type Result struct {
 }
 
 // Proposal creates the policy that follows the one in force, signs it, and submits it.
+// Several admins may have to sign, so the next policy is kept in a file to which later
+// calls add their signatures.
 type Proposal struct {
 	Current *policy.Version
-	Earlier []*attest.Envelope // policies before Current, not verified; see [Proposal.Known]
+	Earlier []*attest.Envelope // policies before Current; [Proposal.Known] verifies them
 	Keys    []string           // files with admins' keys; without any, the result is YAML for others to sign
 	Out     string             // file for the result; empty means policy-SERIAL.json
 	DryRun  bool               // stop before anything is signed, written or created
@@ -105,14 +107,15 @@ func (p Proposal) Edit(ctx context.Context, change Change) (Result, error) {
 	return p.begin(ctx, next)
 }
 
-// Apply proposes the next policy with change, which must be deterministic. If an earlier
-// call has written a policy with exactly this change, Apply continues with that policy, and
-// keeps its signatures.
+// Apply proposes the next policy with change, which must be deterministic. If the output
+// file of an earlier call has a policy with exactly this change, Apply continues with that
+// policy, and keeps its signatures.
 func (p Proposal) Apply(ctx context.Context, change Change) (Result, error) {
 	p.Out = p.outFile(p.Current.Serial + 1)
 	if begun, ok := p.readPending(p.Out, change); ok {
 		return p.complete(ctx, begun)
 	}
+	// An earlier call without keys has written YAML, and this call has nothing to add.
 	if begun, ok := p.readPending(yamlFile(p.Out), change); ok && len(p.Keys) == 0 && !p.DryRun {
 		return Result{Draft: begun, State: Unsigned, File: yamlFile(p.Out), Out: p.Out, Unchanged: true}, nil
 	}
@@ -130,7 +133,7 @@ func (p Proposal) Try(change Change) error {
 }
 
 // Continue adds signatures to the policy in file, and submits it if it has enough and
-// p.Submit is set. It replaces file, unless p.Out names another file.
+// p.Submit is set. It writes the signed policy to p.Out or, if that is empty, back to file.
 func (p Proposal) Continue(ctx context.Context, file string) (Result, error) {
 	next, err := Read(file)
 	if err != nil {
@@ -173,8 +176,8 @@ func (p Proposal) outFile(serial uint64) string {
 
 func yamlFile(out string) string { return strings.TrimSuffix(out, ".json") + ".yaml" }
 
-// SignedFile returns the file in which the policy in file is stored once it is signed:
-// NAME.json for NAME.yaml, and otherwise file itself.
+// SignedFile returns the default name for the signed form of the policy in file: NAME.json
+// for NAME.yaml, and otherwise file itself.
 func SignedFile(file string) string {
 	if name, isYAML := strings.CutSuffix(file, ".yaml"); isYAML {
 		return name + ".json"

@@ -11,9 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// addRebuilder adds the rebuilder of r to p, and its operator to the admins if r has an
-// admin key. A new operator takes part in all suites. An additional rebuilder of an
-// existing operator joins the suites of that operator.
+// addRebuilder adds the rebuilder of the join request r to p, and its operator to the
+// admins if r has an admin key. A new operator takes part in all suites. An additional
+// rebuilder of an existing operator joins the suites of that operator.
 func addRebuilder(p *policy.Policy, r policydiff.JoinRequest) error {
 	others := fleet.Of(p, r.Operator)
 	if err := checkOperator(p, r, others); err != nil {
@@ -35,8 +35,10 @@ func addRebuilder(p *policy.Policy, r policydiff.JoinRequest) error {
 	return nil
 }
 
-// checkOperator rejects a request that would let an operator count twice, or that could
-// cancel its vote. others are the existing rebuilders of the request's operator.
+// checkOperator rejects a request for a further rebuilder (one that is not named like its
+// operator) if the operator is unknown or the request has an admin key. It also rejects a
+// second rebuilder of an operator for the same architecture, because two different votes
+// would cancel that operator's vote. others are the operator's existing rebuilders.
 func checkOperator(p *policy.Policy, r policydiff.JoinRequest, others []*policy.Rebuilder) error {
 	if r.IsFurtherRebuilder() && others == nil {
 		return failure.Advise(
@@ -92,8 +94,9 @@ func duplicateRebuilderWarnings(p *policy.Policy) (warnings []string) {
 }
 
 // understaffedArchitectureWarnings returns a warning for each suite and architecture that a
-// change leaves with fewer operators than the threshold. That can happen because the
-// threshold is derived from all operators of a suite, whichever architectures they build.
+// change leaves with some operators, but fewer than the threshold. That can happen because
+// the threshold is derived from all operators of a suite, whichever architectures they
+// build.
 func understaffedArchitectureWarnings(before, after *policy.Policy) (warnings []string) {
 	for _, architecture := range architecturesOf(after) {
 		for i := range after.Suites {

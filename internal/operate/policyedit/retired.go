@@ -14,8 +14,9 @@ type KeyReview struct {
 	Refusal  error    // nil unless a returning key was declared stolen
 }
 
-// ReviewKeys checks whether next brings back keys that an earlier policy has removed. known
-// lists the earlier policies, oldest first, and must not be empty.
+// ReviewKeys checks whether next brings back retired keys, which are keys that an earlier
+// policy has removed. known lists the earlier policies, oldest first, and must not be
+// empty.
 func ReviewKeys(known []*policy.Version, next *policy.Policy) (review KeyReview) {
 	for _, key := range policydiff.Returning(known, next) {
 		review.Warnings = append(review.Warnings,
@@ -40,7 +41,8 @@ func ReviewKeys(known []*policy.Version, next *policy.Policy) (review KeyReview)
 	return review
 }
 
-// reviewKeys warns of retired keys in the next policy, and refuses stolen keys.
+// reviewKeys passes the warnings of [ReviewKeys] for next to p.Warn, and returns its
+// refusal.
 func (p Proposal) reviewKeys(next *policy.Policy) error {
 	known, err := p.Known()
 	if err != nil {
@@ -55,9 +57,9 @@ func (p Proposal) reviewKeys(next *policy.Policy) error {
 	return review.Refusal
 }
 
-// checkNotRetired returns an error if r contains retired keys. It is called when the policy
-// already has a party of the same name. Such a request comes from a machine that has missed
-// the party's new keys, and must not replace them.
+// checkNotRetired returns an error if the join request r contains retired keys. It is
+// called when the policy already has a party of the same name. Such a request comes from a
+// machine that has missed the party's new keys, and must not replace them.
 func checkNotRetired(r policydiff.JoinRequest, known []*policy.Version) error {
 	retired := r.RetiredKeys(known)
 	if len(retired) == 0 {

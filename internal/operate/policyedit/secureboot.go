@@ -43,7 +43,8 @@ func RemoveSecureBoot(p *policy.Policy, fingerprint string) error {
 	return unknown
 }
 
-// secureBootWarnings returns a warning for each suite whose certificate could sign nothing.
+// secureBootWarnings returns a warning for each suite that has a Secure Boot certificate,
+// but does not allow executables.
 func secureBootWarnings(p *policy.Policy) (warnings []string) {
 	for i := range p.Suites {
 		if s := &p.Suites[i]; s.SecureBoot != nil && !slices.Contains(s.Kinds, packaging.Executable) {

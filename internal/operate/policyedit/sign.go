@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Tally counts the signatures of a group of admins on an envelope.
+// Tally counts the signatures of a group of admins on an envelope, the signed form of a
+// policy.
 type Tally struct {
 	Signed  []string // names of the admins who have signed
 	Pending []string // names of the admins who have not
@@ -71,6 +72,7 @@ func LoadKeyOf(file string, owners []attest.VerifierKey) (attest.SigningKey, err
 // KeyOf is like [LoadKeyOf] for a key that has already been read. file is used only in
 // errors.
 func KeyOf(file string, private crypto.Signer, owners []attest.VerifierKey) (attest.SigningKey, error) {
+	// The name "owner" is a placeholder. The fingerprint does not depend on it.
 	unnamed, err := attest.NewSigningKey("owner", private)
 	if err != nil {
 		return attest.SigningKey{}, fmt.Errorf("%s: %w", file, err)
@@ -109,8 +111,8 @@ func (d Draft) LoadKeys(files []string, before *Draft, note func(format string, 
 	return keys, nil
 }
 
-// Sign signs d with each of keys, which come from [Draft.LoadKeys]. If an admin has already
-// signed, it calls the callback again with the admin's name instead.
+// Sign signs d with each of keys, which come from [Draft.LoadKeys]. If a key has already
+// signed, Sign calls signedAlready with the admin's name instead.
 func (d *Draft) Sign(keys []attest.SigningKey, signedAlready func(admin string)) (err error) {
 	for _, key := range keys {
 		switch {

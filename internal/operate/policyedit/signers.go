@@ -8,9 +8,10 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// addSignerCertificates adds the certificates in r to the first suite. Only the request of
-// an installation's first signer has certificates. It does nothing if p already has one of
-// them, and fails if the suite signs its files with other keys.
+// addSignerCertificates adds the certificates in a signer's join request r to the first
+// suite. A request has certificates if the signer has created the signing keys itself. It
+// does nothing if p already has one of them, and otherwise fails if the suite has a
+// certificate for its files.
 func addSignerCertificates(p *policy.Policy, r policydiff.JoinRequest) error {
 	s := &p.Suites[0]
 	known := func(c policy.Certificate) bool { return Uses(p, c.Fingerprint) > 0 }
@@ -29,9 +30,9 @@ func signsFiles(s *policy.Suite) bool {
 	return slices.ContainsFunc(s.Certificates, func(c policy.Certificate) bool { return c.Use == policy.UseArtifacts })
 }
 
-// checkRemainingParties rejects a change that removes the last signer or the last rebuilder. An
-// insecure policy may lack them only so that the first ones can join. It also rejects a
-// first signer that leaves the first suite without a signing key.
+// checkRemainingParties rejects a change that removes the last signer or the last
+// rebuilder. An insecure policy may lack them only so that the first ones can join. It also
+// rejects a first signer that leaves the first suite without a signing key.
 func checkRemainingParties(before, after *policy.Policy) error {
 	const advice = "nothing was written; add its successor in the same command, with --add"
 	switch {

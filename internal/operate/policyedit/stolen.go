@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Theft declares keys stolen.
+// Theft is the admins' declaration that keys are stolen. It goes into the next policy, and
+// makes the keys invalid from a given entry of the log on.
 type Theft struct {
 	// Keys names keys of the policy in force or of an earlier policy. Each is written as NAME, as
 	// ROLE:NAME, or as the verifier key itself.
@@ -22,9 +23,9 @@ type Theft struct {
 	Since int64 // the index of the first log entry at which the keys no longer count
 }
 
-// Review calls warn if Since is so late that it affects none of releases. A publisher
-// cannot read the log, so the last decision among the newest releases stands in for the
-// log's size.
+// Review calls warn if t.Since is more than one entry past the last decision among
+// releases, so that all of them would stay valid. A publisher cannot read the log, so that
+// decision stands in for the log's size.
 func (t Theft) Review(releases []*bus.ReleaseStatus, warn func(string, ...any)) {
 	last := int64(-1)
 	for _, r := range releases {
@@ -51,7 +52,8 @@ func (h keyHolder) hasSameKey(other keyHolder) bool {
 
 func (h keyHolder) label() string { return h.role + ":" + h.key.Name() }
 
-// holders returns the verifier keys in p with their roles.
+// holders returns the verifier keys of the log and of the parties in p, with their roles.
+// The keys of one role are in the policy's order.
 func holders(p *policy.Policy) (all []keyHolder) {
 	add := func(role string, keys ...attest.VerifierKey) {
 		for _, key := range keys {
@@ -137,8 +139,8 @@ func (o *Operators) remove(h keyHolder) error {
 }
 
 // findHolder returns the key that has or had name in the policies known. If several keys
-// match, it chooses the key that the policy in force has and next lacks. It returns an
-// error if no single key results.
+// match, it chooses the key that the policy in force has and next lacks, because the same
+// command is replacing that key. It returns an error if no single key results.
 func findHolder(name string, known []*policy.Version, next *policy.Policy) (keyHolder, error) {
 	found := holdersNamed(name, known)
 	current := known[len(known)-1]
@@ -218,6 +220,7 @@ func FindKey(name string, known []*policy.Version) (role string, key attest.Veri
 	current := &known[len(known)-1].Policy
 	found := holdersNamed(name, known)
 	declared := slices.DeleteFunc(slices.Clone(found), func(h keyHolder) bool {
+		// MaxInt64 matches a declaration that takes effect at any log entry.
 		_, stolen := current.StolenAt(h.key, math.MaxInt64)
 		return !stolen
 	})
