@@ -67,7 +67,7 @@ func importKey(c *call) reply {
 	if err != nil {
 		return message(http.StatusBadRequest, "Invalid key: %v", err)
 	}
-	if fault := checkMechanisms(request.Type, request.Mechanisms); fault != "" {
+	if fault := mechanismsFault(request.Type, request.Mechanisms); fault != "" {
 		return message(http.StatusBadRequest, "%s", fault)
 	}
 	id, given := c.arguments["key"]

@@ -64,7 +64,7 @@ func generateKey(c *call) reply {
 	if refusal := c.decode(&request); refusal != nil {
 		return *refusal
 	}
-	if fault := checkMechanisms(request.Type, request.Mechanisms); fault != "" {
+	if fault := mechanismsFault(request.Type, request.Mechanisms); fault != "" {
 		return message(http.StatusBadRequest, "%s", fault)
 	}
 	id := request.ID

@@ -50,9 +50,9 @@ func mechanismsOf(keyType string) []string {
 	return nil
 }
 
-// checkMechanisms returns an error message if keyType is unknown or mechanisms are not
+// mechanismsFault returns an error message if keyType is unknown or mechanisms are not
 // valid for it, and otherwise "".
-func checkMechanisms(keyType string, mechanisms []string) string {
+func mechanismsFault(keyType string, mechanisms []string) string {
 	known := mechanismsOf(keyType)
 	if known == nil {
 		return "Invalid data for JSON schema: unknown key type"

@@ -86,7 +86,7 @@ func (s *Server) setUpKey(wanted Key) error {
 	if mechanisms == nil {
 		mechanisms = mechanismsOf(keyType)
 	}
-	if fault := checkMechanisms(keyType, mechanisms); fault != "" {
+	if fault := mechanismsFault(keyType, mechanisms); fault != "" {
 		return fmt.Errorf("%s", fault)
 	}
 	k := &key{Type: keyType, Mechanisms: mechanisms, Tags: wanted.Tags, Secret: secret}
