@@ -27,8 +27,8 @@ const (
 
 var rsaBits = map[KeyType]uint{RSA2048: 2048, RSA4096: 4096}
 
-// Generate creates a key in the token that can only sign and cannot be extracted, and
-// returns its public key. If the token already has a key with this id, of whatever type,
+// Generate creates a signing key in the token that cannot be extracted, and returns its
+// public key. If the token already has a usable key with this id, even of another type,
 // Generate keeps that key and returns its public key.
 func (d *Device) Generate(ctx context.Context, id string, t KeyType) (crypto.PublicKey, error) {
 	bits, isRSA := rsaBits[t]
@@ -58,9 +58,9 @@ func (d *Device) Generate(ctx context.Context, id string, t KeyType) (crypto.Pub
 	})
 }
 
-// Import stores an ed25519.PrivateKey or an *rsa.PrivateKey in the token, so that it can
-// only sign and cannot be extracted. It does nothing if the token already has this key
-// under id, and returns an error if it has a different key.
+// Import stores an ed25519.PrivateKey or an *rsa.PrivateKey in the token, as a signing key
+// that cannot be extracted. It does nothing if the token already has this key under id, and
+// returns an error if it has a different key.
 func (d *Device) Import(ctx context.Context, id string, private crypto.Signer) error {
 	if err := key.CheckPublic(private.Public()); err != nil {
 		return err
@@ -75,8 +75,9 @@ func (d *Device) Import(ctx context.Context, id string, private crypto.Signer) e
 }
 
 // ensure returns the public key of the key id. If the key does not exist, it first calls
-// create with a template that holds the label and an unused CKA_ID. It does not create a
-// key that is named by its CKA_ID.
+// create in a writable session, with a template that holds the label and an unused CKA_ID.
+// It does not create a key whose label has the form id.HEX, which names an existing key by
+// its CKA_ID.
 func (d *Device) ensure(ctx context.Context, id string, create func(context.Context, *session, template) error) (crypto.PublicKey, error) {
 	// Look in a read-only session first, because a token with existing keys may permit no
 	// other kind.
@@ -111,13 +112,13 @@ func (s *session) addKey(ctx context.Context, label string, create func(context.
 	return s.findKey(ctx, label)
 }
 
-// unusedID returns a random CKA_ID of two bytes that no private key has. For any other
-// length a YubiHSM 2 needs a further object, and the right to store it. It also treats the
-// ID 0 as unset.
+// unusedID returns a random, nonzero CKA_ID of two bytes that no private key has. For any
+// other length a YubiHSM 2 needs a further object, and the right to store it.
 func (s *session) unusedID(ctx context.Context) (cryptoki.Attribute, error) {
 	for range 16 {
 		id := data(ckaID, make([]byte, 2))
 		rand.Read(id.Value)
+		// Make the ID nonzero, because a YubiHSM 2 treats 0 as unset.
 		id.Value[0] |= 0x40
 		if found, err := s.find(ctx, ckoPrivateKey, id); err != nil || len(found) == 0 {
 			return id, err
@@ -144,7 +145,8 @@ func (s *session) importKey(ctx context.Context, doing string, name template, pr
 		return withEitherCurve(func(curve cryptoki.Attribute) error {
 			// Store the public key first, so that an interruption leaves no private key
 			// without it. A token that derives the public key from the private key refuses
-			// this, which is ignored.
+			// this. So key.ErrMisconfigured, the one error that needs no new session, is
+			// ignored.
 			point := data(ckaECPoint, slices.Concat(octetString, private[ed25519.SeedSize:]))
 			if err := create(publicTemplate(ckkECEdwards), template{curve, point}); needsNewSession(err) {
 				return err

@@ -35,7 +35,8 @@ var rsaMechanisms = []string{
 	"RSA_Signature_PSS_SHA384", "RSA_Signature_PSS_SHA512",
 }
 
-// mechanismsOf returns the mechanisms a key type can have, nil for types that do not exist here.
+// mechanismsOf returns the mechanisms (the NetHSM's names for permitted operations) that a
+// key type can have, or nil for an unsupported type.
 func mechanismsOf(keyType string) []string {
 	switch keyType {
 	case typeRSA:
@@ -99,7 +100,8 @@ func typeOf(private crypto.PrivateKey) string {
 	return ""
 }
 
-// newSecret generates the secret of a key. bits is used only for RSA and Generic keys.
+// newSecret generates the secret of a key: PKCS#8, or raw bytes for a Generic (symmetric)
+// key. bits is used only for RSA and Generic keys.
 func newSecret(keyType string, bits int) ([]byte, error) {
 	var private crypto.PrivateKey
 	var err error

@@ -25,8 +25,8 @@ type reply struct {
 
 func empty(status int) reply { return reply{status: status} }
 
-// message returns an error reply with the device's JSON error body. For a missing role, an
-// unknown id or a failed login the device sends no body, so use empty.
+// message returns an error reply with the device's JSON error body. For errors to which the
+// device sends no body, such as a missing role or a failed login, use [empty].
 func message(status int, format string, arguments ...any) reply {
 	return encoded(status, struct {
 		Message string `json:"message"`
@@ -52,6 +52,7 @@ func created(collection, id string, withBody bool) reply {
 	return answer
 }
 
+// identified is the JSON object by which the API names a key, a user or a namespace.
 type identified struct {
 	ID string `json:"id"`
 }

@@ -16,9 +16,10 @@ import (
 
 const maxArgumentBytes = 1024
 
-// restore loads a backup: a complete restore on an unprovisioned device, and a partial
-// restore on an operational one. After an error an unprovisioned soft HSM is unchanged,
-// whereas the real device keeps the entries that it has read.
+// restore loads a backup into the simulated NetHSM. An unprovisioned device takes
+// everything from it. An operational device keeps its own TLS certificate, clock and boot
+// settings, except as the code below changes them. After an error an unprovisioned
+// simulator is unchanged, whereas the real device keeps the entries that it has read.
 func restore(c *call) reply {
 	arguments, file, refusal := c.restoreParts()
 	if refusal != nil {
@@ -52,6 +53,8 @@ func restore(c *call) reply {
 	c.contents.Users, c.contents.Namespaces, c.contents.Keys = map[string]*user{}, map[string]bool{}, map[string]map[string]*key{}
 	c.store(entries, before.Keys)
 	c.contents.Unlock = unlock
+	// A backup with another unlock passphrase locks the device. If the device was
+	// operational, that also ends unattended boot.
 	if !bytes.Equal(unlock.Hash, before.Unlock.Hash) {
 		c.contents.State = locked
 		c.contents.Unattended = c.contents.Unattended && before.State == unprovisioned
@@ -82,6 +85,7 @@ func (c *call) restoreParts() (arguments, file []byte, refusal *reply) {
 		return nil, nil, new(message(http.StatusBadRequest, "Meta data is too large."))
 	}
 	file, err = next()
+	// A truncated part is passed on, so that the backup's parser reports it.
 	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil, nil, new(message(http.StatusBadRequest, "Backup data cannot be empty."))
 	}
@@ -89,8 +93,9 @@ func (c *call) restoreParts() (arguments, file []byte, refusal *reply) {
 }
 
 // store adds entries to the device's contents. before holds the keys from before the
-// restore. If such a key has signatures that are counted only in memory, and a higher count
-// than the backup, it keeps its count.
+// restore. A real device stores signature counts only now and then. So if such a key has
+// signatures that are counted only in memory, and a higher count than the backup, it keeps
+// its count.
 func (c *call) store(entries []entry, before map[string]map[string]*key) {
 	for _, e := range entries {
 		c.changed = true
@@ -214,6 +219,7 @@ func (r *backupReader) take(n int) []byte {
 	return taken
 }
 
+// field reads a field, which begins with its length in three big-endian bytes.
 func (r *backupReader) field() []byte {
 	n := 0
 	for _, b := range r.take(3) {
@@ -222,6 +228,7 @@ func (r *backupReader) field() []byte {
 	return r.take(n)
 }
 
+// open decrypts field, whose name is its additional authenticated data.
 func (r *backupReader) open(name string, field []byte) []byte {
 	if r.refusal != nil {
 		return nil

@@ -7,14 +7,15 @@ import (
 
 // route is one path of the API.
 type route struct {
-	path    string // {x} matches one segment; {prefix}* matches an id prefix and a literal star
+	path string // {x} matches one segment; {prefix}* matches an id prefix and a literal star
+	// states is the set of device states in which the route is served.
 	states  state
 	methods map[string]method
 }
 
 // method describes how one HTTP method is handled on a route.
 type method struct {
-	allow    func(*call) bool // authorizes the caller; nil means public, and so does an unprovisioned device
+	allow    func(*call) bool // reports whether the caller has access; nil means public
 	body     bodyRule
 	produces string           // content type of success, "" for none
 	exists   func(*call) bool // reports whether the object in the path exists; nil skips the check
@@ -27,11 +28,12 @@ type bodyRule int
 const (
 	anyBody       bodyRule = iota // the type is not checked
 	jsonBody                      // application/json, nothing else
-	importBody                    // application/json without parameters, or multipart/form-data
+	importBody                    // any well-formed type; the handler checks for JSON or multipart
 	bytesBody                     // application/octet-stream
 	noBodyOrBytes                 // a PUT without a body: application/json, application/octet-stream or none
 )
 
+// limit returns the maximum size of a request's body, in bytes.
 func (r *route) limit() int64 {
 	if r.path == "keys/{key}/sign" || r.path == "system/restore" { // the device has no limit for a restore
 		return maxSignBodyBytes
@@ -72,7 +74,7 @@ var routes = []route{
 	{"users/{user}", operational, map[string]method{
 		"GET":    {allow: mayReadUser, produces: typeJSON, exists: userExists, handle: getUser},
 		"PUT":    {allow: isAdministrator, body: jsonBody, handle: putUser},
-		"POST":   {allow: isAdministrator, handle: postUser}, // users/ns~
+		"POST":   {allow: isAdministrator, handle: postUser}, // the path is users/NAMESPACE~, and the device chooses the id
 		"DELETE": {allow: administersUser, exists: userExists, handle: deleteUser},
 	}},
 	{"users/{user}/passphrase", operational, map[string]method{

@@ -52,10 +52,12 @@ type Server struct {
 	attempts      loginLimiter
 	started       time.Time
 	countsWritten time.Time // when a real device would last have stored the counts of signatures
-	responses     map[int]int
-	generated     int
-	fault         func(*http.Request) *Fault
-	storeLost     bool
+	// responses counts responses by status, and generated counts generated keys. Both are
+	// for the metrics.
+	responses map[int]int
+	generated int
+	fault     func(*http.Request) *Fault
+	storeLost bool
 }
 
 // Option changes a new device.
@@ -154,8 +156,10 @@ func (s *Server) answer(c *call) reply {
 	}
 	s.writeCounts()
 	answer := c.method.handle(c)
+	// A real device stores a changed key as a whole, with its count of signatures. Signing,
+	// a POST, stores nothing.
 	if k := c.key(); c.changed && k != nil && c.r.Method != http.MethodPost {
-		k.unwritten = 0 // a key is stored as a whole, with its count
+		k.unwritten = 0
 	}
 	if c.changed {
 		if err := s.save(); err != nil {

@@ -10,8 +10,8 @@ import (
 // Setup is the content of a provisioned device. Tests state what they need and leave the rest empty.
 type Setup struct {
 	UnlockPassphrase string // "" is DefaultPassphrase
-	AdminPassphrase  string // of the R-administrator "admin"; "" is DefaultPassphrase
-	BackupPassphrase string // "" is none: the device makes no backups
+	AdminPassphrase  string // for the user "admin"; "" is DefaultPassphrase
+	BackupPassphrase string // if empty, the device makes no backups
 	Namespaces       []string
 	Users            []User
 	Keys             []Key

@@ -9,6 +9,8 @@ import (
 // countInterval is how often the device stores the counts of signatures. A backup has only what was stored.
 const countInterval = time.Hour
 
+// writeCounts marks all counts of signatures as stored, if another countInterval has
+// passed.
 func (s *Server) writeCounts() {
 	passed := s.now().Sub(s.countsWritten).Truncate(countInterval)
 	if passed <= 0 {
@@ -80,7 +82,7 @@ type boot struct {
 
 func getUnattendedBoot(c *call) reply {
 	setting := boot{"off"}
-	if c.contents.Unattended || c.file != "" && !c.contents.Attended { // see Load
+	if c.contents.Unattended || c.file != "" && !c.contents.Attended { // a device from Load starts unlocked unless a client turned that off
 		setting.Status = "on"
 	}
 	return c.withETag(encoded(http.StatusOK, setting))
@@ -101,8 +103,9 @@ func putUnattendedBoot(c *call) reply {
 func putUnlockPassphrase(c *call) reply { return c.replacePassphrase("unlock", &c.contents.Unlock) }
 func putBackupPassphrase(c *call) reply { return c.replacePassphrase("backup", &c.contents.Backup) }
 
-// replacePassphrase replaces the passphrase stored. If it was never set, the current
-// passphrase is "". A wrong current passphrase does not count as a failed login.
+// replacePassphrase replaces *stored, the unlock or backup passphrase. If it was never set,
+// the current passphrase is "". A wrong current passphrase does not count as a failed
+// login.
 func (c *call) replacePassphrase(name string, stored *passphrase) reply {
 	var request struct {
 		New     string  `json:"newPassphrase"`

@@ -68,6 +68,9 @@ func postUser(c *call) reply {
 
 func putUser(c *call) reply { return c.createUser(c.arguments["user"], false) }
 
+// createUser creates the user name. An administrator may add users to its own namespace.
+// One without a namespace (an R-User) may also add them to a namespace that does not exist
+// yet. withBody is passed to [created].
 func (c *call) createUser(name string, withBody bool) reply {
 	if !userPattern.MatchString(name) {
 		return message(http.StatusBadRequest, "Invalid user id")
