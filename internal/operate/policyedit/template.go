@@ -51,7 +51,7 @@ type party struct{ Name, Key, NATS string }
 // YAML returns the policy as commented YAML, issued at now. Its errors name the invalid
 // flag.
 func (t Template) YAML(now attest.Time) ([]byte, error) {
-	f, err := t.fill(now)
+	data, err := t.fill(now)
 	if err != nil {
 		return nil, err
 	}
@@ -60,33 +60,33 @@ func (t Template) YAML(now attest.Time) ([]byte, error) {
 		return nil, err
 	}
 	var out bytes.Buffer
-	err = text.Execute(&out, f)
+	err = text.Execute(&out, data)
 	return out.Bytes(), err
 }
 
 func (t Template) fill(now attest.Time) (templateData, error) {
-	f := templateData{Template: t, Issued: now, Expires: now.Add(Validity), MinIsolation: attest.IsolationUID}
-	f.Certificate = cmp.Or(strings.ToUpper(strings.ReplaceAll(t.Certificate, " ", "")), "FINGERPRINT") // gpg shows it in groups
+	data := templateData{Template: t, Issued: now, Expires: now.Add(Validity), MinIsolation: attest.IsolationUID}
+	data.Certificate = cmp.Or(strings.ToUpper(strings.ReplaceAll(t.Certificate, " ", "")), "FINGERPRINT") // gpg shows it in groups
 	if t.Insecure {
-		f.MinIsolation = attest.IsolationNone
+		data.MinIsolation = attest.IsolationNone
 	}
-	f.Log = "LOG-KEY"
-	f.Origin = "LOG-ORIGIN"
+	data.Log = "LOG-KEY"
+	data.Origin = "LOG-ORIGIN"
 	if t.Log != "" {
 		key, err := attest.ParseVerifierKey(t.Log)
 		if err != nil {
-			return f, failure.Usagef("--log: %w", err)
+			return data, failure.Usagef("--log: %w", err)
 		}
-		f.Log = key.String()
-		f.Origin = key.Name()
+		data.Log = key.String()
+		data.Origin = key.Name()
 	}
 	witnesses, err := ParseWitnesses(t.Witnesses, t.WitnessQuorum)
 	if err != nil {
-		return f, err
+		return data, err
 	}
-	f.Witnesses = witnesses.Keys
-	if len(f.Witnesses) > 0 && t.LogOperator == "" {
-		return f, failure.Usagef("--witness requires --log-operator, which shows which witnesses are independent of the log")
+	data.Witnesses = witnesses.Keys
+	if len(data.Witnesses) > 0 && t.LogOperator == "" {
+		return data, failure.Usagef("--witness requires --log-operator, which shows which witnesses are independent of the log")
 	}
 	for _, role := range []struct {
 		name         string
@@ -94,24 +94,24 @@ func (t Template) fill(now attest.Time) (templateData, error) {
 		placeholders int
 		into         *[]party
 	}{
-		{"admin", t.Admins, 2, &f.Admins},
-		{"coordinator", t.Coordinators, 1, &f.Coordinators},
-		{"signer", t.Signers, 1, &f.Signers},
-		{"publisher", t.Publishers, 1, &f.Publishers},
-		{"rebuilder", t.Rebuilders, 3, &f.Rebuilders},
+		{"admin", t.Admins, 2, &data.Admins},
+		{"coordinator", t.Coordinators, 1, &data.Coordinators},
+		{"signer", t.Signers, 1, &data.Signers},
+		{"publisher", t.Publishers, 1, &data.Publishers},
+		{"rebuilder", t.Rebuilders, 3, &data.Rebuilders},
 	} {
 		for _, s := range orPlaceholders(role.given, strings.ToUpper(role.name), role.placeholders) {
 			p, err := parseParty(role.name, s)
 			if err != nil {
-				return f, err
+				return data, err
 			}
 			*role.into = append(*role.into, p)
 		}
 	}
-	f.AdminThreshold = majority(len(f.Admins))
-	f.WitnessQuorum = cmp.Or(t.WitnessQuorum, majority(len(f.Witnesses)))
-	f.Threshold = cmp.Or(t.Threshold, majority(len(f.Rebuilders)))
-	return f, nil
+	data.AdminThreshold = majority(len(data.Admins))
+	data.WitnessQuorum = cmp.Or(t.WitnessQuorum, majority(len(data.Witnesses)))
+	data.Threshold = cmp.Or(t.Threshold, majority(len(data.Rebuilders)))
+	return data, nil
 }
 
 // orPlaceholders returns given or, if that is empty, n placeholders that begin with word.

@@ -200,11 +200,11 @@ func (m *move) moveBus() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("reading the TLS key of the bus: %w", err)
 	}
-	ours := m.secretSetting(coordinatorName, "bus.pem", "bus")
-	named := c.inputPath("nats.certificate")
-	provided := named != "" && (named != ours || key != nil && generatedBusCertificate(key) == nil)
+	defaultCertificate := m.secretSetting(coordinatorName, "bus.pem", "bus")
+	configured := c.inputPath("nats.certificate")
+	operatorProvided := configured != "" && (configured != defaultCertificate || key != nil && generatedBusCertificate(key) == nil)
 	host := listenHost(m.Address)
-	if provided {
+	if operatorProvided {
 		host = m.Address // the coordinator connects to its listen address, and this certificate does not cover loopback
 	}
 	port := m.moveListener(c, "nats.listen", host)
@@ -213,8 +213,8 @@ func (m *move) moveBus() error {
 	}
 	scheme := "tls://"
 	switch {
-	case provided:
-		m.warn("the bus keeps your own TLS certificate, %s; it must be valid for %s, and that must be an address of this machine", named, m.Address)
+	case operatorProvided:
+		m.warn("the bus keeps your own TLS certificate, %s; it must be valid for %s, and that must be an address of this machine", configured, m.Address)
 		m.ca = c.inputPath("nats.ca")
 	case m.Local():
 		scheme = "nats://"
@@ -223,7 +223,7 @@ func (m *move) moveBus() error {
 		if err := m.ensureBusKey(key); err != nil {
 			return err
 		}
-		c.set("nats.certificate", ours)
+		c.set("nats.certificate", defaultCertificate)
 	}
 	c.set("nats.ca", m.ca)
 	m.Bus = scheme + net.JoinHostPort(m.Address, port)
@@ -324,8 +324,8 @@ func (m *move) moveListener(f *settingsFile, name, to string) string {
 // mayOverlap reports whether listeners on the hosts a and b may conflict over the same
 // port.
 func mayOverlap(a, b string) bool {
-	vague := func(host string) bool { return net.ParseIP(host) == nil || net.ParseIP(host).IsUnspecified() }
-	return a == b || vague(a) || vague(b)
+	isNameOrWildcard := func(host string) bool { return net.ParseIP(host) == nil || net.ParseIP(host).IsUnspecified() }
+	return a == b || isNameOrWildcard(a) || isNameOrWildcard(b)
 }
 
 // moveURL changes the host in a URL that has the installation's address.
@@ -370,15 +370,15 @@ func (m *move) renewInvitations() error {
 	if _, invited, err := readInvitation(m.InvitationFile()); err == nil && invited.Serial > newest.Serial {
 		newest = invited
 	}
-	i := Invitation{Bus: m.Bus, CA: string(m.certificate), Policy: newest.Envelope} // the certificate is not written yet
+	invitation := Invitation{Bus: m.Bus, CA: string(m.certificate), Policy: newest.Envelope} // the certificate is not written yet
 	if m.certificate == nil {
-		if i, err = NewInvitation(newest.Envelope, m.Bus, m.ca); err != nil {
+		if invitation, err = NewInvitation(newest.Envelope, m.Bus, m.ca); err != nil {
 			return err
 		}
 	}
-	i.Dashboard = m.coordinator.get("public_url")
+	invitation.Dashboard = m.coordinator.get("public_url")
 	for _, role := range openRoles {
-		data, err := i.EncodeFor(role)
+		data, err := invitation.EncodeFor(role)
 		if err != nil {
 			return err
 		}
@@ -411,8 +411,8 @@ func (m *move) checkPorts(ctx context.Context) error {
 
 // busClients returns the names of the settings files that may have a table [nats] with a URL.
 func (p Place) busClients() []string {
-	agents, _ := fs.Glob(os.DirFS(p.Public("")), "rebuilder*.toml") // the pattern is valid
-	return append([]string{SignerFile, commandSettings, publisherSettings, monitorSettings}, agents...)
+	rebuilders, _ := fs.Glob(os.DirFS(p.Public("")), "rebuilder*.toml") // the pattern is valid
+	return append([]string{SignerFile, commandSettings, publisherSettings, monitorSettings}, rebuilders...)
 }
 
 // readExisting reads the named settings files, and skips the files that do not exist.
