@@ -19,9 +19,10 @@ type Signing struct {
 	Shared      bool // permits other uses of the certificate in the policy
 }
 
-// entry returns the policy entry for a new use of the certificate. If the certificate has
-// other uses, it marks their entries in p as shared too. That requires s.Shared, and a key
-// for approvals cannot be shared with other kinds of use.
+// entry returns the policy entry for a new use of the certificate, such as signing a
+// suite's files or one index. If the certificate has other uses, it marks their entries in
+// p as shared too. That requires s.Shared, and a key for approved files and tags cannot be
+// shared with other kinds of use.
 func (s Signing) entry(p *policy.Policy, use policy.Use, index string) (policy.Certificate, error) {
 	c := policy.Certificate{Fingerprint: s.Fingerprint, Use: use, Index: index, Shared: Uses(p, s.Fingerprint) > 0}
 	if approved := p.ApprovedUses(s.Fingerprint) > 0; c.Shared && approved != (use == policy.UseApproved) {
@@ -42,8 +43,8 @@ func (s Signing) entry(p *policy.Policy, use policy.Use, index string) (policy.C
 }
 
 // AddSuite adds the suite name, which signs with key, and lets publishers request its
-// releases. It copies the rules of like, but not its certificates, indexes and approval
-// rules.
+// releases. It copies the settings of like, except for its OpenPGP and Secure Boot
+// certificates, indexes and approval rules.
 func AddSuite(p *policy.Policy, name string, like policy.Suite, publishers []string, key Signing) error {
 	c, err := key.entry(p, policy.UseArtifacts, "")
 	if err != nil {
@@ -102,7 +103,8 @@ func AddIndex(p *policy.Policy, suite string, x policy.Index, key Signing) error
 }
 
 // DeclareIndex is like [AddIndex], but adds no certificate. It also lets s build the kind
-// of package that the index lists; otherwise no package could ever be covered.
+// of package that the index lists; otherwise the suite could never release a package for
+// it.
 func DeclareIndex(s *policy.Suite, x policy.Index) error {
 	format, err := indexformat.Lookup(x.Format)
 	if err != nil {
@@ -110,7 +112,8 @@ func DeclareIndex(s *policy.Suite, x policy.Index) error {
 	}
 	s.Indexes = append(s.Indexes, x)
 	if format.SignerReadsPackages {
-		// Clients need the signature in each package. Any back-end that the suite has may build these.
+		// In this format (rpm), clients need a signature inside each package. Any back-end
+		// that the suite has may build the packages.
 		s.RPMHeaders = true
 		s.Kinds = appendUnique(s.Kinds, format.PackageKind)
 	}
@@ -122,8 +125,9 @@ func DeclareIndex(s *policy.Suite, x policy.Index) error {
 	return nil
 }
 
-// SetRule proposes a policy in which an index has rule. suite and index may be empty, as
-// long as exactly one index matches.
+// SetRule proposes a policy in which an index has rule, which says which of its packages
+// must have been rebuilt. suite and index may be empty, as long as exactly one index
+// matches.
 func (p Proposal) SetRule(ctx context.Context, suite, index string, rule attest.IndexRule) (Result, error) {
 	i, j, err := findIndex(&p.Current.Policy, suite, index)
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 )
 
 // EndingTagKeys returns a warning for each tag key that is unusable, has expired, or
-// expires within 30 days.
+// expires within 30 days. A tag rule of a suite lists the tag keys for a source: the
+// maintainers' keys, one of which must have signed a Git tag before it is released.
 func EndingTagKeys(p *policy.Policy, now attest.Time) (warnings []string) {
 	for i := range p.Suites {
 		s := &p.Suites[i]
@@ -40,7 +41,8 @@ func tagKeyFault(key policy.TagKey, now attest.Time) string {
 }
 
 // BypassableTagRules returns a warning, and the command that fixes it, if s has tag rules
-// but also releases sources without a tag rule. Otherwise both results are empty.
+// but also releases sources without a tag rule. The packages of such a source can take any
+// name. Otherwise both results are empty.
 func BypassableTagRules(s *policy.Suite) (warning, command string) {
 	if s.Tags == nil || s.RequiresSignedTags() {
 		return "", ""
@@ -99,7 +101,8 @@ func indexTagWarnings(p *policy.Policy, owner string, x policy.Index) (warnings 
 	return warnings
 }
 
-// weakerRule returns the source of a tag rule of s that the other suite does not enforce.
+// weakerRule returns the source of the first tag rule of s for which the suite other has no
+// tag keys, or accepts a key that the rule lacks.
 func weakerRule(s, other *policy.Suite) (source string, found bool) {
 	for _, rule := range s.Tags {
 		if !rule.HasAll(other.TagKeys(rule.Source)) {

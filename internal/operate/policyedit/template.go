@@ -19,11 +19,12 @@ var templateText string
 // Template is a first policy with one suite, as the flags of reprosign policy new describe it.
 // Keys that are missing become placeholders in capital letters.
 type Template struct {
-	// Each party is a verifier key; all but admins also have an nkey after a comma.
+	// Each party is a verifier key (its public signing key). For all but admins, a comma
+	// and an nkey (its public key for the NATS bus) follow.
 	Admins, Coordinators, Signers, Publishers, Rebuilders []string
 
 	Log, LogOperator string   // verifier key of the log, and who runs it
-	Witnesses        []string // see [ParseWitnesses]
+	Witnesses        []string // each is KEY,OPERATOR or KEY,OPERATOR,URL
 	WitnessQuorum    int      // 0 means a majority
 
 	Suite, Architecture string
@@ -48,8 +49,8 @@ type templateData struct {
 // party is a party's verifier key and public nkey, or placeholders for them.
 type party struct{ Name, Key, NATS string }
 
-// YAML returns the policy as commented YAML, issued at now. Its errors name the invalid
-// flag.
+// YAML returns the policy as commented YAML, issued at now. An error about a field of t
+// names the corresponding flag.
 func (t Template) YAML(now attest.Time) ([]byte, error) {
 	data, err := t.fill(now)
 	if err != nil {
@@ -129,6 +130,7 @@ func orPlaceholders(given []string, word string, n int) []string {
 func parseParty(role, s string) (party, error) {
 	key, nats, _ := strings.Cut(s, ",")
 	p := party{Name: strings.ToLower(strings.TrimSuffix(key, "-KEY")), Key: key}
+	// A verifier key has the form NAME+ID+KEY, and a placeholder ends in -KEY.
 	if strings.Contains(key, "+") {
 		k, err := attest.ParseVerifierKey(key)
 		if err != nil {

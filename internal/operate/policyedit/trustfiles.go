@@ -6,9 +6,10 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// OutdatedTrust describes the consequence of keeping a trust file with the policy pinned
-// while current is in force. It returns "" if the file needs no update, which is the usual
-// case, because verifiers follow later policies.
+// OutdatedTrust describes the consequence of keeping an old trust file, the file with the
+// policy that a verifier trusts. pinned is that policy, and current is the policy in force.
+// It returns "" if the file needs no update, which is the usual case, because verifiers
+// follow later policies.
 func OutdatedTrust(pinned, current *policy.Policy) string {
 	switch {
 	case slices.ContainsFunc(current.Stolen, func(s policy.Stolen) bool { return !declaresTheft(pinned, s) }):
@@ -27,8 +28,8 @@ func declaresTheft(p *policy.Policy, s policy.Stolen) bool {
 	return known
 }
 
-// sameWitnesses reports whether a and b have the same quorum, keys and operators. It
-// ignores the URLs, which only a coordinator uses.
+// sameWitnesses reports whether a and b have the same quorum, and the same keys and
+// operators in the same order. It ignores the URLs, which verifiers do not use.
 func sameWitnesses(a, b policy.Witnesses) bool {
 	same := func(x, y policy.Witness) bool { return x.Key.String() == y.Key.String() && x.Operator == y.Operator }
 	return a.Quorum == b.Quorum && slices.EqualFunc(a.Keys, b.Keys, same)

@@ -15,9 +15,10 @@ func witnessOf(r policydiff.JoinRequest) policy.Witness {
 	return policy.Witness{Key: r.Key, Operator: r.Operator, URL: r.URL}
 }
 
-// checkWitnessKnowsLog refuses the request of a witness that has joined with an earlier key of the
-// log. That witness would cosign nothing, and so could stop all signing. A request that names no
-// installation cannot be checked.
+// checkWitnessKnowsLog refuses the join request of a witness that does not know the log's
+// current key. That witness would cosign nothing, and so could stop all signing.
+// r.Installation lists the installation's keys as the witness was told them; an older
+// request lacks it, and is accepted.
 func checkWitnessKnowsLog(p *policy.Policy, r policydiff.JoinRequest) error {
 	if !r.Witness() || r.Installation == nil {
 		return nil
@@ -51,7 +52,7 @@ func (o Operators) setQuorum(p *policy.Policy, wasMajority bool) {
 	w := &p.Witnesses
 	p.Log.Operator = cmp.Or(o.LogOperator, p.Log.Operator)
 	if len(w.Keys) == 0 {
-		*w = policy.Witnesses{Quorum: o.WitnessQuorum} // not valid unless that is 0
+		*w = policy.Witnesses{Quorum: o.WitnessQuorum} // a nonzero quorum makes the policy's validation fail
 		return
 	}
 	if wasMajority || w.Quorum > len(w.Keys) {

@@ -55,9 +55,11 @@ const busRenewal = 90 * 24 * time.Hour
 const busDropIn = "tls.conf"
 
 // ChangeAddress moves the bus and the dashboard of an installation created by
-// [Installer.Init] to another address of this machine. The bus uses TLS unless that is a
-// loopback address. Ports do not change. Neither do settings that name a host other than
-// the installation's; i.Warn reports these.
+// [Installer.Init] to another address of this machine. A bus on separate servers stays
+// where it is. The coordinator's own bus uses TLS, unless the address is loopback and the
+// operator has provided no certificate. The ports of the bus and the dashboard do not
+// change. Neither do settings that name a host other than the installation's; i.Warn
+// reports these.
 //
 // It restarts nothing. After an interruption it can be called again, with any address.
 func (i Installer) ChangeAddress(ctx context.Context, o AddressOptions) (Moved, error) {
@@ -100,12 +102,12 @@ type move struct {
 
 	warn        func(format string, args ...any)
 	coordinator *settingsFile
-	// formerHosts lists the hosts that count as the installation's address in a setting.
-	// The first is the address in the stored answers. An interrupted move has left its
-	// address in the coordinator's settings, which are therefore written before the other
-	// settings.
+	// formerHosts lists the hosts that count as the installation's address in a setting,
+	// where "" stands for all interfaces. The first is the address that init has stored.
+	// The list also has the host in the coordinator's settings, to recognize the address of
+	// an interrupted move. These settings are therefore written before the other settings.
 	formerHosts     []string
-	listeners       []string // addresses at which no process of the installation listens yet
+	listeners       []string // new listen addresses, whose ports must be free
 	formerWebSocket string
 	localBus        string // URL for the processes of this machine
 	ca              string // file with the certificate of the bus; empty without TLS
@@ -201,6 +203,8 @@ func (m *move) moveBus() error {
 		return fmt.Errorf("reading the TLS key of the bus: %w", err)
 	}
 	defaultCertificate := m.secretSetting(coordinatorName, "bus.pem", "bus")
+	// The operator has provided the certificate if the setting names another file, or if
+	// reprosign did not generate the file's content.
 	configured := c.inputPath("nats.certificate")
 	operatorProvided := configured != "" && (configured != defaultCertificate || key != nil && generatedBusCertificate(key) == nil)
 	host := listenHost(m.Address)
@@ -232,8 +236,8 @@ func (m *move) moveBus() error {
 }
 
 // ensureBusKey plans the files with the bus's TLS key and certificate for the new address.
-// It keeps the existing key if that is still valid for the address, so that other operators
-// need no new certificate.
+// It keeps the existing key if [isBusKeyFor] accepts it, so that other operators need no
+// new certificate.
 func (m *move) ensureBusKey(key []byte) (err error) {
 	if !isBusKeyFor(key, m.Address) {
 		if key, err = NewBusKey(m.Address); err != nil {
@@ -258,8 +262,8 @@ func isBusKeyFor(key []byte, address string) bool {
 	return c != nil && c.VerifyHostname(address) == nil && time.Until(c.NotAfter) > busRenewal
 }
 
-// generatedBusCertificate returns the certificate in the PEM data key if [NewBusKey]
-// generated it, and nil otherwise.
+// generatedBusCertificate returns the certificate in the PEM data key if it has the subject
+// that [NewBusKey] uses, and nil otherwise.
 func generatedBusCertificate(key []byte) *x509.Certificate {
 	text, err := BusCertificate(key)
 	if err != nil {
@@ -296,7 +300,8 @@ func (m *move) moveOthers() error {
 	return nil
 }
 
-// usesBus reports whether a file has a former address of the coordinator's bus.
+// usesBus reports whether the host of nats.url in f is a former address of the
+// coordinator's bus. Loopback counts if the bus has listened on all interfaces.
 func (m *move) usesBus(f *settingsFile) bool {
 	u, err := url.Parse(f.get("nats.url"))
 	if err != nil || u.Host == "" {
@@ -328,7 +333,8 @@ func mayOverlap(a, b string) bool {
 	return a == b || isNameOrWildcard(a) || isNameOrWildcard(b)
 }
 
-// moveURL changes the host in a URL that has the installation's address.
+// moveURL replaces the host in the URL setting name with the new address, if that host is a
+// former address. It keeps an https URL with a host name.
 func (m *move) moveURL(f *settingsFile, name string) {
 	u, err := url.Parse(f.get(name))
 	if err != nil || u.Host == "" || !m.isFormerHost(f, name, u.Hostname()) {
@@ -356,8 +362,9 @@ func (m *move) addFile(f *settingsFile) error {
 	return f.err
 }
 
-// renewInvitations plans new invitations with the bus's new address. They contain the
-// pinned policy, or the policy of the existing invitation if that is newer.
+// renewInvitations plans new invitations, the files with which other machines join, if the
+// bus has moved. They contain the coordinator's trusted policy, or the policy of the
+// existing invitation if that is newer.
 func (m *move) renewInvitations() error {
 	if m.Bus == "" {
 		return nil

@@ -23,6 +23,8 @@ func (i Installer) MoveBus(o AddressOptions) (Moved, error) {
 	return m.write()
 }
 
+// planServers collects the new content of the files that name the bus, without writing
+// them. caFile is the file with the CA certificate of the servers.
 func (m *move) planServers(caFile string) (err error) {
 	if err := m.checkBus(); err != nil {
 		return failure.New(failure.Usage, err)

@@ -14,15 +14,16 @@ import (
 // maxHostName is the limit of DNS, in bytes.
 const maxHostName = 253
 
-// hostNamePattern requires a letter at the start of the last label, so that a mistyped IP address is no name.
+// hostNamePattern matches a lowercase host name. The last label must begin with a letter,
+// so that a mistyped IP address does not match.
 var hostNamePattern = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
 func isHostName(address string) bool {
 	return len(address) <= maxHostName && hostNamePattern.MatchString(address)
 }
 
-// checkAddress returns an error unless address is a lowercase host name or a specific
-// unicast IP address.
+// checkAddress returns an error unless address is a lowercase host name, or an IP address
+// without a zone that is neither unspecified nor multicast.
 func checkAddress(address string) error {
 	ip, err := netip.ParseAddr(address)
 	if isHostName(address) || err == nil && !ip.IsUnspecified() && !ip.IsMulticast() && ip.Zone() == "" {
@@ -71,7 +72,8 @@ func (a Answers) localBusURL() string {
 }
 
 // PublicBus converts local, the bus URL in this machine's settings, to the URL that other
-// machines use.
+// machines use. It returns local unchanged unless that points to the coordinator's own bus
+// on this machine.
 func (p Place) PublicBus(local string) string {
 	a, err := readAnswers(p)
 	if err != nil || !a.OwnBus() {

@@ -23,9 +23,11 @@ CapabilityBoundingSet=CAP_NET_BIND_SERVICE
 AmbientCapabilities=CAP_NET_BIND_SERVICE
 `
 
-// moveWebSocket plans the bus's WebSocket listener. Without a new value, a listener on the
-// former address moves to the new address. The listener is dropped if the bus is separate
-// or on loopback.
+// moveWebSocket plans the bus's WebSocket listener. On entry, m.WebSocket is the user's
+// choice; on return, it is the listen address, or "" for no listener.
+//
+// If the user has chosen nothing, a listener on the former address moves to the new
+// address. It is dropped if the bus is separate or on loopback.
 func (m *move) moveWebSocket() error {
 	const name = "nats.websocket"
 	m.formerWebSocket = m.coordinator.get(name)
@@ -87,7 +89,8 @@ func (m *move) checkWebSocket(ctx context.Context) error {
 		`nothing was changed; if a web server has port 443, or you are not root, see docs/start/add-operators.md, "Port 443"`)
 }
 
-// splitListener reads HOST:PORT, where the host is an IP address, a name or empty.
+// splitListener parses HOST:PORT, where the host is an IP address, a name or empty, and the
+// port is not 0.
 func splitListener(address string) (host string, port int, ok bool) {
 	host, text, err := net.SplitHostPort(address)
 	if err != nil {

@@ -58,7 +58,8 @@ func (a Answers) checkBus() error {
 }
 
 // readBusCA reads the CA certificate of the separate bus servers from file, and checks it
-// against the servers that are running. It returns nil for a bus without TLS.
+// against those servers that it can reach. For a bus without TLS, file must be empty, and
+// ca is nil.
 func (a Answers) readBusCA(file string) (ca []byte, err error) {
 	switch {
 	case a.busTLS() && file == "":

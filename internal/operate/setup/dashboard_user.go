@@ -12,11 +12,12 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// readerSocket is the directory of the socket through which the dashboard's user reaches
-// the coordinator's PostgreSQL.
+// readerSocket is the directory of the socket through which the dashboard's Unix user
+// reaches the coordinator's PostgreSQL, with a read-only login.
 const readerSocket = "/run/reprosign-database"
 
-// readerDSN is no secret: the permissions of the directory protect the login.
+// readerDSN is the dashboard's connection string. It needs no password, because the
+// permissions of readerSocket protect the login.
 const readerDSN = "host=" + readerSocket + " user=reprosign_dashboard_login dbname=reprosign sslmode=disable"
 
 const readerDropIn = `# The dashboard's user reaches the coordinator's PostgreSQL here, and only with its read-only login.
@@ -36,9 +37,9 @@ var (
 	dashboardDropInFile = filepath.Join(unitPath, "reprosign-dashboard.service.d", dropIn)
 )
 
-// These patterns detect a configuration in which the dashboard runs as the coordinator's
-// user, and so can log in as the database's superuser. ownDSN detects settings that already
-// have a dsn.
+// The shared patterns match the configuration of an older installation, in which the
+// dashboard runs as the coordinator's user, and so can log in as the database's superuser.
+// ownDSN matches settings that already have a dsn.
 var (
 	sharedUser    = regexp.MustCompile(`(?m)^User=reprosign-coordinator[ \t]*\n`)
 	sharedComment = regexp.MustCompile(`(?m)^# Only the coordinator's user can reach its PostgreSQL\.`)
