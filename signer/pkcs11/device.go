@@ -1,13 +1,14 @@
-// Package pkcs11 implements [key.Device] for a token behind a PKCS #11 module, such as a YubiHSM 2,
-// SoftHSM 2 or a cloud key service.
+// Package pkcs11 implements [key.Device] for a token behind a PKCS #11 module, such as a
+// YubiHSM 2, SoftHSM 2 or a cloud key service.
 //
-// Call [ParseURI] and [Open]. A key's id is the label of its private key, unless the [URI] gives
-// another. In place of a label, "id." and hexadecimal digits name a CKA_ID. PKCS #11 does not count
-// signatures.
+// Call [ParseURI] and [Open]. A key's id is the label of its private key, unless the [URI]
+// gives another. In place of a label, "id." and hexadecimal digits name a CKA_ID. PKCS #11
+// does not count signatures.
 //
-// The package needs no cgo. The module runs in the separate [Program], which is started again
-// whenever the module has crashed, hung or lost its session. The device uses one session, and so
-// makes one signature at a time. A PIN that may be wrong is never sent twice.
+// The package needs no cgo. The module runs in the separate [Program], which is started
+// again whenever the module has crashed, hung or lost its session. The device uses one
+// session, and so makes one signature at a time. A few wrong PINs lock a token, so a
+// [pin.Guard] withholds a PIN that the token has refused.
 package pkcs11
 
 import (
@@ -68,8 +69,9 @@ var _ key.SHA256Device = (*Device)(nil)
 
 var _ key.SHA256Device = (*Device)(nil)
 
-// Open checks that the module and [Program] are installed, and returns the device. It does
-// not contact the token, which may be absent. An error wraps [key.ErrMisconfigured].
+// Open checks that the module is installed, finds [Program] unless c names its path, and
+// returns the device. It does not contact the token, which may be absent. An error wraps
+// [key.ErrMisconfigured].
 func Open(c Config) (*Device, error) {
 	if c.Program == "" {
 		var err error
@@ -148,6 +150,7 @@ func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 	return 0, key.ErrNoCount
 }
 
+// lookUp finds the key id in the token. A read-only session is enough for that.
 func (d *Device) lookUp(ctx context.Context, id string) (object, error) {
 	if err := key.CheckID(id); err != nil {
 		return object{}, err
@@ -166,9 +169,10 @@ func (d *Device) Close() error {
 	return nil
 }
 
-// runInSession runs work with the device's session, in another goroutine. If ctx ends
-// first, it returns, but work continues. So a health check with a short timeout neither
-// interrupts a login nor keeps a slow module from ever starting.
+// runInSession runs work with the device's session, in another goroutine. If writable is
+// true, the session permits changes to the token. If ctx ends first, runInSession returns,
+// but work continues. So a health check with a short timeout neither interrupts a login nor
+// keeps a slow module from ever starting.
 func runInSession[T any](ctx context.Context, d *Device, writable bool, work func(context.Context, *session) (T, error)) (T, error) {
 	type result struct {
 		value T

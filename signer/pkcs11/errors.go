@@ -11,9 +11,10 @@ import (
 // moduleError is an error code that the module returned for a call. It unwraps to the
 // matching error of package key.
 type moduleError struct {
+	// doing describes the call, such as "logging in".
 	doing string
 	code  uint
-	name  string // of the code
+	name  string // the code's name, such as CKR_PIN_LOCKED
 }
 
 func (e *moduleError) Error() string {
@@ -26,6 +27,8 @@ func (e *moduleError) Unwrap() error {
 	return kind
 }
 
+// meaning returns an explanation of the code for the operator, and the matching error of
+// package key.
 func (e *moduleError) meaning() (string, error) {
 	switch e.code {
 	case ckrDeviceRemoved, ckrTokenNotPresent:
@@ -64,8 +67,9 @@ func hasCode(err error, codes ...uint) bool {
 }
 
 // adviseOnModule adds advice to err if the token is a NetHSM, which the signer can use
-// without a PKCS #11 module. Version 2 of the NetHSM's module names a new key after its
-// CKA_ID, and reports too short a length for an Ed25519 signature.
+// without a PKCS #11 module. That avoids two faults of version 2 of the NetHSM's module: it
+// names a new key after its CKA_ID, and reports too short a length for an Ed25519
+// signature.
 func (s *session) adviseOnModule(err error) error {
 	if err == nil || s.token.Model != "NetHSM" {
 		return err

@@ -38,6 +38,9 @@ type module struct {
 	timeout           time.Duration
 }
 
+// startModule starts [Program] and makes it load the module. Here and in [module.call], the
+// end of ctx is reported as key.ErrClosed, because sessions run under the device's
+// lifetime.
 func (d *Device) startModule(ctx context.Context) (*module, error) {
 	if ctx.Err() != nil {
 		return nil, key.ErrClosed
@@ -70,8 +73,9 @@ func (d *Device) startModule(ctx context.Context) (*module, error) {
 		err = fmt.Errorf("%w: the module does not start (%s); check that it reaches its device and finds its configuration (module-env in the URI)", key.ErrUnavailable, e.name)
 	}
 	m.stop()
-	// The output is shown only here, before any PIN: a module that is being debugged prints its
-	// arguments. It is not in the error's text, which can become public.
+	// The output is shown only here, before any PIN is sent, because a module that is being
+	// debugged prints its arguments. The output is attached as advice and is not in the
+	// error's text, which can become public.
 	output := words.Plain(strings.Join(strings.Fields(string(m.output)), " "))
 	if output == "" {
 		return nil, err

@@ -35,9 +35,9 @@ var (
 	pointPrefixes = [][]byte{nil, octetString, bitString}
 )
 
-// absenceLifetime is how long after its start a session's report of a missing key is
-// trusted. Some modules list their keys only when they start, or find nothing once their
-// token has been unplugged.
+// absenceLifetime is the age up to which a session is believed when it finds no key. Some
+// modules list their keys only when they start, or find nothing once their token has been
+// unplugged.
 const absenceLifetime = time.Minute
 
 var (
@@ -142,6 +142,8 @@ func (s *session) findPublic(ctx context.Context, handle uint, private attribute
 	return nil, errNoPublic
 }
 
+// parsePublic returns the public key in values: an Ed25519 point, an RSA modulus and
+// exponent, or else CKA_PUBLIC_KEY_INFO. It returns errNoPublic if there is none.
 func parsePublic(values attributes) (crypto.PublicKey, error) {
 	curve, point := values[ckaECParams], values[ckaECPoint]
 	if len(curve) > 0 && !contains(ed25519Curves, curve) {
@@ -164,13 +166,14 @@ func contains(list [][]byte, value []byte) bool {
 	return slices.ContainsFunc(list, func(v []byte) bool { return bytes.Equal(v, value) })
 }
 
+// find returns the handles of objects of class that have the attributes in like.
 func (s *session) find(ctx context.Context, class uint, like ...cryptoki.Attribute) ([]uint, error) {
 	a, err := s.call(ctx, "searching for a key", cryptoki.Request{Call: cryptoki.Find, Template: append(template{number(ckaClass, class)}, like...)})
 	return a.Objects, err
 }
 
-// read returns the attributes types of an object. It requests them one at a time, because
-// many modules return none if one is missing.
+// read returns an object's attributes of the given types. It requests them one at a time,
+// because many modules return none if one is missing.
 func (s *session) read(ctx context.Context, handle uint, types ...uint) (attributes, error) {
 	values := attributes{}
 	for _, t := range types {

@@ -96,7 +96,8 @@ func labels(tokens []cryptoki.Token) string {
 	return strings.Join(names, ", ")
 }
 
-// loggedIn reports whether the session still sees private keys. A token can end a login at any time.
+// loggedIn reports whether the session is still logged in, or the token needs no login. A
+// token can end a login at any time.
 func (s *session) loggedIn(ctx context.Context) bool {
 	if s.token.Flags&ckfLoginRequired == 0 {
 		return true
@@ -121,7 +122,8 @@ func (d *Device) readPIN() ([]byte, error) {
 	return secret, nil
 }
 
-// usablePIN returns the PIN, which may be empty, unless the guard withholds it.
+// usablePIN returns the PIN, which may be empty. It fails if guard withholds the PIN, which
+// it does after a refusal so that retries cannot lock the token.
 func (d *Device) usablePIN(ctx context.Context, guard *pin.Guard) ([]byte, error) {
 	secret, err := d.readPIN()
 	if err != nil || len(secret) == 0 {
@@ -150,7 +152,9 @@ func (d *Device) login(ctx context.Context, s *session, user uint, guard *pin.Gu
 	case flags&ckfUserPINCountLow != 0 && user == ckuUser:
 		d.config.Logger.WarnContext(ctx, "the token has seen a wrong PIN since its last login", slog.String("token", s.token.Label))
 	}
-	left := 1 // a token reports only whether it has counted a wrong PIN
+	// The guard takes the number of tries left. A token reports only whether it has counted
+	// a wrong PIN, so 1 stands for none counted, and 0 for some.
+	left := 1
 	if s.token.Flags&ckfUserPINCountLow != 0 {
 		left = 0
 	}

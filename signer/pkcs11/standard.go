@@ -99,7 +99,8 @@ const (
 	ckrFunctionRejected        = 0x200
 )
 
-// template describes an object.
+// template is a list of attributes that describes an object. The functions data, yes, no
+// and number make attributes with a byte string, true, false and a CK_ULONG as their value.
 type template = []cryptoki.Attribute
 
 func data(attribute uint, value []byte) cryptoki.Attribute {

@@ -38,8 +38,9 @@ type URI struct {
 	// Env has the variables, as NAME=VALUE, by which the module finds its configuration.
 	Env []string
 
+	// selection holds the attributes that select the token, by name.
 	selection map[string]string
-	labels    map[string]string // by id
+	labels    map[string]string // the labels from key-label, by key id
 }
 
 // selectors are the attributes that select a token.
@@ -135,6 +136,7 @@ func (u *URI) setQuery(name, value string) error {
 	return nil
 }
 
+// label returns the label of the key id in the token.
 func (u URI) label(id string) string { return cmp.Or(u.labels[id], id) }
 
 // attributesOf returns the values of the [selectors] for a token.
