@@ -188,8 +188,8 @@ func agentOfService(given string) (string, error) {
 // chooseAccess sets how the device of in is opened: whether its passphrases are sealed, and
 // which driver and PIN it uses. holders is true if the user has named holders of shares,
 // and withPIN if the user has named a file with a PIN.
-func (i Installer) chooseAccess(ctx context.Context, in *Installation, holders, withPIN bool) error {
-	if err := in.chooseSealing(holders); err != nil {
+func (i Installer) chooseAccess(ctx context.Context, in *Installation, hasHolders, withPIN bool) error {
+	if err := in.chooseSealing(hasHolders); err != nil {
 		return err
 	}
 	if err := i.attachDriver(ctx, in); err != nil || !withPIN {

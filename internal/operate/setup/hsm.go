@@ -104,29 +104,29 @@ func (i Installer) readKey(k KeyImport) (*signingkey.Existing, error) {
 		}
 		return nil, nil
 	}
-	old, err := signingkey.ReadExisting(signingkey.ExistingSource{File: k.File, Fingerprint: k.Fingerprint, Passphrase: func(ctx context.Context, question string) ([]byte, error) {
+	existing, err := signingkey.ReadExisting(signingkey.ExistingSource{File: k.File, Fingerprint: k.Fingerprint, Passphrase: func(ctx context.Context, question string) ([]byte, error) {
 		return i.KeyPassphrase(ctx, k.PassphraseFile, question)
 	}})
 	if err == nil {
-		i.KeyRead(old)
+		i.KeyRead(existing)
 	}
-	return old, err
+	return existing, err
 }
 
 // provideKey creates the key k in hsm or, if k.Imported is set, imports the existing key
 // old. It returns the armored certificate.
-func (i Installer) provideKey(ctx context.Context, hsm HSM, k SigningKey, old *signingkey.Existing) ([]byte, error) {
+func (i Installer) provideKey(ctx context.Context, hsm HSM, k SigningKey, existing *signingkey.Existing) ([]byte, error) {
 	if !k.Imported {
 		return certify(ctx, hsm, k)
 	}
-	if err := hsm.Import(ctx, k.ID, old); err != nil {
+	if err := hsm.Import(ctx, k.ID, existing); err != nil {
 		return nil, err
 	}
 	if err := hsm.Finish(ctx); err != nil {
 		return nil, err
 	}
-	i.KeyImported(old)
-	return old.Certificate().Armor(), nil
+	i.KeyImported(existing)
+	return existing.Certificate().Armor(), nil
 }
 
 // certify creates the key k in hsm, and returns its armored certificate.
@@ -196,16 +196,16 @@ func (s softHSM) Close() {
 func (s *Signer) wakeSoftHSM(ctx context.Context) (stop func(), err error) {
 	dir := s.Place().Dir
 	address := strings.TrimPrefix(s.NetHSM.URL, "http://")
-	list, _ := selectProcesses(dir, []string{hsmName}) // most installations have none
-	stopped := len(list) > 0 && slices.Contains(list[0].Args, address) && Process{Health: address}.checkStopped(ctx, dir) == nil
-	if !stopped {
+	processes, _ := selectProcesses(dir, []string{hsmName}) // most installations have none
+	needsStart := len(processes) > 0 && slices.Contains(processes[0].Args, address) && Process{Health: address}.checkStopped(ctx, dir) == nil
+	if !needsStart {
 		return func() {}, nil
 	}
 	release, err := LockRun(dir, []string{hsmName})
 	if err != nil {
 		return nil, err
 	}
-	p, err := startSoftHSM(ctx, list[0].Args)
+	p, err := startSoftHSM(ctx, processes[0].Args)
 	if err != nil {
 		release()
 		return nil, err

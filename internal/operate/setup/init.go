@@ -94,10 +94,10 @@ func (in Installation) checkOptions(o InitOptions) error {
 
 // chooseSealing sets in.Sealed. holders is true if the user has named holders of shares. It
 // returns an error if init would have to ignore them.
-func (in *Installation) chooseSealing(holders bool) error {
+func (in *Installation) chooseSealing(hasHolders bool) error {
 	in.Sealed = osfile.NameExists(in.HSMSecrets())
 	switch {
-	case !holders || in.Sealed:
+	case !hasHolders || in.Sealed:
 		return nil
 	case in.Kind() != NetHSM:
 		return failure.Usagef("--holder is only for a NetHSM; reprosign seal seals any file, such as one with a PIN")
