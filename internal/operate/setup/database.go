@@ -15,7 +15,8 @@ import (
 // passfile is the name of the file, and of the credential, with a process's password for the database.
 const passfile = "pgpass"
 
-// databaseAccess is what coordinator and dashboard need to use a separate database.
+// databaseAccess is what the coordinator and the dashboard need to use a separate
+// PostgreSQL server, instead of the private one that the coordinator can run.
 type databaseAccess struct {
 	Address   pgserver.Address   `json:"address"`
 	CA        string             `json:"ca,omitzero"` // PEM
@@ -45,9 +46,9 @@ func (p Place) DatabasePasswords() (pgserver.Passwords, error) {
 		errors.Join(osfile.IgnoreMissing(coordinatorErr), osfile.IgnoreMissing(dashboardErr))
 }
 
-// planDatabase checks that admin's server can hold the installation, and returns the access
-// data for it. It changes nothing. It reuses stored passwords, because they prove that the
-// roles of an interrupted run are ours.
+// planDatabase checks that the server to which admin logs in can hold the installation, and
+// returns the access data for it. It changes nothing. It reuses stored passwords, because
+// they prove that existing roles were created by an interrupted run of this installation.
 func (p Place) planDatabase(ctx context.Context, admin pgserver.Admin) (databaseAccess, error) {
 	stored, err := p.DatabasePasswords()
 	if err != nil {
@@ -95,9 +96,9 @@ func (p Place) databaseDirectories() []Directory {
 }
 
 // UseDatabase switches the coordinator and the dashboard of p to admin's server, which must
-// be vacant, and creates the roles and an empty database there. It can be called again. It
-// generates new passwords, so that no other coordinator can continue a restored log with
-// the old key.
+// pass [pgserver.Admin.CheckVacant], and creates the roles and an empty database there. It
+// can be called again. It generates new passwords, so that a coordinator from before a
+// restore cannot log in and continue the log with the old key.
 func (p Place) UseDatabase(ctx context.Context, admin pgserver.Admin) error {
 	access := databaseAccess{admin.Address, string(admin.CA), pgserver.NewPasswords()}
 	if err := admin.TakeOver(ctx, access.Passwords); err != nil {

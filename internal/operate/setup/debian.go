@@ -32,9 +32,10 @@ func DebianRelease() (string, error) {
 // keyrings is where the package debian-archive-keyring puts the keys of the archives.
 const keyrings = "/usr/share/keyrings"
 
-// DebianArchives returns the archives of a Debian release for a policy, none if the package
-// debian-archive-keyring has no keys for it. Their mirrors are public: operators who join must
-// reach them too.
+// DebianArchives returns a policy's entries for the archives of a Debian release: the
+// release itself, its updates and, if their keys are installed, its security updates. It
+// returns none if the package debian-archive-keyring has no keys for the release. The
+// entries name Debian's public mirror, because operators who join must reach it too.
 func DebianArchives(codename string) ([]policy.Archive, error) {
 	return debianArchives(keyrings, codename)
 }
@@ -55,6 +56,7 @@ func ChosenDebianArchives(codename string) ([]policy.Archive, error) {
 
 func debianArchives(keyrings, codename string) ([]policy.Archive, error) {
 	archive := func(name, directory string) (policy.Archive, error) {
+		// The updates are signed with the keys of the release itself.
 		keys, err := archiveKeys(keyrings, strings.TrimSuffix(name, "-updates"))
 		return policy.Archive{
 			Name: name, Format: policy.IndexApt, Release: name, Components: []string{"main"},

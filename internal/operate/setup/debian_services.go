@@ -16,8 +16,8 @@ import (
 )
 
 // DebianServices names the services that are needed to rebuild published Debian packages in
-// their recorded environments. Each field is a URL, "debian" for Debian's own service, or
-// "none".
+// the environments that their .buildinfo files record. Each field is a URL, "debian" for
+// Debian's own service, or "none".
 type DebianServices struct {
 	// Snapshots is a snapshot service with the directories debian and debian-security.
 	// Empty changes nothing.
@@ -58,7 +58,7 @@ func (s DebianServices) resolved() DebianServices {
 	return DebianServices{Snapshots: url(s.Snapshots, debianSnapshots), Buildinfo: url(s.Buildinfo, debianBuildinfo)}
 }
 
-// URLs returns the services that are used.
+// URLs returns the URLs of the services that s names, with "debian" resolved.
 func (s DebianServices) URLs() []string {
 	s = s.resolved()
 	return slices.DeleteFunc([]string{s.Buildinfo, s.Snapshots}, func(url string) bool { return url == "" || url == answerNone })
@@ -74,8 +74,9 @@ func (s DebianServices) check() error {
 }
 
 // Apply sets the services in each apt archive of p that has one of Debian's keys. With a
-// snapshot service, it also adds the other Debian archive keys that this machine knows, and
-// the releases in which Debian builds packages.
+// snapshot service, it also adds the former and later keys that may have signed the
+// snapshots, as far as this machine knows them, and the releases in which Debian builds
+// packages.
 func (s DebianServices) Apply(p *policy.Policy) error {
 	if s.IsZero() {
 		return nil
@@ -126,6 +127,8 @@ func (s DebianServices) addTo(archives []policy.Archive, keyrings string) (n int
 	return n, nil
 }
 
+// addSnapshots sets the snapshot service of a. directory is the archive's directory in that
+// service, such as debian-security.
 func addSnapshots(a *policy.Archive, service, directory string, known []debianKey) {
 	a.Snapshots = service + "/" + directory
 	for _, k := range known {
@@ -133,8 +136,9 @@ func addSnapshots(a *policy.Archive, service, directory string, known []debianKe
 			a.SnapshotKeys = append(a.SnapshotKeys, k.fingerprint)
 		}
 	}
-	// Packages come to a release from unstable, and later from its proposed updates. Other archives
-	// are searched together with it.
+	// Packages come to a release such as trixie from unstable, and later from its proposed
+	// updates. An archive such as trixie-updates needs no list, because it is searched
+	// together with its release.
 	if a.BuiltIn == nil && !strings.ContainsAny(a.Release, "-/") && !slices.Contains([]string{"sid", "unstable", "experimental"}, a.Release) {
 		a.BuiltIn = []string{a.Release + "-proposed-updates", "unstable"}
 	}
@@ -147,9 +151,9 @@ type debianKey struct {
 	automatic   bool   // it signs every index, not only the indexes of one stable release
 }
 
-// retiredKeys lists the archive keys since Debian 8, which signed the first builds with a
-// .buildinfo. The list is needed because debian-archive-keyring keeps all retired keys in
-// one file, including weak keys.
+// retiredKeys lists the archive keys of Debian 8 to 12, of which the oldest signed the
+// first builds with a .buildinfo. The list is needed because debian-archive-keyring keeps
+// all retired keys in one file, including weak keys.
 var retiredKeys = []debianKey{
 	{"126C0D24BD8A2942CC7DF8AC7638D0442B90D010", "debian", true}, // 8
 	{"D21169141CECD440F2EB8DDA9D6D8F6BC857C906", "debian-security", true},
@@ -163,7 +167,9 @@ var retiredKeys = []debianKey{
 	{"05AB90340C0C5E797F44A8C8254CF3B5AEC0A8F0", "debian-security", true},
 }
 
-// debianKeys returns the keys that debian-archive-keyring has installed in a directory.
+// debianKeys returns the automatic and stable archive keys that debian-archive-keyring has
+// installed in the directory keyrings. Of its removed keys, it returns only those in
+// retiredKeys.
 func debianKeys(keyrings string) ([]debianKey, error) {
 	files, err := filepath.Glob(filepath.Join(keyrings, "debian-archive-*"))
 	if err != nil {

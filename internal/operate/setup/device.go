@@ -35,7 +35,7 @@ const (
 // other machines.
 const NoHSM = "none"
 
-// HasSigner reports whether the machine of init has a signer.
+// HasSigner reports whether the machine on which reprosign init ran has a signer.
 func (a Answers) HasSigner() bool { return a.HSM != NoHSM }
 
 // HasRebuilder reports whether the machine of init has a rebuilder. init installs a
@@ -80,7 +80,8 @@ type Attachment struct {
 	Location string
 	PIN      func() ([]byte, error) // returns an empty PIN if the device has none
 	// Stored is true if PIN returns the signer's stored PIN, whose rejection must be
-	// recorded in State. It is false if the user has just entered the PIN.
+	// recorded in State, the signer's state directory. It is false during the setup of a
+	// new signer.
 	Stored bool
 	State  signingkey.State
 	Place  Place
@@ -98,8 +99,8 @@ func (a Answers) Kind() Kind {
 	return d.Kind
 }
 
-// location returns the location part of a.HSM, for a device other than the NetHSM. It is
-// empty if a.HSM names only the kind.
+// location returns the part of a.HSM that says where the device is, such as the path of a
+// socket, for a device other than the NetHSM. It is empty if a.HSM names only the kind.
 func (a Answers) location() string {
 	d := a.Kind().Device()
 	if a.HSM == d.Scheme {
@@ -152,7 +153,8 @@ func (i Installer) locate(ctx context.Context, place Place, a Answers) (string, 
 	return a.Kind().Device().Prefix + location, err
 }
 
-// hiddenFromService reports whether the signer's unit hides a path.
+// hiddenFromService reports whether path is below a home or temporary directory, which the
+// signer's systemd unit hides from the service.
 func hiddenFromService(path string) bool {
 	hidden := []string{"/root/", "/home/", "/run/user/", "/tmp/", "/var/tmp/"}
 	return slices.ContainsFunc(hidden, func(dir string) bool { return strings.HasPrefix(filepath.Clean(path), dir) })
@@ -185,9 +187,10 @@ func agentOfService(given string) (string, error) {
 	return socket, err
 }
 
-// chooseAccess sets how the device of in is opened: whether its passphrases are sealed, and
-// which driver and PIN it uses. holders is true if the user has named holders of shares,
-// and withPIN if the user has named a file with a PIN.
+// chooseAccess sets how the device of in is opened: whether its passphrases are sealed
+// (encrypted with a key that is split among several holders), and which driver and PIN it
+// uses. hasHolders is true if the user has named such holders, and withPIN if the user has
+// named a file with a PIN.
 func (i Installer) chooseAccess(ctx context.Context, in *Installation, hasHolders, withPIN bool) error {
 	if err := in.chooseSealing(hasHolders); err != nil {
 		return err

@@ -17,8 +17,8 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 )
 
-// Driver is the NetHSM driver that an [Installer] uses. The command supplies it, because no
-// package below internal imports a device.
+// Driver is the NetHSM driver that an [Installer] uses. The command supplies it, so that
+// this package does not depend on the device's client.
 type Driver interface {
 	// Trust returns the setting by which the signer authenticates the device at url. given
 	// is the user's value for that setting, and may be empty.
@@ -89,7 +89,9 @@ func (k *KeyImport) readCertificate() (err error) {
 	return err
 }
 
-// readKey reads the key that is to be imported, or returns nil. Call [signingkey.Existing.Forget] after use.
+// readKey reads the existing key that k names, or returns nil if k is zero. For a key that
+// is already on the device, it reads only the certificate. Call
+// [signingkey.Existing.Forget] after use.
 func (i Installer) readKey(k KeyImport) (*signingkey.Existing, error) {
 	if k.Certificate != "" {
 		err := k.readCertificate()
@@ -113,8 +115,8 @@ func (i Installer) readKey(k KeyImport) (*signingkey.Existing, error) {
 	return existing, err
 }
 
-// provideKey creates the key k in hsm or, if k.Imported is set, imports the existing key
-// old. It returns the armored certificate.
+// provideKey creates the key k in hsm or, if k.Imported is set, imports the key existing.
+// It returns the armored certificate.
 func (i Installer) provideKey(ctx context.Context, hsm HSM, k SigningKey, existing *signingkey.Existing) ([]byte, error) {
 	if !k.Imported {
 		return certify(ctx, hsm, k)
@@ -138,8 +140,8 @@ func certify(ctx context.Context, hsm HSM, k SigningKey) ([]byte, error) {
 	return certificate.Armor(), hsm.Finish(ctx)
 }
 
-// prepareHSM prepares and opens the device of a new installation. Keys created through the
-// result get a revocation certificate.
+// prepareHSM prepares and opens the device of a new installation. The result's Certify
+// method also writes a revocation certificate.
 func (i Installer) prepareHSM(ctx context.Context, in Installation) (HSM, error) {
 	// The state directory receives the record of signatures. systemd later hands it to the
 	// signer's user.
@@ -192,11 +194,13 @@ func (s softHSM) Close() {
 	s.process.Stop(softHSMStopTimeout)
 }
 
-// wakeSoftHSM starts the signer's software HSM if its installation is stopped. Call stop after use.
+// wakeSoftHSM starts the signer's software HSM if reprosign run would start one, and it is
+// not running. Call stop after use.
 func (s *Signer) wakeSoftHSM(ctx context.Context) (stop func(), err error) {
 	dir := s.Place().Dir
 	address := strings.TrimPrefix(s.NetHSM.URL, "http://")
 	processes, _ := selectProcesses(dir, []string{hsmName}) // most installations have none
+	// Start it only if it is the signer's device, and does not run already.
 	needsStart := len(processes) > 0 && slices.Contains(processes[0].Args, address) && Process{Health: address}.checkStopped(ctx, dir) == nil
 	if !needsStart {
 		return func() {}, nil
@@ -260,8 +264,9 @@ type revocableHSM struct {
 	hint  func(format string, args ...any)
 }
 
-// Certify implements [HSM]. The caller writes the certificate afterwards, so that no interruption
-// leaves a certificate without its revocation.
+// Certify implements [HSM]. It writes the revocation certificate before the caller stores
+// the key's certificate, so that an interruption cannot leave a certificate that nobody can
+// revoke.
 func (r revocableHSM) Certify(ctx context.Context, k SigningKey, lifetime time.Duration) (*openpgp.Certificate, error) {
 	c, err := r.HSM.Certify(ctx, k, lifetime)
 	if err != nil {

@@ -15,9 +15,9 @@ import (
 type InitOptions struct {
 	Answers Answers // from flags; a field is empty if its flag is not set
 	Import  KeyImport
-	TagKeys []string // each is [SOURCE=]FILE; with any, the first suite releases from Git
+	TagKeys []string // [SOURCE=]FILE with keys that sign Git tags; with any, the first suite releases from Git
 	Dir     string   // empty means the system's directories for root under systemd, otherwise ./reprosign
-	Seal    bool     // the user has named holders for the NetHSM's passphrases
+	Seal    bool     // the user has named people among whom the NetHSM's passphrases are split
 	PIN     bool     // the user has named a file with the device's PIN
 	DryRun  bool
 
@@ -27,8 +27,9 @@ type InitOptions struct {
 	admin pgserver.Admin // read from Database
 }
 
-// Init creates an installation with all processes, or completes an interrupted one. It
-// prompts for missing answers. Under systemd it also starts the services.
+// Init creates an installation on this machine, or completes an interrupted one. It prompts
+// for missing [Answers], the user's choices. Under systemd it also starts the services,
+// unless o.DryRun is set.
 func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, out Outcome, err error) {
 	in.Place, err = placeOf(o.Dir)
 	if err != nil {
@@ -92,8 +93,10 @@ func (in Installation) checkOptions(o InitOptions) error {
 	return in.checkTagKeys()
 }
 
-// chooseSealing sets in.Sealed. holders is true if the user has named holders of shares. It
-// returns an error if init would have to ignore them.
+// chooseSealing sets in.Sealed, which says whether the NetHSM's passphrases are encrypted
+// with a key that is split among several holders. hasHolders is true if the user has named
+// holders. That is an error for another device, or if the first key was created without
+// them.
 func (in *Installation) chooseSealing(hasHolders bool) error {
 	in.Sealed = osfile.NameExists(in.HSMSecrets())
 	switch {
@@ -142,9 +145,9 @@ func (i Installer) install(ctx context.Context, in Installation, o InitOptions) 
 }
 
 // resume returns the answers for a repeated run of init, from the stored answers earlier
-// and the flags given. Until a signing key exists, flags may correct the answers about the
-// device and the key, because no file depends on them yet. It saves such corrections unless
-// dryRun is set. Other contradicting flags are an error.
+// and the flags given. Until a signing key or the policy exists, flags may correct the
+// answers about a signer's device and key, because no file depends on them yet. It saves
+// such corrections unless dryRun is set. Other contradicting flags are an error.
 func (i Installer) resume(ctx context.Context, place Place, earlier, given Answers, dryRun bool) (a Answers, err error) {
 	if !earlier.HasSigner() || osfile.NameExists(place.Public(policyFile)) || (Installation{Place: place, Answers: earlier}).hasKey() {
 		return earlier, earlier.checkFlags(given)

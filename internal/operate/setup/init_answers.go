@@ -32,15 +32,15 @@ type Answers struct {
 	HSMTrust string `toml:"hsm_trust"` // how the signer authenticates a NetHSM
 	Address  string `toml:"address"`   // host name or IP address for the bus and the dashboard
 
-	// OperatorName is empty if the operator's name is the [policyedit.SecondLevelLabel] of
-	// Name. The setting is then omitted, because released versions reject a file that has
-	// it.
+	// OperatorName is the operator's name in the policy. It is empty if that name is the
+	// [policyedit.SecondLevelLabel] of Name, so that the file stays readable for older
+	// versions, which reject the setting.
 	OperatorName string `toml:"operator,omitempty"`
 
 	Repository  string `toml:"repository,omitempty"`   // format of the suite's index; empty if it has none
-	Rule        string `toml:"rule,omitempty"`         // of the index; empty means [Answers.defaultRule]
+	Rule        string `toml:"rule,omitempty"`         // which packages of the index must be rebuilt; empty means [Answers.usualRule]
 	PublishedAs string `toml:"published_as,omitempty"` // name of the index that clients know
-	Imported    bool   `toml:"imported,omitempty"`     // a key that users trust already is used
+	Imported    bool   `toml:"imported,omitempty"`     // the signing key is an existing key that users already trust
 	Shared      bool   `toml:"shared,omitempty"`       // one key signs files and index
 
 	Git             bool `toml:"git,omitempty"`              // the suite releases signed Git tags, and signs rpm headers
@@ -103,7 +103,7 @@ func (a Answers) Check() error {
 	return a.checkRepository()
 }
 
-// Operator returns the name of the organisation in the policy: example for log.example.org.
+// Operator returns the name of the organization in the policy: example for log.example.org.
 func (a Answers) Operator() string {
 	return cmp.Or(a.OperatorName, policyedit.SecondLevelLabel(a.Name))
 }
@@ -130,7 +130,8 @@ func (a Answers) internalAddr(port int) string {
 // publicAddr returns the installation's address with port.
 func (a Answers) publicAddr(port int) string { return net.JoinHostPort(a.Address, strconv.Itoa(port)) }
 
-// BusURL returns the address of the message bus. Other machines reach it with TLS only.
+// BusURL returns the URL of the message bus or, for separate servers, their URLs with
+// commas between them. The coordinator's own bus uses TLS unless its address is local.
 func (a Answers) BusURL() string {
 	if !a.OwnBus() {
 		return a.Bus
@@ -152,14 +153,15 @@ func (a Answers) HSMURL() string {
 	return a.HSM
 }
 
-// AnswersFile is the name of the file with the [Answers]. An [Installation] is recognized by it.
+// AnswersFile is the name of the file with the [Answers]. Its presence marks a directory
+// that reprosign init has set up.
 const AnswersFile = "init.toml"
 
 const answersHeader = `# The answers given to "reprosign init". It reads this file when it runs again. To change the
 # installation, edit the settings of its processes instead, or use "reprosign address".
 `
 
-// Encode writes the answers as TOML.
+// Encode returns the content of [AnswersFile] for a.
 func (a Answers) Encode() ([]byte, error) {
 	data, err := toml.Marshal(a)
 	return append([]byte(answersHeader), data...), err

@@ -12,6 +12,8 @@ import (
 )
 
 // readTagKeys reads the files of --tag-key, and sets the answers that this flag implies.
+// Tag keys are the maintainers' keys, one of which must have signed a Git tag before it is
+// released.
 func (o *InitOptions) readTagKeys() (keys []policyedit.TagKeyFile, err error) {
 	if len(o.TagKeys) > 0 {
 		o.Answers.Git = true
@@ -57,6 +59,7 @@ func (in Installation) checkTagKeys() error {
 	if err != nil {
 		return err
 	}
+	// The last argument skips the check that the suite signs rpm headers.
 	if checkGitSuite(policies.Newest(), policyedit.Git{Suite: in.Suite, TagKeys: in.tagKeys}, false) != nil {
 		return failure.Advise(failure.Usagef("--tag-key differs from the tag keys in %s", in.PolicyFile()),
 			"omit the flag here, and pass it to reprosign policy edit --suite %s --key ADMINKEY", in.Suite)
