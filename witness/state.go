@@ -72,13 +72,13 @@ func openStateDir(dir string, key attest.VerifierKey) (*stateDir, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the witness's state directory %s: %w", dir, err)
 	}
-	m := &stateDir{dir: dir, key: key, lock: lock}
-	list, err := os.ReadFile(m.listPath())
+	d := &stateDir{dir: dir, key: key, lock: lock}
+	list, err := os.ReadFile(d.listPath())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // missing if nothing was cosigned, or in an older directory
-		return nil, errors.Join(fmt.Errorf("opening the witness's state directory: %w", err), m.close())
+		return nil, errors.Join(fmt.Errorf("opening the witness's state directory: %w", err), d.close())
 	}
-	m.cosigned = strings.FieldsFunc(string(list), func(r rune) bool { return r == '\n' })
-	return m, nil
+	d.cosigned = strings.FieldsFunc(string(list), func(r rune) bool { return r == '\n' })
+	return d, nil
 }
 
 func (d *stateDir) close() error { return d.lock.Close() }

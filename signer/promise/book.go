@@ -80,7 +80,7 @@ type Book struct {
 	// index into decisions. That keeps the large map free of pointers, so the garbage
 	// collector need not scan it.
 	certificates map[string]uint32
-	promised     map[subject]uint32
+	promised     map[signatureKey]uint32
 	open         *batch // the batch for the next write
 	fault        error  // wraps ErrBroken
 
@@ -88,8 +88,8 @@ type Book struct {
 	file    *file
 }
 
-// subject identifies one signature.
-type subject struct {
+// signatureKey identifies one signature.
+type signatureKey struct {
 	bytes       [32]byte // the first half of a SHA-512, which is enough to tell contents apart
 	certificate uint32   // a number from Book.certificates
 }
@@ -112,7 +112,7 @@ func Open(c Config) (*Book, error) {
 	began := time.Now()
 	b := &Book{
 		count: newCount(), broken: make(chan struct{}),
-		certificates: map[string]uint32{}, promised: map[subject]uint32{}, open: &batch{},
+		certificates: map[string]uint32{}, promised: map[signatureKey]uint32{}, open: &batch{},
 	}
 	if err := os.MkdirAll(c.Directory, directoryMode); err != nil {
 		return nil, fmt.Errorf("opening the signer's promises: %w", err)
@@ -153,7 +153,7 @@ func (b *Book) given(certificate string, sha512 attest.Digest512) (d Decision, g
 	if !known {
 		return d, false
 	}
-	i, given := b.promised[subject{[32]byte(sha512[:32]), number}]
+	i, given := b.promised[signatureKey{[32]byte(sha512[:32]), number}]
 	if given {
 		d = b.decisions[i]
 	}
@@ -166,7 +166,7 @@ func (b *Book) Earlier(certificate string, sha512 attest.Digest512) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	number, known := b.certificates[certificate]
-	i, given := b.promised[subject{[32]byte(sha512[:32]), number}]
+	i, given := b.promised[signatureKey{[32]byte(sha512[:32]), number}]
 	return known && given && i < b.earlier
 }
 
@@ -252,7 +252,7 @@ func (b *Book) promiseLastDecision(certificate string, sha512 attest.Digest512) 
 		number = uint32(len(b.certificates))
 		b.certificates[certificate] = number
 	}
-	b.promised[subject{[32]byte(sha512[:32]), number}] = uint32(len(b.decisions) - 1)
+	b.promised[signatureKey{[32]byte(sha512[:32]), number}] = uint32(len(b.decisions) - 1)
 }
 
 // write returns when the batch joined is on disk. The first caller writes it, and later
