@@ -21,7 +21,7 @@ func (w *Witness) Handler() http.Handler {
 	return mux
 }
 
-// statuses are the HTTP statuses that C2SP tlog-witness defines.
+// statuses maps the refusals of [Witness.AddCheckpoint] to HTTP statuses.
 var statuses = []struct {
 	refusal error
 	status  int

@@ -6,6 +6,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/metric"
 )
 
+// metrics counts the witness's requests and possible forks, and shows the last cosigned
+// checkpoint of each log.
 type metrics struct {
 	*metric.Set
 

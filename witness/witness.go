@@ -50,7 +50,7 @@ func (c Conflict) Error() string {
 	return fmt.Sprintf("old size is not the last one cosigned, which is %d", c.Size)
 }
 
-// Is reports that a Conflict is an ErrConflict.
+// Is reports whether target is [ErrConflict].
 func (Conflict) Is(target error) bool { return target == ErrConflict }
 
 // Log is the key of a log, with the log's origin.
@@ -94,9 +94,11 @@ type logState struct {
 
 	mu     sync.Mutex
 	loaded bool // the fields below match the disk
-	note   []byte
-	last   translog.Checkpoint
-	at     attest.Time
+	// note is the last cosigned checkpoint with its signatures, or nil. last is that
+	// checkpoint, parsed, and at is the time of its cosignature.
+	note []byte
+	last translog.Checkpoint
+	at   attest.Time
 }
 
 // Open opens the directory that [Create] made, which is locked against other processes
@@ -168,6 +170,7 @@ func (w *Witness) loadLast(l *logState) error {
 		return err
 	}
 	if note == nil {
+		// The root of the empty tree is the hash of no bytes.
 		c = translog.Checkpoint{Origin: l.origin, Root: tlog.Hash(attest.SHA256(nil))}
 	}
 	l.note = note

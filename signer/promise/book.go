@@ -33,8 +33,8 @@ var (
 )
 
 // Decision identifies the decision that a promise names. The decision's statement
-// determines the values in a signature: its time, its ground and, through the statement's
-// policy, the log's origin.
+// determines the values in a signature: its time, its ground (why signing was permitted)
+// and, through the statement's policy, the log's origin.
 type Decision struct {
 	Release   attest.Digest // what was decided: a release, the request of an index, or an approval
 	Statement attest.Digest // the decision's own digest
@@ -43,12 +43,15 @@ type Decision struct {
 	ShortForm bool
 }
 
-// Promise records which decision the signature over the bytes with the digest SHA512 names.
+// Promise records which decision a signature names. SHA512 is the digest of the signed
+// bytes. The signer stores the promise before it signs, so that it cannot be made to sign
+// the same bytes again under another decision.
 type Promise struct {
 	SHA512   attest.Digest512
 	Decision Decision
-	// Replaces is the statement of a decision that was promised for these bytes, and that a
-	// restore has lost. It is zero for a first promise.
+	// Replaces is the statement digest of a decision that was promised for these bytes, and
+	// that was lost when the log was restored from a backup. It is zero for a first
+	// promise.
 	Replaces attest.Digest
 }
 
@@ -76,8 +79,8 @@ type Book struct {
 	// earlier is the number of leading elements of decisions that were read from the file,
 	// and so were promised by an earlier process.
 	earlier uint32
-	// certificates assigns a number to each fingerprint, and promised maps a subject to an
-	// index into decisions. That keeps the large map free of pointers, so the garbage
+	// certificates assigns a number to each fingerprint, and promised maps a signature to
+	// an index into decisions. That keeps the large map free of pointers, so the garbage
 	// collector need not scan it.
 	certificates map[string]uint32
 	promised     map[signatureKey]uint32
@@ -139,9 +142,9 @@ func Open(c Config) (*Book, error) {
 // Close releases the file.
 func (b *Book) Close() error { return b.file.f.Close() }
 
-// Given returns the decision that was promised for the fingerprint certificate and the
-// bytes with the digest sha512, and whether there is such a promise. The promise may not be
-// on disk yet. Only [Book.Give] waits for that.
+// Given returns the decision that was promised for the certificate with this fingerprint
+// and the bytes with the digest sha512, and whether there is such a promise. The promise
+// may not be on disk yet. Only [Book.Give] waits for that.
 func (b *Book) Given(certificate string, sha512 attest.Digest512) (d Decision, given bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -171,10 +174,12 @@ func (b *Book) Earlier(certificate string, sha512 attest.Digest512) bool {
 }
 
 // Give stores promises for a certificate, all of them or none, and returns when they are on
-// disk. The caller may sign only after that. Repeating an earlier promise writes nothing.
+// disk. The caller may sign only after that. Repeating an earlier promise adds nothing to
+// the file.
 //
-// The error wraps [ErrOther] if another decision was promised for some of the bytes, and
-// [ErrBroken] if the file cannot be written any more.
+// The error wraps [ErrOther] if another decision was promised for some of the bytes and the
+// new promise does not name it in Replaces. It wraps [ErrBroken] if the file cannot be
+// written any more.
 func (b *Book) Give(certificate string, promises []Promise) error {
 	if certificate == "" || len(certificate) > maxCertificate || len(promises) > MaxBatch {
 		return fmt.Errorf("%d promises for certificate %.64q, at most %d for a fingerprint allowed", len(promises), certificate, MaxBatch)
@@ -255,8 +260,8 @@ func (b *Book) promiseLastDecision(certificate string, sha512 attest.Digest512) 
 	b.promised[signatureKey{[32]byte(sha512[:32]), number}] = uint32(len(b.decisions) - 1)
 }
 
-// write returns when the batch joined is on disk. The first caller writes it, and later
-// callers get the same result.
+// write returns when joined, the batch to which the caller has added its promises, is on
+// disk. The first caller writes it, and later callers get the same result.
 func (b *Book) write(joined *batch) error {
 	b.writing.Lock()
 	defer b.writing.Unlock()

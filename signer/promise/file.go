@@ -16,7 +16,8 @@ const (
 	fileMode = 0o600
 )
 
-// file is the book's file, held by one process.
+// file is the append-only file of a [Book], which records the decision that each signature
+// names. One process holds it. Each line's checksum includes that of the previous line.
 type file struct {
 	f    *durable.Locked
 	last attest.Digest // the checksum of the last line
@@ -27,6 +28,7 @@ func openFile(path string) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The chain of checksums starts from the name of the format.
 	return &file{f: f, last: attest.SHA256([]byte(form))}, nil
 }
 
@@ -70,8 +72,8 @@ func (c *file) load(visit func(line) error) (cut int64, err error) {
 	return info.Size() - intact, c.f.Sync()
 }
 
-// hasHoles reports whether a crash kept some pages of a line from the disk. Such pages read as zeros,
-// and an intact line contains no zero byte.
+// hasHoles reports whether a line contains a zero byte, which an intact line never does.
+// Pages that a crash kept from the disk read as zeros.
 func hasHoles(data []byte) bool { return bytes.IndexByte(data, 0) >= 0 }
 
 // append adds a line and returns when it is on disk.

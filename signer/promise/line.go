@@ -20,14 +20,18 @@ const (
 // form enters the checksum of the first line, so that the book refuses a file of another format.
 const form = "reprosign signer's promises, form 1"
 
-// line is one line of the file.
+// line is one line of the file of promises. A [Promise] records, before the signer signs
+// some bytes, which decision the signature names.
 type line struct {
 	Promises []entry `json:"promises"`
-	// Sum covers Promises and the previous line's Sum, so a missing or changed line is noticed.
+	// Sum covers Promises and the previous line's Sum, so that a changed line or a gap
+	// between lines is noticed.
 	Sum attest.Digest `json:"sum"`
 }
 
-// entry holds the promises of one certificate that name the same decision.
+// entry holds promises that differ only in the signed bytes. SHA512 has one digest for each
+// promise. The other fields are the certificate's fingerprint, the fields of [Decision],
+// and [Promise].Replaces.
 type entry struct {
 	Certificate string             `json:"certificate"`
 	Release     attest.Digest      `json:"release"`
@@ -64,7 +68,7 @@ func encode(before attest.Digest, promises []entry) (data []byte, checksum attes
 }
 
 // parse parses a line without its line feed, and verifies its checksum. before is the
-// previous line's checksum. It accepts only lines that encode could have written.
+// previous line's checksum. It refuses a line without promises, or with an incomplete one.
 func parse(before attest.Digest, data []byte) (line, error) {
 	var l line
 	if err := attest.UnmarshalStrict(data, maxLine, &l); err != nil {

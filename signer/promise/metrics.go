@@ -2,7 +2,8 @@ package promise
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// newCount returns the gauge of the number of promises. Operators alert on a decrease.
+// newCount returns the gauge of the number of promises, the signer's records of which
+// decision each signature names. Operators alert on a decrease.
 func newCount() prometheus.Gauge {
 	return prometheus.NewGauge(prometheus.GaugeOpts{
 		Namespace: "reprosign", Subsystem: "signer", Name: "promises",

@@ -51,9 +51,9 @@ func readKey(root *os.Root, name string) (crypto.Signer, error) {
 	return private, nil
 }
 
-// readSecret reads the file name, which must be a regular file with mode 0600. It checks
-// the open file and not the path, so that the file cannot be swapped between the check and
-// the read.
+// readSecret reads the file name, which must be a regular file with mode 0600, and returns
+// its content as [secrettext.Clean] normalizes it. It checks the open file and not the
+// path, so that the file cannot be swapped between the check and the read.
 func readSecret(root *os.Root, name string) ([]byte, error) {
 	file, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0) // so that opening a FIFO does not block
 	if err != nil {

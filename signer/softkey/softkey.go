@@ -21,7 +21,8 @@ import (
 
 // Config configures a [Device].
 type Config struct {
-	// Directory holds one file <id>.pem for each key: PKCS#8 in PEM, nothing before or after it, mode 0600.
+	// Directory holds one file <id>.pem with mode 0600 for each key. The file has a single
+	// PEM block, with the key in PKCS#8.
 	Directory string
 
 	// Insecure has to be set: it is the acknowledgement that these keys are protected by file permissions alone.

@@ -13,7 +13,8 @@ import (
 // it in the navigation.
 const commandsPage = "docs/reference/commands.md"
 
-// A book collects mdBook's input.
+// A book collects the input for mdBook, which renders the manual as a website: the pages,
+// and the navigation in SUMMARY.md.
 type book struct {
 	tree    fs.FS   // the repository
 	source  string  // the URL of the repository's files
@@ -23,7 +24,9 @@ type book struct {
 	summary strings.Builder   // the navigation, in mdBook's format
 }
 
-// prepare returns the files that mdBook reads, by their paths.
+// prepare returns the files that mdBook reads, by their paths. tree is the repository,
+// manuals has the manual page of each program, and source is the URL of the repository's
+// files.
 func prepare(tree, manuals fs.FS, source string) (map[string]string, error) {
 	contents, err := fs.ReadFile(tree, contentsPage)
 	if err != nil {
@@ -65,8 +68,9 @@ func (b *book) addEntry(e entry, manuals fs.FS) error {
 	return nil
 }
 
-// addPage adds a file of the repository. A file that is not Markdown, such as an example of
-// settings, becomes a page with one block of code.
+// addPage adds a file of the repository as a page, and lists it in the navigation after
+// bullet, the list marker with its indentation. A file that is not Markdown, such as an
+// example of settings, becomes a page with one block of code.
 func (b *book) addPage(bullet, file string) error {
 	data, err := fs.ReadFile(b.tree, file)
 	if err != nil {
@@ -119,7 +123,8 @@ func pageName(file string) string {
 	return strings.TrimSuffix(strings.TrimPrefix(file, "docs/"), ".md") + ".md"
 }
 
-// codeOrLink matches a block of code, code in a line, or the target of a relative link.
+// codeOrLink matches a block of code, code in a line, or the target of a relative link. It
+// matches code so that text which looks like a link in it is skipped.
 var codeOrLink = regexp.MustCompile("(?ms)^ *```.*?^ *```|`[^`]*`" + `|\]\([^)#:\s]+[)#]`)
 
 // rewriteLinks makes the links of a page work in the book.
@@ -130,6 +135,7 @@ func (b *book) rewriteLinks(file, text string) (string, error) {
 		if text[match[0]] != ']' {
 			continue
 		}
+		// The match ends with ")", or with the "#" of a fragment, which is kept.
 		start, end := match[0]+len("]("), match[1]-len(")")
 		target, err := b.linkTo(file, path.Join(path.Dir(file), text[start:end]))
 		if err != nil {

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// unescapeRoff undoes the escapes of package about.
+// unescapeRoff undoes the roff escapes that package about, which generates the manual
+// pages, writes.
 var unescapeRoff = strings.NewReplacer(`\e`, `\`, `\-`, "-", `\&`, "")
 
 // manualToMarkdown converts the output of a program's hidden command __manual to Markdown.
@@ -24,6 +25,7 @@ func manualToMarkdown(program, manual string) (string, error) {
 		text := paragraph.String()
 		paragraph.Reset()
 		request, argument, _ := strings.Cut(unescapeRoff.Replace(strings.TrimSpace(line)), " ")
+		// .nf and .fi enclose preformatted text.
 		if request == ".fi" {
 			page.WriteString(codeBlock(text))
 			continue
