@@ -25,7 +25,7 @@ const answerNone = "none"
 // an earlier run, or else the flags completed by prompts and defaults. If the user names a
 // key to import at a prompt, it sets o.Import. debian is true if the policy gets Debian's
 // archives.
-func (i Installer) collectAnswers(ctx context.Context, place Place, o *InitOptions, debian bool) (Answers, error) {
+func (i Installer) collectAnswers(ctx context.Context, place Place, o *InitOptions, hasDebianArchives bool) (Answers, error) {
 	a := o.Answers
 	a.Imported = o.Import.given()
 	earlier, err := readAnswers(place)
@@ -39,8 +39,8 @@ func (i Installer) collectAnswers(ctx context.Context, place Place, o *InitOptio
 		return a, failure.Advise(failure.Usagef("%s has the rebuilder for %s", place.Public(""), place.InstallationName()),
 			"nothing was changed; choose another directory with --dir, or leave that installation and join it again after init")
 	}
-	if held := o.Import.onDevice; held != nil {
-		a.UserID = cmp.Or(a.UserID, held.Certificate().UserIDs()[0])
+	if existing := o.Import.onDevice; existing != nil {
+		a.UserID = cmp.Or(a.UserID, existing.Certificate().UserIDs()[0])
 	}
 	if err := i.askBasics(ctx, &a); err != nil {
 		return a, err
@@ -55,13 +55,13 @@ func (i Installer) collectAnswers(ctx context.Context, place Place, o *InitOptio
 		if err := i.askRepository(ctx, &a, &o.Import); err != nil {
 			return a, err
 		}
-		if debian && a.Services.IsZero() {
+		if hasDebianArchives && a.Services.IsZero() {
 			if err := i.askServices(ctx, &a.Services); err != nil {
 				return a, err
 			}
 		}
 	}
-	if debian {
+	if hasDebianArchives {
 		a.Services = a.Services.withDefaults()
 	} else if len(a.Services.URLs()) > 0 {
 		return a, failure.Usagef("--snapshots and --buildinfo are for Debian's archives, which require a Debian system with debian-archive-keyring")
@@ -148,9 +148,9 @@ func (a Answers) checkSuiteFlags(given Answers) error {
 
 // ask prompts for *value if it is empty. The prompt shows usual as the default, but an
 // empty reply leaves *value empty.
-func (i Installer) ask(ctx context.Context, value *string, question, usual string) (err error) {
+func (i Installer) ask(ctx context.Context, value *string, question, defaultValue string) (err error) {
 	if *value == "" {
-		*value, err = i.Ask(ctx, fmt.Sprintf("%s [%s]", question, usual))
+		*value, err = i.Ask(ctx, fmt.Sprintf("%s [%s]", question, defaultValue))
 	}
 	return err
 }
@@ -164,9 +164,9 @@ func (i Installer) askBasics(ctx context.Context, a *Answers) error {
 	}
 	var missing []string
 	for _, q := range []struct {
-		flag, text string
-		value      *string
-		usual      func() string // the default, which may depend on earlier answers
+		flag, text   string
+		value        *string
+		defaultValue func() string // the default, which may depend on earlier answers
 	}{
 		{"--name", "Host name by which the log will be known", &a.Name, hostName},
 		{"--user-id", "Owner of the signing key, as users see it", &a.UserID, func() string {
@@ -180,11 +180,11 @@ func (i Installer) askBasics(ctx context.Context, a *Answers) error {
 		case i.Ask == nil:
 			missing = append(missing, q.flag)
 		default:
-			usual := q.usual()
-			if err := i.ask(ctx, q.value, q.text, usual); err != nil {
+			defaultValue := q.defaultValue()
+			if err := i.ask(ctx, q.value, q.text, defaultValue); err != nil {
 				return err
 			}
-			*q.value = cmp.Or(*q.value, usual)
+			*q.value = cmp.Or(*q.value, defaultValue)
 		}
 	}
 	if missing != nil {
@@ -212,8 +212,8 @@ func (i Installer) askCertificate(ctx context.Context, a Answers, k *KeyImport) 
 
 // askRepository asks whether an index is signed, and if so for its name and an existing key.
 func (i Installer) askRepository(ctx context.Context, a *Answers, k *KeyImport) error {
-	ask := func(value *string, question, usual string) error {
-		err := i.ask(ctx, value, question, usual)
+	ask := func(value *string, question, defaultValue string) error {
+		err := i.ask(ctx, value, question, defaultValue)
 		if *value == answerNone {
 			*value = ""
 		}

@@ -26,18 +26,18 @@ func inviteRebuilder(_ context.Context, i Installer, p Place, to *Invitation) er
 	if err != nil {
 		return err
 	}
-	joined, _, err := readRequest(p.requestOf(rebuilderName))
+	request, _, err := readRequest(p.requestOf(rebuilderName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // the rebuilder of init has no request
 		return err
 	}
 	const advice = "the invitation needs the rebuilder's keys, which only their owner can read"
-	key, held, err := config.ReadKeyFile(p.rebuilderSecret(f.inputPath("key"), attestationFile))
+	key, heldByAgent, err := config.ReadKeyFile(p.rebuilderSecret(f.inputPath("key"), attestationFile))
 	if err != nil {
 		return failure.Advise(err, advice)
 	}
 	defer clear(key)
-	if held != nil {
-		key = held.PublicFile()
+	if heldByAgent != nil {
+		key = heldByAgent.PublicFile()
 		i.Warn("the rebuilder's key is in ssh-agent, so the invitation has only its public half; the new machine needs the same key in its ssh-agent")
 	}
 	seed, err := config.ReadSecretFile(p.rebuilderSecret(f.inputPath("nats.seed"), seedFile))
@@ -47,7 +47,7 @@ func inviteRebuilder(_ context.Context, i Installer, p Place, to *Invitation) er
 	defer clear(seed)
 	name := f.get("name")
 	to.Rebuilder = &rebuilderSecrets{
-		Architecture: architectureOf(joined), Key: string(key), Name: name, Operator: cmp.Or(joined.Operator, name), Seed: string(seed),
+		Architecture: architectureOf(request), Key: string(key), Name: name, Operator: cmp.Or(request.Operator, name), Seed: string(seed),
 	}
 	return nil
 }

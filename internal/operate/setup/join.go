@@ -119,14 +119,14 @@ func (i Installer) Join(ctx context.Context, o JoinOptions) (Joined, error) {
 	if err := g.chooseBusURL(ctx); err != nil {
 		return Joined{}, err
 	}
-	m, err := r.plan(ctx, g)
+	planned, err := r.plan(ctx, g)
 	if err != nil {
 		return Joined{}, err
 	}
-	if m.close != nil {
-		defer m.close()
+	if planned.close != nil {
+		defer planned.close()
 	}
-	return g.join(ctx, m)
+	return g.join(ctx, planned)
 }
 
 // loadInvitation reads the invitation and any earlier request into g, and checks that they
@@ -168,10 +168,10 @@ func (g *joiner) loadInvitation(r role) (err error) {
 // join carries out the plan m: it creates the missing files, updates the existing files,
 // reads the party's request, and then starts the services or adds the processes to
 // [ProcessesFile]. A dry run stops before any change.
-func (g joiner) join(ctx context.Context, m rolePlan) (j Joined, err error) {
-	j = Joined{Place: g.Place, Role: g.options.Role, Trusted: g.trusted, Settings: m.settings, SharesKeys: g.invitation.Rebuilder != nil}
-	j.Outcome.Plan = g.plan(m)
-	moved, err := g.followBus(m.settings)
+func (g joiner) join(ctx context.Context, planned rolePlan) (j Joined, err error) {
+	j = Joined{Place: g.Place, Role: g.options.Role, Trusted: g.trusted, Settings: planned.settings, SharesKeys: g.invitation.Rebuilder != nil}
+	j.Outcome.Plan = g.plan(planned)
+	busFiles, err := g.followBus(planned.settings)
 	if err != nil {
 		return j, err
 	}
@@ -179,55 +179,55 @@ func (g joiner) join(ctx context.Context, m rolePlan) (j Joined, err error) {
 	if err != nil || g.options.DryRun {
 		return j, err
 	}
-	if err := g.checkMachine(m); err != nil {
+	if err := g.checkMachine(planned); err != nil {
 		return j, err
 	}
 	if err := g.installer.create(ctx, j.Outcome.Plan, "reprosign join"); err != nil {
 		return j, err
 	}
-	if j.Changed, err = g.update(ctx, m, moved); err != nil {
+	if j.Changed, err = g.update(ctx, planned, busFiles); err != nil {
 		return j, err
 	}
 	if err := g.storeProxy(&j); err != nil {
 		return j, err
 	}
-	if m.request != nil {
+	if planned.request != nil {
 		if err := j.readRequest(g.requestOf(j.Role)); err != nil {
 			return j, err
 		}
 	}
 	if !g.System() {
-		return j, g.addProcesses(m.processes)
+		return j, g.addProcesses(planned.processes)
 	}
-	if len(m.Services) == 0 {
+	if len(planned.Services) == 0 {
 		return j, nil
 	}
 	return j, g.installer.startServices(ctx, j.Outcome.Plan)
 }
 
 // plan returns the plan of m, extended by the directories and files that all roles need.
-func (g joiner) plan(m rolePlan) Plan {
+func (g joiner) plan(planned rolePlan) Plan {
 	directories := []Directory{{g.Public(""), publicDir}, {g.Public("private"), privateDir}, {g.Private(g.options.Role, ""), privateDir}}
 	files := []File{{g.Public(policyFile), "policy that you trust", public, func(context.Context) ([]byte, error) { return encodePolicy(g.invitation.Policy) }}}
 	if file := g.caFile(); file != "" {
 		files = append(files, File{file, "TLS certificate of the bus", public, func(context.Context) ([]byte, error) { return []byte(g.invitation.CA), nil }})
 	}
-	if !g.System() && len(m.processes) > 0 {
+	if !g.System() && len(planned.processes) > 0 {
 		directories = append(directories, Directory{g.state(""), passableDir})
 		files = append(files, File{g.Public(ProcessesFile), "processes that reprosign run starts", public, func(context.Context) ([]byte, error) {
-			return encodeProcesses(m.processes)
+			return encodeProcesses(planned.processes)
 		}})
 	}
-	files = append(files, m.Files...)
-	if m.request != nil {
-		files = append(files, g.requestFile(m.request))
+	files = append(files, planned.Files...)
+	if planned.request != nil {
+		files = append(files, g.requestFile(planned.request))
 	}
-	return Plan{Directories: slices.Concat(directories, m.Directories), Files: files, Services: m.Services}
+	return Plan{Directories: slices.Concat(directories, planned.Directories), Files: files, Services: planned.Services}
 }
 
 // checkMachine returns an error if the machine lacks a program or a unit of the role.
-func (g joiner) checkMachine(m rolePlan) error {
-	for _, p := range m.processes {
+func (g joiner) checkMachine(planned rolePlan) error {
+	for _, p := range planned.processes {
 		if p.Program == "reprosign" { // that is the running program
 			continue
 		}
@@ -236,19 +236,19 @@ func (g joiner) checkMachine(m rolePlan) error {
 		}
 	}
 	if g.System() {
-		return checkUnits(m.Plan)
+		return checkUnits(planned.Plan)
 	}
 	return nil
 }
 
 // update writes moved, the files with the invitation's bus address, and then the files from
 // m.update. It returns the paths of the files that changed.
-func (g joiner) update(ctx context.Context, m rolePlan, moved []fileContent) ([]string, error) {
-	changed, err := rewrite(moved...)
-	if err != nil || m.update == nil {
+func (g joiner) update(ctx context.Context, planned rolePlan, busFiles []fileContent) ([]string, error) {
+	changed, err := rewrite(busFiles...)
+	if err != nil || planned.update == nil {
 		return changed, err
 	}
-	files, err := m.update(ctx)
+	files, err := planned.update(ctx)
 	if err != nil {
 		return changed, err
 	}
