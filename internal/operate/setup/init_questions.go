@@ -21,10 +21,10 @@ import (
 // answerNone is the value of a flag or prompt that turns an optional feature off.
 const answerNone = "none"
 
-// collectAnswers returns the answers for the installation at place: the stored answers of
-// an earlier run, or else the flags completed by prompts and defaults. If the user names a
-// key to import at a prompt, it sets o.Import. debian is true if the policy gets Debian's
-// archives.
+// collectAnswers returns the user's choices for the installation at place: the stored
+// answers of an earlier run, as far as [Installer.resume] keeps them, or else the flags
+// completed by prompts and defaults. If the user names a key to import at a prompt, it sets
+// o.Import. hasDebianArchives is true if the policy gets Debian's archives.
 func (i Installer) collectAnswers(ctx context.Context, place Place, o *InitOptions, hasDebianArchives bool) (Answers, error) {
 	a := o.Answers
 	a.Imported = o.Import.given()
@@ -84,12 +84,14 @@ func (i Installer) collectAnswers(ctx context.Context, place Place, o *InitOptio
 // checkFlags returns an error if the flags in given contradict a, the stored answers of an
 // existing installation.
 func (a Answers) checkFlags(given Answers) error {
-	// The stored location may be a completed form of the flag: found automatically, or
-	// extended by attributes.
+	// The stored location of the device may be a completed form of the flag --hsm: found
+	// automatically, or extended by attributes after an "&".
 	if given.Kind() == a.Kind() && (given.location() == "" || strings.HasPrefix(a.HSM, given.HSM+"&")) {
 		given.HSM = a.HSM
 	}
-	if given.Kind().Device().RunsCode && given.HSM != a.HSM { // The flag is not quoted, because a person may have put a secret into it.
+	// The error omits the flag's value, because a command line for a device may contain a
+	// secret.
+	if given.Kind().Device().RunsCode && given.HSM != a.HSM {
 		return failure.Advise(failure.Usagef("--hsm differs from %q, which this installation was created with", a.HSM),
 			"omit the flag; if the device has moved, edit hsm in init.toml, and %s in signer.toml if that exists", given.Kind().Device().Setting)
 	}
@@ -134,7 +136,8 @@ func (a Answers) checkFlags(given Answers) error {
 	return a.checkServerFlags(given)
 }
 
-// checkSuiteFlags refuses flags that ask for stricter rules than the first suite was created with.
+// checkSuiteFlags refuses the flags --tag-key and --confirmed-builds if the first suite was
+// created without them.
 func (a Answers) checkSuiteFlags(given Answers) error {
 	if given.Git && !a.Git {
 		return failure.Advise(failure.Usagef("this installation was created without --tag-key"),
@@ -176,6 +179,7 @@ func (i Installer) askBasics(ctx context.Context, a *Answers) error {
 		{"--suite", "Name of the first suite", &a.Suite, func() string { return firstSuite }},
 	} {
 		switch {
+		// Skip the answers that were given. Only a signer needs a user id.
 		case *q.value != "", q.value == &a.UserID && !a.HasSigner():
 		case i.Ask == nil:
 			missing = append(missing, q.flag)
@@ -195,7 +199,7 @@ func (i Installer) askBasics(ctx context.Context, a *Answers) error {
 }
 
 // askCertificate prompts for the certificate of a key that is already in the device. It
-// skips a NetHSM.
+// does nothing for a NetHSM, without a signer, or if k already names a key.
 func (i Installer) askCertificate(ctx context.Context, a Answers, k *KeyImport) error {
 	if a.Kind() == NetHSM || !a.HasSigner() || k.given() {
 		return nil
@@ -210,7 +214,8 @@ func (i Installer) askCertificate(ctx context.Context, a Answers, k *KeyImport) 
 	return k.readCertificate()
 }
 
-// askRepository asks whether an index is signed, and if so for its name and an existing key.
+// askRepository prompts for the format of the repository whose index is signed. If there is
+// one, it also prompts for the index's name and for a key to import, where these apply.
 func (i Installer) askRepository(ctx context.Context, a *Answers, k *KeyImport) error {
 	ask := func(value *string, question, defaultValue string) error {
 		err := i.ask(ctx, value, question, defaultValue)

@@ -56,7 +56,7 @@ func (in Installation) sampleDir() string {
 	return in.Public("sample")
 }
 
-// SampleFile returns the file that describes the sample.
+// SampleFile returns the path of the sample package's .dsc file.
 func (in Installation) SampleFile() string {
 	return filepath.Join(in.sampleDir(), samplePackage.DSCName())
 }

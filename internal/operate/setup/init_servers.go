@@ -11,11 +11,13 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/pgserver"
 )
 
-// readServers completes the answers about a separate database and bus.
+// readServers validates the flags for a separate bus, and reads the login of a separate
+// database's admin into o.admin and o.Answers.Database.
 func (o *InitOptions) readServers() (err error) {
 	if o.BusCA != "" && o.Answers.OwnBus() {
 		return failure.Usagef("--bus-ca requires --bus")
 	}
+	// failure.New returns nil for a nil error, as when there is only no database to read.
 	if err := o.Answers.checkBus(); err != nil || o.Database == "" {
 		return failure.New(failure.Usage, err)
 	}
@@ -37,7 +39,7 @@ func (a Answers) checkServerFlags(given Answers) error {
 }
 
 // checkGivenBusCA returns an error if the CA certificate in file differs from the installed
-// certificate, because init would ignore it.
+// certificate, because init would ignore it. It returns nil if none is installed yet.
 func (in Installation) checkGivenBusCA(file string) error {
 	stored, err := os.ReadFile(in.busCertificate())
 	if file == "" || err != nil {

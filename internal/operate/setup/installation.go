@@ -29,21 +29,22 @@ const (
 	commandSettings = "config.toml"
 )
 
-// Installation is a machine with a coordinator, as init sets it up. Its [Answers] determine
-// which other processes it has.
+// Installation is a machine with a coordinator, as reprosign init sets it up. Its [Place]
+// says where its files are, and its [Answers], the user's choices, determine which other
+// processes it has.
 type Installation struct {
 	Place
 	Answers
 	Tools
 
-	// Sealed is true if the passphrases of the NetHSM's administrators are in a sealed
-	// file.
+	// Sealed is true if the passphrases of the NetHSM's administrators are encrypted with a
+	// key that is split among several people.
 	Sealed bool
 	// Certify creates or imports a signing key in the HSM, and returns its OpenPGP
 	// certificate.
 	Certify func(ctx context.Context, k SigningKey) ([]byte, error)
 
-	// tagKeys go into the first policy.
+	// tagKeys are the keys that must sign Git tags. They go into the first policy.
 	tagKeys []policyedit.TagKeyFile
 
 	// These are set while init works with a device other than the NetHSM.
@@ -61,8 +62,8 @@ func (in Installation) AdminKey() string { return in.Private("admin", in.Operato
 // PolicyFile returns the file with the signed policy.
 func (in Installation) PolicyFile() string { return in.Public(policyFile) }
 
-// IsAsCreated reports whether the pinned policy is still the first policy. It also returns
-// true if that policy cannot be read.
+// IsAsCreated reports whether [Installation.PolicyFile] still has the first policy. It also
+// returns true if that file cannot be read.
 func (in Installation) IsAsCreated() bool {
 	pinned, err := config.LoadPolicy(in.PolicyFile())
 	return err != nil || pinned.Newest().Serial == 1
@@ -112,6 +113,7 @@ func (in Installation) Plan() Plan {
 
 	add(in.PolicyFile(), "policy, signed by you: who may do what", public, in.policy)
 	files = append(files, in.invitations()...)
+	// A part is one program with its settings file.
 	parts := in.parts()
 	for n, p := range parts {
 		// Call parts again when the file is created, because the ids of keys may depend on

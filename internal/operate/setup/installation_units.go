@@ -8,8 +8,8 @@ import (
 
 const softHSMUnit = "reprosign-softhsm.service"
 
-// dropIn is the file name of the systemd drop-ins for an installation with a private
-// database.
+// dropIn is the file name of the systemd drop-ins for an installation whose coordinator
+// runs its own database.
 const dropIn = "one-machine.conf"
 
 // coordinatorDropIn lets the coordinator run its own PostgreSQL. The packaged units assume
@@ -59,8 +59,8 @@ func (in Installation) unitDirectories() []Directory {
 	}
 }
 
-// units returns the drop-ins and units that the installation needs in addition to the
-// packaged units.
+// units returns the drop-ins and units for the coordinator's own database, its own bus and
+// the software HSM, as far as the installation has these.
 func (in Installation) units() []File {
 	var files []File
 	if in.OwnDatabase() {

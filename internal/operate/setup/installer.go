@@ -9,7 +9,8 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 )
 
-// Installer creates installations and adds to them. All fields but Ask are required.
+// Installer creates installations and adds to them. Its fields connect it to the signing
+// devices and to the user. Ask may be nil.
 type Installer struct {
 	Driver  Driver
 	Devices map[Kind]Device // other than the NetHSM
@@ -32,8 +33,8 @@ type Installer struct {
 	Output io.Writer
 }
 
-// Outcome is a plan with the files that were missing before the call. They have been created,
-// unless it was a dry run.
+// Outcome is a [Plan], the list of an installation's files, with those that were missing
+// before the call. If the call succeeded and was not a dry run, it has created them.
 type Outcome struct {
 	Plan
 

@@ -18,8 +18,9 @@ const (
 	instanceState    = "/var/lib/reprosign-rebuilders"
 )
 
-// The nth instance has the nth port and the nth range of user ids for builds. Neither overlaps with
-// the ports and user ids that init, witnesses, or a rebuilder with the default settings use.
+// Each instance has a port from firstInstancePort on. The port's offset selects the
+// instance's range of instanceUIDs user ids for builds. Both ranges begin above the
+// defaults of the other processes.
 const (
 	firstInstancePort = 9700
 	firstInstanceUID  = 210_000
@@ -29,8 +30,8 @@ const (
 // maxInstanceName leaves room for a suffix, in a host name's label and in the name of a unit.
 const maxInstanceName = 60
 
-// Instances returns the places of the rebuilders that this machine runs for additional
-// installations.
+// Instances returns the places, that is, the sets of directories, of the rebuilders that
+// this machine runs for additional installations.
 func Instances() (all []Place) {
 	entries, _ := os.ReadDir(instanceSettings) // most machines have none
 	for _, e := range entries {
@@ -58,11 +59,11 @@ func instanceName(origin string) string {
 	return "log"
 }
 
-// placeOfRebuilder returns the place for the rebuilder service of the invitation's
-// installation. It reuses a place that belongs to that installation. Otherwise the
-// machine's first installation gets the system's directory, and each later installation a
-// new instance.
+// placeOfRebuilder returns the place for the rebuilder service of the installation that is
+// being joined. It reuses a place that belongs to that installation. Otherwise it returns
+// the system's directory if no installation has that yet, or else a new instance.
 func (g joiner) placeOfRebuilder() (Place, error) {
+	// The zero Place stands for the system's directories.
 	first := Place{}
 	for _, p := range append(Instances(), first) {
 		if foreign, err := p.isForeign(g.trusted); err != nil || !foreign {
@@ -71,6 +72,7 @@ func (g joiner) placeOfRebuilder() (Place, error) {
 	}
 	name := instanceName(g.trusted.Log.Origin)
 	p := Place{Instance: name}
+	// Add a number while the name is taken by the first installation or by an instance.
 	for n := 2; p.Instance == first.InstallationName() || osfile.NameExists(p.Public(policyFile)); n++ {
 		p.Instance = fmt.Sprintf("%s-%d", name, n)
 	}

@@ -15,7 +15,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
-// invitationsDir has the invitations for the roles other than rebuilder and witness.
+// invitationsDir has the invitations for the roles other than rebuilder and witness. An
+// invitation is the file with which a machine joins: it has the address of the message bus
+// and the policy to trust.
 const invitationsDir = "invitations"
 
 // NewInvitation returns an invitation with the policy p and the bus URL bus. ca is the file
@@ -92,8 +94,8 @@ type InviteOptions struct {
 }
 
 // InviteReplica returns an encrypted invitation that lets another machine take a role that
-// this machine has, with the same bus and pinned policy. It does not connect to the bus, so
-// it works before the policy names either machine.
+// this machine has, with the same bus and trusted policy. It does not connect to the bus,
+// so it works before the policy names either machine.
 func (i Installer) InviteReplica(ctx context.Context, o InviteOptions) ([]byte, error) {
 	r, err := roleOf(o.Role)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// coordinatorSecrets is the part of an invitation that an additional coordinator cannot
-// generate itself.
+// coordinatorSecrets is the part of an invitation, the file with which a machine joins,
+// that an additional coordinator cannot generate itself.
 type coordinatorSecrets struct {
 	Database databaseAccess `json:"database"`
 	LogKey   string         `json:"log_key"` // PEM
@@ -22,6 +22,7 @@ type coordinatorSecrets struct {
 	Settings string `json:"settings"`
 }
 
+// inviteCoordinator adds the secrets of the coordinator at p to the invitation to.
 func inviteCoordinator(_ context.Context, i Installer, p Place, to *Invitation) error {
 	s, err := config.Load(config.Source{File: p.Public("coordinator.toml")}, settings.Coordinator{})
 	if err != nil {

@@ -11,16 +11,19 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// rebuilderSecrets is the part of an invitation that lets another machine run the same
-// rebuilder. It never contains an admin's key.
+// rebuilderSecrets is the part of an invitation, the file with which a machine joins, that
+// lets another machine run the same rebuilder. It does not include the operator's admin
+// key.
 type rebuilderSecrets struct {
 	Architecture string `json:"architecture"`
 	Key          string `json:"key"` // content of the key file; only the public key if the key is in ssh-agent
 	Name         string `json:"name"`
 	Operator     string `json:"operator"`
-	Seed         string `json:"seed"`
+	// Seed is the rebuilder's private key for the NATS bus.
+	Seed string `json:"seed"`
 }
 
+// inviteRebuilder adds the name and keys of the rebuilder at p to the invitation to.
 func inviteRebuilder(_ context.Context, i Installer, p Place, to *Invitation) error {
 	f, err := readSettings(p.rebuilderFile())
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 
 // JoinOptions are the options of [Installer.Join].
 type JoinOptions struct {
-	// Invitation is the path of the invitation. For a witness it may also be a signed
-	// policy or a trust file.
+	// Invitation is the path of the admins' file with the address of the bus and the policy
+	// to trust. For a witness it may also be a signed policy or a trust file.
 	Invitation string
 	Identity   *sealed.PrivateKey // decrypts an invitation with secrets
 	Role       string             // one of [JoinRoles]; see [JoinOptions.ChosenRole]
@@ -76,7 +76,8 @@ type Joined struct {
 	Changed []string
 }
 
-// AdminFiles returns the key and the settings that an operator who joined as an admin gives to the commands.
+// AdminFiles returns the paths of the admin key and of the reprosign command's settings,
+// for an operator who joined as an admin.
 func (j Joined) AdminFiles() (key, settings string) {
 	return Operator{Place: j.Place, Name: j.Request.Key.Name()}.AdminKey(), j.Public(commandSettings)
 }
@@ -165,8 +166,8 @@ func (g *joiner) loadInvitation(r role) (err error) {
 	return g.checkSameInstallation()
 }
 
-// join carries out the plan m: it creates the missing files, updates the existing files,
-// reads the party's request, and then starts the services or adds the processes to
+// join carries out planned: it creates the missing files, updates the existing files, reads
+// the party's request to the admins, and then starts the services or adds the processes to
 // [ProcessesFile]. A dry run stops before any change.
 func (g joiner) join(ctx context.Context, planned rolePlan) (j Joined, err error) {
 	j = Joined{Place: g.Place, Role: g.options.Role, Trusted: g.trusted, Settings: planned.settings, SharesKeys: g.invitation.Rebuilder != nil}
@@ -205,7 +206,8 @@ func (g joiner) join(ctx context.Context, planned rolePlan) (j Joined, err error
 	return j, g.installer.startServices(ctx, j.Outcome.Plan)
 }
 
-// plan returns the plan of m, extended by the directories and files that all roles need.
+// plan returns the plan of a role, extended by the directories and files that are not
+// specific to it.
 func (g joiner) plan(planned rolePlan) Plan {
 	directories := []Directory{{g.Public(""), publicDir}, {g.Public("private"), privateDir}, {g.Private(g.options.Role, ""), privateDir}}
 	files := []File{{g.Public(policyFile), "policy that you trust", public, func(context.Context) ([]byte, error) { return encodePolicy(g.invitation.Policy) }}}
@@ -241,8 +243,8 @@ func (g joiner) checkMachine(planned rolePlan) error {
 	return nil
 }
 
-// update writes moved, the files with the invitation's bus address, and then the files from
-// m.update. It returns the paths of the files that changed.
+// update writes busFiles, the files with the invitation's bus address, and then the files
+// from planned.update. It returns the paths of the files that changed.
 func (g joiner) update(ctx context.Context, planned rolePlan, busFiles []fileContent) ([]string, error) {
 	changed, err := rewrite(busFiles...)
 	if err != nil || planned.update == nil {

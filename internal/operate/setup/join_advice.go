@@ -7,8 +7,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// NewTrustFileAdvice returns advice on how a party replaces its lost trust file. The party
-// must not download the file itself, because it could not verify the download.
+// NewTrustFileAdvice returns advice on how a party replaces its lost trust file, which has
+// the policy that it trusts. The party must not download the file itself, because it could
+// not verify the download.
 func NewTrustFileAdvice(file string) string {
 	return "an admin writes a new one with `reprosign trust export --dir trust`, and sends it to you; " +
 		"then run `cp trust/trust.json " + words.Shell(file) + "`"
