@@ -162,18 +162,18 @@ func (h busHost) checkExistingServer(ctx context.Context) error {
 	return failure.Advise(err, "nothing was changed; the server needs a certificate for this name from the CA in the invitation")
 }
 
-// listen returns the listen address for port. It uses all interfaces unless the host is
+// listenAddress returns the listen address for port. It uses all interfaces unless the host is
 // local, because a host's name may resolve to an address that is not its own, as behind
 // NAT.
-func (h busHost) listen(port int) string {
+func (h busHost) listenAddress(port int) string {
 	host := h.own.Hostname()
-	if !h.local() {
+	if !h.isLocal() {
 		host = "0.0.0.0" // which includes IPv6
 	}
 	return net.JoinHostPort(host, strconv.Itoa(port))
 }
 
-func (h busHost) local() bool { return isLocal(h.own.Hostname()) }
+func (h busHost) isLocal() bool { return isLocal(h.own.Hostname()) }
 
 func portOf(server *url.URL) int {
 	if port, err := strconv.Atoi(server.Port()); err == nil {

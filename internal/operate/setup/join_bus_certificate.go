@@ -40,13 +40,13 @@ func (h busHost) serverKey() ([]byte, error) {
 
 // checkServerKey verifies the PEM certificate chain and key in both, as the parties and the
 // other servers of a cluster will.
-func (h busHost) checkServerKey(both []byte) error {
-	pair, err := tls.X509KeyPair(both, both)
+func (h busHost) checkServerKey(chainAndKey []byte) error {
+	pair, err := tls.X509KeyPair(chainAndKey, chainAndKey)
 	if err != nil {
 		return err
 	}
 	o := x509.VerifyOptions{DNSName: h.own.Hostname(), Intermediates: x509.NewCertPool()}
-	o.Intermediates.AppendCertsFromPEM(both)
+	o.Intermediates.AppendCertsFromPEM(chainAndKey)
 	if h.invitation.CA != "" {
 		o.Roots = x509.NewCertPool()
 		o.Roots.AppendCertsFromPEM([]byte(h.invitation.CA))

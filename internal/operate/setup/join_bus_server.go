@@ -54,7 +54,7 @@ func (h busHost) addServer(ctx context.Context, m *rolePlan) ([]fileContent, err
 	}
 	addresses := []string{o.Listen}
 	if len(h.others) > 0 {
-		addresses = append(addresses, h.listen(portOf(h.own)+routeOffset))
+		addresses = append(addresses, h.listenAddress(portOf(h.own)+routeOffset))
 	}
 	if o.WebSocket != "" {
 		addresses = append(addresses, o.WebSocket)
@@ -82,7 +82,7 @@ func (h busHost) serverOptions(ctx context.Context) (o bus.HostOptions, err erro
 			o.Name = h.own.Host
 		}
 	}
-	o.Listen = h.listen(portOf(h.own))
+	o.Listen = h.listenAddress(portOf(h.own))
 	o.WebSocket = h.webSocket(ctx)
 	o.StoreDir = h.state(natsName)
 	o.TLSKey = h.natsKey()
@@ -114,10 +114,10 @@ func routeOf(server *url.URL) string {
 // It returns "" if the host is local, if 443 is the client port, or if the port is not
 // available.
 func (h busHost) webSocket(ctx context.Context) string {
-	if h.local() || portOf(h.own) == httpsPort {
+	if h.isLocal() || portOf(h.own) == httpsPort {
 		return ""
 	}
-	address := h.listen(httpsPort)
+	address := h.listenAddress(httpsPort)
 	if earlier, _ := os.ReadFile(h.Public(natsSettings)); bytes.Contains(earlier, []byte("\nwebsocket {")) {
 		return address
 	}

@@ -93,20 +93,20 @@ func (c furtherCoordinator) settings() (s settings.Coordinator, err error) {
 	if err := toml.Unmarshal([]byte(c.secrets.Settings), &s); err != nil {
 		return s, fmt.Errorf("configuration in the invitation: %w", err)
 	}
-	own := c.layout.CoordinatorSettings()
+	local := c.layout.CoordinatorSettings()
 	s.Name = c.options.Name
-	s.Policy = own.Policy
-	s.OpeningKey = own.OpeningKey
-	s.LogKey = own.LogKey
-	s.State = own.State
-	s.Listen = own.Listen
-	s.Database = own.Database
-	s.NATS.Bus = own.NATS.Bus
+	s.Policy = local.Policy
+	s.OpeningKey = local.OpeningKey
+	s.LogKey = local.LogKey
+	s.State = local.State
+	s.Listen = local.Listen
+	s.Database = local.Database
+	s.NATS.Bus = local.NATS.Bus
 	s.NATS.CA = c.caFile()
 	s.Anchor = settings.Anchor{}
 	s.Webhooks = nil
 	if c.options.Address != "" && !isProxy(s.PublicURL) {
-		s.PublicURL = own.PublicURL
+		s.PublicURL = local.PublicURL
 	}
 	return s, nil
 }

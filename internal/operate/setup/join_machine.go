@@ -78,15 +78,15 @@ func (o *Operator) checkShared() error {
 	}
 	for name, invited := range map[string]string{attestationFile: o.shared.Key, seedFile: o.shared.Seed} {
 		file := o.Private(rebuilderName, name)
-		installed, held, err := config.ReadKeyFile(file)
+		installed, heldByAgent, err := config.ReadKeyFile(file)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		if held != nil {
-			installed = held.PublicFile()
+		if heldByAgent != nil {
+			installed = heldByAgent.PublicFile()
 		}
 		if strings.TrimSpace(string(installed)) != strings.TrimSpace(invited) {
 			return failure.Advise(failure.Usagef("%s has another key than the invitation", file),

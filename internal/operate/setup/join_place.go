@@ -52,8 +52,8 @@ func (p Place) isForeign(invited *policy.Version) (bool, error) {
 	// All installation keys may have been replaced. Then require both a common rebuilder
 	// key and enough signatures by the pinned policy's admins. Neither suffices alone,
 	// because a rebuilder or an admin may use one key in several installations.
-	own, _, _ := readRequest(p.requestOf(rebuilderName)) // empty if there is none
-	return !overlap(append(rebuilderKeys(pinned.Newest()), own.Key.String()), rebuilderKeys(invited)) || pinned.Add(invited.Envelope) != nil, nil
+	ownRequest, _, _ := readRequest(p.requestOf(rebuilderName)) // empty if there is none
+	return !overlap(append(rebuilderKeys(pinned.Newest()), ownRequest.Key.String()), rebuilderKeys(invited)) || pinned.Add(invited.Envelope) != nil, nil
 }
 
 func overlap(a, b []string) bool {
@@ -80,7 +80,7 @@ func rebuilderKeys(p *policy.Version) (keys []string) {
 // followBus returns the files that switch the place to the invitation's bus. It changes the
 // settings of each role that uses the same bus as the settings file own. The pinned policy
 // stays, because newer policies arrive over the bus.
-func (g joiner) followBus(own string) ([]fileContent, error) {
+func (g joiner) followBus(roleSettings string) ([]fileContent, error) {
 	clients, err := g.readExisting(append(g.busClients(), "coordinator.toml"))
 	clients = slices.DeleteFunc(clients, func(f *settingsFile) bool { return f.get("nats.url") == "" })
 	if err != nil || len(clients) == 0 || g.invitation.Bus == "" {
@@ -89,7 +89,7 @@ func (g joiner) followBus(own string) ([]fileContent, error) {
 	// The file from which the former address is read is written last, so that an
 	// interrupted call can resume.
 	last := len(clients) - 1
-	if i := slices.IndexFunc(clients, func(f *settingsFile) bool { return f.path == own }); i >= 0 {
+	if i := slices.IndexFunc(clients, func(f *settingsFile) bool { return f.path == roleSettings }); i >= 0 {
 		clients[i], clients[last] = clients[last], clients[i]
 	}
 	former := clients[last].get("nats.url")

@@ -26,7 +26,7 @@ func planPublisher(_ context.Context, g joiner) (rolePlan, error) {
 	}
 	name := g.options.Name
 	key := g.Private(publisherName, "publisher.pem")
-	held, err := agentKey("--key", g.options.Key, key)
+	heldByAgent, err := agentKey("--key", g.options.Key, key)
 	if err != nil {
 		return rolePlan{}, err
 	}
@@ -44,7 +44,7 @@ func planPublisher(_ context.Context, g joiner) (rolePlan, error) {
 	}
 	return rolePlan{
 		Plan: Plan{Files: []File{
-			keyFile(key, "your publisher key, which signs requests", held),
+			keyFile(key, "your publisher key, which signs requests", heldByAgent),
 			{g.Private(publisherName, seedFile), "key of the publisher for the bus", private, newSeed},
 			{p.file, "your configuration for the reprosign command", public, p.encode},
 		}},
@@ -69,8 +69,8 @@ func (g joiner) updatePinnedPolicy(context.Context) ([]fileContent, error) {
 	}
 	// Replace only a file that contains the bare policy. A trust file that the user has put
 	// there may contain more, such as the witnesses whose cosignatures count.
-	own := pinned.Newest()
-	written, _ := encodePolicy(own.Envelope) // it was just decoded
+	current := pinned.Newest()
+	written, _ := encodePolicy(current.Envelope) // it was just decoded
 	text, err := os.ReadFile(g.Public(policyFile))
 	if err != nil {
 		return nil, err
@@ -79,6 +79,6 @@ func (g joiner) updatePinnedPolicy(context.Context) ([]fileContent, error) {
 		data, err := encodePolicy(g.invitation.Policy)
 		return []fileContent{{Path: g.Public(policyFile), Data: data, Mode: public}}, err
 	}
-	g.installer.Warn("you still trust policy %d, which the invitation cannot replace; copy the admins' newest trust.json to %s", own.Serial, g.Public(policyFile))
+	g.installer.Warn("you still trust policy %d, which the invitation cannot replace; copy the admins' newest trust.json to %s", current.Serial, g.Public(policyFile))
 	return nil, nil
 }
