@@ -20,21 +20,25 @@ import (
 const (
 	busSettings    = "bus.toml"
 	reloadSeedFile = "reload.seed"
-	// busMetricsPort is far from [DefaultPorts], as [witnessMetricsPort] is.
+	// busMetricsPort is the first port that is tried for health checks and metrics. It is
+	// far from [DefaultPorts], so that the roles can share a machine.
 	busMetricsPort = 9522
 )
 
 // BusOptions are the [JoinOptions] that are specific to a bus host.
 type BusOptions struct {
 	// Certificate and Key are the PEM files for the NATS server that join installs. If they
-	// have never been given on a host, its operator runs the server.
+	// have never been given on a host, join installs no server, and the operator must run
+	// one.
 	Certificate, Key string
 }
 
-// BusAccounts returns the file that the NATS server of a bus host includes.
+// BusAccounts returns the file with the parties' accounts, which the configuration of a bus
+// host's NATS server includes.
 func (p Place) BusAccounts() string { return p.state(busName, bushost.AccountsFile) }
 
-// busHost is a machine with one of the invitation's NATS servers.
+// busHost is a machine with one of the NATS servers of the message bus. The invitation, the
+// admins' file with which the machine joins, lists these servers.
 type busHost struct {
 	joiner
 
@@ -81,6 +85,7 @@ func (h *busHost) findAddresses(ctx context.Context) error {
 	}
 	all := bus.Servers(h.invitation.Bus)
 	for _, u := range all {
+		// An empty name matches every server, so it is accepted only if there is just one.
 		if name == "" || strings.EqualFold(name, u.Hostname()) || name == u.Host || name == u.String() {
 			h.own = u
 		} else {
@@ -162,8 +167,8 @@ func (h busHost) checkExistingServer(ctx context.Context) error {
 	return failure.Advise(err, "nothing was changed; the server needs a certificate for this name from the CA in the invitation")
 }
 
-// listenAddress returns the listen address for port. It uses all interfaces unless the host is
-// local, because a host's name may resolve to an address that is not its own, as behind
+// listenAddress returns the listen address for port. It uses all interfaces unless the host
+// is local, because a host's name may resolve to an address that is not its own, as behind
 // NAT.
 func (h busHost) listenAddress(port int) string {
 	host := h.own.Hostname()

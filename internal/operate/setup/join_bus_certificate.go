@@ -15,9 +15,10 @@ import (
 // maxServerPEM is the largest size of a file with a server's certificates or key, in bytes.
 const maxServerPEM = 1 << 20
 
-// serverKey returns the content for [Place.natsKey]. It reads the files that the options
-// name, or else the installed file. It verifies the installed file too, because the
-// invitation may now have another host name or CA.
+// serverKey returns the TLS certificate chain and key of this host's NATS server, in PEM.
+// It reads the files that the options name, or else the installed file [Place.natsKey]. It
+// verifies the installed file too, because a newer invitation from the admins may have
+// another host name or CA.
 func (h busHost) serverKey() ([]byte, error) {
 	file := cmp.Or(h.options.Bus.Certificate, h.natsKey())
 	chain, err := userfile.ReadSaved(file, maxServerPEM)
@@ -28,6 +29,7 @@ func (h busHost) serverKey() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The two are equal if one file has both the chain and the key.
 	if !bytes.Equal(chain, key) {
 		key = slices.Concat(chain, []byte("\n"), key)
 	}
@@ -38,8 +40,8 @@ func (h busHost) serverKey() ([]byte, error) {
 	return key, nil
 }
 
-// checkServerKey verifies the PEM certificate chain and key in both, as the parties and the
-// other servers of a cluster will.
+// checkServerKey verifies the PEM data chainAndKey, as the parties and the other servers of
+// a cluster will.
 func (h busHost) checkServerKey(chainAndKey []byte) error {
 	pair, err := tls.X509KeyPair(chainAndKey, chainAndKey)
 	if err != nil {

@@ -37,8 +37,8 @@ func (p Place) RunsNATS() bool { return osfile.NameExists(p.natsKey()) }
 // that they are replaced atomically.
 func (p Place) natsKey() string { return p.Private(busName, "server.pem") }
 
-// addServer adds nats-server to m. It also returns the current content of the server's
-// files, for updating an existing installation.
+// addServer adds nats-server to the plan m. It also returns the wanted content of the
+// server's files, because a plan does not replace files that exist.
 func (h busHost) addServer(ctx context.Context, m *rolePlan) ([]fileContent, error) {
 	o, err := h.serverOptions(ctx)
 	if err != nil {
@@ -78,6 +78,7 @@ func (h busHost) serverOptions(ctx context.Context) (o bus.HostOptions, err erro
 	o = bus.HostOptions{Name: h.own.Hostname(), Route: routeOf(h.own), CAFile: h.caFile()}
 	for _, u := range h.others {
 		o.Routes = append(o.Routes, routeOf(u))
+		// Servers on one host need the port to make their names unique.
 		if u.Hostname() == h.own.Hostname() {
 			o.Name = h.own.Host
 		}
@@ -112,12 +113,13 @@ func routeOf(server *url.URL) string {
 
 // webSocket returns the WebSocket listen address for parties that can reach only port 443.
 // It returns "" if the host is local, if 443 is the client port, or if the port is not
-// available.
+// available and the server does not use it yet.
 func (h busHost) webSocket(ctx context.Context) string {
 	if h.isLocal() || portOf(h.own) == httpsPort {
 		return ""
 	}
 	address := h.listenAddress(httpsPort)
+	// If the existing settings have the listener, the running server holds the port.
 	if earlier, _ := os.ReadFile(h.Public(natsSettings)); bytes.Contains(earlier, []byte("\nwebsocket {")) {
 		return address
 	}

@@ -22,7 +22,7 @@ import (
 type furtherCoordinator struct {
 	joiner
 
-	secrets coordinatorSecrets // empty if the invitation only announces a new address of the bus
+	secrets coordinatorSecrets // from the invitation; empty if that only announces a new address of the bus
 	layout  Installation       // the installation that init would create here; it supplies paths and defaults
 }
 
@@ -47,8 +47,9 @@ func planCoordinator(ctx context.Context, g joiner) (m rolePlan, err error) {
 
 func (c furtherCoordinator) settingsFile() string { return c.Public("coordinator.toml") }
 
-// checkPlace returns an error if the place contains another coordinator. A coordinator with
-// the same name is from an earlier run, and is accepted.
+// checkPlace returns an error if the directory has an installation from reprosign init, or
+// a coordinator with another name. A coordinator with the same name is from an earlier run,
+// and is accepted.
 func (c furtherCoordinator) checkPlace() error {
 	f, err := readSettings(c.settingsFile())
 	if osfile.NameExists(c.Public(AnswersFile)) || err == nil && f.get("name") != c.options.Name {
@@ -88,7 +89,9 @@ func (c furtherCoordinator) buildPlan() (rolePlan, error) {
 	return m, nil
 }
 
-// settings returns the inviting coordinator's settings, with this machine's name, files and addresses.
+// settings returns the inviting coordinator's settings, with this machine's name, files and
+// addresses. It omits the anchor and the webhooks, which the operator sets up on each
+// machine.
 func (c furtherCoordinator) settings() (s settings.Coordinator, err error) {
 	if err := toml.Unmarshal([]byte(c.secrets.Settings), &s); err != nil {
 		return s, fmt.Errorf("configuration in the invitation: %w", err)
@@ -111,7 +114,8 @@ func (c furtherCoordinator) settings() (s settings.Coordinator, err error) {
 	return s, nil
 }
 
-// isProxy reports whether a URL points to a proxy. A dashboard itself has no TLS.
+// isProxy reports whether url uses https. A dashboard itself has no TLS, so such a URL
+// points to a proxy.
 func isProxy(url string) bool { return strings.HasPrefix(url, "https://") }
 
 func (c furtherCoordinator) request() (policydiff.JoinRequest, error) {
@@ -120,8 +124,8 @@ func (c furtherCoordinator) request() (policydiff.JoinRequest, error) {
 	return r, keys.err
 }
 
-// update returns the files that apply a new --address, a moved database, or the next log
-// after a restore.
+// update returns the files that apply a new --address, a moved database, or the new key
+// that the log gets after a restore.
 func (c furtherCoordinator) update(ctx context.Context) ([]fileContent, error) {
 	coordinator, err := readSettings(c.settingsFile())
 	if err != nil {
@@ -162,9 +166,9 @@ func (c furtherCoordinator) followAddress(coordinator, dashboard *settingsFile) 
 }
 
 // followLog returns the files with the invitation's log key and policy, and sets that key
-// in the coordinator's settings. It does so only if the policy is newer than the pinned
-// policy, so that an old invitation cannot undo a change of the key. The policy comes last,
-// so that an interrupted run is repeated.
+// in the coordinator's settings. It does so only if the policy is newer than the one that
+// this machine trusts, so that an old invitation cannot undo a change of the key. The
+// policy comes last, so that an interrupted run is repeated.
 func (c furtherCoordinator) followLog(coordinator *settingsFile) ([]fileContent, error) {
 	pinned, err := config.LoadPolicy(c.layout.PolicyFile())
 	if err != nil || c.trusted.Serial <= pinned.Newest().Serial {

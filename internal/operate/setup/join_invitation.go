@@ -20,11 +20,11 @@ import (
 type Invitation struct {
 	Bus    string           `json:"bus"`         // URLs, separated by commas
 	CA     string           `json:"ca,omitzero"` // certificate of the bus, PEM
-	Policy *attest.Envelope `json:"policy"`      // which the machine pins
+	Policy *attest.Envelope `json:"policy"`      // the signed policy that the machine will trust
 	Schema string           `json:"schema"`
 
-	// Invitations for new operators and witnesses omit the following fields, because
-	// released programs reject them.
+	// Invitations for rebuilders and witnesses omit Role and Dashboard, because older
+	// versions of reprosign reject them.
 
 	Role      string `json:"role,omitzero"`
 	Dashboard string `json:"dashboard,omitzero"` // URL
@@ -69,6 +69,7 @@ var errNoInvitation = errors.New("not an invitation; expected the file invitatio
 // readInvitation reads the invitation of the options, and refuses one for another role.
 func (o JoinOptions) readInvitation() (Invitation, *policy.Version, error) {
 	i, trusted, err := openInvitation(o.Invitation, o.Identity)
+	// forRole gives the expected value, which is "" for rebuilders and witnesses.
 	if err == nil && i.Role != i.forRole(o.Role).Role {
 		err = failure.Advise(failure.Usagef("%s invites a %s, not a %s", o.Invitation, cmp.Or(i.Role, "rebuilder or witness"), o.Role),
 			"nothing was changed; correct --role, or ask an admin for the output of reprosign invite %s", o.Role)
@@ -80,8 +81,8 @@ func readInvitation(file string) (Invitation, *policy.Version, error) {
 	return openInvitation(file, nil)
 }
 
-// InvitedRole returns the role that an invitation is for. It returns "" if the file is no
-// invitation, or is encrypted.
+// InvitedRole returns the role that the invitation in file is for; witnesses use that of
+// rebuilders. It returns "" if the file is not a valid invitation, or is encrypted.
 func InvitedRole(file string) string {
 	i, _, err := readInvitation(file)
 	switch {

@@ -22,7 +22,8 @@ const attestationFile = "attestation.pem"
 
 var isArchitecture = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,31}$`).MatchString
 
-// architectureOf returns the architecture that a request names, or else this machine's architecture.
+// architectureOf returns the first architecture that a join request names, or else this
+// machine's architecture.
 func architectureOf(r policydiff.JoinRequest) string {
 	if len(r.Architectures) > 0 {
 		return r.Architectures[0]
@@ -30,7 +31,9 @@ func architectureOf(r policydiff.JoinRequest) string {
 	return packaging.Architecture(runtime.GOARCH)
 }
 
-// copyIdentity copies the name and the operator of the inviting rebuilder into the options.
+// copyIdentity copies the name and the operator of the inviting rebuilder into o, for a
+// further machine that runs the same rebuilder with the same keys. It refuses options that
+// name another identity or other keys.
 func (s *rebuilderSecrets) copyIdentity(o *JoinOptions) error {
 	if cmp.Or(o.Name, s.Name) != s.Name || cmp.Or(o.Operator, s.Operator) != s.Operator {
 		return failure.Advise(failure.Usagef("the invitation is for a further machine of rebuilder %s, which has the same name and operator", s.Name),
@@ -69,7 +72,8 @@ func (o *Operator) chooseOperatorAndArch(g joiner) error {
 	return nil
 }
 
-// checkShared refuses a machine that cannot build the tasks of the inviting rebuilder, or that has other keys.
+// checkShared checks a machine that is to run the inviting rebuilder o.shared. It refuses
+// one with another architecture, or on which other keys are installed.
 func (o *Operator) checkShared() error {
 	if o.Architecture != o.shared.Architecture {
 		return failure.Advise(
@@ -96,8 +100,9 @@ func (o *Operator) checkShared() error {
 	return nil
 }
 
-// checkFurtherRebuilder returns an error if the admins would reject this rebuilder as an
-// additional rebuilder of its operator.
+// checkFurtherRebuilder checks an additional rebuilder of an operator. It refuses one with
+// an admin key, or for an architecture that another rebuilder of the operator has in the
+// invitation's policy, because the admins would reject its request.
 func (o *Operator) checkFurtherRebuilder(g joiner) error {
 	if o.Admin {
 		return failure.Advise(failure.Usagef("a further rebuilder of operator %s cannot bring an admin key", o.Owner),
@@ -116,7 +121,8 @@ func (o *Operator) checkFurtherRebuilder(g joiner) error {
 	return nil
 }
 
-// keyFiles returns the rebuilder's two keys, which are new unless the invitation has them.
+// keyFiles returns the files with the rebuilder's signing key and its key for the bus. They
+// are generated, unless the invitation has them or the signing key is in ssh-agent.
 func (o Operator) keyFiles() []File {
 	key := keyFile(o.Private(rebuilderName, attestationFile), "key of the rebuilder", o.heldKey)
 	seed := File{o.Private(rebuilderName, seedFile), "key of the rebuilder for the bus", private, newSeed}

@@ -34,7 +34,8 @@ type MonitorOptions struct {
 	Webhook    string   // file with the URL to which alarms are posted
 }
 
-// monitorInstall plans the installation of a monitor.
+// monitorInstall plans the installation of a monitor, a process that reads the log from the
+// dashboards and raises alarms.
 type monitorInstall struct {
 	joiner
 
@@ -87,7 +88,7 @@ func checkSources(flag string, urls []string) error {
 }
 
 // readWebhook returns the content of file, which must be an HTTP or HTTPS URL, or nil if
-// file is empty. Its errors do not quote the URL, which may contain a secret.
+// file is "". Its errors do not quote the URL, which may contain a secret.
 func readWebhook(file string) ([]byte, error) {
 	if file == "" {
 		return nil, nil
@@ -148,12 +149,14 @@ func (w monitorInstall) request() (policydiff.JoinRequest, error) {
 	return policydiff.JoinRequest{Name: w.options.Name, NATS: nkey}, err
 }
 
+// update returns the files that apply the options and the invitation's dashboard to the
+// existing settings.
 func (w monitorInstall) update(context.Context) ([]fileContent, error) {
 	f, err := readSettings(w.Public(monitorSettings))
 	if err != nil {
 		return nil, err
 	}
-	// The operator may have added other logs after ours.
+	// Change only the first log, because the operator may have added others after it.
 	if i := slices.IndexFunc(f.values, func(s setting) bool { return s.name == "logs.url" }); i >= 0 {
 		old := f.values[i]
 		if list := strings.Join(w.dashboardsAfter(commaList(old.value)), ","); list != old.value {

@@ -13,7 +13,7 @@ import (
 )
 
 // Operator is the installation of an additional operator: one rebuilder that joins an
-// [Installation].
+// [Installation] with an invitation from its admins.
 type Operator struct {
 	Place
 	Tools
@@ -58,7 +58,7 @@ func planRebuilder(ctx context.Context, g joiner) (m rolePlan, err error) {
 		g.installer.Note("the rebuilder for %s is the service %s, with its own keys in %s", o.Instance, o.RebuilderUnit(), o.Public(""))
 	}
 	m = o.buildPlan()
-	if o.Admin { // earlier versions wrote no settings for an admin
+	if o.Admin { // A rebuilder that joined with an older version has no settings for its admin.
 		m.update = func(ctx context.Context) ([]fileContent, error) {
 			return nil, g.installer.create(ctx, Plan{Files: []File{o.adminSettings()}}, "reprosign join")
 		}

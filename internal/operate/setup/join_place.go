@@ -16,10 +16,10 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// checkSameInstallation returns an error if the invitation is for another installation than
-// the roles that the place already has. It guards only against mistakes: no signature
-// covers the address in an invitation, so only the channel that delivered it can vouch for
-// it.
+// checkSameInstallation returns an error if the invitation, the admins' file with the
+// address of the bus and the policy to trust, is for another installation than the roles
+// that the directory already has. It guards only against mistakes: no signature covers the
+// address in an invitation, so only the channel that delivered it can vouch for it.
 func (g joiner) checkSameInstallation() error {
 	if foreign, err := g.isForeign(g.trusted); err != nil || !foreign {
 		return err
@@ -32,8 +32,9 @@ func (p Place) errAnotherInstallation() error {
 		"nothing was changed; to join the other installation too, choose a new directory with --dir")
 }
 
-// isForeign reports whether p has pinned a policy of another installation than that of
-// invited. It returns false if p has no pinned policy.
+// isForeign reports whether the pinned policy of p, the policy that it has trusted from the
+// start, belongs to another installation than invited. It returns false if p has no pinned
+// policy.
 func (p Place) isForeign(invited *policy.Version) (bool, error) {
 	file := p.Public(policyFile)
 	if f, err := readSettings(p.rebuilderFile()); err == nil && !osfile.NameExists(file) {
@@ -49,9 +50,10 @@ func (p Place) isForeign(invited *policy.Version) (bool, error) {
 	if overlap(installationKeys(pinned.Newest()), installationKeys(invited)) {
 		return false, nil
 	}
-	// All installation keys may have been replaced. Then require both a common rebuilder
-	// key and enough signatures by the pinned policy's admins. Neither suffices alone,
-	// because a rebuilder or an admin may use one key in several installations.
+	// The installation may have replaced all these keys. It still counts as the same one if
+	// the policies have a common rebuilder key, and invited has enough signatures by the
+	// pinned policy's admins. Neither suffices alone, because a rebuilder or an admin may
+	// use one key in several installations.
 	ownRequest, _, _ := readRequest(p.requestOf(rebuilderName)) // empty if there is none
 	return !overlap(append(rebuilderKeys(pinned.Newest()), ownRequest.Key.String()), rebuilderKeys(invited)) || pinned.Add(invited.Envelope) != nil, nil
 }
@@ -77,9 +79,10 @@ func rebuilderKeys(p *policy.Version) (keys []string) {
 	return keys
 }
 
-// followBus returns the files that switch the place to the invitation's bus. It changes the
-// settings of each role that uses the same bus as the settings file own. The pinned policy
-// stays, because newer policies arrive over the bus.
+// followBus returns the files that switch this machine to the invitation's bus. It changes
+// the settings of each role that uses the same bus as the file roleSettings or, if that has
+// no bus yet, as the last of the other settings files. The pinned policy stays, because
+// newer policies arrive over the bus.
 func (g joiner) followBus(roleSettings string) ([]fileContent, error) {
 	clients, err := g.readExisting(append(g.busClients(), "coordinator.toml"))
 	clients = slices.DeleteFunc(clients, func(f *settingsFile) bool { return f.get("nats.url") == "" })
@@ -118,8 +121,8 @@ func (g joiner) followBus(roleSettings string) ([]fileContent, error) {
 	return files, nil
 }
 
-// caSetting returns the value of nats.ca for f. If f names the policy by a relative path,
-// the result is relative too, so that the directory can still be moved.
+// caSetting returns the value of nats.ca for f. If the setting trust of f is the bare file
+// name policy.json, the result is relative too, so that the directory can still be moved.
 func (g joiner) caSetting(f *settingsFile) string {
 	if f.get("trust") == policyFile {
 		return g.relative(g.caFile())

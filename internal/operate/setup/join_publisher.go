@@ -39,6 +39,7 @@ func planPublisher(_ context.Context, g joiner) (rolePlan, error) {
 	if err != nil {
 		return rolePlan{}, err
 	}
+	// Do not take over the settings of another publisher, or of a rebuilder's admin.
 	if len(existing) > 0 && (existing[0].get("name") != name || existing[0].get("role") == rebuilderName) {
 		p.file = g.Public(publisherSettings)
 	}
@@ -58,10 +59,11 @@ func planPublisher(_ context.Context, g joiner) (rolePlan, error) {
 	}, nil
 }
 
-// updatePinnedPolicy returns the file that pins the invitation's policy, if that policy is
-// newer than the pinned policy and follows from it. Services fetch new policies by
-// themselves, but a publisher's verdicts depend on this file: they take the insecure flag
-// and the stolen keys from it.
+// updatePinnedPolicy returns the invitation's policy as the new content of the file with
+// the pinned (trusted) policy. It does so only if the invitation's policy is newer and
+// follows from the pinned one, and the user has not replaced the file. Services fetch new
+// policies by themselves, but a publisher's verifications depend on this file: they take
+// the insecure flag and the stolen keys from it.
 func (g joiner) updatePinnedPolicy(context.Context) ([]fileContent, error) {
 	pinned, err := config.LoadPolicy(g.Public(policyFile))
 	if err != nil || pinned.Newest().Serial >= g.trusted.Serial {

@@ -71,6 +71,7 @@ func permanentReachError(err error) error {
 	switch refusal, proxied := errors.AsType[*proxy.Error](err); {
 	case errors.Is(err, bus.ErrUntrusted):
 		return failure.Advise(err, adviceInvitation)
+	// A status of 0 means that the proxy sent no HTTP response.
 	case errors.Is(err, proxy.ErrUnusable), proxied && (refusal.Status == 0 || refusal.WantsLogin()):
 		return failure.Advise(err, "nothing was changed; check HTTPS_PROXY")
 	case proxied && !refusal.TargetUnreachable():
@@ -89,8 +90,9 @@ func (p Place) hasBus(url string) bool {
 // ProxyFile returns the file with the proxy of a process. Its unit and reprosign run read it.
 func (p Place) ProxyFile(process string) string { return p.Private(process, "proxy.env") }
 
-// storeProxy saves the proxy variables of this command for a rebuilder or monitor. If the
-// role was already installed, it adds a changed file to j.Changed.
+// storeProxy saves the proxy variables of this command for a rebuilder or monitor. If no
+// file of the role was missing, the role may be running, so a changed file is added to
+// j.Changed, which calls for a restart.
 func (g joiner) storeProxy(j *Joined) error {
 	variables := proxy.Current()
 	if variables == nil || j.Role != rebuilderName && j.Role != monitorName {

@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// requestOf returns the file with a party's request to the admins.
+// requestOf returns the file with a party's join request, which has the name and public
+// keys that the admins add to the policy.
 func (p Place) requestOf(role string) string {
 	if role == rebuilderName {
 		return p.Public(requestFile)
@@ -55,8 +56,8 @@ func (j *Joined) readRequest(file string) (err error) {
 }
 
 // earlierRequest returns the request that an earlier call wrote to file, or the zero
-// request if there is none. It returns an error if o contradicts that request, or if
-// neither provides a name.
+// request if there is none. It returns an error if o has another name, if o adds an admin
+// key, or if there is neither a request nor a name.
 func earlierRequest(file string, o JoinOptions) (policydiff.JoinRequest, error) {
 	r, _, err := readRequest(file)
 	switch {
