@@ -16,10 +16,10 @@ import (
 
 const maxArgumentBytes = 1024
 
-// restore loads a backup into the simulated NetHSM. An unprovisioned device takes
-// everything from it. An operational device keeps its own TLS certificate, clock and boot
-// settings, except as the code below changes them. After an error an unprovisioned
-// simulator is unchanged, whereas the real device keeps the entries that it has read.
+// restore loads a backup into the simulated NetHSM, and replaces its users, namespaces,
+// keys and passphrases. Only an unprovisioned device also takes the TLS certificate and the
+// other settings from the backup. After an error an unprovisioned simulator is unchanged,
+// whereas the real device keeps the entries that it has read.
 func restore(c *call) reply {
 	arguments, file, refusal := c.restoreParts()
 	if refusal != nil {
