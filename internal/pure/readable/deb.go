@@ -25,8 +25,9 @@ var (
 	revisionCharacters = alphabetOf(lettersAndDigits + "+.~")
 )
 
-// InControl returns the faults in text, the control file of a Debian package. They include
-// the faults that an index entry with these fields would have.
+// InControl returns the faults in text, the control file of a Debian package. A [Fault] is
+// a field that apt or dpkg cannot parse. The result includes the faults that an index entry
+// with these fields would have.
 func InControl(text string) []Fault {
 	var faults []Fault
 	for fields := range paragraphs(text) {
@@ -38,6 +39,7 @@ func InControl(text string) []Fault {
 // faultsInEnding returns a fault if dpkg would reject the end of the control file text,
 // whose last field is last.
 func faultsInEnding(text string, last deb822.Field) []Fault {
+	// rest is the white space that follows the line feed of the last non-blank line.
 	_, rest, hasLineFeed := strings.Cut(text[len(blanks.trimRight(text)):], "\n")
 	hasLineOfBlanks := len(strings.TrimLeft(rest, "\n")) > 1 // dpkg overlooks the last byte.
 	switch {
@@ -64,12 +66,14 @@ func paragraphs(text string) iter.Seq[deb822.Paragraph] {
 				value = lineBlanks.trimLeft(value)
 				valueBegin = end - len(value)
 				fields = append(fields, deb822.Field{Name: blanks.trimRight(name), Value: value})
+			// Skip blank lines between paragraphs.
 			case len(fields) == 0:
 			case line == "\n" || line == "\r\n":
 				if !yield(fields) {
 					return
 				}
 				fields = fields[:0]
+			// A continuation line extends the last field's value.
 			default:
 				fields[len(fields)-1].Value = text[valueBegin:end]
 			}
@@ -125,6 +129,7 @@ func checkField(f deb822.Field, all deb822.Paragraph) *Fault {
 		return relationField{}.check(value)
 	case "provides":
 		return checkProvides(value)
+	// These are obsolete names for Recommends and Suggests.
 	case "recommended", "optional":
 		return relationField{hasAlternatives: true, isUnknownToApt: true}.check(value)
 	case "essential", "protected":

@@ -11,8 +11,10 @@ var (
 	operatorCharacters     = alphabetOf("<=>")
 )
 
-// relationField describes the syntax of a field such as Depends. dpkg is stricter than apt
-// in nearly every respect, so the grammar follows f_dependency in dpkg's fields.c.
+// relationField describes the syntax of a Debian field that lists other packages, such as
+// Depends. Its check methods return the first [Fault] on which dpkg or apt would fail, or
+// nil. dpkg is stricter than apt in nearly every respect, so the grammar follows
+// f_dependency in dpkg's fields.c.
 type relationField struct {
 	hasAlternatives bool // "a | b" is allowed
 	isExact         bool // the only operator is =
@@ -114,6 +116,8 @@ func isOperator(text string) bool {
 	return false
 }
 
+// misspelled returns the fault that client rejects item, with a corrected spelling if one
+// is found.
 func (f relationField) misspelled(client, item string) *Fault {
 	return &Fault{
 		Client: client, Value: item, Spelling: f.respell(item),
@@ -124,8 +128,9 @@ func (f relationField) misspelled(client, item string) *Fault {
 // looseRelation matches a name, an operator and a version in the spelling of any package manager.
 var looseRelation = regexp.MustCompile(`\A([^\s(<=>]+)[\s(]*(\(|[<=>]+)\s*([^\s()<=>]+)[\s)]*\z`)
 
-// debianOperators maps the operators that looseRelation matches to Debian's spelling. For
-// dpkg, a single > would mean >=.
+// debianOperators maps the operators that looseRelation matches to Debian's spelling. "("
+// stands for a version without an operator, as in "a (1.0)". For dpkg, a single > would
+// mean >=.
 var debianOperators = map[string]string{"(": "=", "==": "=", "=>": ">=", "=<": "<=", ">": ">>", "<": "<<"}
 
 // respell returns a valid relation that resembles the malformed item, or "".

@@ -13,15 +13,15 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
-// A list is checked in blocks of whole paragraphs.
+// A package list is cut into blocks of whole paragraphs, which several goroutines check.
 const (
 	usualBlock = 128 << 10 // bytes
 	maxBlock   = 2 << 20   // bytes; more than a paragraph may have
 	workers    = 4
 )
 
-// Finding is a fault in an entry of an index. Its strings are copied from the index without
-// validation.
+// Finding is a [Fault], a field that package managers cannot parse, in an entry of an
+// index. Its strings are copied from the index without validation.
 type Finding struct {
 	Name, Version, Architecture string
 	File                        string
@@ -32,7 +32,8 @@ type Finding struct {
 // Report is the result of one pass over an index. Its lists have no particular order.
 type Report struct {
 	Findings []Finding
-	// Files has the SHA-256 of every entry, so that a publisher need not unpack the index a second time.
+	// Files has the SHA-256 of each listed package, so that a publisher need not unpack the
+	// index a second time.
 	Files []attest.Digest
 }
 
@@ -64,9 +65,8 @@ func InDatabase(database io.Reader) (Report, error) {
 // InList returns the faults in an uncompressed Packages file. It reads at most
 // [repoindex.MaxList] bytes.
 //
-// InList delays every signature of an index, so it must be fast. It allocates nothing for a
-// valid entry, and leaves it to the signer to reject a list that does not consist of
-// well-formed paragraphs.
+// Signing an index waits for InList, so it must be fast. It avoids copying fields, and
+// leaves it to the signer to reject a list that does not consist of well-formed paragraphs.
 func InList(list io.Reader) (Report, error) {
 	blocks := make(chan string, workers)
 	var parts [workers]Report
@@ -95,7 +95,8 @@ func InList(list io.Reader) (Report, error) {
 	return r, scanner.Err()
 }
 
-// splitAfterParagraphs is a [bufio.SplitFunc] that returns the text up to the last empty line.
+// splitAfterParagraphs is a [bufio.SplitFunc] that returns as many whole paragraphs as it
+// finds in data. At the end of the input it returns the rest.
 func splitAfterParagraphs(data []byte, atEOF bool) (advance int, block []byte, _ error) {
 	if atEOF && len(data) > 0 {
 		return len(data), data, nil

@@ -10,8 +10,9 @@ import (
 // maxPacmanDirectory bounds NAME-VERSION, which names a directory on each client, in bytes.
 const maxPacmanDirectory = 255
 
-// InPackageInfo returns the faults in text, the .PKGINFO file of a pacman package. They
-// include the faults that a database entry with these fields would have.
+// InPackageInfo returns the faults in text, the .PKGINFO file of a pacman package. A
+// [Fault] is a field on which pacman fails. The result includes the faults that a database
+// entry with these fields would have.
 func InPackageInfo(text string) []Fault {
 	var p pacmanPackage
 	for line := range strings.SplitSeq(text, "\n") {
@@ -44,9 +45,12 @@ func (p *pacmanPackage) addField(field, value string) {
 	}
 }
 
-// checkLine adds a fault if the value that pacman reads from a line of .PKGINFO differs
-// from listed, the value that a database lists for it. pacman skips a line without " = ",
-// keeps all other blanks, and rejects a package that differs from its entry.
+// checkLine adds a fault if pacman would reject the package because of one line of
+// .PKGINFO. listed is the value that a database lists for the line's field.
+//
+// pacman compares some fields with the database entry, and rejects a package that differs.
+// Such a difference arises because pacman skips a line without " = " and keeps all other
+// blanks, while the entry has the blanks normalized.
 func (p *pacmanPackage) checkLine(line, field, listed string) {
 	read, isRead := strings.CutPrefix(line, field+" = ")
 	if !isRead {
@@ -65,6 +69,7 @@ func (p *pacmanPackage) checkLine(line, field, listed string) {
 		isRefused = isRead != isListed || withoutDescription(read) != withoutDescription(listed)
 	case "size":
 		isRefused = installedSize(read, isRead) != installedSize(listed, isListed)
+	// This field is not compared, but pacman requires NAME=VALUE in it.
 	case "xdata":
 		isRefused = isRead && !strings.Contains(read, "=")
 		fault = Fault{Client: "pacman 7", Field: field, Value: read, Rule: "write NAME=VALUE"}
@@ -93,9 +98,9 @@ func withoutDescription(relation string) string {
 
 var pacmanOperators = map[string]string{"==": "=", "=>": ">=", "=<": "<=", ">>": ">", "<<": "<"}
 
-// checkDependency adds a fault if value is written in the style of rpm or Debian. pacman
-// treats everything before the operator as the name, so it finds no package for "good >=
-// 1.0", and refuses the installation.
+// checkDependency adds a fault if a blank or a parenthesis precedes the operator in value,
+// as in the style of rpm or Debian. pacman treats everything before the operator as the
+// name, so it finds no package for "good >= 1.0", and refuses the installation.
 func (p *pacmanPackage) checkDependency(value string) {
 	relation := withoutDescription(value)
 	at := strings.IndexAny(relation, "<=>")

@@ -9,11 +9,13 @@ import (
 // maxPerKind bounds the faults, and separately the doubts, that [InRPM] returns for one kind of relation.
 const maxPerKind = 3
 
-// rpmKind describes one of [rpmindex.RelationKinds].
+// rpmKind describes one of [rpmindex.RelationKinds], the kinds of dependency such as
+// Requires.
 type rpmKind struct {
 	field string // the tag in a spec
-	// conjunction is the operator of the rich dependency that means the same as a list of this kind.
-	// It is empty if the kind allows no rich dependencies.
+	// conjunction is the operator that joins a list of this kind into an equivalent rich
+	// dependency, which is a boolean expression such as "(a and b)". It is empty if the
+	// kind allows no rich dependencies.
 	conjunction  string
 	onlyPackages bool // clients match the names of packages, and not what they provide
 }
@@ -98,6 +100,7 @@ func (r relation) rpmText() string {
 
 // isSplitInParentheses reports whether r's operator was part of one word, as in font(:lang=en) or lib(>=1.0).
 func (r relation) isSplitInParentheses() bool {
+	// A parenthesis at offset 0 begins a rich dependency, and does not count.
 	isOpen := strings.LastIndexByte(r.name, '(') > max(strings.LastIndexByte(r.name, ')'), 0)
 	return isOpen && r.operator != "" && strings.Contains(r.version, ")")
 }
@@ -109,6 +112,8 @@ func (k rpmKind) check(r relation) *Fault {
 	if strings.Contains(text, "%{") { // In a spec, the result would depend on the macro's value.
 		return rpmDoubt("it has an unexpanded macro", "replace the macro with its value")
 	}
+	// rpmbuild does not parse the names that it generates, so the spec grammar does not
+	// apply to them.
 	if text == r.name && isGeneratedName(r.name) && k.checkName(r.name) == nil {
 		return nil
 	}
@@ -172,6 +177,8 @@ func (k rpmKind) listRule() string {
 
 func rpmFault(rule string) *Fault { return &Fault{Client: "rpmbuild", Rule: rule} }
 
+// rpmDoubt returns a doubt with the given advice as its rule. In reason, "they" are dnf and
+// zypper.
 func rpmDoubt(reason, rule string) *Fault {
 	return &Fault{Client: "dnf and zypper", Doubt: reason, Rule: rule}
 }

@@ -6,7 +6,9 @@ import (
 	"unicode/utf8"
 )
 
-// maxRichDepth bounds the recursion in a rich dependency. rpmbuild has no limit, so more is only a doubt.
+// maxRichDepth bounds the nesting of parentheses in a dependency. rpmbuild has no limit, so
+// deeper nesting is only a doubt (a [Fault] that warns of a value that clients may misread)
+// and not a rejection.
 const maxRichDepth = 100
 
 var (
@@ -115,7 +117,8 @@ func checkRPMVersion(version string) *Fault {
 	return nil
 }
 
-// richContent records the operators in a rich dependency that restrict where it may be nested.
+// richContent records the operators in a rich dependency that restrict where it may be
+// nested. For example, rpm allows no "if" inside an "or".
 type richContent struct {
 	hasIf, hasUnless bool
 	// needsSeveral is true if the dependency is not a condition on a single package, which
@@ -143,7 +146,8 @@ func (s *specParser) parseRich(depth int) (richContent, *Fault) {
 		return content, rpmDoubt("it is nested too deeply to be checked", "use fewer parentheses")
 	}
 	s.rest = s.rest[len("("):]
-	var first, last string // operators
+	// first and last are the first and the latest operator in this pair of parentheses.
+	var first, last string // empty before the first operator
 	for {
 		operand, fault := s.parseOperand(depth)
 		if fault != nil {

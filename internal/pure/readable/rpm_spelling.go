@@ -20,31 +20,36 @@ var rpmArchitectures = map[string]string{
 // rpmOperators translates the comparisons of other package managers. For dpkg, no operator means =.
 var rpmOperators = map[string]string{"<<": "<", ">>": ">", "==": "=", "=>": ">=", "=<": "<=", "": "="}
 
-// connectives translates other spellings of the operators of a rich dependency.
+// connectives translates other spellings of the operators of a rich dependency, which is a
+// boolean expression such as "(a or b)".
 var connectives = map[string]string{"|": "or", "||": "or", "&&": "and"}
 
 // These patterns match the parts of a dependency in the syntax of any package manager. The
 // text must have gone through squeezeBlanks.
 var (
-	looseName          = regexp.MustCompile(`\A[^ ()<=>!|&,\[]+(?:\((?:[^ ()<=>][^ ()]*)?\))*`)
-	looseCondition     = regexp.MustCompile(`\A ?(?:\( ?)?([<=>]+) ?([^ ()<=>|&,\[]+)`)
+	looseName      = regexp.MustCompile(`\A[^ ()<=>!|&,\[]+(?:\((?:[^ ()<=>][^ ()]*)?\))*`)
+	looseCondition = regexp.MustCompile(`\A ?(?:\( ?)?([<=>]+) ?([^ ()<=>|&,\[]+)`)
+	// The empty group stands for the missing operator, so that the groups equal those of
+	// looseCondition.
 	looseVersion       = regexp.MustCompile(`\A (?:\( ?)?()(\d+(?:[.:][^ ()<=>|&,\[]+|\b))`)
 	looseArchitectures = regexp.MustCompile(`\A ?\[([^\]]*)\]`)
 	looseConnective    = regexp.MustCompile(`\A(?i) ?(\|\|?|&&) ?|\A (and|or|if|unless|else|with|without) `)
 )
 
-// respell returns a corrected dependency that has the probable meaning of r and causes
-// neither a fault nor a doubt, or "" if it finds none. architecture is the package's
-// architecture.
+// respell suggests a correction for r, a dependency that is written in the wrong syntax.
+// For example, Debian's "a (>> 1.0)" becomes "a > 1.0". It returns a dependency that has
+// the probable meaning of r and passes [rpmKind.check], or "" if it finds none.
+// architecture is the package's architecture.
 func (k rpmKind) respell(r relation, architecture string) string {
 	text := r.rpmText()
 	if len(text) > maxSpelling {
 		return ""
 	}
 	spelling := k.translate(text, architecture)
-	// The packaging tool would store the correction wrongly again if it equals the original
-	// text, or if the tool may leave versions inside names. All tools store a rich
-	// dependency unchanged, so put the correction in parentheses in these cases.
+	// The tool that built the package would store the correction wrongly again in two
+	// cases: the correction equals the original text, or it has a version and the tool
+	// seems to store whole texts as names. All tools store a rich dependency unchanged, so
+	// put the correction in parentheses in these cases.
 	mayLeaveVersions := text == r.name && (blanks.occursIn(text) || strings.HasPrefix(text, "("))
 	needsParentheses := spelling == text || mayLeaveVersions && blanks.occursIn(spelling)
 	if needsParentheses && !strings.HasPrefix(spelling, "(") {

@@ -1,5 +1,9 @@
-// Package reproduced defines when a decided file may be called reproduced. It does not
-// affect decisions: a suite with a threshold of 1 also signs a file that nobody has
+// Package reproduced defines when a file may be called reproduced: two builds must agree on
+// it. One of them can be the publisher's claim, which has the digests of the publisher's
+// own build.
+//
+// The definition applies to decided files, which the signer has decided to sign, but does
+// not affect that decision. A suite with a threshold of 1 also signs a file that nobody has
 // compared with another build.
 package reproduced
 
@@ -15,7 +19,9 @@ const BuiltOnce = "built once, not compared"
 // reproduced, even without a claim.
 func ByOperators(operators int) bool { return operators >= 2 }
 
-// BySuite reports whether every file that a suite with these settings signs is reproduced.
+// BySuite reports whether a suite with these settings signs only releases whose files are
+// reproduced. confirmedBuilds means that the suite requires the publisher's claim for the
+// files.
 func BySuite(threshold int, confirmedBuilds bool) bool {
 	return ByOperators(threshold) || confirmedBuilds
 }
@@ -42,6 +48,7 @@ func isClaimed(claim *attest.Claim, name string) bool {
 	if claim == nil {
 		return false
 	}
+	// A claim without a list of files covers all files of the release.
 	if claim.Files == nil {
 		return true
 	}

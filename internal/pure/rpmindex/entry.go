@@ -13,8 +13,9 @@ import (
 
 var errNonCanonicalEntry = errors.New("it does not have the form that reprosign publish writes")
 
-// Entry parses the identity of the package from the lines. It does not check that the lines
-// describe the package truthfully, which takes the package file.
+// Entry parses the identity of a package from l, its lines in the XML lists of an rpm
+// index. It does not check that the lines describe the package truthfully, because that
+// requires the package file.
 func (l Lines) Entry() (repoindex.Entry, error) {
 	e, err := l.parse()
 	if err != nil {
@@ -24,9 +25,10 @@ func (l Lines) Entry() (repoindex.Entry, error) {
 	return e, nil
 }
 
-// parse is like [Lines.Entry], but leaves Text unset, because computing it takes longer
-// than all other fields.
+// parse is like [Lines.Entry], but leaves the entry's Text, the digest of the lines, unset.
+// Computing it takes longer than all other fields.
 func (l Lines) parse() (repoindex.Entry, error) {
+	// The first line is that of the primary list.
 	c := cursor{rest: l[0]}
 	var p Package
 	p.Name = c.between(`<package type="rpm"><name>`, "<")
@@ -38,6 +40,7 @@ func (l Lines) parse() (repoindex.Entry, error) {
 	errDigest := p.SHA256.UnmarshalText([]byte(c.between(`/><checksum type="sha256" pkgid="YES">`, "<")))
 	file := c.between(`/checksum><location href="`, `"`)
 	size, errSize := strconv.ParseUint(c.between(`/><size package="`, `"`), 10, 63)
+	// Skip the descriptive fields.
 	c.between(" installed=", "<format>")
 	p.SourceRPM = c.between("<rpm:sourcerpm>", "<")
 	if c.hasFailed || size == 0 || errors.Join(errEpoch, errDigest, errSize, p.checkIdentity()) != nil {
@@ -53,8 +56,10 @@ func (l Lines) parse() (repoindex.Entry, error) {
 		Architecture: p.Architecture,
 		File:         file,
 		Size:         int64(size),
-		SHA256:       at.Built,
-		Served:       p.SHA256,
+		// Signing changes an rpm. SHA256 is the digest of the file as built, which the path
+		// contains, and Served that of the signed file.
+		SHA256: at.Built,
+		Served: p.SHA256,
 	}
 	e.Source, e.SourceVersion = p.Source()
 	return e, nil
