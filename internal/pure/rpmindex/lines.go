@@ -14,7 +14,8 @@ import (
 // MaxLine bounds the line of one package in a list, in bytes. That is room for about 150,000 files.
 const MaxLine = 16 << 20
 
-// Lines are the entries of one package in the three lists, without their line ends.
+// Lines are the entries of one package in the three XML lists of an rpm index: primary,
+// filelists and other. Each entry is one line, and is stored without its line end.
 type Lines [len(lists)]string
 
 // ID identifies the exact bytes of the lines.
@@ -41,6 +42,7 @@ func (p *Package) Lines(at rpmname.Path) (Lines, error) {
 	}
 	p.writePrimary(&primary, at)
 
+	// The list "other" is meant for change logs, which are left out.
 	p.writePackageStart(&other)
 	other.markup("</package>")
 
@@ -167,8 +169,8 @@ func splitRelationVersion(text string) (epoch, version, release string) {
 
 // isPrimary reports whether f is also listed in the primary list, which may be the only
 // list that clients read to resolve a dependency on a path. It includes all absolute paths
-// outside /usr, because vendors also depend on paths in /opt. Within /usr, it includes only
-// the paths that distributions depend on.
+// outside /usr, because vendors also depend on paths in /opt. Within /usr, it includes the
+// paths with "bin/" and /usr/lib/sendmail, on which distributions depend.
 func (f File) isPrimary() bool {
 	if !strings.HasPrefix(f.Directory, "/usr/") {
 		return strings.HasPrefix(f.Directory, "/")

@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// Package holds the metadata that the lists contain about an rpm package. All of it comes
-// from the package's header, except for the fields that describe the file.
+// Package holds the metadata that an rpm index lists about a package. All of it comes from
+// the package's header, except for the fields that describe the file.
 type Package struct {
 	Name, Version, Release string
 	Epoch                  uint32
@@ -23,18 +23,20 @@ type Package struct {
 	Relations [len(RelationKinds)][]Relation
 	Files     []File
 
-	// These describe the file that clients download.
+	// These fields describe the file that clients download. HeaderStart and HeaderEnd are
+	// the byte offsets of the header in it.
 	SHA256                 attest.Digest
 	Size                   int64
 	HeaderStart, HeaderEnd int64
 }
 
-// RelationKinds are the elements for the relations of a package, in the order of [Package].Relations.
+// RelationKinds are the names of the XML elements for the kinds of dependency, in the order
+// of [Package].Relations.
 var RelationKinds = [...]string{"provides", "requires", "conflicts", "obsoletes", "suggests", "enhances", "recommends", "supplements"}
 
 // Relation is one dependency of any kind.
 type Relation struct {
-	Name       string // also a path, or a rich dependency in parentheses
+	Name       string // a capability, a path, or a boolean expression in parentheses
 	Comparison string // LT, GT, EQ, LE or GE; empty if any version will do
 	Version    string // [epoch:]version[-release]
 	IsPre      bool   // a script needs it during the installation
@@ -69,8 +71,8 @@ func (p *Package) Source() (name, version string) {
 // maxWord bounds the name, the version, the release and the architecture of a package, in bytes.
 const maxWord = 255
 
-// isWord reports whether text is valid as a package's name, version, release or
-// architecture. Such a text needs no escaping in XML.
+// isWord reports whether text has the length and the characters that a package's name,
+// version, release and architecture may have. Such a text needs no escaping in XML.
 func isWord(text string) bool {
 	isOther := func(r rune) bool {
 		isAlphanumeric := 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9'

@@ -19,9 +19,11 @@ import (
 // MaxPackages bounds the packages of one index.
 const MaxPackages = 250_000
 
-// Read opens the lists with open, calls each for every package, and stops at the first
-// error. It reads the three lists in lockstep, and verifies their digests only at the end.
-// So the caller must not rely on the packages until Read has returned nil.
+// Read opens the three package lists that repomd.xml names (primary, filelists and other)
+// with open, calls each for every package, and stops at the first error. Each list has one
+// line per package, in the same order, so Read reads them in lockstep. It verifies their
+// digests only at the end, so the caller must not rely on the packages until Read has
+// returned nil.
 func (r *Repomd) Read(open func(repoindex.File) (io.ReadCloser, error), each func(repoindex.Entry, Lines) error) error {
 	var readers [len(lists)]*listReader
 	for i, l := range r.Lists {
@@ -50,6 +52,7 @@ func (r *Repomd) Read(open func(repoindex.File) (io.ReadCloser, error), each fun
 }
 
 func readPackages(readers [len(lists)]*listReader, each func(repoindex.Entry, Lines) error) error {
+	// The zero entry sorts before every package.
 	var previous repoindex.Entry
 	for number := range readers[0].packages {
 		var lines Lines
@@ -58,6 +61,7 @@ func readPackages(readers [len(lists)]*listReader, each func(repoindex.Entry, Li
 			if err != nil {
 				return fmt.Errorf("list %s: %w", reader.list.Name, err)
 			}
+			// Drop the line feed.
 			lines[i] = line[:len(line)-1]
 		}
 		entry, err := lines.Entry()
@@ -75,9 +79,9 @@ func readPackages(readers [len(lists)]*listReader, each func(repoindex.Entry, Li
 	return nil
 }
 
-// CheckEntries returns the error that [Repomd.Read] would return for lists that
-// [WriteLists] has written with these entries in this order. It saves the writer from
-// unpacking its own lists to check them.
+// CheckEntries applies the checks of [Repomd.Read] on the number, order and uniqueness of
+// packages to entries. It saves the caller of [WriteLists] from unpacking its own lists to
+// check them.
 func CheckEntries(entries []repoindex.Entry) error {
 	if len(entries) > MaxPackages {
 		return errTooManyPackages
@@ -111,6 +115,7 @@ type listReader struct {
 	form     listForm
 	packages int // the number of packages that the list's head declares
 
+	// packed hashes the compressed file, and unpacked its decompressed content.
 	packed, unpacked *hashingReader
 	compressed       *bufio.Reader // gzip does not read ahead here, so trailing data can be detected
 	lines            *bufio.Scanner

@@ -20,9 +20,10 @@ const (
 	MaxList       = 1 << 30 // after unpacking
 )
 
-// Repomd is the file repomd.xml, which is signed.
+// Repomd is the file repomd.xml, the signed entry point of a repository for dnf and zypper.
+// It has the digests of the three package lists: primary, filelists and other.
 type Repomd struct {
-	Date time.Time // its revision, in whole seconds
+	Date time.Time // stored as the revision, in whole seconds
 	// Keep is the number of versions per package that the index keeps, as a value of
 	// [indexrecord.KeepField]. It may be empty.
 	Keep  string
@@ -31,7 +32,8 @@ type Repomd struct {
 
 // List is one of the lists of packages.
 type List struct {
-	// File is the packed list. Its name is relative to the directory of repomd.xml, and begins with its digest.
+	// File is the gzip-compressed list. Its name is relative to the directory of
+	// repomd.xml, and begins with its digest.
 	repoindex.File
 
 	UnpackedSHA256 attest.Digest
@@ -129,7 +131,7 @@ func (l List) checkSizes() error {
 	return nil
 }
 
-// Files returns the packed lists.
+// Files returns the compressed lists.
 func (r *Repomd) Files() []repoindex.File {
 	files := make([]repoindex.File, len(r.Lists))
 	for i, l := range r.Lists {

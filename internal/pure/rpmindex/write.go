@@ -21,9 +21,10 @@ const (
 	namespace   = "http://linux.duke.edu/metadata/"
 )
 
-// listForm is the text around the lines of one list.
+// listForm describes the XML that surrounds the package lines in one list of an rpm index.
 type listForm struct {
-	kind       string // as repomd.xml calls the list
+	kind string // as repomd.xml calls the list
+	// the name of the root element
 	root       string
 	namespaces string
 }
@@ -42,15 +43,15 @@ func (f listForm) head(packages int) string {
 
 func (f listForm) tail() string { return "</" + f.root + ">\n" }
 
-// Packed is a list with its content.
+// Packed is a list with its gzip-compressed content.
 type Packed struct {
 	List
 
 	Content []byte
 }
 
-// WriteLists sorts packages, and returns the three compressed lists in the order of
-// [Repomd].Lists.
+// WriteLists returns the three compressed lists for packages, in the order of
+// [Repomd].Lists. Within each list, the packages are sorted by [Compare].
 func WriteLists(packages []Lines) (packed [len(lists)]Packed, _ error) {
 	sorted, err := sortLines(packages)
 	if err != nil {
@@ -84,6 +85,7 @@ func sortLines(packages []Lines) ([]*listedPackage, error) {
 	return sorted, nil
 }
 
+// writeList writes and compresses the list at position list of [lists].
 func writeList(list int, packages []*listedPackage) (Packed, error) {
 	form := lists[list]
 	head := form.head(len(packages))

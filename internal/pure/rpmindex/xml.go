@@ -6,8 +6,9 @@ import (
 	"unicode/utf8"
 )
 
-// line builds one line of XML. After the first error it ignores further writes, so a header
-// that repeats a long directory for many files costs no more than [MaxLine] bytes.
+// line builds one package's line of XML in an rpm index. After the first error it ignores
+// further writes, so a package whose header repeats a long directory for many files costs
+// no more than [MaxLine] bytes.
 type line struct {
 	strings.Builder
 
@@ -53,6 +54,8 @@ func isNotInXML(r rune) bool {
 	return isControl || r == 0xfffe || r == 0xffff
 }
 
+// attribute appends an attribute with an escaped value. Its errors call the value a
+// relation, because only the attributes of dependencies can hold arbitrary text.
 func (l *line) attribute(name, value string) {
 	l.markup(" ", name, `="`)
 	l.text("relation", value)
@@ -74,5 +77,7 @@ func (l *line) prose(name, value string) {
 		}
 		return r // Map also writes RuneError for each byte that is not UTF-8.
 	}
+	// Truncating only bounds the work: a value of MaxLine bytes makes the line too long
+	// anyway.
 	l.element(name, strings.Map(replace, value[:min(len(value), MaxLine)]))
 }

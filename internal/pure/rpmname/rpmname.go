@@ -37,7 +37,7 @@ type Path struct {
 	// matches the package by its header.
 	Header attest.Digest
 	// Certificate is the fingerprint of the certificate with which reprosign signed the
-	// file. It is empty if another program signed the file.
+	// file. It is empty if reprosign did not sign the file.
 	Certificate string
 	FileName    string
 }
@@ -63,7 +63,8 @@ func IsFileName(name string) bool {
 	if !isRPM || stem == "" || len(name) > maxFileName {
 		return false
 	}
-	// A regular expression would take a tenth of the time for reading an index.
+	// The name must not begin with one of ".:~^-". A regular expression would take a tenth
+	// of the time for reading an index.
 	return strings.IndexAny(stem, ".:~^-") != 0 && strings.TrimLeft(stem, fileNameCharacters) == ""
 }
 

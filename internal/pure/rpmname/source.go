@@ -2,11 +2,13 @@ package rpmname
 
 import "strings"
 
-// SplitSource returns the name and the version in the file name of a source rpm, which has the form
-// NAME-VERSION-RELEASE.src.rpm. The version includes the release.
+// SplitSource returns the name and the version in the file name of a source rpm, which has
+// the form NAME-VERSION-RELEASE.src.rpm. The ".src" may also be ".nosrc" or missing. The
+// version includes the release.
 //
-// ok is false for any other text, such as the "(none)" that some libraries write. No client needs a source
-// rpm, so such a package is its own source.
+// ok is false for other texts, such as the "(none)" that some libraries write into a
+// package instead of its source rpm. No client needs a source rpm, so callers treat such a
+// package as its own source.
 func SplitSource(fileName string) (name, version string, ok bool) {
 	stem, isRPM := strings.CutSuffix(fileName, ".rpm")
 	stem = strings.TrimSuffix(stem, ".src")

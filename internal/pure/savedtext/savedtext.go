@@ -1,7 +1,8 @@
-// Package savedtext undoes what editors and shells do to a text when a person saves it. Every text
-// file that a person writes or copies goes through [Normalize] before it is parsed.
+// Package savedtext undoes what editors and shells do to a text when a person saves it.
+// Pass a text file that a person writes or copies through [Normalize] before parsing it.
 //
-// Never normalize a file whose bytes are hashed or signed, such as a source, a package or an index.
+// Never normalize a file whose bytes are hashed or signed, such as a source, a package or
+// an index.
 package savedtext
 
 import (
@@ -16,9 +17,9 @@ import (
 
 const byteOrderMark = "\ufeff"
 
-// Normalize converts saved to UTF-8 with line feeds as line ends, and removes byte-order
-// marks and a surrounding Markdown code fence. Line numbers are preserved, so that errors
-// can refer to them.
+// Normalize converts saved from UTF-16 to UTF-8 if necessary, and its line ends to line
+// feeds. It removes a byte-order mark at the start of a line, and a surrounding Markdown
+// code fence. Line numbers are preserved, so that errors can refer to them.
 //
 // A binary file, such as a certificate without armor, is returned unchanged. Bytes in other
 // encodings, which may occur in a comment, are kept. The result may share memory with
@@ -48,8 +49,8 @@ func Decode(saved []byte) []byte {
 	return bytes.TrimPrefix(saved, []byte(byteOrderMark))
 }
 
-// detectUTF16 returns the byte order of text if it begins with a byte-order mark or two
-// Latin-1 characters in UTF-16, and nil otherwise.
+// detectUTF16 returns the byte order of text if it has an even length and begins with a
+// byte-order mark or two Latin-1 characters in UTF-16. Otherwise it returns nil.
 func detectUTF16(text []byte) binary.ByteOrder {
 	if len(text) == 0 || len(text)%2 != 0 {
 		return nil

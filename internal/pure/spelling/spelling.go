@@ -1,9 +1,10 @@
 // Package spelling detects different names in a suite that users would take for the same
 // file (docs/spec/git-backend.md, "Names").
 //
-// Users see only the short name of a file. So tool.bin and hello@1.0@amd64@tool.bin look
-// like the same file if both come from hello 1.0, and the two names must not stand for
-// different contents.
+// The log can have a file under a qualified name, such as hello@1.0@amd64@tool.bin, but
+// users see only its last part, the short name. So that name and tool.bin look like the
+// same file if both come from hello 1.0, and the two names must not stand for different
+// contents.
 package spelling
 
 import (
@@ -18,12 +19,13 @@ import (
 // File is a file of a release.
 type File struct {
 	Source, Version string // of the request
-	Name            string // the decided name, which may be qualified
+	Name            string // the name in the log, which may be qualified
 	SHA256          attest.Digest
 }
 
-// Contradicts reports whether two files of a suite have different contents under two spellings of
-// one name. A name that is not qualified counts for every architecture, as it does in the suite.
+// Contradicts reports whether two files of a suite have different contents under two
+// spellings of one name, and belong to the same source, version and architecture. A name
+// that is not qualified counts for every architecture.
 func (f File) Contradicts(other File) bool {
 	if f.Name == other.Name || f.SHA256 == other.SHA256 {
 		return false

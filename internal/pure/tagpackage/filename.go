@@ -55,11 +55,13 @@ func (p Package) FitsName(file string) (fits, hasVersion bool) {
 	return fits, fits
 }
 
+// versionPart matches a separator followed by the beginning of a version.
 var versionPart = regexp.MustCompile(`[-_.]v?[0-9]`)
 
 // HasVersion reports whether the file name of a package has a number between the source's
 // name and the architecture. Unlike [Package.FitsName], it does not need the package's
-// metadata, which a claim may lack.
+// metadata, which may be missing from a publisher's claim (the list of files of its own
+// build).
 func HasVersion(file, source, kind string) bool {
 	rest := strings.TrimSuffix(strings.TrimPrefix(file, source), "."+kind)
 	rest, _ = cutLastPart(rest, "hardfloat", "softfloat")

@@ -14,10 +14,11 @@ var nativeArchitectures = map[string]map[string]string{
 	pacman: {"amd64": "x86_64", "64bit": "x86_64", "arm64": "aarch64", "386": "i686", "armv6": "armv6h", "armv7": "armv7h", "all": "any"},
 }
 
-// Guess returns the name, version and architecture that nfpm gives a package by default,
-// judging by its file name. It returns false unless file has the form described at
-// [Package.FitsName] and contains the tag's version. The result only helps people to find a
-// package in a list. No verdict depends on it.
+// Guess returns the name, version and architecture that the packaging tool nfpm gives a
+// package by default, judging by its file name. kind is the kind of package, and tagged the
+// version of the Git tag. Guess returns false unless file has that version and a known
+// architecture, in the form described at [Package.FitsName]. The result only helps people
+// to find a package in a list; verification does not depend on it.
 func Guess(file, kind, tagged string) (Package, bool) {
 	stem, _ := cutLastPart(strings.TrimSuffix(file, "."+kind), "hardfloat", "softfloat")
 	rest, known := cutLastPart(stem, append(slices.Concat(architectures...), "riscv64", "s390x")...)
@@ -29,8 +30,9 @@ func Guess(file, kind, tagged string) (Package, bool) {
 	rest, _ = cutLastPart(rest, "linux")
 	name, ok := cutLastPart(rest, tagged, "v"+tagged)
 	p := Package{
-		Kind:         kind,
-		Name:         name,
+		Kind: kind,
+		Name: name,
+		// The last spelling is the one that nfpm writes, with three numbers if possible.
 		Version:      versions[len(versions)-1],
 		Architecture: cmp.Or(nativeArchitectures[kind][architecture], architecture),
 	}

@@ -1,9 +1,10 @@
 // Package tagpackage defines which names and versions the packages built from a Git tag may
-// have (docs/spec/what-is-built.md). These are the names and versions that nfpm and
-// goreleaser write.
+// have (docs/spec/what-is-built.md). These are the names and versions that the packaging
+// tools nfpm and goreleaser write.
 //
-// Rebuilders apply these rules to a package, and the signer to its entry in an index. They
-// are a part of version 2 of the built-in rules, and so must not change.
+// Rebuilders apply these rules to a package, and the signer to its entry in an index. A
+// recipe names the version of the built-in build rules that it uses. This package is part
+// of version 2, and so its behavior must not change.
 package tagpackage
 
 import (
@@ -51,8 +52,8 @@ func (p Package) IsOfVersion(tagged string) bool {
 
 var (
 	epoch = regexp.MustCompile(`\A[0-9]+:`)
-	// additions matches the build metadata and the revision that may follow the version.
-	// The tagged tree chooses them.
+	// additions matches the build metadata and the revision that may follow the version, as
+	// in +git1-2. The build files in the tagged commit choose them.
 	additions = regexp.MustCompile(`\A(\+[A-Za-z][\w.]*)?(-[0-9][\w.+~]*)?\z`)
 	numbers   = regexp.MustCompile(`\A0*([0-9]+)(?:\.0*([0-9]+))?(?:\.0*([0-9]+))?\z`)
 )
@@ -72,6 +73,8 @@ func isSpellingOf(kind, version, tagged string) bool {
 // kind, or nil if there is none. In each of them, the package manager sorts a pre-release
 // before its release. For example, 1.2.0-rc1 becomes 1.2.0~rc1 in a deb.
 func spellingsOf(kind, tagged string) []string {
+	// The appended "+" makes end the length of a version that has neither a pre-release nor
+	// metadata.
 	end := strings.IndexAny(tagged+"+", "-+")
 	release := tagged[:end]
 	rests := []string{tagged[end:]}
@@ -98,7 +101,9 @@ func spellingsOf(kind, tagged string) []string {
 	return all
 }
 
-// FromTag returns the lowest version that a package of a tag can have.
+// FromTag returns the tag's version tagged as a package of the given kind writes it,
+// without an epoch or a revision. It returns tagged itself if the kind cannot express that
+// version.
 func FromTag(kind, tagged string) string {
 	if all := spellingsOf(kind, tagged); all != nil {
 		return all[0]

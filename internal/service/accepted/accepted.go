@@ -1,9 +1,11 @@
-// Package accepted records that the log has already accepted a pinned policy.
+// Package accepted records that the log has already accepted a pinned policy, which is the
+// policy in the file that a coordinator trusts at startup.
 //
 // If the database lacks the pinned policy, a coordinator normally logs it, because that is
-// how an admin brings a policy into force offline. But a pin that advanced automatically
-// must not be logged again: a database without that policy is an old copy, and a new entry
-// would fork the log. So a marker file beside such a pin holds the digest of its policy.
+// how an admin brings a policy into force offline. But the file is also updated
+// automatically after the log has accepted a newer policy. Such a policy must not be logged
+// again: a database without it is an old copy, and a new entry would fork the log. So a
+// marker file beside the pin file holds the digest of that policy.
 package accepted
 
 import (
@@ -37,8 +39,8 @@ type Database interface {
 }
 
 // CheckDatabase returns an error if pinned, the policy in pinFile, is marked as accepted
-// (see [Mark]) but is missing from db. A damaged or unreadable marker file is an error too,
-// because it may have named pinned.
+// (see [Mark]), but db has no policy with its serial or a higher one. A damaged or
+// unreadable marker file is an error too, because it may have named pinned.
 func CheckDatabase(ctx context.Context, db Database, pinFile string, pinned *policy.Version) error {
 	marked, err := readMark(pinFile)
 	if errors.Is(err, fs.ErrNotExist) {
