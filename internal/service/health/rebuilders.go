@@ -31,21 +31,21 @@ func ofRebuilders(p *policy.Policy, s *policy.Suite, online, upToDate func(strin
 		if !slices.Contains(s.Rebuilders, r.Key.Name()) {
 			continue
 		}
-		votes := online(r.Key.Name()) && r.ValidFrom <= now && now < r.ValidUntil
-		if !votes {
+		canVote := online(r.Key.Name()) && r.ValidFrom <= now && now < r.ValidUntil
+		if !canVote {
 			offline = append(offline, r.Key.Name())
 		}
 		for _, architecture := range r.Architectures {
 			if operators[architecture] == nil {
 				operators[architecture] = map[string]bool{}
 			}
-			operators[architecture][r.Operator] = operators[architecture][r.Operator] || votes
+			operators[architecture][r.Operator] = operators[architecture][r.Operator] || canVote
 		}
 	}
 	fewest := len(s.Rebuilders) - len(offline)
-	for _, of := range operators {
-		if len(of) >= s.Threshold {
-			fewest = min(fewest, countTrue(of))
+	for _, canVoteByOperator := range operators {
+		if len(canVoteByOperator) >= s.Threshold {
+			fewest = min(fewest, countTrue(canVoteByOperator))
 		}
 	}
 	f := Finding{

@@ -125,8 +125,8 @@ type replica struct {
 
 // newReplica returns the replica for r. If shares is true, other processes have the same
 // name, so the process is identified by its instance ID and its host.
-func newReplica(r Report, shares bool) replica {
-	if !shares {
+func newReplica(r Report, sharesName bool) replica {
+	if !sharesName {
 		return replica{Report: r, label: r.Name, party: r.Name, retire: retireAdvice(r.Role, r.Name)}
 	}
 	return replica{
@@ -160,14 +160,14 @@ func (p replica) findings(current []Report) []Finding {
 	for _, f := range p.Findings {
 		// A fault that all processes report, such as a locked HSM, is not attributed to any
 		// one of them.
-		common := len(current) > 1 && !slices.ContainsFunc(current, func(r Report) bool { return !slices.Contains(r.Findings, f) })
+		isReportedByAll := len(current) > 1 && !slices.ContainsFunc(current, func(r Report) bool { return !slices.Contains(r.Findings, f) })
 		switch {
 		case f.FromPolicy(): // the coordinator learns of a new policy first
 			continue
 		case f.Topic == Process: // it may be waiting for the coordinator
 			summary = p.finding(Note, "is not ready: "+f.Text)
 			continue
-		case f.Topic == Alarm, f.isOwnFault() && !common:
+		case f.Topic == Alarm, f.isOwnFault() && !isReportedByAll:
 			f.Name = p.label + "/" + f.Name
 			f.Text = p.finding(f.Level, "reports: "+f.Text).Text
 			f.Detail = p.detail

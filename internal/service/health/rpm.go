@@ -28,11 +28,11 @@ func OfRPMSignatures(shortFrom attest.Time, now time.Time) Finding {
 		return Finding{Level: OK, Topic: RPM, Name: shortFrom.String(), Text: text}
 	}
 	// Signers agree on every header only if all of them have restarted by then. This leaves one to two hours.
-	safe := attest.At(now.Add(2 * time.Hour).Truncate(time.Hour))
+	switchAt := attest.At(now.Add(2 * time.Hour).Truncate(time.Hour))
 	return Finding{
 		Level: Warning, Topic: RPM,
 		Text: "rpm packages get long signatures, so " + OldRPM + ", cannot install them",
-		Advice: "first upgrade all signers, coordinators, dashboards, publishers and monitors, also those of partners; then " + switchStep(safe.String()) +
+		Advice: "first upgrade all signers, coordinators, dashboards, publishers and monitors, also those of partners; then " + switchStep(switchAt.String()) +
 			" before that time; signed packages keep their long signature, so release a new version after that time (" + ShortSignaturesPage + ")",
 	}
 }

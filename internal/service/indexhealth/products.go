@@ -99,8 +99,8 @@ func FindGaps(suite *policy.Suite, listed map[policy.IndexFormat][]Package) []Ga
 
 	var gaps []Gap
 	for _, format := range pageFormats {
-		packages, isOffered := listed[format.name]
-		if !isOffered {
+		packages, isChecked := listed[format.name]
+		if !isChecked {
 			continue
 		}
 		offered, hasKeyring := groupByProduct(suite, packages)
