@@ -29,8 +29,8 @@ const (
 
 const diskAdvice = "free space there or enlarge the disk, but delete nothing in the installation's state"
 
-// FullDisk returns the finding that a disk is full. what describes the stored data, and
-// place is its location.
+// FullDisk returns the [Finding] (the result of a health check) that a disk is full. what
+// describes the stored data, and place is its location.
 func FullDisk(what, place string) Finding {
 	return Finding{Level: Stopped, Topic: Disk, Name: what, Text: "the disk of " + what + " is full", Detail: place, Advice: diskAdvice}
 }
@@ -46,7 +46,8 @@ func OfDisk(what, dir string) Finding {
 }
 
 // FreeBytes returns the smallest amount of space that is available in any of dirs to users
-// other than root. It ignores disks that cannot be read, and returns 0 if none can.
+// other than root. It ignores disks that cannot be read or report no size, and returns 0 if
+// that leaves none.
 func FreeBytes(dirs ...string) int64 {
 	var free []int64
 	for _, dir := range dirs {
@@ -76,6 +77,8 @@ func ofDisk(what, dir string, s unix.Statfs_t) Finding {
 	switch free := s.Bavail * uint64(s.Bsize); {
 	case s.Blocks == 0: // some file systems report no size
 		f.Text = "the disk of " + what + " reports no size"
+	// A disk without free inodes is full too. Files is 0 if the file system has no inode
+	// limit.
 	case free < fullDisk, s.Files > 0 && s.Ffree == 0:
 		return FullDisk(what, dir)
 	case free < lowDisk:

@@ -21,10 +21,13 @@ const (
 )
 
 // PolicyFile is the file in a coordinator's state directory that holds a copy of its newest
-// policy. It is read only to report upcoming expiries while the coordinator is not running.
+// policy. With it, reprosign doctor can report upcoming expiries while the coordinator is
+// not running.
 const PolicyFile = "newest-policy.json"
 
-// Expiry describes something that expires, such as a policy or a certificate.
+// Expiry describes something that expires, such as a policy or a certificate. [Expiry.At]
+// turns it into a [Finding], the result of a health check, to which it copies Topic and
+// Name.
 type Expiry struct {
 	Topic  Topic
 	Name   string
@@ -80,6 +83,8 @@ func OfPolicy(p *policy.Policy, now time.Time) []Finding {
 // a policy other than p.
 func ReportsOtherPolicy(findings []Finding, p *policy.Policy) bool {
 	return slices.ContainsFunc(findings, func(f Finding) bool {
+		// OfPolicy gives the policy's expiry no name, so only the text tells which policy
+		// is meant.
 		isExpiry := f.Topic == Policy && f.Name == ""
 		return isExpiry && !strings.HasPrefix(f.Text, policyTitle(p)+" ")
 	})

@@ -1,10 +1,10 @@
 // Package health describes what is wrong with an installation or expires soon, and what to
 // do about it.
 //
-// This package is the only place with the rules for the expiry of policies and
-// certificates, and for disk space. Each process applies them to its own state, and gets a
-// list of [Finding]. The same findings appear in /readyz, in the metrics, on the dashboard,
-// in the warnings of commands and in reprosign doctor.
+// It holds the checks that several processes share, such as those for expiry and for disk
+// space. Each process applies them to its own state, and gets a list of [Finding]. Findings
+// appear in /readyz, in the metrics, on the dashboard, in the warnings of commands and in
+// reprosign doctor.
 //
 // Findings are only informational. No decision and no signature depends on them.
 package health
@@ -90,9 +90,9 @@ type Finding struct {
 	Advice string `json:"advice,omitzero"`
 	// Detail may name paths and addresses, and is only for the machine's operator.
 	Detail string `json:"detail,omitzero"`
-	// Role and Party identify the party at fault. Party is a name in the policy or a host,
-	// and is empty if the finding is merely a consequence of another party's fault. Like
-	// Detail, both are removed by [WithoutDetails] before a finding leaves the machine.
+	// Role and Party identify the party at fault, if it is known. Party is a name in the
+	// policy or a host, and is empty if the finding is merely a consequence of another
+	// party's fault. Like Detail, both are private, and [WithoutDetails] removes them.
 	Role  Role   `json:"role,omitzero"`
 	Party string `json:"party,omitzero"`
 	// Ends is the expiry time, if the finding is about something that expires.
@@ -108,8 +108,8 @@ func (f Finding) Summary() string {
 }
 
 // ForEverybody reports whether f is shown to publishers and to the dashboard's visitors.
-// That is the case if it stops all signing, or is about the expiry or the loss of a policy
-// or a key.
+// That is the case for a warning or worse about the policy, a certificate, a rebuilder's
+// key or the bus's certificate, and for any [Stopped] finding whose topic is not [Process].
 func (f Finding) ForEverybody() bool {
 	switch f.Topic {
 	case Process: // temporary, or visible anyway as an unavailable server
@@ -122,9 +122,10 @@ func (f Finding) ForEverybody() bool {
 }
 
 // ForDashboard reports whether the dashboard shows f. Besides the findings of
-// [Finding.ForEverybody], it shows faults of repository indexes, and suspected machines.
-// Commands do not warn about these, because they may be about to replace the index or the
-// refused release.
+// [Finding.ForEverybody], it shows faults of repository indexes, and machines that are
+// suspected because they built different files (see [SuspectName]). A publisher's command
+// does not warn about these, because it may be about to replace the index or the refused
+// release.
 func (f Finding) ForDashboard() bool {
 	return f.ForEverybody() || f.Topic == Index && f.Level.AtLeast(Warning) || len(f.SuspectReleases()) > 0
 }
@@ -195,9 +196,10 @@ func Worst(findings []Finding) Level {
 	return worst
 }
 
-// Consequence returns a phrase that describes the effect of the [Stopped] findings. A
-// certificate stops only the signatures of its own key: a suite may still sign its files
-// while the key of its index is faulty.
+// Consequence returns a phrase that describes the effect of the [Stopped] findings, of
+// which there should be at least one. The phrase is weaker if all of them are about
+// certificates, because a certificate stops only the signatures of its own key: a suite may
+// still sign its files while the key of its index is faulty.
 func Consequence(findings ...Finding) string {
 	if slices.ContainsFunc(findings, func(f Finding) bool { return f.Level == Stopped && f.Topic != Certificate }) {
 		return "nothing can be signed"

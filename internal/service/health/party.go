@@ -2,7 +2,7 @@ package health
 
 import "slices"
 
-// Role is the kind of party that a finding is about.
+// Role is the kind of party that a [Finding], the result of a health check, is about.
 type Role string
 
 // The roles.
@@ -36,15 +36,16 @@ func Attribute(findings []Finding, role Role, party string) []Finding {
 	for i, f := range findings {
 		if f.isOwnFault() {
 			findings[i] = f.About(role, party)
-		} else if f.Topic == Process { // this holds up only the process itself, whatever the cause
+		} else if f.Topic == Process { // not ready: name the role but no party, because another party may be the cause
 			findings[i].Role = role
 		}
 	}
 	return findings
 }
 
-// ReplicaWorks reports whether findings, which come from [Reports.OfReplicas], show at
-// least one working process with the given role.
+// ReplicaWorks reports whether findings show at least one working process (replica) with
+// the given role. findings must come from [Reports.OfReplicas], which gives a working
+// process an [OK] finding with its role as the topic and its own name as the name.
 func ReplicaWorks(findings []Finding, role Role) bool {
 	return slices.ContainsFunc(findings, func(f Finding) bool { return f.Topic == Topic(role) && f.Name != "" && f.Level == OK })
 }

@@ -11,9 +11,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// OfRebuilders returns a finding for each suite on whether enough operators have a
-// rebuilder that is online and has a valid key. This must hold for every architecture that
-// enough operators build to reach the threshold. upToDate reports whether a rebuilder's
+// OfRebuilders returns a health finding for each suite. The finding is a [Problem] if fewer
+// operators than the suite's threshold have a rebuilder that is online and has a valid key.
+// Operators are counted per architecture, and an architecture is ignored if too few
+// operators build it to ever reach the threshold. upToDate reports whether a rebuilder's
 // program is known to support the policy's format.
 func OfRebuilders(p *policy.Policy, online, upToDate func(rebuilder string) bool, now time.Time) []Finding {
 	findings := make([]Finding, len(p.Suites))
@@ -42,6 +43,8 @@ func ofRebuilders(p *policy.Policy, s *policy.Suite, online, upToDate func(strin
 			operators[architecture][r.Operator] = operators[architecture][r.Operator] || canVote
 		}
 	}
+	// fewest becomes the lowest number of operators who can vote for an architecture. The
+	// number of rebuilders that can vote is an upper bound.
 	fewest := len(s.Rebuilders) - len(offline)
 	for _, canVoteByOperator := range operators {
 		if len(canVoteByOperator) >= s.Threshold {

@@ -19,8 +19,8 @@ const (
 // Checking is the finding that [Recent] returns until the first checks have finished.
 var Checking = Finding{Level: Stopped, Topic: Process, Text: "the first checks have not finished"}
 
-// Recent runs checks that query other processes and may therefore be slow, and caches their
-// latest result. It is safe for concurrent use.
+// Recent runs health checks that query other processes and may therefore be slow, and
+// caches their latest result, a list of [Finding]. It is safe for concurrent use.
 type Recent struct {
 	check func(context.Context) []Finding
 

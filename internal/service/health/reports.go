@@ -32,14 +32,16 @@ func ThisInstance(listen string) Instance {
 	return Instance{Host: host, ID: attest.SHA256([]byte(host + " " + listen)).Short()}
 }
 
-// Report is the latest health report of a process.
+// Report is the latest health report of a process. Processes regularly send their findings
+// (the results of their health checks) to the coordinator, which combines them.
 type Report struct {
 	Instance
 
 	Role     Role
 	Name     string // in the policy
 	Findings []Finding
-	Age      time.Duration
+	// the time since the report was received
+	Age time.Duration
 }
 
 // Silent reports whether the next report is long overdue.
@@ -80,8 +82,10 @@ func (rs Reports) Excuse(f Finding) Finding {
 	return f
 }
 
-// OfReplicas returns findings about each process of the parties with the given role and
-// names. While at least one process works, a fault of another is a [Problem] at worst.
+// OfReplicas returns findings about each process (replica) of the parties with the given
+// role and names. While at least one process works, a fault that is attributed to another
+// is a [Problem] at worst. Findings about the whole installation, and faults that all
+// processes report, keep their level.
 func (rs Reports) OfReplicas(role Role, names []string) []Finding {
 	var findings []Finding
 	current := rs.Current(role, names...)
@@ -135,6 +139,7 @@ func newReplica(r Report, sharesName bool) replica {
 	}
 }
 
+// finding returns a finding about p whose text is its role and name, followed by predicate.
 func (p replica) finding(level Level, predicate string) Finding {
 	return Finding{
 		Level: level, Topic: Topic(p.Role), Name: p.label, Role: p.Role, Party: p.party,
@@ -142,6 +147,8 @@ func (p replica) finding(level Level, predicate string) Finding {
 	}
 }
 
+// missing returns the finding that p has stopped reporting. Coordinators report through the
+// database, and all others over the bus.
 func (p replica) missing() Finding {
 	peer := RoleBus
 	if p.Role == RoleCoordinator {
@@ -152,8 +159,10 @@ func (p replica) missing() Finding {
 	return f
 }
 
-// findings returns the findings that the process has reported, followed by a summary unless
-// it is stopped. current are the current reports of all processes with its role.
+// findings returns the findings that the process has reported, without those about the
+// policy's and the rebuilder keys' validity or about its own readiness. Unless one of them
+// is [Stopped], a summary follows that says whether the process works or is not ready.
+// current are the current reports of all processes with its role.
 func (p replica) findings(current []Report) []Finding {
 	var findings []Finding
 	summary := p.finding(OK, "works")
@@ -162,11 +171,12 @@ func (p replica) findings(current []Report) []Finding {
 		// one of them.
 		isReportedByAll := len(current) > 1 && !slices.ContainsFunc(current, func(r Report) bool { return !slices.Contains(r.Findings, f) })
 		switch {
-		case f.FromPolicy(): // the coordinator learns of a new policy first
+		case f.FromPolicy(): // the coordinator reports these itself, and learns of a new policy first
 			continue
 		case f.Topic == Process: // it may be waiting for the coordinator
 			summary = p.finding(Note, "is not ready: "+f.Text)
 			continue
+		// Name the reporting process in its alarms and in its own faults.
 		case f.Topic == Alarm, f.isOwnFault() && !isReportedByAll:
 			f.Name = p.label + "/" + f.Name
 			f.Text = p.finding(f.Level, "reports: "+f.Text).Text

@@ -9,16 +9,18 @@ import (
 )
 
 const (
-	// OldRPM describes the customers who need short signatures.
+	// OldRPM describes the customers who need short signatures. Their rpm rejects a package
+	// whose signature is too long, as the signatures of earlier versions of reprosign are.
 	OldRPM = "customers with rpm before 4.17.1, such as on RHEL 8 and 9"
 	// ShortSignaturesPage is the page of the manual that explains the switch to short
 	// signatures.
 	ShortSignaturesPage = "docs/operate/upgrade.md#short-signatures-for-old-rpm"
 )
 
-// OfRPMSignatures returns a signer's finding about the form of its signatures over rpm headers.
-// shortFrom is its setting short_rpm_signatures_from. If that is set, the finding is [OK] and has
-// the time as its name.
+// OfRPMSignatures returns a signer's health finding about the form of its signatures over
+// rpm headers. shortFrom is its setting short_rpm_signatures_from, the time at which it
+// switches to short signatures. If that is set, the finding is [OK] and has the time as its
+// name, so that [CompareRPMSignatures] can compare the signers.
 func OfRPMSignatures(shortFrom attest.Time, now time.Time) Finding {
 	if !shortFrom.IsZero() {
 		text := "new rpm packages get short signatures"
@@ -27,7 +29,8 @@ func OfRPMSignatures(shortFrom attest.Time, now time.Time) Finding {
 		}
 		return Finding{Level: OK, Topic: RPM, Name: shortFrom.String(), Text: text}
 	}
-	// Signers agree on every header only if all of them have restarted by then. This leaves one to two hours.
+	// Suggest a full hour that is one to two hours ahead. All signers must have restarted
+	// by then, or they could sign one package in different forms.
 	switchAt := attest.At(now.Add(2 * time.Hour).Truncate(time.Hour))
 	return Finding{
 		Level: Warning, Topic: RPM,

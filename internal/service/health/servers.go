@@ -20,7 +20,7 @@ const ProbeTimeout = 4 * time.Second
 type Server struct {
 	Host        string
 	Err         error             // why it cannot be used
-	Certificate *x509.Certificate // see FirstToEnd
+	Certificate *x509.Certificate // the TLS certificate that expires first, as chosen by [FirstToEnd]; may be nil
 
 	// These fields apply only to database servers.
 	Empty       bool // it runs, but does not have our database
@@ -73,8 +73,9 @@ func FirstToEnd(state tls.ConnectionState) *x509.Certificate {
 	return nil
 }
 
-// OfBus returns findings about the bus servers that coordinator has probed. If connected is
-// true, the coordinator's existing connection still works, and no finding is [Stopped].
+// OfBus returns health findings about the bus servers, as probed by the coordinator with
+// the given name. If connected is true, the coordinator's existing connection still works,
+// and no finding is [Stopped].
 func OfBus(servers []Server, connected bool, coordinator string, now time.Time) []Finding {
 	if !connected && !slices.ContainsFunc(servers, Server.Works) {
 		return unreachable(RoleBus, servers, coordinator, now)
@@ -82,7 +83,9 @@ func OfBus(servers []Server, connected bool, coordinator string, now time.Time) 
 	return OfServers(RoleBus, servers, now)
 }
 
-// OfDatabase returns findings about the database servers that coordinator has probed.
+// OfDatabase returns health findings about the database servers, as probed by the
+// coordinator with the given name. Besides the findings about each server, it reports if
+// the database as a whole cannot safely accept writes.
 func OfDatabase(servers []Server, coordinator string, now time.Time) []Finding {
 	if !slices.ContainsFunc(servers, Server.Works) {
 		if i := slices.IndexFunc(servers, func(s Server) bool { return s.Empty }); i >= 0 {

@@ -10,10 +10,11 @@ import (
 // LongWait is how long a normally quick step may be pending before it is reported.
 const LongWait = time.Minute
 
-// Wait describes the items of one kind that have been waiting too long for the same step.
+// Wait describes the releases, indexes or approvals (one of these kinds) that have been
+// waiting too long for the same step.
 type Wait struct {
 	Kind  string // release, index or approval
-	For   string // the step, as an object of "wait for"
+	For   string // the step; it completes the phrase "waits for"
 	Count int
 
 	// These fields describe the item that has waited longest.

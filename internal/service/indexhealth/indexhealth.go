@@ -1,6 +1,7 @@
-// Package indexhealth creates the findings about the last signed version of a repository
-// index. It is separate from package health, so that the signer, which links that package,
-// does not link this code.
+// Package indexhealth creates the health findings about the last signed version of a
+// repository index, such as that it expires or lists withdrawn packages. It is separate
+// from package health, so that the signer, which links that package, does not link this
+// code.
 package indexhealth
 
 import (
@@ -45,7 +46,8 @@ func OfExpiry(r Repository, date, validUntil attest.Time, now time.Time) health.
 	}.At(now)
 }
 
-// OfRemovedKey reports that the policy no longer names any key that has signed the last signed index.
+// OfRemovedKey returns the finding that the policy no longer names any key that has signed
+// the last signed index.
 func OfRemovedKey(r Repository) health.Finding {
 	return health.Finding{
 		Level: health.Problem, Topic: health.Index, Name: r.keyName(),
@@ -63,9 +65,9 @@ type ListedPackage struct {
 	Irregular bool
 }
 
-// OfWithdrawnPackages returns the finding that the last signed index lists packages, which
-// are withdrawn. If oneOfSeveral is true, the suggested rollback command names the suite
-// and the index.
+// OfWithdrawnPackages returns the finding that the last signed index still lists the given
+// withdrawn packages. Set oneOfSeveral if there are other indexes too; the suggested
+// rollback command then names the suite and the index.
 func OfWithdrawnPackages(r Repository, packages []ListedPackage, oneOfSeveral bool) health.Finding {
 	named := packages[:min(len(packages), maxNamedPackages)]
 	var versions, names, removals []string
@@ -116,7 +118,8 @@ func OfPackagesWithdrawnByThief(r Repository, packages []ListedPackage, stolen a
 	return finding
 }
 
-// OfRevokedPackages reports that the last signed index lists these rpm packages, which a revoked key has signed.
+// OfRevokedPackages returns the finding that the last signed index lists these rpm
+// packages, which a revoked key has signed. packages must not be empty.
 func OfRevokedPackages(r Repository, packages []ListedPackage) health.Finding {
 	return health.Finding{
 		Level: health.Problem, Topic: health.Index, Name: r.revokedName(),

@@ -13,7 +13,8 @@ import (
 // keyringSuffix ends the name of the package that brings new keys to customers.
 const keyringSuffix = "-keyring"
 
-// A pageFormat is a format for which the installation page has lines that install a product.
+// A pageFormat is an index format for which the installation page, which tells customers
+// how to set up the repository, has install commands.
 type pageFormat struct {
 	name    policy.IndexFormat
 	kind    string // of its packages
@@ -26,7 +27,9 @@ var pageFormats = []pageFormat{
 }
 
 // HasProducts reports whether [FindGaps] needs the packages of an index of suite with the
-// given format. A product is the software that one tag rule of the suite covers.
+// given format. A product is the software that one tag rule of the suite covers. A tag rule
+// permits releases from the Git tags of one source, or of the sources that match a pattern
+// such as hello*.
 func HasProducts(suite *policy.Suite, format policy.IndexFormat) bool {
 	return len(suite.Tags) > 0 && (format == policy.IndexApt || format == policy.IndexRPM)
 }
@@ -74,9 +77,10 @@ type Gap struct {
 	suite      string
 	format     pageFormat
 	hasKeyring bool // the product has the keyring package in this format
-	isUsed     bool // some product has packages in this format
-	// offered and newest are the product's highest versions in this format and in any
-	// format. Both are empty if this format has no package of the product.
+	isUsed     bool // this format has any package besides keyring packages
+	// offered and newest are the product's latest versions in this format and in any
+	// format. Both are empty if this format has no package of the product besides the
+	// keyring package.
 	offered, newest string
 }
 
@@ -138,9 +142,9 @@ func groupByProduct(suite *policy.Suite, packages []Package) (newest map[string]
 	return newest, hasKeyring
 }
 
-// Finding returns the finding about g. It is a warning only if no product uses the format.
-// Otherwise it is a note, because the index must stay, and the vendor may have no way to
-// close the gap.
+// Finding returns the health finding about g. It is a warning if the format has no packages
+// besides keyring packages, so that the vendor can stop offering it. Otherwise it is a
+// note, because the index must stay, and the vendor may have no way to close the gap.
 func (g Gap) Finding() health.Finding {
 	missing := g.format.kind + " of " + g.Product
 	if isPattern(g.Product) {
@@ -165,7 +169,8 @@ func (g Gap) Finding() health.Finding {
 	return f
 }
 
-// OfUnlisted reports that the gaps of a suite are unknown, because its indexes cannot be read.
+// OfUnlisted returns the finding that the gaps of a suite are unknown, because its indexes
+// cannot be read.
 func OfUnlisted(suite string, cause error) health.Finding {
 	return health.Finding{
 		Level: health.Note, Topic: health.Index, Name: suite + "/products/unread", Detail: cause.Error(),
