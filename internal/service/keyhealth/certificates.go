@@ -95,20 +95,20 @@ func OfCertificates(p *policy.Policy, held []Held, now time.Time) []health.Findi
 // revoked. Certificates for approvals do not matter. holds and found have the signer's
 // certificates and their findings by fingerprint.
 func canSign(s *policy.Suite, holds map[string]Held, found map[string]health.Finding) bool {
-	signed := map[string]bool{} // by index
+	hasSigner := map[string]bool{} // by index
 	for _, c := range s.Certificates {
 		usable := found[c.Fingerprint].Level != health.Problem
 		h := holds[c.Fingerprint]
-		held := h.Certificate != nil && h.KeyFault == nil
+		hasKey := h.Certificate != nil && h.KeyFault == nil
 		switch {
-		case c.Use == policy.UseArtifacts && !usable, c.Use == policy.UseIndex && !held && !signed[c.Index]:
+		case c.Use == policy.UseArtifacts && !usable, c.Use == policy.UseIndex && !hasKey && !hasSigner[c.Index]:
 			return false
 		case c.Use == policy.UseIndex && usable:
-			signed[c.Index] = true
+			hasSigner[c.Index] = true
 		}
 	}
 	return len(s.Certificates) > len(s.ApprovedCertificates()) && !slices.ContainsFunc(s.Certificates, func(c policy.Certificate) bool {
-		return c.Use == policy.UseIndex && !signed[c.Index]
+		return c.Use == policy.UseIndex && !hasSigner[c.Index]
 	})
 }
 

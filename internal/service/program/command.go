@@ -50,8 +50,8 @@ func Main(cmd *cobra.Command) int {
 	addHelp(cmd)
 	about.Prepare(cmd, os.Args[1:])
 	context.AfterFunc(ctx, stop)
-	begun := false
-	beforeRun(cmd, func() { begun = true })
+	hasBegun := false
+	beforeRun(cmd, func() { hasBegun = true })
 	err := cmd.ExecuteContext(ctx)
 	if err == nil {
 		return 0
@@ -67,7 +67,7 @@ func Main(cmd *cobra.Command) int {
 	switch {
 	case ctx.Err() != nil:
 		return failure.Interrupted
-	case !begun || errors.As(err, &wrong):
+	case !hasBegun || errors.As(err, &wrong):
 		return failure.Usage
 	case errors.As(err, &exit):
 		return exit.Status
