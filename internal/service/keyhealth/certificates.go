@@ -55,11 +55,14 @@ func Unusable(file string, why error) health.Finding {
 	}
 }
 
-// OfCertificates returns a finding for each certificate in p: when it expires, or that it
-// is revoked, missing or unusable. A certificate that cannot sign is a [health.Problem]
-// while some suite can still sign its files and all its indexes, and [health.Stopped]
-// otherwise. It also reports outdated copies of held certificates among the tag keys, and
-// keys that are unsuitable for rpm.
+// OfCertificates returns a health finding for each OpenPGP certificate of the suites in p:
+// when it expires, or that it is revoked, missing or unusable. A certificate that cannot
+// sign is a [health.Problem] while some suite can still sign its files and all its indexes,
+// and [health.Stopped] otherwise.
+//
+// It also reports keys that are unsuitable for rpm, and outdated copies of the signer's
+// certificates among the tag keys, which are the keys that the policy accepts on signed Git
+// tags.
 func OfCertificates(p *policy.Policy, held []Held, now time.Time) []health.Finding {
 	holds := map[string]Held{}
 	for _, h := range held {
@@ -92,8 +95,10 @@ func OfCertificates(p *policy.Policy, held []Held, now time.Time) []health.Findi
 
 // canSign reports whether s can sign its files and all its indexes. Files need all their
 // certificates. An index uses the first of its certificates that is neither expired nor
-// revoked. Certificates for approvals do not matter. holds and found have the signer's
-// certificates and their findings by fingerprint.
+// revoked, and cannot be signed if the signer lacks that certificate or an earlier one, or
+// cannot use its key. Certificates for approvals, which sign files that nobody rebuilt, do
+// not matter. holds and found have the signer's certificates and their findings by
+// fingerprint.
 func canSign(s *policy.Suite, holds map[string]Held, found map[string]health.Finding) bool {
 	hasSigner := map[string]bool{} // by index
 	for _, c := range s.Certificates {
@@ -107,6 +112,8 @@ func canSign(s *policy.Suite, holds map[string]Held, found map[string]health.Fin
 			hasSigner[c.Index] = true
 		}
 	}
+	// The suite needs a certificate that is not for approvals, and each index needs a
+	// usable one.
 	return len(s.Certificates) > len(s.ApprovedCertificates()) && !slices.ContainsFunc(s.Certificates, func(c policy.Certificate) bool {
 		return c.Use == policy.UseIndex && !hasSigner[c.Index]
 	})
@@ -152,12 +159,15 @@ func ofCertificate(p *policy.Policy, holds map[string]Held, fingerprint, users s
 		f.Text = what + " does not expire"
 		return f
 	}
+	// Suggest extending the certificate to two years after its expiry, or after now if it
+	// has expired.
 	until := max(attest.At(ends), attest.At(now)).Time().UTC().AddDate(2, 0, 0).Format(time.DateOnly)
 	expiry := health.Expiry{
 		Topic: health.Certificate, Name: fingerprint, What: what, Ends: attest.At(ends), Notice: health.Notice, After: health.Problem,
 		Advice: fmt.Sprintf("in the directory of the signer's certificates run `reprosign-signer key extend %s --until %s`, "+
 			"and give clients the result (docs/operate/signing-key.md)", file, until),
 	}
+	// Extending a certificate does not help the users of dnf, so advise a new key instead.
 	if key, found := FindDNFKey(p, fingerprint); found {
 		expiry = h.adviseRotation(expiry, p, key, holds, now)
 	}

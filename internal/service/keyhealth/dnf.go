@@ -16,13 +16,15 @@ const (
 	// RotationPage is the part of the manual that says how to rotate a key that dnf uses.
 	RotationPage = "docs/guides/rpm.md#rotate-a-key"
 
-	// rotationNotice is how long before its expiry the rotation of a key must begin. The old key is
-	// removed [health.Notice] before it expires, so customers have nine months to get the new key.
+	// rotationNotice is how long before its expiry the rotation of a key must begin. The
+	// warning to remove the old key begins [health.Notice] before it expires, so customers
+	// have nine months to get the new key.
 	rotationNotice = 365 * 24 * time.Hour
 )
 
-// DNFKey is a certificate of a policy that the customers of an rpm repository trust. Extending it does
-// not help them, because dnf and rpm keep the first version of a certificate that they import.
+// DNFKey is a certificate of a policy that the customers of an rpm repository trust.
+// Extending its expiry does not help them, because dnf and rpm keep the first version of a
+// certificate that they import. It must be rotated instead: replaced by a new key.
 type DNFKey struct {
 	policy.Certificate
 
@@ -73,8 +75,10 @@ func isListedForRPM(p *policy.Policy, suite string) bool {
 	return false
 }
 
-// adviseRotation returns e, the expiry of h, with the next step of a rotation as its advice. key is h's entry
-// in p, and holds has the signer's certificates by fingerprint.
+// adviseRotation returns e, the expiry of the signer's certificate h, with the next step of
+// a rotation as its advice. If the rotation has yet to begin, it also makes the warning
+// begin earlier. key is h's entry in p, and holds has the signer's certificates by
+// fingerprint.
 func (h Held) adviseRotation(e health.Expiry, p *policy.Policy, key DNFKey, holds map[string]Held, now time.Time) health.Expiry {
 	const (
 		reason  = "dnf never learns that a key was extended, so replace the key with a key that does not expire: "
@@ -96,7 +100,8 @@ func (h Held) adviseRotation(e health.Expiry, p *policy.Policy, key DNFKey, hold
 	return e
 }
 
-// hasSuccessor reports whether p gives key's purpose to another certificate that outlasts h.
+// hasSuccessor reports whether p gives key's purpose to another certificate that the signer
+// holds, that is not revoked, and that outlasts h.
 func (h Held) hasSuccessor(p *policy.Policy, key DNFKey, holds map[string]Held) bool {
 	ends, _ := h.Expires()
 	for _, other := range DNFKeys(p) {

@@ -9,9 +9,10 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// OfSecureBoot returns findings about each Secure Boot certificate in p, and about those of
-// the signer's [[secure_boot]] tables that are unusable. check is called for each table
-// whose certificate file can be read, and returns an error if the signer cannot use it.
+// OfSecureBoot returns health findings about each Secure Boot certificate in p, and about
+// the unusable entries of tables, the [[secure_boot]] tables in the signer's configuration.
+// check is called for each table whose certificate file can be read, and returns an error
+// if the signer cannot use it.
 //
 // No finding is [health.Stopped], because releases without an EFI program are still signed.
 func OfSecureBoot(p *policy.Policy, tables []signingkey.Key, check func(id string, c signingkey.X509) error) []health.Finding {
@@ -39,7 +40,7 @@ func OfSecureBoot(p *policy.Policy, tables []signingkey.Key, check func(id strin
 }
 
 // ofX509 returns the finding about one Secure Boot certificate. file is empty if the signer
-// lacks it.
+// lacks the certificate or cannot use it.
 func ofX509(suite, fingerprint, file string) health.Finding {
 	f := health.Finding{Level: health.OK, Topic: health.Certificate, Name: fingerprint}
 	if file != "" {

@@ -23,7 +23,8 @@ type State struct {
 	// Started is true if the process has finished starting up, and is not stopping.
 	Started bool `json:"started"`
 	// Failing are the readiness checks that fail, each as "name: reason".
-	Failing  []string         `json:"failing"`
+	Failing []string `json:"failing"`
+	// Findings describe what is wrong with the installation or expires soon.
 	Findings []health.Finding `json:"findings"`
 }
 

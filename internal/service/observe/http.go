@@ -85,9 +85,9 @@ func ownAddress() string {
 	return reachable[0]
 }
 
-// ServeHTTP serves requests on listener until ctx ends. It then waits at most timeout for
-// the requests in flight, and returns nil if all of them completed. It always closes the
-// listener.
+// ServeHTTP serves requests on listener until ctx ends or the server fails. When ctx ends,
+// it waits at most timeout for the requests in flight, and returns nil if all of them
+// completed. It always closes the listener.
 func ServeHTTP(ctx context.Context, server *http.Server, listener net.Listener, timeout time.Duration) error {
 	ended := make(chan error, 1)
 	go func() { ended <- server.Serve(listener) }()

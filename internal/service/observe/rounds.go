@@ -15,7 +15,8 @@ const roundTimeout = 15 * time.Minute
 // should end soon, with or without an error. If a round does not end, only a restart helps.
 // The zero value is ready for use.
 type Rounds struct {
-	mu      sync.Mutex
+	mu sync.Mutex
+	// the ID of the most recently begun round
 	last    int
 	running map[int]round
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// responseTimeout bounds one request as a whole.
+// responseTimeout bounds the time for handling a request and writing its response.
 const responseTimeout = 30 * time.Second
 
 // Options are the options of [Run].
@@ -111,6 +111,7 @@ func serve(ctx context.Context, o Options, h *checks) (stop func() error, err er
 // pingWatchdog notifies systemd's watchdog regularly while all liveness checks pass, until
 // ctx ends. Once the process is stopping, systemd applies TimeoutStopSec instead.
 func pingWatchdog(ctx context.Context, o Options, h *checks) {
+	// false leaves systemd's environment variables set, here and in notify.
 	interval, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
 		o.Logger.WarnContext(ctx, "invalid systemd watchdog interval", slog.Any("error", err))

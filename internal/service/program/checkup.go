@@ -65,9 +65,10 @@ func (c *Checkup) Report(what, found string, err error) bool {
 	return err == nil
 }
 
-// Policy checks the pinned policy in file, and returns its chain, or nil if it cannot be
-// read. Each function in loadStored adds the policies that the program has stored, so that
-// later checks use the newest policy that the program knows.
+// Policy checks the pinned policy in file, which the program trusts from the start. It
+// returns the chain of policies that begins there, or nil if the file cannot be loaded.
+// Each function in loadStored adds the policies that the program has stored, so that later
+// checks use the newest policy that the program knows.
 func (c *Checkup) Policy(file string, loadStored ...func(*policy.Chain) error) *policy.Chain {
 	trust, err := config.LoadPolicy(file)
 	if !c.Report("policy", file, err) {
@@ -79,7 +80,8 @@ func (c *Checkup) Policy(file string, loadStored ...func(*policy.Chain) error) *
 	}
 	newest := trust.Newest()
 	if now := attest.At(time.Now()); now >= newest.Expires {
-		// The program gets newer policies when it runs, so it can start with this one.
+		// This counts as passed: the program gets newer policies when it runs, so it can
+		// start with an expired one.
 		c.Report("validity of the policy", fmt.Sprintf("policy %d expired at %v; the program requires a newer one", newest.Serial, newest.Expires), nil)
 	}
 	return trust
@@ -158,6 +160,7 @@ func CheckCommand[S any](environ []string, short string, defaults S, check func(
 func (c *Checkup) Directory(what, dir string) {
 	found := dir
 	at, err := filepath.Abs(dir)
+	// Move at up to the nearest ancestor that exists.
 	for err == nil {
 		var info fs.FileInfo
 		info, err = os.Stat(at)

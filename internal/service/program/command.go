@@ -25,7 +25,7 @@ type UsageError struct{ Err error }
 // Error implements error.
 func (u *UsageError) Error() string { return u.Err.Error() }
 
-// Unwrap implements errors.Unwrap.
+// Unwrap returns u.Err.
 func (u *UsageError) Unwrap() error { return u.Err }
 
 // ExitError is an error that makes the program exit with Status.
@@ -37,7 +37,7 @@ type ExitError struct {
 // Error implements error.
 func (e *ExitError) Error() string { return e.Err.Error() }
 
-// Unwrap implements errors.Unwrap.
+// Unwrap returns e.Err.
 func (e *ExitError) Unwrap() error { return e.Err }
 
 // Main runs cmd and returns the exit status. SIGINT and SIGTERM cancel the command's
@@ -49,6 +49,8 @@ func Main(cmd *cobra.Command) int {
 	defer stop()
 	addHelp(cmd)
 	about.Prepare(cmd, os.Args[1:])
+	// After the first signal, restore the default handling, so that a second signal ends
+	// the program.
 	context.AfterFunc(ctx, stop)
 	hasBegun := false
 	beforeRun(cmd, func() { hasBegun = true })
@@ -161,6 +163,8 @@ func Command[S any](environ []string, name, short string, defaults S, run func(c
 			_, err = fmt.Fprint(cmd.OutOrStdout(), text)
 			return err
 		}
+		// A move or a restore of the installation blocks its services with a file beside
+		// their configuration.
 		if file != "" {
 			if err := config.CheckBlocked(filepath.Dir(file)); err != nil {
 				return err

@@ -66,7 +66,8 @@ func (p *Program) Live(name string, check func(context.Context) error) {
 	p.live = append(p.live, observe.Check{Name: name, Run: check})
 }
 
-// Diagnose sets the source of the program's findings, see [observe.Options].Findings.
+// Diagnose sets the function that returns the program's findings, which describe what is
+// wrong with the installation or expires soon. See [observe.Options].Findings.
 func (p *Program) Diagnose(findings func(context.Context) []health.Finding) {
 	p.diagnose.Store(&findings)
 }
@@ -102,8 +103,9 @@ func (p *Program) Bus(role bus.Role, name string) (connect func(context.Context,
 			Identity: bus.Identity{Role: role, Name: name}, Metrics: p.registry,
 			Connecting: func(reason error) {
 				setCheck(func(context.Context) error { return reason })
-				// A separate bus is set up only after its first coordinator, so a
-				// coordinator may also be waiting for a manual step.
+				// Tell systemd not to wait if a manual step may be missing: an admin has
+				// yet to add this party to the bus, or this is a coordinator, whose
+				// separate bus is set up only after the first coordinator.
 				if errors.Is(reason, bus.ErrNotAdded) || role == bus.RoleCoordinator {
 					observe.NotifyWaiting(p.Log, reason)
 				}
