@@ -66,10 +66,9 @@ func (p Place) ConfirmLog(origin string) error {
 	return p.edit(SignerFile, func(f *settingsFile) { f.set("next_log", origin) })
 }
 
-// RenewWitness prepares a restored witness: it creates a key if the key file is missing,
-// and resets the witness's state. The old key must be gone, because with an outdated state
-// it could cosign a second history. RenewWitness returns the path of the witness's updated
-// request to the admins or, if there is no request file, the public key.
+// RenewWitness gives a restored witness a new key and an empty state. With the old key and
+// an outdated state, it could cosign a second history. It returns the path of the witness's
+// updated request to the admins or, if there is no request file, the new public key.
 func (e Existing) RenewWitness(ctx context.Context) (string, error) {
 	if err := durable.InstallDirectory(e.Private(witnessName, ""), privateDir); err != nil {
 		return "", err
