@@ -44,13 +44,13 @@ type outDir struct {
 // openOutDir prepares to write a verified release to to.OutDir. It creates the directory,
 // and removes the partial files of interrupted commands. data is the release's evidence
 // bundle, and preferred lists the certificates whose signatures to use, best first.
-func openOutDir(to WaitOptions, report *evidence.Report, data []byte, preferred []string, progress Progress) (*outDir, error) {
+func openOutDir(options WaitOptions, report *evidence.Report, data []byte, preferred []string, progress Progress) (*outDir, error) {
 	bundle, err := evidence.Parse(data)
 	if err != nil {
 		return nil, err
 	}
-	o := &outDir{path: to.OutDir, report: report, artifacts: bundle.Artifacts.Files(), attached: map[string]bool{}, progress: progress}
-	if o.sidecars, err = signatureFiles(bundle, preferred, to.BinarySignatures); err != nil {
+	o := &outDir{path: options.OutDir, report: report, artifacts: bundle.Artifacts.Files(), attached: map[string]bool{}, progress: progress}
+	if o.sidecars, err = signatureFiles(bundle, preferred, options.BinarySignatures); err != nil {
 		return nil, err
 	}
 	evidenceFiles, err := evidenceFilesOf(bundle)
@@ -73,15 +73,15 @@ func evidenceFilesOf(b *evidence.Bundle) ([]export.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	forAll := export.File{Name: release + indexformat.EvidenceEnding, Data: reduced}
+	reducedFile := export.File{Name: release + indexformat.EvidenceEnding, Data: reduced}
 	if len(evidencefile.ShortSigned(b)) == 0 {
-		return []export.File{forAll}, nil
+		return []export.File{reducedFile}, nil
 	}
 	whole, err := b.Encode()
 	if err != nil {
 		return nil, err
 	}
-	return []export.File{{Name: release + verify.RPMEvidenceEnding, Data: whole}, forAll}, nil
+	return []export.File{{Name: release + verify.RPMEvidenceEnding, Data: whole}, reducedFile}, nil
 }
 
 // signatureFiles returns NAME.asc for each artifact, and NAME.sig where pacman needs it or if binary is set.

@@ -78,8 +78,8 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 	if err := c.addDerivations(&r); err != nil {
 		return Submitted{}, err
 	}
-	withPackages := g.Image == "" && !s.NoEnvironment
-	switch existing, err := c.continueGit(ctx, &r, withPackages); {
+	withEnvironment := g.Image == "" && !s.NoEnvironment
+	switch existing, err := c.continueGit(ctx, &r, withEnvironment); {
 	case err != nil:
 		return Submitted{}, err
 	case existing != nil:
@@ -91,7 +91,7 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 	if err := c.reviewGit(ctx, s, t, g, warnings); err != nil {
 		return Submitted{}, err
 	}
-	if withPackages {
+	if withEnvironment {
 		if err := c.addPackages(ctx, s, *q, g); err != nil {
 			return Submitted{}, err
 		}

@@ -24,8 +24,8 @@ type earlierRelease struct {
 	envelope *attest.Envelope // the signed envelope of request
 }
 
-// hasPackages reports whether the release's recipe pins a build environment.
-func (e earlierRelease) hasPackages() bool {
+// hasEnvironment reports whether the release's recipe pins a build environment.
+func (e earlierRelease) hasEnvironment() bool {
 	return slices.ContainsFunc(e.request.Recipe.Sources, func(s attest.Source) bool { return s.Name == buildenv.SourceName })
 }
 
@@ -50,7 +50,7 @@ func (e earlierRelease) isSignedWith(key attest.SigningKey) bool {
 // If no earlier release can be reused, continueGit changes r.Statement.Inputs where
 // necessary, so that r differs from the failed and outdated requests and opens a new
 // release.
-func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool) (*Submitted, error) {
+func (c *Client) continueGit(ctx context.Context, r *Request, withEnvironment bool) (*Submitted, error) {
 	all, err := c.earlierReleases(ctx, r.Statement)
 	if err != nil {
 		return nil, err
@@ -62,7 +62,7 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 		return nil, err
 	}
 	if r.again {
-		return c.againGit(ctx, r, withPackages, all)
+		return c.againGit(ctx, r, withEnvironment, all)
 	}
 	all, outdated, err := c.splitOutdated(ctx, all)
 	if err != nil {
@@ -74,15 +74,15 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 	}
 	given := r.Statement.Inputs
 	tries := inputsOfTries(given, len(all)+len(outdated)+1)
-	decided := func(e earlierRelease) bool { return bus.Reached(e.status.State, "agreed") }
+	hasAgreement := func(e earlierRelease) bool { return bus.Reached(e.status.State, "agreed") }
 	isEquivalent := func(e earlierRelease) bool {
 		// A user who passes different inputs wants a different release.
 		otherInputs := !given.IsZero() && !slices.Contains(tries, e.request.Inputs)
-		return e.request.Publisher == c.Name && e.request.Claim == claim && e.hasPackages() == withPackages && !otherInputs
+		return e.request.Publisher == c.Name && e.request.Claim == claim && e.hasEnvironment() == withEnvironment && !otherInputs
 	}
 	// Look for a release to reuse. The conditions are in order of preference.
 	for _, isReusable := range []func(earlierRelease) bool{
-		func(e earlierRelease) bool { return decided(e) && (r.Claim == nil || e.request.Claim == claim) },
+		func(e earlierRelease) bool { return hasAgreement(e) && (r.Claim == nil || e.request.Claim == claim) },
 		func(e earlierRelease) bool { return e.status.State == "signed" }, // with another claim, which resume compares
 		func(e earlierRelease) bool { return e.mayProceed(c.Key) && isEquivalent(e) },
 		// A restarted job must not undo a withdrawal. The exception is a held release,

@@ -210,7 +210,7 @@ func (c *Client) submitTagAgain(ctx context.Context, s Source, project gitsource
 	origin, _ := earlier.Recipe.Git()
 	s.Again = true
 	s.Commit = origin.Commit
-	s.NoEnvironment = origin.Image == "" && !earlierRelease{request: earlier}.hasPackages()
+	s.NoEnvironment = origin.Image == "" && !earlierRelease{request: earlier}.hasEnvironment()
 	s.Statement.Source = earlier.Source
 	s.Statement.Version = earlier.Version
 	s.Statement.Architecture = earlier.Architecture

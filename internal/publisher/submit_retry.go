@@ -206,7 +206,7 @@ func (e earlierRelease) fitsClaimOf(r *Request) bool {
 // packages.
 func (c *Client) againGit(ctx context.Context, r *Request, withPackages bool, all []earlierRelease) (*Submitted, error) {
 	alike := func(e earlierRelease) bool {
-		return e.request.Publisher == c.Name && e.hasPackages() == withPackages && e.fitsClaimOf(r)
+		return e.request.Publisher == c.Name && e.hasEnvironment() == withPackages && e.fitsClaimOf(r)
 	}
 	if at := slices.IndexFunc(all, func(e earlierRelease) bool { return alike(e) && e.mayProceed(c.Key) }); at >= 0 {
 		return c.resume(ctx, all[at], r.Claim)
