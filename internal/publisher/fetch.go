@@ -18,14 +18,15 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// offerTimeout is how long a download waits for a rebuilder to begin an upload. After that,
-// the download reports a stall, or fails if its deadline has passed. An upload that makes
-// progress is not cut off.
+// offerTimeout is how long a download waits for a rebuilder to begin an upload. Rebuilders
+// keep the files that they built, and upload them to the coordinators on request. After the
+// timeout, the download reports a stall, or fails if its deadline has passed. An upload
+// that makes progress is not cut off.
 const offerTimeout = 2 * time.Second
 
 // saveFiles writes the files of each verified release in results to o.OutDir. It updates
 // the results in place, by setting Files or Err. A release that occurs in several results
-// is saved once.
+// is saved once, and only the first of them gets Files.
 func (c *Client) saveFiles(ctx context.Context, results []WaitResult, o WaitOptions) {
 	local := slices.Clone(o.Local)
 	for _, r := range results {
@@ -66,7 +67,8 @@ func (c *Client) saveRelease(ctx context.Context, r *WaitResult, o WaitOptions, 
 		return nil, err
 	}
 	// A request without names only checks for withdrawals. Withdrawn files must not get
-	// their signatures, even if nothing has to be downloaded.
+	// their signatures, even if nothing has to be downloaded. Coordinators that are too old
+	// for this request reply with KindInvalid, which is ignored.
 	if _, err := c.requestArtifacts(ctx, out, nil); err != nil && bus.KindOf(err) != bus.KindInvalid {
 		return nil, err
 	}
@@ -121,6 +123,7 @@ func (c *Client) download(ctx context.Context, deadline time.Time, out *outDir, 
 			lastProgress = time.Now()
 			uploaded = d.Uploaded
 			fallthrough
+		// An empty d.Asked means that a rebuilder is uploading.
 		case len(d.Asked) == 0 && time.Since(lastProgress) < bus.PieceTimeout:
 			c.Progress.Transfer("a rebuilder uploads the files", uploaded, sizeOf(missing))
 		case time.Since(lastProgress) > offerTimeout:
@@ -244,8 +247,8 @@ func sizeOf(artifacts []attest.Artifact) (total int64) {
 	return total
 }
 
-// progressReader is a reader that sends a [Transfer] event every 4 MiB, and fails once its
-// context is done.
+// progressReader is a reader that sends a [Transfer] event at the first byte and then every
+// 4 MiB, and fails once its context is done.
 type progressReader struct {
 	ctx        context.Context //nolint:containedctx // an io.Reader knows no contexts
 	from       io.Reader

@@ -35,15 +35,16 @@ type outDir struct {
 	path      string
 	report    *evidence.Report
 	artifacts attest.Artifacts
-	sidecars  []export.File   // the signature files, followed by the evidence files
+	sidecars  []export.File   // files to write beside the artifacts: signatures, then evidence
 	attached  map[string]bool // names of the artifacts on disk that have embedded signatures
 	progress  Progress
 	temporary bool // the user cannot put files into the directory
 }
 
-// openOutDir prepares to write a verified release to to.OutDir. It creates the directory,
-// and removes the partial files of interrupted commands. data is the release's evidence
-// bundle, and preferred lists the certificates whose signatures to use, best first.
+// openOutDir prepares to write a verified release to options.OutDir. It creates the
+// directory, and removes the partial files of interrupted commands. data is the release's
+// evidence bundle, and preferred lists the certificates whose signatures to use, best
+// first.
 func openOutDir(options WaitOptions, report *evidence.Report, data []byte, preferred []string, progress Progress) (*outDir, error) {
 	bundle, err := evidence.Parse(data)
 	if err != nil {
@@ -65,8 +66,9 @@ func openOutDir(options WaitOptions, report *evidence.Report, data []byte, prefe
 	return o, durable.RemovePartial(o.path)
 }
 
-// evidenceFilesOf returns the reduced bundle as RELEASE.evidence.json. If b has short signatures, the
-// whole bundle precedes it as RELEASE.rpm-evidence.json.
+// evidenceFilesOf returns the evidence files for b. Older verifiers reject a bundle that
+// has rpm signatures in the short form, so RELEASE.evidence.json omits them. If b has such
+// signatures, the whole bundle comes first in the result, as RELEASE.rpm-evidence.json.
 func evidenceFilesOf(b *evidence.Bundle) ([]export.File, error) {
 	release := b.Opening.Digest().String()
 	reduced, err := evidencefile.Reduce(b).Encode()
@@ -84,7 +86,9 @@ func evidenceFilesOf(b *evidence.Bundle) ([]export.File, error) {
 	return []export.File{{Name: release + verify.RPMEvidenceEnding, Data: whole}, reducedFile}, nil
 }
 
-// signatureFiles returns NAME.asc for each artifact, and NAME.sig where pacman needs it or if binary is set.
+// signatureFiles returns NAME.asc for each artifact that has a signature, and also NAME.sig
+// if it is a pacman package or binary is set. It fails if an artifact has the name of such
+// a file.
 func signatureFiles(b *evidence.Bundle, preferred []string, binary bool) ([]export.File, error) {
 	taken := map[string]bool{}
 	var files []export.File
@@ -170,8 +174,9 @@ func (o *outDir) keepAttached(a attest.Artifact, f *os.File) error {
 }
 
 // checkArtifact reads the content of a from the reader from, and verifies it against the
-// decision and its signatures. It returns [errContentMismatch] if the digest differs. The
-// file at path must hold the same content once the reader has been read.
+// decision and its signatures. It returns [errContentMismatch] if the digest differs. To
+// tell that from a wrong signature, it hashes the file at path, which must by then hold the
+// content that was read.
 func (o *outDir) checkArtifact(a attest.Artifact, from io.Reader, path string) error {
 	_, err := o.report.CheckFile(a.Name, from)
 	if errors.Is(err, evidence.ErrNotVerified) {
@@ -201,8 +206,9 @@ func fileExistsError(path string) error {
 }
 
 // compareSidecar reports whether the signature or evidence file f exists in the directory,
-// and whether it is outdated and must be replaced. A file counts as outdated only if an
-// earlier download may have written it. Any other content is an error.
+// and whether it is outdated and must be replaced. Evidence that differs only by an added
+// proof is up to date. A different file counts as outdated only if an earlier download may
+// have written it. Any other content is an error.
 func (o *outDir) compareSidecar(f export.File) (there, outdated bool, err error) {
 	path := filepath.Join(o.path, f.Name)
 	if there, err := isFile(path); err != nil || !there {

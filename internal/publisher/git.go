@@ -23,8 +23,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/recipe"
 )
 
-// gitTarget parses s.Name as a Git tag. It returns a usage error if s has Debian options or
-// invalid rules.
+// gitTarget parses s.Name as a Git tag. It returns a usage error if s has Debian options,
+// or if s.Rules is not a known version of the built-in build rules.
 func (s Source) gitTarget() (*gitsource.Target, error) {
 	if s.Debian != (recipe.DebianOptions{}) {
 		return nil, failure.Usagef("--url-base, --build and --build-options are for a .dsc; a repository says in %s how it is built", project.FileName)
@@ -37,8 +37,9 @@ func (s Source) gitTarget() (*gitsource.Target, error) {
 }
 
 // submitGit requests the release of the tag t, or returns an earlier release of the same
-// commit that can be reused. It first runs the checks that the rebuilders will run, so that
-// nothing is uploaded for a request that they would refuse.
+// commit that can be reused. It first checks the policy and the tag's signature, so that
+// nothing is uploaded for a request that rebuilders would refuse for these reasons. The
+// request may include a claim, the digests of the publisher's own build.
 func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (Submitted, error) {
 	suite, err := c.gitSuite(s.Statement.Suite)
 	if err != nil {
@@ -78,6 +79,8 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 	if err := c.addDerivations(&r); err != nil {
 		return Submitted{}, err
 	}
+	// Without a container image, the build runs in packages pinned from the suite's
+	// archives.
 	withEnvironment := g.Image == "" && !s.NoEnvironment
 	switch existing, err := c.continueGit(ctx, &r, withEnvironment); {
 	case err != nil:
@@ -157,8 +160,9 @@ func (w waitingWriter) Write(text []byte) (int, error) {
 }
 
 // admitGit reports to the user what will be built, and returns an error if the policy does
-// not allow the request q. If the suite has tag keys for the source, it verifies the tag's
-// signature. It also checks the size of the upload.
+// not allow the request q. If the suite has tag keys for the source (the maintainers' keys,
+// one of which must have signed the tag), it verifies the tag's signature. It also checks
+// the size of the upload.
 func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.Suite, g *recipe.Git, s Source) error {
 	source := g.Checked
 	c.Progress.Notef("repository %s, tag %s, commit %s", source.Repository, source.Tag, source.Commit)
@@ -240,7 +244,7 @@ func describeTagKeys(keys []policy.TagKey) string {
 	return words.Or(names)
 }
 
-// addPackages adds a build environment to g, with packages pinned from the suite's
+// addEnvironment adds a build environment to g, with packages pinned from the suite's
 // archives.
 func (c *Client) addPackages(ctx context.Context, s Source, q attest.Request, g *recipe.Git) error {
 	conf, err := c.ArchiveConfig(q, s.Archives)

@@ -9,16 +9,17 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// WarnOfRenamedAssets warns about each of files that GitHub would rename when it is
-// uploaded as a release asset, because a signed list of checksums would then not match the
-// download. It does nothing unless recipe builds from Git.
+// WarnOfRenamedAssets warns about the files that GitHub would rename when they are uploaded
+// as release assets, because a signed list of checksums would then not match the download.
+// It skips rpm packages and derived values. It does nothing unless recipe builds from Git.
 func (p Progress) WarnOfRenamedAssets(recipe attest.Recipe, files attest.Artifacts) {
 	if recipe.Backend != attest.GitBackend {
 		return
 	}
 	warned := false
 	for _, a := range files {
-		// The rebuilders' lists of checksums leave out rpm packages.
+		// A derived value, such as an rpm header, is not a file to publish. The rebuilders'
+		// lists of checksums leave out rpm packages.
 		if attest.IsDerived(a.Name) || strings.HasSuffix(a.Name, ".rpm") {
 			continue
 		}

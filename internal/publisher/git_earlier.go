@@ -41,15 +41,17 @@ func (e earlierRelease) isSignedWith(key attest.SigningKey) bool {
 }
 
 // continueGit returns an earlier release of the same commit to use in place of r, or nil if
-// r must be submitted. withPackages is true if r will get a build environment.
+// r must be submitted. withEnvironment is true if r will get a build environment. r may
+// have a claim, the digests of the publisher's own build.
 //
 // The same command does not always produce the same request, because Git packs differ
 // between machines and the archives change. A second release could produce different files,
 // which would conflict with the first release's files of the same names.
 //
-// If no earlier release can be reused, continueGit changes r.Statement.Inputs where
-// necessary, so that r differs from the failed and outdated requests and opens a new
-// release.
+// If no earlier release can be reused, continueGit changes the digest r.Statement.Inputs
+// where necessary, so that r opens a new release. r must differ from the requests that
+// failed, and from the outdated ones, which lack a derived value or a signature that the
+// policy now calls for.
 func (c *Client) continueGit(ctx context.Context, r *Request, withEnvironment bool) (*Submitted, error) {
 	all, err := c.earlierReleases(ctx, r.Statement)
 	if err != nil {
@@ -85,8 +87,9 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withEnvironment bo
 		func(e earlierRelease) bool { return hasAgreement(e) && (r.Claim == nil || e.request.Claim == claim) },
 		func(e earlierRelease) bool { return e.status.State == "signed" }, // with another claim, which resume compares
 		func(e earlierRelease) bool { return e.mayProceed(c.Key) && isEquivalent(e) },
-		// A restarted job must not undo a withdrawal. The exception is a held release,
-		// which the job may have withdrawn itself before any decision.
+		// A restarted job must not undo a withdrawal. The exception is a release that was
+		// held because rebuilders disagreed, which the job may have withdrawn itself before
+		// any decision. LogIndex is set once the decision is in the log.
 		func(e earlierRelease) bool {
 			return e.status.State == "withdrawn" && (isEquivalent(e) && !reason.WasHeld(e.status.Reason) || e.status.LogIndex != nil)
 		},
@@ -112,8 +115,9 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withEnvironment bo
 	return nil, nil
 }
 
-// warnOfChangedTag warns if a commit was tagged again after its release was requested. The release keeps
-// the earlier tag, for which git describe may have given the build another version.
+// warnOfChangedTag warns if a commit was tagged again after its release was requested. The
+// release keeps the earlier tag, for which git describe may have given the build another
+// version.
 func (c *Client) warnOfChangedTag(earlier, now attest.Request) {
 	if commitPackOf(earlier) != commitPackOf(now) {
 		c.Progress.Warnf("the tag has changed since this commit was requested, but the release is built from the earlier tag; " +
@@ -158,8 +162,9 @@ func (c *Client) resume(ctx context.Context, e earlierRelease, claim *attest.Cla
 }
 
 // earlierReleases returns the releases that build the same source and version as q in the
-// same suite, on any architecture. It returns only the newest attempt of each request, and
-// lists newer requests first.
+// same suite, on any architecture. For Git, they also have the same commit. It returns only
+// the newest attempt of each request. Queued requests come first, and then the opened ones,
+// newest first.
 func (c *Client) earlierReleases(ctx context.Context, q attest.Request) ([]earlierRelease, error) {
 	// List the queue first, so that a request that is opened between the two queries is not
 	// missed.
@@ -234,10 +239,10 @@ func (c *Client) checkClaimMatches(ctx context.Context, s *bus.ReleaseStatus, cl
 	return nil
 }
 
-// inputsOfTries returns the values of Inputs for the first n requests that one command may
-// make. The first value is given, and each later value is a hash of the previous one. The
-// sequence is deterministic, so a second run of the command finds the releases of the first
-// run.
+// inputsOfTries returns the values of Inputs for the first n requests (tries) that repeated
+// runs of one command may make. The first value is the argument given, and each later value
+// is a hash of the previous one. The sequence is deterministic, so a second run of the
+// command finds the releases of the first run.
 func inputsOfTries(given attest.Digest, n int) []attest.Digest {
 	tries := []attest.Digest{given}
 	for len(tries) < n {
