@@ -16,9 +16,9 @@ import (
 // even if the index is delayed or refused. At the end it warns about indexes that a restore
 // from backup has lost.
 func (c *Client) withEvidenceWriter(ctx context.Context, root, suite string, sign func(context.Context, *evidencedir.Writer) (*IndexResult, error)) (*IndexResult, error) {
-	served := c.newEvidenceWriter(root)
-	defer served.WarnOfLostIndexes()
-	return c.refreshAndSign(ctx, served, suite, sign)
+	writer := c.newEvidenceWriter(root)
+	defer writer.WarnOfLostIndexes()
+	return c.refreshAndSign(ctx, writer, suite, sign)
 }
 
 func (c *Client) newEvidenceWriter(root string) *evidencedir.Writer {
@@ -27,19 +27,19 @@ func (c *Client) newEvidenceWriter(root string) *evidencedir.Writer {
 
 // refreshAndSign is like [Client.withEvidenceWriter], but uses the writer served and does
 // not warn about lost indexes.
-func (c *Client) refreshAndSign(ctx context.Context, served *evidencedir.Writer, suite string, sign func(context.Context, *evidencedir.Writer) (*IndexResult, error)) (*IndexResult, error) {
+func (c *Client) refreshAndSign(ctx context.Context, writer *evidencedir.Writer, suite string, sign func(context.Context, *evidencedir.Writer) (*IndexResult, error)) (*IndexResult, error) {
 	// There are no proofs until the log has published a new policy. Do not wait for that
 	// here: the index request waits for it, and reports the reason.
-	served.Prove = c.prover(time.Now()).WithProof
-	if err := served.Refresh(ctx, suite); err != nil && !errors.Is(err, ErrPending) {
+	writer.Prove = c.prover(time.Now()).WithProof
+	if err := writer.Refresh(ctx, suite); err != nil && !errors.Is(err, ErrPending) {
 		return nil, AdviseRetry(err)
 	}
-	served.Prove = c.prover(c.Deadline).WithProof
-	result, err := sign(ctx, served)
+	writer.Prove = c.prover(c.Deadline).WithProof
+	result, err := sign(ctx, writer)
 	// The refusal may be due to a withdrawal or policy that arrived after the refresh
 	// above.
 	if errors.Is(err, ErrRefused) && ctx.Err() == nil {
-		if err := served.RefreshAndWarn(ctx, suite); err != nil {
+		if err := writer.RefreshAndWarn(ctx, suite); err != nil {
 			c.Progress.Warnf("%v", err)
 		}
 	}
@@ -86,20 +86,20 @@ func (q *indexRequest) servePublished(ctx context.Context) error {
 // defaultRoot returns the directory at the base URL of the index's repository. This is the directory that
 // contains dists or repodata or, for a flat repository or a database, the directory that contains the index file.
 func (x *Index) defaultRoot() (string, error) {
-	own, err := filepath.Abs(filepath.Dir(x.path))
+	indexDir, err := filepath.Abs(filepath.Dir(x.path))
 	if err != nil {
 		return "", err
 	}
 	if x.format.SignerReadsPackages {
-		return filepath.Dir(own), nil
+		return filepath.Dir(indexDir), nil
 	}
 	if inCopyOfOldHook(x.path) {
-		return filepath.Join(own, "..", ".."), nil
+		return filepath.Join(indexDir, "..", ".."), nil
 	}
-	for dir := filepath.Dir(own); !x.format.SelfContained && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+	for dir := filepath.Dir(indexDir); !x.format.SelfContained && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if filepath.Base(dir) == "dists" {
 			return filepath.Dir(dir), nil
 		}
 	}
-	return own, nil
+	return indexDir, nil
 }
