@@ -21,11 +21,13 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold"
 )
 
-// checkKeyring checks the keyring/ directory in tree, the project's files, from which the
-// keyring package is built. It refuses the request q if keyring/ would give customers a key
-// that the installation does not vouch for, and warns if keyring/ is outdated. It skips a
-// commit that was requested before, so that old tags can be signed again after a
-// revocation.
+// checkKeyring checks the keyring/ directory in tree, the project's files. reprosign trust
+// export writes that directory, and the project builds its keyring package from it, which
+// delivers the signing keys to customers.
+//
+// checkKeyring refuses the request q if keyring/ would give customers a key that the
+// installation does not vouch for, and warns if keyring/ is outdated. It skips a commit
+// that was requested before, so that old tags can be signed again after a revocation.
 func (c *Client) checkKeyring(ctx context.Context, q attest.Request, tree fs.FS) error {
 	if !hasExportedKeyring(tree) {
 		return nil
@@ -69,8 +71,9 @@ func (c *Client) checkKeyring(ctx context.Context, q attest.Request, tree fs.FS)
 // ownerLine captures the product that an exported keyring/build builds its packages for.
 var ownerLine = regexp.MustCompile(`(?m)^owner=(\S+)$`)
 
-// keyringOwner returns the only product for which keyring/build makes packages. owner is empty if the
-// script makes them for every product, as the scripts of older exports do.
+// keyringOwner returns the only product (source name) for which keyring/build makes
+// packages. owner is empty if the script is missing, or makes them for every product, as
+// the scripts of older exports do.
 func keyringOwner(tree fs.FS) (owner string, hasScript bool) {
 	script, err := keyringdir.ReadFile(tree, scaffold.KeyringScript)
 	if err != nil {
@@ -82,9 +85,9 @@ func keyringOwner(tree fs.FS) (owner string, hasScript bool) {
 	return "", true
 }
 
-// warnOfRivalKeyrings warns if the suite has several products. Call it if keyring/build
-// names no owner: each product then builds the keyring package, and the signer refuses the
-// second product that builds the same version of it.
+// warnOfRivalKeyrings warns if the suite's tag rules name several products, not counting
+// patterns. Call it if keyring/build names no owner: each product then builds the keyring
+// package, and the signer refuses the second product that builds the same version of it.
 func (p Progress) warnOfRivalKeyrings(current *policy.Version, suiteName string) {
 	suite, err := current.Suite(suiteName)
 	if err != nil {
@@ -134,10 +137,10 @@ func refuseKeyring(err error) error {
 			"then have an admin run reprosign trust export, delete keyring/, commit the exported keyring/, and tag that commit")
 }
 
-// signingKeys returns the certificates that any policy has named, and the revocations. It
-// requests both from the coordinator, and verifies the chain of older and newer policies
-// against c.Trust. If the coordinator is too old to return revocations, it warns and
-// returns none.
+// signingKeys returns the fingerprints of the certificates that any known policy has named,
+// and the revocations. It requests policies and revocations from the coordinator, and
+// verifies the policies against c.Trust. If the coordinator is too old to return
+// revocations, it warns and returns none.
 func (c *Client) signingKeys(ctx context.Context) (keyringdir.Installation, error) {
 	in := keyringdir.Installation{Named: map[string]bool{}}
 	trust, err := c.followPolicies(ctx)
@@ -211,9 +214,10 @@ func (p Progress) warnOfOldKeyring(reason string) {
 	p.Hintf("have an admin run reprosign trust export, commit its keyring/, and release another version")
 }
 
-// WarnOfMissingTagKey warns if the policy in tree's keyring/ requires signed tags, and has
-// tag keys only for sources other than source. This happens when the name comes from a Go
-// module or from goreleaser, but the admin used the name of the repository.
+// WarnOfMissingTagKey warns if, in the policy in tree's keyring/, all Git suites require
+// signed tags, and list keys for signing tags only for sources other than source. This
+// happens when the name comes from a Go module or from goreleaser, but the admin used the
+// name of the repository.
 func (p Progress) WarnOfMissingTagKey(tree fs.FS, source string) {
 	exported, err := readCommittedPolicy(tree)
 	if err != nil {
@@ -258,8 +262,9 @@ func readCommittedPolicy(tree fs.FS) (policy.Policy, error) {
 	return policy.Parse(trust.Policy.Payload)
 }
 
-// customerKeys returns the sorted fingerprints of the keys that a keyring package must deliver for
-// an index. It returns nil if p lacks the index, or if no tag builds the index's keyring package.
+// customerKeys returns the sorted fingerprints of the keys that a keyring package must
+// deliver for an index. It returns nil if p lacks the index, or if it is a pacman index,
+// whose keyring package is not built from a tag.
 func customerKeys(p *policy.Policy, suiteName, indexName string) []string {
 	suite, err := p.Suite(suiteName)
 	if err != nil {

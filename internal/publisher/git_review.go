@@ -12,18 +12,19 @@ import (
 )
 
 // reviewGit warns about likely mistakes in a new release. Because signed file names cannot
-// be reused, it then calls s.Confirm if the release is doubtful, and returns an error if
-// the user declines.
+// be reused, it then calls s.Confirm, unless that is nil, if the release is doubtful. It
+// returns an error if the user declines.
 //
-// A release is doubtful if packageWarnings, the number of warnings about the claimed
-// packages, is positive, or if the project has no build file and the review finds it
-// doubtful. A release that is repeated with s.Again needs no confirmation.
+// A release is doubtful if packageWarnings is positive, or if the project has no build file
+// and [scaffold.Doubtful] says so. packageWarnings counts the warnings about the packages
+// in s.Claim, the files of the publisher's own build. A release that is repeated with
+// s.Again needs no confirmation.
 func (c *Client) reviewGit(ctx context.Context, s Source, t gitsource.Target, g *recipe.Git, packageWarnings int) error {
 	source := scaffold.SourceOf(g.Checked)
 	source.Version = g.Version
 	findings := scaffold.Review(source, g.Summary(), t.ProjectDir())
 	c.Progress.Report(findings)
-	if len(s.Claim) == 0 { // Claimed packages have been examined themselves.
+	if len(s.Claim) == 0 { // The packages in a claim were checked directly.
 		for _, warning := range source.ReviewPackageName(g.Source) {
 			c.Progress.Warnf("%s", warning)
 		}

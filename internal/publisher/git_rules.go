@@ -19,9 +19,10 @@ import (
 // planGit packs the tag t into a directory below dir, and builds its recipe. The caller
 // must close the result.
 //
-// If s.Rules is zero, planGit uses the version of the built-in rules under which the commit
-// was released before, or else the version that the tree requires. Other rules could
-// produce different files under names that are already taken.
+// The built-in rules, which derive a recipe from a project's files, have versions. If
+// s.Rules is zero, planGit uses the version under which the commit was released before, or
+// else the version that the tree requires. Other rules could produce different files under
+// names that are already taken.
 func (c *Client) planGit(ctx context.Context, s Source, suite *policy.Suite, t gitsource.Target, dir string) (*recipe.Git, error) {
 	packs, err := os.MkdirTemp(dir, "")
 	if err != nil {
@@ -39,13 +40,15 @@ func (c *Client) planGit(ctx context.Context, s Source, suite *policy.Suite, t g
 		return nil, err
 	}
 	c.Progress.Notef("this commit has a release with version %v of the built-in rules, so that version is used", s.Rules)
+	// Plan again with these rules, for the same commit even if the tag has moved.
 	s.Commit = g.Checked.Commit
 	return c.planGit(ctx, s, suite, t, dir)
 }
 
-// earlierRules returns the rules of the newest release of q's commit that has taken its
-// file names or may still take them. If there is no such release, it returns the rules of
-// q. It considers all architectures, because they share files such as the sdist.
+// earlierRules returns the rules of an earlier release of q's commit that has taken its
+// file names or may still take them: the first in the order of [Client.earlierReleases]
+// whose rules this program knows. If there is none, it returns the rules of q. It considers
+// all architectures, because they share files such as a Python source distribution.
 func (c *Client) earlierRules(ctx context.Context, q attest.Request) (project.Rules, error) {
 	all, err := c.earlierReleases(ctx, q)
 	if err != nil {
@@ -60,9 +63,10 @@ func (c *Client) earlierRules(ctx context.Context, q attest.Request) (project.Ru
 	return project.RulesOf(q.Recipe), nil
 }
 
-// checkOpenRules returns an error if all contains an open release of this publisher that
-// uses rules other than wanted. Continuing that release would ignore --rules, and a second
-// release would compete with it for the file names.
+// checkOpenRules returns an error if all contains an unfinished release of this publisher
+// on which the rebuilders have not agreed yet, and that uses rules other than wanted.
+// Continuing that release would ignore --rules, and a second release would compete with it
+// for the file names.
 func (c *Client) checkOpenRules(all []earlierRelease, wanted project.Rules) error {
 	for _, e := range all {
 		s := e.status

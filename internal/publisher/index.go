@@ -43,8 +43,8 @@ type Index struct {
 	pathOf  func(file string) string          // returns the local path of a listed package
 
 	// stored has the digest and size of the file at path. It differs from files[0] if the
-	// index was renewed: files[0] is then the replacement, and renewedBecause is the
-	// reason.
+	// index was renewed, that is, rewritten with the same packages so that it can be signed
+	// again. files[0] is then the replacement, and renewedBecause is the reason.
 	stored         bus.RepositoryFile
 	renewedBecause string
 }
@@ -96,8 +96,9 @@ func (x *Index) findLists() error {
 }
 
 // findList returns the path of the list f, or "" if the list is empty or does not exist. It
-// returns an error if the file exists but does not match f. It first tries the name with
-// the suffix .new, which reprepro gives to new lists until their index is signed.
+// first tries the name with the suffix .new, which reprepro gives to new lists until their
+// index is signed. It returns an error if a file exists under either name, but none matches
+// f.
 //
 // checked is empty, or the path of a file that is known to match f. A link to that file is
 // not hashed again.
@@ -154,7 +155,8 @@ func (x *Index) readDigests() ([]attest.Digest, error) {
 	if !x.format.SignerReadsPackages {
 		return x.parsed.Digests(x.open)
 	}
-	entries, err := x.entries() // These lists have no quicker reader, and the request needs the entries anyway.
+	// An rpm index has no quicker reader, and the request needs the entries anyway.
+	entries, err := x.entries()
 	digests := make([]attest.Digest, len(entries))
 	for i, e := range entries {
 		digests[i] = e.SHA256

@@ -25,8 +25,9 @@ func targetsOf(p *policy.Policy, format policy.IndexFormat) indexTargets {
 	return all.filter(func(t IndexTarget) bool { return format == "" || t.Index.Format == format })
 }
 
-// countsSuite reports whether decisions in suite count for the index, that is, whether they
-// can cover its packages.
+// countsSuite reports whether decisions in suite count for the index, that is, whether the
+// index may list packages because they were signed in that suite. That holds for the
+// index's own suite, and for the suites in its setting "also".
 func (t IndexTarget) countsSuite(suite string) bool {
 	return t.Suite.Name == suite || slices.Contains(t.Index.Also, suite)
 }
@@ -82,7 +83,8 @@ func otherSuiteAdvice(p *policy.Policy, t IndexTarget, decidedIn *policy.Suite) 
 		t.Suite.Name, decidedIn.Name)
 }
 
-// canBuildSourcesOf reports whether s has a back-end for the sources of the suite other.
+// canBuildSourcesOf reports whether s has a back-end for the sources of the suite other. If
+// other builds from Git, s must too. Otherwise any shared back-end is enough.
 func canBuildSourcesOf(s, other *policy.Suite) bool {
 	if slices.Contains(other.Backends, attest.GitBackend) {
 		return slices.Contains(s.Backends, attest.GitBackend)
@@ -90,9 +92,9 @@ func canBuildSourcesOf(s, other *policy.Suite) bool {
 	return slices.ContainsFunc(other.Backends, func(backend string) bool { return slices.Contains(s.Backends, backend) })
 }
 
-// ExplainUncounted returns a message that names the indexes of file's format for which
-// releases of suite do not count, with advice on how to publish file. It returns "" if
-// there is no such index.
+// ExplainUncounted returns a message that names the indexes of file's format that do not
+// accept releases of suite, with advice on how to publish file. It returns "" if there is
+// no such index.
 func ExplainUncounted(p *policy.Policy, suite, file string) string {
 	for _, format := range indexformat.All() {
 		if repository.EndingOf(format, file) == "" {

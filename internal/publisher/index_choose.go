@@ -141,9 +141,10 @@ func (c *Client) allowedIndexes(format policy.IndexFormat, n IndexName) (indexTa
 		"%s", c.missingIndexAdvice(format, n))
 }
 
-// ChooseIndex returns the index of the policy as which x is to be signed. Among the indexes
-// that match n, it prefers the index that x itself names, and then the index that the
-// evidence beside x is about.
+// ChooseIndex returns the index of the policy as which x is to be signed. It considers the
+// indexes that match n and that the publisher may request. It narrows them down by the name
+// of x (the Codename or Suite of a Release file, or the file name of a database), and by
+// the evidence of an earlier signature beside x.
 //
 // It returns an error if no index fits, or more than one. That error does not contain the
 // path of x, because hooks pass the path of a temporary copy.
@@ -152,6 +153,7 @@ func (c *Client) ChooseIndex(x *Index, n IndexName) (IndexTarget, error) {
 	if err != nil {
 		return IndexTarget{}, err
 	}
+	// An rpm index has no name, so only earlier evidence can tell.
 	if x.format.SignerReadsPackages {
 		return all.prefer(x.wasSignedAs()).single("repomd.xml")
 	}
@@ -195,6 +197,7 @@ func chooseForDatabase(x *Index, all indexTargets, named bool) (IndexTarget, err
 	}
 	_, name, _ := splitName(x.path, packagesKind)
 	architectures := listing.Architectures()
+	// Exclude the indexes whose published name or architecture, if set, contradicts x.
 	possible := all.filter(func(t IndexTarget) bool {
 		want := t.Index.Architecture
 		return cmp.Or(t.Index.PublishedAs, name) == name && !slices.ContainsFunc(architectures, func(a string) bool { return a != cmp.Or(want, a) })
@@ -224,6 +227,8 @@ func (x *Index) wasSignedAs() func(IndexTarget) bool {
 	if x.format.FilesDatabase {
 		places = append(places, dir+name+packagesKind+indexformat.EvidenceEnding)
 	}
+	// Old versions of the repo-sign hook pass a temporary copy, and keep the evidence in
+	// ../current.
 	if inCopyOfOldHook(x.path) {
 		places = append(places, filepath.Join(dir, "..", "current", name+packagesKind+ending+indexformat.EvidenceEnding))
 	}
@@ -240,7 +245,7 @@ func (x *Index) wasSignedAs() func(IndexTarget) bool {
 }
 
 // readEvidence parses the index evidence at path, and the request in it. It verifies
-// nothing: the evidence was verified when it was written.
+// nothing.
 func readEvidence(path string) (*evidence.IndexBundle, attest.IndexRequest, error) {
 	data, err := userfile.ReadFile(path, evidence.MaxBundle)
 	if err != nil {

@@ -50,7 +50,8 @@ type filesDatabase struct {
 
 // readFilesDatabase returns the files database that belongs to x, or nil if there is none.
 // An unreadable files database is not an error, and is recorded in the result. It fails if
-// x is itself a files database, or if the two databases list different packages.
+// x is unreadable or is itself a files database, or if the two databases list different
+// packages.
 func (x *Index) readFilesDatabase() (*filesDatabase, error) {
 	if !x.format.FilesDatabase {
 		return nil, nil
@@ -86,10 +87,10 @@ func (x *Index) readFilesDatabase() (*filesDatabase, error) {
 	return f, nil
 }
 
-// aliasPaths returns x.path, followed by the other paths in its directory that hold the
-// same database. Each path needs a signature, because repo-add writes NAME.db.tar.gz with
-// NAME.db as a symlink or a copy, and pacman requests NAME.db.sig. kind is packagesKind or
-// filesKind.
+// aliasPaths returns x.path, followed by NAME.db (or NAME.files) and the target of x.path,
+// if they are in the same directory and hold the same database. Each path needs a
+// signature, because repo-add writes NAME.db.tar.gz with NAME.db as a symlink or a copy,
+// and pacman requests NAME.db.sig. kind is packagesKind or filesKind.
 func (x *Index) aliasPaths(kind string) []string {
 	if !x.format.FilesDatabase {
 		return []string{x.path}
@@ -111,10 +112,10 @@ func (x *Index) aliasPaths(kind string) []string {
 	return paths
 }
 
-// inCopyOfOldHook reports whether the database at path is in the temporary directory that
-// earlier versions of the repo-sign script create with mktemp. Installed copies of that
-// script must keep working. They create the symlink NAME.db.sig themselves, and fail if it
-// already exists.
+// inCopyOfOldHook reports whether the database at path appears to be in the private
+// directory .NAME/XXXXXXXX that earlier versions of the repo-sign hook script create with
+// mktemp. Installed copies of that script must keep working. They create the symlink
+// NAME.db.sig themselves, and fail if it already exists.
 func inCopyOfOldHook(path string) bool {
 	dir, name, _ := splitName(path, packagesKind)
 	dir = filepath.Clean(dir)

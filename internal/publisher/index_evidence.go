@@ -25,11 +25,12 @@ func (c *Client) newEvidenceWriter(root string) *evidencedir.Writer {
 	return &evidencedir.Writer{Root: root, Conn: c.Conn, Trust: c.Trust, Deadline: c.Deadline, Progress: c.Progress, Invocation: c.Invocation}
 }
 
-// refreshAndSign is like [Client.withEvidenceWriter], but uses the writer served and does
+// refreshAndSign is like [Client.withEvidenceWriter], but uses the given writer and does
 // not warn about lost indexes.
 func (c *Client) refreshAndSign(ctx context.Context, writer *evidencedir.Writer, suite string, sign func(context.Context, *evidencedir.Writer) (*IndexResult, error)) (*IndexResult, error) {
-	// There are no proofs until the log has published a new policy. Do not wait for that
-	// here: the index request waits for it, and reports the reason.
+	// After a change of policy, inclusion proofs are unavailable until the log has
+	// published that policy. Do not wait for that here: the index request waits for it, and
+	// reports the reason.
 	writer.Prove = c.prover(time.Now()).WithProof
 	if err := writer.Refresh(ctx, suite); err != nil && !errors.Is(err, ErrPending) {
 		return nil, AdviseRetry(err)
@@ -46,9 +47,9 @@ func (c *Client) refreshAndSign(ctx context.Context, writer *evidencedir.Writer,
 	return result, err
 }
 
-// prover returns a client for [Client.WithProof] that waits until deadline. It has no
-// Trust, so it requests proofs for the policy's witnesses, and not for witnesses that the
-// publisher has chosen.
+// prover returns a client for [Client.WithProof], which adds the log's inclusion proof to
+// evidence. The client waits until deadline. It has no Trust, so it requests proofs that
+// the policy's witnesses have cosigned, and not witnesses that the publisher has chosen.
 func (c *Client) prover(deadline time.Time) *Client {
 	return &Client{Conn: c.Conn, Deadline: deadline, Progress: c.Progress}
 }
@@ -90,12 +91,14 @@ func (x *Index) defaultRoot() (string, error) {
 	if err != nil {
 		return "", err
 	}
+	// An rpm index is ROOT/repodata/repomd.xml.
 	if x.format.SignerReadsPackages {
 		return filepath.Dir(indexDir), nil
 	}
 	if inCopyOfOldHook(x.path) {
 		return filepath.Join(indexDir, "..", ".."), nil
 	}
+	// An apt Release file is somewhere below ROOT/dists, unless the repository is flat.
 	for dir := filepath.Dir(indexDir); !x.format.SelfContained && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if filepath.Base(dir) == "dists" {
 			return filepath.Dir(dir), nil

@@ -14,9 +14,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/readable"
 )
 
-// findFaults returns the package fields in x that clients reject, without duplicates,
-// sorted by package name and version. As a side effect it caches the digests of the
-// packages, so that signing need not read the lists again.
+// findFaults returns the package fields in x that package managers reject, without
+// duplicates, sorted by package name and version. x must be an apt or pacman index. As a
+// side effect it caches the digests of the packages, so that signing need not read the
+// lists again.
 func (x *Index) findFaults() ([]readable.Finding, error) {
 	report, err := inspectIndex(x.format, x.parsed.Content, x.open)
 	if err != nil {
@@ -34,6 +35,7 @@ func (x *Index) findFaults() ([]readable.Finding, error) {
 // It reads only one form (plain or compressed) of each list, because the signer checks that
 // the other forms have the same content.
 func inspectIndex(format *indexformat.Format, content []byte, open repository.OpenList) (all readable.Report, _ error) {
+	// A pacman database has no separate lists.
 	if format.SelfContained {
 		return readable.InDatabase(bytes.NewReader(content))
 	}

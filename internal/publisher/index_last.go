@@ -102,6 +102,8 @@ func (c *Client) downloadIndexFile(ctx context.Context, x *SignedIndex) (err err
 	return err
 }
 
+// readPackages parses x.content, downloads the lists that it names, and fills in
+// x.Packages.
 func (c *Client) readPackages(ctx context.Context, x *SignedIndex, t IndexTarget) error {
 	format, err := indexformat.Lookup(t.Index.Format)
 	if err != nil {

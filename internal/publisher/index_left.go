@@ -49,6 +49,7 @@ func (x *Index) readEntries() ([]repoindex.Entry, error) {
 	return entries, err
 }
 
+// listedOf returns the set of the files of entries.
 func listedOf(entries []repoindex.Entry) Listed {
 	files := make(Listed, len(entries))
 	for _, e := range entries {
@@ -58,9 +59,9 @@ func listedOf(entries []repoindex.Entry) Listed {
 }
 
 // Left returns the sorted paths of the files in before that the signed index at path no
-// longer lists. It calls warn if the index's decision also records the removal of files
-// that are not in before, which happens when a hook has run on a stale copy of the
-// repository.
+// longer lists, or nil if it cannot read that index. It calls warn if the index's decision
+// also records the removal of files that are not in before. That happens when a repository
+// tool has worked on a stale copy of the repository.
 func (before Listed) Left(path string, warn func(format string, args ...any)) []string {
 	x, err := ReadIndex(path)
 	if err != nil {
