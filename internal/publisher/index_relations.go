@@ -34,8 +34,8 @@ func (x *Index) explainRelations(problems verdict.Problems) {
 		if !wanted[i] || e.Irregular != "" { // An irregular file name may point outside the repository.
 			return nil
 		}
-		if own, err := x.relationsOf(e); err == nil && string(own) != e.Relations {
-			fields := differingFields(string(own), e.Relations)
+		if inPackage, err := x.relationsOf(e); err == nil && string(inPackage) != e.Relations {
+			fields := differingFields(string(inPackage), e.Relations)
 			problems[i].Why += " (" + strings.Join(fields, ", ") + ")"
 			delete(wanted, i)
 		}

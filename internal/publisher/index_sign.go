@@ -102,12 +102,12 @@ func (q *indexRequest) preview(ctx context.Context) (*IndexResult, error) {
 // After an interruption at any point, it is safe to call SignIndex again for the same
 // files.
 func (c *Client) SignIndex(ctx context.Context, x *Index, t IndexTarget) (*IndexResult, error) {
-	return c.withEvidenceWriter(ctx, x.Root, t.Suite.Name, func(ctx context.Context, served *evidencedir.Writer) (*IndexResult, error) {
-		q, result, err := c.requestFor(ctx, served, x, t)
+	return c.withEvidenceWriter(ctx, x.Root, t.Suite.Name, func(ctx context.Context, writer *evidencedir.Writer) (*IndexResult, error) {
+		q, result, err := c.requestFor(ctx, writer, x, t)
 		if err != nil {
 			return result, err
 		}
-		return q.signOrFind(ctx)
+		return q.signOrReuse(ctx)
 	})
 }
 
@@ -120,13 +120,13 @@ func (c *Client) CheckAndSignIndex(ctx context.Context, x *Index, t IndexTarget)
 	if webfile.IsPrivate(x.path) {
 		c.Progress.Warnf("other users cannot read %s; if a web server must, run chmod a+rX on the index and the packages, and write them with umask 022", x.path)
 	}
-	return c.withEvidenceWriter(ctx, x.Root, t.Suite.Name, func(ctx context.Context, served *evidencedir.Writer) (*IndexResult, error) {
-		return c.checkAndSign(ctx, served, x, t)
+	return c.withEvidenceWriter(ctx, x.Root, t.Suite.Name, func(ctx context.Context, writer *evidencedir.Writer) (*IndexResult, error) {
+		return c.checkAndSign(ctx, writer, x, t)
 	})
 }
 
-func (c *Client) checkAndSign(ctx context.Context, served *evidencedir.Writer, x *Index, t IndexTarget) (*IndexResult, error) {
-	q, result, err := c.requestFor(ctx, served, x, t)
+func (c *Client) checkAndSign(ctx context.Context, writer *evidencedir.Writer, x *Index, t IndexTarget) (*IndexResult, error) {
+	q, result, err := c.requestFor(ctx, writer, x, t)
 	if err != nil {
 		return result, err
 	}
@@ -139,7 +139,7 @@ func (c *Client) checkAndSign(ctx context.Context, served *evidencedir.Writer, x
 			return q.result(ctx, v), err
 		}
 	}
-	if result, err = q.signOrFind(ctx); err != nil {
+	if result, err = q.signOrReuse(ctx); err != nil {
 		return result, err
 	}
 	return result, c.UpdatePackageSignatures(ctx, x, func(file string) string { return filepath.Join(filepath.Dir(x.path), file) })
@@ -147,12 +147,12 @@ func (c *Client) checkAndSign(ctx context.Context, served *evidencedir.Writer, x
 
 // requestFor returns the request for x or, if x must be renewed, for its replacement. It
 // returns a result only together with an error that wraps [ErrRefused].
-func (c *Client) requestFor(ctx context.Context, served *evidencedir.Writer, x *Index, t IndexTarget) (*indexRequest, *IndexResult, error) {
+func (c *Client) requestFor(ctx context.Context, writer *evidencedir.Writer, x *Index, t IndexTarget) (*indexRequest, *IndexResult, error) {
 	q, err := c.newIndexRequest(x, t.Name())
 	if err != nil {
 		return nil, nil, err
 	}
-	q.evidenceWriter = served
+	q.evidenceWriter = writer
 	c.warnIfLost(ctx, x.format.EvidencePath(x.path))
 	next, err := q.renewIfNeeded(ctx)
 	if err == nil && next != q {
@@ -164,9 +164,9 @@ func (c *Client) requestFor(ctx context.Context, served *evidencedir.Writer, x *
 	return next, nil, err
 }
 
-// signOrFind requests the signature for the index, or reuses the signature that it already
+// signOrReuse requests the signature for the index, or reuses the signature that it already
 // has, and writes the signature files.
-func (q *indexRequest) signOrFind(ctx context.Context) (*IndexResult, error) {
+func (q *indexRequest) signOrReuse(ctx context.Context) (*IndexResult, error) {
 	return q.signAndWrite(ctx, func(files *filesDatabase) (*bus.IndexStatus, error) {
 		status, err := q.decide(ctx, q.AwaitPackages)
 		if status == nil && errors.Is(err, ErrRefused) && files != nil && files.index != nil {
@@ -214,7 +214,7 @@ func (q *indexRequest) signAndWrite(ctx context.Context, decide func(*filesDatab
 // the last signed file. If the database is signed, and only its own files database was
 // signed after it, the refusal is harmless, and checkOnlyFilesFollowed returns the
 // database's status. Otherwise it returns an error, usually refused.
-func (q *indexRequest) checkOnlyFilesFollowed(ctx context.Context, files *Index, refused error) (*bus.IndexStatus, error) {
+func (q *indexRequest) checkOnlyFilesFollowed(ctx context.Context, files *Index, refusal error) (*bus.IndexStatus, error) {
 	next, err := q.filesRequest(ctx, files)
 	if err != nil {
 		return nil, err
@@ -225,7 +225,7 @@ func (q *indexRequest) checkOnlyFilesFollowed(ctx context.Context, files *Index,
 			return nil, err
 		}
 		if status == nil || status.State != bus.IndexSigned {
-			return nil, refused
+			return nil, refusal
 		}
 	}
 	// This is refused unless the files database is the last signed file.
