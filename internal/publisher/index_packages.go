@@ -8,8 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// findNewPackages returns the packages that the signer must read with the index. These are the rpm packages
-// whose entries the last signed index lacks.
+// findNewPackages returns the packages that must be uploaded with the index, because the
+// signer compares each new entry of an rpm index with its package file. An entry is new if
+// the last signed index lacks it. For other formats, findNewPackages returns nil.
 func (q *indexRequest) findNewPackages(ctx context.Context) ([]File, error) {
 	if !q.index.format.SignerReadsPackages {
 		return nil, nil
@@ -34,6 +35,7 @@ func (q *indexRequest) findNewPackages(ctx context.Context) ([]File, error) {
 	var paths []string
 	for _, e := range entries {
 		if !isSigned[e.Text] {
+			// e.Served is the digest of the file as published, with its embedded signature.
 			packages = append(packages, File{RepositoryFile: bus.RepositoryFile{SHA256: e.Served, Size: e.Size}, Path: q.index.pathOf(e.File)})
 			paths = append(paths, e.File)
 		}
@@ -45,8 +47,9 @@ func (q *indexRequest) findNewPackages(ctx context.Context) ([]File, error) {
 	if q.publication == nil {
 		return packages, nil
 	}
-	// The signer may need a package that is only on the remote. That happens if the last
-	// signed index dropped the package, but that index was never uploaded.
+	// The index comes from [Client.Publish], whose repository may be on another host. The
+	// signer may need a package that is only there. That happens if the last signed index
+	// dropped the package, but that index was never uploaded.
 	return packages, q.publication.site.fetch(ctx, paths)
 }
 

@@ -17,9 +17,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/readable"
 )
 
-// checkReadable refuses the index if it has a new entry that clients cannot use. If all
-// such entries were in a signed index before, it only warns, because a refusal would also
-// block every fix.
+// checkReadable refuses the index if it has a new entry that clients (apt or pacman) cannot
+// use. If no such entry is new, it only warns, because a refusal would also block every
+// fix. It does not check rpm indexes.
 func (q *indexRequest) checkReadable(ctx context.Context) error {
 	if q.index.format.SignerReadsPackages {
 		return nil // The signer refuses an entry that clients cannot read.
@@ -47,10 +47,11 @@ func (q *indexRequest) checkReadable(ctx context.Context) error {
 	return q.warnOfUnreadable(found)
 }
 
-// selectNew returns the findings in found that were not already in a signed index.
+// selectNew returns the findings in found that the last signed index did not have. It
+// returns none if this index is already signed, or if [Client.Publish] wrote it.
 func (q *indexRequest) selectNew(ctx context.Context, found []readable.Finding) ([]readable.Finding, error) {
 	if q.publication != nil {
-		return nil, nil // The repository has checked each file that it added.
+		return nil, nil // Publish has checked each file that it added.
 	}
 	status, err := q.status(ctx)
 	if err != nil || status != nil && status.State == bus.IndexSigned {
@@ -133,12 +134,14 @@ func (q *indexRequest) warnOfUnreadable(found []readable.Finding) error {
 
 // hidesLowerVersion reports whether removing the package of f from listed would leave some
 // machines with a lower version as the newest. The signer allows such a removal only in a
-// rollback.
+// rollback, which needs the admins' permission.
 func (x *Index) hidesLowerVersion(f readable.Finding, listed []repoindex.Entry) bool {
 	return slices.ContainsFunc(listed, func(lower repoindex.Entry) bool {
 		if lower.Name != f.Name || !x.format.ShareClients(lower.Architecture, f.Architecture) {
 			return false
 		}
+		// A version above f's keeps lower hidden if it serves the machines of either
+		// package.
 		outranksBoth := func(e repoindex.Entry) bool {
 			servesTheirMachines := x.format.ServesAllOf(e.Architecture, f.Architecture) || x.format.ServesAllOf(e.Architecture, lower.Architecture)
 			return e.Name == f.Name && servesTheirMachines && x.format.CompareVersions(e.Version, f.Version) > 0

@@ -16,9 +16,11 @@ import (
 // explanation.
 const maxExplained = 10
 
-// explainRelations appends the names of the differing fields to each problem of kind
-// [verdict.OtherRelations]. The signer cannot name them, because it knows only a digest of
-// the relations. A problem stays unchanged if its package is not on this machine.
+// explainRelations appends the names of the differing fields to the first maxExplained
+// problems of kind [verdict.OtherRelations]. Such a problem means that the relations
+// (Depends and similar fields) in an index entry differ from those in the package. The
+// signer cannot name the fields, because it knows only a digest of them. A problem stays
+// unchanged if its package is not on this machine.
 func (x *Index) explainRelations(problems verdict.Problems) {
 	wanted := map[int]bool{} // positions in problems
 	for i, p := range problems {
@@ -68,6 +70,8 @@ func (x *Index) relationsOf(e repoindex.Entry) ([]byte, error) {
 // differingFields returns the sorted names of the fields that differ between a and b, which
 // are relations in the form "Name: value".
 func differingFields(a, b string) (names []string) {
+	// fields maps a field's name to its lines in a and in b. An indented line continues a
+	// field.
 	fields := map[string][2][]string{}
 	for i, text := range [...]string{a, b} {
 		name := ""

@@ -35,8 +35,9 @@ func (c *Client) signersOf(n IndexName, format *indexformat.Format) []string {
 	return all
 }
 
-// whyOutdated returns the reason why the index with the evidence bundle must be signed
-// again, or "" if its signature is still current.
+// whyOutdated returns the reason why the index with the evidence bundle must be renewed, or
+// "" if its signature is still current. To renew an index is to rewrite it with the same
+// packages but different bytes, and have that file signed.
 func (c *Client) whyOutdated(bundle *evidence.IndexBundle, n IndexName, format *indexformat.Format) string {
 	var signers []string
 	for _, data := range bundle.Certificates() {
@@ -64,9 +65,9 @@ func (c *Client) whyOutdated(bundle *evidence.IndexBundle, n IndexName, format *
 	return ""
 }
 
-// warnOfMissingSigners warns about each certificate that the policy names for the index,
-// but that has not signed it according to r. It does nothing if r was decided under another
-// policy.
+// warnOfMissingSigners warns about each certificate that should sign the index (see
+// [Client.signersOf]), but has not signed it according to r. It does nothing if r was
+// decided under another policy.
 func (q *indexRequest) warnOfMissingSigners(r *evidence.IndexReport) {
 	if r.Policy.Digest != q.Policy.Digest {
 		return
@@ -91,10 +92,12 @@ func (c *Client) warnIfLost(ctx context.Context, path string) {
 }
 
 // isLost reports whether the coordinators no longer know the index whose evidence is at
-// path, as after a restore from backup. If so, it also returns the name of the index.
+// path, as after a restore from backup. If so, it also returns the name of the index. It
+// reports false if it cannot tell.
 func (c *Client) isLost(ctx context.Context, path string) (IndexName, bool) {
 	bundle, request, err := readEvidence(path)
-	// A restore always installs a new policy.
+	// A restore that loses decisions installs a new policy, so evidence with the current
+	// policy is not lost.
 	if err != nil || bundle.Policies[len(bundle.Policies)-1].Digest() == c.Policy.Digest {
 		return IndexName{}, false
 	}
@@ -136,6 +139,8 @@ func (q *indexRequest) renewalReason(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	// The request was refused after its decision was logged, and the signer asks for a file
+	// with a later date.
 	if status != nil && status.State == bus.IndexRefused && status.LogIndex != nil && reason.OfError(refusalOf(status)) == bus.CodeLaterDate {
 		return reasonNeverSigned, nil
 	}
@@ -165,8 +170,9 @@ func (q *indexRequest) renewIfNeeded(ctx context.Context) (*indexRequest, error)
 	return q.forFile(&x)
 }
 
-// checkRenewable returns an error if next, the renewal of q, must not be requested because
-// a later index was signed after q's file. Renewal must not bring an old index back.
+// checkRenewable returns an error if next, the renewal of q, must not be requested, for
+// example because a later index was signed after q's file. Renewal must not bring an old
+// index back.
 func (q *indexRequest) checkRenewable(ctx context.Context, next *indexRequest) error {
 	if next.index.renewedBecause == reasonNeverSigned {
 		return nil

@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
-// resubmitInterval is the maximum pause before an index is requested again if its packages
-// are not decided yet.
+// resubmitInterval is the pause, before jitter, until an index is requested again after its
+// packages were refused.
 const resubmitInterval = 4 * time.Second
 
 // indexRequest is a request to sign one file as an index of the policy.
@@ -41,7 +41,8 @@ func (c *Client) newIndexRequest(x *Index, as IndexName) (*indexRequest, error) 
 	return &indexRequest{Client: c, index: x, indexName: as, digest: sealed.Digest(), submission: bus.IndexSubmission{Request: sealed}}, nil
 }
 
-// forFile returns the request for another file of the same index and repository.
+// forFile returns the request for another file of the same index and repository. It does
+// not inherit q.base.
 func (q *indexRequest) forFile(x *Index) (*indexRequest, error) {
 	next, err := q.newIndexRequest(x, q.indexName)
 	if err != nil {
@@ -73,8 +74,9 @@ func (q *indexRequest) uploadAhead(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	// The coordinator does not involve the signer while a file is missing, and a new index
-	// file always is.
+	// CheckIndex serves here only to learn which files are missing. That is cheap: the
+	// coordinator does not involve the signer while a file is missing, as a new index file
+	// is.
 	if reply, err := q.Conn.CheckIndex(ctx, q.Name, submission); err == nil {
 		_ = q.upload(ctx, selectFiles(files, reply.Missing))
 	}
@@ -141,13 +143,14 @@ func (q *indexRequest) status(ctx context.Context) (*bus.IndexStatus, error) {
 	return &status, nil
 }
 
-// decide submits the request, and waits until it is signed or refused. If a stored request
-// is refused, decide returns its status together with the error.
+// decide submits the request, and waits until it is signed or refused. If the coordinators
+// accept the request and the signer refuses it, decide returns its status together with the
+// error.
 //
 // If awaitPackages is true, decide resubmits a request whose packages are refused until the
 // deadline, after which the error wraps both [ErrPending] and [ErrRefused]. It also
-// resubmits, for at most statementDelay, while the signer has not yet read what the admins
-// signed for a rollback.
+// resubmits, for about statementDelay at most, while the signer may not yet have read the
+// admins' permission for a rollback to an older version.
 func (q *indexRequest) decide(ctx context.Context, awaitPackages bool) (*bus.IndexStatus, error) {
 	q.digest = q.submission.Request.Digest()
 	began := time.Now()

@@ -19,14 +19,15 @@ import (
 	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
-// statementDelay is the maximum time to wait until an accepted permission or withdrawal has
-// reached the signer through the log.
+// statementDelay is the maximum time to wait until the admins' statements for a rollback
+// have reached the signer through the log. In a rollback, they withdraw a bad version of a
+// package, and permit the index to offer the previous version again.
 const statementDelay = 6 * time.Minute
 
-// FindIndexes returns the index that matches n and that the publisher may request. If
-// several match, it prefers those that are published in dir, which may be "". It returns
-// two indexes only if they can share a directory (see [IndexTarget.CanShareDirectoryWith]).
-// Any other ambiguity is an error.
+// FindIndexes returns the indexes of one repository that match n and that the publisher may
+// request. If several match, it prefers those that are published in dir, which may be "".
+// The result is one index, or two that can share a directory (see
+// [IndexTarget.CanShareDirectoryWith]). Any other ambiguity is an error.
 func (c *Client) FindIndexes(n IndexName, dir string) ([]IndexTarget, error) {
 	all, err := c.allowedIndexes("", n)
 	if err != nil {
@@ -113,7 +114,8 @@ func (q *indexRequest) awaitsAdmins(s *bus.IndexStatus) bool {
 }
 
 // awaitsAllOf reports whether problems is not empty, and consists only of objections to the
-// versions of files in p.Awaited.
+// versions of files in p.Awaited, the files that the admins have just permitted the index
+// to go back to.
 func (p *Publication) awaitsAllOf(problems verdict.Problems) bool {
 	for _, problem := range problems {
 		isAboutVersion := problem.Kind == verdict.Older || problem.Kind == verdict.Fallback
@@ -154,9 +156,9 @@ func (q *indexRequest) findWithdrawnAdded(v *verdict.Verdict) string {
 	return ""
 }
 
-// findPackagesToRollBack returns the arguments for a reprosign rollback command that would
-// resolve the refusals in v: NAME=VERSION for a withdrawn package, and the file for an
-// older version. v may be nil.
+// findPackagesToRollBack returns the arguments for a reprosign rollback command for the
+// entries of [indexRequest.findRefusedEntries]: NAME=VERSION for a withdrawn package, and
+// the file or package name for an older version. v may be nil.
 func (q *indexRequest) findPackagesToRollBack(v *verdict.Verdict) []string {
 	withdrawn, older := q.findRefusedEntries(v)
 	var packages []string
@@ -170,9 +172,10 @@ func (q *indexRequest) findPackagesToRollBack(v *verdict.Verdict) []string {
 	return slices.Compact(packages)
 }
 
-// findRefusedEntries returns the entries that v refuses because they are withdrawn, and
-// those that it refuses because their version is too low. It omits the older versions that
-// a rollback is about to allow. v may be nil.
+// findRefusedEntries returns the entries that v refuses and that a rollback could fix:
+// those that are withdrawn, and those whose version is too low. It omits the older versions
+// that a rollback is about to allow, or of which the index also lists a higher version. v
+// may be nil.
 func (q *indexRequest) findRefusedEntries(v *verdict.Verdict) (withdrawn, older []repoindex.Entry) {
 	if v == nil || v.Refused == 0 {
 		return nil, nil
@@ -184,7 +187,8 @@ func (q *indexRequest) findRefusedEntries(v *verdict.Verdict) (withdrawn, older 
 			return nil
 		}
 		kind := v.Problems[i].Kind
-		// A withdrawn file that is only about to be added has reached no client.
+		// A withdrawn file that is only about to be added to a published index (q.base) has
+		// reached no client, and needs no rollback.
 		if kind == verdict.Withdrawn && (q.base == nil || q.findAdded(e.File) == "") {
 			withdrawn = append(withdrawn, e)
 		}

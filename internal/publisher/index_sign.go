@@ -31,7 +31,7 @@ type IndexResult struct {
 	// ToRollBack are the refused packages that a rollback would fix, as arguments of reprosign rollback.
 	ToRollBack []string
 
-	older []repoindex.Entry // the packages that are refused because the index may not go back to their versions
+	older []repoindex.Entry // packages whose versions are refused as too low, and that a rollback could allow
 }
 
 // result returns the result for the verdict v, which may be nil. It adds local details to
@@ -90,14 +90,14 @@ func (q *indexRequest) preview(ctx context.Context) (*IndexResult, error) {
 // SignIndex requests the signature for x as the index t, verifies the evidence, and writes
 // the signatures and the evidence beside the index file. Before it writes the signatures,
 // it writes the evidence of the index and of its packages below x.Root. If a server has
-// signed or refused the index, the result is not nil, even if there is also an error.
+// signed or refused the request, a result accompanies any error from that point on.
 //
-// For a pacman database, SignIndex then does the same for the files database beside it. A
-// refusal of the files database is only a warning.
+// For a pacman database, SignIndex then gets the files database (NAME.files) beside it
+// signed too. A refusal of the files database is only a warning.
 //
 // If the file was signed before, but by certificates other than those the policy now names,
-// or with evidence that the newest policy does not accept, SignIndex replaces it with a
-// file that lists the same packages.
+// or with evidence that the newest policy does not accept, SignIndex renews it: it replaces
+// the file with one that lists the same packages, and gets that signed.
 //
 // After an interruption at any point, it is safe to call SignIndex again for the same
 // files.
@@ -210,10 +210,10 @@ func (q *indexRequest) signAndWrite(ctx context.Context, decide func(*filesDatab
 	return result, err
 }
 
-// checkOnlyFilesFollowed handles a database that the coordinators refuse because it is not
-// the last signed file. If the database is signed, and only its own files database was
-// signed after it, the refusal is harmless, and checkOnlyFilesFollowed returns the
-// database's status. Otherwise it returns an error, usually refused.
+// checkOnlyFilesFollowed handles the error refusal, with which the coordinators reject a
+// signed database that is no longer the last signed file. If the last signed file is the
+// database's own files database, the refusal is harmless, and it returns the database's
+// status. Otherwise it returns refusal or another error.
 func (q *indexRequest) checkOnlyFilesFollowed(ctx context.Context, files *Index, refusal error) (*bus.IndexStatus, error) {
 	next, err := q.filesRequest(ctx, files)
 	if err != nil {

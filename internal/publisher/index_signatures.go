@@ -31,9 +31,10 @@ func (x *Index) checkName() error {
 }
 
 // writeSignatures downloads and verifies the evidence of the signed index, and writes the
-// signatures and the evidence beside the index file. If the index was renewed, it replaces
-// the index file too. It returns the paths of the signatures and the evidence. kind is
-// filesKind for a pacman files database, and packagesKind for any other index.
+// signatures and the evidence beside the index file. If the index was renewed (rewritten in
+// memory so that it could be signed again), it replaces the index file too. It returns the
+// paths of the signatures and the evidence. kind is filesKind for a pacman files database,
+// and packagesKind for any other index.
 func (q *indexRequest) writeSignatures(ctx context.Context, kind string) ([]string, error) {
 	x := q.index
 	data, err := q.Conn.IndexEvidence(ctx, q.digest)
@@ -54,7 +55,8 @@ func (q *indexRequest) writeSignatures(ctx context.Context, kind string) ([]stri
 	if err != nil {
 		return nil, err
 	}
-	if kind == packagesKind { // nothing is installed from a files database
+	// Clients install nothing from a files database, so they need no evidence for it.
+	if kind == packagesKind {
 		if err := q.serveEvidence(ctx, data); err != nil {
 			return nil, err
 		}
