@@ -91,17 +91,17 @@ func (p *Policy) usesWitnessURLs() bool {
 // keys of the log's operators, and all keys of the other operator with the most keys. So the
 // quorum must be larger than that group.
 func (w Witnesses) Independent(logOperators ...string) bool {
-	own, most := 0, 0
+	logOperatorKeys, largestOther := 0, 0
 	others := map[string]int{}
 	for _, k := range w.Keys {
 		if slices.Contains(logOperators, k.Operator) {
-			own++
+			logOperatorKeys++
 			continue
 		}
 		others[k.Operator]++
-		most = max(most, others[k.Operator])
+		largestOther = max(largestOther, others[k.Operator])
 	}
-	return w.Quorum > own+most
+	return w.Quorum > logOperatorKeys+largestOther
 }
 
 // Witnessed reports whether the policy's witnesses are independent of the log (see

@@ -190,7 +190,7 @@ func indexDocumentOf(x Index) indexDocument {
 // ParseDuration is like [time.ParseDuration], but also accepts leading weeks and days, such
 // as 2d, 1w or 1d12h. A day is 24 hours.
 func ParseDuration(text string) (time.Duration, error) {
-	rest, sign := strings.CutPrefix(text, "-")
+	rest, negative := strings.CutPrefix(text, "-")
 	var sum time.Duration
 	for _, unit := range []struct {
 		name   string
@@ -212,7 +212,7 @@ func ParseDuration(text string) (time.Duration, error) {
 		return 0, fmt.Errorf("duration %q is not written like 90s, 1h30m or 2d", clip(text))
 	}
 	sum += more
-	if sign {
+	if negative {
 		sum = -sum
 	}
 	return sum, nil

@@ -26,8 +26,8 @@ type tagKeyDocument struct {
 
 func (d tagDocument) rule() (TagRule, error) {
 	rule := TagRule{Source: d.Source}
-	for i, typed := range d.Keys {
-		key, err := typed.key()
+	for i, keyDocument := range d.Keys {
+		key, err := keyDocument.key()
 		if err != nil {
 			return TagRule{}, fmt.Errorf("tag rule %q: key %d: %w", clip(d.Source), i+1, err)
 		}
@@ -57,11 +57,11 @@ func (d tagKeyDocument) key() (TagKey, error) {
 func tagDocumentOf(rule TagRule) tagDocument {
 	d := tagDocument{Source: rule.Source}
 	for _, key := range rule.Keys {
-		typed := tagKeyDocument{Fingerprint: key.Fingerprint(), SSH: key.SSH}
+		keyDocument := tagKeyDocument{Fingerprint: key.Fingerprint(), SSH: key.SSH}
 		for line := range slices.Chunk(key.OpenPGP, keyBytesPerLine) {
-			typed.OpenPGP = append(typed.OpenPGP, base64.StdEncoding.EncodeToString(line))
+			keyDocument.OpenPGP = append(keyDocument.OpenPGP, base64.StdEncoding.EncodeToString(line))
 		}
-		d.Keys = append(d.Keys, typed)
+		d.Keys = append(d.Keys, keyDocument)
 	}
 	return d
 }

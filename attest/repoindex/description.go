@@ -49,15 +49,15 @@ type description struct {
 // newDescription takes the name and the version from the directory, as pacman does. The last two
 // hyphens separate the name, the version and the release.
 func newDescription(directory string) (*description, error) {
-	release := max(strings.LastIndexByte(directory, '-'), 0)
-	version := strings.LastIndexByte(directory[:release], '-')
-	if version <= 0 {
+	releaseHyphen := max(strings.LastIndexByte(directory, '-'), 0)
+	versionHyphen := strings.LastIndexByte(directory[:releaseHyphen], '-')
+	if versionHyphen <= 0 {
 		return nil, errors.New("member is not directly in a directory NAME-VERSION")
 	}
 	d := &description{
 		directory: directory,
-		name:      directory[:version],
-		version:   directory[version+1:],
+		name:      directory[:versionHyphen],
+		version:   directory[versionHyphen+1:],
 		members:   map[string]bool{},
 		fields:    map[string]string{},
 	}
