@@ -9,14 +9,16 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Witness is a party that cosigns the log's checkpoints. Key must have an algorithm for
-// which [attest.Algorithm.Cosigns] is true, and the name under which the witness cosigns.
-// Operator identifies who runs the witness.
+// Witness is a party that cosigns the log's checkpoints after checking that no earlier
+// entry has changed. Key must have an algorithm for which [attest.Algorithm.Cosigns] is
+// true, and its name must be the name under which the witness cosigns. Operator identifies
+// who runs the witness.
 type Witness struct {
 	Key      attest.VerifierKey `json:"key"`
 	Operator string             `json:"operator"`
-	// URL is the witness's submission prefix (C2SP tlog-witness). Coordinators use it
-	// unless their settings give another address. No verdict depends on it.
+	// URL is the base URL to which checkpoints are submitted (the submission prefix of C2SP
+	// tlog-witness). Coordinators use it unless their settings give another address. No
+	// verdict depends on it.
 	URL string `json:"url,omitzero"`
 }
 

@@ -95,8 +95,9 @@ type suiteDocument struct {
 	Tags             []tagDocument      `json:"tags,omitzero"`
 }
 
-// suite converts d to a [Suite]. It reports the errors that the conversion would hide, such
-// as a missing settle time; [Policy.Check] validates the rest.
+// suite converts d to a [Suite]. It rejects a missing settle time, and an explicit zero for
+// a setting whose zero value selects the default, because [Policy.Check] cannot detect
+// these after the conversion.
 func (d *suiteDocument) suite() (Suite, error) {
 	if d.Settle == nil {
 		return Suite{}, malformed("settle is missing: how long to wait for the other operators once enough agree, 0s for no wait")
@@ -187,8 +188,10 @@ func indexDocumentOf(x Index) indexDocument {
 	}
 }
 
-// ParseDuration is like [time.ParseDuration], but also accepts leading weeks and days, such
-// as 2d, 1w or 1d12h. A day is 24 hours.
+// ParseDuration parses a duration such as 90s, 2d, 1w or 1d12h. After an optional minus
+// sign, the text may have a whole number of weeks and a whole number of days, in this
+// order. Any rest is parsed with [time.ParseDuration], and must not be negative. A day is
+// 24 hours.
 func ParseDuration(text string) (time.Duration, error) {
 	rest, negative := strings.CutPrefix(text, "-")
 	var sum time.Duration
@@ -280,8 +283,8 @@ func ParseYAML(data []byte) (Policy, error) {
 	return p, nil
 }
 
-// YAML returns the YAML form of the policy, which [ParseYAML] parses back into the same
-// policy.
+// YAML returns the YAML form of the policy. If the policy is valid, [ParseYAML] reads it
+// back.
 func (p Policy) YAML() ([]byte, error) {
 	d := document{
 		Serial: p.Serial, Previous: p.Previous, Issued: p.Issued, Expires: p.Expires, Insecure: p.Insecure,

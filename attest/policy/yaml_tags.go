@@ -10,14 +10,16 @@ import (
 // keyBytesPerLine is how many bytes of an OpenPGP key one line of YAML holds: 76 characters of base64.
 const keyBytesPerLine = 57
 
+// tagDocument is the YAML form of a [TagRule], which lists the keys that may sign a
+// source's Git tags.
 type tagDocument struct {
 	Source string           `json:"source"`
 	Keys   []tagKeyDocument `json:"keys"`
 }
 
-// tagKeyDocument is the YAML form of a [TagKey]. Fingerprint is optional and is not part of
-// the signed policy. Admins rely on it to recognize the key, so if present it must match
-// the key.
+// tagKeyDocument is the YAML form of a [TagKey], a key that may sign Git tags. Fingerprint
+// is optional and is not part of the signed policy. Admins rely on it to recognize the key,
+// so if present it must match the key.
 type tagKeyDocument struct {
 	Fingerprint string   `json:"fingerprint,omitzero"`
 	SSH         string   `json:"ssh,omitzero"`

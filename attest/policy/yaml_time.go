@@ -33,6 +33,7 @@ var lenientTimePattern = regexp.MustCompile(`(?i)^(\d{4}-\d\d?-\d\d?)` +
 // a second is dropped.
 func parseLenientTime(text string) (attest.Time, error) {
 	if m := lenientTimePattern.FindStringSubmatch(strings.TrimSpace(text)); m != nil {
+		// Bring an offset such as "", "+02" or "+02:00" into the form "+0200".
 		offset := (strings.ReplaceAll(cmp.Or(m[4], "+00"), ":", "") + "00")[:len("+0000")]
 		t, err := time.Parse("2006-1-2 15:04:05 -0700", m[1]+" "+cmp.Or(m[2], "00:00")+cmp.Or(m[3], ":00")+" "+offset)
 		if err != nil {

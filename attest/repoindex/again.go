@@ -7,22 +7,22 @@ import (
 	"golang.org/x/crypto/blake2b"
 )
 
-// TextID is the BLAKE2b hash of a paragraph's exact bytes, and serves as a cache key.
-// SHA-256 takes three times as long on a processor without special instructions. No program
-// persists a TextID, so the hash function can be changed.
+// TextID is the BLAKE2b hash of the exact bytes of a paragraph, the text of one entry in a
+// package list. It serves as a cache key. SHA-256 would take three times as long on a
+// processor without special instructions. No program persists a TextID, so the hash
+// function can be changed.
 type TextID [blake2b.Size256]byte
 
 // Recall looks up a paragraph in the caller's cache. It returns the entry that
-// [Release.ReadAgain] parsed from the same text earlier, or false. The entry needs only the
-// fields that count towards the limits of an index: names, versions, Architecture, File and
-// SHA256.
+// [Release.ReadAgain] parsed from the same text earlier, or false. ReadAgain itself needs
+// only the entry's names, versions, Architecture, File and SHA256.
 type Recall func(TextID) (Entry, bool)
 
 // ReadAgain is like [Release.Read], but faster for a caller that caches the entries of an
-// earlier index. It sets Entry.Text to the cache key, and does not parse a paragraph that
-// recall finds. It may also skip opening a list whose files have the same digests as those
-// of the preceding list, and pass that list's entries again. All digests and limits are
-// checked.
+// earlier index. It sets Entry.Text to the cache key of each entry that can be cached, and
+// does not parse a paragraph that recall finds. If a list's files have the same digests as
+// those of the preceding list, ReadAgain may pass that list's entries again without opening
+// the files. It still checks the limits, and the digests of the files that it opens.
 func (r *Release) ReadAgain(open func(File) (io.ReadCloser, error), mayMiss func(name string) bool, recall Recall, each func(Entry) error) error {
 	reader := &cachingReader{lists: r.Lists, open: open, recall: recall}
 	return r.readLists(mayMiss, each, reader.readList)

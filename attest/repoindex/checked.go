@@ -8,11 +8,12 @@ import (
 	"io"
 )
 
-// checkedReader reads a file, and returns [io.EOF] only if the file has the size and the digests
-// that the Release file gives. It never returns more bytes than that size.
+// checkedReader reads a file, and returns [io.EOF] only if the file has the size and the
+// digests that apt's Release file gives for it. It never returns more bytes than that size.
 type checkedReader struct {
 	r    io.Reader
 	file File
+	// left is the number of bytes that are still expected.
 	left int64
 
 	sha256, sha512 hash.Hash

@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// Parts of a time. apt looks only at the first three letters of the weekday, and ignores a
-// fraction of a second. apt accepts only the zone UTC, but in several spellings.
+// These are the parts of the patterns in timeForms. apt looks only at the first three
+// letters of the weekday, and ignores a fraction of a second. apt accepts only the zone
+// UTC, but in several spellings.
 const (
 	weekdayPart = `^(?i:sun|mon|tue|wed|thu|fri|sat)`
 	dayPart     = `0*(?P<day>\d\d?)`

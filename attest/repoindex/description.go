@@ -35,15 +35,17 @@ var pacmanFields = map[string]fieldKind{
 	"%PROVIDES%": listField, "%FILES%": listField, "%DATA%": listField, "%DELTAS%": listField,
 }
 
-// description collects the fields of one package from the archive members in its directory.
-// pacman parses the members desc, depends and files in the same way, and keeps the last
-// value of each field.
+// description collects the fields of one package in a pacman database. The database is a
+// tar archive with a directory for each package. The files in that directory (archive
+// members) are desc, depends and files, and pacman parses all three in the same way.
 type description struct {
 	directory, name, version string
 
+	// members holds the names of the members that have been read.
 	members map[string]bool
 	fields  map[string]string // only %PGPSIG% and the fields of kind entryField have a value here
-	lists   relations.Pacman
+	// lists collects the package's relations, such as its dependencies.
+	lists relations.Pacman
 }
 
 // newDescription takes the name and the version from the directory, as pacman does. The last two

@@ -14,14 +14,14 @@
 //
 // # What is refused
 //
-// This package accepts an index if it is unambiguous and apt or pacman reads it without a
-// warning. An entry that no decision can cover is returned with [Entry.Irregular] set.
+// This package aims to accept the indexes that apt or pacman reads without a warning,
+// unless they are ambiguous or exceed its limits. An entry that cannot match any file in
+// the log, for example because its name is invalid, is returned with [Entry.Irregular] set.
 //
 // Some indexes are parsed differently by different programs. If a field occurs twice, for
 // example, apt uses the last value and other programs use the first. An attacker could then
-// show one package to the signer and another to a client. Such an index is rejected with an
-// error that names the line. docs/spec/repository-index.md lists these cases and the
-// limits.
+// show one package to the signer and another to a client. Such an index is rejected.
+// docs/spec/repository-index.md lists these cases and the limits.
 //
 // This package does not use package deb822, which follows dpkg's parser rather than apt's.
 // In deb822, a whitespace-only line ends a paragraph, and the text may be wrapped in a

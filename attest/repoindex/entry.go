@@ -30,7 +30,7 @@ type Entry struct {
 	SHA256        attest.Digest
 	SHA512        attest.Digest512 // zero if the entry has none
 
-	// Served is set only for an index for dnf and zypper, whose packages have an embedded
+	// Served is set only in an index for dnf and zypper, whose packages have an embedded
 	// signature. It is the digest of the signed file that clients download, while SHA256 is
 	// the digest of the file as it was built.
 	Served attest.Digest
@@ -40,18 +40,17 @@ type Entry struct {
 	// HasFileList is true if the entry of a pacman database lists the package's files, as
 	// in NAME.files.
 	HasFileList bool
-	// Irregular is empty, or gives the reason why no decision can cover this entry: for
-	// example, its name has capital letters, or its file name has an escape such as %3a.
-	// The other fields then hold the values that a client would read. They may contain any
-	// text, so do not use them as a path or as an argument of a program.
+	// Irregular is empty, or gives the reason why this entry cannot match a file that the
+	// log permits to sign: for example, its name has capital letters, or its file name has
+	// an escape such as %3a. The other fields may then contain any text, so do not use them
+	// as a path or as an argument of a program.
 	Irregular string
 	// Relations is the entry's dependency fields in the text form of
 	// docs/spec/relations.md. If the entry is correct, packaging.Relations returns the same
 	// text for the package file.
 	Relations string
-	// Text is the entry's cache key for [Recall]. It is set by [Release.ReadAgain] for most
-	// entries, and for every entry of an rpm package. An entry whose Text is zero cannot be
-	// cached.
+	// Text is the entry's cache key for [Recall], which [Release.ReadAgain] sets. An entry
+	// whose Text is zero cannot be cached.
 	Text TextID
 }
 
@@ -91,8 +90,9 @@ func (e *Entry) setSHA512(text []byte) {
 	}
 }
 
-// setSHA256 parses text into e.SHA256. A missing or invalid digest is an error, because the
-// file could not be checked against withdrawals.
+// setSHA256 parses text into e.SHA256. A digest with capitals makes the entry irregular. A
+// missing or otherwise invalid digest is an error, because the caller could not check
+// whether the file has been withdrawn.
 func (e *Entry) setSHA256(text []byte) error {
 	if err := e.SHA256.UnmarshalText(text); err != nil {
 		// A digest with capitals is still read, so that the caller can compare it with withdrawals.
