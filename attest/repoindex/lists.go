@@ -121,12 +121,12 @@ func checkedBy(check, each func(Entry) error) func(Entry) error {
 // readLists calls read for each list in turn, with one tally for the whole index. It
 // implements [Release.Read] and [Release.ReadAgain].
 func (r *Release) readLists(mayMiss func(string) bool, each func(Entry) error, read listReader) error {
-	seen := newTally(r.Lists)
+	tally := newTally(r.Lists)
 	if mayMiss == nil {
 		mayMiss = func(string) bool { return false }
 	}
 	for i, l := range r.Lists {
-		if err := read(i, mayMiss, &seen, each); err != nil {
+		if err := read(i, mayMiss, &tally, each); err != nil {
 			return fmt.Errorf("list %s: %w", l.Name, err)
 		}
 	}

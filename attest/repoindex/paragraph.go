@@ -122,7 +122,7 @@ func (s *scanner) nextParagraph() (*Paragraph, error) {
 	if len(s.names) > maxFields {
 		clear(s.names)
 	}
-	blank := 0 // number of the first whitespace-only line since the last field, or 0
+	firstBlankLine := 0 // number of the first whitespace-only line since the last field, or 0
 	for {
 		begin := len(p.text)
 		line, err := s.readLine()
@@ -134,8 +134,8 @@ func (s *scanner) nextParagraph() (*Paragraph, error) {
 		switch {
 		case empty && len(p.fields) > 0:
 			return p, nil
-		case empty && blank > 0:
-			return nil, s.malformed(blank, "paragraph without fields, which apt refuses")
+		case empty && firstBlankLine > 0:
+			return nil, s.malformed(firstBlankLine, "paragraph without fields, which apt refuses")
 		case ended:
 			return nil, nil
 		case empty && s.line > 1:
@@ -144,16 +144,16 @@ func (s *scanner) nextParagraph() (*Paragraph, error) {
 			// For apt, an empty first line of the file begins a paragraph, as a
 			// whitespace-only line does.
 			p.text = p.text[:begin]
-			if blank == 0 {
-				blank = s.line
+			if firstBlankLine == 0 {
+				firstBlankLine = s.line
 			}
-		case blank > 0 && len(p.fields) > 0:
-			return nil, s.malformed(blank, "line of blanks between fields")
+		case firstBlankLine > 0 && len(p.fields) > 0:
+			return nil, s.malformed(firstBlankLine, "line of blanks between fields")
 		default:
 			if err := s.addLine(line, begin); err != nil {
 				return nil, s.malformed(s.line, "%w", err)
 			}
-			blank = 0
+			firstBlankLine = 0
 		}
 	}
 }

@@ -51,10 +51,10 @@ func (r *releaseFiles) addLine(section string, words []string, line int, digests
 		return fmt.Errorf("path has more than %d bytes", maxPath)
 	}
 
-	place, known := r.indexByName[name]
+	index, known := r.indexByName[name]
 	earlier, repeated := digests[name]
 	digestDiffers := repeated && earlier != digest
-	sizeDiffers := known && r.files[place].Size != size
+	sizeDiffers := known && r.files[index].Size != size
 	if digestDiffers || sizeDiffers {
 		return fmt.Errorf("file %.80q is named with two different digests or sizes", name)
 	}
@@ -77,16 +77,16 @@ func (r *releaseFiles) addLine(section string, words []string, line int, digests
 	}
 
 	if !known {
-		place = len(r.files)
-		r.indexByName[name] = place
+		index = len(r.files)
+		r.indexByName[name] = index
 		r.files = append(r.files, File{Name: name, Size: size})
 		r.lines = append(r.lines, line)
 	}
 	switch section {
 	case "SHA256":
-		return r.files[place].SHA256.UnmarshalText([]byte(digest))
+		return r.files[index].SHA256.UnmarshalText([]byte(digest))
 	case "SHA512":
-		return r.files[place].SHA512.UnmarshalText([]byte(digest))
+		return r.files[index].SHA512.UnmarshalText([]byte(digest))
 	default:
 		return nil
 	}

@@ -20,12 +20,12 @@ type indexTally struct {
 // newTally returns a tally whose map is preallocated for the entries of the longest list,
 // because growing the map takes twice the time.
 func newTally(lists []List) indexTally {
-	const usualEntry = 768 // bytes
+	const typicalEntrySize = 768 // bytes
 	var longest int64
 	for _, l := range lists {
 		longest = max(longest, l.Size)
 	}
-	return indexTally{digests: make(map[string]attest.Digest, min(longest, MaxList)/usualEntry)}
+	return indexTally{digests: make(map[string]attest.Digest, min(longest, MaxList)/typicalEntrySize)}
 }
 
 // addEntry counts an entry, and returns an error if the index now breaks a rule.
