@@ -23,8 +23,9 @@ const (
 // does not exist.
 var ErrMissing = errors.New("no such file in the repository")
 
-// List is a list of packages: a file named Packages, and the same list in compressed files.
-// Clients may read any of them.
+// List is one of apt's lists of packages: a file named Packages, and the same list in
+// compressed files. Each of these files is a form of the list, and clients may read any of
+// them.
 type List struct {
 	File
 	Packed []File // in the order of [Endings]
@@ -104,8 +105,8 @@ func (r *Release) Read(open func(File) (io.ReadCloser, error), mayMiss func(name
 	})
 }
 
-// listReader calls each for the entries of the list at position i of [Release.Lists]. It first adds each
-// entry to seen.
+// listReader calls each for the entries of the list at position i of [Release.Lists]. It
+// first counts each entry in seen, which enforces the limits of the whole index.
 type listReader func(i int, mayMiss func(name string) bool, seen *indexTally, each func(Entry) error) error
 
 // checkedBy returns a function that passes an entry to each, unless check returns an error.
@@ -133,7 +134,7 @@ func (r *Release) readLists(mayMiss func(string) bool, each func(Entry) error, r
 	return nil
 }
 
-// Needed returns the files that [Release.Read] requires: all compressed lists, and each
+// Needed returns the files to fetch for [Release.Read]: all compressed lists, and each
 // uncompressed list that has no compressed form. It omits empty files, and files for which
 // mayMiss returns true. mayMiss must not be nil.
 func (r *Release) Needed(mayMiss func(name string) bool) []File {
@@ -180,8 +181,9 @@ func SearchList(f File, r io.Reader, wanted func(name string) bool, each func(En
 	return nil
 }
 
-// readAllForms parses the first form of the list that exists. The other forms need no parsing, because
-// [List.readForm] checks that they unpack to the same bytes.
+// readAllForms checks each form of the list that exists, and calls parse for the first. The
+// other forms need no parsing, because [List.readForm] checks that they unpack to the same
+// bytes.
 func (l List) readAllForms(open func(File) (io.ReadCloser, error), mayMiss func(string) bool, parse func(io.Reader) error) error {
 	consume := func(r io.Reader) error { return ahead.Read(r, l.Size, parse) }
 	found := false

@@ -27,7 +27,8 @@ func readPackages(list string, r io.Reader, wanted func(string) bool, each func(
 	})
 }
 
-// passEntry calls each for an entry of a list, and adds the entry's line and name to an error.
+// passEntry sets e.List and calls each for e. It adds the entry's line and name to an
+// error.
 func passEntry(e Entry, list string, line int, each func(Entry) error) error {
 	e.List = list
 	if err := each(e); err != nil {
@@ -99,9 +100,10 @@ func (p *Paragraph) entryWithRelations() (Entry, error) {
 	return e, nil
 }
 
-// markDebianIrregularities marks the entry as irregular if its name, version, architecture
-// or file name is invalid. It then changes an irregular name or architecture to the value
-// that apt would use.
+// markDebianIrregularities marks the entry as irregular (see [Entry.Irregular]) if its
+// name, version, architecture or file name is invalid. To match what apt would use, it then
+// converts an irregular entry's name to lower case unless the name has a slash, and
+// replaces a missing architecture with "none".
 func (e *Entry) markDebianIrregularities() {
 	e.markIrregular("name", underscoredName.checkWord(e.Name))
 	e.markIrregular("version", debianVersion.checkWord(e.Version))
@@ -149,8 +151,9 @@ func (e *Entry) setSource(text []byte) {
 	e.markIrregular("version of the source", debianVersion.checkWord(version))
 }
 
-// IrregularSource returns why no decision can cover a paragraph of a Sources file, or "", like
-// [Entry.Irregular] for a package. It checks the name, the version and the directory.
+// IrregularSource checks the name, the version and the directory in a paragraph of a
+// Sources file. It returns the reason why one of them is invalid, or "", like
+// [Entry.Irregular] for a package.
 func (p *Paragraph) IrregularSource() string {
 	var e Entry
 	e.markIrregular("name", debianName.checkWord(p.Get("Package")))

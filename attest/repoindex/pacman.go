@@ -13,8 +13,8 @@ import (
 // its file lists. A package takes about 3 KB.
 const MaxDatabase = 256 << 20
 
-// Limits of the members of a database. Arch Linux has 600 MB of file lists, and up to 300,000
-// files in a package.
+// Limits of the members of a database, which is a tar archive. Arch Linux has 600 MB of
+// file lists, and up to 300,000 files in a package.
 const (
 	maxDesc      = 1 << 20 // bytes of a member other than a file list
 	maxFileList  = 256 << 20
@@ -101,8 +101,8 @@ func readPacman(database io.Reader, wanted func(string) bool, each func(Entry, s
 	}
 }
 
-// countMember adds the size of a member to the totals, and checks the limits. The caller has not read the
-// member yet, so it never unpacks a member that is too large.
+// countMember adds the size of a member to the totals, and checks the limits. It runs
+// before the member is read, so that an oversized member is never unpacked.
 func (d *databaseReader) countMember(file string, size int64) error {
 	limit, sum := int64(maxDesc), &d.descs
 	if file == "files" {

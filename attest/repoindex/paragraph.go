@@ -218,6 +218,8 @@ func (s *scanner) addLine(line []byte, begin int) error {
 		if len(p.fields) == maxFields {
 			return fmt.Errorf("paragraph has more than %d fields", maxFields)
 		}
+		// If the name was last seen on or after this paragraph's first line, the field is
+		// repeated.
 		if len(p.fields) > 0 && known.line >= p.fields[0].line {
 			return fmt.Errorf("field %s is given twice, first on line %d", known.name, known.line)
 		}
@@ -247,7 +249,8 @@ func (s *scanner) lookUpName(spelled []byte) *fieldName {
 	return s.names[lower]
 }
 
-// isFieldName reports whether a name is valid for a field. It must be printable ASCII without blanks.
+// isFieldName reports whether name is valid for a field: 1 to maxFieldName printable ASCII
+// characters without blanks, of which the first is neither # nor -.
 func isFieldName(name []byte) bool {
 	for _, c := range name {
 		if c <= ' ' || c > '~' {

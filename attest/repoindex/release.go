@@ -37,8 +37,9 @@ type Release struct {
 	Lists []List // the package lists among Files
 }
 
-// IsOf reports whether this is the Release file of a directory below dists, such as trixie,
-// stable or buster/updates.
+// IsOf reports whether this Release file fits a directory below dists, such as trixie,
+// stable or buster/updates. It does if Codename or Suite equals directory, or Codename
+// equals its first element.
 func (r *Release) IsOf(directory string) bool {
 	name, _, _ := strings.Cut(directory, "/")
 	return r.Codename == directory || r.Suite == directory || r.Codename == name
@@ -85,6 +86,8 @@ func scanRelease(text []byte) (*Paragraph, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Two blank lines before the first field form a paragraph without fields once their
+	// whitespace is stripped.
 	if p == nil || p.fields[0].line > 2 {
 		return nil, s.malformed(1, "paragraph without fields, which apt refuses")
 	}
@@ -94,8 +97,8 @@ func scanRelease(text []byte) (*Paragraph, error) {
 	return p, nil
 }
 
-// maxReleaseValue bounds the value of a field of one line, in bytes. gpg cuts much longer lines when it
-// verifies a signature.
+// maxReleaseValue bounds the value of a single-line field, in bytes. gpg truncates much
+// longer lines when it verifies a signature.
 const maxReleaseValue = 16 << 10
 
 // releaseOf builds a [Release] from the paragraph of a Release file.

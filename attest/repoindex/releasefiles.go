@@ -6,16 +6,18 @@ import (
 	"strings"
 )
 
-// releaseFiles collects the files of a Release file. apt merges the sections of digests: apt knows
-// every file that any section names, and takes its size from the first section. So the section SHA256
-// must name all lists, and the other sections must not contradict it.
+// releaseFiles collects the files that a Release file lists. A Release file has a section
+// for each hash function, with one line per file. apt merges the sections: it knows every
+// file that any section names, and takes its size from the first section. So the section
+// SHA256 must name all package lists, and the other sections must not contradict it.
 type releaseFiles struct {
 	files       []File
 	lines       []int          // the line on which each file is first named
 	indexByName map[string]int // the index in files, by name
 }
 
-// filesOf returns the files that have a SHA-256 and a plain path, and their lines.
+// filesOf returns the files that have a SHA-256 and a plain path (see [checkPath]), and
+// their line numbers.
 func filesOf(p *Paragraph) (files []File, lines []int, err error) {
 	all := releaseFiles{indexByName: make(map[string]int)}
 	// SHA256 comes first, because addLine compares the other sections with it.

@@ -12,14 +12,14 @@ const maxRepeatedList = 8 << 20
 
 // cachingReader reads the lists for [Release.ReadAgain]. A repository of mostly
 // architecture-independent packages has the same list for many architectures, so the reader
-// parses only the first of consecutive identical lists.
+// keeps the entries of a small list, and reuses them if the next list is identical.
 type cachingReader struct {
 	lists  []List
 	open   func(File) (io.ReadCloser, error)
 	recall Recall
 
-	// If isKept is true, the next list is identical to the previous one, and kept holds its
-	// entries.
+	// If isKept is true, the next list to be read is identical to the list that was read
+	// last, and kept holds the entries of that list.
 	kept   []entryAt
 	isKept bool
 }
@@ -62,7 +62,8 @@ func (r *cachingReader) replayKept(list string, each func(Entry) error) error {
 	return nil
 }
 
-// hasDigestsOf reports whether two lists have the same forms, each with the same size and digests.
+// hasDigestsOf reports whether two lists come in the same compression formats, with the
+// same size and digests in each.
 func (l List) hasDigestsOf(other List) bool {
 	return slices.EqualFunc(l.forms(), other.forms(), func(a, b File) bool {
 		a.Name = strings.TrimPrefix(a.Name, l.Name)

@@ -3,7 +3,8 @@ package repoindex
 import "github.com/reprosign/reprosign/attest"
 
 // Limits of a whole index. They bound the memory of callers that keep its entries. All
-// architectures of Debian 12 together have 600,000 entries with 60 MB of such text.
+// architectures of Debian 12 together have 600,000 entries, with 60 MB of names, versions,
+// architectures and file names.
 const (
 	maxEntries = 2 << 20
 	maxFiles   = 1 << 20   // different file names
@@ -37,7 +38,8 @@ func (t *indexTally) addEntry(e Entry) error {
 }
 
 // count adds e to the totals and checks their limits. Unlike [indexTally.addEntry] it does
-// not check the file's digest, so on its own it suits only an entry that was added before.
+// not check the file's digest, so use it alone only for a repetition of an entry that
+// addEntry has accepted.
 func (t *indexTally) count(e Entry) error {
 	t.entries++
 	t.text += len(e.Name) + len(e.Version) + len(e.Architecture) + len(e.File)

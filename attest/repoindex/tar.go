@@ -56,6 +56,8 @@ func (t *tarReader) nextMember() (*member, error) {
 	var extended extension
 	for {
 		// Skip the rest of the current content, and the padding that fills its last block.
+		// The padding is the distance from the end of the content to the next multiple of
+		// tarBlock.
 		padding := -(t.offset + t.left) & (tarBlock - 1)
 		t.left += padding
 		if _, err := io.Copy(io.Discard, t); err != nil {
