@@ -18,18 +18,18 @@ func alphabetOf(characters string) *alphabet {
 }
 
 const (
-	lowerCase    = "0123456789abcdefghijklmnopqrstuvwxyz"
-	alphanumeric = lowerCase + "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+	lowerAlphanumeric = "0123456789abcdefghijklmnopqrstuvwxyz"
+	alphanumeric      = lowerAlphanumeric + "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 )
 
 var (
 	firstCharacters = alphabetOf(alphanumeric)
-	debianName      = alphabetOf(lowerCase + "+-.")  // dpkg treats Foo as foo
-	underscoredName = alphabetOf(lowerCase + "+-._") // see [Entry.markAmbiguousName]
+	debianName      = alphabetOf(lowerAlphanumeric + "+-.")  // dpkg treats Foo as foo
+	underscoredName = alphabetOf(lowerAlphanumeric + "+-._") // see [Entry.markAmbiguousName]
 	debianVersion   = alphabetOf(alphanumeric + "+-.:~")
 	pacmanName      = alphabetOf(alphanumeric + "+-._@")
 	pacmanVersion   = alphabetOf(alphanumeric + "+-._:~")
-	architecture    = alphabetOf(lowerCase + "-_") // pacman has x86_64
+	architecture    = alphabetOf(lowerAlphanumeric + "-_") // pacman has x86_64
 	pathCharacters  = alphabetOf(alphanumeric + "+-.:~_@^=,/")
 )
 

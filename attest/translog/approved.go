@@ -159,7 +159,7 @@ func (r *entryReader) readApprovedDecision() error {
 	}
 	r.fact.Approved = &ApprovedFact{r.entry.Envelope.Payload}
 	a := d.Approved()
-	if known, twice := r.f.ApprovedDecision(r.fact.Statement); twice {
+	if known, alreadyLogged := r.f.ApprovedDecision(r.fact.Statement); alreadyLogged {
 		return problemf("decision about %s is in the log already, at entry %d", a.Subject(), known.Index)
 	}
 	if _, err := policy.FollowsApproval(version, d); err != nil {
@@ -198,7 +198,7 @@ func (r *entryReader) readApprovedSigned() error {
 	if s.Certificate != d.Decision.Certificate {
 		return problemf("signature by certificate %s, but the decision at log entry %d names %s", s.Certificate, d.Index, d.Decision.Certificate)
 	}
-	if first, twice := r.f.SignedByApproval(d.Approval.SHA512, s.Certificate); twice {
+	if first, alreadySigned := r.f.SignedByApproval(d.Approval.SHA512, s.Certificate); alreadySigned {
 		return problemf("certificate %s has signed %s already, on the decision at log entry %d", s.Certificate, d.Approval.Subject(), first.Index)
 	}
 	return nil

@@ -84,17 +84,17 @@ func (f *Follower) Contradiction() string { return f.state.contradicted }
 // source ([ErrNameSource]).
 func (f *Follower) CheckName(suite, source, name string, sha256 attest.Digest) error {
 	x := &f.state
-	o, taken := x.names[suite][name]
+	owner, taken := x.names[suite][name]
 	if !taken {
 		return nil
 	}
 	refuse := func(why error) error {
-		return fmt.Errorf("file name %s %w (log entry %d); publish it under another name or version", name, why, x.releases[o.release].decided)
+		return fmt.Errorf("file name %s %w (log entry %d); publish it under another name or version", name, why, x.releases[owner.release].decided)
 	}
-	if x.interned[o.source] != source {
-		return refuse(fmt.Errorf("%w, %s", ErrNameSource, x.interned[o.source]))
+	if x.interned[owner.source] != source {
+		return refuse(fmt.Errorf("%w, %s", ErrNameSource, x.interned[owner.source]))
 	}
-	if x.files[o.file] != sha256 {
+	if x.files[owner.file] != sha256 {
 		return refuse(ErrNameContent)
 	}
 	return nil
@@ -150,12 +150,12 @@ func (f *Follower) FirstDecisionSince(sha512 attest.Digest512, certificate strin
 // signatures on any release with that content, in any suite.
 func (f *Follower) Deciding(suite, name string) (releases []Release, signed bool) {
 	x := &f.state
-	o, known := x.names[suite][name]
+	owner, known := x.names[suite][name]
 	if !known {
 		return nil, false
 	}
-	deciding := []uint32{o.release}
-	if sha512, shared := x.sharedSHA512[x.files[o.file]]; shared {
+	deciding := []uint32{owner.release}
+	if sha512, shared := x.sharedSHA512[x.files[owner.file]]; shared {
 		deciding = x.releasesWithBytes(sha512)
 	}
 	for _, i := range deciding {

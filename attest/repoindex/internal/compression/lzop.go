@@ -22,13 +22,13 @@ func newLzop(r *bufio.Reader) (io.Reader, error) {
 		return nil, err
 	}
 	const (
-		oldest = 0x0940 // earlier versions have a shorter header
-		layout = 0x1f43 // flags for checksums, a filter and further fields
-		usual  = 0x0001
+		oldestVersion = 0x0940 // earlier versions have a shorter header
+		layoutFlags   = 0x1f43 // flags for checksums, a filter and further fields
+		adler32Only   = 0x0001
 	)
 	version := binary.BigEndian.Uint16(head[versionAt:])
 	flags := binary.BigEndian.Uint32(head[flagsAt:])
-	if version < oldest || flags&layout != usual {
+	if version < oldestVersion || flags&layoutFlags != adler32Only {
 		return nil, damaged("lzop", "written with unusual options")
 	}
 	// Skip the name of the file, and the checksum of the header.
