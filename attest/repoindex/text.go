@@ -25,7 +25,7 @@ const (
 var (
 	firstCharacters = alphabetOf(alphanumeric)
 	debianName      = alphabetOf(lowerAlphanumeric + "+-.")  // dpkg treats Foo as foo
-	underscoredName = alphabetOf(lowerAlphanumeric + "+-._") // see [Entry.markAmbiguousName]
+	underscoredName = alphabetOf(lowerAlphanumeric + "+-._") // Debian names as clients accept them, with underscores
 	debianVersion   = alphabetOf(alphanumeric + "+-.:~")
 	pacmanName      = alphabetOf(alphanumeric + "+-._@")
 	pacmanVersion   = alphabetOf(alphanumeric + "+-._:~")
@@ -50,8 +50,10 @@ func (a *alphabet) checkWord(text string) error {
 	return nil
 }
 
-// checkPath returns an error unless name is the path of a file below a directory. A valid name cannot lead a
-// client to another place, because it contains no parent directory, no escape and no scheme.
+// checkPath returns an error unless name is a plain relative path. It may contain only
+// pathCharacters, must begin with a letter or digit, and may have no element that is empty
+// or begins with a dot. This rules out parent directories, percent escapes and absolute
+// URLs, which could lead a client to another place.
 func checkPath(name string) error {
 	if err := pathCharacters.checkWord(name); err != nil {
 		return err
@@ -76,7 +78,7 @@ func parseSize(text []byte) (int64, error) {
 	return n, nil
 }
 
-// isBlank reports whether apt skips r as white space.
+// isBlank reports whether r is ASCII white space, which apt skips.
 func isBlank(r rune) bool { return r == ' ' || r >= '\t' && r <= '\r' }
 
 // isControl reports whether r is a control character of ASCII.

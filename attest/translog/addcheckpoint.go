@@ -14,9 +14,9 @@ const MaxAddCheckpoint = MaxCheckpoint + 4<<10
 
 const oldPrefix = "old "
 
-// AddCheckpoint is a request to a witness to cosign a checkpoint (C2SP tlog-witness,
-// add-checkpoint). It contains a consistency proof from the tree that the witness cosigned
-// last.
+// AddCheckpoint is a request to a witness to cosign a checkpoint, the signed size and root
+// hash of the log (C2SP tlog-witness, add-checkpoint). It contains a consistency proof from
+// the tree that the witness cosigned last.
 type AddCheckpoint struct {
 	Old        int64       // size of the tree that the witness cosigned last; 0 if none or unknown
 	Proof      []tlog.Hash // from Old to the checkpoint's size

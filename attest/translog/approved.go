@@ -13,7 +13,8 @@ import (
 var ErrTagTaken = errors.New("tag name is taken")
 
 // ApprovedState is a logged decision to sign an approved file or Git tag, together with its
-// signing status.
+// signing status. Nobody rebuilds such a file. Instead, several people sign an approval
+// ([attest.SigningApproval]), and the signer logs a decision that is based on it.
 type ApprovedState struct {
 	Index     int64 // number of the decision's log entry, from 0
 	Statement attest.Digest
@@ -21,7 +22,7 @@ type ApprovedState struct {
 	Approval  attest.SigningApproval // the approval inside Decision
 	Signed    bool                   // whether the log has a signature on it
 	Signature attest.Digest          // SHA-256 of that signature's packet
-	Late      bool                   // its policy had ended, see [Fact].Late
+	Late      bool                   // its policy had ended when it was logged, so it must not be signed
 }
 
 // approvals holds the logged decisions that are based on approvals. They are kept apart
@@ -88,9 +89,9 @@ func (f *Follower) DecisionsOn(approval attest.Digest) []ApprovedState {
 }
 
 // DecisionsOnTag returns, in log order, the decisions on tags with the same suite, source
-// and name as a, regardless of their content. It omits late decisions. Sources are compared
-// by [policy.NormalName]. The result is empty if a approves a file, because a file has no
-// source.
+// and name as a, regardless of their content. It omits late decisions (see [Fact].Late).
+// Sources are compared by [policy.NormalName]. The result is empty if a approves a file,
+// because a file has no source.
 func (f *Follower) DecisionsOnTag(a attest.SigningApproval) []ApprovedState {
 	return copyStates(f.state.approvals.byTag[tagNameOf(a)])
 }
@@ -108,9 +109,10 @@ func (f *Follower) SignedByApproval(sha512 attest.Digest512, certificate string)
 	return copyState(f.state.approvals.signed[signedBytes{sha512, certificate}])
 }
 
-// WithdrawnApproval returns a withdrawal that forbids signing the subject of a, or false if
-// there is none. The withdrawal either names the file, or is an admin's withdrawal of a
-// release that contains the same bytes.
+// WithdrawnApproval returns a logged withdrawal that forbids signing the file or tag in a,
+// or false if there is none. The withdrawal either names the file, or is an admin's
+// withdrawal of a release that contains the same bytes. For withdrawals that were lost in a
+// restore, see [Follower.LostWithdrawal].
 func (f *Follower) WithdrawnApproval(a attest.SigningApproval) (Withdrawal, bool) {
 	if w, withdrawn := f.WithdrawnFile(a.SHA256); withdrawn {
 		return w, true
@@ -119,10 +121,10 @@ func (f *Follower) WithdrawnApproval(a attest.SigningApproval) (Withdrawal, bool
 	return f.Covered(a.SHA512, "")
 }
 
-// CheckTag returns an error that wraps [ErrTagTaken] if the log has a decision on a tag
-// with the same name as a but different content. Such a decision does not block the name if
-// its tag was withdrawn, or if it is unsigned and its approval has expired by now. CheckTag
-// returns nil if a approves a file.
+// CheckTag returns an error that wraps [ErrTagTaken] if [Follower.DecisionsOnTag] has a
+// decision on a tag with different content than a. Such a decision does not block the name
+// if its tag was withdrawn, or if it is unsigned and its approval has expired by now.
+// CheckTag returns nil if a approves a file.
 func (f *Follower) CheckTag(a attest.SigningApproval, now attest.Time) error {
 	var unsignedConflict error
 	for _, s := range f.DecisionsOnTag(a) {
@@ -177,8 +179,9 @@ func (r *entryReader) readApprovedDecision() error {
 }
 
 // readApprovedSigned reads a signer's statement that it has signed an approved file or tag.
-// It rejects statements that match no valid decision, and duplicates, because they could
-// account for a signature that the HSM made in secret.
+// It rejects statements that match no valid decision, and duplicates. Monitors compare the
+// signing device's counter with the log, so a spare statement could hide a signature that
+// was made in secret.
 func (r *entryReader) readApprovedSigned() error {
 	s, err := attest.ParseApprovedSigned(r.entry.Envelope.Payload)
 	if err != nil {

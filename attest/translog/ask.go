@@ -16,7 +16,8 @@ var (
 	ErrNameSource  = errors.New("belongs to another source in this suite")
 )
 
-// Release is the state of a release according to the log.
+// Release is the state of a release according to the log. A release is one attempt at a
+// publisher's request, and its first log entry is called its opening.
 type Release struct {
 	Index       int64 // number of the opening's log entry, from 0
 	Request     attest.Digest
@@ -27,20 +28,21 @@ type Release struct {
 	Source      string
 	Tag, Commit string   // empty unless it is a release from Git
 	Decision    *Decided // nil if there is none
-	// Withdrawn is true if this release, or an earlier attempt at its request, was
-	// withdrawn.
+	// Withdrawn is true if a withdrawal stops this release. The withdrawal may also be of
+	// another attempt at the same request.
 	Withdrawn bool
 	// Reopened is true if the log has a later attempt at the same request, which means that
 	// this release expired. If it has a decision nevertheless, the witnesses saw the
 	// decision too late.
 	Reopened bool
-	// Equivocators names one rebuilder of each operator that voted for two artifact sets.
+	// Equivocators has an element for each logged proof that an operator voted for two
+	// artifact sets: the name of one of that operator's rebuilders.
 	Equivocators []string
 	// Complainants are the rebuilders that complained about the decision, see
 	// [attest.Complaint]. The complaints are not checked here; policy.Dispute.Judge does that.
 	Complainants []string
-	// Refused is the reason why a logged decision about this release was rejected, or "" if
-	// none was.
+	// Refused is the reason why the follower last rejected a signer's decision about this
+	// release, or "".
 	Refused string
 }
 
@@ -53,7 +55,7 @@ type Decided struct {
 	Ground    attest.Ground
 	Origin    string // name of the log in the decision's policy
 	Signer    string // name of the statement key that signed it
-	Late      bool   // its policy had ended, see [Fact].Late
+	Late      bool   // its policy had ended when it was logged; see [Fact].Late
 }
 
 // Release returns the state of the release with the given ID, or false if the log has no
@@ -74,9 +76,9 @@ func (f *Follower) Release(id attest.Digest) (Release, bool) {
 	}, true
 }
 
-// Contradiction returns a description of the conflict if the admins signed two different
-// policies with the same serial, and no newer policy since. The caller must sign nothing in
-// that case. Otherwise it returns "".
+// Contradiction returns a description of the conflict if the log shows that the admins
+// signed two different policies with the same serial, and no newer policy has come into
+// force since. The caller must sign nothing in that case. Otherwise it returns "".
 func (f *Follower) Contradiction() string { return f.state.contradicted }
 
 // CheckName returns an error if an artifact may not have this name in the suite, because the
@@ -101,8 +103,8 @@ func (f *Follower) CheckName(suite, source, name string, sha256 attest.Digest) e
 }
 
 // decisionCounts reports whether the decision about r is still valid. A signed decision
-// always is. An unsigned decision is void if it was logged after its policy had ended, or
-// if the coordinator has opened a later attempt at its request.
+// always is. An unsigned decision is void if it is late (its policy had ended), or if the
+// coordinator has opened a later attempt at its request.
 func (x *followerState) decisionCounts(r *releaseState) bool {
 	if r.signed {
 		return true
@@ -121,8 +123,8 @@ func (x *followerState) isReopened(r *releaseState) bool {
 // signature for each file and certificate.
 //
 // A decision counts even if its release was withdrawn later, since the file may have been
-// signed before that. If the release was reopened, or its policy had ended, the decision
-// counts only if the log has signatures on it.
+// signed before that. If the request has a later attempt, or the decision's policy had
+// ended, the decision counts only if the log has signatures on it.
 func (f *Follower) FirstDecision(sha512 attest.Digest512, certificate string) (Decided, bool) {
 	return f.FirstDecisionSince(sha512, certificate, 0)
 }

@@ -7,8 +7,8 @@ import (
 )
 
 // BodyOf returns the digest of the statement that leaf commits to. The log publishes the
-// statement's envelope under this digest. BodyOf returns an error if leaf does not have the
-// form that [Leaf] produces; a [Follower] records such a leaf as [KindForeign].
+// statement's envelope, the body, under this digest. BodyOf returns an error if leaf does
+// not have the form that [Leaf] produces.
 func BodyOf(leaf []byte) (attest.Digest, error) {
 	body, _, _, err := openLeaf(leaf)
 	if err != nil {
@@ -18,8 +18,9 @@ func BodyOf(leaf []byte) (attest.Digest, error) {
 }
 
 // BodiesOf returns the digests of the additional envelopes that a [Follower] needs to read
-// the entry for statement: the request of an opening, or the envelopes that a record adds
-// to the log. It returns nil for other statements, and for a statement that cannot be
+// the entry for statement. For an opening, which starts a release, this is the publisher's
+// request. For a record, with which a coordinator logs other parties' envelopes, these are
+// those envelopes. It returns nil for other statements, and for a statement that cannot be
 // parsed.
 func BodiesOf(statement *attest.Envelope) []attest.Digest {
 	switch attest.PredicateType(statement.Payload) {

@@ -44,6 +44,7 @@ func (f *lz4Frames) nextPart() (io.Reader, error) {
 	const stored = 1 << 31 // marks a block that is not compressed
 	word := binary.LittleEndian.Uint32(head)
 	size := int64(word&^stored) + f.sizeIf(lz4BlockChecksum, 4)
+	// A zero word ends the frame. Only the optional checksum of the content follows.
 	if word == 0 { // the end of the frame
 		size = f.sizeIf(lz4Checksum, 4)
 		f.flags = 0

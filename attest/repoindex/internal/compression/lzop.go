@@ -24,7 +24,9 @@ func newLzop(r *bufio.Reader) (io.Reader, error) {
 	const (
 		oldestVersion = 0x0940 // earlier versions have a shorter header
 		layoutFlags   = 0x1f43 // flags for checksums, a filter and further fields
-		adler32Only   = 0x0001
+		// The default: each block has the Adler-32 of its uncompressed content, and nothing
+		// else.
+		adler32Only = 0x0001
 	)
 	version := binary.BigEndian.Uint16(head[versionAt:])
 	flags := binary.BigEndian.Uint32(head[flagsAt:])
@@ -46,6 +48,7 @@ func readLzopBlock(r *bufio.Reader) (io.Reader, error) {
 		return nil, err
 	}
 	size := binary.BigEndian.Uint32(head)
+	// A zero size ends the stream. detectEnd returns io.EOF if only padding follows.
 	if size == 0 {
 		if err := detectEnd(r); err != nil {
 			return nil, err

@@ -25,6 +25,8 @@ type lzw struct {
 	out      []byte
 }
 
+// lzwString is a string in the table: the string with the code prefix, followed by the byte
+// last. first is its first byte.
 type lzwString struct {
 	prefix      uint16
 	first, last byte
@@ -55,6 +57,8 @@ func (z *lzw) clearTable() {
 
 // decodeGroup decodes the next eight codes, or fewer at the end of the file. All codes of a group have the same width.
 func (z *lzw) decodeGroup() (io.Reader, error) {
+	// Eight codes take z.width bytes. The two spare bytes let the loop always load three
+	// bytes.
 	var group [lzwMaxWidth + 2]byte
 	n, err := io.ReadFull(z.r, group[:z.width])
 	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
@@ -65,8 +69,9 @@ func (z *lzw) decodeGroup() (io.Reader, error) {
 		at := group[bit/8:]
 		threeBytes := int(at[0]) | int(at[1])<<8 | int(at[2])<<16
 		code := threeBytes >> (bit % 8) & (1<<z.width - 1)
-		// compress clears only a full table. If lzwClear comes too early, libarchive goes on at another
-		// place than other readers, so decodeCode refuses that code.
+		// compress clears the table only when the codes have their maximum width. After an
+		// earlier lzwClear, libarchive would continue at a different position than other
+		// readers, so decodeCode refuses that code.
 		if code == lzwClear && z.width == z.maxWidth {
 			z.clearTable()
 			break // the rest of the group is padding

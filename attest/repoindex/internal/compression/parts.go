@@ -40,8 +40,9 @@ func (p *concatReader) Read(buffer []byte) (int, error) {
 // 10 KiB when it writes to a pipe.
 const maxPadding = 1 << 20
 
-// detectEnd returns [io.EOF] if only zero padding is left in r, and nil if a nonzero byte
-// comes next, which may begin another stream. Data after the padding is an error.
+// detectEnd returns [io.EOF] if r is empty or holds only zero padding of at most maxPadding
+// bytes. It returns nil if a nonzero byte comes next, which may begin another stream.
+// Anything else is an error.
 func detectEnd(r *bufio.Reader) error {
 	next, err := r.Peek(1)
 	if err != nil {
