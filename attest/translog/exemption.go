@@ -84,14 +84,14 @@ func (e *loggedApproval) lacksQuorum(newest *policy.Version) bool {
 	if e.record.Admins == nil {
 		return false
 	}
-	left := len(e.record.Admins)
+	remaining := len(e.record.Admins)
 	for _, key := range e.policy.Admins.Keys {
 		_, stolen := newest.StolenAt(key, e.entry)
 		if stolen && slices.Contains(e.record.Admins, key.Name()) {
-			left--
+			remaining--
 		}
 	}
-	return left < e.policy.Admins.Threshold
+	return remaining < e.policy.Admins.Threshold
 }
 
 // learnExemption records and applies e if it exempts files or package names.
@@ -149,13 +149,13 @@ func (x *followerState) applyExemption(approval loggedApproval) {
 func setExemption[K comparable](exempt map[K]Exemption, key K, approval loggedApproval) {
 	period := attest.Period{At: approval.record.At, Until: approval.record.Until}
 	e, known := exempt[key]
-	counts := !known || period.Supersedes(e.Period)
+	supersedes := !known || period.Supersedes(e.Period)
 	// Facts stored by older versions have no signing time. For them, the approval with the
 	// latest end applies.
 	if period.At.IsZero() {
-		counts = period.Until > e.Until
+		supersedes = period.Until > e.Until
 	}
-	if counts {
+	if supersedes {
 		e.Period = period
 		e.Approval = approval.record.Bodies[0]
 		e.Entry = approval.entry

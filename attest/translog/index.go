@@ -265,11 +265,11 @@ func (x *followerState) learnOpening(p *policies, at int64, fact *Fact) error {
 		x.versions = append(x.versions, version)
 	}
 	i := uint32(len(x.releases))
-	before, again := x.lastAttempt[o.Request]
-	if !again {
-		before = i
+	previous, openedBefore := x.lastAttempt[o.Request]
+	if !openedBefore {
+		previous = i
 	}
-	isRetry := again || o.Attempt > 1
+	isRetry := openedBefore || o.Attempt > 1
 	attempt := attemptOrder{version.Serial, o.Attempt}
 	if isRetry && attempt.after(x.reopened[o.Request]) {
 		x.reopened[o.Request] = attempt
@@ -282,7 +282,7 @@ func (x *followerState) learnOpening(p *policies, at int64, fact *Fact) error {
 		opened:        at,
 		decided:       -1,
 		version:       uint32(v),
-		previous:      before,
+		previous:      previous,
 		publisher:     x.intern(o.Publisher),
 		suite:         x.intern(o.Suite),
 		source:        x.intern(o.Source),
@@ -300,8 +300,8 @@ func (x *followerState) learnOpening(p *policies, at int64, fact *Fact) error {
 // signatures that were made in secret.
 func (x *followerState) checkNewSignatures(m attest.SignaturesMade) error {
 	i := x.byID[m.Release]
-	if word, known := x.internedIndex[m.Certificate]; known {
-		if at, twice := x.signatures[signedKey{i, word}]; twice {
+	if certificate, known := x.internedIndex[m.Certificate]; known {
+		if at, twice := x.signatures[signedKey{i, certificate}]; twice {
 			return fmt.Errorf("signatures by certificate %s on release %s are in the log already, at entry %d", m.Certificate, m.Release.Short(), at)
 		}
 	}
@@ -315,8 +315,8 @@ func (x *followerState) checkNewSignatures(m attest.SignaturesMade) error {
 // certificate.
 func (f *Follower) HasSignatures(release attest.Digest, certificate string) bool {
 	i, opened := f.state.byID[release]
-	word, known := f.state.internedIndex[certificate]
-	_, signed := f.state.signatures[signedKey{i, word}]
+	certificateIndex, known := f.state.internedIndex[certificate]
+	_, signed := f.state.signatures[signedKey{i, certificateIndex}]
 	return opened && known && signed
 }
 
@@ -367,8 +367,8 @@ func (x *followerState) learnDecision(at int64, fact *Fact) error {
 		x.learnSpelling(i, a.Name)
 		// A name stays bound to the first release that decided it, unless that decision is
 		// void. The name then passes to this release.
-		o, taken := x.names[suite][a.Name]
-		if !taken || !x.decisionCounts(&x.releases[o.release]) {
+		owner, taken := x.names[suite][a.Name]
+		if !taken || !x.decisionCounts(&x.releases[owner.release]) {
 			x.names[suite][a.Name] = nameOwner{uint32(len(x.files) - 1), r.source, i}
 		}
 		x.learnPackage(r, a.Name, uint32(len(x.files)-1))
