@@ -17,7 +17,7 @@ import (
 const MaxCosignatures = 32 << 10
 
 // Cosignature records that a witness signed a checkpoint at time At, and knew of no larger
-// tree of the log at that time.
+// tree of the log at that time. A witness is a party that checks that the log only grows.
 type Cosignature struct {
 	Witness string // the name of the witness's key
 	At      attest.Time
@@ -38,7 +38,7 @@ func Cosign(signed []byte, key attest.SigningKey, at attest.Time) ([]byte, error
 	return cosignatureLine(key.VerifierKey, cosignature), nil
 }
 
-// FindCosignature verifies the cosignature by key on the checkpoint signed. answer is the
+// FindCosignature verifies the cosignature by key on a signed checkpoint. answer is the
 // body of the witness's response (C2SP tlog-witness, status 200). It returns the signature
 // line, as [Cosign] writes it, and its parsed form. Lines of other keys are ignored. It
 // returns an error if answer is malformed, or has no valid cosignature by key.
@@ -97,6 +97,7 @@ func openCosignatures(signed []byte, w Witnesses) ([]verifiedCosignature, error)
 	var invalid *note.InvalidSignatureError
 	switch {
 	case errors.As(err, &unverified):
+		// No line is by one of these witnesses.
 		return nil, nil
 	case errors.As(err, &invalid):
 		return nil, fmt.Errorf("%w: bad cosignature of witness %q", attest.ErrBadSignature, invalid.Name)

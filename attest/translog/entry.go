@@ -11,15 +11,17 @@ import (
 type Entry struct {
 	Index int64  `json:"index"`
 	Leaf  []byte `json:"leaf"`
-	// Envelope is the statement. The leaf contains the digest of its PAE. It is nil if the
+	// Envelope is the signed statement, whose [BodyDigest] is in the leaf. It is nil if the
 	// server of the log no longer has it.
 	Envelope *attest.Envelope `json:"envelope,omitzero"`
-	// Bodies are the envelopes that the statement refers to, in any order: the request of an
-	// opening, or the envelopes that a record adds to the log.
+	// Bodies are the envelopes that the statement refers to, in any order: the request of a
+	// release that the statement opens, or the envelopes of other parties that a
+	// coordinator logs with it.
 	Bodies []*attest.Envelope `json:"bodies,omitempty"`
 }
 
-// Walk reads or writes the entry as a part of a larger message; see package canonical.
+// Walk encodes or decodes the entry's canonical JSON as a part of a larger message; see
+// package canonical.
 func (e *Entry) Walk(w *canonical.Walk) {
 	w.Text(`{`)
 	if w.Has(`"bodies":`, `[]`, len(e.Bodies) > 0) {
@@ -35,7 +37,7 @@ func (e *Entry) Walk(w *canonical.Walk) {
 	w.Text(`}`)
 }
 
-// body returns the envelope whose payload has a digest, or nil if the entry has no such envelope.
+// body returns the element of e.Bodies with the given digest, or nil if there is none.
 func (e *Entry) body(digest attest.Digest) *attest.Envelope {
 	for _, b := range e.Bodies {
 		if b != nil && b.Digest() == digest {

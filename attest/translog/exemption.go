@@ -8,8 +8,10 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Exemption is the current exemption of a file, or of a package name, from the rules of
-// repository indexes. Its Period comes from the admins' approval that currently applies.
+// Exemption is the admins' temporary permission for repository indexes to list a file, or
+// any version of a named package, without a decision to sign it. The admins grant it with a
+// signed approval, and Period comes from the approval that currently applies. If a policy
+// declares admin keys stolen, the exemptions that depended on those keys are voided.
 type Exemption struct {
 	attest.Period
 
@@ -53,9 +55,9 @@ func (f *Follower) NameExemption(suite, name string) (Exemption, bool) {
 	return e, known
 }
 
-// NamedByStolenAdmins returns the files, as [attest.Key] values, that were exempted or
-// withdrawn with an admin key that was declared stolen. Either kind of statement may have
-// let an index list a lower version.
+// NamedByStolenAdmins returns the files, as [attest.Key] values, whose exemption was voided
+// because of a stolen admin key, and the files that were withdrawn with such a key. Either
+// statement may have let an index list a lower version. A file can appear twice.
 func (f *Follower) NamedByStolenAdmins() []attest.Key {
 	files := slices.Collect(maps.Keys(f.state.filesWithdrawnBy(f.isByStolenAdmin)))
 	for file, e := range f.state.exempt {
@@ -120,10 +122,10 @@ func (x *followerState) voidStolenExemptions(at int64, newest *policy.Version) {
 	})
 }
 
-// voidExemption ends the exemption of key, a file or name in the forged approval stolen.
-// declared is the log index of the policy that declared the theft. Honest admins may have
-// shortened or renewed the exemption in the meantime, but they did not know of the theft
-// then, so their approval ends too.
+// voidExemption ends the exemption of key, a file or package name. stolen is the forged
+// approval that lists key, and declared is the log index of the policy that declared the
+// theft. Honest admins may have shortened or renewed the exemption in the meantime, but
+// they did not know of the theft then, so their approval ends too.
 func voidExemption[K comparable](exempt map[K]Exemption, key K, stolen *RecordFact, declared int64) {
 	e := exempt[key]
 	// Clear the end but keep the signing time, so that no older approval can take effect
@@ -144,8 +146,8 @@ func (x *followerState) applyExemption(approval loggedApproval) {
 	}
 }
 
-// setExemption sets the exemption of key, a file or name, to the period of approval, unless
-// the existing exemption is newer.
+// setExemption sets the exemption of key, a file or package name, to the period of
+// approval, if that period supersedes the existing one.
 func setExemption[K comparable](exempt map[K]Exemption, key K, approval loggedApproval) {
 	period := attest.Period{At: approval.record.At, Until: approval.record.Until}
 	e, known := exempt[key]

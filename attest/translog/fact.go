@@ -13,7 +13,9 @@ const MaxFact = attest.MaxEnvelope + 64<<10
 // Kind is the kind of a log entry.
 type Kind string
 
-// The kinds of entries. A record's entry has the kind that matches its [attest.RecordKind].
+// The kinds of entries. An opening starts a release. A record is a statement with which a
+// coordinator logs the envelopes of other parties, such as a policy or a withdrawal. Its
+// entry has the kind that matches its [attest.RecordKind].
 const (
 	KindOpening    Kind = "opening"
 	KindDecision   Kind = "decision"
@@ -40,22 +42,23 @@ const (
 
 // Fact is the result of verifying one entry: the part that a [Follower] needs to keep.
 // Store the facts to rebuild the same follower later without the entries; see
-// [Follower.Learn]. A fact depends only on its entry and the entries before it, so it stays
-// valid when another policy of the chain is pinned.
+// [Follower.Learn]. Stored facts stay valid when the caller pins (trusts) another policy of
+// the same chain, except as described at [Fact.MayBePolicy].
 type Fact struct {
 	Leaf      attest.Digest `json:"leaf"` // hash of the leaf
 	Kind      Kind          `json:"kind"`
 	Statement attest.Digest `json:"statement,omitzero"` // digest of the statement; zero if foreign
-	// Problem describes the rule that the entry breaks, or is "" for a valid entry. An
-	// entry with a problem has no effect. An honest coordinator and an honest signer never
-	// log such an entry.
+	// Problem describes the rule that the entry breaks, or is "" for a valid entry. The
+	// follower does not apply an entry with a problem, but it remembers a rejected decision
+	// and a conflict between two policies.
 	Problem string `json:"problem,omitzero"`
-	// Late is set if the entry is a decision whose policy had ended before the decision was
-	// logged, and describes how it ended. Sign nothing under a late decision.
+	// Late is set for a decision that was accepted although its policy had ended, and
+	// describes how the policy ended. Sign nothing under a late decision.
 	//
 	// Earlier coordinator versions could log a late decision by accident, so it still keeps
 	// its file names and its position among the decisions about an index (docs/spec/log.md,
-	// "Late decisions"). A decision by approval can be late too, but then reserves no name.
+	// "Late decisions"). A decision about an approved file or tag can be late too, but then
+	// reserves no name.
 	Late string `json:"late,omitzero"`
 
 	// At most one of the following fields is set, depending on Kind.
@@ -79,8 +82,8 @@ type IndexFact struct {
 	Payload []byte `json:"payload"`
 }
 
-// OpeningFact is an opening with some fields of its request. The release id is
-// [Fact].Statement.
+// OpeningFact is the opening of a release, with some fields of the publisher's request. The
+// release id is [Fact].Statement.
 type OpeningFact struct {
 	Request   attest.Digest `json:"request"`
 	Policy    attest.Digest `json:"policy"`
@@ -94,7 +97,7 @@ type OpeningFact struct {
 	Commit string `json:"commit,omitzero"`
 }
 
-// DecisionFact is a decision.
+// DecisionFact is a signer's decision to sign the artifacts of a release.
 type DecisionFact struct {
 	Release   attest.Digest `json:"release"`
 	Signer    string        `json:"signer"`
@@ -111,7 +114,8 @@ type NamedBytes struct {
 	SHA512 attest.Digest512 `json:"sha512"`
 }
 
-// SignaturesFact is a signatures-made statement.
+// SignaturesFact is a signer's statement that it has made Count signatures under a
+// decision.
 type SignaturesFact struct {
 	Release     attest.Digest `json:"release"`
 	Decision    attest.Digest `json:"decision"`
@@ -119,7 +123,8 @@ type SignaturesFact struct {
 	Count       int           `json:"count"`
 }
 
-// RecordFact is a record. Which fields are set besides Bodies depends on its kind.
+// RecordFact is a record. Bodies holds the digests of the envelopes that it logs. Which
+// other fields are set depends on its kind.
 type RecordFact struct {
 	Bodies  []attest.Digest `json:"bodies"`
 	Release attest.Digest   `json:"release,omitzero"`
@@ -133,7 +138,8 @@ type RecordFact struct {
 	// Withdrawal is the signed withdrawal, which a signer can resubmit to the log after a
 	// restore. It is absent in facts that older programs stored.
 	Withdrawal *attest.Envelope `json:"withdrawal,omitzero"`
-	// Lifts are the withdrawals, and the IDs of lost items, that an approval lifts.
+	// Lifts are the digests of the withdrawals, and the IDs of items lost in a restore,
+	// that the admins cancel with an approval.
 	Lifts []attest.Digest `json:"lifts,omitzero"`
 	// Exempts are the SHA-256 of files that an approval exempts from the rules of repository
 	// indexes. The exemption was signed at At and ends at Until.
@@ -166,10 +172,10 @@ func (f *Fact) MayBeNewerApproval() bool {
 	return isRejected && f.Record != nil && f.Record.KnownTypes < approvalTypes
 }
 
-// MayBePolicy reports whether the entry was rejected, and may be a policy that only its own
-// admins signed. This is the only kind of entry that pinning another policy can make valid.
-// If a stored fact is of this kind, the pinned policy has changed, and [Follower.Pending]
-// returns an error, read the log again.
+// MayBePolicy reports whether the entry is a rejected policy or a foreign entry. It may
+// then be a policy that only its own admins signed, which becomes valid once the caller
+// pins it. Read the log again if MayBePolicy is true for a stored fact, the pinned policy
+// has changed, and [Follower.Pending] returns an error.
 func (f *Fact) MayBePolicy() bool {
 	return f.Problem != "" && (f.Kind == KindPolicy || f.Kind == KindForeign)
 }

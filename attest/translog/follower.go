@@ -12,22 +12,23 @@ import (
 // Follower reads a log from its first entry on, and answers queries about it: which
 // releases were opened, decided and withdrawn, which file names are taken, what was signed
 // by approval, and which policies are in force. It verifies each entry against the policies
-// that precede it in the log. An entry that breaks a rule has no effect, and its
-// [Fact].Problem gives the reason.
+// that precede it in the log, and summarizes the entry as a [Fact]. An entry that breaks a
+// rule is not applied, and its [Fact].Problem gives the reason.
 //
 // Call [Follower.Append] with new entries, then [Follower.Advance] with a checkpoint, which
 // verifies that the log signed these entries. Do not query the follower between the two
 // calls, because the new entries are not yet confirmed.
 //
-// Followers that read the same entries give the same results, whichever policy of the chain
-// is pinned. Queries may run concurrently with each other, but not with a method that
-// changes the follower.
+// The pinned policy is the one that the caller trusts from the start. Followers that read
+// the same entries reach the same state whichever policy of the chain is pinned, except as
+// described at [Fact.MayBePolicy]. Queries may run concurrently with each other, but not
+// with a method that changes the follower.
 type Follower struct {
 	policies  policies
 	isTrusted func(leaf attest.Digest) bool // see [Follower.Trust]; may be nil
 
 	tree      Range      // the tree of all entries that were read
-	confirmed Checkpoint // see [Follower.Confirmed]
+	confirmed Checkpoint // the checkpoint of the last successful Advance
 
 	state followerState
 }
@@ -49,7 +50,7 @@ func NewFollower(chain *policy.Chain) *Follower {
 	return f
 }
 
-// Trust makes the follower skip signature verification for each leaf for whose hash known
+// Trust makes the follower skip verifying the signature in each leaf for whose hash known
 // returns true. This speeds up reading for a party that signed those entries itself.
 func (f *Follower) Trust(known func(leaf attest.Digest) bool) { f.isTrusted = known }
 

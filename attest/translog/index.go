@@ -9,13 +9,14 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// followerState is the in-memory state that results from all facts so far. A [Follower]
-// answers queries from it. To save memory, it refers to releases, files and frequent
-// strings by their position in a slice.
+// followerState is the in-memory state that results from all log entries so far, each
+// summarized as a [Fact]. A [Follower] answers queries from it. A file or release is called
+// decided if the log has a decision to sign it. To save memory, the state refers to
+// releases, files and frequent strings by their position in a slice.
 //
-// Its large maps hold no pointers, so that the garbage collector need not scan millions of
-// entries. The map names is the exception: if its keys were digests, hashing would take
-// half the time of checking a repository index.
+// Where possible, its large maps hold no pointers, so that the garbage collector need not
+// scan millions of entries. The map names has string keys all the same: if its keys were
+// digests, hashing would take half the time of checking a repository index.
 type followerState struct {
 	versions      []*policy.Version               // the policies under which releases were opened
 	interned      []string                        // strings that many releases share; see [followerState.intern]
@@ -44,18 +45,21 @@ type followerState struct {
 	equivocators    map[attest.Digest][]string     // by release
 	complainants    map[attest.Digest][]string     // by release
 	refused         map[attest.Digest]string       // by release: why a decision had no effect
-	contradicted    string                         // see [Follower.Contradiction]
+	contradicted    string                         // describes an unresolved conflict between two policies, or is ""
 
 	indexes        map[indexName]*history                // repository indexes
 	indexDecisions map[attest.Digest]*indexDecisionState // their decisions, by statement
 	exempt         map[attest.Digest]Exemption           // by SHA-256
 	exemptNames    map[suitePackage]Exemption
 	rollbacks      map[indexName][]loggedRollback
-	exemptions     []loggedApproval // in the order of the log
+	exemptions     []loggedApproval // the approvals that grant exemptions and were not voided, in log order
 
+	// approvals holds the decisions about files and tags that people approved.
 	approvals approvals
+	// spellings finds the other names under which a file was decided.
 	spellings spellings
-	losses    losses
+	// losses holds the names and withdrawals that were lost in a restore.
+	losses losses
 
 	revocations []RevocationFact // in the order of the log
 }
@@ -75,7 +79,9 @@ type releaseState struct {
 	previous                 uint32 // the previous release for the same request; itself if there is none
 	attempt                  int32
 	artifacts                uint16 // the number of decided files
-	signed, late             bool
+	// signed is true if the log has signatures under the decision. late is true if the
+	// decision's policy had ended.
+	signed, late bool
 }
 
 // attemptOrder orders the attempts at a request, by policy serial and then by attempt
@@ -141,8 +147,8 @@ func contentKeyOf(d attest.Digest512) contentKey { return contentKey(d[:len(cont
 var errInconsistentFact = errors.New("fact does not follow from those before it")
 
 // learn applies the fact of the entry at log index at. [Follower.Read] has already verified
-// the entry. The checks here and in the other learn methods only detect stored facts that
-// are damaged or out of order.
+// the entry. The checks here and in the other learn methods detect stored facts that are
+// damaged or out of order, or that belong to another chain of policies.
 func (x *followerState) learn(p *policies, at int64, fact *Fact) error {
 	// An entry that breaks a rule has no effect. Record only the problems that queries
 	// report.
@@ -198,8 +204,9 @@ func (x *followerState) learnSignatures(at int64, s *SignaturesFact) error {
 	return nil
 }
 
-// learnRecord applies a valid record: an approval, a withdrawal, a policy, an equivocation
-// or a complaint.
+// learnRecord applies a valid record, with which a coordinator logs an approval, a
+// withdrawal, a policy, a complaint, or an equivocation (two different votes of one
+// operator).
 func (x *followerState) learnRecord(p *policies, at int64, kind Kind, record *RecordFact) error {
 	if kind == KindApproval {
 		approval := loggedApproval{record, at, p.inForce()}
@@ -366,7 +373,7 @@ func (x *followerState) learnDecision(at int64, fact *Fact) error {
 		x.sha512s = append(x.sha512s, contentKeyOf(a.SHA512))
 		x.learnSpelling(i, a.Name)
 		// A name stays bound to the first release that decided it, unless that decision is
-		// void. The name then passes to this release.
+		// void (see [followerState.decisionCounts]). The name then passes to this release.
 		owner, taken := x.names[suite][a.Name]
 		if !taken || !x.decisionCounts(&x.releases[owner.release]) {
 			x.names[suite][a.Name] = nameOwner{uint32(len(x.files) - 1), r.source, i}

@@ -24,8 +24,8 @@ const (
 	leafEnd       = `"}}}}}}`
 )
 
-// Leaf returns the leaf for a statement that key has signed. The key must be ECDSA P-256. It
-// is an error if the signature is bad.
+// Leaf returns the log entry, or leaf, for a statement that key has signed. The key must be
+// ECDSA P-256. It is an error if the signature is bad.
 func Leaf(e *attest.Envelope, key attest.VerifierKey) ([]byte, error) {
 	if key.Algorithm() != attest.ECDSAP256 {
 		return nil, fmt.Errorf("making log leaf: key of %q is %v, leaves need %v", key.Name(), key.Algorithm(), attest.ECDSAP256)
@@ -87,8 +87,8 @@ func LeafKey(leaf []byte) ([]byte, error) {
 // LeafHash returns the hash of a leaf in the Merkle tree: SHA-256(0x00 ‖ leaf).
 func LeafHash(leaf []byte) tlog.Hash { return tlog.RecordHash(leaf) }
 
-// BodyDigest returns the digest by which a leaf refers to its statement: the SHA-256 of
-// [attest.Envelope.PAE]. The log publishes the envelope under this digest.
+// BodyDigest returns the digest by which a leaf refers to its statement: the SHA-256 of the
+// signed bytes ([attest.Envelope.PAE]). The log publishes the envelope under this digest.
 func BodyDigest(e *attest.Envelope) attest.Digest { return e.PAEDigest() }
 
 // AppendEntry appends a leaf to an entry bundle of C2SP tlog-tiles: a length of
