@@ -103,8 +103,8 @@ func (x *losses) add(at int64, lost attest.Lost) {
 		}
 		x.names[key] = append(x.names[key], n)
 		if n.Version != "" && !n.Tag {
-			spelt := spelling.KeyOf(n.Suite, n.Source, n.Name)
-			x.bySpelling[spelt] = append(x.bySpelling[spelt], n)
+			spellingKey := spelling.KeyOf(n.Suite, n.Source, n.Name)
+			x.bySpelling[spellingKey] = append(x.bySpelling[spellingKey], n)
 		}
 	}
 	for _, w := range lost.Withdrawals {

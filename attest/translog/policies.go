@@ -57,8 +57,8 @@ func (p *policies) inForce() *policy.Version {
 	return all[len(all)-1]
 }
 
-// find returns the policy with a digest if it has been in force, and its successor if it has one.
-func (p *policies) find(digest attest.Digest) (version, next *policy.Version) {
+// findWithSuccessor returns the policy with a digest if it has been in force, and its successor if it has one.
+func (p *policies) findWithSuccessor(digest attest.Digest) (version, next *policy.Version) {
 	for _, v := range slices.Backward(p.soFar()) {
 		if v.Digest == digest {
 			return v, next
@@ -155,7 +155,7 @@ func (p *policies) learn(at int64, e *attest.Envelope) (changed bool, err error)
 // logged as the next entry: a successor was logged, or it had expired. It returns "" if the
 // decision is in time.
 func (p *policies) whyLate(version *policy.Version, decided attest.Time) string {
-	if _, next := p.find(version.Digest); next != nil {
+	if _, next := p.findWithSuccessor(version.Digest); next != nil {
 		return fmt.Sprintf("policy %d had ended with policy %d at log entry %d", version.Serial, next.Serial, p.entries[next.Digest])
 	}
 	if decided >= version.Expires {

@@ -141,7 +141,7 @@ func (r *entryReader) authenticate(kind Kind, author string, keyOf func(*policy.
 // entry. what describes the statement in errors.
 func (r *entryReader) namedPolicy(what string, digest attest.Digest, serial uint64) (*policy.Version, error) {
 	p := &r.f.policies
-	version, _ := p.find(digest)
+	version, _ := p.findWithSuccessor(digest)
 	// If the caller's chain begins after the named policy, the entry may well be valid. The follower
 	// cannot tell, so it stops instead of ignoring the entry.
 	oldest := p.known.Oldest()
@@ -241,7 +241,7 @@ func (r *entryReader) judgeLateness(d attest.Decision, release Release) error {
 	if late == "" {
 		return nil
 	}
-	_, next := p.find(release.Policy.Digest)
+	_, next := p.findWithSuccessor(release.Policy.Digest)
 	openedBeforeNext := next != nil && release.Index <= p.entries[next.Digest]
 	if !openedBeforeNext || !r.isSignerInForce(d.Signer) {
 		return problemf("decision about release %s: %s", d.Release.Short(), late)

@@ -240,13 +240,13 @@ func (r *entryReader) readComplaint(body *attest.Envelope) error {
 // readEquivocation reads the proof that one operator has voted for two different sets of artifacts in
 // one release.
 func (r *entryReader) readEquivocation(bodies []*attest.Envelope) error {
-	claimed, err := attest.ParseRebuild(bodies[0].Payload)
+	unverified, err := attest.ParseRebuild(bodies[0].Payload)
 	if err != nil {
 		return problemf("%w", err)
 	}
-	release, known := r.f.Release(claimed.Release)
+	release, known := r.f.Release(unverified.Release)
 	if !known {
-		return problemf("equivocation in release %s, whose opening is not in the log before it", claimed.Release.Short())
+		return problemf("equivocation in release %s, whose opening is not in the log before it", unverified.Release.Short())
 	}
 	votes := make([]attest.Rebuild, len(bodies))
 	operators := make([]string, len(bodies))

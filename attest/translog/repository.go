@@ -189,13 +189,13 @@ func (x *followerState) learnIndexDecision(at int64, fact *Fact) error {
 	// The history now holds both lists, so do not store them a second time.
 	d.Removed = nil
 	d.Barred = nil
-	next := &indexDecisionState{at: at, decision: d, history: h, number: h.decisions, repeats: repeats, late: fact.Late != ""}
+	state := &indexDecisionState{at: at, decision: d, history: h, number: h.decisions, repeats: repeats, late: fact.Late != ""}
 	if d.Rule == attest.IndexReport {
-		next.reported = d.Decided
+		state.reported = d.Decided
 	} else if before != nil {
-		next.reported = before.reported
+		state.reported = before.reported
 	}
-	x.indexDecisions[fact.Statement] = next
+	x.indexDecisions[fact.Statement] = state
 	return nil
 }
 

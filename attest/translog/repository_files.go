@@ -9,53 +9,53 @@ import (
 // there is no such decision. It ignores a decision that came too late and was not signed.
 func (f *Follower) DecidedFile(suite, name string) (sha256 attest.Digest, ok bool) {
 	x := &f.state
-	o, known := x.names[suite][name]
-	if !known || !x.decisionCounts(&x.releases[o.release]) {
+	owner, known := x.names[suite][name]
+	if !known || !x.decisionCounts(&x.releases[owner.release]) {
 		return sha256, false
 	}
-	return x.files[o.file], true
+	return x.files[owner.file], true
 }
 
 // DecidedWith reports whether the decided file called name in suite has the given SHA-512.
 // Unlike [Follower.DecidedFile], it does not ignore a decision that came too late.
 func (f *Follower) DecidedWith(suite, name string, sha512 attest.Digest512) bool {
-	o, known := f.state.names[suite][name]
-	return known && f.state.sha512s[o.file] == contentKeyOf(sha512)
+	owner, known := f.state.names[suite][name]
+	return known && f.state.sha512s[owner.file] == contentKeyOf(sha512)
 }
 
 // DecidedSource returns the name and version of the source whose release decided the file
 // called name in suite. Both are empty if there is no decision.
 func (f *Follower) DecidedSource(suite, name string) (source, version string) {
 	x := &f.state
-	o, known := x.names[suite][name]
+	owner, known := x.names[suite][name]
 	if !known {
 		return "", ""
 	}
-	return x.interned[o.source], x.interned[x.releases[o.release].sourceVersion]
+	return x.interned[owner.source], x.interned[x.releases[owner.release].sourceVersion]
 }
 
 // DecidedFromTag reports whether the decided file called name in suite was built from a Git
 // tag.
 func (f *Follower) DecidedFromTag(suite, name string) bool {
 	x := &f.state
-	o, known := x.names[suite][name]
-	return known && x.interned[x.releases[o.release].tag] != ""
+	owner, known := x.names[suite][name]
+	return known && x.interned[x.releases[owner.release].tag] != ""
 }
 
 // DecidedAndSigned reports whether the log has signatures on the decision about the file
 // called name in suite.
 func (f *Follower) DecidedAndSigned(suite, name string) bool {
-	o, known := f.state.names[suite][name]
-	return known && f.state.releases[o.release].signed
+	owner, known := f.state.names[suite][name]
+	return known && f.state.releases[owner.release].signed
 }
 
 // DecidedPolicy returns the policy under which the file called name in suite was decided,
 // or nil if there is no decision.
 func (f *Follower) DecidedPolicy(suite, name string) *policy.Version {
 	x := &f.state
-	o, known := x.names[suite][name]
+	owner, known := x.names[suite][name]
 	if !known {
 		return nil
 	}
-	return x.versions[x.releases[o.release].version]
+	return x.versions[x.releases[owner.release].version]
 }
