@@ -9,16 +9,18 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/spelling"
 )
 
-// KindLoss is the kind of entries that report the file names and withdrawals that were lost
-// in a restore; see [attest.Loss].
+// KindLoss is the kind of entries that report file names and withdrawals as lost; see
+// [attest.Loss]. Restoring the log from a backup drops its newest entries, but the file
+// names that they bound and the withdrawals that they logged must still be enforced.
 const KindLoss Kind = "loss"
 
-// losses holds the file names and withdrawals that were lost in a restore. A coordinator's
-// signature alone is enough to report them. The follower therefore keeps them apart from
-// the verified state, so that they never make an entry valid or free a name.
+// losses holds the lost items: the file names and withdrawals that were lost in a restore.
+// A coordinator's signature alone is enough to report them. The follower therefore keeps
+// them apart from the verified state, so that they never make a decision valid or free a
+// name. The admins can lift (cancel) an item by its ID.
 type losses struct {
 	logged map[attest.Digest]bool // the IDs of the lost items that the log has reported
-	lifted map[attest.Digest]bool // IDs of items, and digests of withdrawals
+	lifted map[attest.Digest]bool // the IDs of items and the digests of withdrawals that the admins have lifted
 	// statements holds the digests of the original withdrawals that the log has reported as
 	// lost. A repository's clients know only these digests, not the IDs.
 	statements map[attest.Digest]bool
@@ -90,7 +92,8 @@ func (x *losses) learn(at int64, lost *attest.Lost) error {
 	return nil
 }
 
-// canLift reports whether a digest is the ID of a logged item, or the statement of a logged lost withdrawal.
+// canLift reports whether d is the ID of an item that the log has reported as lost, or the
+// digest of a withdrawal that it has reported as lost.
 func (x *losses) canLift(d attest.Digest) bool { return x.logged[d] || x.statements[d] }
 
 // add records the names and withdrawals in lost, as of log index at. It skips names that it
@@ -142,8 +145,8 @@ func (f *Follower) Lacks(lost attest.Lost) (lacking attest.Lost) {
 	return lacking
 }
 
-// hasName reports whether the log's own decisions already keep the name in n from being
-// bound to new content.
+// hasName reports whether the log itself binds the name in n: a file name by a valid
+// decision, or a tag name by a signed decision about the same content.
 func (f *Follower) hasName(n attest.LostName) bool {
 	if !n.Tag {
 		_, decided := f.DecidedFile(n.Suite, n.Name)
@@ -173,14 +176,15 @@ func (x *followerState) hasWithdrawal(w attest.LostWithdrawal) bool {
 	return true
 }
 
-// LostNames returns the lost bindings of the name in n, except those that the admins have
-// lifted. It uses only n's suite and name and, if n is a tag, its source.
+// LostNames returns the lost items that bind the name in n to content, except those that
+// the admins have lifted. It uses only n's suite and name and, if n is a tag, its source.
 func (f *Follower) LostNames(n attest.LostName) []attest.LostName {
 	lifted := func(lost attest.LostName) bool { return f.Lifted(lost.ID()) }
 	return slices.DeleteFunc(slices.Clone(f.state.losses.names[lostKeyOf(n)]), lifted)
 }
 
-// checkLostSpelling is [Follower.CheckSpelling] for the lost names.
+// checkLostSpelling returns an error if a lost item that is not lifted binds another
+// spelling of file's name to different content; see [Follower.CheckSpelling].
 func (f *Follower) checkLostSpelling(suite string, file spelling.File) error {
 	for _, n := range f.state.losses.bySpelling[spelling.KeyOf(suite, file.Source, file.Name)] {
 		lost := spelling.File{Source: n.Source, Version: n.Version, Name: n.Name, SHA256: n.SHA256}
@@ -251,7 +255,8 @@ func (x *losses) coversFiles(w *lostWithdrawal) bool {
 	return !w.OnlyRelease && !x.lifted[w.id] && !x.lifted[w.Statement]
 }
 
-// stopsRequest reports whether a lost withdrawal ends all attempts at a request.
+// stopsRequest reports whether request has a lost withdrawal whose ID the admins have not
+// lifted. Such a withdrawal ends all attempts at the request.
 func (x *losses) stopsRequest(request attest.Digest) bool {
 	return slices.ContainsFunc(x.byRequest[request], func(w *lostWithdrawal) bool { return !x.lifted[w.id] })
 }

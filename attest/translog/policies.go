@@ -10,12 +10,13 @@ import (
 )
 
 // ErrPinNotLogged indicates that the entries read so far have not reached the pinned
-// policy.
+// policy, the policy that the caller trusts from the start.
 var ErrPinNotLogged = errors.New("the pinned policy is not in the log")
 
-// policies tracks the policies of a follower. The follower verifies entries only against
-// the policies in the log, so that all followers agree. The pinned policy serves to check
-// that the log has the expected chain.
+// policies tracks the policies of a [Follower]. The follower verifies entries against the
+// policies that have been in force in the log, rather than against the pinned policy, so
+// that all followers agree. The pinned policy serves to check that the log has the expected
+// chain.
 type policies struct {
 	known  *policy.Chain // the caller's chain, to which the follower adds the logged policies
 	pinned *policy.Version
@@ -57,7 +58,8 @@ func (p *policies) inForce() *policy.Version {
 	return all[len(all)-1]
 }
 
-// findWithSuccessor returns the policy with a digest if it has been in force, and its successor if it has one.
+// findWithSuccessor returns the policy with the given digest if it has been in force, and
+// its successor if it has one.
 func (p *policies) findWithSuccessor(digest attest.Digest) (version, next *policy.Version) {
 	for _, v := range slices.Backward(p.soFar()) {
 		if v.Digest == digest {
@@ -92,8 +94,9 @@ func (p *policies) isImposed(v *policy.Version) bool {
 	return v.Previous == inForce.Digest && errors.Is(policy.ChainOf(inForce).Check(v.Envelope), policy.ErrNotSigned)
 }
 
-// explainFirstPolicy returns the error that stops the follower when the log's first policy does not
-// follow from the known policies. It returns nil if e is not a signed policy at all.
+// explainFirstPolicy returns the error that stops the follower when the log's first policy
+// does not follow from the known policies. It returns nil unless e is a valid policy that
+// its own admins have signed.
 func (p *policies) explainFirstPolicy(e *attest.Envelope) error {
 	chain, err := policy.Pin(e)
 	if err != nil {
@@ -151,9 +154,9 @@ func (p *policies) learn(at int64, e *attest.Envelope) (changed bool, err error)
 	return changed, nil
 }
 
-// whyLate returns how version had ended, if a decision under it with the time decided were
-// logged as the next entry: a successor was logged, or it had expired. It returns "" if the
-// decision is in time.
+// whyLate returns why a decision under version, made at the time decided, would be late as
+// the next entry: a successor of version is already in the log, or version had expired. It
+// returns "" if the decision is in time.
 func (p *policies) whyLate(version *policy.Version, decided attest.Time) string {
 	if _, next := p.findWithSuccessor(version.Digest); next != nil {
 		return fmt.Sprintf("policy %d had ended with policy %d at log entry %d", version.Serial, next.Serial, p.entries[next.Digest])

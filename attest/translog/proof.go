@@ -32,7 +32,7 @@ type Proof struct {
 	Checkpoint []byte // signed note, byte for byte, with all cosignatures
 }
 
-// check refuses a proof that exceeds a limit. It verifies nothing.
+// check refuses a proof that exceeds a limit or has no checkpoint. It verifies nothing.
 func (p Proof) check() error {
 	if p.Index < 0 || p.Index >= MaxTreeSize {
 		return malformed("log index %d, 0 to %d allowed", p.Index, int64(MaxTreeSize)-1)
@@ -79,8 +79,8 @@ func (p Proof) MarshalTLogProof() []byte {
 	return b.Bytes()
 }
 
-// ParseTLogProof reads the text form; call [Proof.Verify] afterwards. Extra data is an error,
-// since no signature covers it.
+// ParseTLogProof parses the text form of C2SP tlog-proof; call [Proof.Verify] afterwards.
+// The format's optional line of extra data is an error, since no signature covers it.
 func ParseTLogProof(data []byte) (Proof, error) {
 	p, err := parseTLogProof(data)
 	if err != nil {

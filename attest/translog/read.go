@@ -37,10 +37,10 @@ func problemf(format string, args ...any) error {
 	return problem{attest.CleanReason(fmt.Errorf(format, args...).Error())}
 }
 
-// Read verifies e, which must be the next entry, and returns its fact without changing the
-// follower. An entry that breaks a rule is not an error: the reason is in [Fact].Problem.
-// Errors can wrap [ErrMissingBody], [ErrOldPolicy], [policy.ErrOtherChain] or
-// [policy.ErrUnreadable].
+// Read verifies e, which must be the next entry, and returns its fact (the summary that the
+// follower keeps) without changing the follower. An entry that breaks a rule is not an
+// error: the reason is in [Fact].Problem. Errors can wrap [ErrMissingBody], [ErrOldPolicy],
+// [policy.ErrOtherChain] or [policy.ErrUnreadable].
 func (f *Follower) Read(e Entry) (Fact, error) {
 	if e.Index != f.Size() {
 		return Fact{}, fmt.Errorf("log entry %d where entry %d is next", e.Index, f.Size())
@@ -229,12 +229,11 @@ func (r *entryReader) readDecision() error {
 }
 
 // judgeLateness rejects a decision whose policy had ended, with one exception, for which it
-// sets the fact's Late instead. The exception applies if the release was opened before the
-// next policy was logged, and the signer's key is still in force.
+// sets the fact's Late instead. The exception applies if a next policy is in the log, the
+// release was opened before that policy was logged, and the signer's key is still in force.
 //
 // The exception exists because earlier coordinator versions could log a decision that the
 // signer made just before it learned of the next policy, and signers then signed under it.
-// No signer has ever signed under any other late decision.
 func (r *entryReader) judgeLateness(d attest.Decision, release Release) error {
 	p := &r.f.policies
 	late := p.whyLate(release.Policy, d.Decided)

@@ -10,8 +10,8 @@ import (
 )
 
 // readRecord reads a record, the statement with which a coordinator logs the envelopes of
-// other parties. A record also commits to the signatures on these envelopes, so all readers
-// reach the same result.
+// other parties. These envelopes are the record's bodies. A record also commits to their
+// signatures, so all readers reach the same result.
 func (r *entryReader) readRecord() error {
 	record, err := attest.ParseRecord(r.entry.Envelope.Payload)
 	if err != nil {
@@ -96,10 +96,10 @@ func (r *entryReader) readPolicy(bodies []*attest.Envelope, notSuccessor error) 
 	return r.f.policies.checkAgreesWithPin(bodies[0])
 }
 
-// readWithdrawal reads a withdrawal. The author of a release's withdrawal must be in the
-// policy in force or in the release's policy. The latter is allowed because a new policy
-// can reach the log after the coordinator has accepted the withdrawal, but before it has
-// logged it.
+// readWithdrawal reads a withdrawal, with which an admin or a publisher stops a release or
+// file. The author of a release's withdrawal must be in the policy in force or in the
+// release's policy. The latter is allowed because a new policy can reach the log after the
+// coordinator has accepted the withdrawal, but before it has logged it.
 func (r *entryReader) readWithdrawal(bodies []*attest.Envelope) error {
 	if len(bodies) != 1 {
 		return problemf("record of %d withdrawals", len(bodies))
@@ -157,9 +157,10 @@ func (r *entryReader) readFileWithdrawal(body *attest.Envelope) error {
 // Increase it with each new type; see [Fact.MayBeNewerApproval].
 const approvalTypes = 3
 
-// readApproval reads an approval, with which the admins exempt files, permit a rollback or lift withdrawals.
-// Only the admins of the policy in force count. If a new policy replaces them before their approval reaches the
-// log, the new admins must sign it again.
+// readApproval reads an approval. With it the admins let an index list files without a
+// decision (an exemption) or offer an earlier version again (a rollback), or they lift
+// withdrawals. Only the admins of the policy in force count. If a new policy replaces them
+// before their approval reaches the log, the new admins must sign it again.
 func (r *entryReader) readApproval(body *attest.Envelope) error {
 	if _, err := attest.ParseNameExemption(body.Payload); err == nil {
 		return r.readNameExemption(body)
@@ -213,9 +214,10 @@ func (r *entryReader) setPeriodAndAdmins(body *attest.Envelope, period attest.Pe
 	}
 }
 
-// readComplaint reads a rebuilder's complaint. As with a withdrawal, its author must be in
-// the policy in force or in the release's policy. The record also contains a receipt and a
-// statement as proof, which the follower does not verify.
+// readComplaint reads a rebuilder's complaint that a decision left out its statement. As
+// with a withdrawal, its author must be in the policy in force or in the release's policy.
+// The record also contains a receipt and a statement as proof, which the follower does not
+// verify.
 func (r *entryReader) readComplaint(body *attest.Envelope) error {
 	c, err := attest.ParseComplaint(body.Payload)
 	if err != nil {

@@ -16,10 +16,10 @@ type indexDecisionState struct {
 	decision attest.IndexDecision
 	history  *history
 	number   int         // among the decisions about its index, from 1
-	signers  []string    // fingerprints of the certificates that have signed on it
-	repeats  bool        // see [IndexState].Repeats
-	late     bool        // see [Fact].Late
-	reported attest.Time // see [Follower.ReportedAt]
+	signers  []string    // fingerprints of the certificates that have signed under it
+	repeats  bool        // it removes and bars no files, and keeps the number of packages
+	late     bool        // its policy had ended when it was logged
+	reported attest.Time // when the index was last decided under [attest.IndexReport], or zero
 }
 
 // IndexState is a logged decision about a repository index, together with its signing
@@ -29,11 +29,12 @@ type IndexState struct {
 	Statement attest.Digest
 	Decision  attest.IndexDecision
 	Signed    bool // whether the log has signatures on it
-	// Repeats is true if the decision removes and bars no files, and has the same number of
-	// packages as its predecessor. The index then lists the same files, as pacman's
-	// database with file lists does.
+	// Repeats is true if the decision has a predecessor with the same number of packages,
+	// and lists no file as removed or as barred (replaced by another version). An example
+	// is the decision about pacman's database with file lists, which follows the decision
+	// about the plain database.
 	Repeats bool
-	Late    bool // its policy had ended, see [Fact].Late
+	Late    bool // its policy had ended when it was logged; see [Fact].Late
 }
 
 // Newest returns the newest decision about an index of a suite, or false if there is none.
@@ -134,7 +135,8 @@ func (r *entryReader) readIndexSigned() error {
 // isNextCertificate reports whether the certificates that have already signed under d,
 // followed by certificate, are exactly those that d's policy lists for the index. This
 // permits the second signature during a key rotation. Any other repeated statement could
-// account for a signature that the HSM made in secret.
+// hide a secret signature from monitors, which compare the signing device's counter with
+// the log.
 func (r *entryReader) isNextCertificate(d *indexDecisionState, certificate string) bool {
 	version, known := r.f.Chain().ByDigest(d.decision.Policy)
 	if !known {

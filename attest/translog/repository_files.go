@@ -6,7 +6,12 @@ import (
 )
 
 // DecidedFile returns the SHA-256 of the decided file called name in suite, or false if
-// there is no such decision. It ignores a decision that came too late and was not signed.
+// there is none. A file is decided if the log has a decision to sign it. If several
+// decisions contain the name, the methods in this file use the one to which the name is
+// bound: the first, unless a later decision has replaced a void one.
+//
+// DecidedFile ignores a void decision: one that is unsigned, and whose policy had ended or
+// whose request has a later attempt.
 func (f *Follower) DecidedFile(suite, name string) (sha256 attest.Digest, ok bool) {
 	x := &f.state
 	owner, known := x.names[suite][name]
@@ -17,7 +22,7 @@ func (f *Follower) DecidedFile(suite, name string) (sha256 attest.Digest, ok boo
 }
 
 // DecidedWith reports whether the decided file called name in suite has the given SHA-512.
-// Unlike [Follower.DecidedFile], it does not ignore a decision that came too late.
+// Unlike [Follower.DecidedFile], it does not ignore a void decision.
 func (f *Follower) DecidedWith(suite, name string, sha512 attest.Digest512) bool {
 	owner, known := f.state.names[suite][name]
 	return known && f.state.sha512s[owner.file] == contentKeyOf(sha512)
