@@ -54,12 +54,12 @@ func (f *Follower) DecidedPackage(file attest.Key) (Package, bool) {
 // DecidedPackages returns the decided files of the packages called name, in all suites. A
 // file appears once for each decision that contains it.
 func (f *Follower) DecidedPackages(name string) []Package {
-	word, known := f.state.internedIndex[name]
+	nameIndex, known := f.state.internedIndex[name]
 	if !known {
 		return nil
 	}
 	var packages []Package
-	for _, position := range f.state.packages.byName[word] {
+	for _, position := range f.state.packages.byName[nameIndex] {
 		packages = append(packages, f.state.packageAt(position))
 	}
 	return packages
@@ -99,10 +99,10 @@ func (x *followerState) learnPackage(r *releaseState, fileName string, file uint
 	}
 }
 
-// usualVersion matches a conventional package version, which begins with a digit. It does
+// conventionalVersion matches a conventional package version, which begins with a digit. It does
 // not match the version fields of names such as hello_v1.2_amd64.deb and
 // hello-1.2-linux-amd64.pkg.tar.zst.
-var usualVersion = regexp.MustCompile(`\A[0-9]([^-]*|.*-[0-9][^-]*)\z`)
+var conventionalVersion = regexp.MustCompile(`\A[0-9]([^-]*|.*-[0-9][^-]*)\z`)
 
 // describePackage derives a package's name, version and architecture from fileName, a file
 // of release r. It returns false if the file is not a package that a repository index can
@@ -123,7 +123,7 @@ func (x *followerState) describePackage(r *releaseState, fileName string) (packa
 	if fromTag {
 		p.Architecture = ""
 	}
-	if fromTag && (!hasUsualForm || !usualVersion.MatchString(p.Version)) {
+	if fromTag && (!hasUsualForm || !conventionalVersion.MatchString(p.Version)) {
 		p.Version = tagpackage.FromTag(p.Kind, sourceVersion)
 		p.Name = nameOfTagPackage(fileName, p.Kind, x.interned[r.source], sourceVersion)
 	}

@@ -110,7 +110,7 @@ func ParseTLogPolicy(data []byte) (TLogPolicy, error) {
 	}
 	r := tlogPolicyReader{names: map[string][]TLogPolicyKey{}, thresholds: map[string]int{}, member: map[string]bool{}}
 	for i, line := range strings.Split(string(data), "\n") {
-		if err := r.line(line); err != nil {
+		if err := r.parseLine(line); err != nil {
 			return TLogPolicy{}, fmt.Errorf("parsing tlog-policy: line %d: %w", i+1, err)
 		}
 	}
@@ -136,7 +136,7 @@ type tlogPolicyReader struct {
 	done       bool                       // the quorum line has been read
 }
 
-func (r *tlogPolicyReader) line(line string) error {
+func (r *tlogPolicyReader) parseLine(line string) error {
 	for i := range len(line) {
 		if c := line[i]; c < ' ' && c != '\t' || c == 0x7f {
 			return malformed("control character %#02x", c)
@@ -206,19 +206,19 @@ func (r *tlogPolicyReader) parseGroup(name, threshold string, members []string) 
 		r.member[m] = true
 		keys = append(keys, r.names[m]...)
 	}
-	k := 1
+	needed := 1
 	switch threshold {
 	case "any":
 	case "all":
-		k = len(keys)
+		needed = len(keys)
 	default:
 		var err error
-		k, err = strconv.Atoi(threshold)
-		if err != nil || k < 1 || k > len(keys) || strconv.Itoa(k) != threshold {
+		needed, err = strconv.Atoi(threshold)
+		if err != nil || needed < 1 || needed > len(keys) || strconv.Itoa(needed) != threshold {
 			return malformed("threshold %.20q of group %.80q", threshold, name)
 		}
 	}
-	r.names[name], r.thresholds[name] = keys, k
+	r.names[name], r.thresholds[name] = keys, needed
 	return nil
 }
 

@@ -28,14 +28,16 @@ type entry struct {
 
 // all lists every back-end, sorted by name.
 var all = []entry{
-	{build: func(a Config) (backend.Backend, bool) { return backend.ArchlinuxWith(a.downloads()), a.Environments }},
-	{build: func(a Config) (backend.Backend, bool) {
-		return backend.Command(a.Fetcher, a.executables()), len(a.Commands) > 0
+	{build: func(cfg Config) (backend.Backend, bool) {
+		return backend.ArchlinuxWith(cfg.downloads()), cfg.Environments
+	}},
+	{build: func(cfg Config) (backend.Backend, bool) {
+		return backend.Command(cfg.Fetcher, cfg.executables()), len(cfg.Commands) > 0
 	}, uncheckedByPublisher: true},
-	{build: func(a Config) (backend.Backend, bool) { return backend.Debian(a.Fetcher), a.Debian.Enabled }},
-	{build: func(a Config) (backend.Backend, bool) { return backend.Git(a.downloads()), a.Environments }},
-	{build: func(a Config) (backend.Backend, bool) {
-		g := a.Golang
+	{build: func(cfg Config) (backend.Backend, bool) { return backend.Debian(cfg.Fetcher), cfg.Debian.Enabled }},
+	{build: func(cfg Config) (backend.Backend, bool) { return backend.Git(cfg.downloads()), cfg.Environments }},
+	{build: func(cfg Config) (backend.Backend, bool) {
+		g := cfg.Golang
 		return backend.Golang(backend.GolangConfig{Go: g.Go, Proxy: g.Proxy, SumDB: g.SumDB, Cache: g.Cache}), g.Go != ""
 	}},
 }
@@ -80,13 +82,13 @@ type Config struct {
 
 // Enabled returns the back-ends that the rebuilder builds with. It fails if there is none, or if
 // a setting is invalid.
-func (a Config) Enabled() ([]backend.Backend, error) {
-	if err := a.check(); err != nil {
+func (cfg Config) Enabled() ([]backend.Backend, error) {
+	if err := cfg.check(); err != nil {
 		return nil, err
 	}
 	var backends []backend.Backend
 	for _, e := range all {
-		if b, enabled := e.build(a); enabled {
+		if b, enabled := e.build(cfg); enabled {
 			backends = append(backends, b)
 		}
 	}
@@ -105,13 +107,13 @@ func Defaults() settings.Backends {
 }
 
 // check refuses settings that a back-end would notice only at its first build.
-func (a Config) check() error {
-	if err := lockfile.Mirrors(a.Mirrors).Check(); err != nil {
+func (cfg Config) check() error {
+	if err := lockfile.Mirrors(cfg.Mirrors).Check(); err != nil {
 		return fmt.Errorf("table mirrors: %w", err)
 	}
-	executables := a.executables()
+	executables := cfg.executables()
 	seen := map[string]bool{}
-	for _, c := range a.Commands {
+	for _, c := range cfg.Commands {
 		if seen[c.Name] || c.Name == "" {
 			return fmt.Errorf("command %q: each command requires a unique name", c.Name)
 		}
@@ -125,14 +127,14 @@ func (a Config) check() error {
 
 // downloads returns the configuration for downloading sources and the files from lock
 // files.
-func (a Config) downloads() backend.GitConfig {
-	modules := backend.GoDownloads{Proxy: a.Golang.Proxy, SumDB: a.Golang.SumDB, Dir: a.GoDir}
-	return backend.GitConfig{Fetcher: a.Fetcher, Go: modules, Mirrors: lockfile.Mirrors(a.Mirrors)}
+func (cfg Config) downloads() backend.GitConfig {
+	modules := backend.GoDownloads{Proxy: cfg.Golang.Proxy, SumDB: cfg.Golang.SumDB, Dir: cfg.GoDir}
+	return backend.GitConfig{Fetcher: cfg.Fetcher, Go: modules, Mirrors: lockfile.Mirrors(cfg.Mirrors)}
 }
 
-func (a Config) executables() map[string]backend.Executable {
+func (cfg Config) executables() map[string]backend.Executable {
 	byName := map[string]backend.Executable{}
-	for _, c := range a.Commands {
+	for _, c := range cfg.Commands {
 		byName[c.Name] = backend.Executable{Path: c.Path, SHA256: c.SHA256, Network: c.Network}
 	}
 	return byName
