@@ -7,12 +7,12 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// history records which files the decisions about one repository index have taken out of
-// it. A file is removed if no other version took its place, and barred if one did.
+// history records the files that the decisions about one repository index list as having
+// left it. A decision lists such a file as removed if no other version took its place, and
+// as barred if one did. Files and packages are identified by an [attest.Key].
 //
 // The decisions are numbered from 1, so that a query can ask for the state as of any
-// earlier decision. Adding a decision, or querying one file or package, does not scan the
-// earlier decisions.
+// earlier decision without replaying the decisions before it.
 type history struct {
 	newest     attest.Digest // statement of the newest decision
 	decisions  int
@@ -71,9 +71,9 @@ func (h *history) removedAsOf(decision int, pkg attest.Key) (files []attest.Key)
 	return files
 }
 
-// Removed returns the files of pkg that had been removed from an index, with no other
-// version in their place, as of the index decision with the given digest. Such files may be
-// listed again, and some may already be. See [attest.IndexDecision].
+// Removed returns the files of pkg that an index's decisions, up to the one with the given
+// digest, list as removed and have not barred since. Such files may be listed again, and
+// some may already be. See [attest.IndexDecision].
 func (f *Follower) Removed(decision attest.Digest, pkg attest.Key) []attest.Key {
 	d := f.state.indexDecisions[decision]
 	if d == nil {
@@ -97,9 +97,9 @@ func (f *Follower) EverRemoved(decision attest.Digest, pkg attest.Key) []attest.
 	return files
 }
 
-// LeftAt returns the time at which file was last removed or barred from an index, as of the
-// index decision with the given digest. It returns zero if the file had never left the
-// index.
+// LeftAt returns the time of the last decision that lists file as removed or barred, among
+// an index's decisions up to the one with the given digest. It returns zero if there is
+// none.
 func (f *Follower) LeftAt(decision attest.Digest, file attest.Key) attest.Time {
 	d := f.state.indexDecisions[decision]
 	if d == nil {
@@ -113,8 +113,8 @@ func (f *Follower) LeftAt(decision attest.Digest, file attest.Key) attest.Time {
 	return 0
 }
 
-// Barred reports whether another version had replaced file in an index, as of the index
-// decision with the given digest.
+// Barred reports whether one of an index's decisions, up to the one with the given digest,
+// lists file as barred.
 func (f *Follower) Barred(decision attest.Digest, file attest.Key) bool {
 	d := f.state.indexDecisions[decision]
 	return d != nil && d.history.barredIn(file, 1, d.number)

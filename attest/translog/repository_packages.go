@@ -10,16 +10,18 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// Package is a decided file that a repository index can list. Its name, version and
-// architecture come from the file's name, which the rebuilders have compared with the file.
+// Package is a file that the log has a decision to sign (a decided file), and that a
+// repository index can list. The follower does not see the file's content, so it derives
+// the name, version and architecture from the file's name and its release.
 type Package struct {
 	SHA256 attest.Digest
 	Suite  string // in which it was decided
 	Kind   string // [packaging.Deb], [packaging.Pacman] or [packaging.RPM]
 	Name   string // ends with .src for a source rpm
-	// Version includes the epoch of the release's version if the file name omits it, as
-	// Debian's do. For a package built from a Git tag whose file name has an unusual form,
-	// it is the tag's version. The version of an rpm has no epoch.
+	// Version is the version in the file name. If a package was built from a Git tag and
+	// its file name has an unusual form, it is derived from the tag instead. The file names
+	// of Debian packages omit the epoch, so they get the epoch of the release's version.
+	// The version of an rpm has no epoch.
 	Version string
 	// Architecture is empty for a package built from a Git tag, because its file name may
 	// spell the architecture differently than an index.

@@ -49,10 +49,12 @@ func (x *followerState) learnRevocation(r *RevocationFact) error {
 	return nil
 }
 
-// Revocations returns the revocations in the log, oldest first. Do not change their signatures.
+// Revocations returns the revocations in the log, oldest first. The caller must not modify
+// their Signature slices.
 func (f *Follower) Revocations() []RevocationFact { return slices.Clone(f.state.revocations) }
 
-// Revoked reports whether the log has a revocation of the certificate or primary key with a fingerprint.
+// Revoked reports whether the log has a revocation whose Certificate or Key equals
+// fingerprint.
 func (f *Follower) Revoked(fingerprint string) bool {
 	return slices.ContainsFunc(f.state.revocations, func(r RevocationFact) bool {
 		return r.Certificate == fingerprint || r.Key == fingerprint

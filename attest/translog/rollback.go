@@ -67,8 +67,8 @@ func (x *followerState) learnRollback(approval loggedApproval) error {
 	return nil
 }
 
-// voidStolenRollbacks marks as stolen each rollback that lacks its quorum without the keys
-// that newest declares stolen.
+// voidStolenRollbacks marks as stolen each rollback that falls below the admins' threshold
+// without the keys that newest declares stolen.
 func (x *followerState) voidStolenRollbacks(newest *policy.Version) {
 	for _, rollbacks := range x.rollbacks {
 		for i := range rollbacks {

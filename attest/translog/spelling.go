@@ -10,8 +10,9 @@ import (
 )
 
 // spellings supplements followerState.names for finding the other spellings of a file name.
-// A file can be logged under its short name, or under a name that is qualified with its
-// source, version and architecture.
+// A file can be logged under its short name, such as SHA256SUMS, or under a name that is
+// qualified with its source, version and architecture, such as hello@1.2@amd64@SHA256SUMS.
+// A name is called decided if a logged decision to sign contains it.
 type spellings struct {
 	// qualified has the decided names for which [outputname.IsQualified] is true.
 	qualified map[spelling.Key][]string
@@ -27,13 +28,16 @@ func newSpellings() spellings {
 }
 
 // CheckSpelling returns an error that wraps [ErrNameContent] if the file called name in
-// release has different content in the log under another spelling of its name
-// (docs/spec/git-backend.md, "Names"). It returns nil for a release that is not in the log.
+// release has different content under another spelling of its name
+// (docs/spec/git-backend.md, "Names"). It compares the file with the log's decisions, and
+// with the names that were lost in a restore. It returns nil for a release that is not in
+// the log.
 //
 // Call it in addition to [Follower.CheckName] before deciding and before signing. A logged
 // decision stays valid even if CheckSpelling rejects its files, because earlier signers did
-// not compare spellings. For the same reason, CheckSpelling accepts a name that is already
-// signed for the release's version.
+// not compare spellings. For the same reason, CheckSpelling tolerates a conflicting
+// decision if name is already signed for the release's version, or if it was decided first
+// and the conflicting decision is unsigned.
 func (f *Follower) CheckSpelling(release attest.Digest, name string, sha256 attest.Digest) error {
 	x := &f.state
 	i, known := x.byID[release]

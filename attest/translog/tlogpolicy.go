@@ -38,7 +38,7 @@ type TLogPolicyKey struct {
 	URL string // empty if the file gives none
 }
 
-// Set returns the witnesses of the policy.
+// Set returns the keys of the policy's witnesses, with their quorum.
 func (p TLogPolicy) Set() Witnesses {
 	w := Witnesses{Quorum: p.Quorum}
 	for _, k := range p.Witnesses {
@@ -102,8 +102,9 @@ func (p TLogPolicy) Marshal() ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// ParseTLogPolicy reads the text form. Witnesses that do not belong to the quorum are left
-// out. Groups that contain groups are errors.
+// ParseTLogPolicy parses the text form. The result has the witnesses that the quorum line
+// names, or all witnesses if the quorum is "none". A group that contains a group is an
+// error.
 func ParseTLogPolicy(data []byte) (TLogPolicy, error) {
 	if len(data) > MaxTLogPolicy {
 		return TLogPolicy{}, malformed("tlog-policy of %d bytes, at most %d allowed", len(data), MaxTLogPolicy)
@@ -117,6 +118,7 @@ func ParseTLogPolicy(data []byte) (TLogPolicy, error) {
 	if !r.done {
 		return TLogPolicy{}, malformed("parsing tlog-policy: no quorum line")
 	}
+	// Check all witnesses, including those outside the quorum, and then the result itself.
 	for _, p := range []TLogPolicy{{Logs: r.Logs, Witnesses: r.all}, r.TLogPolicy} {
 		if err := p.check(); err != nil {
 			return TLogPolicy{}, fmt.Errorf("parsing tlog-policy: %w", err)
@@ -131,7 +133,7 @@ type tlogPolicyReader struct {
 
 	all        []TLogPolicyKey            // every witness
 	names      map[string][]TLogPolicyKey // witnesses by name, and the members of groups
-	thresholds map[string]int             // of groups
+	thresholds map[string]int             // how many members of each group must cosign
 	member     map[string]bool            // names that already belong to a group
 	done       bool                       // the quorum line has been read
 }
@@ -189,6 +191,7 @@ func (r *tlogPolicyReader) appendKey(list *[]TLogPolicyKey, args []string) error
 	return nil
 }
 
+// parseGroup defines the group called name. threshold is "any", "all" or a number.
 func (r *tlogPolicyReader) parseGroup(name, threshold string, members []string) error {
 	if err := r.checkNameIsFree(name); err != nil {
 		return err
@@ -234,6 +237,7 @@ func (r *tlogPolicyReader) parseQuorum(name string) error {
 	if r.names[name] == nil {
 		return malformed("quorum %.80q, which no line above defines", name)
 	}
+	// The quorum may name a single witness, which has no threshold.
 	r.Witnesses, r.Quorum = r.names[name], max(1, r.thresholds[name])
 	return nil
 }

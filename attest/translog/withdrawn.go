@@ -11,15 +11,19 @@ import (
 type withdrawal struct {
 	Withdrawal
 
-	statement   attest.Digest
-	admin       attest.VerifierKey // see [adminOf]
-	attempt     int32              // the attempt number of the withdrawn release
-	serial      uint64             // the serial number of that release's policy
+	statement attest.Digest
+	admin     attest.VerifierKey // the author's key if the author was an admin when it was logged, or zero
+	attempt   int32              // the attempt number of the withdrawn release
+	serial    uint64             // the serial number of that release's policy
+	// onlyRelease is true if the withdrawal stops the release, but does not forbid its
+	// files.
 	onlyRelease bool
-	lifted      bool
+	// lifted is true if the admins have canceled the withdrawal.
+	lifted bool
 }
 
-// Withdrawal is a withdrawal in the log.
+// Withdrawal is a logged statement with which an admin or a publisher stops a release or
+// file. Role and By identify its author.
 type Withdrawal struct {
 	Index   int64         // number of its log entry, from 0
 	Release attest.Digest // zero if the withdrawal names a file
@@ -27,12 +31,12 @@ type Withdrawal struct {
 	By      string
 }
 
-// Covered returns a release's withdrawal that forbids signing the file with the given
-// SHA-512 for publisher, or false if there is none.
+// Covered returns a logged withdrawal of a release that forbids signing the file with the
+// given SHA-512 for publisher, or false if there is none.
 //
-// A withdrawal covers all files in the decisions about the withdrawn request, until the
-// admins lift it, unless it is limited to the release itself. A publisher's withdrawal
-// applies only to requests of the same publisher.
+// A release is one attempt at a request. Its withdrawal covers the files in the decisions
+// about all attempts at that request, until the admins lift it, unless it is limited to the
+// release itself. A publisher's withdrawal applies only to requests of the same publisher.
 //
 // Use Covered only to decide whether to sign. A logged decision about such a file is still
 // valid, since it can be older than the withdrawal.
@@ -61,8 +65,8 @@ func (w withdrawal) forbidsFilesOf(publisher string) bool {
 // forbidsFiles reports whether the withdrawal forbids its files to at least one publisher.
 func (w withdrawal) forbidsFiles() bool { return !w.onlyRelease && !w.lifted }
 
-// releasesWithBytes returns the positions of the releases that have decided a file with the
-// given SHA-512, in log order.
+// releasesWithBytes returns the positions in x.releases of the releases whose decisions
+// contain a file with the given SHA-512, in the order of those decisions.
 func (x *followerState) releasesWithBytes(sha512 attest.Digest512) []uint32 {
 	key := contentKeyOf(sha512)
 	first, known := x.firstByContent[key]
@@ -91,8 +95,9 @@ func appendIfNew(known []withdrawal, w withdrawal) []withdrawal {
 	return append(known, w)
 }
 
-// isWithdrawn reports whether r, or an earlier attempt at its request, was withdrawn. A
-// lost withdrawal of the request counts too.
+// isWithdrawn reports whether a withdrawal stops r. It may be of any release of r's request
+// that has the same or a lower attempt number, or an older policy. A withdrawal of the
+// request that was lost in a restore counts too.
 func (x *followerState) isWithdrawn(r *releaseState) bool {
 	if x.losses.stopsRequest(r.request) {
 		return true
@@ -118,7 +123,8 @@ func (x *followerState) findWithdrawal(statement attest.Digest) *withdrawal {
 	return nil
 }
 
-// learnLifts marks the withdrawals or lost items with the given digests as lifted.
+// learnLifts marks the withdrawals, or the items lost in a restore, with the given digests
+// as lifted.
 func (x *followerState) learnLifts(statements []attest.Digest) error {
 	for _, d := range statements {
 		w := x.findWithdrawal(d)

@@ -9,8 +9,8 @@ import (
 )
 
 // WithdrawnFile returns a withdrawal that names the file with the given SHA-256. It returns
-// false if there is none, or if all are lifted. For the files of withdrawn releases see
-// [Follower.Covered]; call both before signing.
+// false if there is none, or if the admins have lifted (canceled) all of them. For the
+// files of withdrawn releases see [Follower.Covered]; call both before signing.
 func (f *Follower) WithdrawnFile(sha256 attest.Digest) (Withdrawal, bool) {
 	for _, w := range f.state.fileWithdrawals[sha256] {
 		if !w.lifted {
@@ -25,10 +25,11 @@ func (f *Follower) WithdrawnFile(sha256 attest.Digest) (Withdrawal, bool) {
 //
 //   - the files that [Follower.WithdrawnFile] or [Follower.Covered] reports;
 //   - the files that other publishers withdrew, because an index lists their packages too,
-//     unless such a file also belongs to a release that is not withdrawn;
-//   - the files of lost withdrawals, without that exception;
-//   - for each rpm package among these, the SHA-256 of its header, which stays the same if
-//     the package is signed again.
+//     unless such a file also belongs to a release whose files are not withdrawn;
+//   - the files of withdrawals that were lost in a restore of the log, without that
+//     exception;
+//   - for each rpm package among these, the SHA-256 of its header if the decision has it,
+//     because the header stays the same if the package is signed again.
 //
 // Its cost depends on what was withdrawn, not on the length of the log.
 func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal {
@@ -80,17 +81,18 @@ func (x *followerState) learnRPMHeaders(artifacts []NamedBytes) {
 	}
 }
 
-// WithdrawnByAdmins returns the subset of [Follower.WithdrawnFiles] that an admin has
-// withdrawn, as [attest.Key] values. Callers use it to grant permissions, so it omits
-// withdrawals whose author was no longer an admin when they were logged, withdrawals by
-// stolen keys, and lost withdrawals.
+// WithdrawnByAdmins returns the files that an admin's withdrawal forbids, as [attest.Key]
+// values. Callers use it to grant permissions, so it omits withdrawals whose author was no
+// longer an admin when they were logged, withdrawals by stolen keys, and withdrawals that
+// were lost in a restore.
 func (f *Follower) WithdrawnByAdmins() map[attest.Key]bool {
 	return f.state.filesWithdrawnBy(func(w withdrawal) bool {
 		return !w.admin.IsZero() && w.forbidsFiles() && !f.isByStolenAdmin(w)
 	})
 }
 
-// isByStolenAdmin reports whether an admin's key has signed a withdrawal after the key was stolen.
+// isByStolenAdmin reports whether w is by an admin whose key the policy in force declares
+// stolen as of w's log entry.
 func (f *Follower) isByStolenAdmin(w withdrawal) bool {
 	if w.admin.IsZero() {
 		return false

@@ -10,15 +10,15 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// MaxWitnesses is the largest number of trusted witnesses. All programs that read tlog-policy
-// files support as many.
+// MaxWitnesses is the largest number of trusted witnesses.
 const MaxWitnesses = 32
 
 // ErrNotWitnessed indicates that too few witnesses have cosigned a checkpoint.
 var ErrNotWitnessed = errors.New("not cosigned by enough witnesses")
 
-// Witnesses lists the trusted witnesses, and how many of them must cosign a checkpoint. The
-// zero value requires no witnesses.
+// Witnesses lists the trusted witnesses, and how many of them must cosign a checkpoint. A
+// witness cosigns a checkpoint of the log after checking that no earlier entry has changed.
+// The zero value requires no witnesses.
 type Witnesses struct {
 	Keys   []attest.VerifierKey // witness keys, see [attest.Cosignature]
 	Quorum int
@@ -49,10 +49,10 @@ func (w Witnesses) Check() error {
 	return nil
 }
 
-// Cosignatures returns the valid cosignatures by trusted witnesses on the checkpoint
-// signed, sorted by time, at most one for each witness. It ignores signatures by unknown
-// keys. An invalid cosignature by a trusted witness is an error (C2SP signed-note). It does
-// not verify the log's own signature; use [OpenCheckpoint] for that.
+// Cosignatures returns the valid cosignatures by trusted witnesses on a signed checkpoint,
+// sorted by time, at most one for each witness. It ignores signatures by unknown keys. It
+// is an error if a trusted witness's first cosignature is invalid (C2SP signed-note). It
+// does not verify the log's own signature; use [OpenCheckpoint] for that.
 func (w Witnesses) Cosignatures(signed []byte) ([]Cosignature, error) {
 	if err := w.Check(); err != nil {
 		return nil, fmt.Errorf("opening cosignatures: %w", err)
@@ -71,7 +71,7 @@ func (w Witnesses) Cosignatures(signed []byte) ([]Cosignature, error) {
 	return out, nil
 }
 
-// Time returns the time at which the checkpoint signed reached the witness quorum, and the
+// Time returns the time at which a signed checkpoint reached the witness quorum, and the
 // earliest cosignatures that make up the quorum. If too few witnesses cosigned, or the
 // quorum is zero, the error wraps [ErrNotWitnessed], and by holds the cosignatures that
 // exist.

@@ -52,13 +52,15 @@ func Names() []string {
 	return names
 }
 
-// Check returns an error if every rebuilder would reject the recipe of r. It accepts a
-// back-end that this version does not know, since the rebuilders may be newer.
+// Check validates the recipe of r for a publisher, so that it does not submit a request
+// that the rebuilders would reject. Check skips the back-end's own checks if only
+// rebuilders can run them, or if this version does not know the back-end, since the
+// rebuilders may be newer.
 func Check(r attest.Request) error {
 	if _, err := derive.Asked(r.Recipe); err != nil {
 		return err
 	}
-	r.Recipe = derive.Strip(r.Recipe) // as backend.Run does
+	r.Recipe = derive.Strip(r.Recipe) // back-ends do not see which derived values are requested
 	for _, e := range all {
 		if b, _ := e.build(Config{}); b.Name() == r.Recipe.Backend && !e.uncheckedByPublisher {
 			return b.Check(backend.JobOf(r))

@@ -12,15 +12,16 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// ExamineSandbox reports the limitations of a rebuilder's sandbox, or returns nil if it has
-// none. A rebuilder chooses its sandbox at startup, so the findings hold until it is
-// restarted.
+// ExamineSandbox returns a finding if a rebuilder's sandbox is weaker than user namespaces,
+// or cannot run builds in an installed build environment. Otherwise it returns nil. A
+// rebuilder chooses its sandbox at startup, so the finding holds until it is restarted.
 func ExamineSandbox(ctx context.Context, s settings.Rebuilder, box *sandbox.Sandbox) []health.Finding {
 	f := health.Finding{Level: health.Note, Topic: health.Security, Name: "sandbox/" + s.Name}
 	if !box.Level().AtLeast(attest.IsolationUserns) {
 		f.Text = fmt.Sprintf("rebuilder %s uses the weaker sandbox %s: its builds can use the network, and cannot have build environments", s.Name, box.Level())
 		f.Detail = box.Report().Cause()
-		// If no stronger level was refused, the operator has chosen this level.
+		// Detail is the reason why a stronger level was unavailable. If it is empty, the
+		// operator chose this level, so a note is enough.
 		if f.Detail != "" {
 			f.Level = health.Warning
 			f.Advice = fmt.Sprintf("%s; to accept the weaker sandbox instead, set sandbox.level to %q", adviseRestart(box.Report().Err()), box.Level())
