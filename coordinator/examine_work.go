@@ -109,9 +109,9 @@ func ofRebuilders(p *policy.Policy, reports health.Reports, work map[string]Work
 	online := map[string]int{} // processes, by rebuilder
 	for i := range p.Rebuilders {
 		name := p.Rebuilders[i].Key.Name()
-		frequent := reports.Of(health.RoleRebuilder, name)
+		rebuilderReports := reports.Of(health.RoleRebuilder, name)
 		status := func(a AgentView) AgentStatus {
-			if slices.ContainsFunc(frequent, func(r health.Report) bool { return r.ID == a.Name && r.Silent() }) {
+			if slices.ContainsFunc(rebuilderReports, func(r health.Report) bool { return r.ID == a.Name && r.Silent() }) {
 				return AgentMissing
 			}
 			return a.Status(now)
@@ -199,10 +199,10 @@ func waitingReleases(counts map[string]map[State]int, signing int) health.Findin
 	building := 0
 	held := 0
 	agreed := signing
-	for _, of := range counts {
-		building = building + of[Building]
-		held = held + of[Held]
-		agreed = agreed + of[Agreed]
+	for _, byState := range counts {
+		building = building + byState[Building]
+		held = held + byState[Held]
+		agreed = agreed + byState[Agreed]
 	}
 	f := health.Finding{Level: health.OK, Topic: health.Releases, Text: "no release waits"}
 	if building+held+agreed > 0 {

@@ -252,9 +252,9 @@ func (x *Explanation) listFiles(ctx context.Context, r BuildReader) error {
 		}
 	}
 	for _, f := range differing {
-		versions := slices.DeleteFunc(slices.Clone(f.Versions), badSize)
+		versions := slices.DeleteFunc(slices.Clone(f.Versions), hasBadSize)
 		for i := 1; i < len(versions) && len(x.Pairs) < maxPairs; i++ {
-			x.Pairs = append(x.Pairs, WantedPair{x.version(f, versions[0]), x.version(f, versions[i])})
+			x.Pairs = append(x.Pairs, WantedPair{x.wantedVersion(f, versions[0]), x.wantedVersion(f, versions[i])})
 		}
 	}
 	return nil
@@ -264,17 +264,17 @@ func hasBuildInfo(a attest.Artifact) bool {
 	return a.Kind == packaging.Deb || a.Kind == packaging.Pacman
 }
 
-// badSize reports whether a version cannot be uploaded for a comparison.
-func badSize(v bus.FileVersion) bool { return v.Size < 1 || v.Size > bus.MaxOutput }
+// hasBadSize reports whether a version cannot be uploaded for a comparison.
+func hasBadSize(v bus.FileVersion) bool { return v.Size < 1 || v.Size > bus.MaxOutput }
 
 func (x *Explanation) file(kind, name string, f bus.RepositoryFile) bus.BuildFile {
 	return bus.BuildFile{Release: x.Release, Kind: kind, Name: name, File: f}
 }
 
-// version returns the WantedFile for version v of f. If v was published but not built by
+// wantedVersion returns the WantedFile for version v of f. If v was published but not built by
 // any rebuilder, it is requested from the rebuilders that built another version. Their
 // agents can download it, because they have the request and know the archives.
-func (x *Explanation) version(f bus.DifferingFile, v bus.FileVersion) WantedFile {
+func (x *Explanation) wantedVersion(f bus.DifferingFile, v bus.FileVersion) WantedFile {
 	file := bus.RepositoryFile{SHA256: v.SHA256, Size: v.Size}
 	if len(v.Rebuilders) > 0 {
 		return WantedFile{x.file(bus.FileOutput, f.Name, file), v.Rebuilders}

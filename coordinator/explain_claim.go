@@ -85,8 +85,8 @@ func (c *Coordinator) wantRebuilt(ctx context.Context, x *Explanation) error {
 	}
 	differing, err := c.contradictingClaim(ctx, x.Release, request)
 	for _, f := range differing[:min(len(differing), maxPairs)] {
-		if !badSize(f.Versions[0]) {
-			x.Logs = append(x.Logs, x.version(f, f.Versions[0]))
+		if !hasBadSize(f.Versions[0]) {
+			x.Logs = append(x.Logs, x.wantedVersion(f, f.Versions[0]))
 		}
 	}
 	return err

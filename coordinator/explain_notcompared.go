@@ -32,9 +32,9 @@ const (
 		"reprosign-rebuilder check then says whether its configuration and sandbox allow it."
 )
 
-// text returns the digest and size of the stored file with the given kind and name, or nil.
+// storedFile returns the digest and size of the stored file with the given kind and name, or nil.
 // An empty name matches any name.
-func (x Explained) text(kind, name string) *bus.LogOf {
+func (x Explained) storedFile(kind, name string) *bus.LogOf {
 	for _, f := range x.Files {
 		if f.Kind == kind && f.Stored && (name == "" || f.Name == name) {
 			return &bus.LogOf{SHA256: f.SHA256, Size: f.Size}
@@ -79,7 +79,7 @@ func (x Explained) notCompared(files []bus.DifferingFile) (reason string, pendin
 func (x Explained) whyNotCompared(f bus.DifferingFile, v bus.FileVersion) (reason string, soon bool) {
 	pair := []bus.FileVersion{f.Versions[0], v}
 	prefix := outputname.Short(f.Name) + " is not compared. "
-	if i := slices.IndexFunc(pair, badSize); i >= 0 {
+	if i := slices.IndexFunc(pair, hasBadSize); i >= 0 {
 		return prefix + fmt.Sprintf("Its version %s has %d bytes; rebuilders compare files of 1 byte to %d MiB. An operator can run diffoscope on the file in the rebuilder's spool.",
 			pair[i].Letter, pair[i].Size, bus.MaxOutput>>20), false
 	}

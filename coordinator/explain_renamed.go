@@ -14,20 +14,20 @@ import (
 // compare. A renamed file loses its digest, because it contradicts the builds even if its
 // content is the same.
 func renameClaimed(claimed attest.Artifacts, sets map[attest.Digest]attest.Artifacts) attest.Artifacts {
-	unclaimed := map[string]bool{}
+	builtUnclaimed := map[string]bool{}
 	for _, set := range sets {
 		for _, a := range set.Files() {
-			unclaimed[a.Name] = true
+			builtUnclaimed[a.Name] = true
 		}
 	}
 	var unbuilt []int
 	for i, a := range claimed {
-		if !unclaimed[a.Name] {
+		if !builtUnclaimed[a.Name] {
 			unbuilt = append(unbuilt, i)
 		}
-		delete(unclaimed, a.Name)
+		delete(builtUnclaimed, a.Name)
 	}
-	names := slices.Sorted(maps.Keys(unclaimed))
+	names := slices.Sorted(maps.Keys(builtUnclaimed))
 	var shortNames []string
 	for _, name := range names {
 		shortNames = append(shortNames, outputname.Short(name))

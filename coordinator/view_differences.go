@@ -123,11 +123,11 @@ func DifferencesOf(ctx context.Context, r BuildReader, release attest.Digest) (*
 	if err != nil {
 		return nil, err
 	}
-	out := &bus.Differences{Builds: []bus.BuildOf{}, Environment: environmentRows(builds), Packages: explained.text(bus.FilePackages, "")}
+	out := &bus.Differences{Builds: []bus.BuildOf{}, Environment: environmentRows(builds), Packages: explained.storedFile(bus.FilePackages, "")}
 	for _, b := range builds {
 		out.Builds = append(out.Builds, bus.BuildOf{
 			Rebuilder: b.Rebuilder, Operator: b.Operator, View: string(b.View), Outcome: b.Rebuild.Outcome, Statement: b.Statement, Log: b.Log,
-			BuildInfo: explained.text(bus.FileBuildInfo, b.Rebuilder),
+			BuildInfo: explained.storedFile(bus.FileBuildInfo, b.Rebuilder),
 		})
 	}
 	out.Files, out.Alike = differingFiles(builds, sets, published)
