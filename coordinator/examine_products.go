@@ -56,9 +56,9 @@ func (e *Examiner) examineProducts(ctx context.Context, newest *policy.Policy, i
 	return findings
 }
 
-// updateListings starts a listing for each index that can contain products and has no
-// listing, or only a failed one. It drops the listings of all other indexes that are not in
-// indexes.
+// updateListings keeps one listing for each of indexes that can contain products, and drops
+// the other listings. It starts those that are missing, and restarts those that have
+// failed.
 func (e *Examiner) updateListings(ctx context.Context, newest *policy.Policy, indexes []currentIndex) {
 	listings := map[attest.Digest]*listing{}
 	for _, x := range indexes {

@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// Suspect is a release that was not signed, and whose diagnosis points at the machine of a
-// publisher or a rebuilder.
+// Suspect is a release that was not signed because builds differed, and whose diagnosis
+// suggests that the machine of a publisher or a rebuilder is faulty or compromised.
 type Suspect struct {
 	Release   attest.Digest
 	Source    string
@@ -52,6 +52,8 @@ func (s Suspect) title() string {
 	return fmt.Sprintf("%s %s (release %s)", s.Source, s.Version, s.Release.Short())
 }
 
+// describeOthers returns a sentence about count further suspects, which lists those in
+// named.
 func describeOthers(named []Suspect, count int) string {
 	var titles []string
 	for _, s := range named {

@@ -16,8 +16,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// examineWork returns the findings that come from the database: about rebuilders, unsigned
-// releases, dissent, exemptions and indexes.
+// examineWork returns the health findings that come from the database: about rebuilders,
+// unsigned releases, votes that contradict a decision, exemptions from the rules of
+// indexes, and signed indexes.
 func (e *Examiner) examineWork(ctx context.Context, reports health.Reports) ([]health.Finding, error) {
 	p := &e.config.Trust.Newest().Policy
 	now := attest.At(time.Now())
@@ -53,6 +54,8 @@ func (e *Examiner) examineWork(ctx context.Context, reports health.Reports) ([]h
 	return slices.Concat(ofRebuilders(p, reports, work, now), ofSchedules(p, work, now), idle, stuck, dissent, suspects, exemptions, indexes, waits), err
 }
 
+// examineStuck reports the releases that cannot be signed unless somebody acts, because
+// they lack votes or because signing fails.
 func (e *Examiner) examineStuck(ctx context.Context, p *policy.Policy, work map[string]WorkView, now attest.Time) ([]health.Finding, error) {
 	stuck, err := FindStuck(ctx, e.config.Reader, p, work, now)
 	if err != nil {
@@ -67,8 +70,8 @@ func (e *Examiner) examineStuck(ctx context.Context, p *policy.Policy, work map[
 	return []health.Finding{ofStuck(stuck)}, nil
 }
 
-// examineWaits reports on the releases that are open, paused, queued or affected by a
-// stolen key, and on steps that have been pending for too long.
+// examineWaits reports on the releases that are open, paused after a restore, queued or
+// affected by a stolen key, and on steps that have been pending for too long.
 func (e *Examiner) examineWaits(ctx context.Context, p *policy.Policy) ([]health.Finding, error) {
 	counts, err := e.config.Reader.Counts(ctx)
 	if err != nil {
@@ -110,6 +113,8 @@ func ofRebuilders(p *policy.Policy, reports health.Reports, work map[string]Work
 	for i := range p.Rebuilders {
 		name := p.Rebuilders[i].Key.Name()
 		rebuilderReports := reports.Of(health.RoleRebuilder, name)
+		// An agent (a process of the rebuilder) sends health reports more often than the
+		// heartbeats in work, so an overdue report reveals its absence sooner.
 		status := func(a AgentView) AgentStatus {
 			if slices.ContainsFunc(rebuilderReports, func(r health.Report) bool { return r.ID == a.Name && r.Silent() }) {
 				return AgentMissing
@@ -130,6 +135,8 @@ func ofRebuilders(p *policy.Policy, reports health.Reports, work map[string]Work
 		return slices.ContainsFunc(work[name].Agents, func(a AgentView) bool { return a.Version == about.Version() })
 	}
 	findings = append(findings, health.OfRebuilders(p, isOnline, isUpToDate, now.Time())...)
+	// A recent outage on the coordinator's side can explain a silent rebuilder, but not a
+	// wrong key.
 	for i, f := range findings {
 		if f.Topic != health.RebuilderKey {
 			findings[i] = reports.Excuse(f)
@@ -138,8 +145,8 @@ func ofRebuilders(p *policy.Policy, reports health.Reports, work map[string]Work
 	return append(findings, ofOperators(p, online)...)
 }
 
-// ofAgent returns the finding about one agent. online is true if any agent of its rebuilder
-// is online.
+// ofAgent returns the finding about the process a of rebuilder. online is true if any
+// process of that rebuilder is online.
 func ofAgent(rebuilder string, a AgentView, status AgentStatus, online bool, now attest.Time) health.Finding {
 	f := health.Finding{Level: health.OK, Topic: health.Agent, Name: rebuilder + "/" + a.Name, Role: health.RoleRebuilder, Party: rebuilder}
 	ago := policy.Seconds(now-min(now, a.Seen)).String() + " ago"
@@ -164,6 +171,7 @@ func ofAgent(rebuilder string, a AgentView, status AgentStatus, online bool, now
 		f.Advice = "ask its operator to run `reprosign doctor`; if other processes of the rebuilder run, this finding goes away after a day"
 	}
 	f.Text = fmt.Sprintf("process %s of %s %s", words.Plain(a.Name), rebuilder, description)
+	// Add the details of the process, if it has reported them.
 	if a.Slots > 0 {
 		const gib = 1 << 30
 		f.Text += fmt.Sprintf(" (version %s, %s, %.1f GiB free)", cmp.Or(a.Version, "unknown"), words.Count(a.Slots, "slot"), float64(a.FreeBytes)/gib)
@@ -194,7 +202,9 @@ func ofStuck(s Stuck) health.Finding {
 	}
 }
 
-// waitingReleases reports how many releases are being built, and how many wait for signatures.
+// waitingReleases reports how many releases are being built, are held because operators
+// disagree, or wait for the log or for signatures. counts is indexed by suite and state,
+// and signing is the number of logged releases that wait for signatures.
 func waitingReleases(counts map[string]map[State]int, signing int) health.Finding {
 	building := 0
 	held := 0

@@ -27,20 +27,24 @@ const (
 	// maxPairs bounds the comparisons of one release. Files of one build usually differ for the
 	// same reason, and nobody reads more.
 	maxPairs = 32
-	// comparisonLease is how long a rebuilder may work on a comparison before it is offered
-	// to another rebuilder. It exceeds the longest time that an agent's settings allow for
-	// a comparison.
+	// comparisonLease is how long a rebuilder may work on a comparison, a run of diffoscope
+	// on two versions of a file, before it is offered to another rebuilder. It exceeds the
+	// longest timeout that a rebuilder's settings allow.
 	comparisonLease = 2 * time.Hour
 )
 
-// Explanation lists the files that explain why the builds of a release differ or fail.
+// Explanation lists the files that explain why the builds of a release differ or fail. The
+// coordinator requests them from the rebuilders once the release's embargo, the time during
+// which its digests are secret, is over.
 type Explanation struct {
 	Release attest.Digest
 	// Statements is the number of rebuild statements that the release had when the list was
 	// made.
 	Statements int64
-	Logs       []WantedFile // also .buildinfo files, and the outputs that contradict a secret claim
-	Pairs      []WantedPair
+	// Logs lists the files that are not compared here: build logs, .buildinfo files, and
+	// rebuilt files that differ from the publisher's own secret build (its claim).
+	Logs  []WantedFile
+	Pairs []WantedPair
 	// Packages lists the packages of the build environment as text. It is nil if there is
 	// no such list.
 	Packages []byte
@@ -60,17 +64,17 @@ type WantedPair struct{ First, Second WantedFile }
 // is part of a [Store]. It neither requests nor accepts a file of a release before the
 // release's embargo is over.
 type ExplainStore interface {
-	// Unexplained returns those of releases whose builds differ or failed, and that have
-	// received statements since WantFiles was last called for them. Only Release and
+	// Unexplained returns those of releases whose embargo is over, whose builds differ or
+	// failed, and whose list of wanted files is missing or out of date. Only Release and
 	// Statements are set in the results.
 	Unexplained(ctx context.Context, releases []attest.Digest) ([]Explanation, error)
 	// WantFiles records the files and comparisons in x as wanted. It skips files that would
 	// take the release above perRelease bytes. If the files of all releases then exceed
 	// total bytes, it deletes the oldest.
 	WantFiles(ctx context.Context, x Explanation, perRelease, total int64) error
-	// WantedFrom returns the logs and outputs of releases that rebuilder should upload, and
-	// assigns them to it. An assigned file is not requested from another rebuilder for an
-	// hour.
+	// WantedFrom returns a batch of the logs and outputs of releases that rebuilder should
+	// upload, and assigns them to it. Unless it reports a problem, an assigned file is not
+	// requested from another rebuilder for an hour.
 	WantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error)
 	// AllWantedFrom is like WantedFrom, but also returns published files and .buildinfo
 	// files.
@@ -83,14 +87,15 @@ type ExplainStore interface {
 	// assigned to rebuilder. After the last piece it verifies the file's digest. On a
 	// mismatch, it deletes the pieces and sets wrong.
 	StoreBuildPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) (wrong bool, err error)
-	// ClaimComparison leases to rebuilder the longest-waiting comparison whose two files
-	// are stored. It returns [ErrNotFound] if there is none.
+	// ClaimComparison leases to rebuilder the comparison that has been due longest and
+	// whose two files are stored. It returns [ErrNotFound] if there is none. A comparison
+	// is leased at most three times.
 	ClaimComparison(ctx context.Context, rebuilder string, lease time.Duration) (*bus.Comparison, error)
 	// FinishComparison records the outcome of a comparison, and assigns the upload of its
-	// text to rebuilder. It returns [ErrFenced] if the comparison has been leased again
-	// since.
+	// text to rebuilder. It returns [ErrFenced] if rebuilder no longer holds the lease.
 	FinishComparison(ctx context.Context, rebuilder string, r bus.ComparisonResult) error
-	// NoteWork stores an agent's heartbeat, replacing its previous one.
+	// NoteWork stores the heartbeat of one process of rebuilder, replacing its previous
+	// one.
 	NoteWork(ctx context.Context, rebuilder string, w bus.Working) error
 }
 
@@ -147,6 +152,8 @@ func (c api) rebuilderBusError(ctx context.Context, rebuilder, request string, e
 
 func (c *Coordinator) storeBuildPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) error {
 	store := c.store.StoreBuildPiece
+	// An artifact that is uploaded for delivery to its publisher uses the same message, but
+	// is stored separately.
 	if p.File.Kind == bus.FileArtifact {
 		store = c.deliveries.storePiece
 	}
@@ -188,8 +195,9 @@ func (c *Coordinator) wantedFrom(ctx context.Context, rebuilder string, releases
 }
 
 // packagesOf returns the packages of a release's build environment as text, one per line.
-// The uploaded list is deleted after the suite's keep_packages, so the explanation needs
-// this copy. The text is nil if the list is deleted or invalid, or if the release has none.
+// The uploaded list is deleted after the time that the suite's setting keep_packages gives,
+// so the explanation needs this copy. The text is nil if the list is deleted, too large or
+// invalid, or if the release has none.
 func (c *Coordinator) packagesOf(ctx context.Context, id attest.Digest) ([]byte, error) {
 	release, err := c.store.Release(ctx, id)
 	if err != nil {
@@ -226,8 +234,8 @@ func (c *Coordinator) packagesOf(ctx context.Context, id attest.Digest) ([]byte,
 }
 
 // listFiles fills in x.Logs and x.Pairs. It adds the logs of failed builds and, if builds
-// differ, all logs and .buildinfo files. For each differing artifact, it pairs every
-// version with the first one, up to maxPairs in total.
+// differ, all logs and .buildinfo files. For each differing artifact, it pairs the first
+// version that can be uploaded with each other such version, up to maxPairs in total.
 func (x *Explanation) listFiles(ctx context.Context, r BuildReader) error {
 	builds, err := r.Builds(ctx, x.Release)
 	if err != nil {
@@ -264,16 +272,17 @@ func hasBuildInfo(a attest.Artifact) bool {
 	return a.Kind == packaging.Deb || a.Kind == packaging.Pacman
 }
 
-// hasBadSize reports whether a version cannot be uploaded for a comparison.
+// hasBadSize reports whether a version is empty or too large, and so cannot be uploaded for
+// a comparison.
 func hasBadSize(v bus.FileVersion) bool { return v.Size < 1 || v.Size > bus.MaxOutput }
 
 func (x *Explanation) file(kind, name string, f bus.RepositoryFile) bus.BuildFile {
 	return bus.BuildFile{Release: x.Release, Kind: kind, Name: name, File: f}
 }
 
-// wantedVersion returns the WantedFile for version v of f. If v was published but not built by
-// any rebuilder, it is requested from the rebuilders that built another version. Their
-// agents can download it, because they have the request and know the archives.
+// wantedVersion returns the WantedFile for version v of f. If v was published but not built
+// by any rebuilder, it is requested from the rebuilders that built another version. They
+// can download it, because they have the request and know the archives.
 func (x *Explanation) wantedVersion(f bus.DifferingFile, v bus.FileVersion) WantedFile {
 	file := bus.RepositoryFile{SHA256: v.SHA256, Size: v.Size}
 	if len(v.Rebuilders) > 0 {

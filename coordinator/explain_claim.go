@@ -9,11 +9,14 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Only the publisher has a claimed file. So the coordinators get the rebuilt file from a
-// rebuilder, and the publisher compares the two.
+// A publisher can submit a claim, the digests of its own build, without uploading the
+// files. If the rebuilders build something else, only the publisher has its version. So the
+// coordinators get the rebuilt file from a rebuilder, and the publisher downloads it and
+// compares the two.
 
 // RebuiltFiles returns the rebuilt files of release id that contradict the publisher's
-// claim. Only the release's publisher may call it.
+// claim, if the release is in the state [Conflict]. Only the release's publisher may call
+// it.
 func (c api) RebuiltFiles(ctx context.Context, publisher string, id attest.Digest) ([]bus.RebuiltFile, *bus.Error) {
 	files, err := c.rebuiltFiles(ctx, publisher, id)
 	return files, toBusError(err)
@@ -63,11 +66,14 @@ func (c *Coordinator) rebuiltFiles(ctx context.Context, publisher string, id att
 	return files, nil
 }
 
-// expects reports whether a rebuilder will probably upload a file soon.
+// expects reports whether a rebuilder will probably upload f soon.
 func (x Explained) expects(f BuildFileView) bool {
 	switch {
+	// No rebuilder has asked yet what to upload. x.Ended is the time since the release
+	// ended.
 	case !x.Listed:
 		return x.Ended < requestWait
+	// A zero digest means that the file was not requested.
 	case f.SHA256.IsZero(), f.Stored, f.Dropped:
 		return false
 	case f.Requested:
@@ -76,8 +82,9 @@ func (x Explained) expects(f BuildFileView) bool {
 	return f.Problem == "" && f.Idle < requestWait
 }
 
-// wantRebuilt adds the rebuilt files that contradict a secret claim to x.Logs. Files that
-// contradict a public claim are already in x.Pairs.
+// wantRebuilt adds up to maxPairs of the rebuilt files that contradict a secret claim to
+// x.Logs. It leaves public claims to [Explanation.listFiles], which pairs their files for
+// comparison.
 func (c *Coordinator) wantRebuilt(ctx context.Context, x *Explanation) error {
 	_, request, err := c.releaseWithRequest(ctx, x.Release)
 	if err != nil || request.ClaimPublic {
@@ -93,8 +100,8 @@ func (c *Coordinator) wantRebuilt(ctx context.Context, x *Explanation) error {
 }
 
 // contradictingClaim returns the claimed files for which the rebuilders built only other
-// versions. It reads the builds through the public reader, so it returns nothing during the
-// embargo.
+// versions. The first version of each is a rebuilt one. It reads the builds through the
+// public reader, so it returns nothing while the release's digests are still secret.
 func (c *Coordinator) contradictingClaim(ctx context.Context, id attest.Digest, request attest.Request) ([]bus.DifferingFile, error) {
 	if request.Claim.IsZero() {
 		return nil, nil
@@ -116,6 +123,7 @@ func (c *Coordinator) contradictingClaim(ctx context.Context, id attest.Digest, 
 	}
 	differing, _ := differingFiles(builds, sets, renameClaimed(*claim.Files, sets))
 	onlyClaimed := func(v bus.FileVersion) bool { return len(v.Rebuilders) == 0 }
+	// Keep a file if some rebuilder built it, and no rebuilder built the claimed version.
 	return slices.DeleteFunc(differing, func(f bus.DifferingFile) bool {
 		return onlyClaimed(f.Versions[0]) || !slices.ContainsFunc(f.Versions, onlyClaimed)
 	}), nil

@@ -14,8 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// setLikelyCause sets the fields Cause, CauseCode, Advice and RetryUseless of d, from its
-// files and comparisons.
+// setLikelyCause draws a conclusion for the user from d, the differences between the builds
+// of a release, and from the comparisons that diffoscope has made of its files. It sets
+// d.RetryUseless and, as far as they are known, d.Cause, d.CauseCode and d.Advice.
 func setLikelyCause(d *bus.Differences, comparisons []ComparisonView) {
 	var kind diffoscope.Kind
 	if f, c := leadingComparison(d.Files); c.Cause != "" {
@@ -23,6 +24,8 @@ func setLikelyCause(d *bus.Differences, comparisons []ComparisonView) {
 		d.Cause, d.Advice = causeOf(d.Files, f, c), kind.Advice(slices.ContainsFunc(f.Versions, onlyPublished))
 		d.CauseCode = cmp.Or(bus.Code(kind), bus.CodeOther)
 	} else if i := slices.IndexFunc(d.Files, func(f bus.DifferingFile) bool { return len(f.Versions) == 1 }); i >= 0 {
+		// No comparison has a cause, but this file has one version, so it differs only in
+		// that some builds lack it.
 		f := d.Files[i]
 		d.Cause = outputname.Short(f.Name) + " was not built by " + strings.Join(reason.OperatorsOf(d.Builds).Names(f.Absent), ", ") + "."
 	}
@@ -66,8 +69,9 @@ func causeOf(files []bus.DifferingFile, f bus.DifferingFile, c bus.ComparisonOf)
 // onlyPublished reports whether no rebuilder built the version v.
 func onlyPublished(v bus.FileVersion) bool { return len(v.Rebuilders) == 0 }
 
-// retryUseless reports whether the same request would end in the same way. A retry uses the same
-// source and the same build environment, so it helps only against faults of machines.
+// retryUseless reports whether the same request would probably end in the same way. kind is
+// the leading cause of the differences, if known. A retry uses the same source and the same
+// build environment, so it helps only against faults of machines.
 func retryUseless(d *bus.Differences, kind diffoscope.Kind) bool {
 	var built, failed, differ int
 	for _, b := range d.Builds {
@@ -83,8 +87,9 @@ func retryUseless(d *bus.Differences, kind diffoscope.Kind) bool {
 	switch {
 	case built == 0:
 		return failed > 0 && failed == len(d.Builds)
-	case len(d.Files) == 0: // the builds equal each other, so they can only differ from the claim
+	case len(d.Files) == 0: // the builds are equal, so they can differ only from the publisher's own build
 		return differ > 0
+	// No rebuilder reproduced a file that is already published.
 	case slices.ContainsFunc(d.Files, func(f bus.DifferingFile) bool { return slices.ContainsFunc(f.Versions, onlyPublished) }):
 		return true
 	}

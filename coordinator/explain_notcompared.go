@@ -22,6 +22,8 @@ const (
 	uploadWait = 10 * time.Minute
 )
 
+// These are parts of the messages that tell a user why two versions of a differing file
+// were not compared with diffoscope.
 const (
 	valueNotCompared = "The files are equal, but the derived value %s is not. A rebuilder is faulty or was changed; tell the operators."
 	claimNotCompared = "The coordinators have only the digests of the publisher's files, so only the publisher can compare the files. " +
@@ -32,8 +34,8 @@ const (
 		"reprosign-rebuilder check then says whether its configuration and sandbox allow it."
 )
 
-// storedFile returns the digest and size of the stored file with the given kind and name, or nil.
-// An empty name matches any name.
+// storedFile returns the digest and size of the stored file with the given kind and name,
+// or nil. An empty name matches any name.
 func (x Explained) storedFile(kind, name string) *bus.LogOf {
 	for _, f := range x.Files {
 		if f.Kind == kind && f.Stored && (name == "" || f.Name == name) {
@@ -54,9 +56,9 @@ func (x Explained) version(name string, sha256 attest.Digest) (found BuildFileVi
 	return found
 }
 
-// notCompared returns the reason why one of files lacks a comparison, and whether any
-// comparison is expected soon. It prefers the reason for a comparison that is not expected.
-// reason is empty if all files are compared.
+// notCompared explains why some versions in files lack a comparison. reason describes one
+// such version, preferably one whose comparison is not expected any more. It is empty if no
+// comparison is missing. pending reports whether any comparison is expected soon.
 func (x Explained) notCompared(files []bus.DifferingFile) (reason string, pending bool) {
 	var waiting string
 	for _, f := range files {
@@ -89,6 +91,7 @@ func (x Explained) whyNotCompared(f bus.DifferingFile, v bus.FileVersion) (reaso
 		return whyNoText(prefix, f.Comparisons[i]), false
 	case i >= 0:
 		return x.whyPending(f.Name, pair)
+	// The wanted comparisons have been listed, and this one exceeded the limits.
 	case x.Listed:
 		return prefix + fmt.Sprintf("A release gets at most %d comparisons, of %d GiB together.", maxPairs, MaxReleaseFiles>>30), false
 	case x.Ended < requestWait:

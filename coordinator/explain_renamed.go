@@ -9,10 +9,14 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// renameClaimed returns a copy of claimed in which a file whose name no rebuilder built is
-// renamed to its likely counterpart in sets. The publisher then gets that counterpart to
-// compare. A renamed file loses its digest, because it contradicts the builds even if its
-// content is the same.
+// renameClaimed matches the publisher's claim (the names and digests of its own build) to
+// the rebuilders' sets of files, in case the names differ. It returns a copy of claimed in
+// which up to maxPairs files whose names no rebuilder built are renamed to their likely
+// counterparts in sets, where there is one. The publisher can then download the counterpart
+// to compare it.
+//
+// A renamed file loses its digest, because it contradicts the builds even if its content is
+// the same.
 func renameClaimed(claimed attest.Artifacts, sets map[attest.Digest]attest.Artifacts) attest.Artifacts {
 	builtUnclaimed := map[string]bool{}
 	for _, set := range sets {
@@ -28,6 +32,8 @@ func renameClaimed(claimed attest.Artifacts, sets map[attest.Digest]attest.Artif
 		delete(builtUnclaimed, a.Name)
 	}
 	names := slices.Sorted(maps.Keys(builtUnclaimed))
+	// Compare the plain file names, without a prefix such as "hello@1.2@amd64@" that makes
+	// a name unique in the log.
 	var shortNames []string
 	for _, name := range names {
 		shortNames = append(shortNames, outputname.Short(name))

@@ -49,8 +49,8 @@ type IndexJob struct {
 	Fence     int64            // the lease's fencing token
 	Attempts  int              // how often this step was leased, this time included
 	Decision  *attest.Envelope // nil if there is no decision yet, or it was discarded
-	LogIndex  int64            // of the decision
-	Overtaken int              // how many of its decisions were discarded in favor of a later one
+	LogIndex  int64            // the position of Decision in the log
+	Overtaken int              // how often its decision was discarded because the log had a newer one for the index
 }
 
 // IndexDecision is a signed decision about an index, ready to be stored.
@@ -100,9 +100,10 @@ type IndexStore interface {
 	Piece(ctx context.Context, p bus.PieceOf) ([]byte, error)
 	// MissingFiles returns the digests of those files that are not completely stored.
 	MissingFiles(ctx context.Context, files []bus.RepositoryFile) ([]attest.Digest, error)
-	// EarlierFiles returns the file list of the newest request by r's publisher for the
-	// same release whose files include sources. The list is empty if there is no such
-	// request. The files themselves may have been deleted.
+	// EarlierFiles returns the file list of the newest request that has the same publisher,
+	// suite, source, version and architecture as r, and whose files include sources. The
+	// list is empty if there is no such request. The files themselves may have been
+	// deleted.
 	EarlierFiles(ctx context.Context, r attest.Request, sources []attest.Source) ([]bus.RepositoryFile, error)
 
 	// RequestIndex stores n as a waiting request. If some of n.Files are not stored, it
@@ -137,8 +138,9 @@ type IndexStore interface {
 	// would then not count.
 	DecideIndex(ctx context.Context, j IndexJob, d IndexDecision) error
 	// FinishIndex stores the signatures, log entries and evidence in s, and marks the
-	// request as signed. Older versions of the index then no longer keep their files
-	// stored. Repeating the call with the same signatures succeeds and changes nothing.
+	// request as signed. DropFiles can then delete the files of older versions of the
+	// index. Repeating the call with the same signatures succeeds and changes nothing,
+	// although the lease has ended.
 	FinishIndex(ctx context.Context, j IndexJob, s SignedIndex) error
 	// RetryIndex moves the end of the lease to retryAt, when the request can be claimed
 	// again. If redecide is true, the job's decision is discarded, because the log has a
@@ -149,7 +151,7 @@ type IndexStore interface {
 	EndIndex(ctx context.Context, j IndexJob, reason string, code bus.Code, verdict *bus.IndexVerdict) error
 	// DropFiles deletes the uploads that are no longer needed. The signer needs the files
 	// of waiting requests, of the newest signed index, and of indexes that were decided
-	// after it. Agents need the files of releases.
+	// after it. Rebuilders need the files of releases.
 	DropFiles(ctx context.Context) error
 
 	// Exempt stores the admins' approval a, which exempts files from the rules of indexes,
@@ -183,8 +185,9 @@ func (c *Coordinator) storePiece(ctx context.Context, publisher string, p bus.Pi
 	return err
 }
 
-// SubmitIndex verifies and stores a request to sign a repository index. If files have not
-// been uploaded yet, the reply lists them and the request is not stored.
+// SubmitIndex verifies and stores a request to sign a repository index. The request is not
+// stored if files have not been uploaded yet, or if it does not follow the version that
+// q.Continues names. The reply then lists those files, or names the request that is ahead.
 func (c api) SubmitIndex(ctx context.Context, publisher string, q bus.IndexSubmission) (*bus.IndexSubmitted, *bus.Error) {
 	out, err := c.submitIndex(ctx, publisher, q)
 	return out, c.publisherBusError(ctx, publisher, err)
@@ -252,9 +255,10 @@ func (c *Coordinator) submitIndex(ctx context.Context, publisher string, q bus.I
 	return out, err
 }
 
-// checkListsNamed returns an error unless named includes every package list that the index
-// needs. The store would delete an unnamed list, but the signer reads it again to check the
-// next version, which could then never be signed.
+// checkListsNamed returns an error if named, the request's list of files, lacks a package
+// list that the index needs. The store would delete such a list, but the signer reads it
+// again to check the next version, which could then never be signed. An oversized or
+// malformed index passes, because the signer refuses it anyway.
 func (c *Coordinator) checkListsNamed(ctx context.Context, rules *policy.Index, index attest.IndexFile, named []bus.RepositoryFile) error {
 	format, err := indexformat.Lookup(rules.Format)
 	if err != nil {
@@ -308,7 +312,8 @@ func (c *Coordinator) checkIndex(ctx context.Context, publisher string, q bus.In
 	return &bus.IndexSubmitted{Request: q.Request.Digest(), Verdict: &reply.Index.Verdict}, nil
 }
 
-// DownloadPiece returns a piece of a file. The signer reads an index's files, and agents a release's files.
+// DownloadPiece returns a piece of a stored file. The signer reads an index's files this
+// way, and rebuilders read a release's files.
 func (c api) DownloadPiece(ctx context.Context, p bus.PieceOf) ([]byte, *bus.Error) {
 	if err := c.readSlots.Acquire(ctx, 1); err != nil {
 		return nil, toBusError(err)

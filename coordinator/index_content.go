@@ -10,19 +10,25 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-// indexContent is the content of a signed index, as far as the coordinator records it.
+// indexContent is the content of a signed repository index, as far as the coordinator
+// records it.
 type indexContent struct {
-	listed []*indexrecord.Span // only File and Component are set; several lists can name one file
-	keep   int                 // how many versions of a package the index is set to list
-	// needed lists the index file and its package lists. It is set only for formats whose
-	// requests also upload the packages themselves. Those can be deleted, because the
-	// signer does not read a package again once an index that lists it is signed.
+	// listed has one element for each entry of the package lists, so a file can occur more
+	// than once. A Span can also say which versions of the index listed the file, but here
+	// only File and Component are set.
+	listed []*indexrecord.Span
+	keep   int // how many versions of a package the index is set to list
+	// needed lists the uploads that must stay stored: the index file and its package lists.
+	// It is set only for formats whose requests also upload the packages themselves. The
+	// packages can be deleted, because the signer does not read a package again once an
+	// index that lists it is signed.
 	needed []bus.RepositoryFile
 }
 
-// readContentShared reads the signed index of d. After each signature, the record for
-// rollbacks, the dashboard's rates and the list of undecided files all need the content.
-// Concurrent calls therefore share one read, and callers must not modify the result.
+// readContentShared reads the signed index of d. After each signature, three tasks need its
+// content: the history from which rollbacks are chosen, the dashboard's statistics, and the
+// list of files that no decision covers. Concurrent calls therefore share one read, and
+// callers must not modify the result.
 func (c *Coordinator) readContentShared(ctx context.Context, rules *policy.Index, d attest.IndexDecision) (indexContent, error) {
 	shared, err, _ := c.contentGroup.Do(d.Request.String(), func() (any, error) { return readContent(ctx, c.store, rules, d.File) })
 	content, _ := shared.(indexContent)
