@@ -68,19 +68,19 @@ func (g joiner) newSignerSettings(ctx context.Context) (s *Signer, err error) {
 }
 
 // freeLoopback returns an address that other machines cannot reach, with the usual port if that is free.
-func freeLoopback(ctx context.Context, usual int) (string, error) {
-	port, err := freePort(ctx, loopback, usual)
+func freeLoopback(ctx context.Context, defaultPort int) (string, error) {
+	port, err := freePort(ctx, loopback, defaultPort)
 	return net.JoinHostPort(loopback, strconv.Itoa(port)), err
 }
 
 // baseSignerPlan returns the plan that all signers share, without the settings file and the
 // files of the device. simulates is true if the machine also runs the software HSM, and
 // backsUp if it makes the backups of a NetHSM.
-func (g joiner) baseSignerPlan(s *Signer, simulates, backsUp bool) rolePlan {
+func (g joiner) baseSignerPlan(s *Signer, simulatesHSM, backsUpHSM bool) rolePlan {
 	m := rolePlan{settings: s.file, request: g.signerRequest}
-	m.Directories = append(g.signerDirectories(simulates), Directory{s.State, privateDir})
+	m.Directories = append(g.signerDirectories(simulatesHSM), Directory{s.State, privateDir})
 	m.Files = g.signerKeys()
-	if simulates {
+	if simulatesHSM {
 		address := strings.TrimPrefix(s.NetHSM.URL, "http://")
 		args := g.softHSMArgsAt(address)
 		m.Services = []Service{{hsmName, softHSMUnit, []string{address}}}
@@ -91,7 +91,7 @@ func (g joiner) baseSignerPlan(s *Signer, simulates, backsUp bool) rolePlan {
 	}
 	m.Services = append(m.Services, Service{signerName, signerUnit, []string{s.Listen}})
 	m.processes = append(m.processes, g.part(signerName, s.Listen, nil).process())
-	if backsUp && !simulates && g.System() {
+	if backsUpHSM && !simulatesHSM && g.System() {
 		m.Services = append(m.Services, Service{Name: "hsm-backup", Unit: hsmBackupTimer})
 	}
 	return m

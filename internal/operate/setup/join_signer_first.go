@@ -109,8 +109,8 @@ func (g joiner) signerAnswers(ctx context.Context, o SignerOptions) (Answers, er
 	if err := a.copyFromSuite(&g.trusted.Policy); err != nil {
 		return a, err
 	}
-	if held := o.Import.onDevice; held != nil {
-		a.UserID = cmp.Or(a.UserID, held.Certificate().UserIDs()[0])
+	if existing := o.Import.onDevice; existing != nil {
+		a.UserID = cmp.Or(a.UserID, existing.Certificate().UserIDs()[0])
 	}
 	if a.HSM == "" || !a.HasSigner() || a.UserID == "" {
 		return a, failure.Advise(failure.Usagef("the first signer creates the signing keys, so it requires --hsm with a device, and --user-id"), furtherSignerAdvice)

@@ -25,13 +25,13 @@ import (
 // signer. If it has already joined, the plan updates its settings and files from the
 // invitation.
 func (g joiner) planFurtherSigner(ctx context.Context, s *Signer) (rolePlan, error) {
-	x := g.invitation.Signer
+	invited := g.invitation.Signer
 	files, err := g.invitedFiles(s)
 	if err != nil {
 		return rolePlan{}, err
 	}
 	if osfile.NameExists(s.file) && s.hasAdminSecrets() {
-		if files, err = x.remainingMoveFiles(s, files); err != nil {
+		if files, err = invited.remainingMoveFiles(s, files); err != nil {
 			return rolePlan{}, err
 		}
 	}
@@ -39,8 +39,8 @@ func (g joiner) planFurtherSigner(ctx context.Context, s *Signer) (rolePlan, err
 		return rolePlan{}, err
 	}
 	g.useInvitedKeys(&s.Signer)
-	m := g.baseSignerPlan(s, x.has(softHSMItem), x.has(backupUserItem))
-	if x.has(linkKeyItem) && g.System() {
+	m := g.baseSignerPlan(s, invited.has(softHSMItem), invited.has(backupUserItem))
+	if invited.has(linkKeyItem) && g.System() {
 		dir := filepath.Join(unitPath, signerUnit+".d")
 		text := "[Service]\nLoadCredential=link:" + g.Private(signerName, linkKeyItem) + "\n"
 		m.Directories = append(m.Directories, Directory{dir, publicDir})
@@ -92,24 +92,24 @@ func (x *signerSecrets) remainingMoveFiles(s *Signer, files []File) ([]File, err
 // invitedFiles validates the signer's secrets in the invitation, and returns them as files
 // with their local paths.
 func (g joiner) invitedFiles(s *Signer) ([]File, error) {
-	x := g.invitation.Signer
-	if err := x.check(); err != nil {
+	invited := g.invitation.Signer
+	if err := invited.check(); err != nil {
 		return nil, failure.Usagef("%s: %w", g.options.Invitation, err)
 	}
 	var files []File
-	for _, name := range slices.Sorted(maps.Keys(x.Certificates)) {
+	for _, name := range slices.Sorted(maps.Keys(invited.Certificates)) {
 		file := g.certificateFile(name)
-		if err := checkNotOlder(file, x.Certificates[name]); err != nil {
+		if err := checkNotOlder(file, invited.Certificates[name]); err != nil {
 			return nil, err
 		}
-		files = append(files, File{file, "certificate of a signing key", public, fixed(x.Certificates[name])})
+		files = append(files, File{file, "certificate of a signing key", public, fixed(invited.Certificates[name])})
 	}
-	for _, name := range slices.Sorted(maps.Keys(x.Revocations)) {
-		files = append(files, File{g.Private(revocationsDir, name), "revocation certificate", private, fixed(x.Revocations[name])})
+	for _, name := range slices.Sorted(maps.Keys(invited.Revocations)) {
+		files = append(files, File{g.Private(revocationsDir, name), "revocation certificate", private, fixed(invited.Revocations[name])})
 	}
-	for _, it := range g.signerItems(s.State) {
-		if x.has(it.name) {
-			files = append(files, File{it.path, it.what, it.mode, fixed(x.Items[it.name])})
+	for _, item := range g.signerItems(s.State) {
+		if invited.has(item.name) {
+			files = append(files, File{item.path, item.what, item.mode, fixed(invited.Items[item.name])})
 		}
 	}
 	return files, nil
@@ -143,9 +143,9 @@ func checkNotOlder(file string, offered []byte) error {
 // useInvitedDevice configures s for the device in the invitation, and checks that this
 // machine can use it.
 func (g joiner) useInvitedDevice(ctx context.Context, s *Signer) (err error) {
-	x := g.invitation.Signer
+	invited := g.invitation.Signer
 	o := g.options.Signer
-	device := Answers{HSM: x.HSM}
+	device := Answers{HSM: invited.HSM}
 	secret := g.secretSetting(signerName, "passphrase", "passphrase")
 	if osfile.NameExists(s.file) && s.Kind() != device.Kind() {
 		return failure.Advise(failure.Usagef("the invitation has another kind of device than signer %s", s.Name), "let a new signer join with it")
@@ -160,7 +160,7 @@ func (g joiner) useInvitedDevice(ctx context.Context, s *Signer) (err error) {
 		} else if kind == settings.KeyProgramKind {
 			// Anybody can write an invitation, so it must not choose a command for this machine.
 			return failure.Advise(failure.Usagef("the signers use a key program, and join takes no command from an invitation"),
-				"nothing was changed; if this is the command that you expect, run join again with `--hsm %s`", words.Shell(words.Plain(x.HSM)))
+				"nothing was changed; if this is the command that you expect, run join again with `--hsm %s`", words.Shell(words.Plain(invited.HSM)))
 		}
 		if err := o.checkUnused(); err != nil {
 			return err
@@ -172,39 +172,39 @@ func (g joiner) useInvitedDevice(ctx context.Context, s *Signer) (err error) {
 	if err := o.checkUnused(); err != nil {
 		return err
 	}
-	if x.has(softHSMItem) && s.simulatesHSM() && s.NetHSM.URL != "" { // it keeps its port
+	if invited.has(softHSMItem) && s.simulatesHSM() && s.NetHSM.URL != "" { // it keeps its port
 		return nil
 	}
-	s.NetHSM = settings.NetHSM{URL: x.HSM, Trust: x.Trust, User: x.User, Tag: x.Tag, Boot: x.Boot, Passphrase: secret, Workers: s.NetHSM.Workers}
-	if x.has(softHSMItem) {
+	s.NetHSM = settings.NetHSM{URL: invited.HSM, Trust: invited.Trust, User: invited.User, Tag: invited.Tag, Boot: invited.Boot, Passphrase: secret, Workers: s.NetHSM.Workers}
+	if invited.has(softHSMItem) {
 		address, err := freeLoopback(ctx, DefaultPorts.HSM)
 		s.NetHSM.URL = "http://" + address
 		return err
 	}
-	return failure.Advise(g.installer.Driver.CheckLogin(ctx, s, x.Items[passphraseItem]), "nothing was changed; the invitation may be outdated, so create a new invitation")
+	return failure.Advise(g.installer.Driver.CheckLogin(ctx, s, invited.Items[passphraseItem]), "nothing was changed; the invitation may be outdated, so create a new invitation")
 }
 
 // useInvitedKeys replaces the keys in s with the keys in the invitation, and copies the
 // related settings. It warns of each OpenPGP key that s loses.
 func (g joiner) useInvitedKeys(s *settings.Signer) {
-	x := g.invitation.Signer
-	for _, held := range s.Certificates {
-		if !slices.ContainsFunc(x.Keys, func(k invitedKey) bool { return k.ID == held.Key }) {
-			g.installer.Warn("the invitation does not have key %s, so this signer will not use it any more", held.Key)
+	invited := g.invitation.Signer
+	for _, installed := range s.Certificates {
+		if !slices.ContainsFunc(invited.Keys, func(k invitedKey) bool { return k.ID == installed.Key }) {
+			g.installer.Warn("the invitation does not have key %s, so this signer will not use it any more", installed.Key)
 		}
 	}
 	s.Certificates = nil
 	s.SecureBoot = nil
-	for _, k := range x.Keys {
+	for _, k := range invited.Keys {
 		if file := g.certificateFile(k.File); k.SecureBoot {
 			s.SecureBoot = append(s.SecureBoot, settings.KeyFile{File: file, Key: k.ID})
 		} else {
 			s.Certificates = append(s.Certificates, settings.Certificate{File: file, Key: k.ID})
 		}
 	}
-	s.NextLog = cmp.Or(x.NextLog, s.NextLog)
-	s.ShortRPMSignaturesFrom = cmp.Or(x.ShortFrom, s.ShortRPMSignaturesFrom)
-	if x.has(linkKeyItem) {
+	s.NextLog = cmp.Or(invited.NextLog, s.NextLog)
+	s.ShortRPMSignaturesFrom = cmp.Or(invited.ShortFrom, s.ShortRPMSignaturesFrom)
+	if invited.has(linkKeyItem) {
 		s.LinkKey = g.secretSetting(signerName, linkKeyItem, "link")
 	}
 }

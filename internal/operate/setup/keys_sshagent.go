@@ -36,13 +36,13 @@ func agentKey(flag, file, installed string) (*sshagent.Key, error) {
 	if held == nil {
 		return nil, failure.Usagef("%s: %s is not an OpenSSH public key; name the .pub file of a key in ssh-agent", flag, file)
 	}
-	secret, before, err := config.ReadKeyFile(installed)
+	secret, installedKey, err := config.ReadKeyFile(installed)
 	clear(secret)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		return nil, err
-	case before == nil || before.String() != held.String():
+	case installedKey == nil || installedKey.String() != held.String():
 		return nil, failure.Advise(failure.Usagef("%s: you have joined with another key, which is in %s", flag, installed),
 			"join again with a new --dir, and ask an admin for reprosign policy edit --replace-key")
 	}

@@ -81,8 +81,8 @@ func (p Place) departure() (Departure, error) {
 		}
 	}
 	const backups = "reprosign-backup.timer"
-	last := shared != nil && len(Instances()) == 0 && !osfile.NameExists(p.Public(witnessSettings))
-	if last && osfile.NameExists(filepath.Join(unitPath, "timers.target.wants", backups)) {
+	isLastRole := shared != nil && len(Instances()) == 0 && !osfile.NameExists(p.Public(witnessSettings))
+	if isLastRole && osfile.NameExists(filepath.Join(unitPath, "timers.target.wants", backups)) {
 		d.Units = append(d.Units, backups) // it would find nothing to back up
 	}
 	// Delete the request and the policy last, because a repeated call needs them to find
