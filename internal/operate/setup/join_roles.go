@@ -56,7 +56,8 @@ func roleOf(name string) (role, error) {
 }
 
 // joiner holds the state of one [Installer.Join]: the place to install in, the options, and
-// the invitation.
+// the invitation, which is the admins' file with the address of the bus and the policy to
+// trust.
 type joiner struct {
 	Place
 
@@ -75,9 +76,9 @@ func (g joiner) caFile() string {
 	return g.Public("bus.pem")
 }
 
-// rolePlan describes what one role installs. [Installer.Join] adds what all roles need: the
-// directories for settings, keys and state, the pinned policy, the certificate of the bus,
-// and [ProcessesFile].
+// rolePlan describes what one role installs. [Installer.Join] adds what is not specific to
+// a role: the directories for settings, keys and state, the trusted policy, the certificate
+// of the bus, and [ProcessesFile].
 type rolePlan struct {
 	// For a role without a request, the last file of Plan marks the installation as
 	// complete.
@@ -88,7 +89,8 @@ type rolePlan struct {
 
 	// The functions are optional.
 
-	// request returns a party's request, once its files exist. Join adds role and installation.
+	// request returns the party's request to the admins, once its key files exist. Join
+	// fills in the request's role and installation.
 	request func() (policydiff.JoinRequest, error)
 	// update returns the content that files must have for the invitation and the options.
 	// It is called once the plan's files exist. Join itself updates nats.url and nats.ca in

@@ -16,8 +16,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// planSigner plans either the first signer of an installation, which prepares the device,
-// or an additional signer, whose invitation gives access to that device.
+// planSigner plans either the first signer of an installation, which prepares the signing
+// device, or an additional signer. The latter joins with an encrypted invitation from
+// another signer, which gives access to that device.
 func planSigner(ctx context.Context, g joiner) (rolePlan, error) {
 	s, err := g.signerSettings(ctx)
 	switch {
@@ -25,13 +26,16 @@ func planSigner(ctx context.Context, g joiner) (rolePlan, error) {
 		return rolePlan{}, err
 	case g.invitation.Signer != nil:
 		return g.planFurtherSigner(ctx, s)
-	case osfile.NameExists(s.file) && !osfile.NameExists(g.Public(signerAnswersFile)): // only the bus may be new
+	// An installed signer that did not join as the first can take only a new bus from this
+	// invitation.
+	case osfile.NameExists(s.file) && !osfile.NameExists(g.Public(signerAnswersFile)):
 		return g.baseSignerPlan(s, s.simulatesHSM(), s.backsUpHSM()), g.options.Signer.checkUnused()
 	}
 	return g.planFirstSigner(ctx, s)
 }
 
-// signerSettings returns the settings of the signer that has joined here, or new settings without a device.
+// signerSettings returns the settings of the signer that is installed here, or new settings
+// without a device. It fails if the options name another signer or listen address.
 func (g joiner) signerSettings(ctx context.Context) (*Signer, error) {
 	o := g.options
 	s, err := ReadSigner(g.Public(SignerFile))
@@ -67,15 +71,16 @@ func (g joiner) newSignerSettings(ctx context.Context) (s *Signer, err error) {
 	return s, nil
 }
 
-// freeLoopback returns an address that other machines cannot reach, with the usual port if that is free.
+// freeLoopback returns a loopback address with defaultPort or, if that is taken, another
+// free port.
 func freeLoopback(ctx context.Context, defaultPort int) (string, error) {
 	port, err := freePort(ctx, loopback, defaultPort)
 	return net.JoinHostPort(loopback, strconv.Itoa(port)), err
 }
 
 // baseSignerPlan returns the plan that all signers share, without the settings file and the
-// files of the device. simulates is true if the machine also runs the software HSM, and
-// backsUp if it makes the backups of a NetHSM.
+// files of the device. simulatesHSM is true if the machine also runs the software HSM, and
+// backsUpHSM if it makes the backups of a NetHSM.
 func (g joiner) baseSignerPlan(s *Signer, simulatesHSM, backsUpHSM bool) rolePlan {
 	m := rolePlan{settings: s.file, request: g.signerRequest}
 	m.Directories = append(g.signerDirectories(simulatesHSM), Directory{s.State, privateDir})

@@ -36,8 +36,8 @@ func (o SignerOptions) checkUnused() error {
 }
 
 // planFirstSigner plans the first signer of an installation. Like init, it prepares the
-// device and creates the keys, here for the first suite of the invitation's policy and its
-// indexes.
+// device and creates the keys, here for the first suite of the policy that it joins, and
+// for that suite's indexes.
 func (g joiner) planFirstSigner(ctx context.Context, s *Signer) (rolePlan, error) {
 	i := g.installer
 	o := g.options.Signer
@@ -53,7 +53,9 @@ func (g joiner) planFirstSigner(ctx context.Context, s *Signer) (rolePlan, error
 		return rolePlan{}, err
 	}
 	in.setDevice(&s.Signer)
-	if len(fileKeys(&g.trusted.Suites[0])) == 0 { // nothing was signed yet
+	// Nothing was signed yet, so rpm signatures can have the form for older rpm from the
+	// start.
+	if len(fileKeys(&g.trusted.Suites[0])) == 0 {
 		s.ShortRPMSignaturesFrom = shortRPMSignaturesAlways
 	}
 	m := g.baseSignerPlan(s, in.HSM == SoftwareHSM, in.Kind() == NetHSM)
@@ -138,11 +140,13 @@ func (a *Answers) copyFromSuite(p *policy.Policy) error {
 	a.Name = p.Log.Origin
 	a.setOperator(policyedit.OperatorIn(p, a.Name))
 	a.Suite = s.Name
+	// For a signer, Git matters because it selects a key that can sign rpm headers.
 	a.Git = s.RPMHeaders
 	for _, x := range s.Indexes {
 		if len(s.IndexCertificates(x.Name)) > 0 {
 			continue
 		}
+		// init names each index after its format, and Repository lists these formats.
 		if x.Name != string(x.Format) {
 			return failure.Advise(failure.Usagef("index %s of suite %s was not created by reprosign init, so the first signer cannot create its key", x.Name, s.Name),
 				"remove it from the policy, and add it later with reprosign index add")

@@ -21,9 +21,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// planFurtherSigner plans an additional signer, which uses the same device as the inviting
-// signer. If it has already joined, the plan updates its settings and files from the
-// invitation.
+// planFurtherSigner plans an additional signer. It uses the same device as the signer that
+// wrote the invitation, an encrypted file with the device's passphrases and certificates.
+// If it has already joined, the plan updates its settings and files from the invitation.
 func (g joiner) planFurtherSigner(ctx context.Context, s *Signer) (rolePlan, error) {
 	invited := g.invitation.Signer
 	files, err := g.invitedFiles(s)
@@ -40,6 +40,7 @@ func (g joiner) planFurtherSigner(ctx context.Context, s *Signer) (rolePlan, err
 	}
 	g.useInvitedKeys(&s.Signer)
 	m := g.baseSignerPlan(s, invited.has(softHSMItem), invited.has(backupUserItem))
+	// Under systemd, the unit gets the link key as a credential.
 	if invited.has(linkKeyItem) && g.System() {
 		dir := filepath.Join(unitPath, signerUnit+".d")
 		text := "[Service]\nLoadCredential=link:" + g.Private(signerName, linkKeyItem) + "\n"
@@ -70,10 +71,11 @@ func (g joiner) planFurtherSigner(ctx context.Context, s *Signer) (rolePlan, err
 }
 
 // remainingMoveFiles returns the files that s still lacks, where s already administers its
-// NetHSM. This is allowed only to resume a move: it returns an error if the invitation
-// would change the keys or secrets of s, because these may be newer than the invitation,
-// and exist nowhere else.
+// NetHSM. This is allowed only to resume a move, in which s takes over from the inviting
+// signer. It returns an error if the invitation is not for a move, or would change the keys
+// or secrets of s, because these may be newer than the invitation, and exist nowhere else.
 func (x *signerSecrets) remainingMoveFiles(s *Signer, files []File) ([]File, error) {
+	// true includes the secrets that only a move carries.
 	own, err := s.Place().readSignerSecrets(true)
 	if err != nil {
 		return nil, err
@@ -115,8 +117,9 @@ func (g joiner) invitedFiles(s *Signer) ([]File, error) {
 	return files, nil
 }
 
-// checkNotOlder returns an error if replacing the OpenPGP certificate in file with offered
-// would undo an extension or a revocation.
+// checkNotOlder returns an error if offered is an older version of the OpenPGP certificate
+// in file, so that it would undo an extension or a revocation. It accepts an offered
+// certificate that is revoked, or is for another key.
 func checkNotOlder(file string, offered []byte) error {
 	data, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -32,7 +32,8 @@ const (
 	witnessMetricsPort = 9581
 )
 
-// witnessInstall plans the installation of a witness that joins an [Installation].
+// witnessInstall plans the installation of a witness, a party that cosigns the log's
+// checkpoints. Its pinned policy is the policy that it has stored and trusts.
 type witnessInstall struct {
 	Place
 
@@ -86,6 +87,7 @@ func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) 
 			return j, err
 		}
 	}
+	// For an installed witness, these flags replace its request to the admins.
 	if len(j.Outcome.Missing) == 0 && o.URL+o.Address+o.Operator != "" {
 		request, err := w.request(ctx)
 		if err == nil {
@@ -168,6 +170,7 @@ func planWitness(ctx context.Context, place Place, o JoinOptions, offered *polic
 
 func checkWitnessPlace(p Place) error {
 	switch {
+	// A directory is taken if init has set it up, or if another role has joined in it.
 	case !p.System() && (osfile.NameExists(p.Public(AnswersFile)) || osfile.NameExists(p.Public(policyFile)) && !osfile.NameExists(p.Private(witnessName, ""))):
 		return failure.Advise(failure.Usagef("%s contains another installation", p.Dir), "choose a new directory for the witness with --dir")
 	case osfile.NameExists(p.witnessKey()) && !osfile.NameExists(p.witnessFile(policyFile)):
@@ -201,8 +204,8 @@ func (w *witnessInstall) deriveURL(ctx context.Context, o JoinOptions) error {
 	return nil
 }
 
-// chooseAddresses checks or chooses where a new witness listens. Without a proxy, the default
-// is the address from which this machine reaches the installation.
+// chooseAddresses checks or chooses where a new witness listens. The default is loopback if
+// w.url names a proxy, and otherwise the address from which this machine reaches bus.
 func (w *witnessInstall) chooseAddresses(ctx context.Context, bus string) error {
 	given := w.listen != ""
 	if !given {
@@ -237,7 +240,7 @@ func (w *witnessInstall) chooseAddresses(ctx context.Context, bus string) error 
 }
 
 // addressTowards returns the local IP address from which this machine would connect to the
-// URL target, or "". It sends nothing to target.
+// URL target, or "". Dialing UDP selects that address without sending anything to target.
 func addressTowards(ctx context.Context, target string) string {
 	first, _, _ := strings.Cut(target, ",") // a bus may have several servers
 	u, err := url.Parse(first)
@@ -308,9 +311,9 @@ func (w witnessInstall) request(context.Context) ([]byte, error) {
 	return policydiff.JoinRequest{Key: key.VerifierKey, Operator: w.operator, URL: cmp.Or(w.url, "http://"+w.listen)}.To(&w.trusted.Policy).Encode()
 }
 
-// verifyOffered verifies that the offered policies follow from the witness's pinned policy.
-// It returns the pinned policy, and the newest policy that results. For a new witness, both
-// are the newest offered policy.
+// verifyOffered verifies that the offered policies are of the witness's installation, and
+// that the newer ones follow from its pinned policy. It returns the pinned policy, and the
+// newest policy that results. For a new witness, both are the newest offered policy.
 func (w witnessInstall) verifyOffered(offered *policy.Chain) (pinned, newest *policy.Version, err error) {
 	if !osfile.NameExists(w.witnessFile(policyFile)) {
 		return offered.Newest(), offered.Newest(), nil
@@ -336,10 +339,10 @@ func (w witnessInstall) verifyOffered(offered *policy.Chain) (pinned, newest *po
 	return pinned, newest, w.checkDescent(pinned, offered)
 }
 
-// applyPolicy adds the log key of w.trusted to the witness's settings, and pins that
-// policy. It returns the settings file if that changed. The witness keeps its other log
-// keys, because the policy may not be in force yet. It drops only the keys of logs that a
-// restore has ended.
+// applyPolicy does nothing if w.trusted is the pinned policy. Otherwise it adds the log key
+// of w.trusted to the witness's settings, and pins that policy. It returns the settings
+// file if that changed. The witness keeps its other log keys, because the policy may not be
+// in force yet. It drops only the keys of logs that a restore has ended.
 func (w witnessInstall) applyPolicy(pinned *policy.Version, offered *policy.Chain) (changed []string, err error) {
 	if w.trusted.Digest == pinned.Digest {
 		return nil, nil

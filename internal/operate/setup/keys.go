@@ -38,7 +38,7 @@ func encodeKey(key crypto.Signer) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
 }
 
-// newSeed generates the NATS seed with which a party connects to the bus.
+// newSeed generates a NATS seed, the private key with which a party connects to the bus.
 func newSeed(context.Context) ([]byte, error) {
 	seed, _, err := bus.GenerateNKey()
 	return append(seed, '\n'), err
@@ -63,8 +63,8 @@ const (
 )
 
 // NewBusKey generates a TLS key for the message bus and a self-signed certificate for
-// address, and returns both in PEM. Clients get the certificate with the invitation, so no
-// CA is needed.
+// address, and returns both in PEM. Clients get the certificate when they join, so no CA is
+// needed.
 func NewBusKey(address string) ([]byte, error) {
 	key, err := config.GenerateKey(attest.ECDSAP256)
 	if err != nil {
@@ -79,6 +79,7 @@ func NewBusKey(address string) ([]byte, error) {
 		SerialNumber: serial, Subject: pkix.Name{CommonName: busSubject},
 		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(busCertificateLifetime),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+		// For a host name, local processes connect through the loopback address.
 		IPAddresses: []net.IP{net.ParseIP(localHost(address))},
 	}
 	if isHostName(address) {

@@ -14,10 +14,10 @@ type KeyOwner struct {
 	Dir        string // the directory with its configuration; empty if unknown
 }
 
-// UnknownKeysAdvice returns advice for a party that the bus does not know. It covers
-// several causes, because the party cannot find out which one applies. The advice for a new
-// party states its condition first, because following it wrongly would bring retired keys
-// back.
+// UnknownKeysAdvice returns advice for a party whose keys the message bus does not know. It
+// covers several causes, because the party cannot find out which one applies. The advice
+// for a new party states its condition first, because following it wrongly would bring back
+// keys that the admins have removed.
 func (o KeyOwner) UnknownKeysAdvice() []string {
 	request := Place{Dir: o.Dir}.requestOf(o.Role)
 	if o.Dir == "" || !osfile.NameExists(request) {

@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// keyAlgorithms are the types of keys by role. Opening and statement keys are P-256, so that
-// stock cosign can check what they sign.
+// keyAlgorithms are the types of keys by role. The keys of coordinators and signers are
+// P-256, so that stock cosign can check what they sign.
 var keyAlgorithms = map[string]attest.Algorithm{
 	"admin":       attest.Ed25519,
 	"approver":    attest.Ed25519,
@@ -29,7 +29,8 @@ var keyAlgorithms = map[string]attest.Algorithm{
 // KeyRoles returns the roles that a [PartyKey] can have, sorted.
 func KeyRoles() []string { return slices.Sorted(maps.Keys(keyAlgorithms)) }
 
-// PartyKey is a key of a party in the policy. Without a role it is an nkey for the bus, which has no name.
+// PartyKey is a key of a party in the policy. If Role is empty, it is an nkey, a key for
+// logging in to the NATS bus, which has no name.
 type PartyKey struct{ Role, Name string }
 
 // Create writes a new private key to file, which must not exist, and returns its public key

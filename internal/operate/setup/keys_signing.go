@@ -28,8 +28,8 @@ func (t KeyType) Check() error {
 }
 
 // impliesRPM reports whether a key of this type is treated as a key for rpm while its
-// purpose is still unknown. rpm is the usual reason to choose RSA, and rpm clients never
-// learn that a key's validity was extended.
+// purpose is still unknown. rpm is the usual reason to choose RSA, and a key for rpm must
+// not expire, because rpm clients never learn that its validity was extended.
 func (t KeyType) impliesRPM() bool { return t == RSA4096 }
 
 // SigningKey is an OpenPGP key in the HSM.
@@ -60,8 +60,8 @@ func (k SigningKey) lifetime() time.Duration {
 func suiteKey(suite, owner string) SigningKey { return SigningKey{ID: suite, UserID: owner} }
 
 // indexKey returns the key that signs an index. Its id cannot collide with another key's,
-// because names contain no dots. Its user id has a comment, by which users can distinguish
-// it from the key for the files.
+// because the names of suites and indexes contain no dots. Unless owner is empty, its user
+// id has a comment, by which users can distinguish it from the key for the files.
 func indexKey(suite, index, owner string) SigningKey {
 	k := SigningKey{ID: suite + "." + index}
 	if owner != "" {
@@ -70,7 +70,8 @@ func indexKey(suite, index, owner string) SigningKey {
 	return k
 }
 
-// approvedComment is in the user id of a key for approvals. gpg and git show it with each signature.
+// approvedComment is in the user id of a key for approvals, which signs files and tags that
+// people have approved instead of rebuilding them. gpg and git show it with each signature.
 const approvedComment = "approved, not rebuilt"
 
 // approvedKey returns the key that signs approved files and tags. Its id cannot collide

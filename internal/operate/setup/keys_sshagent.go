@@ -22,8 +22,8 @@ func keyFile(path, what string, held *sshagent.Key) File {
 }
 
 // agentKey reads the OpenSSH public key in file, which selects a key in ssh-agent. It
-// returns nil if file is empty, and an error if the file installed already contains a
-// different key. flag is the flag that named file, for errors.
+// returns nil if file is "". installed is the path of the party's key file; if that exists,
+// it must have the same key. flag is the flag that named file, for errors.
 func agentKey(flag, file, installed string) (*sshagent.Key, error) {
 	if file == "" {
 		return nil, nil

@@ -30,6 +30,7 @@ type Departure struct {
 // returns the steps that remove it. It changes nothing.
 func PlanDeparture(installation string) (Departure, error) {
 	var names []string
+	// The zero Place stands for the system's directories.
 	for _, p := range append(Instances(), Place{}) {
 		if p.Instance == "" && !osfile.NameExists(p.requestOf(rebuilderName)) {
 			continue
@@ -46,8 +47,9 @@ func PlanDeparture(installation string) (Departure, error) {
 	return Departure{}, failure.Advise(err, "name %s", words.Or(names))
 }
 
-// InstallationName returns the local name of the installation at p: the instance's name, or
-// else a name derived from the log's origin. It returns "" if p has no installation.
+// InstallationName returns the local name of the installation at p: p.Instance, which is
+// set for each but the machine's first installation, or else a name derived from the log's
+// origin. It returns "" if p has neither an instance name nor a readable policy.
 func (p Place) InstallationName() string {
 	pinned, err := config.LoadPolicy(p.Public(policyFile))
 	if err != nil || p.Instance != "" {
@@ -56,8 +58,8 @@ func (p Place) InstallationName() string {
 	return instanceName(pinned.Newest().Log.Origin)
 }
 
-// departure returns the steps that remove the rebuilder at p. The pinned policy and the
-// bus's certificate are kept if another role uses them.
+// departure returns the steps that remove the rebuilder at p. The policy file and the bus's
+// certificate are kept if another role uses them.
 func (p Place) departure() (Departure, error) {
 	d := Departure{Units: []string{p.RebuilderUnit()}, Paths: []string{p.rebuilderState(""), p.Private(rebuilderName, "")}}
 	if osfile.NameExists(p.Private("admin", "")) {
@@ -70,6 +72,7 @@ func (p Place) departure() (Departure, error) {
 	}
 	shared := []string{p.Public("bus.pem"), p.Public(policyFile)}
 	for _, f := range files {
+		// A further process of the rebuilder has the settings file rebuilder-NUMBER.toml.
 		switch number, further := strings.CutPrefix(strings.TrimSuffix(f.path, ".toml"), p.Public("rebuilder-")); {
 		case f.path == p.rebuilderFile(), f.get("role") == rebuilderName:
 			d.Paths = append(d.Paths, f.path)
