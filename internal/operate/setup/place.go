@@ -44,7 +44,9 @@ func (p Place) Public(name string) string {
 
 // Private returns the path of the secret file name in the private subdirectory called of,
 // which is usually a role. If name is empty, it returns that subdirectory.
-func (p Place) Private(of, name string) string { return p.Public(filepath.Join("private", of, name)) }
+func (p Place) Private(subdir, name string) string {
+	return p.Public(filepath.Join("private", subdir, name))
+}
 
 // relative converts a result of [Place.Public] or [Place.Private] to a path relative to the
 // settings directory.
@@ -52,11 +54,11 @@ func (p Place) relative(path string) string { return strings.TrimPrefix(path, p.
 
 // secretSetting returns the value by which a process's settings refer to a secret: the
 // named systemd credential under systemd, and otherwise the path Private(of, name).
-func (p Place) secretSetting(of, name, credential string) string {
+func (p Place) secretSetting(subdir, name, credential string) string {
 	if p.System() {
 		return "credential:" + credential
 	}
-	return p.Private(of, name)
+	return p.Private(subdir, name)
 }
 
 // state returns the state directory of process, joined with the elements of name.
@@ -89,10 +91,10 @@ func placeOf(dir string) (Place, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return Place{}, fmt.Errorf("directory of the installation: %w", err)
 	}
-	ours := func(e fs.DirEntry) bool {
+	marksInstallation := func(e fs.DirEntry) bool {
 		return slices.Contains([]string{AnswersFile, ProcessesFile, "private"}, e.Name())
 	}
-	if len(entries) > 0 && !slices.ContainsFunc(entries, ours) {
+	if len(entries) > 0 && !slices.ContainsFunc(entries, marksInstallation) {
 		return Place{}, failure.Advise(failure.Usagef("directory %s contains other files", dir), "choose a new one with --dir")
 	}
 	return Place{Dir: dir}, nil

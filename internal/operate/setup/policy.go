@@ -114,8 +114,8 @@ type publicKeyReader struct {
 	err   error
 }
 
-func (r *publicKeyReader) key(of, file, name string) attest.VerifierKey {
-	private, err := config.OpenKey(r.place.Private(of, file))
+func (r *publicKeyReader) key(role, file, name string) attest.VerifierKey {
+	private, err := config.OpenKey(r.place.Private(role, file))
 	if err != nil {
 		r.recordErr(err)
 		return attest.VerifierKey{}
@@ -125,8 +125,8 @@ func (r *publicKeyReader) key(of, file, name string) attest.VerifierKey {
 	return key
 }
 
-func (r *publicKeyReader) seed(of string) string {
-	public, err := publicSeed(r.place.Private(of, seedFile))
+func (r *publicKeyReader) seed(role string) string {
+	public, err := publicSeed(r.place.Private(role, seedFile))
 	r.recordErr(err)
 	return public
 }

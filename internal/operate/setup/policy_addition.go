@@ -126,7 +126,7 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 		// An addition must not halt the programs of an installation that cannot read format 5 yet.
 		x.KeepExempted = current.Format() >= keepExemptedFormat || it.needsUpgrade
 	} else {
-		if !matches(*existing, x) {
+		if !matchesFlags(*existing, x) {
 			return Added{}, failure.Advise(failure.Usagef("policy %d has %s already, with settings that differ from the flags", current.Serial, it.what),
 				"change its rule with reprosign index rule, and other settings with reprosign policy edit")
 		}
@@ -168,9 +168,9 @@ func chooseSuite(current *policy.Version, name string) (*policy.Suite, error) {
 	return s, nil
 }
 
-// matches reports whether x agrees with the format and the other non-empty settings in
+// matchesFlags reports whether x agrees with the format and the other non-empty settings in
 // flags.
-func matches(x, flags policy.Index) bool {
+func matchesFlags(x, flags policy.Index) bool {
 	return x.Format == flags.Format && x.Rule == cmp.Or(flags.Rule, x.Rule) &&
 		x.PublishedAs == cmp.Or(flags.PublishedAs, x.PublishedAs) && x.Architecture == cmp.Or(flags.Architecture, x.Architecture)
 }
@@ -210,50 +210,50 @@ type additionKey struct {
 
 // add gives the signer the item's key, and then proposes the next policy. If the policy in
 // force already has the item, at most its publishers change. A dry run creates no key.
-func (i Installer) add(ctx context.Context, a Addition, it policyItem) (Added, error) {
-	c, old, err := i.existingKey(a)
+func (i Installer) add(ctx context.Context, a Addition, item policyItem) (Added, error) {
+	c, imported, err := i.existingKey(a)
 	if err != nil {
 		return Added{}, err
 	}
-	defer old.Forget()
-	if it.present != nil {
-		return addExisting(ctx, a, it, c)
+	defer imported.Forget()
+	if item.present != nil {
+		return addExisting(ctx, a, item, c)
 	}
 	change := func(c Certificate) policyedit.Change {
 		key := additionKey{policyedit.Signing{Fingerprint: strings.Repeat("0", 40), Shared: a.Shared}, c.Certificate}
 		if c.Certificate != nil {
 			key.Fingerprint = c.Fingerprint()
 		}
-		return func(next *policy.Policy) error { return it.apply(next, key) }
+		return func(next *policy.Policy) error { return item.apply(next, key) }
 	}
 	// Try the change first, so that a mistake does not leave an unused key in the HSM.
 	if err := a.Proposal.Try(change(c)); err != nil {
 		return Added{}, err
 	}
-	if it.needsUpgrade {
+	if item.needsUpgrade {
 		if err := i.confirmUpgrade(ctx, a); err != nil {
 			return Added{}, err
 		}
 	}
-	if !a.hasKey() && !it.noClients {
+	if !a.hasKey() && !item.noClients {
 		i.Warn("%s gets a new key, which the clients of an existing repository do not trust; "+
-			"to keep their key, pass --import-key FILE, and --shared if the policy has that key already", it.what)
+			"to keep their key, pass --import-key FILE, and --shared if the policy has that key already", item.what)
 	}
-	i.noteLeftOut(a, it)
+	i.noteLeftOut(a, item)
 	if a.Proposal.DryRun {
-		result, err := a.Proposal.Apply(ctx, change(i.previewKey(a, it, c)))
+		result, err := a.Proposal.Apply(ctx, change(i.previewKey(a, item, c)))
 		return Added{Result: result}, err
 	}
 	if a.Certificate == "" {
-		c, err = i.keyFor(ctx, a, it, old)
+		c, err = i.keyFor(ctx, a, item, imported)
 	} else {
-		c, err = i.heldKeyFor(ctx, a, it, c)
+		c, err = i.heldKeyFor(ctx, a, item, c)
 	}
 	if err != nil {
 		return Added{}, err
 	}
-	if it.signsRPMs {
-		warnOfRPMKey(it.suite, c, i.Warn)
+	if item.signsRPMs {
+		warnOfRPMKey(item.suite, c, i.Warn)
 	}
 	if n := len(a.Proposal.Current.Signers); n > 1 {
 		i.Warn("the policy has %d signers; %s", n, shareKeysAdvice)
@@ -338,12 +338,12 @@ func (e *RemoteSignerError) Error() string {
 // keyFor creates the item's key, or imports the existing key old, in the signer on this
 // machine, and returns its certificate. If the signer is elsewhere, it returns a
 // [RemoteSignerError].
-func (i Installer) keyFor(ctx context.Context, a Addition, it policyItem, old *signingkey.Existing) (Certificate, error) {
+func (i Installer) keyFor(ctx context.Context, a Addition, it policyItem, imported *signingkey.Existing) (Certificate, error) {
 	answers, _ := readAnswers(Place{Dir: filepath.Dir(a.Signer)}) // the file exists only after init
 	k := it.key(answers.UserID)
 	k.UserID = cmp.Or(a.UserID, k.UserID)
 	k.Type = a.Type
-	if it.signsRPMs && old == nil { // Older versions of rpm lack Ed25519.
+	if it.signsRPMs && imported == nil { // Older versions of rpm lack Ed25519.
 		k.Type = cmp.Or(k.Type, RSA4096)
 		k.forRPM = true
 	}
@@ -352,11 +352,11 @@ func (i Installer) keyFor(ctx context.Context, a Addition, it policyItem, old *s
 		return Certificate{}, err
 	}
 	if here {
-		return i.addKey(ctx, s, k, old)
+		return i.addKey(ctx, s, k, imported)
 	}
 	command := []string{"signer", "add-key", k.ID}
-	if old != nil {
-		command = append(command, "--import-key", "FILE", "--fingerprint", old.Certificate().Fingerprint())
+	if imported != nil {
+		command = append(command, "--import-key", "FILE", "--fingerprint", imported.Certificate().Fingerprint())
 	} else {
 		command = append(command, "--user-id", cmp.Or(k.UserID, "NAME <ADDRESS>"))
 		if k.Approved {
@@ -396,11 +396,11 @@ func remoteSigner(s *Signer, command []string, what, file string) error {
 // adds that key to the signer. Any other signer must already have the certificate.
 func (i Installer) heldKeyFor(ctx context.Context, a Addition, it policyItem, c Certificate) (Certificate, error) {
 	s, err := ReadSigner(a.Signer)
-	held := err == nil && s.Kind() != NetHSM
-	if held && !a.SignerIsHere {
-		held, err = s.isOnThisMachine()
+	addToSigner := err == nil && s.Kind() != NetHSM
+	if addToSigner && !a.SignerIsHere {
+		addToSigner, err = s.isOnThisMachine()
 	}
-	if held {
+	if addToSigner {
 		return i.addKey(ctx, s, it.key(""), signingkey.ExistingOnDevice(c.Certificate))
 	}
 	// Only a warning: an admin who brings a certificate need not have access to the signer's files.

@@ -25,14 +25,14 @@ func (i Installer) AddRPMSuite(ctx context.Context, a Addition, git policyedit.G
 	return i.addGitSuite(ctx, a, git, like, true)
 }
 
-func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.Git, like string, rpm bool) (Added, error) {
+func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.Git, like string, rpmOnly bool) (Added, error) {
 	current := a.Proposal.Current
 	it, err := suiteItem(a, git.Suite, like)
 	if err != nil {
 		return Added{}, err
 	}
 	if it.present != nil {
-		if err := checkGitSuite(current, git, rpm); err != nil {
+		if err := checkGitSuite(current, git, rpmOnly); err != nil {
 			return Added{}, err
 		}
 		return i.add(ctx, a, it)
@@ -44,7 +44,7 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 		}
 	}
 	it.noClients = true
-	it.signsRPMs = it.signsRPMs || rpm || a.Type.impliesRPM() // An index for rpm is added later.
+	it.signsRPMs = it.signsRPMs || rpmOnly || a.Type.impliesRPM() // An index for rpm is added later.
 	addSuite := it.apply
 	it.apply = func(next *policy.Policy, key additionKey) error {
 		if err := addSuite(next, key); err != nil {
@@ -54,7 +54,7 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 		s := &next.Suites[len(next.Suites)-1]
 		*s = policyedit.ForGit(*s)
 		s.Archives = aptArchives(next, like)
-		if rpm {
+		if rpmOnly {
 			if err := restrictToRPM(s, key); err != nil {
 				return err
 			}
@@ -98,15 +98,15 @@ func aptArchives(p *policy.Policy, like string) []string {
 		}
 		return names
 	}
-	var first []string
+	var preferred []string
 	for i := range p.Suites {
 		names := apt(p.SuiteArchives(&p.Suites[i]))
-		if names != nil && (first == nil || p.Suites[i].Name == like) {
-			first = names
+		if names != nil && (preferred == nil || p.Suites[i].Name == like) {
+			preferred = names
 		}
 	}
-	if first != nil {
-		return first
+	if preferred != nil {
+		return preferred
 	}
 	return apt(p.Archives)
 }
