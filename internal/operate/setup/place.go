@@ -42,8 +42,9 @@ func (p Place) Public(name string) string {
 	return filepath.Join(p.Dir, name)
 }
 
-// Private returns the path of the secret file name in the private subdirectory called of,
-// which is usually a role. If name is empty, it returns that subdirectory.
+// Private returns the path of the secret file name in subdir of the private directory.
+// subdir is a role or a topic, such as "signer" or "hsm". If name is empty, it returns that
+// subdirectory.
 func (p Place) Private(subdir, name string) string {
 	return p.Public(filepath.Join("private", subdir, name))
 }
@@ -53,7 +54,7 @@ func (p Place) Private(subdir, name string) string {
 func (p Place) relative(path string) string { return strings.TrimPrefix(path, p.Public("")+"/") }
 
 // secretSetting returns the value by which a process's settings refer to a secret: the
-// named systemd credential under systemd, and otherwise the path Private(of, name).
+// named systemd credential under systemd, and otherwise the path Private(subdir, name).
 func (p Place) secretSetting(subdir, name, credential string) string {
 	if p.System() {
 		return "credential:" + credential
@@ -111,7 +112,8 @@ func SettingsOfKey(key string) string {
 	return p.Public(commandSettings)
 }
 
-// KeyOfSettings is the reverse of [SettingsOfKey]. It returns "" unless there is exactly one key.
+// KeyOfSettings returns the admin key that belongs to the settings file of the command
+// reprosign. It returns "" unless there is exactly one such key.
 func KeyOfSettings(settings string) string {
 	dir := Place{Dir: filepath.Dir(settings)}.Private("admin", "")
 	if keys, _ := fs.Glob(os.DirFS(dir), "*.pem"); len(keys) == 1 {
@@ -121,8 +123,8 @@ func KeyOfSettings(settings string) string {
 }
 
 // DirOfSettings returns the directory of the settings file settings, in the form of
-// [InitOptions].Dir. It returns "" unless init created that directory, and for the system's
-// directory.
+// [InitOptions].Dir. It returns "" if init did not create that directory, or if it is
+// [SystemSettings].
 func DirOfSettings(settings string) string {
 	dir := filepath.Dir(settings)
 	if settings == "" || dir == SystemSettings || !osfile.NameExists(filepath.Join(dir, AnswersFile)) {
@@ -131,7 +133,8 @@ func DirOfSettings(settings string) string {
 	return dir
 }
 
-// HSMSecrets returns the sealed file with the unlock, backup and administrator passphrases of the NetHSM.
+// HSMSecrets returns the sealed file with the unlock, backup and administrator passphrases
+// of the NetHSM. A sealed file is encrypted with a key that is split among several people.
 func (p Place) HSMSecrets() string { return p.Private("hsm", "secrets.sealed") }
 
 // HSMBackupPassphrase returns the file with the passphrase that encrypts the NetHSM's backups,
@@ -150,14 +153,16 @@ func (p Place) HSMRotating() string { return p.Private("hsm", "rotating") }
 // HSMDeviceID returns the file with the id of the NetHSM that was set up or restored.
 func (p Place) HSMDeviceID() string { return p.Public("hsm-device-id") }
 
-// HSMAdmin returns the file with the passphrase of the software HSM's administrator.
+// HSMAdmin returns the file with the passphrase of the HSM's administrator, in an
+// installation without a sealed file.
 func (p Place) HSMAdmin() string { return p.Private("hsm", "admin") }
 
 // HSMNamespaceAdmin returns the file with the passphrase of the HSM user who manages the
 // signing keys.
 func (p Place) HSMNamespaceAdmin() string { return p.Private("hsm", "namespace-admin") }
 
-// HSMOperator returns the file with the passphrase that the signer uses.
+// HSMOperator returns the file with the passphrase or PIN with which the signer uses its
+// device.
 func (p Place) HSMOperator() string { return p.Private(signerName, "passphrase") }
 
 // HSMAdminFiles returns the files that may hold passphrases of the NetHSM's administrators.

@@ -8,13 +8,16 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// WroteTrustFile reports whether init or join wrote trustFile, together with the settings in settingsFile.
+// WroteTrustFile reports whether trustFile, the file with the policy that a command trusts,
+// is the policy.json beside settingsFile, in a directory that reprosign init has set up or
+// in which a rebuilder or publisher has joined.
 func WroteTrustFile(settingsFile, trustFile string) bool {
 	p, ok := placeWithTrustFile(settingsFile, trustFile)
 	return ok && p.wasSetUp()
 }
 
-// IsTrustFileOfSecret reports whether settingsFile and trustFile come from an unpacked secret of a publisher.
+// IsTrustFileOfSecret reports whether settingsFile and trustFile come from a publisher's CI
+// secret: its keys and settings, which a CI job has unpacked.
 func IsTrustFileOfSecret(settingsFile, trustFile string) bool {
 	p, ok := placeWithTrustFile(settingsFile, trustFile)
 	return ok && !p.wasSetUp() && osfile.NameExists(p.Public(packedKey))
@@ -35,7 +38,8 @@ func placeWithTrustFile(settingsFile, trustFile string) (Place, bool) {
 	return p, err == nil && os.SameFile(written, used)
 }
 
-// wasSetUp reports whether p has the answers of init or the request of join. A CI secret contains neither.
+// wasSetUp reports whether p has the stored answers of init, or the join request of a
+// rebuilder or publisher. A CI secret contains none of these.
 func (p Place) wasSetUp() bool {
 	files := []string{p.Public(AnswersFile), p.requestOf(rebuilderName), p.requestOf(publisherName)}
 	return slices.ContainsFunc(files, osfile.NameExists)

@@ -29,11 +29,11 @@ type File struct {
 	Path string
 	What string // a description for the user
 	Mode fs.FileMode
-	// Make returns the content. It is called only if the file is missing.
+	// Make returns the content. [Plan.Make] calls it only if the file is missing.
 	Make func(ctx context.Context) ([]byte, error)
 }
 
-// Secret reports whether only the owner can read the file.
+// Secret reports whether the file has mode 0600.
 func (f File) Secret() bool { return f.Mode == private }
 
 func (f File) create(ctx context.Context) error {
@@ -119,8 +119,9 @@ func (p Plan) Missing() ([]File, error) {
 	return missing, nil
 }
 
-// Make creates the missing directories and files, in order. It returns the files that it
-// created, even if an error follows.
+// Make creates the directories, and then the files that [Plan.Missing] returns, in order.
+// It does nothing if there are no such files. It returns the files that it created, even if
+// an error follows.
 func (p Plan) Make(ctx context.Context) ([]File, error) {
 	missing, err := p.Missing()
 	if err != nil || len(missing) == 0 {

@@ -14,9 +14,12 @@ import (
 
 // The rules of the first suite. Admins change them with `reprosign policy edit`.
 const (
-	settle   = policy.Seconds(10 * 60)
+	// how long a release waits for further votes after its quorum
+	settle = policy.Seconds(10 * 60)
+	// how long an attempt at a release stays open
 	deadline = policy.Seconds(24 * 60 * 60)
-	retries  = 3
+	// further attempts after the first
+	retries = 3
 )
 
 // policy returns the first policy, signed with the admin's key and encoded.
@@ -39,8 +42,8 @@ func (in Installation) policy(context.Context) ([]byte, error) {
 	return encodePolicy(e)
 }
 
-// firstPolicy returns the unsigned first policy of an installation with one operator. It is
-// always marked insecure.
+// firstPolicy returns the unsigned first policy of an installation. It is always marked
+// insecure, because it has only one operator and one admin.
 func (in Installation) firstPolicy(now attest.Time) (policy.Policy, error) {
 	parties := publicKeyReader{place: in.Place}
 	end := now.Add(policyedit.Validity)
@@ -58,8 +61,8 @@ func (in Installation) firstPolicy(now attest.Time) (policy.Policy, error) {
 	suite := policy.Suite{
 		Name: in.Suite, Mode: policy.ModeEnforce, Threshold: 1, ConfirmedBuilds: in.ConfirmedBuilds,
 		Settle: settle, SettleFromQuorum: true, Deadline: deadline, Retries: retries, MinIsolation: attest.IsolationUID,
-		// This is a deliberate selection. It does not depend on this machine's tools,
-		// because other operators may have more.
+		// The default back-ends and kinds do not depend on this machine's tools, because
+		// other operators may have more.
 		Backends: []string{"debian", "golang"}, Kinds: []string{packaging.Deb, packaging.Executable},
 	}
 	for _, a := range in.Archives {
@@ -114,6 +117,7 @@ type publicKeyReader struct {
 	err   error
 }
 
+// key returns the public key for file in the private directory of role, under name.
 func (r *publicKeyReader) key(role, file, name string) attest.VerifierKey {
 	private, err := config.OpenKey(r.place.Private(role, file))
 	if err != nil {
@@ -125,6 +129,7 @@ func (r *publicKeyReader) key(role, file, name string) attest.VerifierKey {
 	return key
 }
 
+// seed returns the public key with which role logs in to the NATS bus.
 func (r *publicKeyReader) seed(role string) string {
 	public, err := publicSeed(r.place.Private(role, seedFile))
 	r.recordErr(err)

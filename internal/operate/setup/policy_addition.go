@@ -17,9 +17,10 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
-// Addition holds the options for adding a suite, an index or approvals to the policy,
-// together with one signing key. The key comes from Certificate if that field is set.
-// Otherwise it is the key to import, or else a new key.
+// Addition holds the options for adding a suite, an index or approvals (the signing of
+// files and tags without a rebuild) to the policy, together with one signing key. The key
+// comes from Certificate if that field is set. Otherwise it is the key to import, or else a
+// new key.
 type Addition struct {
 	NewKey
 
@@ -42,7 +43,7 @@ type Addition struct {
 	ConfirmUpgrade func(ctx context.Context, question string) (bool, error)
 }
 
-// hasKey reports whether the key exists already, so that clients may trust it.
+// hasKey reports whether a names an existing key, which clients may already trust.
 func (a Addition) hasKey() bool { return a.Certificate != "" || a.Import.File != "" }
 
 func (a Addition) checkPublishers() error {
@@ -122,8 +123,11 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 		}
 		x.Publishers = a.Publishers
 		x.Rule = cmp.Or(x.Rule, defaultIndexRule)
+		// Compare dependencies with the votes. For rpm, the signer compares the whole entry
+		// anyway.
 		x.Relations = x.Format != policy.IndexRPM
-		// An addition must not halt the programs of an installation that cannot read format 5 yet.
+		// KeepExempted needs policy format 5, which older programs cannot read. Set it only
+		// if the policy has that format, or is being upgraded anyway.
 		x.KeepExempted = current.Format() >= keepExemptedFormat || it.needsUpgrade
 	} else {
 		if !matchesFlags(*existing, x) {
@@ -168,8 +172,8 @@ func chooseSuite(current *policy.Version, name string) (*policy.Suite, error) {
 	return s, nil
 }
 
-// matchesFlags reports whether x agrees with the format and the other non-empty settings in
-// flags.
+// matchesFlags reports whether x has the format in flags, and also the rule, published name
+// and architecture, as far as flags sets them.
 func matchesFlags(x, flags policy.Index) bool {
 	return x.Format == flags.Format && x.Rule == cmp.Or(flags.Rule, x.Rule) &&
 		x.PublishedAs == cmp.Or(flags.PublishedAs, x.PublishedAs) && x.Architecture == cmp.Or(flags.Architecture, x.Architecture)
@@ -220,6 +224,7 @@ func (i Installer) add(ctx context.Context, a Addition, item policyItem) (Added,
 		return addExisting(ctx, a, item, c)
 	}
 	change := func(c Certificate) policyedit.Change {
+		// Until the key exists, a fingerprint of zeros stands for it.
 		key := additionKey{policyedit.Signing{Fingerprint: strings.Repeat("0", 40), Shared: a.Shared}, c.Certificate}
 		if c.Certificate != nil {
 			key.Fingerprint = c.Fingerprint()
@@ -335,8 +340,8 @@ func (e *RemoteSignerError) Error() string {
 	return fmt.Sprintf("the signer is not on this machine, so there is no key for %s yet", e.what)
 }
 
-// keyFor creates the item's key, or imports the existing key old, in the signer on this
-// machine, and returns its certificate. If the signer is elsewhere, it returns a
+// keyFor creates the item's key or, if imported is not nil, imports that key, in the signer
+// on this machine, and returns its certificate. If the signer is elsewhere, it returns a
 // [RemoteSignerError].
 func (i Installer) keyFor(ctx context.Context, a Addition, it policyItem, imported *signingkey.Existing) (Certificate, error) {
 	answers, _ := readAnswers(Place{Dir: filepath.Dir(a.Signer)}) // the file exists only after init

@@ -17,15 +17,18 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// Approvals describes which kinds of approved objects a suite signs, and who approves them.
+// Approvals describes whether a suite signs files or tags that people have approved instead
+// of rebuilding them, and who approves them.
 type Approvals struct {
 	Suite string // may be empty if the policy has only one
 	Kinds []attest.ApprovedKind
 	// Approvers lists names in the policy, public keys, or files with a public key. If it
 	// is empty, an existing rule keeps its approvers, and a new rule applies to the admins.
 	Approvers []string
-	Threshold int      // 0 means more than half of Approvers, or no change if there are none
-	TagKeyFor []string // the sources for which the certificate becomes a tag key
+	Threshold int // 0 means more than half of Approvers, or no change if there are none
+	// TagKeyFor lists the sources for which the key for approvals becomes a tag key, so
+	// that a Git tag that it has signed can be released.
+	TagKeyFor []string
 }
 
 // EnableApprovals proposes a policy in which a suite has the approval rules in x, and a key
@@ -66,6 +69,7 @@ func (i Installer) EnableApprovals(ctx context.Context, a Addition, x Approvals)
 // check returns a usage error if x is incomplete or does not apply to s.
 func (x Approvals) check(s *policy.Suite) error {
 	switch {
+	// Kinds may be omitted only if the sole change is to add tag keys.
 	case x.Kinds == nil && (x.TagKeyFor == nil || x.Approvers != nil || x.Threshold != 0):
 		return failure.Usagef("say what may be approved: pass --files, --tags or both")
 	case x.TagKeyFor == nil:
@@ -107,7 +111,9 @@ func (x Approvals) amend(ctx context.Context, a Addition, it policyItem, given C
 	return a.Proposal.Apply(ctx, change)
 }
 
-// findCertificate returns a certificate that the policy names and that is not revoked, or nil.
+// findCertificate returns the certificate with fingerprint from the policy's tag keys, from
+// given, or from the signer's settings, in that order. It returns nil if there is none, or
+// if the policy's copy is revoked.
 func findCertificate(a Addition, given Certificate, fingerprint string) *openpgp.Certificate {
 	// Prefer the policy's own copy, because an outdated file must not undo an extension or
 	// a revocation.
@@ -128,7 +134,8 @@ func findCertificate(a Addition, given Certificate, fingerprint string) *openpgp
 	return c.Certificate
 }
 
-// apply writes the rules, and makes the certificates tag keys.
+// apply sets the approval rules of x in p, and makes certificates the tag keys for the
+// sources in x.TagKeyFor, in addition to any existing keys.
 func (x Approvals) apply(p *policy.Policy, certificates ...*openpgp.Certificate) error {
 	if err := x.setRules(p); err != nil {
 		return err
@@ -198,7 +205,7 @@ func addApprovers(p *policy.Policy, approvers []string) (names []string, err err
 	return names, nil
 }
 
-// reviewApprovedKey warns if a key was not created for approvals.
+// reviewApprovedKey warns if no user id of c marks it as a key for approvals.
 func reviewApprovedKey(c *openpgp.Certificate, warn func(string, ...any)) {
 	if !slices.ContainsFunc(c.UserIDs(), func(id string) bool { return strings.Contains(id, approvedComment) }) {
 		warn("no user id of key %s says %q, so gpg does not show it; everybody who trusts this key already will accept what is approved", c.Fingerprint(), approvedComment)

@@ -13,8 +13,9 @@ import (
 )
 
 // AddGitSuite is like [Installer.AddSuite] for a suite that releases from Git tags. git
-// names the suite, and its first tag keys and images. A suite with tag keys releases only
-// signed tags, unless git.SignedTagsOnly is set to false.
+// names the suite, its container images, and its tag keys, the maintainers' keys that sign
+// tags. A suite with tag keys releases only signed tags, unless git.SignedTagsOnly is set
+// to false.
 func (i Installer) AddGitSuite(ctx context.Context, a Addition, git policyedit.Git, like string) (Added, error) {
 	return i.addGitSuite(ctx, a, git, like, false)
 }
@@ -44,7 +45,8 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 		}
 	}
 	it.noClients = true
-	it.signsRPMs = it.signsRPMs || rpmOnly || a.Type.impliesRPM() // An index for rpm is added later.
+	// An RSA key suggests that an index for rpm will be added later.
+	it.signsRPMs = it.signsRPMs || rpmOnly || a.Type.impliesRPM()
 	addSuite := it.apply
 	it.apply = func(next *policy.Policy, key additionKey) error {
 		if err := addSuite(next, key); err != nil {
@@ -62,8 +64,9 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 		if err := git.Apply(next); err != nil {
 			return err
 		}
-		// With a rule for *, SignedTagsOnly would change nothing, but older programs could
-		// not read the policy.
+		// Set SignedTagsOnly only where it has an effect, because older programs cannot
+		// read a policy that has it. A rule for * already requires signed tags for all
+		// sources.
 		if git.SignedTagsOnly == nil && s.Tags != nil && !s.RequiresSignedTags() {
 			s.SignedTagsOnly = true
 		}
@@ -72,9 +75,9 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 	return i.add(ctx, a, it)
 }
 
-// restrictToRPM makes s sign rpm headers, and allows no files other than rpm packages, so
-// that even older rebuilders cannot get a repomd.xml signed. It returns an error if rpm
-// cannot use key.
+// restrictToRPM makes s sign rpm headers, and allows no files other than rpm packages. So
+// no build, even by an older rebuilder, can get a forged index (repomd.xml) signed with the
+// key that clients trust. It returns an error if rpm cannot use key.
 func restrictToRPM(s *policy.Suite, key additionKey) error {
 	if key.certificate != nil {
 		if err := key.certificate.CheckRPM(); err != nil {

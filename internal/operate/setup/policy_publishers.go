@@ -48,8 +48,8 @@ func (a *publisherAccess) lacksAny(publishers []string) bool {
 	return slices.ContainsFunc(publishers, func(name string) bool { return !slices.Contains(a.allowed, name) })
 }
 
-// noteLeftOut prints a note for each publisher that may not request the new item, so that
-// the admin learns of it before a CI job is refused.
+// noteLeftOut prints a note for each publisher that may not request the new suite or index,
+// so that the admin learns of it before a CI job is refused.
 func (i Installer) noteLeftOut(a Addition, it policyItem) {
 	if it.access == nil {
 		return

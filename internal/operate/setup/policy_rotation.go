@@ -93,8 +93,9 @@ func (r Rotation) add(p *policy.Policy) error {
 	return r.checkSigner(c.Fingerprint(), p.Issued)
 }
 
-// addTagKeysBeside adds c as a tag key to each rule that has the certificate with the
-// fingerprint old. Otherwise no release could be made from the tags that c signs.
+// addTagKeysBeside adds c to each tag rule (a list of the keys that may sign a source's Git
+// tags) that has the certificate with the fingerprint old. Otherwise no release could be
+// made from the tags that c signs.
 func addTagKeysBeside(p *policy.Policy, c *openpgp.Certificate, old string) error {
 	for _, k := range signingkey.TagKeys(p, old) {
 		keys, err := tagKeysOf(c)
