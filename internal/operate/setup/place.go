@@ -153,8 +153,7 @@ func (p Place) HSMRotating() string { return p.Private("hsm", "rotating") }
 // HSMDeviceID returns the file with the id of the NetHSM that was set up or restored.
 func (p Place) HSMDeviceID() string { return p.Public("hsm-device-id") }
 
-// HSMAdmin returns the file with the passphrase of the HSM's administrator, in an
-// installation without a sealed file.
+// HSMAdmin returns the file with the passphrase of the software HSM's administrator.
 func (p Place) HSMAdmin() string { return p.Private("hsm", "admin") }
 
 // HSMNamespaceAdmin returns the file with the passphrase of the HSM user who manages the

@@ -14,11 +14,11 @@ import (
 
 // The rules of the first suite. Admins change them with `reprosign policy edit`.
 const (
-	// how long a release waits for further votes after its quorum
+	// settle is how long a release waits for further votes after its quorum.
 	settle = policy.Seconds(10 * 60)
-	// how long an attempt at a release stays open
+	// deadline is how long an attempt at a release stays open.
 	deadline = policy.Seconds(24 * 60 * 60)
-	// further attempts after the first
+	// retries is the number of further attempts after the first.
 	retries = 3
 )
 
