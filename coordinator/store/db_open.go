@@ -30,7 +30,7 @@ const (
 const (
 	writerConnections  = 12
 	readerConnections  = 8
-	migrateConnections = 3 // one for the lock, one for the migration
+	migrateConnections = 3 // one holds the lock, and the others migrate
 
 )
 
@@ -53,7 +53,8 @@ var (
 
 // Writer is the coordinator's read-write store. It is safe for concurrent use.
 type Writer struct {
-	pool  *pgxpool.Pool
+	pool *pgxpool.Pool
+	// watch moves the pool to another server after a failover.
 	watch *watch
 	log   *slog.Logger
 
@@ -94,7 +95,8 @@ func (w *Writer) Close() {
 }
 
 // Reachable returns the error of the last search for a writable server, or nil if that
-// search succeeded. It does not block, and lock waits or a busy pool do not make it fail.
+// search succeeded or none has ended yet. It does not block, and lock waits or a busy pool
+// do not make it fail.
 func (w *Writer) Reachable() error { return w.watch.fault() }
 
 // Now returns the database's time.
@@ -176,7 +178,7 @@ func (s *settings) session() string {
 		// A fixed search_path prevents objects in other schemas from shadowing ours.
 		{"search_path", s.searchPath + ", pg_temp"},
 		{"application_name", s.name},
-		{"client_min_messages", "warning"}, // see recordCancelledWait
+		{"client_min_messages", "warning"}, // recordCancelledWait depends on a warning
 		{"timezone", "UTC"},
 		// Transactions take a lock and then read what its last holder has written. At a stricter level,
 		// they would read a snapshot from before they got the lock.

@@ -72,7 +72,8 @@ func asArtifacts(to *attest.Artifacts) parser {
 	}
 }
 
-// asPayload scans an envelope, and keeps only the statement in it.
+// asPayload returns a scan target that parses an envelope, and stores in *to the statement
+// that parse finds in its payload. It does not verify signatures.
 func asPayload[T any](to *T, parse func([]byte) (T, error)) parser {
 	return func(b []byte) error {
 		e, err := attest.ParseEnvelope(b)

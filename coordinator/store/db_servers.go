@@ -7,12 +7,14 @@ import (
 	"sync"
 )
 
-// errRetired is the error for dialing a server that was retired in favor of another.
+// errRetired is the error for dialing a database server that was retired in favor of
+// another.
 var errRetired = errors.New("left for another server")
 
-// servers dials the servers of a connection string, except retired ones. A [watch] retires
-// a server when it chooses another. pgx tries the servers in order, so without this, every
-// new connection would first wait for a dead server.
+// servers dials the servers of a connection string, except retired ones. A [watch], which
+// monitors the database and handles failover, retires a server when it chooses another. pgx
+// tries the servers in order, so without this, every new connection would first wait for a
+// dead server.
 type servers struct {
 	mu      sync.Mutex
 	periods map[string]usePeriod // by server address
@@ -25,8 +27,8 @@ type usePeriod struct {
 	end context.CancelFunc
 }
 
-// periodOf returns the current usePeriod of the server at address. If the server is retired
-// and revive is true, it starts a new period.
+// periodOf returns the current usePeriod of the server at address. It starts a new period
+// if the server is unknown, or if it is retired and revive is true.
 func (s *servers) periodOf(address string, revive bool) usePeriod {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,14 +16,14 @@ import (
 // even after [Writer.txAsync] has changed it.
 const safeCommit = `CASE set_config('synchronous_commit', NULL, true) WHEN 'remote_apply' THEN 'remote_apply' ELSE 'on' END`
 
-// awaitStandby is an SQL statement that makes its transaction's commit wait for the disk,
-// and for the synchronous standbys if there are any. After that commit, the standbys have
-// everything that was visible on this server before.
+// awaitStandby is an SQL statement that makes its transaction's commit synchronous. If the
+// server has synchronous standbys, they have after that commit everything that was visible
+// on this server before.
 //
 // A row can be visible without being replicated: this happens if its commit's wait was
 // canceled, and after a restart. PostgreSQL waits only for a transaction that has written
-// something, so the statement writes an empty message to the write-ahead log, which takes
-// no locks.
+// something, so if there are standbys, the statement writes an empty message to the
+// write-ahead log, which takes no locks.
 const awaitStandby = `
 	SELECT set_config('synchronous_commit', ` + safeCommit + `, true),
 	       CASE WHEN current_setting('synchronous_standby_names') <> '' THEN pg_logical_emit_message(true, 'reprosign', ''::text) END`

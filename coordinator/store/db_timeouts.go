@@ -20,7 +20,7 @@ type timeouts struct {
 	statement  time.Duration // the server's statement_timeout
 	listenIdle time.Duration // idle time after which a listening connection is pinged
 	lifetime   time.Duration // maximum age of a connection
-	probe      time.Duration // for a [watch]'s ping or connection attempt, before it tries other servers
+	probe      time.Duration // for a ping or connection attempt of the failover [watch], before it tries other servers
 	idleTx     time.Duration // until the server ends a stalled client's transaction and frees its locks
 }
 
