@@ -21,27 +21,27 @@ func (w *Writer) Servers(ctx context.Context) []health.Server {
 // eachServer splits a configuration with several hosts into one configuration for each
 // server.
 func eachServer(all *pgx.ConnConfig) []*pgx.ConnConfig {
-	var each []*pgx.ConnConfig
+	var configs []*pgx.ConnConfig
 	first := &pgconn.FallbackConfig{Host: all.Host, Port: all.Port, TLSConfig: all.TLSConfig}
-	for _, way := range append([]*pgconn.FallbackConfig{first}, all.Fallbacks...) {
+	for _, target := range append([]*pgconn.FallbackConfig{first}, all.Fallbacks...) {
 		// With sslmode=prefer, each server appears twice: with and without TLS.
-		if i := slices.IndexFunc(each, func(c *pgx.ConnConfig) bool { return c.Host == way.Host && c.Port == way.Port }); i >= 0 {
-			each[i].Fallbacks = append(each[i].Fallbacks, way)
+		if i := slices.IndexFunc(configs, func(c *pgx.ConnConfig) bool { return c.Host == target.Host && c.Port == target.Port }); i >= 0 {
+			configs[i].Fallbacks = append(configs[i].Fallbacks, target)
 			continue
 		}
 		c := all.Copy()
-		c.Host = way.Host
-		c.Port = way.Port
-		c.TLSConfig = way.TLSConfig
+		c.Host = target.Host
+		c.Port = target.Port
+		c.TLSConfig = target.TLSConfig
 		c.Fallbacks = nil
 		c.ValidateConnect = nil
 		c.DialFunc = dial // The pool's dial function rejects retired servers.
 		// These would close the connections of the pool.
 		c.Tracer = nil
 		c.OnPgError = nil
-		each = append(each, c)
+		configs = append(configs, c)
 	}
-	return each
+	return configs
 }
 
 func probeServer(ctx context.Context, config *pgx.ConnConfig) health.Server {

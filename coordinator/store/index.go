@@ -365,9 +365,9 @@ func (w *Writer) Index(ctx context.Context, request attest.Digest) (*bus.IndexSt
 	if err != nil {
 		return nil, err
 	}
-	for _, by := range []indexSigner{first, second} {
-		for i, signature := range by.signatures {
-			s.Signatures = append(s.Signatures, bus.SignatureStatus{Certificate: *by.certificate, Kind: kinds[i], Signature: signature})
+	for _, signer := range []indexSigner{first, second} {
+		for i, signature := range signer.signatures {
+			s.Signatures = append(s.Signatures, bus.SignatureStatus{Certificate: *signer.certificate, Kind: kinds[i], Signature: signature})
 		}
 	}
 	return s, nil
