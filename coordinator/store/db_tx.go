@@ -14,12 +14,12 @@ import (
 // txTries is the maximum number of attempts at a transaction that conflicts with others.
 const txTries = 4
 
-// asOf is the SQL expression for the time with which queue queries compare due times: the
-// start of the transaction. clock_timestamp() is volatile and cannot bound an index scan,
-// so a query with it would read every waiting row. Rows that become due during the
-// transaction are found in the next round.
+// asOf is the SQL expression for "now" in queries that look for due rows. It is the start
+// of the transaction. clock_timestamp() is volatile and cannot bound an index scan, so a
+// query with it would read every waiting row. Rows that become due during the transaction
+// are found in the next round.
 //
-// Queue queries that lock up to a limit of rows and update them in one statement put the
+// Queries that lock up to a limit of due rows and update them in one statement put the
 // locking query in a materialized WITH clause. The planner may re-run a plain subquery for
 // every outer row, and each run would lock more rows.
 const asOf = `now()`
@@ -64,6 +64,7 @@ func (w *Writer) txOnce(ctx context.Context, o pgx.TxOptions, do func(pgx.Tx) er
 		return err
 	}
 	defer conn.Release()
+	// The notice handler recordCancelledWait sets the key waitCancelled on the connection.
 	notes := conn.Conn().PgConn().CustomData()
 	delete(notes, waitCancelled)
 	err = pgx.BeginTxFunc(ctx, conn, o, do)

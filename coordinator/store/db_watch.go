@@ -22,10 +22,11 @@ const (
 	searchPause = 500 * time.Millisecond
 )
 
-// watch directs a pool to a working server, and handles failover. It pings the server on a
-// dedicated connection, with statements that wait for no lock, disk or standby, so it can
-// distinguish an unresponsive server from a slow statement. It retires a server only after
-// it has found another, so a single server may be arbitrarily slow.
+// watch directs a pool to a working database server, and handles failover. It pings the
+// server on a dedicated connection, with statements that wait for no lock, disk or standby,
+// so it can distinguish an unresponsive server from a slow statement. It retires a server
+// (closes its connections and stops dialing it) only after it has found another, so a
+// single server may be arbitrarily slow.
 type watch struct {
 	config   *pgconn.Config
 	settings settings
@@ -99,7 +100,8 @@ func (w *watch) search(ctx context.Context) (*pgconn.PgConn, error) {
 // previously chosen server if it differs.
 func (w *watch) connect(ctx context.Context, skip func(address string) bool) (*pgconn.PgConn, error) {
 	// pgx also dials in the background to cancel a statement, with a context of its own.
-	// This context key tells the two kinds of dial apart.
+	// This context key identifies the dials of the search. All others are rejected, so that
+	// they do not change tried.
 	type searching struct{}
 	tried := []string{w.current}
 	config := w.config.Copy()

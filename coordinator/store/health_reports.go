@@ -13,8 +13,9 @@ import (
 // maxInstances limits the number of processes whose reports are kept for one party.
 const maxInstances = 16
 
-// NoteReport stores a process's health report. It also deletes the report of another,
-// silent process with the same role and name in two cases:
+// NoteReport stores a process's health report, and keeps at most maxInstances reports for
+// its role and name. It also deletes the report of another, silent process with the same
+// role and name in two cases:
 //
 //   - That process last reported before this one first did, so this one has replaced it.
 //   - That process last reported before the newest policy was stored, which is how admins
@@ -43,8 +44,10 @@ func (w *Writer) NoteReport(ctx context.Context, r health.Report) error {
 	})
 }
 
-// Reports returns the last health report of each process. The heartbeat of a running
-// rebuilder counts as a report if the rebuilder sends heartbeats as often as reports.
+// Reports returns the last health report of each process. The heartbeat of a rebuilder's
+// process counts as a report without findings, if the process has not stopped and sends
+// heartbeats as often as reports (the column frequent). The row [bus.ScheduledAgent] is
+// left out.
 func (w *Writer) Reports(ctx context.Context) ([]health.Report, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT role, name, instance, host, findings, now() - seen_at FROM health_reports

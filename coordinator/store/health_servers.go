@@ -57,7 +57,7 @@ func probeServer(ctx context.Context, config *pgx.ConnConfig) health.Server {
 	if secured, ok := conn.PgConn().Conn().(*tls.Conn); ok {
 		s.Certificate = health.FirstToEnd(secured.ConnectionState())
 	}
-	var hasStandby bool // without one, a timeout below would be blamed on it
+	var hasStandby bool // whether a synchronous standby is configured; only then is it tested below
 	s.Err = conn.QueryRow(ctx, `
 		SELECT current_setting('transaction_read_only') = 'off', current_setting('synchronous_standby_names') <> '',
 		       current_setting('fsync') = 'off'`).Scan(&s.Primary, &hasStandby, &s.NoFsync)

@@ -11,8 +11,8 @@ import (
 
 // Waits returns a summary for each processing step in which releases, indexes or approvals
 // have waited for at least the duration longer: their number, and the one that has waited
-// longest. It omits the queue and builds, which may take long, and the releases that
-// [Writer.Unsignable] reports.
+// longest. It does not cover builds, which may take long, or releases whose signing is
+// being retried, which [Writer.Unsignable] reports.
 func (w *Writer) Waits(ctx context.Context, longer time.Duration) ([]health.Wait, error) {
 	// The CTE lists every waiting item with its step. The main query keeps the oldest item
 	// of each step, and looks up the name and reason if that item is a release.

@@ -14,9 +14,10 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// RequestIndex stores a request to sign an index, and queues it for the signer. If any of
-// its files are not completely uploaded, it returns their digests and does not queue the
-// request. A request that was refused earlier is queued again.
+// RequestIndex stores a request to sign a repository index, and queues it for the signer.
+// If any of its files are not completely uploaded, it returns their digests and does not
+// queue the request. A request that was refused earlier is queued again; one that is
+// waiting or signed keeps its state.
 //
 // It returns [coordinator.ErrTooLate] if the request was signed and a later version has
 // been signed since, and [coordinator.ErrQuota] if too many requests wait for the index.
@@ -25,9 +26,10 @@ func (w *Writer) RequestIndex(ctx context.Context, n coordinator.NewIndex) (miss
 	return missing, err
 }
 
-// ContinueIndex is like [Writer.RequestIndex], but requires n to follow directly on the
-// request last. If another request for the index is waiting, or the last signed request is
-// not last, it does not queue n and returns that other request as ahead.
+// ContinueIndex is like [Writer.RequestIndex], but queues n only if it directly follows
+// last, the request of the signed version on which n builds. If another request for the
+// index is waiting, or a request other than last was signed most recently, it returns that
+// other request as ahead instead. It skips this check if n is already waiting or signed.
 func (w *Writer) ContinueIndex(ctx context.Context, n coordinator.NewIndex, last attest.Digest) (missing []attest.Digest, ahead attest.Digest, err error) {
 	return w.requestIndex(ctx, n, &last)
 }
@@ -132,10 +134,10 @@ func (w *Writer) requestIndex(ctx context.Context, n coordinator.NewIndex, last 
 	return missing, ahead, nil
 }
 
-// replaceIndexSignature replaces the stored envelope of an index request, as
-// [replaceSignature] does for a release. A decided request keeps its envelope, because the
-// evidence needs the signature that the decision's policy accepts. The caller must have
-// locked the request's row in index_progress.
+// replaceIndexSignature replaces the stored envelope of an index request, because a
+// publisher may submit the same request again with another signature. A decided request
+// keeps its envelope, because the evidence needs the signature that the decision's policy
+// accepts. The caller must have locked the request's row in index_progress.
 func replaceIndexSignature(ctx context.Context, tx pgx.Tx, request attest.Digest, envelope []byte) error {
 	_, err := tx.Exec(ctx, `
 		UPDATE index_requests SET envelope = $2
@@ -277,8 +279,8 @@ func (w *Writer) FinishIndex(ctx context.Context, j coordinator.IndexJob, s coor
 	})
 }
 
-// indexSigner holds the columns of index_signed for one of the two certificates. Nil fields
-// are NULL.
+// indexSigner holds the columns of index_signed for one of the up to two certificates that
+// sign an index. Nil fields are NULL.
 type indexSigner struct {
 	certificate *string
 	signatures  [][]byte
@@ -300,8 +302,8 @@ func logSigner(ctx context.Context, tx pgx.Tx, b *pgx.Batch, s *coordinator.Sign
 }
 
 // RetryIndex schedules the job's next attempt at retryAt. If redecide is true, it discards
-// the job's decision, so that the signer decides again. An empty reason keeps the stored
-// reason.
+// the job's decision, so that the signer decides again, and counts that in the column
+// overtaken. An empty reason keeps the stored reason.
 func (w *Writer) RetryIndex(ctx context.Context, j coordinator.IndexJob, reason string, retryAt time.Time, redecide bool) error {
 	return w.txAsync(ctx, "ending the lease of the index of request "+j.Request.Short(), func(tx pgx.Tx) error {
 		if err := indexLease(j).extend(ctx, tx, retryAt); err != nil {
@@ -327,6 +329,8 @@ func (w *Writer) EndIndex(ctx context.Context, j coordinator.IndexJob, reason st
 			return err
 		}
 		b := &pgx.Batch{}
+		// The code is stored under the text of its reason, so that it stops applying when
+		// the reason changes.
 		exec(b, `
 			UPDATE index_progress SET state = 'refused', reason = $2, codes = jsonb_build_object($2::text, $4::text),
 			       verdict = COALESCE($3, verdict), claimable_at = NULL, reads = decision IS NOT NULL

@@ -10,10 +10,14 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Exempt stores the admins' approval a, which exempts files from the rules of indexes, and
-// its log entry. d is the approval's digest, and policy is the serial of the policy that
-// verified it. Exempt returns [coordinator.ErrNewerApproval] if a stored approval takes
-// precedence for any of the files, and [coordinator.ErrExists] if a is already stored.
+// Exempt stores the admins' approval a and its log entry. The approval is an exemption: for
+// a limited time, indexes may list its files although rebuilders have not agreed on them. d
+// is the approval's digest, and policy is the serial of the policy that verified it.
+//
+// Exempt returns [coordinator.ErrTooLate] if that policy is not the newest,
+// [coordinator.ErrNewerApproval] if a stored approval takes precedence for any of the files
+// (see [attest.Period.Supersedes]), and otherwise [coordinator.ErrExists] if a is already
+// stored.
 func (w *Writer) Exempt(ctx context.Context, d attest.Digest, a attest.Approval, policy uint64, entry coordinator.Entry) error {
 	return w.tx(ctx, "exempting files by approval "+d.Short(), func(tx pgx.Tx) error {
 		if err := lockNewestPolicy(ctx, tx, policy); err != nil {
@@ -49,7 +53,8 @@ func (w *Writer) Exempt(ctx context.Context, d attest.Digest, a attest.Approval,
 }
 
 // Exemption returns the period of the exemption that takes precedence for file, even if it
-// has ended. It returns nil if the file has no exemption.
+// has ended: the one that was signed last, or on a tie the shortest. It returns nil if the
+// file has no exemption.
 func (w *Writer) Exemption(ctx context.Context, file attest.Digest) (*attest.Period, error) {
 	var period *attest.Period
 	err := w.txConfirmed(ctx, "looking for an exemption", func(tx pgx.Tx) (found bool, err error) {

@@ -13,10 +13,14 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// ExemptNames stores the admins' approval x, which exempts packages by name, and its log
-// entry. d is the approval's digest, and policy is the serial of the policy that verified
-// it. ExemptNames returns [coordinator.ErrNewerApproval] if a stored approval takes
-// precedence for any of the names, and [coordinator.ErrExists] if x is already stored.
+// ExemptNames stores the admins' approval x and its log entry. The approval is an exemption
+// by name: for a limited time, the suite's indexes may list any version of its packages
+// although rebuilders have not agreed on them. d is the approval's digest, and policy is
+// the serial of the policy that verified it.
+//
+// ExemptNames returns [coordinator.ErrTooLate] if that policy is not the newest,
+// [coordinator.ErrNewerApproval] if a stored approval takes precedence for any of the
+// names, and otherwise [coordinator.ErrExists] if x is already stored.
 func (w *Writer) ExemptNames(ctx context.Context, d attest.Digest, x attest.NameExemption, policy uint64, entry coordinator.Entry) error {
 	return w.tx(ctx, "exempting packages by approval "+d.Short(), func(tx pgx.Tx) error {
 		if err := lockNewestPolicy(ctx, tx, policy); err != nil {
@@ -48,7 +52,8 @@ func (w *Writer) ExemptNames(ctx context.Context, d attest.Digest, x attest.Name
 }
 
 // checkNotSuperseded returns [coordinator.ErrNewerApproval] if a stored exemption of any of
-// x's packages takes precedence over x.
+// x's packages in the same suite takes precedence over x, because it was signed later, or
+// at the same time and ends sooner.
 func checkNotSuperseded(ctx context.Context, tx pgx.Tx, x attest.NameExemption) error {
 	var name string
 	var newest attest.Period
@@ -79,8 +84,9 @@ func (w *Writer) ExemptIn(ctx context.Context, name string) ([]bus.ExemptIn, err
 	return found, wrap("looking for exemptions by name", err)
 }
 
-// NameExemptions returns the current exemptions by name, grouped by approval and ordered by
-// their end.
+// NameExemptions returns the current exemptions by name that are in the published log,
+// grouped by approval and ordered by their end. Each package appears only in the exemption
+// that takes precedence in its suite.
 func (r *Reader) NameExemptions(ctx context.Context) ([]coordinator.NameExemption, error) {
 	return r.RecentNameExemptions(ctx, 0)
 }

@@ -16,10 +16,10 @@ import (
 
 var _ coordinator.IndexStore = (*Writer)(nil)
 
-// StorePiece stores one piece of an uploaded file. The call that completes the file
-// verifies its digest; on a mismatch it deletes the file and returns wrong as true.
-// StorePiece returns [coordinator.ErrQuota] if a new file would exceed the publisher's
-// limits.
+// StorePiece stores one piece of a file that a publisher uploads for a request, such as a
+// package list of an index. The call that completes the file verifies its digest; on a
+// mismatch it deletes the file and returns wrong as true. StorePiece returns
+// [coordinator.ErrQuota] if a new file would exceed the publisher's limits.
 //
 // The commits are asynchronous. If a crash loses pieces, the index request reports their
 // file as missing. Storing a request is a synchronous commit, which also flushes the
@@ -172,7 +172,8 @@ func scanFile(row pgx.CollectableRow) (f bus.RepositoryFile, err error) {
 }
 
 // markNamed adds a statement to b that marks files as referenced by a request.
-// [Writer.DropFiles] deletes such a file as soon as no request references it.
+// [Writer.DropFiles] deletes such a file without a grace period once no request references
+// it.
 func markNamed(b *pgx.Batch, digests [][]byte, sizes []int64) {
 	exec(b, `
 		UPDATE index_files f SET named = true FROM unnest($1::bytea[], $2::bigint[]) AS u (sha256, size)
