@@ -27,8 +27,8 @@ func (w *Writer) Integrate(ctx context.Context, limit int, grow coordinator.Grow
 	n := 0
 	err := w.tx(ctx, "integrating log entries", func(tx pgx.Tx) error {
 		n = 0
-		var free bool
-		if err := tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock($1)`, int64(integratorLock)).Scan(&free); err != nil || !free {
+		var locked bool
+		if err := tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock($1)`, int64(integratorLock)).Scan(&locked); err != nil || !locked {
 			return err
 		}
 		var old coordinator.Tree

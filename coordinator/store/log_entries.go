@@ -44,11 +44,11 @@ func appendEntries(ctx context.Context, tx pgx.Tx, entries []coordinator.Entry, 
 	var bodyLeaves []int64
 	var digests, bodies [][]byte
 	for i, e := range entries {
-		left := ids[tlog.Hash(hashes[i])]
-		if len(left) == 0 {
+		unusedIDs := ids[tlog.Hash(hashes[i])]
+		if len(unusedIDs) == 0 {
 			return nil, fmt.Errorf("log leaf %d of %d got no id", i+1, len(entries))
 		}
-		out[i], ids[tlog.Hash(hashes[i])] = left[0], left[1:]
+		out[i], ids[tlog.Hash(hashes[i])] = unusedIDs[0], unusedIDs[1:]
 		for d, body := range e.Bodies {
 			bodyLeaves = append(bodyLeaves, out[i])
 			digests = append(digests, d[:])
