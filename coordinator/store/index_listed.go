@@ -12,10 +12,14 @@ import (
 // maxNotices limits the number of results of [Writer.Notices].
 const maxNotices = 200
 
-// FileDecisions serves [bus.Conn.FileDecisions]: it returns the published decisions about
-// files in the given suites, the best for each file first. A release that was withdrawn
-// after it was signed ranks after the others, but its decision still counts for the files
-// that no withdrawal covers.
+// FileDecisions serves [bus.Conn.FileDecisions], with which the signer looks up the files
+// that an index lists. It returns up to [bus.MaxDecisions] published decisions about each
+// of files in the given suites, and omits a decision if a withdrawal covers the file in
+// that release.
+//
+// Releases that have not ended come first, and signed ones before unsigned ones. Ties go by
+// the order of suites, and then to the latest decision. So a release that was withdrawn
+// after it was signed still counts for its other files, but ranks low.
 func (w *Writer) FileDecisions(ctx context.Context, suites []string, files []attest.Digest) ([]bus.FileDecision, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT f.sha256, best.release, best.evidence
@@ -43,8 +47,9 @@ func (w *Writer) FileDecisions(ctx context.Context, suites []string, files []att
 }
 
 // ChangedFiles serves [bus.Conn.ChangedFiles]: it returns the files affected by decisions,
-// withdrawals and lifts that were published after the log had the size since. It sets All
-// instead if since is out of range or there are too many files.
+// withdrawals and lifts (the admins' cancellations of withdrawals) that were published
+// after the log had the size since. It sets All instead if since is not positive, is above
+// the log's size, or if there are too many files.
 func (w *Writer) ChangedFiles(ctx context.Context, suites []string, since int64) (bus.Changes, error) {
 	const what = "looking for files with new decisions or withdrawals"
 	var size int64
@@ -56,7 +61,8 @@ func (w *Writer) ChangedFiles(ctx context.Context, suites []string, since int64)
 	}
 	// added has the new log entries. The first branch finds the artifacts of releases that
 	// these entries decided or withdrew. The second finds the files of withdrawals that
-	// they added or lifted. lost_items are withdrawals of items that a restore has lost.
+	// they added or lifted. lost_items are withdrawals of items that were lost when the
+	// database was restored from a backup.
 	rows, err := w.pool.Query(ctx, `
 		WITH added AS NOT MATERIALIZED (SELECT leaf FROM log_entries WHERE index >= $2 AND index < $3)
 		SELECT a.sha256
@@ -82,12 +88,14 @@ func (w *Writer) ChangedFiles(ctx context.Context, suites []string, since int64)
 	return bus.Changes{Files: files, LogSize: size}, wrap(what, err)
 }
 
-// Notices serves [bus.Conn.Notices]: it returns the next withdrawals, lifts and exemptions
-// after the position after, which is a leaf id.
+// Notices serves [bus.Conn.Notices]. A notice is a statement that changes which files an
+// index may list: a withdrawal of files, a lift, or an exemption. Notices returns up to
+// maxNotices of them that concern suites and have a leaf id above after, in the order of
+// their leaf ids.
 //
-// An exemption that has ended is still returned while another exemption of the same file or
-// name has not, because it may have shortened that other exemption. The newest exemption of
-// a file is always returned, because an index with keep_exempted may still list the file.
+// An exemption that has ended is still returned if it may have shortened another exemption
+// of the same file or name that has not ended. The newest exemption of a file is returned
+// in any case, because an index with the setting keep_exempted may still list the file.
 func (w *Writer) Notices(ctx context.Context, suites []string, after int64) ([]bus.Notice, error) {
 	// The first branch returns withdrawals, with the release's opening and the published
 	// decisions about its request. The second returns the approvals of lifts and

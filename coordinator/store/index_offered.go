@@ -22,10 +22,11 @@ func (w *Writer) OfferedIndexes(ctx context.Context) ([]standing.Index, error) {
 	return indexes, wrap("reading which indexes are counted", err)
 }
 
-// NoteOffered records that the index x lists files, and replaces its earlier contents. The
-// dashboard's ratings of published versions are computed from this record. suites are the
-// suites whose decisions count for the index. NoteOffered does nothing if x is not the last
-// signed version, or is already recorded.
+// NoteOffered records that the index x offers (lists) files to its users, and replaces its
+// earlier contents. From this record the dashboard rates each package, by whether its
+// published version was reproduced. suites are the suites whose decisions count for the
+// index. NoteOffered records nothing if x is not the last signed version, or is already
+// recorded.
 func (w *Writer) NoteOffered(ctx context.Context, x standing.Index, suites []string, files []standing.OfferedFile) error {
 	return w.txAsync(ctx, fmt.Sprintf("noting the versions in index %s of %s", x.Name, x.Suite), func(tx pgx.Tx) error {
 		if err := lockOffered(ctx, tx, x.Suite); err != nil {
@@ -34,6 +35,8 @@ func (w *Writer) NoteOffered(ctx context.Context, x standing.Index, suites []str
 		if err := rateAgainIfWithoutIndex(ctx, tx, x.Suite); err != nil {
 			return err
 		}
+		// Among the signed versions of an index, the column reads is true only for the
+		// last.
 		noted, err := tx.Exec(ctx, `
 			INSERT INTO offered_indexes AS x (suite, index, decision)
 			SELECT suite, index, decision FROM index_progress WHERE (suite, index, decision) = ($1, $2, $3::bytea) AND reads AND state = 'signed'

@@ -16,7 +16,8 @@ import (
 )
 
 // spanBatchSize limits the spans in one statement, so that a large index does not hit the
-// statement timeout.
+// statement timeout. An [indexrecord.Span] is the range of versions of a repository index
+// that listed a file.
 const spanBatchSize = 5000
 
 // UnrecordedIndex returns the decision about the last signed version of an index, if
@@ -33,14 +34,18 @@ func (w *Writer) UnrecordedIndex(ctx context.Context, name bus.IndexName) (decis
 	return decision, wrap(fmt.Sprintf("looking for an unrecorded version of index %s of %s", name.Index, name.Suite), err)
 }
 
-// RecordIndex adds the signed index of decision to the index's record. The record is the
-// history that rollbacks use: it has a span for each period during which the index listed a
-// file. listed has the files of the new version. RecordIndex starts spans for new files,
-// and ends the spans of files that are gone, storing keep as their [indexrecord.Span.Keep].
+// RecordIndex adds the signed index of decision to the index's record, the history of spans
+// that rollbacks use. listed has the files of the new version. RecordIndex starts spans for
+// new files, and ends the spans of files that are gone.
 //
-// It does nothing if this or a later version is already recorded. It returns
-// [coordinator.ErrTooLate] if a later version has been signed, because the caller may then
-// have missed package lists that were deleted.
+// A version is numbered by the leaf id of its decision, and left_leaf = 0 marks a span that
+// has not ended. keep is the number of versions per package that the new index keeps. It is
+// stored with each ended span, to tell a file that newer versions pushed out from one that
+// the publisher removed.
+//
+// RecordIndex does nothing if this or a later version is already recorded. Otherwise it
+// returns [coordinator.ErrTooLate] if a later version has been signed, because the caller
+// may then have missed package lists that were deleted.
 //
 // If a signed version is missing from the record, the record starts over. The contents of
 // that version are unknown, so the older spans would mislead a rollback.
@@ -55,6 +60,7 @@ func (w *Writer) RecordIndex(ctx context.Context, decision attest.Digest, listed
 		}
 		entered := step.to
 		if step.hasGap {
+			// It is unknown when the files entered the index.
 			entered = 0
 			if _, err := tx.Exec(ctx, `DELETE FROM index_spans WHERE record = $1`, step.record); err != nil {
 				return err
@@ -85,9 +91,11 @@ func (w *Writer) RecordIndex(ctx context.Context, decision attest.Digest, listed
 // recordStep describes the step from the newest index in a record to the index that is
 // being added.
 type recordStep struct {
-	record       int64
-	from, to     int64 // leaves of the two decisions; from is 0 in a new record
-	hasGap       bool  // another version was signed between the two
+	record   int64
+	from, to int64 // leaves of the two decisions; from is 0 in a new record
+	hasGap   bool  // another version was signed between the two
+	// isLastSigned is true if the index that is being added is the last signed version.
+	// Among signed versions, the column reads is true only for that one.
 	isLastSigned bool
 }
 
@@ -111,8 +119,8 @@ func lockRecord(ctx context.Context, tx pgx.Tx, decision attest.Digest) (step re
 }
 
 // spanKey returns the key that identifies s among the currently listed spans. The key omits
-// the relations and the file name, because a change of these neither adds nor removes a
-// package.
+// the file name and the relations (the digest of the package's dependencies and similar
+// fields), because a change of these neither adds nor removes a package.
 func spanKey(s *indexrecord.Span) attest.Digest {
 	const usualSize = 256 // bytes
 	data := append(make([]byte, 0, usualSize), s.SHA256[:]...)

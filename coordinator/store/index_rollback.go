@@ -11,9 +11,10 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// PermitRollback stores the admins' permission r to roll an index back, and its log entry.
-// d is the approval's digest. It returns [coordinator.ErrTooLate] if under is not the
-// newest policy, and [coordinator.ErrExists] if the approval is already stored.
+// PermitRollback stores the admins' permission r for an index to offer an earlier version
+// of a package again, and its log entry. d is the approval's digest, and under is the
+// policy that verified it. It returns [coordinator.ErrTooLate] if under is not the newest
+// policy, and otherwise [coordinator.ErrExists] if the approval is already stored.
 func (w *Writer) PermitRollback(ctx context.Context, d attest.Digest, r attest.Rollback, under *policy.Version, entry coordinator.Entry) error {
 	return w.tx(ctx, "permitting a rollback by approval "+d.Short(), func(tx pgx.Tx) error {
 		if err := lockNewestPolicy(ctx, tx, under.Serial); err != nil {

@@ -34,9 +34,10 @@ func (w *Writer) IndexSigners(ctx context.Context, decision attest.Digest) (fing
 // WithdrawnSince returns the sorted digests of the files that were withdrawn after
 // decision, a decision about an index, and that the next version of the index may not list.
 //
-// It applies the signer's rule; see [translog.Follower.WithdrawnFiles]. A withdrawal by a
-// publisher other than the index's does not count for a file that also belongs to a release
-// that is not withdrawn.
+// It applies the signer's rule; see [translog.Follower.WithdrawnFiles]. A withdrawal counts
+// if it is by an admin or by the index's publisher, or if it concerns an item that was lost
+// in a database restore (lost_items). Another publisher's withdrawal counts only if the
+// file is withdrawn in every release that has it.
 func (w *Writer) WithdrawnSince(ctx context.Context, decision attest.Digest) ([]attest.Digest, error) {
 	rows, err := w.pool.Query(ctx, `
 		WITH decided AS MATERIALIZED (
@@ -56,7 +57,8 @@ func (w *Writer) WithdrawnSince(ctx context.Context, decision attest.Digest) ([]
 	return files, wrap("looking for files that were withdrawn after an index was decided", err)
 }
 
-// WithdrawalsCovering returns the logged withdrawals that cover any of files, and are not lifted.
+// WithdrawalsCovering returns the withdrawals in the log's tree that cover any of files,
+// and that the admins have not lifted (canceled).
 func (w *Writer) WithdrawalsCovering(ctx context.Context, files []attest.Digest) ([]coordinator.LoggedWithdrawal, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT w.envelope, i.index

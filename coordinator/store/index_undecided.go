@@ -11,8 +11,9 @@ import (
 )
 
 // UnreadIndexes returns the decision about the last signed version of each index, unless
-// [Writer.NoteListedFiles] was called for that decision.
+// [Writer.NoteListedFiles] has recorded that version.
 func (w *Writer) UnreadIndexes(ctx context.Context) ([]*attest.Envelope, error) {
+	// Among the signed versions of an index, the column reads is true only for the last.
 	rows, err := w.pool.Query(ctx, `
 		SELECT b.envelope
 		  FROM index_progress p
@@ -23,10 +24,13 @@ func (w *Writer) UnreadIndexes(ctx context.Context) ([]*attest.Envelope, error) 
 	return decisions, wrap("looking for signed indexes whose files are not noted", err)
 }
 
-// NoteListedFiles records which of files, the contents of the signed index of decision,
-// have no decision in any of suites. An index whose files are recorded is called a read
-// index. NoteListedFiles does nothing if this or a later version of the index is already
-// recorded.
+// NoteListedFiles records which of files, the contents of the signed index of decision, are
+// undecided: no release in any of suites has a decision about them. An index can list such
+// files because of an exemption or a lenient rule, and admins must be able to find them in
+// order to withdraw them.
+//
+// A version whose files are recorded is called a read index. NoteListedFiles does nothing
+// if this or a later version of the index is already recorded.
 func (w *Writer) NoteListedFiles(ctx context.Context, decision attest.Digest, suites []string, files []search.ListedFile) error {
 	digests := make([][]byte, len(files))
 	names := make([]string, len(files))
@@ -106,8 +110,9 @@ var undecidedFiles = itemQuery{
 }
 
 // FilesBroughtIn returns up to limit files without a decision that entered an index through
-// the index requests or exemptions by name in by. The files are ordered by digest, starting
-// after the digest after.
+// one of by.IDs, which are index requests or exemptions by name. An exemption does not
+// count for indexes that were decided after the policy by.UntilPolicy was stored. The files
+// are ordered by digest, starting after the digest after.
 //
 // Some signed versions of an index may never have been read. A file that is new in the next
 // read version is then attributed to each of those versions whose rule or exemptions could

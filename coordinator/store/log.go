@@ -12,9 +12,9 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// integratorLock is the key of an advisory lock that lets a replica skip integration
-// instead of waiting for the log's state row. It is an optimization: the row lock provides
-// correctness.
+// integratorLock is the key of an advisory lock that lets a replica of the coordinator skip
+// [Writer.Integrate] instead of waiting for the log's state row. It is an optimization: the
+// row lock provides correctness. The value is "reprolog" in ASCII.
 const integratorLock = 0x72657072_6f6c6f67
 
 // hashSize is the size of a node hash in a tile.

@@ -16,9 +16,9 @@ var _ coordinator.AnchorStore = (*Writer)(nil)
 // anchorScanBatch limits the log entries that one transaction scans for decisions.
 const anchorScanBatch = 10_000
 
-// ClaimAnchors leases up to limit logged decisions that have no anchor, starting with those
-// that have been due longest. An anchor proves that a decision is also included in an
-// external log.
+// ClaimAnchors leases up to limit logged decisions about releases that have no anchor and
+// are due, starting with those that have been due longest. An anchor proves that a decision
+// is also included in an external transparency log.
 func (w *Writer) ClaimAnchors(ctx context.Context, limit int, lease time.Duration) ([]coordinator.Unanchored, error) {
 	if err := w.queueUnanchored(ctx); err != nil {
 		return nil, err

@@ -7,8 +7,9 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// KeepDisproof stores note, a checkpoint that this database does not continue, and who
-// presented it. It replaces any earlier disproof.
+// KeepDisproof stores a disproof: note, a signed checkpoint of the log that this database
+// does not continue, and who presented it. It replaces a different checkpoint that was
+// stored earlier.
 func (w *Writer) KeepDisproof(ctx context.Context, who string, note []byte) error {
 	_, err := w.pool.Exec(ctx, `
 		INSERT INTO log_disproof VALUES (1, $1, $2)
@@ -16,8 +17,8 @@ func (w *Writer) KeepDisproof(ctx context.Context, who string, note []byte) erro
 	return wrap("storing the checkpoint that proves a fork", err)
 }
 
-// Disproof returns the values that [Writer.KeepDisproof] stored last. note is nil if there
-// are none.
+// Disproof returns the stored checkpoint, and who presented it. note is nil if
+// [Writer.KeepDisproof] has stored none.
 func (w *Writer) Disproof(ctx context.Context) (who string, note []byte, err error) {
 	err = w.pool.QueryRow(ctx, `SELECT shown_by, note FROM log_disproof`).Scan(&who, &note)
 	if errors.Is(err, pgx.ErrNoRows) {

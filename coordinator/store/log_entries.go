@@ -13,10 +13,11 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// appendEntries adds entries and their bodies to the log's outbox, and returns their leaf
-// ids in the same order. Callers use the transaction that stores the change that the
-// entries describe. If embargoed is not zero, the bodies contain digests of that release,
-// and are subject to its embargo.
+// appendEntries adds entries and their bodies (the signed statements that they refer to) to
+// the log's outbox, from which the sequencer later moves them into the Merkle tree. It
+// returns their leaf ids in the same order. tx should be the transaction that stores the
+// change that the entries describe. If embargoed is not zero, the bodies contain digests of
+// that release, and stay secret until its embargo is over.
 func appendEntries(ctx context.Context, tx pgx.Tx, entries []coordinator.Entry, embargoed attest.Digest) ([]int64, error) {
 	leaves, hashes := make([][]byte, len(entries)), make([][]byte, len(entries))
 	for i, e := range entries {
@@ -114,6 +115,8 @@ func (w *Writer) LogEntries(ctx context.Context, from int64, limit, size int) ([
 			return err
 		}
 		entry := &entries[len(entries)-1]
+		// The entry's own statement is stored under its body digest. Other envelopes are
+		// stored under the digests by which that statement refers to them.
 		if translog.BodyDigest(e) == d {
 			entry.Envelope = e
 		} else {

@@ -11,7 +11,8 @@ import (
 // that caller, and the remaining time to all others.
 func (w *Writer) BeginWitnessRound(ctx context.Context, interval time.Duration) (time.Duration, error) {
 	const what = "checking the time since the last checkpoint"
-	// A round far in the future means that the clock was set back.
+	// Begin a round if the last one is more than an interval ago. Also begin one if the
+	// last round is far in the future, which means that the clock was set back.
 	begun, err := w.pool.Exec(ctx, `
 		INSERT INTO witness_round AS r VALUES (1, now())
 		ON CONFLICT (id) DO UPDATE SET begun = now() WHERE r.begun NOT BETWEEN now() - $1::interval AND now() + $1::interval`, interval)
@@ -20,6 +21,7 @@ func (w *Writer) BeginWitnessRound(ctx context.Context, interval time.Duration) 
 	}
 	var wait time.Duration
 	err = w.pool.QueryRow(ctx, `SELECT begun + $1::interval - now() FROM witness_round`, interval).Scan(&wait)
+	// The wait must be positive, because 0 would permit a round.
 	return max(wait, time.Millisecond), wrap(what, err)
 }
 
