@@ -111,8 +111,8 @@ func checkSameCheckpoint(ctx context.Context, tx pgx.Tx, tree coordinator.Tree, 
 	if err := tx.QueryRow(ctx, `SELECT note FROM log_checkpoints WHERE size = $1`, tree.Size).Scan(&stored); err != nil {
 		return err
 	}
-	text := func(note []byte) []byte { return note[:bytes.LastIndex(note, []byte("\n\n"))+1] }
-	if !bytes.Equal(text(stored), text(note)) {
+	withoutSignatures := func(note []byte) []byte { return note[:bytes.LastIndex(note, []byte("\n\n"))+1] }
+	if !bytes.Equal(withoutSignatures(stored), withoutSignatures(note)) {
 		return fmt.Errorf("%w: another checkpoint of this size is stored", coordinator.ErrForked)
 	}
 	return nil
@@ -211,9 +211,9 @@ func (w *Writer) Checkpoint(ctx context.Context) (tree coordinator.Tree, note []
 // Covering returns the smallest stored checkpoint that covers the entry at index, with its
 // original cosignatures. If seen is true, it considers only checkpoints that witnesses had
 // cosigned when they were stored.
-func (w *Writer) Covering(ctx context.Context, index int64, seen bool) (tree coordinator.Tree, note []byte, err error) {
+func (w *Writer) Covering(ctx context.Context, index int64, cosignedOnly bool) (tree coordinator.Tree, note []byte, err error) {
 	query := `SELECT size, root, note FROM log_checkpoints WHERE size > $1 ORDER BY size LIMIT 1`
-	if seen {
+	if cosignedOnly {
 		query = `SELECT size, root, note FROM log_checkpoints WHERE size > $1 AND seen_at IS NOT NULL ORDER BY size LIMIT 1`
 	}
 	err = w.pool.QueryRow(ctx, query, index).Scan(&tree.Size, digest{(*attest.Digest)(&tree.Root)}, &note)

@@ -63,7 +63,7 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 	if err := r.addState(ctx, &c, f.State); err != nil {
 		return nil, wrap("looking for releases", err)
 	}
-	narrowed := len(c.args) > 0
+	hasFilters := len(c.args) > 0
 	// The filter determines which view to read. The column followed is true if a later try
 	// of the same version exists.
 	from := "listing"
@@ -95,7 +95,7 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 		c.add("EXISTS (SELECT FROM invited_to t WHERE t.rebuilder = $%d AND $%d IN ('', t.suite) AND $%d IN ('', t.architecture))",
 			f.Rebuilder, f.Suite, f.Architecture)
 		format := invitationsFirst
-		if narrowed {
+		if hasFilters {
 			format = listingFirst
 		}
 		c.args = append(c.args, f.Rebuilder)
@@ -162,12 +162,12 @@ func (r *Reader) queryListed(ctx context.Context, from string, args ...any) ([]c
 
 // Counts returns how many releases of each suite are in each state.
 func (r *Reader) Counts(ctx context.Context) (map[string]map[coordinator.State]int, error) {
-	return r.counts(ctx, "release_counts")
+	return r.sumCounts(ctx, "release_counts")
 }
 
-// counts sums the counts in the relation from by suite and state. It counts releases that
+// sumCounts sums the counts in the relation from by suite and state. It counts releases that
 // needed a stolen key under [coordinator.Stolen].
-func (r *Reader) counts(ctx context.Context, from string) (map[string]map[coordinator.State]int, error) {
+func (r *Reader) sumCounts(ctx context.Context, from string) (map[string]map[coordinator.State]int, error) {
 	rows, err := r.pool.Query(ctx, `SELECT suite, state, sum(n)::bigint FROM `+from+` GROUP BY suite, state HAVING sum(n) <> 0`)
 	if err != nil {
 		return nil, wrap("counting releases", err)

@@ -81,5 +81,5 @@ func (r *Reader) Tries(ctx context.Context, releases []attest.Digest) (map[attes
 
 // LastTryCounts is [Reader.Counts] without the releases that a later try has replaced.
 func (r *Reader) LastTryCounts(ctx context.Context) (map[string]map[coordinator.State]int, error) {
-	return r.counts(ctx, `(SELECT suite, state, n FROM release_counts UNION ALL SELECT suite, state, -n FROM replaced_counts) c`)
+	return r.sumCounts(ctx, `(SELECT suite, state, n FROM release_counts UNION ALL SELECT suite, state, -n FROM replaced_counts) c`)
 }
