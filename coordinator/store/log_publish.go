@@ -185,7 +185,8 @@ func (w *Writer) Await(ctx context.Context, reason string) error {
 }
 
 // Renew stores note, the checkpoint of the given size with new cosignatures from the time
-// at. It does nothing unless the renewal is newer than the stored one.
+// at. Only one renewal is kept. It is replaced by one of a larger size, or of the same size
+// and a later time.
 func (w *Writer) Renew(ctx context.Context, size int64, note []byte, at attest.Time) error {
 	return w.tx(ctx, fmt.Sprintf("renewing the checkpoint of size %d", size), func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, `
@@ -209,8 +210,8 @@ func (w *Writer) Checkpoint(ctx context.Context) (tree coordinator.Tree, note []
 }
 
 // Covering returns the smallest stored checkpoint that covers the entry at index, with its
-// original cosignatures. If seen is true, it considers only checkpoints that witnesses had
-// cosigned when they were stored.
+// original cosignatures. If cosignedOnly is true, it considers only checkpoints that
+// witnesses had cosigned when they were stored.
 func (w *Writer) Covering(ctx context.Context, index int64, cosignedOnly bool) (tree coordinator.Tree, note []byte, err error) {
 	query := `SELECT size, root, note FROM log_checkpoints WHERE size > $1 ORDER BY size LIMIT 1`
 	if cosignedOnly {

@@ -12,7 +12,7 @@ import (
 
 // VotesOf returns, for each log index in entries, the decision at that index and the votes
 // that it lists. A result is empty unless the published log has a decision about a release
-// at that index, because the votes are under embargo until then.
+// at that index, because the votes must stay secret until then.
 func (w *Writer) VotesOf(ctx context.Context, entries []int64) ([]bus.DecidedVotes, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT b.envelope, ARRAY(SELECT s.payload FROM statements s WHERE s.release = d.release)

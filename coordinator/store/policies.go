@@ -47,7 +47,9 @@ func (w *Writer) AddPolicy(ctx context.Context, serial uint64, digest attest.Dig
 		// Lock the rows in the order of their ids before the update, to avoid deadlocks.
 		exec(b, `SELECT FROM releases WHERE state IN ('building', 'held') AND closed_at IS NULL ORDER BY id FOR NO KEY UPDATE`)
 		exec(b, `UPDATE releases SET due_at = now() WHERE state IN ('building', 'held') AND closed_at IS NULL`)
-		// A policy that declares a key stolen changes the states in the list of packages.
+		// A policy that declares a key stolen changes the states in the dashboard's list of
+		// packages. Its time of change must advance by at least a second, so that caches
+		// notice.
 		exec(b, `UPDATE package_list SET changed_at = GREATEST(date_trunc('second', clock_timestamp()), changed_at + interval '1 second')`)
 		if err := send(ctx, tx, b); err != nil {
 			return err

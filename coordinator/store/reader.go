@@ -13,13 +13,15 @@ import (
 )
 
 // Reader provides read-only access to public data. It uses the dashboard's database role,
-// which can see only the views of the schema public_face. These views enforce the embargo,
+// which can see only the views of the schema public_face. These views enforce the embargo
+// (a release's digests are secret until its decision is logged or its last attempt ends),
 // so the Go code does not. A Reader is safe for concurrent use.
 type Reader struct {
 	pool     *pgxpool.Pool
 	watch    *watch
 	timeouts timeouts
-	thefts   atomic.Pointer[thefts]
+	// thefts caches which releases needed a key that the policy declares stolen.
+	thefts atomic.Pointer[thefts]
 }
 
 var _ coordinator.StatusReader = (*Reader)(nil)
@@ -150,10 +152,10 @@ func (r *Reader) NewestOfSource(ctx context.Context, source string) (attest.Dige
 }
 
 // ByArtifact returns the release that determines the status of the artifact with the given
-// SHA-256. That is the newest signed release with the same suite, source, version and
-// publisher as the release that first had the artifact. A withdrawn or expired release is
-// returned only if there is no other. If the release needed a stolen key and another
-// release has confirmed the artifact, the confirming release is returned.
+// SHA-256. It starts from the first release in the log that has the artifact, preferring
+// releases that are neither withdrawn nor expired. [Reader.decidingRelease] then picks the
+// best release with the same suite, source, version and publisher, normally the newest
+// signed one.
 func (r *Reader) ByArtifact(ctx context.Context, sha256 attest.Digest) (attest.Digest, error) {
 	const doing = "looking for an artifact"
 	release, err := r.queryDigest(ctx, doing, `SELECT release FROM artifacts a WHERE sha256 = $1 ORDER BY `+bestFirst+` LIMIT 1`, sha256[:])

@@ -10,9 +10,12 @@ import (
 )
 
 // Approved returns up to limit approvals that match f and whose decision is in the
-// published log, newest first.
+// published log, newest decision first. An approval is several people's permission to sign
+// a file or tag that nobody rebuilt.
 func (r *Reader) Approved(ctx context.Context, f coordinator.ApprovedFilter, limit int) ([]coordinator.ApprovedView, error) {
-	// Plan the query for each call, because its selectivity depends on the argument values.
+	// f.ID and f.SHA256 are hexadecimal prefixes, which the query pads to a range of
+	// digests. Plan the query for each call, because its selectivity depends on the
+	// argument values.
 	rows, err := r.pool.Query(ctx, `
 		SELECT approval, kind, suite, name, source, tag_text, size, sha256, reason, approved_at, ends_at, state, state_reason,
 		       decision, approvers, threshold, eligible, certificate, policy, log_index, decided_at, signed_at, signed_for

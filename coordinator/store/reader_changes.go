@@ -13,15 +13,20 @@ import (
 )
 
 // fileIsReproduced is the format string of an SQL condition that two builds agree on the
-// file in a row of packages. Its argument is the row's alias.
+// file in a row of packages. Its argument is the row's alias. In a partly compared release,
+// that holds only for the files that the publisher has built too; unclaimed lists the
+// others.
 const fileIsReproduced = `(
 	SELECT c.comparison = 'reproduced' OR c.comparison = 'partly-compared' AND %[1]s.file <> ALL (c.unclaimed)
 	  FROM reproductions c WHERE c.release = %[1]s.release)`
 
 // ExemptButReproduced returns up to limit exempt packages whose newest version is signed
-// and reproduced, and their total number. An exempt file can be attributed to a package
-// only if it was submitted. For such a file, the newest release must be more recent than
-// the exemption, because admins also exempt reproduced files in order to roll back.
+// and reproduced, and their total number. A package is exempt if the admins let indexes
+// list it, or one of its files, without the rebuilders' agreement.
+//
+// An exempt file counts only if some release had it, because otherwise its package is
+// unknown. The newest release must then not be older than the exemption, because admins
+// also exempt reproduced files in order to roll back.
 func (r *Reader) ExemptButReproduced(ctx context.Context, p *policy.Policy, limit int) (coordinator.ChangedPackages, error) {
 	const what = "listing exempt packages that reproduce"
 	exempting, building := countedSuites(p)
@@ -79,8 +84,8 @@ func countedSuites(p *policy.Policy) (exempting, building []string) {
 	return exempting, building
 }
 
-// NoLongerReproduced returns up to limit packages whose newest version differs although an
-// earlier version was signed and reproduced, and their total number.
+// NoLongerReproduced returns up to limit packages whose builds differ in the newest version
+// although another version was signed and reproduced, and their total number.
 func (r *Reader) NoLongerReproduced(ctx context.Context, limit int) (coordinator.ChangedPackages, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT p.suite, p.package, p.architecture, p.version, p.release, p.opened_at, earlier.version, count(*) OVER ()

@@ -6,13 +6,17 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// decidingRelease returns the release that currently determines the status of file. first
-// is the release that sorts first by [bestFirst].
+// decidingRelease returns the release that currently determines the status of file, which
+// several releases may have built. first is the earliest of them in the log, with withdrawn
+// and expired releases sorted last ([bestFirst]).
 //
 // A publisher submits a source again to replace its votes or signatures, so the newest
-// release counts. It must have the same suite, source, version and publisher as first.
-// Another suite has other keys, a later version may merely share the file, and another
-// publisher must not take over the file's page by building the same bytes.
+// signed release counts. It must have the same suite, source, version and publisher as
+// first. Another suite has other keys, a later version may merely share the file, and
+// another publisher must not take over the file's page by building the same bytes.
+//
+// If that release needed a stolen key and another release of its suite has confirmed the
+// file, decidingRelease returns the confirming release.
 func (r *Reader) decidingRelease(ctx context.Context, first, file attest.Digest) (attest.Digest, error) {
 	// Withdrawn releases sort last, before them expired ones, and before those the logged
 	// but unsigned ones.

@@ -15,7 +15,8 @@ import (
 var _ coordinator.BuildFileReader = (*Reader)(nil)
 
 // Builds returns the rebuilders' statements about a release, ordered by rebuilder. It
-// returns none while the release is under embargo.
+// returns none while the release is under embargo, the time during which its digests are
+// secret.
 func (r *Reader) Builds(ctx context.Context, release attest.Digest) ([]coordinator.BuildView, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT v.rebuilder, v.operator, v.class, v.statement, b.payload, l.sha256, l.size
@@ -33,6 +34,7 @@ func (r *Reader) Builds(ctx context.Context, release attest.Digest) ([]coordinat
 		if b.Rebuild, err = attest.ParseRebuild(payload); err != nil {
 			return b, err
 		}
+		// Offer the stored build log only if it is the one that the statement names.
 		if size != nil && log.SHA256 == b.Rebuild.Log {
 			log.Size = *size
 			b.Log = &log

@@ -24,8 +24,9 @@ func (r *Reader) Days(ctx context.Context, since time.Time) ([]coordinator.DayCo
 	return found, wrap("counting releases by day", err)
 }
 
-// VotesOf returns, for each of releases, the public status of each invited rebuilder's
-// vote. If only is not empty, it includes just the rebuilders in only.
+// VotesOf returns, for each of releases, the public status of the vote of each rebuilder
+// that was invited to build it. If only is not empty, it includes just the rebuilders in
+// only.
 func (r *Reader) VotesOf(ctx context.Context, releases []attest.Digest, only ...string) (map[attest.Digest][]coordinator.VoteView, error) {
 	var c conditions
 	c.add("release = ANY($%d)", column(releases))

@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Indexes lists at most limit decided repository indexes, newest first.
+// Indexes lists at most limit repository indexes whose decision is in the published log,
+// newest decision first.
 func (r *Reader) Indexes(ctx context.Context, limit int) ([]coordinator.IndexView, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT request, suite, index, publisher, sha256, state, reason, rule, packages, covered, exempt, kept, log_index, decided_at, signed_at,
@@ -24,8 +25,8 @@ func (r *Reader) Indexes(ctx context.Context, limit int) ([]coordinator.IndexVie
 	return found, wrap("listing repository indexes", err)
 }
 
-// Exemptions returns the files that are currently exempt from the rules of indexes, ordered
-// by the end of their exemption.
+// Exemptions returns the files that the admins currently allow indexes to list without the
+// rebuilders' agreement, ordered by the end of their exemption. It omits withdrawn files.
 func (r *Reader) Exemptions(ctx context.Context) ([]coordinator.Exemption, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT sha256, reason, ends_at, log_index FROM index_exemptions WHERE ends_at > now() ORDER BY ends_at, log_index, sha256`)

@@ -65,7 +65,9 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 	}
 	hasFilters := len(c.args) > 0
 	// The filter determines which view to read. The column followed is true if a later try
-	// of the same version exists.
+	// exists, that is, another release for the same build of the same version. f.LastTries
+	// leaves out such releases unless they are decided; the empty case has none to leave
+	// out.
 	from := "listing"
 	switch {
 	case f.Published == standing.Refused:
@@ -92,6 +94,8 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 		c.add("(opened_at, id) < ($%d, $%d)", f.Before.Opened.Time(), f.Before.Release[:])
 	}
 	if f.Rebuilder != "" {
+		// This test is the same for all rows. It ends the query at once if the rebuilder
+		// was never invited to build in this suite and architecture.
 		c.add("EXISTS (SELECT FROM invited_to t WHERE t.rebuilder = $%d AND $%d IN ('', t.suite) AND $%d IN ('', t.architecture))",
 			f.Rebuilder, f.Suite, f.Architecture)
 		format := invitationsFirst
@@ -119,8 +123,9 @@ const (
 		   AND l.opened_at <= (SELECT max(opened_at) FROM invitations WHERE rebuilder = $%[1]d)) mine`
 )
 
-// Parts returns "any" or "all" for each given release that builds only the "any" or only the "all"
-// packages of a Debian source.
+// Parts returns, for each of releases, "any" if it builds only the architecture-dependent
+// packages of a Debian source, "all" if it builds only the architecture-independent ones,
+// and otherwise "".
 func (r *Reader) Parts(ctx context.Context, releases []attest.Digest) (map[attest.Digest]string, error) {
 	const doing = "reading which packages releases build"
 	rows, err := r.pool.Query(ctx, `SELECT release, part FROM parts WHERE release = ANY($1)`, column(releases))
@@ -195,7 +200,7 @@ func (r *Reader) Policies(ctx context.Context) ([]*attest.Envelope, error) {
 }
 
 // Sets returns the artifact lists that were built for a release, by set digest. It returns
-// none while the release is under embargo.
+// none while the release's digests are still secret (under embargo).
 func (r *Reader) Sets(ctx context.Context, release attest.Digest) (map[attest.Digest]attest.Artifacts, error) {
 	doing := "reading the artifact sets of release " + release.Short()
 	rows, err := r.pool.Query(ctx, `SELECT list FROM sets WHERE release = $1`, release[:])
