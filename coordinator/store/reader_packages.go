@@ -117,11 +117,11 @@ func (r *Reader) Published(ctx context.Context, release attest.Digest) (attest.A
 
 // NamesLike returns up to limit package names that begin with start, ignoring case.
 func (r *Reader) NamesLike(ctx context.Context, start string, limit int) ([]string, error) {
-	const each = 8 // a package has a row for each suite and architecture, usually at most this many
+	const rowsPerName = 8 // a package has a row for each suite and architecture, usually at most this many
 	rows, err := r.pool.Query(ctx, `
 		SELECT package FROM packages
 		 WHERE newest AND lower(package) COLLATE "C" >= lower($1) COLLATE "C" AND lower(package) COLLATE "C" < (lower($1) || chr(1114111)) COLLATE "C"
-		 ORDER BY lower(package) COLLATE "C" LIMIT $2`, start, each*limit)
+		 ORDER BY lower(package) COLLATE "C" LIMIT $2`, start, rowsPerName*limit)
 	found, err := collect(rows, err, pgx.RowTo[string])
 	found = slices.Compact(found)
 	return found[:min(len(found), limit)], wrap("looking for similar names", err)

@@ -93,12 +93,12 @@ func (r *Reader) describeMatches(ctx context.Context, found []search.Row) error 
 		       state IN ('logged', 'signed') AND EXISTS (SELECT FROM withdrawn_files w WHERE w.release = r.id)
 		  FROM releases r WHERE id = ANY($1) ORDER BY (SELECT turn FROM openings_in_turn o WHERE o.id = r.id)`, column(ids))
 	described, err := collect(rows, err, scanDescribed)
-	turn := map[attest.Digest]int{}
+	position := map[attest.Digest]int{}
 	for i, d := range described {
-		turn[d.Release] = i + 1
+		position[d.Release] = i + 1
 	}
 	for i, m := range found {
-		if at := turn[m.Release]; at > 0 {
+		if at := position[m.Release]; at > 0 {
 			d := described[at-1]
 			d.By = m.By
 			d.Digest = m.Digest
@@ -107,7 +107,7 @@ func (r *Reader) describeMatches(ctx context.Context, found []search.Row) error 
 			found[i] = d
 		}
 	}
-	slices.SortStableFunc(found, func(a, b search.Row) int { return turn[b.Release] - turn[a.Release] })
+	slices.SortStableFunc(found, func(a, b search.Row) int { return position[b.Release] - position[a.Release] })
 	return err
 }
 

@@ -163,22 +163,22 @@ type decidedRelease struct {
 	body  attest.Digest            // digest under which the log serves the decision
 	votes map[attest.Digest]string // the rebuilder of each vote for the decided files, by statement digest
 	// incomplete; see theftDecision
-	known theft.Decision
+	partial theft.Decision
 }
 
 func (t *thefts) scanDecided(row pgx.CollectableRow) (decidedRelease, error) {
 	r := decidedRelease{votes: map[attest.Digest]string{}}
-	var under attest.Digest
+	var policyDigest attest.Digest
 	var opening attest.Opening
 	var leaf []byte
 	var statements [][]byte
 	var rebuilders []string
-	err := row.Scan(digest{&r.id}, digest{&under}, &r.known.Publisher, &r.known.Entry, asPayload(&opening, attest.ParseOpening), &leaf, &statements, &rebuilders)
+	err := row.Scan(digest{&r.id}, digest{&policyDigest}, &r.partial.Publisher, &r.partial.Entry, asPayload(&opening, attest.ParseOpening), &leaf, &statements, &rebuilders)
 	if err != nil {
 		return r, err
 	}
-	r.known.Policy = t.affected[under]
-	r.known.Coordinator = opening.Coordinator
+	r.partial.Policy = t.affected[policyDigest]
+	r.partial.Coordinator = opening.Coordinator
 	for i, statement := range statements {
 		r.votes[attest.Digest(statement)] = rebuilders[i]
 	}
@@ -189,7 +189,7 @@ func (t *thefts) scanDecided(row pgx.CollectableRow) (decidedRelease, error) {
 // theftDecision completes r.known with the contents of the decision's statement. Only the
 // votes that the statement lists count, because no evidence contains a later vote.
 func (r decidedRelease) theftDecision(decision attest.Decision) theft.Decision {
-	d := r.known
+	d := r.partial
 	d.Threshold = decision.Threshold
 	d.Signer = decision.Signer
 	for _, statement := range decision.Votes {
