@@ -55,7 +55,8 @@ func (r *Reader) entries(ctx context.Context, n int64, width int) ([]byte, error
 }
 
 // Body returns the envelope that the log refers to by the digest d, as canonical JSON. It
-// returns [coordinator.ErrNotFound] if there is none, or if its release is under embargo.
+// returns [coordinator.ErrNotFound] if there is none, or if it belongs to a release whose
+// digests are still secret (under embargo).
 func (r *Reader) Body(ctx context.Context, d attest.Digest) ([]byte, error) {
 	return r.queryBytes(ctx, "reading body "+d.Short(), `SELECT envelope FROM bodies WHERE digest = $1 LIMIT 1`, d[:])
 }
@@ -66,7 +67,8 @@ func (r *Reader) Checkpoints(ctx context.Context, limit int) ([]coordinator.Chec
 }
 
 // LastOfDays returns, for each of the last days (UTC), the checkpoint that was newest at
-// the end of that day. The result starts with today.
+// the end of that day. The result starts with today, and omits the days before the first
+// checkpoint.
 func (r *Reader) LastOfDays(ctx context.Context, days int) ([]coordinator.CheckpointView, error) {
 	return r.checkpoints(ctx, `
 		SELECT c.size, c.note, c.stored_at
@@ -101,7 +103,7 @@ func (r *Reader) PoliciesAfter(ctx context.Context, index int64) ([]coordinator.
 }
 
 // CheckpointsOver returns the first limit checkpoints that cover the entry at index,
-// followed by the newest checkpoint that covers it.
+// followed by the newest checkpoint that covers it, unless that is among them.
 func (r *Reader) CheckpointsOver(ctx context.Context, index int64, limit int) ([]coordinator.CheckpointView, error) {
 	return r.checkpoints(ctx, `
 		(SELECT size, note, stored_at FROM checkpoints WHERE size > $1 ORDER BY size LIMIT $2)

@@ -48,7 +48,8 @@ func (c *conditions) where() string {
 }
 
 // publishedRating is an SQL expression for the rating of the published version of package
-// p's source. It is empty if p does not belong to that version.
+// p's source, which says whether that version was reproduced. It is empty if p does not
+// belong to that version.
 const publishedRating = `COALESCE((SELECT v.rated FROM published_versions v
 	WHERE (v.source, v.suite) = (p.source, p.suite) AND (p.release = v.release OR p.release = ANY(v.releases))), '')`
 
@@ -91,8 +92,8 @@ func (r *Reader) Packages(ctx context.Context, f coordinator.PackageFilter, limi
 }
 
 // DifferingFile returns the newest release in which a file with the given SHA-256 was built
-// or published although it is not the agreed file. It returns [coordinator.ErrNotFound] if
-// there is no such file, or if it is not public yet.
+// by a rebuilder or the publisher although it is not the agreed file. It returns
+// [coordinator.ErrNotFound] if there is no such file, or if it is not public yet.
 func (r *Reader) DifferingFile(ctx context.Context, sha256 attest.Digest) (coordinator.FoundFile, error) {
 	var f coordinator.FoundFile
 	err := r.pool.QueryRow(ctx, `
@@ -101,9 +102,9 @@ func (r *Reader) DifferingFile(ctx context.Context, sha256 attest.Digest) (coord
 	return f, wrap("looking for a file that differs", err)
 }
 
-// Published returns the files that the request of a release claims. It returns none if the
-// release is under embargo, if the claim is blind, or if the claim does not list individual
-// files.
+// Published returns the files of the publisher's claim, the digests of its own build of a
+// release. It returns none while the release's digests are secret, if the files were not
+// public before the builds, or if the claim does not list individual files.
 func (r *Reader) Published(ctx context.Context, release attest.Digest) (attest.Artifacts, error) {
 	doing := "reading the published files of release " + release.Short()
 	rows, err := r.pool.Query(ctx, `SELECT files FROM published WHERE release = $1`, release[:])
@@ -118,6 +119,7 @@ func (r *Reader) Published(ctx context.Context, release attest.Digest) (attest.A
 // NamesLike returns up to limit package names that begin with start, ignoring case.
 func (r *Reader) NamesLike(ctx context.Context, start string, limit int) ([]string, error) {
 	const rowsPerName = 8 // a package has a row for each suite and architecture, usually at most this many
+	// chr(1114111) is the highest code point, so the range has the names with this prefix.
 	rows, err := r.pool.Query(ctx, `
 		SELECT package FROM packages
 		 WHERE newest AND lower(package) COLLATE "C" >= lower($1) COLLATE "C" AND lower(package) COLLATE "C" < (lower($1) || chr(1114111)) COLLATE "C"

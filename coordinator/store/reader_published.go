@@ -13,8 +13,9 @@ import (
 )
 
 // PublishedCounts counts the packages by suite and by the rating of their published
-// version. Counts for the day since and later are also split by day; earlier ones have a
-// zero Day. A package that has only a refused release has no rating.
+// version, which says whether that version was reproduced. Counts for days on or after
+// since are also split by day; earlier ones have a zero Day. A package has no rating if it
+// has no published version, but only a release that was refused.
 func (r *Reader) PublishedCounts(ctx context.Context, since time.Time) ([]standing.Count, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT suite, CASE WHEN day >= $1::date THEN day END, rated, refused, insecure, sum(n)::bigint

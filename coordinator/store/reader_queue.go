@@ -8,13 +8,16 @@ import (
 	"github.com/reprosign/reprosign/internal/status/backlog"
 )
 
-// Queued returns up to limit requests that match f and have no release yet. They are
-// ordered by architecture, and then in the order in which they will be opened. If f.Ended
-// is set, it returns requests that ended without a release instead.
+// Queued returns up to limit requests that match f and wait for their first release. They
+// are ordered by architecture, and then by their position in its queue; requests without a
+// position come first. If f.Digest is set, that request is returned even if it no longer
+// waits. If f.Ended is set, Queued returns requests that ended without a release instead.
 func (r *Reader) Queued(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error) {
 	if f.Ended {
 		return r.endedRequests(ctx, f, limit)
 	}
+	// The column wanted is true while a request waits to be opened.
+	//
 	// Computing the positions sorts the whole queue, so the query does it once, and only if
 	// a request matches. The full join prevents a nested loop over two long lists; the
 	// condition on suite then drops the positions of requests that do not match. The query

@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// Reproductions returns whether each of releases was reproduced. It omits releases whose
-// decision is not public.
+// Reproductions returns whether each of releases was reproduced, which means that two
+// builds agree: those of two operators, or an operator's and the publisher's. It omits
+// releases whose decision is not public.
 func (r *Reader) Reproductions(ctx context.Context, releases []attest.Digest) (map[attest.Digest]standing.Compared, error) {
 	const doing = "reading whether releases were reproduced"
 	rows, err := r.pool.Query(ctx, `SELECT release, comparison, unclaimed FROM reproductions WHERE release = ANY($1)`, column(releases))
@@ -47,8 +48,8 @@ func (r *Reader) RatedCounts(ctx context.Context, since time.Time) ([]standing.C
 }
 
 // RateHistory samples the reproducibility rate at evenly spaced times from its first change
-// to its last, oldest first. steps is the number of intervals. It reads one row for each
-// sample, however long the history is.
+// to its last, oldest first. steps is the number of intervals. Each sample is the last
+// change up to its time, and a change that several samples share is returned once.
 func (r *Reader) RateHistory(ctx context.Context, steps int) ([]standing.Rate, error) {
 	return r.rateHistory(ctx, "rate_history", steps)
 }

@@ -16,6 +16,9 @@ import (
 // missing and another agent of its rebuilder was seen later.
 func (r *Reader) Work(ctx context.Context) (map[string]coordinator.WorkView, error) {
 	const doing = "reading what rebuilders build"
+	// slots is the number of builds that an agent can run at once. It is 0 for an agent
+	// with the wrong key, and NULL for an agent of an older version. next_at is when a
+	// scheduled rebuilder is expected to run again.
 	rows, err := r.pool.Query(ctx, `
 		SELECT rebuilder, agent, seen_at, next_at, stopped, COALESCE(slots = 0, false), COALESCE(version, ''), COALESCE(slots, 0), COALESCE(free_bytes, 0),
 		       CASE WHEN recent THEN releases ELSE '{}' END

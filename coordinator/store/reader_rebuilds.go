@@ -18,7 +18,8 @@ func (r *Reader) PackagesChanged(ctx context.Context) (time.Time, error) {
 	return at, wrap("asking when packages changed", err)
 }
 
-// Rebuilds returns the newest file of every distribution package, ordered by name and id.
+// Rebuilds returns the file of the highest version of each distribution package, for each
+// suite and architecture, ordered by name and id.
 func (r *Reader) Rebuilds(ctx context.Context) ([]coordinator.Rebuild, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT id, build, release, suite, source, source_version, built_for, kind, package, version, architecture, result, state, opened_at, built_at,
@@ -49,7 +50,8 @@ func (r *Reader) Link(ctx context.Context, id int32) ([]byte, error) {
 	return link, wrap("reading the attestation of a package", err)
 }
 
-// OpenReleases returns the releases that are still being built, oldest first.
+// OpenReleases returns the releases that are still being built, in the order of their build
+// numbers.
 func (r *Reader) OpenReleases(ctx context.Context) ([]coordinator.OpenRelease, error) {
 	rows, err := r.pool.Query(ctx, `SELECT build, release, suite, source, version, architecture, opened_at FROM open_releases ORDER BY build`)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.OpenRelease, error) {

@@ -22,8 +22,8 @@ func (r *Reader) MatchDigests(ctx context.Context, first, last attest.Digest, li
 	if err != nil || len(found) > 0 {
 		return found, err
 	}
-	// If a digest matches in several ways, the lowest rank wins: request, decided file,
-	// withdrawn file, differing file.
+	// If a digest matches in several ways, the lowest rank wins: a request, a file in a
+	// logged decision, a withdrawn file, and last a file that differed from the agreed one.
 	return r.queryMatches(ctx, `
 		SELECT DISTINCT ON (digest) kind, release, digest, file, '', '' FROM (
 			(SELECT DISTINCT ON (request) 1 AS rank, 'request' AS kind, id::bytea AS release, request::bytea AS digest, '' AS file
@@ -54,7 +54,9 @@ func (r *Reader) MatchName(ctx context.Context, name, version string, limit int)
 }
 
 // queryMatches runs a search query, and completes its rows with the details of their
-// releases. For a file, it substitutes the release that determines the file's status.
+// releases. The query's columns are the kind of match, the release, the matching digest,
+// the file name, and the package's kind and architecture. For a decided file, queryMatches
+// substitutes the release that determines the file's status.
 func (r *Reader) queryMatches(ctx context.Context, sql string, args ...any) ([]search.Row, error) {
 	const doing = "searching for releases"
 	// Plan the query for each call, because its selectivity depends on the argument values.
@@ -93,6 +95,7 @@ func (r *Reader) describeMatches(ctx context.Context, found []search.Row) error 
 		       state IN ('logged', 'signed') AND EXISTS (SELECT FROM withdrawn_files w WHERE w.release = r.id)
 		  FROM releases r WHERE id = ANY($1) ORDER BY (SELECT turn FROM openings_in_turn o WHERE o.id = r.id)`, column(ids))
 	described, err := collect(rows, err, scanDescribed)
+	// Positions start at 1, so that a match without a release has 0 and sorts last.
 	position := map[attest.Digest]int{}
 	for i, d := range described {
 		position[d.Release] = i + 1

@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// StandingCounts counts all packages by suite and result. Counts for the day since and
-// later are also split by day; earlier ones have a zero Day.
+// StandingCounts counts all packages by suite and by their current result. Counts for days
+// on or after since are also split by day; earlier ones have a zero Day.
 func (r *Reader) StandingCounts(ctx context.Context, since time.Time) ([]coordinator.StandingCount, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT suite, CASE WHEN day >= $1::date THEN day END, result, signed, insecure, sum(n)::bigint
@@ -54,9 +54,9 @@ func (r *Reader) Standings(ctx context.Context, f coordinator.Filter, limit int)
 	return found, wrap("listing the newest versions of packages", err)
 }
 
-// Tries returns, for each of releases, all releases with the same suite, source, version,
-// architecture and part, in the order in which they were opened. Each list includes the
-// release itself.
+// Tries returns, for each of releases, all tries at the same build in the order in which
+// they were opened, including the release itself. Tries are releases with the same suite,
+// source, version, architecture and part (Debian's "any" or "all" packages).
 func (r *Reader) Tries(ctx context.Context, releases []attest.Digest) (map[attest.Digest][]attest.Digest, error) {
 	const doing = "looking for other tries of releases"
 	rows, err := r.pool.Query(ctx, `

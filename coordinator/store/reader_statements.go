@@ -8,8 +8,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Statements returns the opening of a release, and the rebuilders' signed statements about
-// it, ordered by digest. It returns no statements while the release is under embargo.
+// Statements returns the opening of a release (the coordinator's signed statement that
+// starts it), and the rebuilders' signed statements about it, ordered by digest. It returns
+// no statements while the release's digests are secret (under embargo).
 func (r *Reader) Statements(ctx context.Context, release attest.Digest) (opening *attest.Envelope, statements []*attest.Envelope, err error) {
 	doing := "reading the statements about release " + release.Short()
 	encoded, err := r.queryBytes(ctx, doing, `SELECT envelope FROM openings WHERE id = $1`, release[:])

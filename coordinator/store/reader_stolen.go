@@ -19,7 +19,7 @@ import (
 // declares stolen. Another logged release confirms the file if it has the same bytes and
 // needed no stolen key.
 type doubtfulFile struct {
-	theft.File // ConfirmedIn may include the file's own suite
+	theft.File // ConfirmedIn lists the suites of all confirming releases
 
 	release attest.Digest
 	suite   string
@@ -48,6 +48,7 @@ func (t *thefts) doubtfulFiles(ctx context.Context, q querier, causes map[attest
 	var files []doubtfulFile
 	var others []attest.Digest
 	type holder struct {
+		// file is an index into files.
 		file    int
 		release attest.Digest
 		suite   string
@@ -127,9 +128,10 @@ func (r *Reader) allDoubtfulFiles(ctx context.Context) ([]doubtfulFile, uint64, 
 	return files, t.serial, err
 }
 
-// showStolen sets the state [coordinator.Stolen] in the views of finished releases that
-// needed a stolen key. If other releases have confirmed all files, the state stays, and
-// only the reason mentions the key. Call it after [showWithdrawn].
+// showStolen sets the state [coordinator.Stolen] in the views of decided, final releases
+// that needed a stolen key. If other releases of the same suite have confirmed all files,
+// the state stays, and only the reason mentions the key. Call it after [showWithdrawn],
+// because withdrawal takes precedence.
 func (r *Reader) showStolen(ctx context.Context, q querier, views ...*coordinator.View) error {
 	var finished []attest.Digest
 	for _, v := range views {
@@ -259,8 +261,8 @@ func (r *Reader) countStolen(ctx context.Context, counts map[string]map[coordina
 	return err
 }
 
-// confirmingRelease returns the release that confirms file, if release needed a stolen key
-// and there is such a confirmation. Otherwise it returns release.
+// confirmingRelease returns a release of the same suite that confirms file, if release
+// needed a stolen key and there is such a confirmation. Otherwise it returns release.
 func (r *Reader) confirmingRelease(ctx context.Context, release, file attest.Digest) (attest.Digest, error) {
 	t, err := r.currentThefts(ctx, r.pool)
 	if err != nil {

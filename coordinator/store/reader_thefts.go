@@ -23,7 +23,8 @@ const judgeBatchSize = 500
 // decisions. A logged decision never changes, so the results are cached, and a request that
 // times out leaves its progress to the next one. thefts is safe for concurrent use.
 type thefts struct {
-	serial   uint64
+	serial uint64
+	// newest is the newest policy that this program can parse.
 	newest   *policy.Policy
 	affected map[attest.Digest]*policy.Policy // the policies that contain a stolen key, by digest
 
@@ -161,8 +162,8 @@ func (t *thefts) judge(ctx context.Context, q querier, releases []attest.Digest)
 type decidedRelease struct {
 	id    attest.Digest
 	body  attest.Digest            // digest under which the log serves the decision
-	votes map[attest.Digest]string // the rebuilder of each vote for the decided files, by statement digest
-	// incomplete; see theftDecision
+	votes map[attest.Digest]string // the rebuilder of each vote that agrees with the decision, by statement digest
+	// partial has the facts from the database; theftDecision adds those from the statement.
 	partial theft.Decision
 }
 
@@ -186,7 +187,7 @@ func (t *thefts) scanDecided(row pgx.CollectableRow) (decidedRelease, error) {
 	return r, err
 }
 
-// theftDecision completes r.known with the contents of the decision's statement. Only the
+// theftDecision completes r.partial with the contents of the decision's statement. Only the
 // votes that the statement lists count, because no evidence contains a later vote.
 func (r decidedRelease) theftDecision(decision attest.Decision) theft.Decision {
 	d := r.partial

@@ -20,11 +20,12 @@ const isWithdrawn = `(EXISTS (SELECT FROM withdrawn_files w WHERE w.release = a.
 // group, the earliest in the log comes first.
 const bestFirst = isWithdrawn + `, (SELECT l.state = 'expired' FROM listing l WHERE l.id = a.release), log_index`
 
-// showWithdrawn updates views with the effects of withdrawals and lifts. A withdrawal
-// covers files, so it also affects other releases with the same files. A logged or signed
-// release with a covered file is shown as withdrawn until the withdrawal is lifted,
-// although its stored state does not change. If the withdrawal of a withdrawn release was
-// lifted, its reason says so.
+// showWithdrawn updates views with the effects of withdrawals, and of lifts, with which the
+// admins cancel a withdrawal. A withdrawal covers files, so it also affects other releases
+// with the same files. A logged or signed release with a covered file is shown as withdrawn
+// until the withdrawal is lifted, although its stored state does not change. A release
+// whose stored state is withdrawn stays so after a lift, but its reason mentions the lift
+// unless one of its files is covered again.
 func showWithdrawn(ctx context.Context, q querier, views ...*coordinator.View) error {
 	ids := make([]attest.Digest, len(views))
 	for i, v := range views {
