@@ -104,8 +104,8 @@ type catalogueRows struct {
 	files, kinds, names, versions, architectures, results []string
 	digests                                               [][]byte
 
-	differing, sets, sums [][]byte
-	differingNames        []string
+	differingReleases, differingSets, differingDigests [][]byte
+	differingNames                                     []string
 }
 
 func (c *catalogueRows) add(release attest.Digest, packages []coordinator.Package, differing []coordinator.DifferingFile) {
@@ -122,8 +122,8 @@ func (c *catalogueRows) add(release attest.Digest, packages []coordinator.Packag
 		c.results, c.digests = append(c.results, string(p.Result)), append(c.digests, sum)
 	}
 	for _, f := range differing {
-		c.differing, c.sets = append(c.differing, release[:]), append(c.sets, f.Set[:])
-		c.differingNames, c.sums = append(c.differingNames, f.Name), append(c.sums, f.SHA256[:])
+		c.differingReleases, c.differingSets = append(c.differingReleases, release[:]), append(c.differingSets, f.Set[:])
+		c.differingNames, c.differingDigests = append(c.differingNames, f.Name), append(c.differingDigests, f.SHA256[:])
 	}
 }
 
@@ -148,7 +148,7 @@ func (c *catalogueRows) write(ctx context.Context, tx pgx.Tx) error {
 	exec(b, `
 		INSERT INTO differing_files (release, set_digest, name, sha256)
 		SELECT * FROM unnest($1::bytea[], $2::bytea[], $3::text[], $4::bytea[]) ON CONFLICT DO NOTHING`,
-		c.differing, c.sets, c.differingNames, c.sums)
+		c.differingReleases, c.differingSets, c.differingNames, c.differingDigests)
 	if err := send(ctx, tx, b); err != nil {
 		return err
 	}

@@ -97,11 +97,11 @@ func lockDecidable(ctx context.Context, tx pgx.Tx, decisions []coordinator.Decis
 	type row struct {
 		pendingDecision
 
-		fence int64
-		waits bool
-		set   attest.Digest
+		fence          int64
+		awaitsDecision bool
+		set            attest.Digest
 	}
-	known := make(map[attest.Digest]*row, len(ids))
+	locked := make(map[attest.Digest]*row, len(ids))
 	lists := make(map[attest.Digest]attest.Artifacts, len(ids))
 	b := &pgx.Batch{}
 	b.Queue(`
@@ -111,10 +111,10 @@ func lockDecidable(ctx context.Context, tx pgx.Tx, decisions []coordinator.Decis
 		for rows.Next() {
 			var id attest.Digest
 			r := &row{}
-			if err := rows.Scan(digest{&id}, &r.fence, &r.waits, digest{&r.set}, &r.suite, &r.source); err != nil {
+			if err := rows.Scan(digest{&id}, &r.fence, &r.awaitsDecision, digest{&r.set}, &r.suite, &r.source); err != nil {
 				return err
 			}
-			known[id] = r
+			locked[id] = r
 		}
 		return rows.Err()
 	})
@@ -124,8 +124,8 @@ func lockDecidable(ctx context.Context, tx pgx.Tx, decisions []coordinator.Decis
 	}
 	var late []coordinator.Decision
 	for _, d := range decisions {
-		r := known[d.Release]
-		if r == nil || !r.waits || r.fence != d.Fence || r.set != d.Decision.Set {
+		r := locked[d.Release]
+		if r == nil || !r.awaitsDecision || r.fence != d.Fence || r.set != d.Decision.Set {
 			late = append(late, d)
 			continue
 		}

@@ -43,10 +43,10 @@ func (w *Writer) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest, li
 			UPDATE delivery_copies SET used_at = now() WHERE release = $1 AND name = ANY($2) AND state = 'whole'`, q.Release[:], d.Stored); err != nil {
 			return err
 		}
-		noted, err := tx.Exec(ctx, `
+		upserted, err := tx.Exec(ctx, `
 			INSERT INTO delivery_requests AS q (release, name) SELECT $1::bytea, unnest($2::text[])
 			    ON CONFLICT (release, name) DO UPDATE SET requested_at = now() WHERE q.requested_at < now() - `+requestRenewal, q.Release[:], missing)
-		if err != nil || noted.RowsAffected() == 0 {
+		if err != nil || upserted.RowsAffected() == 0 {
 			return err
 		}
 		return notify(ctx, tx, coordinator.TopicDelivery)
