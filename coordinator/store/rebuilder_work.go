@@ -13,8 +13,8 @@ import (
 // rebuilder that invents agent names could fill the database and slow down the dashboard.
 const maxAgents = 64
 
-// caughtUpAfter is how long an agent must have had a free slot before the queue assumes
-// that the agent has refused its older unanswered tasks.
+// caughtUpAfter is how long an agent must have had a free slot (capacity for one more
+// build) before the queue assumes that the agent has refused its older unanswered tasks.
 const caughtUpAfter = time.Minute
 
 // NoteWork stores the heartbeat of one of rebuilder's agents, for

@@ -16,20 +16,23 @@ type querier interface {
 	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)
 }
 
-// Open stores the release r with its opening and log entry, and queues its tasks for
-// publication. Opening the same release again changes nothing.
+// Open stores the release r with its opening (the coordinator's signed statement that
+// starts it) and log entry, and queues its tasks for publication to the rebuilders. A
+// release is one attempt at a publisher's request.
 //
-// It returns [coordinator.ErrSuperseded] if there is a newer policy than the opening's,
-// [coordinator.ErrExists] if the request already has another opening with this attempt
-// number, and [coordinator.ErrTooLate] if the request was withdrawn after an earlier
-// attempt. If the request was withdrawn before its first attempt, the release is stored as
-// withdrawn.
+// Open returns [coordinator.ErrSuperseded] if there is a newer policy than the opening's.
+// Otherwise, opening the same release again changes nothing. It returns
+// [coordinator.ErrTooLate] if the request was withdrawn after an earlier attempt, and
+// [coordinator.ErrExists] if the request already has another opening with this number. If
+// the request was withdrawn before its first attempt, the release is stored as withdrawn.
 func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 	encoded, err := r.Envelope.Encode()
 	if err != nil {
 		return err
 	}
 	o := r.Opening
+	// The column attempt numbers all openings of a request. The signed attempt number can
+	// be lower (see CountedAttempt), and goes into the column counted.
 	o.Attempt = cmp.Or(r.Number, o.Attempt)
 	rebuilders, operators := make([]string, len(r.Invited)), make([]string, len(r.Invited))
 	for i, v := range r.Invited {
@@ -44,9 +47,9 @@ func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 		} else if held.serial > o.PolicySerial {
 			return coordinator.ErrSuperseded
 		}
-		// Serialize the openings of one version, so that each sees the earlier tries that
-		// it replaces. Only Open takes this lock, and it does so before locking any row, so
-		// it cannot cause a deadlock.
+		// Serialize the openings of one version, so that each sees the earlier releases of
+		// that version that it replaces. Only Open takes this lock, and it does so before
+		// locking any row, so it cannot cause a deadlock.
 		if _, err := tx.Exec(ctx, `
 			SELECT pg_advisory_xact_lock(hashtextextended(concat_ws(' ', 'tries of', source, version, architecture), 0))
 			  FROM requests WHERE digest = $1`, o.Request[:]); err != nil {
@@ -97,9 +100,10 @@ func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 	})
 }
 
-// CountedAttempt returns the attempt number for the request's opening with the given
-// number. The two differ because an attempt that ended with its policy does not count. The
-// opening number-1 must exist.
+// CountedAttempt returns the attempt number to sign in the request's opening with the
+// sequence number number. The two can differ, because an attempt that ended only because
+// its policy ended does not count toward the limit; the column excused names such an
+// attempt. The opening number-1 must exist.
 func (w *Writer) CountedAttempt(ctx context.Context, request attest.Digest, number int) (counted int, err error) {
 	err = w.pool.QueryRow(ctx, `
 		SELECT COALESCE(o.counted, o.attempt) + CASE WHEN p.excused = o.attempt THEN 0 ELSE 1 END

@@ -10,8 +10,9 @@ import (
 )
 
 // dateByArrival sets the time of each vote in cases to the time when the vote was stored,
-// if that is later. A slow clock or a delayed vote then cannot shorten the settle time for
-// the other rebuilders.
+// if that is later. ids are the releases of cases. After a quorum is reached, the
+// coordinator waits for a settle time in which other rebuilders can still disagree. With
+// the arrival times, a slow clock or a delayed vote cannot shorten that wait.
 //
 // Only the coordinator knows the arrival times, so they may only be used to delay the
 // closing of the votes. Any check of a decision must use the times that the rebuilders

@@ -36,8 +36,8 @@ func sortedEnvelopes(votes []signedVote) []*attest.Envelope {
 //
 // Statements were verified on arrival, so only their payloads are read. Case.Policy stays
 // nil: the coordinator fills it in from its verified policies. Artifact lists are loaded
-// only for a release whose claim lists individual files, because its verdict depends on
-// them.
+// only for a release whose claim (the digests of the publisher's own build) lists
+// individual files, because its verdict depends on them.
 func loadCases(ctx context.Context, tx pgx.Tx, ids []attest.Digest) ([]coordinator.Case, error) {
 	byID := make(map[attest.Digest]*coordinator.Case, len(ids))
 	b := &pgx.Batch{}
@@ -78,9 +78,10 @@ func loadCases(ctx context.Context, tx pgx.Tx, ids []attest.Digest) ([]coordinat
 		}
 		return rows.Err()
 	})
-	// Only equivocations from before the vote set closed count as objections, because the
-	// signer evaluates that same set. A later equivocation remains proof of misbehavior,
-	// but does not affect the verdict.
+	// An equivocation is two different votes of one operator. It counts as an objection
+	// only if its second vote arrived before voting closed, because the signer evaluates
+	// only those votes. A later equivocation remains proof of misbehavior, but does not
+	// affect the verdict.
 	b.Queue(`
 		SELECT x.release, x.rebuilder FROM equivocations x JOIN statements s ON s.digest = x.second
 		 WHERE x.release = ANY($1) AND s.disposition <> 'late' ORDER BY x.operator`, column(ids)).Query(func(rows pgx.Rows) error {
@@ -160,6 +161,7 @@ func queueLists(b *pgx.Batch, sets [][]byte, into map[attest.Digest]attest.Artif
 
 func scanCase(row pgx.Row) (*coordinator.Case, error) {
 	k := &coordinator.Case{Sets: map[attest.Digest]attest.Artifacts{}}
+	// Both fields share one map, so that loadLists fills both.
 	k.Lists = k.Sets
 	var claim storedClaim
 	err := row.Scan(digest{&k.Release}, digest{&k.RequestDigest}, &k.Suite,

@@ -14,8 +14,13 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Catalogue implements [coordinator.CatalogueStore]. Only one replica runs it at a time, so
-// that each package has a single file marked as newest. The others return 0.
+// Catalogue implements [coordinator.CatalogueStore]. It adds the files of up to limit
+// releases whose digests have become public to the catalog, in which the dashboard looks up
+// packages by name, and returns the number of releases. describe supplies the rows for a
+// release.
+//
+// Only one replica runs it at a time, so that each package has a single file marked as
+// newest. The others return 0.
 func (w *Writer) Catalogue(ctx context.Context, limit int, describe func(coordinator.Disclosed) ([]coordinator.Package, []coordinator.DifferingFile)) (n int, err error) {
 	err = w.txAsync(ctx, "indexing the files of releases by name", func(tx pgx.Tx) error {
 		n = 0
@@ -156,7 +161,8 @@ func (c *catalogueRows) write(ctx context.Context, tx pgx.Tx) error {
 }
 
 // markNewest updates the flag newest for each package in c, so that it marks the highest
-// version. If two files have the same version, the one whose release was opened last wins.
+// version for each suite and architecture. If two files have the same version, the one
+// whose release was opened last wins.
 func (c *catalogueRows) markNewest(ctx context.Context, tx pgx.Tx) error {
 	rows, err := tx.Query(ctx, `
 		SELECT p.id, p.suite, p.package, p.architecture, p.version, p.newest, p.kind
@@ -217,8 +223,9 @@ func recordListChanges(b *pgx.Batch, releases []attest.Digest) {
 	exec(b, `INSERT INTO release_changes (release, state, at, progress) SELECT id, state, now(), true FROM listing WHERE id = ANY($1)`, column(releases))
 }
 
-// TidyLists implements [coordinator.CatalogueStore]. It always keeps the newest change, so
-// that the highest sequence number never decreases.
+// TidyLists implements [coordinator.CatalogueStore]. It compacts the counts of releases,
+// and deletes the recorded changes that are older than keep. It always keeps the newest
+// change, so that the highest sequence number never decreases.
 func (w *Writer) TidyLists(ctx context.Context, keep time.Duration) error {
 	return w.txAsync(ctx, "adding up the counts of releases", func(tx pgx.Tx) error {
 		b := &pgx.Batch{}

@@ -9,7 +9,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// storedClaim holds the columns of a claim. It is zero if the request has no claim.
+// storedClaim holds the columns of a claim, the digests of the publisher's own build.
+// Rebuilders see only a salted digest of the claim, so that they cannot copy it. A
+// storedClaim is zero if the request has no claim.
 type storedClaim struct {
 	salt, set attest.Digest
 	files     []byte // null if the claim is about all files
@@ -45,9 +47,10 @@ func insertClaim(b *pgx.Batch, request attest.Digest, c attest.Claim) error {
 	return nil
 }
 
-// EarlierClaim implements [coordinator.ClaimStore]. The query computes the salted digest of
-// each candidate. That is cheap, because it examines only the requests for one source, and
-// few of them have a claim.
+// EarlierClaim implements [coordinator.ClaimStore]. It returns the stored claim whose
+// salted digest is r.Claim, from a request with the same suite, source, version,
+// architecture and publisher as r. The query computes the salted digest of each candidate,
+// which is cheap because there are few.
 func (w *Writer) EarlierClaim(ctx context.Context, r attest.Request) (*attest.Claim, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT c.salt, c.set_digest, c.files

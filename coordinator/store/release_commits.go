@@ -25,7 +25,7 @@ func gitColumns(r attest.Request) (source, commit string) {
 // otherCommit is a request of the same source that names another commit.
 type otherCommit struct {
 	version, commit string
-	release         attest.Digest // the newest; zero if none is opened yet
+	release         attest.Digest // its decided release, or else its newest; zero if none is opened yet
 	decided         bool
 }
 

@@ -13,8 +13,10 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// ClaimUndecided leases releases whose set of votes is closed, so that the caller can ask the signer to decide
-// them. It takes the releases that have waited longest. No other worker gets a release until its lease ends.
+// ClaimUndecided leases up to limit releases whose set of votes is closed, so that the
+// caller can ask the signer to decide them. It takes the releases that have been due
+// longest, and leaves out those that [endBlocked] ends. No other worker gets a release
+// until its lease ends.
 func (w *Writer) ClaimUndecided(ctx context.Context, limit int, lease time.Duration) ([]coordinator.Undecided, error) {
 	var out []coordinator.Undecided
 	err := w.txConfirmed(ctx, "leasing undecided releases", func(tx pgx.Tx) (bool, error) {
@@ -57,7 +59,7 @@ type pendingDecision struct {
 // Decide stores decisions with their log entries and the certificates that are to sign, and
 // returns the releases whose decisions it refused. A decision that is already stored stays
 // unchanged, and does not count as refused. If a decision's policy has ended, the decision
-// is refused, and its release is opened again under the next policy.
+// is refused, and its release expires so that it can be retried under the next policy.
 func (w *Writer) Decide(ctx context.Context, decisions []coordinator.Decision) ([]attest.Digest, error) {
 	var refused []attest.Digest
 	err := w.tx(ctx, "storing decisions", func(tx pgx.Tx) error {
@@ -125,6 +127,8 @@ func lockDecidable(ctx context.Context, tx pgx.Tx, decisions []coordinator.Decis
 	var late []coordinator.Decision
 	for _, d := range decisions {
 		r := locked[d.Release]
+		// The fence changes with each lease, so another fence means that the lease was
+		// lost.
 		if r == nil || !r.awaitsDecision || r.fence != d.Fence || r.set != d.Decision.Set {
 			late = append(late, d)
 			continue
@@ -180,8 +184,10 @@ func releasesWithUnstoredDecision(ctx context.Context, tx pgx.Tx, decisions []co
 	return releases, nil
 }
 
-// bindNames permanently assigns each decided file name to its content. If a release has lost the reservation
-// of a name to other content, it can never be decided, so its state becomes conflict.
+// bindNames permanently assigns each file name in the decisions to its content, so that a
+// suite never signs two different files under one name. Until now the names were only
+// reserved. If a release has lost the reservation of a name to other content, it can never
+// be decided, so its state becomes conflict.
 func bindNames(ctx context.Context, tx pgx.Tx, due []pendingDecision) (bound []pendingDecision, refused []attest.Digest, err error) {
 	r := &reservation{}
 	for _, v := range due {
@@ -198,6 +204,8 @@ func bindNames(ctx context.Context, tx pgx.Tx, due []pendingDecision) (bound []p
 			bound = append(bound, v)
 			continue
 		}
+		// Treat the conflict as permanent, even if the other content has only reserved the
+		// name.
 		p.bound = true
 		refused = append(refused, v.Release)
 		lost = append(lost, move{release: v.Release, Transition: p.transition(0)})
@@ -254,9 +262,10 @@ func storeDecisions(ctx context.Context, tx pgx.Tx, due []pendingDecision) error
 	return notify(ctx, tx, coordinator.TopicOutbox)
 }
 
-// queueToleratedDissent adds a statement to b that records the dissenting votes of releases
-// that are decided despite them. They go into the same table as late dissent, which a
-// trigger records, so that reports do not depend on the order of the votes.
+// queueToleratedDissent adds a statement to b that records the votes for other files than
+// the decided ones, which the policy has tolerated. They go into the same table as dissent
+// that arrives after the decision, which a trigger records, so that reports do not depend
+// on the order of the votes.
 func queueToleratedDissent(b *pgx.Batch, releases [][]byte) {
 	exec(b, `
 		INSERT INTO late_dissent (release, rebuilder, operator, at)

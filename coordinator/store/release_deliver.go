@@ -22,7 +22,11 @@ const (
 	requestRenewal  = `interval '5 seconds'`
 )
 
-// RequestArtifacts implements [coordinator.DeliveryStore].
+// RequestArtifacts implements [coordinator.DeliveryStore]. A publisher can download the
+// built files of a signed release, which rebuilders upload to the coordinator on demand.
+// RequestArtifacts returns the state of that delivery, and records a request for the files
+// that are not stored yet. It records none if the release is not signed, has a withdrawn
+// file, or if the files exceed limit bytes.
 func (w *Writer) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest, limit int64) (d coordinator.DeliveryState, err error) {
 	err = w.txAsync(ctx, "requesting the artifacts of release "+q.Release.Short(), func(tx pgx.Tx) error {
 		d = coordinator.DeliveryState{}
@@ -82,12 +86,15 @@ func describeDelivery(ctx context.Context, tx pgx.Tx, q bus.DeliveryRequest, d *
 		}
 		missing, anyActive = append(missing, name), anyActive || active
 		d.Uploaded += pieces * bus.MaxPiece
+		// Asked is the builders that have not failed to upload this artifact. If none is
+		// left, the artifact is lost.
 		d.Asked = slices.DeleteFunc(slices.Clone(d.Builders), func(b string) bool { return slices.Contains(failed, b) })
 		if len(d.Asked) == 0 {
 			d.Lost = name
 		}
 		return nil
 	})
+	// While an upload is active, nobody is reported as being asked.
 	if anyActive {
 		d.Asked = nil
 	}
@@ -117,8 +124,10 @@ func (w *Writer) ArtifactPiece(ctx context.Context, p bus.ArtifactPiece) (data [
 	return data, wrap(fmt.Sprintf("reading piece %d of %s of release %s", p.Number, p.Name, p.Release.Short()), err)
 }
 
-// DropCopies implements [coordinator.DeliveryStore]. Until the embargo is over, a complete
-// copy is kept regardless of other rebuilders' copies.
+// DropCopies implements [coordinator.DeliveryStore]. It deletes the uploaded copies of
+// artifacts that are no longer needed. While a release's digests are secret (under
+// embargo), a complete copy is kept until it expires, regardless of limit and of other
+// rebuilders' copies.
 func (w *Writer) DropCopies(ctx context.Context, limit int64) error {
 	const what = "removing copies of artifacts"
 	// The CTE first has one complete copy of each agreed artifact. kept has the most
