@@ -95,7 +95,7 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 		return Submitted{}, err
 	}
 	if withEnvironment {
-		if err := c.addPackages(ctx, s, *q, g); err != nil {
+		if err := c.pinEnvironment(ctx, s, *q, g); err != nil {
 			return Submitted{}, err
 		}
 	}
@@ -246,7 +246,7 @@ func describeTagKeys(keys []policy.TagKey) string {
 
 // addEnvironment adds a build environment to g, with packages pinned from the suite's
 // archives.
-func (c *Client) addPackages(ctx context.Context, s Source, q attest.Request, g *recipe.Git) error {
+func (c *Client) pinEnvironment(ctx context.Context, s Source, q attest.Request, g *recipe.Git) error {
 	conf, err := c.ArchiveConfig(q, s.Archives)
 	if errors.Is(err, ErrNoArchives) {
 		return failure.Advise(failure.New(failure.Denied, err),
