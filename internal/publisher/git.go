@@ -244,7 +244,7 @@ func describeTagKeys(keys []policy.TagKey) string {
 	return words.Or(names)
 }
 
-// addEnvironment adds a build environment to g, with packages pinned from the suite's
+// pinEnvironment adds a build environment to g, with packages pinned from the suite's
 // archives.
 func (c *Client) pinEnvironment(ctx context.Context, s Source, q attest.Request, g *recipe.Git) error {
 	conf, err := c.ArchiveConfig(q, s.Archives)
