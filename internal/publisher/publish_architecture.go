@@ -29,8 +29,8 @@ func (run *publishRun) checkOneArchitecture(listed []repoindex.Entry) error {
 			continue
 		}
 		other, isListed := byPackage[file.Name]
-		isAsPolicySays := architecture == run.target.Index.Architecture
-		if isListed && other != architecture && !isAsPolicySays {
+		matchesPolicy := architecture == run.target.Index.Architecture
+		if isListed && other != architecture && !matchesPolicy {
 			return failure.Advise(refusedf("%s", describeMix(file, other)), "%s", run.adviseOwnIndex(architecture))
 		}
 		byPackage[file.Name] = architecture

@@ -173,11 +173,11 @@ func (a *attacher) findListed(given string, scanned *rpmfile.Scanned) (string, b
 	if !isListed {
 		return "", false
 	}
-	at, _ := rpmname.ParsePath(e.File) // The index parser has rejected malformed paths.
-	if at.Certificate != "" && !slices.Contains(a.current, at.Certificate) {
+	repoPath, _ := rpmname.ParsePath(e.File) // The index parser has rejected malformed paths.
+	if repoPath.Certificate != "" && !slices.Contains(a.current, repoPath.Certificate) {
 		return "", false
 	}
-	if scanned.SHA256 == e.Served && (at.Certificate == "" || filepath.Base(given) == at.FileName) {
+	if scanned.SHA256 == e.Served && (repoPath.Certificate == "" || filepath.Base(given) == repoPath.FileName) {
 		return given, true
 	}
 	stored := filepath.Join(a.request.Dir, filepath.FromSlash(e.File))
@@ -189,18 +189,18 @@ func (a *attacher) findListed(given string, scanned *rpmfile.Scanned) (string, b
 // by the same key as chosen, or "" if there is none. A release that was lost in a restore
 // from backup gets different signatures when it is submitted again, but the bytes at a
 // repository path must never change. The signer verifies the stored file's signature.
-func (a *attacher) findStored(ctx context.Context, at rpmname.Path, chosen headerSignature) (string, error) {
-	at.Certificate = chosen.Certificate
-	at.FileName = chosen.fileName
-	if _, isListed := a.listed[at.Built]; isListed {
+func (a *attacher) findStored(ctx context.Context, repoPath rpmname.Path, chosen headerSignature) (string, error) {
+	repoPath.Certificate = chosen.Certificate
+	repoPath.FileName = chosen.fileName
+	if _, isListed := a.listed[repoPath.Built]; isListed {
 		return "", nil // The stored file is damaged, or has the signature of another key.
 	}
-	if err := a.request.site.fetch(ctx, []string{at.String()}); err != nil {
+	if err := a.request.site.fetch(ctx, []string{repoPath.String()}); err != nil {
 		return "", err
 	}
-	stored := filepath.Join(a.request.Dir, filepath.FromSlash(at.String()))
+	stored := filepath.Join(a.request.Dir, filepath.FromSlash(repoPath.String()))
 	p, err := a.target.ReadPackage(stored)
-	if err != nil || p.Entry.File != at.String() {
+	if err != nil || p.Entry.File != repoPath.String() {
 		return "", nil //nolint:nilerr // The file is missing or damaged.
 	}
 	return stored, nil
@@ -410,17 +410,17 @@ func (a *attacher) adviseHeaderSignature(report *evidence.Report) string {
 // it, and returns the path of the signed file. It returns [ErrNoCopy] if no release has
 // that signature.
 func (run *publishRun) signAsListed(ctx context.Context, e repoindex.Entry, downloaded string) (string, error) {
-	at, _ := rpmname.ParsePath(e.File) // The index parser has rejected malformed paths.
-	if at.Certificate == "" {
+	repoPath, _ := rpmname.ParsePath(e.File) // The index parser has rejected malformed paths.
+	if repoPath.Certificate == "" {
 		return downloaded, nil // The build itself has signed the package.
 	}
 	signatures, _, err := run.findSignatures(ctx, downloaded, e.SHA256)
 	if err != nil {
 		return "", err
 	}
-	i := slices.IndexFunc(signatures, func(s headerSignature) bool { return s.Certificate == at.Certificate })
+	i := slices.IndexFunc(signatures, func(s headerSignature) bool { return s.Certificate == repoPath.Certificate })
 	if i < 0 {
-		return "", failure.Mark(fmt.Errorf("no release has its signature by %s", at.Certificate), ErrNoCopy)
+		return "", failure.Mark(fmt.Errorf("no release has its signature by %s", repoPath.Certificate), ErrNoCopy)
 	}
 	signatures[i].fileName = "signed-" + path.Base(e.File)
 	return writeSigned(downloaded, signatures[i], filepath.Dir(downloaded))

@@ -67,7 +67,7 @@ func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
 // replaced. The directory's index takes precedence over the last signed index, which may
 // never have been uploaded. If m is not nil, the entries are those of the other tool's
 // index.
-func (b *base) listAhead(m *migration) (await func() []repoindex.Entry) {
+func (b *base) listAhead(migration *migration) (await func() []repoindex.Entry) {
 	path := b.path
 	last := b.lastIfUnknownToDirectory()
 	if b.signedRPMs != nil { // Its entries have been read already.
@@ -76,8 +76,8 @@ func (b *base) listAhead(m *migration) (await func() []repoindex.Entry) {
 		}
 	}
 	await = sync.OnceValue(func() []repoindex.Entry {
-		if m != nil {
-			return m.old.Packages
+		if migration != nil {
+			return migration.old.Packages
 		}
 		if last != nil {
 			return last.Packages

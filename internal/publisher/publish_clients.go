@@ -57,23 +57,23 @@ func (m *migration) checkLosses(next *repoindex.Release) error {
 // could serve such a file in place of that other index, and apt would not notice. before is
 // the current Release file, or nil.
 func (run *publishRun) checkNames(before, next *repoindex.Release) error {
-	own := run.target.publishedAs(run.format)
-	if next.Suite != own && next.Codename != own {
-		return failure.Advise(failure.Usagef("the policy publishes %v as %s, so its Suite or its Codename must be %[2]s", run.target.Name(), own),
-			"pass --field %s, or have the admins change published_as", words.Shell("Suite="+own))
+	publishedName := run.target.publishedAs(run.format)
+	if next.Suite != publishedName && next.Codename != publishedName {
+		return failure.Advise(failure.Usagef("the policy publishes %v as %s, so its Suite or its Codename must be %[2]s", run.target.Name(), publishedName),
+			"pass --field %s, or have the admins change published_as", words.Shell("Suite="+publishedName))
 	}
-	second := next.Suite
-	if second == own {
-		second = next.Codename
+	otherName := next.Suite
+	if otherName == publishedName {
+		otherName = next.Codename
 	}
-	if second == own || before != nil && before.IsOf(second) {
+	if otherName == publishedName || before != nil && before.IsOf(otherName) {
 		return nil
 	}
 	for _, suite := range run.Policy.Suites {
 		for _, index := range suite.Indexes {
 			other := IndexTarget{&suite, &index}
-			if index.Format == policy.IndexApt && other.publishedAs(run.format) == second {
-				return failure.Advise(failure.Usagef("the policy publishes %v as %s, so %v cannot have that name too", other.Name(), second, run.target.Name()),
+			if index.Format == policy.IndexApt && other.publishedAs(run.format) == otherName {
+				return failure.Advise(failure.Usagef("the policy publishes %v as %s, so %v cannot have that name too", other.Name(), otherName, run.target.Name()),
 					"choose another name, or have the admins change published_as")
 			}
 		}
