@@ -20,10 +20,11 @@ type undecidedFiles map[attest.Digest]*verdict.Problem
 
 func (u undecidedFiles) digests() []attest.Digest { return slices.Collect(maps.Keys(u)) }
 
-// explainUndecided gives a more precise reason to each problem of kind [verdict.Undecided]
-// whose file does have a decision. The signer misses such a decision because it looks a
-// file up only by its listed name, and only in the suites that count for the index. The
-// explanation is optional, so errors are ignored.
+// explainUndecided tries to give a more precise reason to the problems of kind
+// [verdict.Undecided], for which the signer found no decision to sign the file. The file
+// may have a decision all the same, because the signer looks it up only by its listed name,
+// and only in the suites whose packages the index accepts. The explanation is optional, so
+// errors are ignored.
 func (q *indexRequest) explainUndecided(ctx context.Context, problems verdict.Problems) {
 	if !problems.Has(verdict.Undecided) {
 		return
@@ -44,8 +45,9 @@ func (q *indexRequest) explainUndecided(ctx context.Context, problems verdict.Pr
 	q.explainOtherSuites(ctx, target, undecided)
 }
 
-// explainOtherNames rewrites the problems of the files that were decided for target under another file name, and
-// deletes them from undecided.
+// explainOtherNames rewrites the problems of files that were decided for target under
+// another file name, and deletes them from undecided. It examines at most maxExplained
+// decisions.
 func (q *indexRequest) explainOtherNames(ctx context.Context, target IndexTarget, undecided undecidedFiles) {
 	suites := append([]string{target.Suite.Name}, target.Index.Also...)
 	decisions, err := q.Conn.FileDecisions(ctx, suites, undecided.digests())
@@ -63,6 +65,8 @@ func (q *indexRequest) explainOtherNames(ctx context.Context, target IndexTarget
 		}
 		p.Why = "it was signed under the name " + outputname.Short(decided)
 		p.Advice = "publish it under that name"
+		// The log qualifies a name that can recur in every release, as in
+		// hello@1.2@amd64@hello.deb. Short returns the last part.
 		if outputname.IsQualified(decided) {
 			p.Why += ", which lacks the version, so it cannot count as rebuilt in an index"
 			p.Advice = "add the version to the file's name in the build and release a new version, or ask the admins to exempt this file"

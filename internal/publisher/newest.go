@@ -13,9 +13,10 @@ import (
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 )
 
-// NewestTrust is the trust file that users get today. It determines which signatures and
-// proofs users need. The publisher's own trust file is unsuitable for that, because it
-// often dates from the day of the installation.
+// NewestTrust is the trust file that users get today, with the newest policy. It determines
+// which signatures, and which inclusion proofs from the log, users need. The publisher's
+// own trust file is unsuitable for that, because it often dates from the day of the
+// installation.
 type NewestTrust struct {
 	client *Client
 	trust  evidence.Trust
@@ -57,8 +58,9 @@ func (n *NewestTrust) preferred(r *evidence.Report) []string {
 
 // AddProof returns data, which is evidence that verifies with Client.Trust, with a proof
 // added if the newest trust file requires one. If no proof can help, as after a key theft,
-// it sends a warning that names subject, and returns data unchanged. Only the caller's own
-// trust file decides whether evidence is accepted.
+// or the coordinator is too old to supply one, it sends a warning that names subject, and
+// returns data unchanged. That is not an error, because only the caller's own trust file
+// decides whether evidence is accepted.
 func (n *NewestTrust) AddProof(ctx context.Context, subject string, data []byte) ([]byte, error) {
 	c := n.client
 	proven, err := c.prover(c.Deadline).WithProof(ctx, data, n.checkWithBothTrusts)

@@ -27,7 +27,8 @@ const (
 	Warning
 	// Transfer is an [Activity] that can take so long that a log should show it from time to time.
 	Transfer
-	// Followed marks the end of following a release, and so ends its [Waiting] events.
+	// Followed means that the client has stopped waiting for a release. It ends the
+	// [Waiting] events of that release.
 	Followed
 )
 
@@ -51,8 +52,9 @@ func (p Progress) send(kind EventKind, subject, text string) {
 	}
 }
 
-// withoutRepeats returns a Progress that passes each note, hint and warning to p only once. The indexes of one
-// repository share some messages, and a [Site] writes each index twice, for the check and for the signature.
+// withoutRepeats returns a Progress that passes each note, hint and warning to p only once.
+// Messages would repeat because the indexes of one repository share some, and because a
+// publication to a remote writes each index twice, for the check and for the signature.
 func (p Progress) withoutRepeats() Progress {
 	if p == nil {
 		return nil
@@ -68,8 +70,9 @@ func (p Progress) withoutRepeats() Progress {
 	}
 }
 
-// withRemoteName returns a Progress that replaces copyDir, the temporary copy of a remote,
-// with remote in the text of each event, and passes the event to p.
+// withRemoteName returns a Progress that replaces copyDir with remote in the text of each
+// event, and passes the event to p. remote is the address of a repository in a bucket or a
+// Git branch, and copyDir is its temporary local copy.
 func (p Progress) withRemoteName(copyDir, remote string) Progress {
 	if p == nil {
 		return nil

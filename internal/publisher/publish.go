@@ -13,7 +13,9 @@ import (
 )
 
 // Publication describes a change to a repository that package [repository] manages.
-// [Client.PublishAll] applies it.
+// [Client.PublishAll] applies it with one run ([publishRun]) for each index. A run has
+// several rounds, each with its own signed index, if it adds more rpm packages than the
+// signer reads at once.
 type Publication struct {
 	Dir string
 	// Remote, if set, is the address of a bucket or a Git branch that holds the repository.
@@ -31,8 +33,9 @@ type Publication struct {
 	// Prune, if set, is how long a package file stays in Dir when no index lists it.
 	Prune *time.Duration
 
-	// IsRollback marks Add and Remove as the exact change of a rollback: no added file
-	// replaces another file, and a file to remove may be gone already.
+	// IsRollback marks Add and Remove as the exact change of a rollback, which goes back to
+	// an older version of a package: no added file replaces another file, and a file to
+	// remove may be gone already.
 	IsRollback bool
 	// Awaited holds the base names of older files that the admins have only just allowed,
 	// by a permission or by withdrawing a later version. The run waits as long as the
@@ -47,7 +50,7 @@ type Publication struct {
 
 	site   *Site          // nil unless a [Site] makes the change
 	copies []string       // for a restore, the directories that were in Add
-	fields []deb822.Field // from Fields and Keep
+	fields []deb822.Field // parsed from Fields and Keep
 
 	otherArguments []string // the files and flags that concern only the repository's other index, for hints
 
@@ -55,10 +58,11 @@ type Publication struct {
 
 	addedPackages map[string]bool // names of the packages that earlier rounds have added
 
-	// These fields are set once Add differs from the user's list, because rpm packages were
-	// replaced with signed copies or were split into rounds.
-	given        []string          // Add as the user passed it
-	originals    map[string]string // maps each path in Add to the path that the user passed
+	// given and originals are set once Add differs from the user's list, because rpm
+	// packages were replaced with signed copies or were split into rounds.
+	given     []string          // Add as the user passed it
+	originals map[string]string // maps each path in Add to the path that the user passed
+	// isLaterRound is true in the rounds after the first.
 	isLaterRound bool
 }
 
@@ -67,10 +71,11 @@ type Publication struct {
 // index needs signing, the result and the error are nil, unless the published index lists a
 // package that the signer now refuses.
 //
-// Publish refuses a directory that lacks the last signed index, unless the directory is new
-// and no listed package would be lost. After [ErrRefused] the index is unchanged, and so
-// are the packages, except for files that a restore has put back and unlisted files that
-// were pruned.
+// Unless p.Supersede or p.Restore is set, Publish refuses a directory that lacks the
+// changes of the last signed index, except a new directory that would lose no listed
+// package. After [ErrRefused] the refused index is not published, and its packages are not
+// added. An interrupted call, an earlier round, a restore or pruning may still have changed
+// the directory.
 //
 // Publish is meant for a single index. If [Client.PublishAll] would report several results,
 // Publish returns the last.

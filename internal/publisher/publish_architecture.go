@@ -16,7 +16,8 @@ import (
 // checkOneArchitecture checks the added files of a pacman database, which serves a single
 // architecture. listed is the database's current content. It warns about a file that brings
 // in a second architecture. It refuses a file that would replace the same package of
-// another architecture, because upgrades would fail on those machines.
+// another architecture, because upgrades would fail on those machines, unless the file has
+// the architecture that the policy sets for the index.
 func (run *publishRun) checkOneArchitecture(listed []repoindex.Entry) error {
 	byPackage := run.architecturesByPackage(listed)
 	served := slices.Compact(slices.Sorted(maps.Values(byPackage)))

@@ -53,7 +53,7 @@ type attacher struct {
 	*publishRun
 
 	scratch *scratchDirectory
-	current []string                          // fingerprints of the newest policy's artifact certificates
+	current []string                          // fingerprints of the certificates that sign files under the newest policy
 	listed  map[attest.Digest]repoindex.Entry // entries of the last signed index, by digest of the built file
 
 	signedByOthers []string // the new files that another program has signed
@@ -62,9 +62,11 @@ type attacher struct {
 }
 
 // attachSignatures replaces each rpm package in run.request.Add with the file that clients
-// will download. An rpm carries its signature inside, so this is usually a copy in scratch.
-// The copy has the file name from the decision and an embedded signature, by a current key
-// if the release has one.
+// will download. An rpm carries its signature inside, but rebuilders build it unsigned, and
+// the signer's signature over its header comes with the release's evidence.
+// attachSignatures embeds that signature in a copy in scratch, unless a suitable file
+// exists already. The copy has the file name from the decision, and the signature of a
+// current key if the release has one.
 func (run *publishRun) attachSignatures(ctx context.Context, scratch *scratchDirectory) error {
 	defer run.Progress.Idle()
 	last, err := run.lastSignedRPMs(ctx, run.target)
@@ -116,6 +118,7 @@ func (a *attacher) prepare(ctx context.Context, given string) (string, error) {
 	if err := a.checkDependencies(scanned); err != nil {
 		return "", err
 	}
+	// Path.Certificate is set only for a signature of reprosign's form.
 	isSignedByOther := scanned.IsSigned && scanned.Path.Certificate == ""
 	if isSignedByOther {
 		a.signedByOthers = append(a.signedByOthers, given)
@@ -166,8 +169,8 @@ func scanRPM(file string) (*rpmfile.Scanned, error) {
 
 // findListed returns the local file that the last signed index lists for the scanned
 // package, and true. It returns false if the package is not listed, if its listed signature
-// is by a retired key, or if no intact copy is at hand. This shortcut spares a job that
-// passes all its packages every time from downloading their evidence.
+// is by a key that the policy no longer has, or if no intact copy is at hand. This shortcut
+// spares a job that passes all its packages every time from downloading their evidence.
 func (a *attacher) findListed(given string, scanned *rpmfile.Scanned) (string, bool) {
 	e, isListed := a.listed[scanned.Path.Built]
 	if !isListed {
@@ -185,10 +188,11 @@ func (a *attacher) findListed(given string, scanned *rpmfile.Scanned) (string, b
 	return stored, isIntact
 }
 
-// findStored returns the file that the repository already stores for the package at, signed
-// by the same key as chosen, or "" if there is none. A release that was lost in a restore
-// from backup gets different signatures when it is submitted again, but the bytes at a
-// repository path must never change. The signer verifies the stored file's signature.
+// findStored returns the file that the repository already stores for the package at
+// repoPath, signed by the same key as chosen. It returns "" if there is none, or if the
+// package is listed. A release that was lost in a restore from backup gets different
+// signatures when it is submitted again, but the bytes at a repository path must never
+// change. The signer verifies the stored file's signature.
 func (a *attacher) findStored(ctx context.Context, repoPath rpmname.Path, chosen headerSignature) (string, error) {
 	repoPath.Certificate = chosen.Certificate
 	repoPath.FileName = chosen.fileName
@@ -214,8 +218,8 @@ type headerSignature struct {
 }
 
 // choose returns the signature by the certificate that comes first in the policy, because
-// all clients have that key. If no current certificate has signed, it returns the first
-// signature and records the file in a.signedRetired.
+// that is the key that clients are most likely to have. If no current certificate has
+// signed, it returns the first signature and records the file in a.signedRetired.
 func (a *attacher) choose(signatures []headerSignature) headerSignature {
 	for _, fingerprint := range a.current {
 		if i := slices.IndexFunc(signatures, func(s headerSignature) bool { return s.Certificate == fingerprint }); i >= 0 {
@@ -240,9 +244,10 @@ func (a *attacher) awaitSignatures(ctx context.Context, file string, scanned *rp
 	return found, err
 }
 
-// findSignatures returns the header signatures for the package at file, from all releases
-// that count for the index. built is the digest of the package as it was built. isWaiting
-// is true if signatures may still arrive.
+// findSignatures returns the header signatures for the package at file, from the releases
+// in the suites whose packages the index accepts. built is the digest of the package as it
+// was built. isWaiting is true if a release's evidence is not ready yet, or if there is no
+// decision yet and run.AwaitPackages is set.
 func (run *publishRun) findSignatures(ctx context.Context, file string, built attest.Digest) (found []headerSignature, isWaiting bool, _ error) {
 	suites := append([]string{run.target.Suite.Name}, run.target.Index.Also...)
 	decisions, err := run.Conn.FileDecisions(ctx, suites, []attest.Digest{built})
@@ -256,7 +261,8 @@ func (run *publishRun) findSignatures(ctx context.Context, file string, built at
 			continue
 		}
 		signatures, err := run.readSignatures(ctx, d.Release, file, built)
-		// After a theft, the evidence of a later release of the same file may still verify.
+		// A stolen key invalidates a release's evidence, but another release of the same
+		// file may still verify.
 		if errors.Is(err, evidence.ErrNotVerified) && len(decisions) > 1 {
 			continue
 		}

@@ -18,9 +18,10 @@ import (
 // ErrStale means that a repository does not have the last signed index.
 var ErrStale = errors.New("does not have the last signed index")
 
-// base is the index from which a publication starts. Several jobs may publish the same
-// index, each from its own copy of the repository. The methods of base check that this copy
-// has the last signed index, so that the run does not undo the changes of another job.
+// base is the index from which a run starts. A run ([publishRun]) applies one [Publication]
+// to one index. Several jobs may publish the same index, each from its own copy of the
+// repository. The methods of base check that this copy has the last signed index, so that
+// the run does not undo the changes of another job.
 type base struct {
 	*publishRun
 
@@ -31,7 +32,7 @@ type base struct {
 	// Request is zero if no index was ever signed. accepted is nil before the first check,
 	// and if the coordinator is too old to report the last signed index.
 	accepted *bus.IndexBase
-	// last is the last signed index. It is downloaded only if the directory lacks it.
+	// last is the last signed index, or nil if the run has not needed to download it.
 	last *SignedIndex
 	// isWrongPlace is set if a restore finds the index of another repository.
 	isWrongPlace bool
@@ -47,6 +48,7 @@ func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
 	if b.request.Restore {
 		return false, b.findRestorePoint(ctx)
 	}
+	// The repository is a remote, and the run starts from the index that it serves.
 	if b.continuation != nil {
 		return b.beginFromServed()
 	}
@@ -65,12 +67,12 @@ func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
 // listAhead starts to read, in the background, the entries that clients currently get. The
 // returned function waits for them, and must be called before the directory's index is
 // replaced. The directory's index takes precedence over the last signed index, which may
-// never have been uploaded. If m is not nil, the entries are those of the other tool's
-// index.
+// never have been uploaded. If migration is not nil, the run replaces another tool's index,
+// and the entries are those of that index.
 func (b *base) listAhead(migration *migration) (await func() []repoindex.Entry) {
 	path := b.path
 	last := b.lastIfUnknownToDirectory()
-	if b.signedRPMs != nil { // Its entries have been read already.
+	if b.signedRPMs != nil { // Reuse the cached rpm index if the directory has the same file.
 		if isSame, _ := fileMatches(path, repositoryFile(b.signedRPMs.content)); isSame {
 			last = b.signedRPMs
 		}
@@ -102,7 +104,8 @@ func (b *base) lastIfUnknownToDirectory() *SignedIndex {
 // check returns [ErrStale] if the run would undo the changes of the last signed index, and
 // otherwise records that index in b.accepted. If supersede is true, it accepts the current
 // last signed index regardless, but not an index that is signed later. superseded is true
-// if supersede was needed.
+// if supersede was needed. If the coordinator is too old to report the last signed index,
+// nothing is checked.
 func (b *base) check(ctx context.Context, supersede bool) (superseded bool, err error) {
 	last, err := b.lastStatus(ctx, b.indexName)
 	if errors.Is(err, ErrIndexUnavailable) {
@@ -127,7 +130,8 @@ func (b *base) check(ctx context.Context, supersede bool) (superseded bool, err 
 	return superseded, nil
 }
 
-// checkContinues refuses a directory that lacks the last signed index, unless it is new and loses no package.
+// checkContinues refuses a directory that lacks the changes of the last signed index. A
+// directory without an index passes if the run would lose no package.
 func (b *base) checkContinues(ctx context.Context, last *bus.IndexStatus) error {
 	if !osfile.Exists(b.path) {
 		return b.checkKeepsAll(ctx, last)
@@ -171,9 +175,10 @@ func (b *base) checkHasLast(ctx context.Context, last *bus.IndexStatus) error {
 	if !x.format.FilesDatabase || files != nil {
 		return errUndoes
 	}
-	// This copy has no files database to compare, and the last signed file may be just
-	// that. Let the signer check the database: it returns a verdict on a signed database
-	// only if nothing else has followed it.
+	// This copy has no files database (pacman's NAME.files, which is signed after NAME.db),
+	// so the last signed file may be the files database that belongs to x. Let the signer
+	// check x: it returns a verdict on a signed database only if nothing else has followed
+	// it.
 	q, err := b.newIndexRequest(x, b.indexName)
 	if err != nil {
 		return err
@@ -261,6 +266,7 @@ func (q *indexRequest) submit(ctx context.Context) error {
 			return Pendingf("other runs keep requesting %v first", q.indexName)
 		}
 		err = q.poll(ctx, func() (string, error) {
+			// The last argument lets the coordinator wait a second for a change.
 			ahead, err := q.Conn.IndexStatus(ctx, reply.Ahead, 1)
 			if err != nil || ahead.State != bus.IndexWaiting {
 				return "", AdviseRetry(err)

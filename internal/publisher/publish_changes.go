@@ -52,8 +52,8 @@ func (run *publishRun) recordChanges(awaitDifference func() (offer.Difference, e
 }
 
 // withChanges sets result.Changes, and returns result. If result is nil but the run has
-// published the index of an interrupted run, it returns that run's result, so that its
-// changes are reported even after a failure.
+// recorded changes after finishing an interrupted run, it returns that run's result, so
+// that its changes are reported even after a failure.
 func (run *publishRun) withChanges(result *IndexResult) *IndexResult {
 	if result == nil && run.resumed != nil && run.changes != nil {
 		result = run.resumed
@@ -65,7 +65,8 @@ func (run *publishRun) withChanges(result *IndexResult) *IndexResult {
 	return result
 }
 
-// LeftWithoutSuccessor returns the files of Left, except for those whose replacement is in Changes.
+// LeftWithoutSuccessor returns the files that were taken out of the index (r.Left), except
+// those that r.Changes shows as replaced by another file.
 func (r *IndexResult) LeftWithoutSuccessor() []string {
 	isSuperseded := map[string]bool{}
 	for _, change := range r.Changes {

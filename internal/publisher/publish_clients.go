@@ -14,9 +14,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// checkClients returns an error if the new Release file at nextPath would break updates for
-// existing apt clients, unless the user accepts that. m is nil unless the run replaces
-// another tool's index. checkClients does nothing for other formats.
+// checkClients returns an error if the new Release file at nextPath has an unsuitable name,
+// or would break updates for existing apt clients and the user does not accept that. m is
+// nil unless the run replaces another tool's index. checkClients does nothing for other
+// formats.
 func (b *base) checkClients(ctx context.Context, nextPath string, m *migration) error {
 	if b.format.Name != policy.IndexApt {
 		return nil
@@ -41,6 +42,8 @@ func (b *base) checkClients(ctx context.Context, nextPath string, m *migration) 
 	return b.confirmReleaseInfo(ctx, before, next)
 }
 
+// checkLosses is like [publishRun.checkLosses] for what the clients of the other tool's
+// index would lose with the Release file next.
 func (m *migration) checkLosses(next *repoindex.Release) error {
 	losses, err := m.losses(next)
 	if err != nil {
