@@ -119,10 +119,10 @@ func releaseInfoChanges(before, next *repoindex.Release) []string {
 
 // defaultPriority returns the priority that apt gives to the packages of a release.
 func defaultPriority(release *repoindex.Release) int {
-	const usual, upgradesOnly, onRequest = 500, 100, 1
+	const standard, upgradesOnly, onRequest = 500, 100, 1
 	switch {
 	case !release.NotAutomatic:
-		return usual
+		return standard
 	case release.ButAutomaticUpgrades:
 		return upgradesOnly
 	}

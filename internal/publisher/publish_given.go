@@ -97,10 +97,10 @@ func (run *publishRun) warnOfOlderGiven(listed []repoindex.Entry) {
 	}
 	var older, chosen []string
 	for _, e := range slices.Backward(listed) { // The newest version of a package comes last.
-		isChosenOverEntry := func(file repository.PackageFile) bool {
+		isNotOutranked := func(file repository.PackageFile) bool {
 			return !run.format.ServesAllOf(e.Architecture, file.Architecture) || run.format.CompareVersions(file.Version, e.Version) >= 0
 		}
-		if files := given[e.Name]; len(files) > 0 && !slices.ContainsFunc(files, isChosenOverEntry) {
+		if files := given[e.Name]; len(files) > 0 && !slices.ContainsFunc(files, isNotOutranked) {
 			older = append(older, cmp.Or(run.request.originals[files[0].Path], files[0].Path))
 			chosen = append(chosen, e.Name+" "+e.Version)
 			delete(given, e.Name)

@@ -164,11 +164,11 @@ func (m *migration) lostKeys() (losses []string) {
 	isAllowed := func(c policy.Certificate) bool {
 		return strings.Contains(strings.ToUpper(m.old.SignedBy), c.Fingerprint)
 	}
-	own := m.run.target.Suite.IndexCertificates(m.run.target.Index.Name)
-	if len(signers) > 0 && !slices.ContainsFunc(own, hasSigned) {
+	certificates := m.run.target.Suite.IndexCertificates(m.run.target.Index.Name)
+	if len(signers) > 0 && !slices.ContainsFunc(certificates, hasSigned) {
 		losses = append(losses, fmt.Sprintf("apt update fails on machines that lack the policy's key, because the old index was signed by another key, %s", signers[0]))
 	}
-	if m.old.SignedBy != "" && !slices.ContainsFunc(own, isAllowed) {
+	if m.old.SignedBy != "" && !slices.ContainsFunc(certificates, isAllowed) {
 		losses = append(losses, "apt update fails unless the policy's key is a subkey of a key in the old field Signed-By")
 	}
 	return losses

@@ -174,11 +174,11 @@ func (run *publishRun) awaitLock(ctx context.Context, name string, open func() e
 // discards it if it is refused or was deleted. It returns a result only if it has published
 // an index.
 func (run *publishRun) finishEarlier(ctx context.Context, r *repository.Repository) (*IndexResult, error) {
-	kept, there := r.Pending()
-	if !there {
+	pending, isPending := r.Pending()
+	if !isPending {
 		return nil, nil
 	}
-	x, err := readWritten(r, kept.Path)
+	x, err := readWritten(r, pending.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		run.Progress.Warnf("the index of an interrupted run was deleted from %s, and is not published", run.request.Dir)
 		return nil, r.Discard()
@@ -186,9 +186,9 @@ func (run *publishRun) finishEarlier(ctx context.Context, r *repository.Reposito
 	if err != nil {
 		return nil, err
 	}
-	request, err := attest.ParseIndexRequest(kept.Note)
+	request, err := attest.ParseIndexRequest(pending.Note)
 	if err != nil {
-		return nil, fmt.Errorf("reading the request for %s: %w", kept.Path, err)
+		return nil, fmt.Errorf("reading the request for %s: %w", pending.Path, err)
 	}
 	// The pending index has none of this run's changes, so they must not count when its base is checked.
 	earlier := &publishRun{Client: run.Client, request: Publication{Dir: run.request.Dir}, target: run.target, format: run.format, evidenceWriter: run.evidenceWriter}
@@ -196,7 +196,7 @@ func (run *publishRun) finishEarlier(ctx context.Context, r *repository.Reposito
 	if err != nil {
 		return nil, err
 	}
-	q.digest = attest.SHA256(kept.Note) // Another publisher may have made the request.
+	q.digest = attest.SHA256(pending.Note) // Another publisher may have made the request.
 	q.base = &base{publishRun: earlier, indexName: q.indexName, path: r.Base()}
 	before, _ := readEntries(r.Base()) // A new repository has no index.
 	awaitDifference := run.compareAhead(before, x)
@@ -206,7 +206,7 @@ func (run *publishRun) finishEarlier(ctx context.Context, r *repository.Reposito
 		run.Progress.Warnf("the index of an interrupted run is not published: %v", err)
 		return nil, nil
 	case errors.Is(err, evidence.ErrNotVerified):
-		return nil, failure.Advise(fmt.Errorf("finishing an interrupted run: %w", err), "check the setting trust; to abandon that run, delete %s", kept.Path)
+		return nil, failure.Advise(fmt.Errorf("finishing an interrupted run: %w", err), "check the setting trust; to abandon that run, delete %s", pending.Path)
 	case err != nil:
 		return nil, fmt.Errorf("finishing an interrupted run, before anything else is changed: %w", err)
 	}

@@ -31,13 +31,13 @@ func abbreviateList(names []string) string {
 func (run *publishRun) makeRoomAndPublish(ctx context.Context) (*IndexResult, error) {
 	// This error matters only if the disk is full. Otherwise the run prunes again at its
 	// end, and reports any failure then.
-	notPruned := run.makeRoom(ctx)
+	pruneErr := run.makeRoom(ctx)
 	result, err := run.withEvidenceWriter(ctx, run.request.Dir, run.target.Suite.Name, run.publish)
 	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
 		return result, err
 	}
-	if notPruned != nil {
-		run.Progress.Warnf("pruning could not make room: %v", notPruned)
+	if pruneErr != nil {
+		run.Progress.Warnf("pruning could not make room: %v", pruneErr)
 	}
 	return result, run.adviseRoom(err)
 }
