@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// place returns the name of the repository for messages.
+// place returns the repository's remote address or else its directory, for messages.
 func (p Publication) place() string { return cmp.Or(p.Remote, p.Dir) }
 
 // commandStart returns the first arguments of the command that publishes in the repository of p.
@@ -42,7 +42,8 @@ func (c *Client) publishCommand(p Publication, more ...string) string {
 	return c.Invocation.Here(append(args, more...)...)
 }
 
-// ownArguments returns the files and flags of p that concern only its own index.
+// ownArguments returns the files and flags of p that concern only its own index. A
+// directory can have both an apt and an rpm index, and each gets its own Publication.
 func (p Publication) ownArguments() []string {
 	return slices.Concat(p.givenFiles(), repeatFlag("--field", p.Fields), repeatFlag("--remove", p.Remove))
 }

@@ -8,12 +8,13 @@ import (
 )
 
 // maxChecked is the maximum number of added files that [Client.warnOfContradicted] looks
-// up. A run with more files is a bulk import, not the publication of a single release.
+// up. A publication with more files is a bulk import, not a single release.
 const maxChecked = 100
 
-// warnOfContradicted warns about each file in added for which rebuilders got different
-// content. The signer reports such a file merely as uncovered, and a user who followed its
-// advice to exempt the file would ship a tampered build.
+// warnOfContradicted warns about the files, among the first maxChecked in added, for which
+// rebuilders got different content. The signer reports such a file merely as uncovered (it
+// has no decision to sign it), and advises an exemption by the admins. A user who followed
+// that advice could ship a tampered build.
 func (c *Client) warnOfContradicted(ctx context.Context, added []string, result *IndexResult) {
 	if result == nil || result.Verdict == nil || result.Verdict.Covered == result.Verdict.Packages {
 		return

@@ -21,10 +21,11 @@ import (
 // It only gives advice. It ignores an index that it cannot read, because the run for that
 // index reports the error.
 
-// removals holds the entries that the runs of a publication are going to remove.
+// removals holds the entries that the runs of a publication are going to remove. A run
+// ([publishRun]) changes one index.
 type removals struct {
 	runs []*publishRun
-	// digests of all entries in byRun
+	// named holds the digests of all entries in byRun.
 	named map[attest.Digest]bool
 	byRun map[*publishRun][]repoindex.Entry
 }
@@ -110,8 +111,10 @@ func findCounterparts(removed, remaining, candidates []repoindex.Entry) []string
 	return slices.Compact(files)
 }
 
-// isSameRelease reports whether two entries name the same version of a source or of a package. The formats spell
-// it in their own ways: 1:2.0 for apt can be 2.0-1.el9 for dnf.
+// isSameRelease reports whether two entries have the same source or package name, and the
+// same source version. The formats spell versions in their own ways: 1:2.0 for apt can be
+// 2.0-1.el9 for dnf. So it ignores the epoch, and compares revisions only up to the first
+// dot, and only if both entries have one.
 func isSameRelease(a, b repoindex.Entry) bool {
 	if a.Source != b.Source && a.Name != b.Name {
 		return false

@@ -15,7 +15,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// parseFields returns the fields of the Release file that the publication sets.
+// parseFields returns the fields that the publication sets in the index: p.Fields, which
+// only an apt Release file can have, and a field for p.Keep, the number of versions to
+// list.
 func (p Publication) parseFields(format *indexformat.Format) ([]deb822.Field, error) {
 	if len(p.Fields) > 0 && format.Name != policy.IndexApt {
 		return nil, failure.Usagef("an index for %s has no fields; leave out --field", format.Name)

@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-// planRuns returns a run for each index that a publication concerns, with the files of that index.
+// planRuns returns a run ([publishRun]) for each index that p concerns. One directory can
+// have both an apt and an rpm index, and each run gets the files of its format.
 func (c *Client) planRuns(p Publication) ([]*publishRun, error) {
 	targets, err := c.chooseTargets(p)
 	if err != nil {
@@ -29,9 +30,9 @@ func (c *Client) chooseTargets(p Publication) ([]IndexTarget, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Without files, the formats come from the directory. If the user names an index that
-	// can join the index there, as in a restore of a second index, use that index's format
-	// instead.
+	// Without files, the formats come from the indexes in the directory. If the user names
+	// an index of another format that can share that directory, as when restoring a missing
+	// second index, use that index's format instead.
 	if named := targetsOf(&c.Policy.Policy, "").filter(p.Name.matches); p.Name.Index != "" && len(named) == 1 {
 		if format := named[0].Index.Format; len(p.Add)+len(p.Remove) == 0 && indexformat.CanShareDirectory(formats[0], format) {
 			formats = []policy.IndexFormat{format}
@@ -43,6 +44,7 @@ func (c *Client) chooseTargets(p Publication) ([]IndexTarget, error) {
 	var targets []IndexTarget
 	for _, format := range formats {
 		t, err := c.chooseTarget(p, format)
+		// With several formats, --index would select only one of them, so advise --suite.
 		if err != nil && len(formats) > 1 {
 			candidates := targetsOf(&c.Policy.Policy, "").filter(p.Name.matches).filter(c.mayRequest)
 			if ambiguous := candidates.requireSuite(p.place()); ambiguous != nil {
@@ -57,7 +59,8 @@ func (c *Client) chooseTargets(p Publication) ([]IndexTarget, error) {
 	return targets, nil
 }
 
-// chooseTarget returns the index of a format. If the format is empty, the policy must allow only one index.
+// chooseTarget returns the one index of format that the publisher may request for p,
+// preferring an index that is already in p.Dir. An empty format matches any index.
 func (c *Client) chooseTarget(p Publication, format policy.IndexFormat) (IndexTarget, error) {
 	all, err := c.allowedIndexes(format, p.Name)
 	if err != nil {
@@ -149,8 +152,9 @@ func describeMissingIndex(format policy.IndexFormat, n IndexName) string {
 }
 
 // formats returns the index formats that p concerns. It infers them from the names of the
-// files to add and remove or, if there are none, from the indexes in p.Dir and p.copies. If
-// it finds no format, it returns a single empty format.
+// files to add and remove or, if there are none, from the indexes in p.Dir and in p.copies,
+// the directories from which a restore takes files. If it finds no format, it returns a
+// single empty format.
 func (p Publication) formats() ([]policy.IndexFormat, error) {
 	files := slices.Concat(p.Add, p.Remove)
 	for _, file := range files {
@@ -192,10 +196,11 @@ func checkIsPackage(file string) error {
 	return failure.New(failure.Usage, &NotPackageError{File: file, endings: endings})
 }
 
-// prepareFiles prepares the run's packages for adding: it attaches the signatures of rpm
-// packages, and downloads the files of a remote that they are compared with. If
-// isOneOfSeveral is true, it also checks other packages now, before any index changes. A
-// single run checks them when it adds them.
+// prepareFiles prepares the run's packages for adding. It embeds the signatures of rpm
+// packages and, for a remote repository, downloads the files that are already at the
+// packages' paths. isOneOfSeveral is true if the publication has other runs. Packages of
+// other formats are then checked now, before any index changes. A single run checks them
+// when it adds them.
 func (run *publishRun) prepareFiles(ctx context.Context, scratch *scratchDirectory, isOneOfSeveral bool) error {
 	var err error
 	if run.format.SignerReadsPackages {

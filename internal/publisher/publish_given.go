@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
 )
 
-// chooseVariants returns the files of given that [repository.ChooseVariants] keeps, and
-// sends a note for each choice that it made.
+// chooseVariants returns the files of given to publish if several are variants of one
+// package, as [repository.ChooseVariants] decides. It sends a note for each choice.
 func (c *Client) chooseVariants(given []string) []string {
 	kept, choices := repository.ChooseVariants(given)
 	for _, choice := range choices {
@@ -21,9 +21,10 @@ func (c *Client) chooseVariants(given []string) []string {
 	return kept
 }
 
-// reviewGiven inspects the files to add, and stores their descriptions in run.given. It
-// warns about likely mistakes, such as a misleading file name or an unexpected
-// architecture. It runs before the run changes the index.
+// reviewGiven inspects the files that the user wants to add, and stores their descriptions
+// in run.given. It warns about likely mistakes, such as a misleading file name or an
+// unexpected architecture, and can refuse a second architecture in a pacman database. It
+// runs before the index changes, and does nothing in a rollback.
 func (run *publishRun) reviewGiven(start *startingPoint) error {
 	if run.request.IsRollback {
 		return nil // The index has listed these files before.
@@ -88,8 +89,8 @@ func (a *attacher) checkDependencies(scanned *rpmfile.Scanned) error {
 }
 
 // warnOfOlderGiven warns about each package of which the user has passed only versions that
-// are lower than a version in listed. The user may wrongly expect clients to go back to the
-// older version. It is called if the run needs no new index.
+// are lower than a version in listed for the same machines. The user may wrongly expect
+// clients to go back to the older version. It is called if the run needs no new index.
 func (run *publishRun) warnOfOlderGiven(listed []repoindex.Entry) {
 	given := map[string][]repository.PackageFile{}
 	for _, file := range run.given {

@@ -10,9 +10,11 @@ import (
 )
 
 // warnOfLongSignatures warns that old versions of rpm cannot install the packages in names
-// because their signatures are too long, and adds advice.
+// because their signatures are too long, and adds advice. Signers make signatures in a long
+// or a short form, depending on a setting.
 func (c *Client) warnOfLongSignatures(ctx context.Context, names []string) {
-	h, _ := c.Conn.Health(ctx, bus.HealthRequest{}) // Without a response, the advice covers both cases.
+	// Without a response, there are no findings, which gives general advice.
+	h, _ := c.Conn.Health(ctx, bus.HealthRequest{})
 	c.Progress.Warnf("%s, cannot install %s, because the signature is too long for them; %s",
 		health.OldRPM, abbreviateList(names), words.Plain(adviseOnLongSignatures(h.Findings)))
 }

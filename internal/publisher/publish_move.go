@@ -31,9 +31,10 @@ type migration struct {
 }
 
 // findMigration returns a migration if the directory has another tool's index under the
-// run's name, and nil otherwise. To prevent replacing that index by accident, it refuses
-// the run unless the user has set the field Components, as the advised command does, or has
-// passed --restore.
+// name that the run publishes, and nil otherwise. To prevent replacing that index by
+// accident, it refuses the run unless the user has set the field Components, as the advised
+// command does, or has passed --restore. It always refuses on a remote, or if the old index
+// has several components.
 func (run *publishRun) findMigration(ctx context.Context) (*migration, error) {
 	old, err := run.repo.Predecessor()
 	if err != nil || old == nil {
@@ -111,7 +112,8 @@ func (m *migration) keep() string {
 	return m.run.request.Keep
 }
 
-// leftOut returns the packages of the old index that the run neither adds nor replaces.
+// leftOut returns the packages of the old index that the run neither adds nor replaces. For
+// a restore it returns none.
 func (m *migration) leftOut() ([]repoindex.Entry, error) {
 	p := m.run.request
 	if p.Restore { // The migration was already signed, and only its upload has failed.

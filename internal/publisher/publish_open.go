@@ -16,8 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// publishedAs returns the name that clients know: the suite for apt, the database for pacman, or the
-// directory for dnf and zypper.
+// publishedAs returns the name by which clients know the index: the distribution for apt,
+// the database for pacman, or the directory repodata for rpm.
 func (t IndexTarget) publishedAs(format *indexformat.Format) string {
 	if format.SignerReadsPackages {
 		return repository.Repodata
@@ -70,8 +70,10 @@ func (run *publishRun) errOtherOwner(name string, owner IndexName) error {
 	return adviseRightPlace(failure.Advise(err, "%s", advice), run.request.Remote)
 }
 
-// ownerOf returns the name of the policy's index that found belongs to, according to its
-// pending request or else its evidence. It returns the zero value if neither can be read.
+// ownerOf returns the name of the policy's index that found belongs to, according to the
+// request of its pending index (found.Note) or else its evidence. An index is pending from
+// when it is written until it is published or discarded. ownerOf returns the zero value if
+// neither can be read.
 func ownerOf(found repository.Found, format *indexformat.Format) IndexName {
 	request, err := attest.ParseIndexRequest(found.Note)
 	if err != nil {
@@ -80,7 +82,8 @@ func ownerOf(found repository.Found, format *indexformat.Format) IndexName {
 	return indexNameOf(request)
 }
 
-// isIn reports whether a directory has a repository that was signed as this index.
+// isIn reports whether dir has a repository that belongs to the index t, according to
+// [ownerOf].
 func (t IndexTarget) isIn(dir string) bool {
 	format, err := indexformat.Lookup(t.Index.Format)
 	return err == nil && slices.ContainsFunc(repository.Find(dir, format.Name), func(found repository.Found) bool {

@@ -6,9 +6,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// reviewOutranked sends one warning for all new files in difference that no client will
-// install, because a higher version is listed. It does not warn a user who adds several
-// versions of one package, even if they are added in different rounds.
+// reviewOutranked sends one warning for the new files in difference that clients will not
+// install, because a higher version is listed. A large publication is split into rounds,
+// each with its own index. reviewOutranked skips the packages that an earlier round has
+// added, because the user then means to add several versions.
 func (run *publishRun) reviewOutranked(difference offer.Difference) {
 	added := run.request.addedPackages
 	rivals := slices.DeleteFunc(difference.Outranked(), func(r offer.Rival) bool { return added[r.New.Name] })

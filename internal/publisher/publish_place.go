@@ -9,14 +9,16 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// ErrWrongPlace marks the error about a directory or a remote that has no index, or the index of another repository.
+// ErrWrongPlace marks the error about a directory or a remote (a bucket or a Git branch)
+// that has no index, or the index of another repository.
 var ErrWrongPlace = errors.New("the repository is in another place")
 
 // AdviseWrongPlace marks err with [ErrWrongPlace], and adds advice. err must be about a
 // directory or remote that lacks the repository. remote is the address of the remote, or ""
 // for a directory.
 //
-// The advice deliberately mentions neither --restore nor --supersede. In the wrong place,
+// The advice deliberately mentions neither --restore, which rebuilds the repository from
+// the last signed index, nor --supersede, which overrides that index. In the wrong place,
 // either flag gets an index signed that the real repository lacks, and --supersede also
 // drops the packages of all other products.
 func AdviseWrongPlace(err error, remote string) error {
@@ -39,14 +41,16 @@ func adviseRightPlace(err error, remote string) error {
 // with --supersede or --restore.
 func (p Publication) mayReplace() bool { return p.Supersede || p.Restore }
 
-// wrongPlacef is like [base.stalef], and also applies [AdviseWrongPlace].
+// wrongPlacef returns a refusal that wraps [ErrStale] and [ErrWrongPlace], with the advice
+// of [AdviseWrongPlace].
 func (b *base) wrongPlacef(format string, args ...any) error {
 	return AdviseWrongPlace(b.stalef(format, args...), b.request.Remote)
 }
 
 // checkSameRepository returns [ErrWrongPlace] if listed, the entries of an index that the
 // coordinators do not know, shares no package name with the last signed index. An empty
-// index passes, because it may merely be damaged.
+// index passes, because it may merely be damaged. Any index passes if there are no signed
+// packages to compare with.
 func (b *base) checkSameRepository(ctx context.Context, listed []repoindex.Entry) error {
 	last, err := b.LastSigned(ctx, b.target)
 	if errors.Is(err, ErrIndexUnavailable) {

@@ -10,10 +10,10 @@ import (
 	"github.com/reprosign/reprosign/internal/service/indexhealth"
 )
 
-// warnOfGaps warns about each format in which a product has no package, because the
-// installation page's instructions for that format would fail. It considers only the
-// products whose packages have changed in results, which must all come from one
-// publication.
+// warnOfGaps reports gaps: formats, such as rpm, in which a product has no package, so that
+// the instructions for that format on the dashboard's installation page would fail. A
+// product is a project that the suite releases. warnOfGaps considers only the products
+// whose packages have changed in results, which must all come from one publication.
 func (c *Client) warnOfGaps(ctx context.Context, results []*IndexResult) {
 	isChanged := map[string]bool{}
 	for _, result := range results {

@@ -26,8 +26,9 @@ func abbreviateList(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:named], ", "), len(names)-named)
 }
 
-// makeRoomAndPublish runs [publishRun.publish]. It prunes files first, because the disk may
-// be full, and adds advice if the run still fails for lack of space.
+// makeRoomAndPublish runs [publishRun.publish]. If the user has asked for pruning (deleting
+// package files that no index lists), it prunes first, because the disk may be full. It
+// adds advice if the run fails for lack of space.
 func (run *publishRun) makeRoomAndPublish(ctx context.Context) (*IndexResult, error) {
 	// This error matters only if the disk is full. Otherwise the run prunes again at its
 	// end, and reports any failure then.
@@ -55,7 +56,8 @@ func (run *publishRun) adviseRoom(err error) error {
 
 // makeRoom deletes the unlisted package files whose retention time, [Publication.Prune],
 // has already passed. It keeps the files of the last signed index too, because the
-// directory may be outdated. It does nothing for a remote.
+// directory may be outdated. It does nothing if Prune is nil, for a remote, or if the
+// directory lacks the run's index.
 func (run *publishRun) makeRoom(ctx context.Context) (err error) {
 	p := run.request
 	name := run.target.publishedAs(run.format)
@@ -121,6 +123,7 @@ func (run *publishRun) prune() error {
 // listedByAll returns the files that the indexes in a directory list, whichever tool wrote them.
 func listedByAll(r *repository.Repository, dir string, format *indexformat.Format) (map[string]bool, error) {
 	for _, found := range repository.Find(dir, format.Name) {
+		// A note is the request of an index that is written, but not yet published.
 		if found.Note != nil {
 			return nil, fmt.Errorf("a run that publishes %s has not finished, and may need any file", found.Name)
 		}
