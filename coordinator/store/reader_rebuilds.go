@@ -18,8 +18,8 @@ func (r *Reader) PackagesChanged(ctx context.Context) (time.Time, error) {
 	return at, wrap("asking when packages changed", err)
 }
 
-// Rebuilds returns the file of the highest version of each distribution package, for each
-// suite and architecture, ordered by name and id.
+// Rebuilds returns the file of the highest version of each Debian or Arch Linux package,
+// for each suite and architecture, ordered by name and id.
 func (r *Reader) Rebuilds(ctx context.Context) ([]coordinator.Rebuild, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT id, build, release, suite, source, source_version, built_for, kind, package, version, architecture, result, state, opened_at, built_at,
