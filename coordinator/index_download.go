@@ -50,8 +50,8 @@ func (c *Coordinator) checkIndexDownload(ctx context.Context, publisher string, 
 	if err != nil {
 		return err
 	}
-	isAsked := func(list repoindex.File) bool { return list.SHA256 == p.File.SHA256 && list.Size == p.File.Size }
-	if !slices.ContainsFunc(lists, isAsked) {
+	isRequested := func(list repoindex.File) bool { return list.SHA256 == p.File.SHA256 && list.Size == p.File.Size }
+	if !slices.ContainsFunc(lists, isRequested) {
 		return bus.Errorf(bus.KindDenied, "file %s does not belong to index %s of %s", p.File.SHA256.Short(), request.Index, request.Suite)
 	}
 	return nil

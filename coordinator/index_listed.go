@@ -37,11 +37,11 @@ func (c api) ChangedFiles(ctx context.Context, suites []string, since int64) (bu
 // Notices implements [bus.ListedAPI].
 func (c api) Notices(ctx context.Context, suites []string, after int64) ([]bus.Notice, *bus.Error) {
 	notices, err := c.store.Notices(ctx, suites, after)
-	return notices[:countFitting(notices, encodedNotice, bus.MaxMessage/2)], toBusError(err)
+	return notices[:countFitting(notices, noticeSize, bus.MaxMessage/2)], toBusError(err)
 }
 
-// encodedNotice estimates the size of n in a message, in bytes.
-func encodedNotice(n bus.Notice) (size int) {
+// noticeSize estimates the size of n in a message, in bytes.
+func noticeSize(n bus.Notice) (size int) {
 	for _, e := range slices.Concat(n.Decisions, []*attest.Envelope{n.Approval, n.Withdrawal, n.Opening}) {
 		if e != nil {
 			size += envelopeSize(e)

@@ -43,8 +43,8 @@ func currentIndexes(ctx context.Context, store signedIndexStore, trust *policy.C
 			continue
 		}
 		// The policy of the decision may have let the publisher leave out lists that are required now.
-		if then, known := trust.ByDigest(d.Policy); known {
-			rules = cmp.Or(indexRules(&then.Policy, d), rules)
+		if decidedUnder, known := trust.ByDigest(d.Policy); known {
+			rules = cmp.Or(indexRules(&decidedUnder.Policy, d), rules)
 		}
 		current = append(current, currentIndex{d, sealed.Digest(), rules})
 	}

@@ -90,16 +90,16 @@ func (c *Coordinator) stolenPackages(ctx context.Context, sealed *attest.Envelop
 	if err != nil {
 		return nil, bus.Errorf(bus.KindDenied, "policy %d: %v", newest.Serial, err)
 	}
-	counts := func(suite string) bool { return suite == request.Suite || slices.Contains(rules.Also, suite) }
+	countsForIndex := func(suite string) bool { return suite == request.Suite || slices.Contains(rules.Also, suite) }
 	causes := map[attest.Digest]theft.Cause{}
 	for _, f := range files {
-		if !slices.ContainsFunc(f.ConfirmedIn, counts) {
+		if !slices.ContainsFunc(f.ConfirmedIn, countsForIndex) {
 			causes[f.SHA256] = f.Cause
 		}
 	}
 	stolen := theft.Packages{}
 	err = readPackages(ctx, c.store, rules, request.File, func(e repoindex.Entry) error {
-		if cause, is := causes[e.SHA256]; is {
+		if cause, found := causes[e.SHA256]; found {
 			stolen[e.File] = cause
 		}
 		return ctx.Err()

@@ -37,12 +37,12 @@ type failureTracker struct {
 // streak counts the consecutive failures of one job.
 type streak struct {
 	silent, refused int
-	signed          int // the value of failureTracker.signed for the job's certificate at the last unanswered request
+	signedAtSilence int // the value of failureTracker.signed for the job's certificate at the last unanswered request
 }
 
 // update calls change with the streak of id while it holds the lock, and returns change's
 // result. It deletes the streak if that result is true, or if the streak is empty.
-func (f *failureTracker) update(id attest.Digest, change func(*streak) (over bool)) bool {
+func (f *failureTracker) update(id attest.Digest, change func(*streak) (done bool)) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.streaks == nil {
@@ -50,12 +50,12 @@ func (f *failureTracker) update(id attest.Digest, change func(*streak) (over boo
 		f.signed = map[string]int{}
 	}
 	s := f.streaks[id]
-	over := change(&s)
+	done := change(&s)
 	f.streaks[id] = s
-	if over || s.silent+s.refused == 0 {
+	if done || s.silent+s.refused == 0 {
 		delete(f.streaks, id)
 	}
-	return over
+	return done
 }
 
 func (f *failureTracker) recordSuccess(j job) {
@@ -76,9 +76,9 @@ func (f *failureTracker) countSilence(j job, err error) bool {
 	return f.update(j.id, func(s *streak) bool {
 		_, silent := errors.AsType[bus.Unanswered](err)
 		switch {
-		case silent && (j.certificate == "" || s.silent == 0 || f.signed[j.certificate] > s.signed):
+		case silent && (j.certificate == "" || s.silent == 0 || f.signed[j.certificate] > s.signedAtSilence):
 			s.silent++
-			s.signed = f.signed[j.certificate]
+			s.signedAtSilence = f.signed[j.certificate]
 		case bus.KindOf(err) != bus.KindUnavailable:
 			s.silent = 0
 		}

@@ -70,17 +70,17 @@ func (q *jobQueue) await(ctx context.Context, seconds int, read func() (waitsFor
 	timer := time.NewTimer(time.Duration(min(seconds, bus.MaxWait)) * time.Second)
 	defer timer.Stop()
 	first := ""
-	for over := seconds <= 0; ; {
+	for timedOut := seconds <= 0; ; {
 		changed := q.changed.wait() // subscribe before reading, so that no change is missed
 		reason, err := read()
 		first = cmp.Or(first, reason)
-		if err != nil || over || reason == "" || reason != first {
+		if err != nil || timedOut || reason == "" || reason != first {
 			return err
 		}
 		select {
 		case <-changed:
 		case <-timer.C:
-			over = true
+			timedOut = true
 		case <-ctx.Done():
 			return bus.Errorf(bus.KindUnavailable, "coordinator is stopping; try again")
 		}
