@@ -14,7 +14,8 @@ import (
 )
 
 // DownloadIndexPiece returns a piece of a signed index file, or of one of its package
-// lists. publisher must be allowed to publish that index.
+// lists. Files are transferred in pieces, because a message has a limited size. publisher
+// must be allowed to publish that index.
 func (c api) DownloadIndexPiece(ctx context.Context, publisher string, p bus.IndexPiece) ([]byte, *bus.Error) {
 	err := c.checkIndexDownload(ctx, publisher, p)
 	if errors.Is(err, ErrNotFound) {
@@ -71,7 +72,8 @@ func (c *Coordinator) signedIndexRequest(ctx context.Context, digest attest.Dige
 	return attest.ParseIndexRequest(bundle.Request.Payload)
 }
 
-// listsOf returns the lists of packages that a stored index file names.
+// listsOf returns the package lists that a stored index file names. It returns nil if the
+// format has the packages in the index file itself.
 func (c *Coordinator) listsOf(ctx context.Context, format *indexformat.Format, index bus.RepositoryFile) ([]repoindex.File, error) {
 	if format.SelfContained {
 		return nil, nil

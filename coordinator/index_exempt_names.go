@@ -11,7 +11,8 @@ import (
 )
 
 // NameExemption lists the package names that one approval of the admins exempts from the
-// rules of indexes.
+// rules of indexes. Until it ends, an index that allows exemptions by name may list any
+// version of these packages, even if nobody rebuilt it.
 type NameExemption struct {
 	Suite    string      `json:"suite"`
 	Packages []string    `json:"packages"` // sorted, and without those that a newer approval names
@@ -30,7 +31,8 @@ type nameExemptionStore interface {
 	ExemptIn(ctx context.Context, name string) ([]bus.ExemptIn, error)
 }
 
-// exemptNames logs an exemption by name, if the admins of the newest policy have signed it.
+// exemptNames verifies that enough admins of the newest policy have signed the exemption by
+// name in e, and that the policy admits it. It then adds the exemption to the log.
 func (c *Coordinator) exemptNames(ctx context.Context, e *attest.Envelope, newest *policy.Version) error {
 	x, err := attest.OpenNameExemption(e, newest.Admins.Keys, newest.Admins.Threshold)
 	if err != nil {

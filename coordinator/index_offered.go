@@ -12,7 +12,7 @@ import (
 )
 
 // offeredStore is the part of a [Store] that records which package versions the signed
-// indexes list. The dashboard counts these versions as published.
+// indexes list, and so offer to users. The dashboard counts these versions as published.
 type offeredStore interface {
 	signedIndexStore
 
@@ -57,6 +57,8 @@ func (c *Coordinator) recordOffered(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		// The decisions of the index's own suite count for it, and so do those of the
+		// suites in Also.
 		if err := c.store.NoteOffered(ctx, signed, slices.Concat([]string{x.Suite}, x.rules.Also), files); err != nil {
 			return err
 		}
@@ -78,8 +80,8 @@ func (c *Coordinator) readOffered(ctx context.Context, x currentIndex) ([]standi
 	}
 	files := make([]standing.OfferedFile, len(content.listed))
 	for i, s := range content.listed {
-		// The store treats an empty version as no version, but an irregular entry counts as
-		// published even without one.
+		// A malformed entry may have no version. It still counts as published, but the
+		// store would ignore an empty version.
 		files[i] = standing.OfferedFile{SHA256: s.SHA256, Source: s.Source, Version: cmp.Or(s.SourceVersion, "unknown"), Architecture: s.Architecture}
 	}
 	return files, nil

@@ -15,7 +15,8 @@ type indexOrderStore interface {
 	LastSignedIndex(ctx context.Context, suite, index string) (attest.Digest, error)
 	// ContinueIndex is like [IndexStore.RequestIndex], but expects last to be the last
 	// signed request for the index. If another request is waiting, or a request other than
-	// last was signed last, it stores nothing and returns that request as ahead.
+	// last was signed last, it does not queue n and returns that request as ahead. It skips
+	// this check if n is already waiting or signed.
 	ContinueIndex(ctx context.Context, n NewIndex, last attest.Digest) (missing []attest.Digest, ahead attest.Digest, err error)
 }
 
@@ -32,8 +33,8 @@ func (c api) LastIndex(ctx context.Context, name bus.IndexName) (*bus.IndexStatu
 	return c.IndexStatus(ctx, request, 0)
 }
 
-// requestIndex stores n. If base is not nil, it does so only if n directly follows base,
-// and otherwise returns the conflicting request as ahead.
+// requestIndex stores n. If base is not nil, n must directly follow the request that base
+// names; see ContinueIndex in [indexOrderStore].
 func (c *Coordinator) requestIndex(ctx context.Context, n NewIndex, base *bus.IndexBase) (missing []attest.Digest, ahead attest.Digest, err error) {
 	if base == nil {
 		missing, err = c.store.RequestIndex(ctx, n)

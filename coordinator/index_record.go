@@ -17,10 +17,13 @@ type recordStore interface {
 	// UnrecordedIndex returns the decision about the last signed version of an index. It
 	// returns nil if no version is signed, or if that version is already recorded.
 	UnrecordedIndex(ctx context.Context, name bus.IndexName) (*attest.Envelope, error)
-	// RecordIndex adds the signed index of decision to the record, unless it is already
-	// recorded. listed is its content. keep, the number of versions that the index is set
-	// to list, is stored with each span that ends here. It returns [ErrTooLate] if a later
-	// version has been signed meanwhile.
+	// RecordIndex adds the signed index of decision to the record, unless it or a later
+	// version is already recorded. listed is its content. The record holds an
+	// [indexrecord.Span] for each period during which the index listed a file. keep, the
+	// number of versions of a package that the index is set to list, is stored with each
+	// span that ends here.
+	//
+	// It returns [ErrTooLate] if a later version has been signed but not recorded.
 	RecordIndex(ctx context.Context, decision attest.Digest, listed []*indexrecord.Span, keep int) error
 	// ReleaseIndexFiles drops the signed request's references to all files except needed,
 	// so that DropFiles can delete them.
@@ -65,6 +68,7 @@ func (c *Coordinator) recordIndex(ctx context.Context, decision *attest.Envelope
 	if err != nil {
 		return err
 	}
+	// In some formats the request also uploaded the packages, which are no longer needed.
 	if content.needed != nil {
 		if err := c.store.ReleaseIndexFiles(ctx, d.Request, content.needed); err != nil {
 			return err

@@ -11,7 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// StoredRollback is an [attest.Rollback] that the coordinator has accepted.
+// StoredRollback is an [attest.Rollback] that the coordinator has accepted: the admins'
+// temporary permission for an index to list an earlier version of a package again.
 type StoredRollback struct {
 	Envelope *attest.Envelope
 	Policy   attest.Digest // the policy whose admins signed it
@@ -36,8 +37,9 @@ func isRollback(e *attest.Envelope) bool {
 	return err == nil
 }
 
-// permitRollback logs a permission to roll an index back, if the admins of the newest
-// policy have signed it.
+// permitRollback verifies that enough admins of the newest policy have signed the
+// permission in e, that the policy admits it, and that it has not ended. It then adds the
+// permission to the log.
 func (c *Coordinator) permitRollback(ctx context.Context, e *attest.Envelope, newest *policy.Version) error {
 	r, err := attest.OpenRollback(e, newest.Admins.Keys, newest.Admins.Threshold)
 	if err != nil {
@@ -112,8 +114,9 @@ func (c *Coordinator) usableRollbacks(ctx context.Context, name bus.IndexName) (
 	return usable, nil
 }
 
-// hasEnoughAdmins reports whether r still reaches the admins' threshold when the keys that
-// a later policy declares stolen are not counted.
+// hasEnoughAdmins reports whether r still reaches the admins' threshold under each later
+// policy, without the keys that this policy declares to have been stolen when r was logged.
+// It returns false if r's own policy is unknown.
 func (c *Coordinator) hasEnoughAdmins(r StoredRollback) bool {
 	under, known := c.trust.ByDigest(r.Policy)
 	if !known {

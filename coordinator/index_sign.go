@@ -21,22 +21,24 @@ const (
 	// indexesAtOnce limits concurrent index jobs. It leaves the signer capacity for
 	// releases, and for one index check.
 	indexesAtOnce = 2
-	// checksWaiting limits the index checks that are running or waiting. Each of them
-	// occupies one of the handlers for submissions.
+	// checksWaiting limits the index checks that are running or waiting. A check is a dry
+	// run that gets the signer's verdict on an index. Each occupies one of the handlers for
+	// submissions.
 	checksWaiting = 4
 	// indexTimeout is the timeout of one request. The signer may have to read two large
 	// indexes completely.
 	indexTimeout = time.Minute
-	// maxOvertaken is how often an index is decided again because a later decision overtook
-	// its own. After that the request is refused, so that a person investigates.
+	// maxOvertaken is how often a request is decided again because the log has a later
+	// decision about the same index, which makes the request's own decision unusable. After
+	// that the request is refused, so that a person investigates.
 	maxOvertaken = 3
 )
 
 var errNoVerdict = errors.New("signer answered without a verdict on the index")
 
-// signIndexes starts a job for each index request that is due, and then deletes unneeded
-// uploads. The job gets the signer's decision or, once the decision is in the published
-// log, the signatures.
+// signIndexes starts jobs for the index requests that are due, and then deletes unneeded
+// uploads. A request's first job gets the signer's decision. Once that decision is in the
+// published log, a second job gets the signatures.
 func (c *Coordinator) signIndexes(ctx context.Context) error {
 	err := runDueJobs(ctx, c.indexes, c.store.ClaimIndexes, func(j IndexJob) { c.runIndexJob(ctx, j) })
 	if err != nil {
@@ -50,6 +52,8 @@ func (c *Coordinator) runIndexJob(ctx context.Context, j IndexJob) {
 	if j.Decision == nil {
 		return
 	}
+	// The job may have signed a new version. Record its files now, so that the next
+	// signature need not wait for that.
 	if err := c.processLastSigned(ctx, j); err != nil && ctx.Err() == nil {
 		c.log.WarnContext(ctx, "files of a signed index not noted, retrying before the next signature", slog.Any("reason", err))
 	}
@@ -90,7 +94,8 @@ func (c *Coordinator) indexStep(ctx context.Context, j IndexJob) error {
 	return err
 }
 
-// refusedIndex is the signer's verdict that an index breaks its rule.
+// refusedIndex is the signer's verdict that an index lists packages that the policy does
+// not allow in it.
 type refusedIndex struct{ verdict bus.IndexVerdict }
 
 // Error returns the number of refused packages, and the first problem.
@@ -147,8 +152,8 @@ func (c *Coordinator) decideIndex(ctx context.Context, j IndexJob, request attes
 	return err
 }
 
-// readIndexDecision verifies the decision e under the policy that it names, and returns
-// both.
+// readIndexDecision verifies the signature of the decision e under the policy that e names.
+// It returns the decision and that policy.
 func (c *Coordinator) readIndexDecision(ctx context.Context, e *attest.Envelope) (d attest.IndexDecision, version *policy.Version, err error) {
 	if d, err = attest.ParseIndexDecision(e.Payload); err != nil {
 		return d, nil, err
@@ -161,15 +166,18 @@ func (c *Coordinator) readIndexDecision(ctx context.Context, e *attest.Envelope)
 }
 
 // finishIndex requests the signatures for a logged decision, and stores them with their
-// evidence. It retries the write while the database is unavailable; see
-// [Coordinator.retryStore].
+// evidence. It retries the write while the database is unavailable, because giving up would
+// make the HSM sign a second time.
 func (c *Coordinator) finishIndex(ctx context.Context, j IndexJob) error {
 	_, version, err := c.readIndexDecision(ctx, j.Decision)
 	if err != nil {
 		return err
 	}
 	proof, err := c.proveDecision(ctx, j.LogIndex, version)
-	if bus.KindOf(err) == bus.KindConflict { // the logged decision has used up the index's date, so it cannot be decided again
+	// The policy was replaced before the decision could be proven under it. Deciding again
+	// is impossible: a new decision needs a later date in the index than the logged one
+	// has. So the publisher must write the index again.
+	if bus.KindOf(err) == bus.KindConflict {
 		return &bus.Error{Kind: bus.KindDenied, Message: fmt.Sprintf("%v; %v", err, indexformat.ErrLaterDate), Code: bus.CodeLaterDate}
 	}
 	if err != nil {
@@ -193,6 +201,7 @@ func (c *Coordinator) finishIndex(ctx context.Context, j IndexJob) error {
 	if err != nil {
 		return err
 	}
+	// The index was also signed with a second certificate.
 	if reply.Second != nil {
 		second, err := c.readSignedIndex(*reply.Second, j, version)
 		if err != nil {

@@ -42,7 +42,8 @@ func currentIndexes(ctx context.Context, store signedIndexStore, trust *policy.C
 		if rules == nil {
 			continue
 		}
-		// The policy of the decision may have let the publisher leave out lists that are required now.
+		// Prefer the rules under which the index was decided. They may have let the
+		// publisher leave out package lists that are required now.
 		if decidedUnder, known := trust.ByDigest(d.Policy); known {
 			rules = cmp.Or(indexRules(&decidedUnder.Policy, d), rules)
 		}

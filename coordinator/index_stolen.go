@@ -22,18 +22,19 @@ import (
 // theftReader is the part of a [StatusReader] that reports which files and releases depend
 // on stolen keys.
 type theftReader interface {
-	// StolenFiles returns the files whose quorum needed a stolen key, and that other keys
-	// have not confirmed in their suite. It returns an error of kind [bus.KindNotReady] if
-	// the policy with this serial is not stored.
+	// StolenFiles returns the files whose quorum (the required number of agreeing
+	// rebuilders) needed a key that is declared stolen, and that no other release in their
+	// suite has confirmed. It returns an error of kind [bus.KindNotReady] if the policy
+	// with this serial is not stored.
 	StolenFiles(ctx context.Context, serial uint64) ([]theft.File, error)
 	// ReleasesOf returns the releases with the given IDs, without their votes and
 	// artifacts.
 	ReleasesOf(ctx context.Context, ids []attest.Digest) ([]*View, error)
 }
 
-// callIndexUnlessStolen is like [Coordinator.callIndex], unless the index lists a package
-// whose quorum needed a stolen key. In that case it requests only the signer's verdict, and
-// adds those packages to the verdict as refused.
+// callIndexUnlessStolen sends an index request to the signer through call, unless the index
+// lists a package whose quorum needed a stolen key. In that case it requests only the
+// signer's verdict, and adds those packages to the verdict as refused.
 //
 // The signer refuses such packages too. But an older signer does not, and no signer
 // recognizes the same bytes under another name.
@@ -74,7 +75,9 @@ func (c *Coordinator) checkNotStolen(ctx context.Context, request *attest.Envelo
 // key, keyed by path. It leaves out packages that other keys have confirmed in a suite that
 // counts for the index.
 func (c *Coordinator) stolenPackages(ctx context.Context, sealed *attest.Envelope) (theft.Packages, error) {
-	if err := c.checkSignerIsInformed(ctx); err != nil { // until then, a decision from before the newest policy may be missing from the log
+	// Wait until the newest policy is in the published log. Until then, decisions from
+	// before that policy may be unpublished too, and their files would be missed.
+	if err := c.checkSignerIsInformed(ctx); err != nil {
 		return nil, err
 	}
 	newest := c.trust.Newest()
@@ -112,8 +115,8 @@ type pieceStore interface {
 	Piece(ctx context.Context, p bus.PieceOf) ([]byte, error)
 }
 
-// readPackages calls each for every package of an uploaded index. It returns an error of
-// kind [bus.KindDenied] if the index is invalid.
+// readPackages calls each for the packages in the lists of an uploaded index. It returns an
+// error of kind [bus.KindDenied] if the index is invalid.
 func readPackages(ctx context.Context, store pieceStore, rules *policy.Index, file attest.IndexFile, each func(repoindex.Entry) error) error {
 	index, err := parseUploadedIndex(ctx, store, rules, file)
 	if err != nil {
@@ -141,8 +144,9 @@ func parseUploadedIndex(ctx context.Context, store pieceStore, rules *policy.Ind
 	return index, nil
 }
 
-// readUploadedLists calls each for every package in the lists of index. It returns database
-// and context errors unchanged, and any other error as a denial.
+// readUploadedLists calls each for the packages in the lists of index, skipping missing
+// lists that rules make optional. It returns database and context errors unchanged, and any
+// other error with the kind [bus.KindDenied].
 func readUploadedLists(ctx context.Context, store pieceStore, rules *policy.Index, index *indexfile.Index, each func(repoindex.Entry) error) error {
 	var failed atomic.Pointer[error] // a database error, which must lead to a retry and not to a refusal
 	err := index.ReadDistinct(func(f repoindex.File) (io.ReadCloser, error) {

@@ -12,12 +12,13 @@ import (
 	"github.com/reprosign/reprosign/internal/status/search"
 )
 
-// undecidedStore is the part of a [Store] that records which index first listed a file that
-// has no decision. After a key is stolen, the admins use these records to find the thief's
-// files.
+// undecidedStore is the part of a [Store] that records which index first listed each
+// undecided file: a file that the signer has not decided to sign, such as an exempt
+// package. After a key is stolen, the admins use these records to find the files that the
+// thief brought into a repository.
 type undecidedStore interface {
-	// UnreadIndexes returns the decision about the last signed version of each index, unless
-	// NoteListedFiles was called for that decision.
+	// UnreadIndexes returns the decision about the last signed version of each index,
+	// unless NoteListedFiles has recorded that version.
 	UnreadIndexes(ctx context.Context) ([]*attest.Envelope, error)
 	// NoteListedFiles records those files of a signed index that have no decision in any of
 	// suites. It does nothing if this version of the index, or a later one, is already
@@ -62,12 +63,13 @@ func (c *Coordinator) filesBroughtIn(ctx context.Context, by bus.BroughtBy, afte
 	return page, nil
 }
 
-// processLastSigned takes the last signed version of j's index, adds it to the record for
-// rollbacks, and records its undecided files. It skips a step that is already done.
+// processLastSigned takes the last signed version of j's index, adds it to the history from
+// which rollbacks are chosen, and records its undecided files. It skips a step that is
+// already done.
 //
 // This must happen before the next version is signed, because the store then deletes the
-// lists. It is also called right after each signature, so that the next publisher rarely
-// has to wait.
+// package lists. It is also called right after each signature, so that the next publisher
+// rarely has to wait.
 func (c *Coordinator) processLastSigned(ctx context.Context, j IndexJob) error {
 	request, err := attest.ParseIndexRequest(j.Envelope.Payload)
 	if err != nil {
@@ -78,7 +80,8 @@ func (c *Coordinator) processLastSigned(ctx context.Context, j IndexJob) error {
 	var recording sync.WaitGroup
 	defer recording.Wait()
 	recording.Go(func() {
-		// The record is only advice, so a failure leaves a gap in it and does not block the repository.
+		// The history is only advice, so a failure leaves a gap in it and does not block
+		// the repository.
 		if err := c.recordLastSigned(ctx, name); err != nil {
 			c.warnUnrecorded(ctx, name, err)
 		}
@@ -104,7 +107,8 @@ func (c *Coordinator) recordUndecided(ctx context.Context, name bus.IndexName) e
 		err = c.recordListedFiles(ctx, decision)
 		if errors.Is(err, ErrNotFound) || bus.KindOf(err) == bus.KindDenied {
 			// An unreadable index must not block the repository. The files that stay listed
-			// are recorded with the next version, and then count for both versions.
+			// are recorded with the next version, and are then attributed to this version
+			// too.
 			c.log.WarnContext(ctx, "files of a signed index not noted", slog.Any("reason", err))
 			return nil
 		}
@@ -133,8 +137,8 @@ func (c *Coordinator) recordListedFiles(ctx context.Context, decision *attest.En
 	return nil
 }
 
-// readListedFiles returns the files of a decided index, and the suites whose decisions count for it.
-// It returns no files if the signer found all of them covered.
+// readListedFiles returns the files of a decided index, and the suites whose decisions
+// count for it. It returns nothing if the signer found a decision for each of the files.
 func (c *Coordinator) readListedFiles(ctx context.Context, d attest.IndexDecision) (suites []string, files []search.ListedFile, err error) {
 	if d.Counts.Covered == d.Counts.Packages {
 		return nil, nil, nil

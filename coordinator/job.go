@@ -23,11 +23,12 @@ const (
 	longestRetry = 10 * time.Second
 )
 
-// job is one leased step towards signing a release, an index or an approval. It hides the
-// differences between these three from [Coordinator.runLeased].
+// job is one step towards signing a release, an index or an approval. A coordinator replica
+// leases the step from the store, so that other replicas leave it alone. job hides the
+// differences between the three kinds from [Coordinator.runLeased].
 type job struct {
 	id       attest.Digest
-	attempts int // at this step, this one included
+	attempts int // how often this step was leased, this time included
 	// certificate is the fingerprint of the signing certificate. It is set only for a
 	// release, which has one job per certificate.
 	certificate string
@@ -96,7 +97,9 @@ func (c *Coordinator) retryOrRefuse(ctx context.Context, q *jobQueue, j job, why
 }
 
 // holdLease calls extend periodically to renew a lease for [leaseTime], until release is
-// called. If the lease is lost, held is canceled with the cause [ErrFenced].
+// called. It skips renewals while this replica is unable to work, so that another can take
+// over. If extend reports that the lease is lost, held is canceled with the cause
+// [ErrFenced].
 func (c *Coordinator) holdLease(ctx context.Context, extend func(ctx context.Context, until time.Time) error) (held context.Context, release func()) {
 	held, lose := context.WithCancelCause(ctx)
 	var extending sync.WaitGroup

@@ -21,23 +21,24 @@ const (
 	maxRefusals = 3
 )
 
-// failureTracker counts the failures of jobs in memory, and decides when to give up on a
-// job. It sees only the attempts of this replica. The zero value is ready to use, and it is
-// safe for concurrent use.
+// failureTracker counts the failures of signing jobs in memory, and decides when to give up
+// on a job. It sees only the attempts of this replica. The zero value is ready to use, and
+// it is safe for concurrent use.
 //
 // An index or an approval is cheap to submit again. A release would have to be built again,
-// so it is given up only if the cause lies in the release itself, never because of an
-// outage.
+// so it is given up only if the cause seems to lie in the release itself, and not in an
+// outage. A job is for a release if its certificate is not empty.
 type failureTracker struct {
 	mu      sync.Mutex
 	streaks map[attest.Digest]streak
 	signed  map[string]int // how many releases each certificate has signed
 }
 
-// streak counts the consecutive failures of one job.
+// streak counts the failures of one job: requests that the signer left unanswered (silent),
+// and consecutive refusals.
 type streak struct {
 	silent, refused int
-	signedAtSilence int // the value of failureTracker.signed for the job's certificate at the last unanswered request
+	signedAtSilence int // failureTracker.signed for the job's certificate, when silent last grew
 }
 
 // update calls change with the streak of id while it holds the lock, and returns change's
@@ -65,13 +66,13 @@ func (f *failureTracker) recordSuccess(j job) {
 	})
 }
 
-// countSilence records whether err means that the signer received the request and did not
-// reply. It reports whether that has now happened maxSilentAttempts times.
+// countSilence counts err if it means that the signer received the request and did not
+// reply. It reports whether the count has reached maxSilentAttempts.
 //
 // A signer that is not running receives no request, so that does not count. For a release,
 // a further silence counts only if its certificate has signed something else since the last
-// one, because otherwise the HSM may simply hang. An error of any kind but
-// [bus.KindUnavailable] resets the count.
+// one, because otherwise the HSM may simply hang. Other errors reset the count, unless
+// their kind is [bus.KindUnavailable].
 func (f *failureTracker) countSilence(j job, err error) bool {
 	return f.update(j.id, func(s *streak) bool {
 		_, silent := errors.AsType[bus.Unanswered](err)
@@ -87,9 +88,9 @@ func (f *failureTracker) countSilence(j job, err error) bool {
 }
 
 // countFailure records that a step of j failed with err, and reports whether to give up. A
-// release is given up after maxRefusals consecutive refusals. An index or approval is given
-// up at the first refusal, or if an error that is not transient occurs at or after attempt
-// maxFailedAttempts.
+// release is given up after maxRefusals consecutive refusals by the signer. An index or
+// approval is given up at the first error that is a denial, a conflict or invalid input, or
+// if an error that is not transient occurs at or after attempt maxFailedAttempts.
 func (f *failureTracker) countFailure(j job, err error) bool {
 	if j.certificate != "" {
 		return f.countRefusal(j.id, isRefusal(err))

@@ -11,16 +11,16 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// jobQueue tracks this replica's running jobs of one kind, and limits their number. The
-// pending jobs themselves are in the store. It is unrelated to the queue of release
+// jobQueue tracks this replica's running signing jobs of one kind, and limits their number.
+// The pending jobs themselves are in the store. It is unrelated to the queue of release
 // requests.
 type jobQueue struct {
 	topic Topic
 	kind  string // release, index or approval
-	// one for each job that may run concurrently
+	// slots has one unit for each job that may run concurrently.
 	slots   *semaphore.Weighted
 	running sync.WaitGroup
-	// wakes the callers of await
+	// changed wakes the callers of await.
 	changed  *broadcast
 	failures failureTracker
 }
@@ -63,9 +63,10 @@ func runDueJobs[J any](ctx context.Context, q *jobQueue, claim func(ctx context.
 	}
 }
 
-// await implements a long poll. It calls read at once and after each change. It returns
-// when read fails, when read returns an empty reason or one that differs from its first, or
-// when seconds have passed. seconds is capped at [bus.MaxWait].
+// await implements a long poll. It calls read at once and after each change. read returns
+// the reason why the polled request is still waiting, or "" if it is finished. await
+// returns when read fails, when the reason is empty or differs from the first one, when ctx
+// ends, or when seconds have passed. seconds is capped at [bus.MaxWait].
 func (q *jobQueue) await(ctx context.Context, seconds int, read func() (waitsFor string, err error)) error {
 	timer := time.NewTimer(time.Duration(min(seconds, bus.MaxWait)) * time.Second)
 	defer timer.Stop()
