@@ -17,6 +17,8 @@ func (run *publishRun) compareAhead(before []repoindex.Entry, x *Index) (await f
 		if err != nil {
 			return offer.Difference{}, err
 		}
+		// An apt index can repeat the component main under a second name, its twin. Treat
+		// both as main, so that no change is reported twice.
 		twin := twinIn(run.format.Name, x.path)
 		return offer.Between(run.format, withTwinAsMain(before, twin), withTwinAsMain(after, twin)), nil
 	})

@@ -197,8 +197,8 @@ func checkIsPackage(file string) error {
 }
 
 // prepareFiles prepares the run's packages for adding. It embeds the signatures of rpm
-// packages and, for a remote repository, downloads the files that are already at the
-// packages' paths. isOneOfSeveral is true if the publication has other runs. Packages of
+// packages and, for a remote repository, downloads the stored files that the run must
+// compare or restore. isOneOfSeveral is true if the publication has other runs. Packages of
 // other formats are then checked now, before any index changes. A single run checks them
 // when it adds them.
 func (run *publishRun) prepareFiles(ctx context.Context, scratch *scratchDirectory, isOneOfSeveral bool) error {
