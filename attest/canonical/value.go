@@ -12,8 +12,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// Hex reads or writes a string of hexadecimal digits, such as a digest. The length of b is
-// fixed.
+// Hex reads or writes the fixed text before, followed by b as a quoted string of
+// hexadecimal digits. When reading, it expects exactly len(b) bytes and stores them in b.
 func (w *Walk) Hex(before string, b []byte) {
 	w.Text(before)
 	w.Text(`"`)
@@ -26,13 +26,14 @@ func (w *Walk) Hex(before string, b []byte) {
 
 // HexAgain reads or writes a hexadecimal value that is already known, such as a digest that
 // occurred earlier in the message. When reading, it compares the input with b and does not
-// change b. before must include the opening quote.
+// change b. Unlike in [Walk.Hex], the fixed text before must include the opening quote.
 func (w *Walk) HexAgain(before string, b []byte) {
 	w.Text(before)
 	w.hexAgain(b)
 }
 
 func (w *Walk) hexAgain(b []byte) {
+	// The buffer has room for a SHA-512 digest and the closing quote.
 	var spelling [2*64 + 1]byte
 	w.Spelling(append(hex.AppendEncode(spelling[:0], b), '"'))
 }
@@ -44,6 +45,7 @@ func (w *Walk) HexUnlessZero(before string, b []byte) bool {
 	if w.reading {
 		clear(b)
 		if w.continuesWith(before) {
+			// As in Hex, the comparison in HexAgain rejects invalid digits.
 			_, _ = hex.Decode(b, w.ahead(len(before), len(before)+hex.EncodedLen(len(b))))
 		}
 	}
@@ -87,12 +89,13 @@ func (w *Walk) Base64(before string, b *[]byte) {
 	w.Text(`"`)
 }
 
-// Number reads or writes a whole number from 0 to 2^53-1.
+// Number reads or writes a whole number. Reading accepts only 0 to 2^53-1, the numbers that
+// JSON represents exactly. Writing does not check that range.
 func Number[N int | int64 | uint64](w *Walk, before string, n *N) {
 	w.Text(before)
 	if w.reading {
 		// The error can be ignored: if the input is not a canonical number, it differs from
-		// the encoded guess, and Spelling fails below.
+		// the encoded guess, and Spelling fails below. The largest number has 16 digits.
 		digits := len(w.data) - len(bytes.TrimLeft(w.data, "0123456789"))
 		guess, _ := strconv.ParseUint(string(w.ahead(0, min(digits, 16))), 10, 53)
 		*n = N(guess)
@@ -175,7 +178,7 @@ func List[T any](w *Walk, before string, items *[]T, step func(*T)) {
 }
 
 // Words reads or writes an object whose values are strings. Its names are sorted by their
-// bytes. For names in ASCII this is the order of RFC 8785, so callers must refuse others.
+// bytes. That is the order of RFC 8785 for ASCII names, so callers must refuse other names.
 func (w *Walk) Words(before string, m *map[string]string) {
 	w.Text(before)
 	w.Text(`{`)

@@ -46,7 +46,8 @@ func Read(data []byte, limit int, steps func(*Walk)) error {
 // Reading reports whether the message is being read, not written.
 func (w *Walk) Reading() bool { return w.reading }
 
-// Fail stops reading or writing with err, unless err is nil. Later calls then do nothing.
+// Fail stops reading or writing with err. It does nothing if err is nil or if w has already
+// failed.
 func (w *Walk) Fail(err error) {
 	if w.err == nil && err != nil {
 		w.err = err
@@ -84,9 +85,10 @@ func (w *Walk) Text(s string) {
 	}
 }
 
-// Spelling reads or writes a value that the caller has encoded already. When reading, the caller
-// decodes the value first, see [Walk.Ahead], and encodes it again. Unlike [Walk.Text], Spelling
-// does not show the value in its error.
+// Spelling reads or writes a value that the caller has already encoded as s. When reading,
+// the caller first decodes the value from [Walk.Ahead] and encodes it again, so that
+// Spelling accepts only the canonical form. Unlike [Walk.Text], Spelling does not show the
+// value in its error.
 func (w *Walk) Spelling(s []byte) {
 	if !appendOrConsume(w, s) {
 		w.failAt(0, "a value in canonical form")
@@ -130,9 +132,11 @@ func (w *Walk) Mark(s string, b *bool) {
 }
 
 // Has reads or writes the text before an optional value, and reports whether the value
-// follows. When writing, the argument there determines whether the value is present. When
-// reading, a value whose encoding begins with none is treated as absent, because a writer
-// always omits that value.
+// follows. When writing, the argument there determines whether the value is present.
+//
+// none is the encoding of the value that writers omit, such as "0" or "null". When reading,
+// Has does not consume a member whose value begins with none, so that the next step rejects
+// that member.
 func (w *Walk) Has(before, none string, there bool) bool {
 	if w.reading {
 		there = w.continuesWith(before) && string(w.ahead(len(before), len(before)+len(none))) != none
@@ -145,8 +149,9 @@ func (w *Walk) Has(before, none string, there bool) bool {
 
 var errMissing = errors.New("a required part of the message is missing")
 
-// Present returns *p for the calls that read or write its fields. When reading, it allocates
-// *p first. When writing, it is an error if *p is nil.
+// Present returns *p for the calls that read or write its fields. If *p is nil, it
+// allocates *p when reading. When writing, a nil *p makes w fail, and Present returns a
+// placeholder.
 func Present[T any](w *Walk, p **T) *T {
 	if *p != nil {
 		return *p

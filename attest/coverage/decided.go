@@ -7,10 +7,13 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// findDecision looks for a decision that covers p. It returns "" if there is one, and
-// otherwise the reason why p is not covered. hasOtherSHA512 is true if the entry's SHA-512
-// differs from the decision's, so that a client which checks only the SHA-512 would install
-// a file that was not decided.
+// findDecision looks for a decision that covers p: the decision names p's file name and
+// SHA-256, agrees with p's entry in the index, and is not stopped (invalidated later, as
+// after a key theft). It returns "" if there is one, and otherwise the reason why p is not
+// covered.
+//
+// hasOtherSHA512 is true if the entry's SHA-512 differs from the decision's, so that a
+// client which checks only the SHA-512 would install a file that was not decided.
 func (e *evaluation) findDecision(p *listedFile) (why string, hasOtherSHA512 bool) {
 	if p.irregular != "" {
 		return p.irregular, false
@@ -79,7 +82,8 @@ func (e *evaluation) isDecidedIn(suite string, p *listedFile) bool {
 	return decided && sha256 == p.sha256
 }
 
-// hasStoppedDecision reports whether the admins have stopped a decision about a package's file.
+// hasStoppedDecision reports whether one of e.suites has decided p's file, and its
+// decisions about that file are stopped.
 func (e *evaluation) hasStoppedDecision(p *listedFile) bool {
 	for _, suite := range e.suites {
 		if e.isDecidedIn(suite, p) && e.stops.Stopped(suite, p.file()) != nil {
@@ -101,8 +105,8 @@ func (e *evaluation) entryOf(p *listedFile) tagpackage.Package {
 // suite. It returns "" if they agree.
 func (e *evaluation) findContradiction(p *listedFile, suite string) string {
 	if p.served != nil {
-		// The signer compares the entry with the package itself, which proves more than the
-		// file name.
+		// The signer compares the entry of an rpm package with the package itself, which
+		// proves more than the file name.
 		return ""
 	}
 	file := p.file()
@@ -110,11 +114,13 @@ func (e *evaluation) findContradiction(p *listedFile, suite string) string {
 	entry := e.entryOf(p)
 	isFromTag := e.log.DecidedFromTag(suite, file)
 	// The log parses a file name with an extra underscore only if the file was built from a
-	// Git tag. Any other such file would contribute no version to the floor.
+	// Git tag. It would not know the version of any other such file, and so could not
+	// detect a later downgrade.
 	if entry.HasUnderscore() && !isFromTag {
 		return underscoreWithoutTag
 	}
 	fitsName := !p.hasUnusualName
+	// An empty version means that the history does not know the source; see [Evaluate].
 	fitsSource := version == "" || source == entry.Source && version == entry.SourceVersion
 	if isFromTag {
 		fitsName = fitsNameFromTag(file, entry, fitsName)
@@ -131,8 +137,8 @@ func (e *evaluation) findContradiction(p *listedFile, suite string) string {
 }
 
 // fitsNameFromTag reports whether file, the name of a file built from a Git tag, confirms
-// entry. fitsUsualName tells whether the name matches entry in the form that distributions
-// use.
+// the name, version and architecture in entry. fitsUsualName tells whether file matches
+// entry in the form that distributions use, such as hello_1.2_amd64.deb.
 func fitsNameFromTag(file string, entry tagpackage.Package, fitsUsualName bool) bool {
 	if entry.Version == entry.SourceVersion {
 		_, hasVersion := entry.FitsName(file)

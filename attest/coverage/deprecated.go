@@ -16,9 +16,11 @@ type Log interface {
 	Left(suite, index string) (removed map[attest.Removed]struct{}, barred map[attest.Key]struct{})
 }
 
-// Evaluate is [Judge] for the index that follows the newest decision in the log. Sources and epochs
-// are compared only if log is a [translog.Follower]. No other Log knows the versions of removed
-// packages, so such a package returns in another version only with an exemption.
+// Evaluate is [Judge] for the index that follows the newest decision in the log.
+//
+// If log is not a [translog.Follower], Evaluate does not compare the sources and epochs in
+// the index with the decisions. It also does not know the versions of removed packages, so
+// such a package can return in another version only if the admins exempt the file.
 //
 // Deprecated: use [Judge].
 func Evaluate(log Log, q Question, now, before *Listing) Result {

@@ -9,11 +9,15 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// The log takes a package's version from its file name, but the name of an rpm file has no
-// epoch. While the file is listed, its entry supplies the epoch. When the file leaves the
-// index, the decision has to record the epoch, and encodes it in its Removed list: for each
-// bit that is set in the epoch, it lists the file as removed from a pseudo-package that
-// stands for that bit.
+// An epoch is the number before the colon in a version such as 2:1.0, and outranks the rest
+// of the version. The log takes a package's version from its file name, but the name of an
+// rpm file has no epoch. While the file is listed, its entry in the index supplies the
+// epoch. When the file leaves the index, the decision about that index has to record the
+// epoch, or a later downgrade would go unnoticed.
+//
+// The decision has no field for epochs, so it uses its list of removed files: for each bit
+// that is set in the epoch, it lists the file as removed from a pseudo-package that stands
+// for that bit.
 
 // epochBits is the width of the epoch in an rpm header.
 const epochBits = 32
@@ -25,8 +29,8 @@ func keyOfEpochBit(name string, bit int) attest.Key {
 	return attest.KeyOfPackage(name, fmt.Sprintf("epoch bit %d", bit))
 }
 
-// confirmedEpoch returns the epoch in p's entry if the signer compares entries of this
-// format with their packages, and 0 otherwise.
+// confirmedEpoch returns the epoch in p's entry if p is an rpm package, whose entry the
+// signer compares with the package itself. For other formats it returns 0.
 func (p *listedFile) confirmedEpoch() uint64 {
 	if p.served == nil {
 		return 0
@@ -61,9 +65,9 @@ func (e *evaluation) decidedVersion(p *listedFile) string {
 	return withEpoch(p.confirmedEpoch(), e.log.DecidedVersion(p.key()))
 }
 
-// decidedPackages returns the decided files of the package. For an rpm index, it adds the
-// epochs to their versions, and omits files that the index has never listed, because their
-// epochs are unknown.
+// decidedPackages returns the files of the package that the log has decisions to sign. For
+// an rpm index, it adds the epochs to their versions, and omits files that the index has
+// never listed, because their epochs are unknown.
 func (pf *packageFloors) decidedPackages() []translog.Package {
 	decided := pf.log.DecidedPackages(pf.name)
 	if !pf.format.SignerReadsPackages {
@@ -84,7 +88,7 @@ func (pf *packageFloors) decidedPackages() []translog.Package {
 
 // findEpochs returns the epochs of the package's files, by file key. It takes them from the
 // entries of the last signed index and the new index, and from the epoch records of files
-// that have left.
+// that have left. A file that left with epoch 0 has no such records.
 func (pf *packageFloors) findEpochs() map[attest.Key]uint64 {
 	epochs := map[attest.Key]uint64{}
 	for bit := range epochBits {

@@ -18,19 +18,20 @@ type Question struct {
 	Publisher string        // who requested the signature
 	At        attest.Time   // time of the decision
 	Previous  attest.Digest // the decision about the previous index, zero if there is none
-	// MayStay lists the packages of the last signed index. Versions are compared with these
-	// packages, and the rule "new" lets them stay without a decision. If it is nil, Judge
-	// uses the previous index.
+	// MayStay lists the packages of the last signed index, which differs from the previous
+	// index if that was decided but never signed. Versions are compared with these
+	// packages, and the rule "new" lets them stay without a decision. If MayStay is nil,
+	// Judge uses the previous index.
 	MayStay *Listing
 	// Skipped is true if indexes with the same files were signed after MayStay, and the
-	// caller has not read them. Those indexes may have changed relations, so relations are
-	// then compared only with the votes.
+	// caller has not read them. Those indexes may have changed relations (dependencies,
+	// conflicts and similar fields), so relations are then compared only with the votes.
 	Skipped bool
 	// RefuseFallbacks also refuses a file that machines would install in place of a higher
 	// version for another architecture, as an x86_64 machine installs an rpm for i686. It
-	// changes nothing else in the result. Set it only before an index is signed, not to
-	// check a logged index: an honest signer may have decided that index without this
-	// check.
+	// does not change the result for an index that passes. Set it only before an index is
+	// signed, not to check a logged index: an honest signer may have decided that index
+	// without this check.
 	RefuseFallbacks bool
 }
 
@@ -51,7 +52,7 @@ type Result struct {
 	Barred   []attest.Key
 	Problems []Problem // the first [MaxProblems] packages that may not be listed
 	// Uncovered holds the first [MaxProblems] packages that the rule allows although they
-	// are not covered.
+	// are neither covered nor exempt.
 	Uncovered []Problem
 	// Uncompared holds the paths of the first [MaxProblems] covered packages whose
 	// relations have no vote.
@@ -64,6 +65,10 @@ const MaxProblems = 100
 
 // Judge checks the packages of the new index, now, against log and against the previous
 // index, before. before is nil if there is no previous index.
+//
+// A package is covered if the log has a decision to sign its file, and the index describes
+// the file as that decision does. A package that is not covered needs an exemption from the
+// admins, unless the index's rule allows it.
 func Judge(log History, q Question, now, before *Listing) Result {
 	if before == nil {
 		before = &Listing{}
@@ -77,8 +82,9 @@ func Judge(log History, q Question, now, before *Listing) Result {
 	}
 	e.useHistory(log)
 	e.permissions = e.readPermissions()
-	// Compare versions first, because the rank of a file depends on the other files of its
-	// package. Then judge each file, and finally record the files that have left.
+	// Compare versions first, because the [rank] of a file, which tells whether it is a
+	// downgrade, depends on the other files of its package. Then judge each file, and
+	// finally record the files that have left.
 	ranks := e.compareVersions(now)
 	for p, earlier := range now.pairs(q.MayStay) {
 		e.judge(p, earlier, ranks[p])
@@ -120,13 +126,13 @@ func (s coverStatus) isCovered() bool { return s.why == "" }
 // index, or nil. r is p's rank from [evaluation.compareVersions].
 func (e *evaluation) judge(p, earlier *listedFile, r rank) {
 	e.result.Counts.Packages++
-	// Withdrawals, aliases, downgrades and a wrong SHA-512 are refused under every rule.
+	// The checks up to the wrong SHA-512 below apply under every rule.
 	if w, withdrawn := e.findWithdrawal(p); withdrawn {
 		e.refuse(p, fmt.Sprintf("it was withdrawn by %s (log entry %d); remove it from the repository", w.By, w.Index))
 		return
 	}
-	// The other checks see only the first entry of a file, but a client may use any of its
-	// entries.
+	// The file is listed as two different packages. The other checks see only its first
+	// entry, but a client may use any of its entries.
 	if p.hasAliases {
 		e.refuse(p, reasonOtherEntry+"; list each file as one package")
 		return

@@ -5,16 +5,18 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// howToKeep begins the hint in a refusal that the policy's KeepExempted would have
-// prevented.
+// howToKeep begins a hint that is appended to a refusal if the policy's setting
+// KeepExempted might prevent it. That setting lets a listed file stay in the index after
+// its exemption has run out.
 const howToKeep = "; after reprosign policy edit --keep-exempted on, which requires policy format 5, "
 
-// exemption is the state of the admins' exemption of a file or a package name at the time
-// of the decision. The zero value means that there is no exemption.
+// exemption is the state, at the time of the decision, of the admins' temporary permission
+// to list a file that the index's rules would refuse. The admins exempt either a file's
+// bytes or a package's name. The zero value means that there is no exemption.
 type exemption struct {
 	active, ended bool
 	until         attest.Time // end of the exemption; zero if it is not known
-	stolen        bool        // see [translog.Exemption.RestsOnTheft]
+	stolen        bool        // a stolen admin key exempted the same file or name
 }
 
 // exemptionByThief is an exemption that has ended because a stolen key signed it.
@@ -85,14 +87,14 @@ func (e *evaluation) applyExemptionEnd(x exemption, what string, p, earlier *lis
 }
 
 // enteredByExemption reports whether x has run out, and p, if the last signed index lists
-// it, can only have entered through x. The rule "all" keeps no other file without a
-// decision.
+// it, can only have entered through x. Under the rule "all", only such a file may stay
+// without a decision or an active exemption.
 func (e *evaluation) enteredByExemption(x exemption, p *listedFile) bool {
 	if !x.ranOut() {
 		return false
 	}
-	// If the index had the rule "report" after x ended, a publisher could have listed the
-	// file without x.
+	// The rule "report" allows any file. If the index had that rule after x ended, a
+	// publisher could have listed the file without x.
 	if e.log.ReportedAt(e.q.Previous) >= x.until {
 		return false
 	}

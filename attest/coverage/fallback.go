@@ -8,15 +8,20 @@ import (
 // A machine with dnf or zypper accepts several architectures. If a package has no file for
 // the preferred architecture, the machine installs the file for the next architecture,
 // whatever its version. A publisher could therefore downgrade the machine to an old i686
-// build by removing the x86_64 files, although no place falls below its own floor. This
-// file detects such fallbacks.
+// build by removing the x86_64 files.
+//
+// The usual check misses that, because it keeps a separate [floor], or minimum version, for
+// each [place], which is one package list and one architecture. This file detects such
+// fallbacks.
 
-// rankFallbacks sets rank.fallback for each file of the named package that would be a
-// downgrade for machines which were offered another architecture before. signed and now are
-// the package's files in the last signed index and in the new index.
+// rankFallbacks sets rank.fallback for the newest file in each place of the named package,
+// if that file may be a downgrade for machines which were offered another architecture
+// before. signed and now are the package's files in the last signed index and in the new
+// index.
 func (f floors) rankFallbacks(name string, signed, now offers, ranks map[*listedFile]rank) {
 	// A withdrawn file must be able to leave, even if only files for another architecture
-	// remain. f is a copy, so this setting affects no other check.
+	// remain, so files that an admin has withdrawn do not count toward the floor here. f is
+	// a copy, so this setting affects no other check.
 	f.dropsLastOffer = true
 	pf := f.forPackage(name, signed, now)
 	for _, at := range now.places() {
@@ -76,6 +81,7 @@ func (o offers) firstOf(list string, architectures []string) string {
 // not get the file chosen, or "" if they may.
 func (pf *packageFloors) describeFallback(former place, chosen *listedFile) string {
 	floor := pf.floorOfFormer(former)
+	// The machines install a file for all architectures instead if its version is higher.
 	installed := pf.newer(chosen, pf.newestOf(pf.now[place{former.list, archAll}]))
 	higher, isBelow := pf.findHigher(floor, installed)
 	mayBeBelow := isBelow || floor.isUnknownFor(installed)
@@ -90,13 +96,14 @@ func (pf *packageFloors) describeFallback(former place, chosen *listedFile) stri
 		"remove the package's files for %s too, or have an admin roll that version back"+orExempt, offered, former.architecture, chosen.identity.architecture())
 }
 
-// mayFallBackTo reports whether an active rollback names p and accounts for every higher
-// version of the architecture former.
+// mayFallBackTo reports whether the admins permit the fallback to p: an active rollback
+// names p, and accounts for the higher versions of the architecture former.
 func (pf *packageFloors) mayFallBackTo(p *listedFile, former string) bool {
 	for _, m := range pf.permissions[pf.name] {
 		if !m.isActiveAt(pf.q.At) || !m.matches(p) {
 			continue
 		}
+		// m is a copy. Check it as if its entry were for the former architecture.
 		m.entry.Architecture = former
 		if pf.accountsForHigherOffers(m) && pf.accountsForHigherPast(m) {
 			return true

@@ -6,8 +6,10 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// floor is the minimum version for the newest file of a package in one place. It prevents a
-// publisher from downgrading clients (docs/spec/coverage.md).
+// floor is the minimum version for the newest file of a package in one [place], which is
+// one package list and one architecture. It prevents a publisher from downgrading clients
+// (docs/spec/coverage.md). Only the admins can lower it: by withdrawing the newer file, by
+// exempting an older file from the rules, or by permitting a rollback.
 //
 // Usually the floor is the version that the last signed index offered. Each index was
 // compared with its predecessor, so that version stands for the whole history. Where it
@@ -15,7 +17,7 @@ import (
 // left the index, which the log supplies.
 type floor struct {
 	offered level        // the version that the last signed index offered
-	left    level        // the highest version that has left the index; zero if the log was not consulted
+	left    level        // highest version that has left the index and still counts; zero if the log was not consulted
 	unknown []attest.Key // files that have left the index in a version that the log does not know
 	inDoubt bool         // a stolen key may have lowered the floor
 	last    *listedFile  // the newest file that the last signed index offered, even if an admin has withdrawn it
@@ -49,7 +51,7 @@ type floors struct {
 	withdrawnByAnybody map[attest.Key]bool
 	withdrawnByAdmins  map[attest.Key]bool
 	inDoubt            map[string]bool // names of packages whose floor a stolen admin key may have lowered
-	dropsLastOffer     bool            // see [floors.dropsWithdrawn]
+	dropsLastOffer     bool            // an admin's withdrawal lowers the floor even if no other file was offered
 }
 
 func (e *evaluation) newFloors() *floors {
@@ -73,12 +75,13 @@ func (e *evaluation) newFloors() *floors {
 	return f
 }
 
-// dropsWithdrawn reports whether the files in last that an admin has withdrawn stop
-// counting toward the floor. last holds the files that clients were offered last.
+// dropsWithdrawn reports whether the files in last that an admin has withdrawn are dropped,
+// which means that they stop counting toward the floor. last holds the files that clients
+// were offered last.
 //
-// They stop counting if dropsLastOffer is set, as it is with keep_exempted, or if last also
-// has a file that no admin has withdrawn. So without dropsLastOffer, a single admin can
-// take clients back only to a version that was offered beside the withdrawn version.
+// They are dropped if dropsLastOffer is set, as it is with the policy's KeepExempted, or if
+// last also has a file that no admin has withdrawn. So without dropsLastOffer, a single
+// admin cannot lower the floor by withdrawing the only version that was offered.
 func (f *floors) dropsWithdrawn(last []attest.Key) bool {
 	isNotWithdrawn := func(file attest.Key) bool { return !f.withdrawnByAdmins[file] }
 	return f.dropsLastOffer || slices.ContainsFunc(last, isNotWithdrawn)
@@ -94,8 +97,8 @@ type packageFloors struct {
 	last        map[place]*listedFile // newest file of each place in signed, including withdrawn files
 	// offered holds the newest file of each place in signed, without the files that a
 	// withdrawal has dropped. anywhere holds the newest of these files for each
-	// architecture. vacated does the same for the places in which the new index no longer
-	// lists the package.
+	// architecture. vacated is like anywhere, but only for the places in which the new
+	// index no longer lists the package.
 	offered           map[place]*listedFile
 	anywhere, vacated newestByArchitecture
 
@@ -153,8 +156,8 @@ func (f *floors) isUnconfirmed(p *listedFile) bool {
 func (pf *packageFloors) floorAt(at place, p *listedFile) floor {
 	// Start with the version that the last signed index offered in this place. Clients of
 	// this place may also have installed from a place that the package has now vacated, so
-	// those versions count too. If the package is new in this place, every other place
-	// counts.
+	// those versions count too. If the package is new in this place, the places that it has
+	// not vacated count as well. In both cases, newestFor skips places for other machines.
 	offered, wasOffered := pf.offered[at]
 	others := pf.vacated
 	if !wasOffered {
