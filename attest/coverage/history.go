@@ -14,9 +14,9 @@ import (
 // documents the methods.
 //
 // Pass a follower, or a type that embeds a follower. [Judge] needs more of the follower's
-// methods than this interface lists, and refuses any package that it cannot check without
-// them. Any other History must also omit stopped decisions from DecidedFile, unless it
-// implements [Stops].
+// methods than this interface lists, and without them it makes conservative assumptions
+// that refuse more packages. Any other History must also omit stopped decisions (see
+// [Stops]) from DecidedFile, unless it implements Stops.
 type History interface {
 	DecidedFile(suite, name string) (sha256 attest.Digest, ok bool)
 	DecidedWith(suite, name string, sha512 attest.Digest512) bool
@@ -28,8 +28,10 @@ type History interface {
 	Barred(decision attest.Digest, file attest.Key) bool
 }
 
-// Stops is implemented by a [History] that knows exactly which decisions the admins have stopped.
-// Without it, [Judge] counts no decision that might be stopped.
+// Stops is implemented by a [History] that knows exactly which decisions are stopped. A
+// stopped decision no longer lets an index list its files, for example because it depends
+// on a key that the admins have since declared stolen. Without Stops, [Judge] ignores the
+// decisions of a follower that might be stopped.
 type Stops interface {
 	// Stopped returns an error if all decisions about the named file in suite are stopped.
 	Stopped(suite, name string) error
@@ -97,21 +99,23 @@ func (p possibleStops) Stopped(suite, name string) error {
 // policy newest. signed tells whether the log has signatures over the file.
 func checkSurelyNotStopped(newest *policy.Version, r translog.Release, signed bool) error {
 	for _, s := range newest.Stolen {
-		// A key that r's own policy already declared stolen cannot have counted in the
-		// decision.
+		// A key that r's own policy already declared stolen, since whichever log entry,
+		// cannot have counted in the decision.
 		_, knownThen := r.Policy.StolenAt(s.Key, math.MaxInt64)
 		if !knownThen && s.Since <= r.Decision.Index {
 			return fmt.Errorf("its decision at log entry %d may depend on the stolen key of %s", r.Decision.Index, s.Key.Name())
 		}
 	}
-	// Until a release is signed, the withdrawal of its tag or a newer tag rule can stop it too.
+	// Until a release from a Git tag is signed, the withdrawal of its tag or a newer rule
+	// about signed tags can stop it too.
 	if !signed && (r.Tag != "" || hasOtherTagRules(newest, r)) {
 		return fmt.Errorf("its decision at log entry %d is not signed, and may be stopped", r.Decision.Index)
 	}
 	return nil
 }
 
-// hasOtherTagRules reports whether the tag rules of a release's suite have changed since it was opened.
+// hasOtherTagRules reports whether the rules about signed Git tags in r's suite differ
+// between r's own policy and newest. It also returns true if either policy lacks the suite.
 func hasOtherTagRules(newest *policy.Version, r translog.Release) bool {
 	then, err := r.Policy.Suite(r.Suite)
 	if err != nil {
@@ -125,9 +129,9 @@ func hasOtherTagRules(newest *policy.Version, r translog.Release) bool {
 }
 
 // partialHistory extends a [History] that is not a follower to a [fullHistory]. Its added
-// methods return values that permit nothing: no admin has lowered a floor or exempted a
-// name, no exemption has run out, and the version of every file that has left the index is
-// unknown.
+// methods return values that permit nothing: no admin has permitted a downgrade or exempted
+// a package name, no exemption has run out, and the version of every file that has left the
+// index is unknown.
 type partialHistory struct{ History }
 
 func (partialHistory) InForce() *policy.Version                        { return nil }

@@ -6,11 +6,16 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// recordDepartures records in the result which files of before are no longer in now. A file
-// is barred if now lists another version of its package, and removed otherwise.
+// recordDepartures records in the result which files of the previous index, before, are no
+// longer in the new index, now. The decision about the index carries these records into the
+// log, where later evaluations find them and prevent downgrades.
+//
+// A file is recorded as barred if now lists another version of its package, for the same
+// machines, and as removed otherwise. A removed file may return, but a barred file may do
+// so only in special cases.
 func (e *evaluation) recordDepartures(before, now *Listing) {
 	var gone []*listedFile
-	isListed := map[attest.Key]bool{} // for the package keys of the files in gone: whether now lists that package
+	isListed := map[attest.Key]bool{} // whether now lists the package; has only the keys of the files in gone
 	for p, stays := range before.pairs(now) {
 		// A file that is now listed as another package has left its former package.
 		if stays == nil || stays.id != p.id {
@@ -26,8 +31,8 @@ func (e *evaluation) recordDepartures(before, now *Listing) {
 	}
 
 	r := &e.result
-	// The log keeps the records of earlier decisions, so a file that is already barred or
-	// removed is not recorded again.
+	// The log keeps the records of earlier decisions, so a file is not barred twice, and
+	// not recorded as removed if it still has that record.
 	for _, p := range gone {
 		r.Removed = append(r.Removed, p.epochRecords()...)
 		hasSuccessor := isListed[p.id] || isListed[p.otherClassKey]
@@ -46,8 +51,9 @@ func (e *evaluation) recordDepartures(before, now *Listing) {
 	r.Barred = slices.Compact(r.Barred)
 }
 
-// keys yields the package keys under which the files of l replace other files. A key may
-// occur more than once.
+// keys yields the package keys under which the files of l replace other files: the key for
+// the file's own architecture, and the key that matches across specific architectures and
+// "all". A key may occur more than once.
 func (l *Listing) keys(yield func(attest.Key) bool) {
 	for _, p := range l.packages {
 		if !yield(p.id) || !yield(p.classKey) {
@@ -60,7 +66,7 @@ func (l *Listing) keys(yield func(attest.Key) bool) {
 // that another version replaces in now: their package is listed again, but they are not.
 func (e *evaluation) findReplacedLater(now *Listing) []attest.Key {
 	removed := map[attest.Removed]struct{}{}
-	done := map[attest.Key]bool{} // Many entries can have one key.
+	done := map[attest.Key]bool{} // keys whose records were copied, since many entries can have one key
 	for pkg := range now.keys {
 		if done[pkg] {
 			continue
@@ -96,7 +102,8 @@ func (e *evaluation) wasRemoved(p *listedFile) bool {
 func (e *evaluation) wasReplaced(p *listedFile) bool { return e.log.Barred(e.q.Previous, p.key()) }
 
 // Omitted reports whether the log, as of decision, lacks a record of a file that left the
-// index according to r. r must be the result of [Judge] for the index of that decision.
+// index according to r. A removed file also counts as recorded if the log has it as barred.
+// r must be the result of [Judge] for the index of that decision.
 func (r Result) Omitted(log History, decision attest.Digest) bool {
 	for _, file := range r.Barred {
 		if !log.Barred(decision, file) {

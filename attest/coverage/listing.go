@@ -28,16 +28,18 @@ const MaxListing = 256 << 20
 // signed index became too large to read, no index could follow it.
 const sizeOfListed = 384
 
-// Listing holds the package files of a repository index. Each file occurs once, even if
-// several of the index's lists name it.
+// Listing holds the package files of a repository index, in the form that [Judge] checks.
+// An index consists of lists, such as apt's Packages files, and a list has an entry for
+// each file. A Listing holds each file once, even if several lists name it.
 type Listing struct {
 	format        *indexformat.Format // nil in the zero value, which lists nothing
 	packages      []*listedFile
 	files         map[attest.Digest]uint32 // position in packages, by SHA-256
 	lists         map[string][]uint32      // positions in packages, by the name of the list; pacman has one list
-	size          int                      // see [MaxListing]
-	architectures map[string]struct{}      // see [Listing.Architectures]
-	fileLists     bool
+	size          int                      // bytes counted toward [MaxListing]
+	architectures map[string]struct{}      // the result of [Listing.Architectures], as a set
+	// fileLists is true if some entry has a list of the files that its package installs.
+	fileLists bool
 }
 
 // listedFile is one package file of an index, merged from all entries with its SHA-256.
@@ -47,22 +49,23 @@ type listedFile struct {
 	text     repoindex.TextID // identifies the entry's text; zero if it is unknown, or if entries differ
 	path     string
 	identity packageIdentity // as given by the first entry
-	// irregular is the reason why no decision can cover the file as it is listed, or "" if
-	// one can.
+	// irregular is the reason why no decision in the log can vouch for the file as it is
+	// listed, or "" if one can.
 	irregular string
-	relations attest.Digest // digest of the relations' text, set even if the policy does not compare them
+	relations attest.Digest // digest of the dependencies, conflicts and similar fields in the entry
 	sha256    attest.Digest
 	sha512    *attest.Digest512 // nil if the index names none
-	served    *servedFile       // nil unless the signer reads the packages of the format
+	served    *servedFile       // the signed form of an rpm package; nil for other formats
 	id        attest.Key        // key of the package's name and architecture, the same for all versions
 	// A package for all architectures replaces a package for a specific architecture, and
 	// vice versa. To match them, files are divided into these two classes. classKey is the
 	// package's key in the file's own class, and otherClassKey is its key in the other
-	// class. A listed file replaces a departed file whose otherClassKey equals its
-	// classKey.
+	// class. For example, a file of hello for amd64 has the classKey of (hello, "*") and
+	// the otherClassKey of (hello, "all"). A listed file replaces a departed file whose
+	// otherClassKey equals its classKey.
 	classKey, otherClassKey attest.Key
-	// hasUnusualName is true if the file name is not the one that usually follows from the
-	// entry.
+	// hasUnusualName is true if the file name does not begin with the entry's name, version
+	// and architecture in the format's usual way, as hello_1.2_amd64.deb does.
 	hasUnusualName bool
 	// hasAliases is true if another entry gives the file a different name, version,
 	// architecture or source.
@@ -167,12 +170,13 @@ func (l *Listing) mergeAt(i uint32, other *listedFile) error {
 	return err
 }
 
-// merge merges other, a further entry for the same file, into p. Differences are recorded
-// so that no decision can cover the file. Two different SHA-512 values are an error.
+// merge merges other, a further entry for the same file, into p. If the entries disagree,
+// it marks p as irregular. If their relations differ, it sets p.relations to a digest that
+// no vote has. Two different SHA-512 values are an error.
 func (p *listedFile) merge(other *listedFile) error {
 	p.hasAliases = p.hasAliases || other.identity != p.identity
 	if other.relations != p.relations {
-		// No text has the resulting digest, so no vote can match it.
+		// The resulting digest is not that of any relations, so no vote can match it.
 		p.relations = attest.SHA256(slices.Concat(p.relations[:], other.relations[:]))
 	}
 	if p.irregular == "" && !p.agreesWith(other) {
@@ -187,7 +191,8 @@ func (p *listedFile) merge(other *listedFile) error {
 	return nil
 }
 
-// agreesWith reports whether a decision that covers this entry also covers another entry for the same file.
+// agreesWith reports whether other, a further entry for the same file, is regular and has
+// the same identity and file name as p, so that one decision can vouch for both entries.
 func (p *listedFile) agreesWith(other *listedFile) bool {
 	if other.irregular != "" || other.identity != p.identity {
 		return false
@@ -195,10 +200,12 @@ func (p *listedFile) agreesWith(other *listedFile) bool {
 	return other.file() == p.file() && other.hasUnusualName == p.hasUnusualName
 }
 
-// hasSameEntry reports whether q lists the file as the same package and version as p does.
-// q is the same file in another listing, or nil. The comparison matters because, under
-// another name or a higher version, clients would install the file in place of something
-// else.
+// hasSameEntry reports whether q lists the file with the same [packageIdentity] and the
+// same hasAliases as p, and with p's SHA-512 if p has one. It ignores paths and relations.
+// q is the same file in another listing, or nil.
+//
+// The comparison matters because, under another name or a higher version, clients would
+// install the file in place of something else.
 func (p *listedFile) hasSameEntry(q *listedFile) bool {
 	if q == nil {
 		return false
@@ -257,8 +264,9 @@ func (l *Listing) Files() iter.Seq2[string, attest.Digest] {
 	}
 }
 
-// SamePackages reports whether two indexes list the same files, under the same paths, names
-// and versions. The order does not matter.
+// SamePackages reports whether two indexes list the same files, with the same paths, names,
+// versions, architectures and sources. Where l has a SHA-512, other must have the same one.
+// The order does not matter.
 func (l *Listing) SamePackages(other *Listing) bool {
 	for p, q := range l.pairs(other) {
 		if !p.hasSameEntry(q) || q.path != p.path {

@@ -7,18 +7,22 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 )
 
-// exemptionOfName returns the exemption that the uncovered file p has through its package's
-// name, or the zero exemption if none applies. ofFile is the exemption of p's bytes. It
-// also returns s, in which it may extend why with the reason that the name's exemption does
-// not apply.
+// exemptionOfName returns the exemption that p has through its package's name, or the zero
+// exemption if none applies. With such an exemption, the admins let an index list files of
+// a package for a limited time although no decision in the log covers them.
+//
+// p is such an uncovered file, earlier is the same file in the last signed index or nil,
+// and ofFile is the exemption of p's bytes. exemptionOfName also returns s, in which it may
+// extend why with the reason that the name's exemption does not apply.
 func (e *evaluation) exemptionOfName(p, earlier *listedFile, r rank, ofFile exemption, s coverStatus) (exemption, coverStatus) {
 	newest, known := e.log.NameExemption(e.q.Suite, p.identity.name())
 	if !known {
 		return exemption{}, s
 	}
 	x := exemption{active: e.q.At < newest.Until, ended: e.q.At >= newest.Until, until: newest.Until, stolen: newest.RestsOnTheft()}
-	// If a stolen key has exempted the file or the name, only an exemption of the file's
-	// own bytes can keep the file.
+	// The name's exemption does not help a file that a stolen key has exempted. And if a
+	// stolen key has exempted the name, the file's own exemption, if it has one, decides
+	// alone.
 	if ofFile.stolen || x.stolen && ofFile.exists() {
 		return exemption{}, s
 	}
@@ -51,8 +55,9 @@ func (e *evaluation) findObstacleToName(p, earlier *listedFile, r rank) string {
 	hasOtherContent := func(lost attest.LostName) bool { return lost.SHA256 != p.sha256 }
 	for _, suite := range e.suites {
 		sha256, decided := e.log.DecidedFile(suite, p.file())
-		// Publishers keep submitting exempt packages, to learn when they reproduce. If the rebuilders then
-		// agree on other bytes, the file that clients already get under this name stays.
+		// Publishers keep submitting exempt packages, to learn when they reproduce. If the
+		// rebuilders then agree on other bytes, the file that clients already get under
+		// this name may stay.
 		isRebuiltLater := isListed && sha256 != p.sha256
 		if decided && !isRebuiltLater {
 			return "the log has a decision about its file name"
@@ -61,6 +66,8 @@ func (e *evaluation) findObstacleToName(p, earlier *listedFile, r rank) string {
 			return "its file name stood for another content before a restore"
 		}
 	}
+	// A file that is already listed, or that the admins' rollback permits, needs no check
+	// of its version.
 	if isListed || r.isPermitted {
 		return ""
 	}
@@ -69,7 +76,8 @@ func (e *evaluation) findObstacleToName(p, earlier *listedFile, r rank) string {
 	if e.wasReplaced(p) {
 		return "the file was listed before, and another version replaced it"
 	}
-	// Only a decided file may enter beside a newer version.
+	// Only a file that the log has a decision about may enter below a version that was
+	// listed before.
 	if r.lowerThan != "" {
 		return "its version is lower than " + r.lowerThan + ", which was listed before"
 	}

@@ -9,9 +9,11 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// place is a combination of one package list and one architecture, where "all" counts as an
-// architecture of its own. Each client reads only some of the lists, so a newer version in
-// another place may not reach it. A package therefore has a separate floor in each place.
+// place is a combination of one package list, such as main/binary-amd64/Packages, and one
+// architecture, where "all" counts as an architecture of its own. Each client reads only
+// some of the lists, so a newer version in another place may not reach it. A package
+// therefore has a separate [floor], the minimum version that prevents a downgrade, in each
+// place.
 type place struct{ list, architecture string }
 
 // offers holds the files that an index lists for one package, by place.
@@ -35,8 +37,9 @@ func (o offers) directoriesOf(matches func(*listedFile) bool) []string {
 	return dirs
 }
 
-// shareClients reports whether some machines can install packages of both architectures a
-// and b.
+// shareClients reports whether the architectures a and b are equal or one of them is "all",
+// so that their packages compete on the same machines. It ignores that an rpm machine
+// accepts several architectures; [floors.rankFallbacks] handles that.
 func shareClients(a, b string) bool { return a == b || a == archAll || b == archAll }
 
 // offersOf returns the offers of the packages in names, by package name.
@@ -59,8 +62,9 @@ func (l *Listing) offersOf(names map[string]bool) map[string]offers {
 	return all
 }
 
-// changedSince returns the names of the packages whose files, entries or lists differ
-// between l and earlier. The result may also include unchanged packages.
+// changedSince returns the names of the packages that have gained or lost a file since
+// earlier, list a file differently according to [listedFile.hasSameEntry], or have moved a
+// file between lists. The result may also include unchanged packages.
 func (l *Listing) changedSince(earlier *Listing) map[string]bool {
 	names := map[string]bool{}
 	l.addNamesNotIn(earlier, names)
@@ -82,8 +86,8 @@ func (l *Listing) changedSince(earlier *Listing) map[string]bool {
 	return names
 }
 
-// addNamesNotIn adds to names each package of l that has a file which other lacks or lists
-// differently.
+// addNamesNotIn adds to names each package of l that has a file which other lacks, or which
+// fails [listedFile.hasSameEntry].
 func (l *Listing) addNamesNotIn(other *Listing, names map[string]bool) {
 	for p, q := range l.pairs(other) {
 		if !p.hasSameEntry(q) {
@@ -113,7 +117,7 @@ func findDifferences(a, b []*listedFile) []*listedFile {
 	return slices.Concat(missingFrom(a, b), missingFrom(b, a))
 }
 
-// missingFrom returns the files of others that a list lacks.
+// missingFrom returns the files of others whose SHA-256 is not in list.
 func missingFrom(list, others []*listedFile) []*listedFile {
 	has := make(map[attest.Digest]bool, len(list))
 	for _, p := range list {

@@ -9,16 +9,21 @@ import (
 )
 
 // past summarizes the log's records about the versions of a package that have left the
-// index.
+// index. It is part of the package's [floor], the minimum version that a new index must
+// offer, so that a publisher cannot downgrade clients by first removing a package.
+//
+// The log knows the version of a file only if the file was decided, that is, if the log has
+// a decision to sign it.
 type past struct {
 	// highest is the highest of these versions that still counts toward the floor.
 	highest level
 	unknown []attest.Key // files that were removed, and were never decided as this package
 }
 
-// loweringExemption is the admins' exemption of a decided file, which acts as a rollback.
-// Every version of the package that left the index before until is lowered to version, the
-// exempt file's version.
+// loweringExemption is the admins' exemption of a decided file from the index's rules,
+// which also permits going back to that file. A higher version that left the index before
+// until then counts only as version, the exempt file's version. [packageFloors.readPast]
+// has the exceptions.
 type loweringExemption struct {
 	version string
 	until   attest.Time
@@ -41,13 +46,15 @@ func (pf *packageFloors) readPast(architecture string) past {
 	id, classKey, _ := keysOf(pf.name, architecture)
 	decided := pf.decidedFilesFor(architecture)
 	exemptions := pf.findLoweringExemptions(decided)
-	// last holds the files with which the package was last removed: no other version has
-	// replaced them.
+	// last holds the files that were listed when the package was last removed, and that no
+	// other version has replaced since. dropsLast tells whether an admin's withdrawal makes
+	// even these files stop counting.
 	last := slices.Concat(pf.log.Removed(pf.q.Previous, id), pf.log.Removed(pf.q.Previous, classKey))
 	dropsLast := pf.dropsWithdrawn(last)
 
 	// Collect the candidates: the files that have left the index, and the files that an
-	// unconfirmed file may have displaced.
+	// unconfirmed file (an exempt file whose entry no decision confirms) may have
+	// displaced.
 	versions := pf.findVersionsThatLeft(architecture, decided)
 	displaced := pf.findPerhapsDisplaced(architecture)
 	for _, d := range decided {
@@ -56,8 +63,8 @@ func (pf *packageFloors) readPast(architecture string) past {
 		}
 	}
 
-	// Skip the dropped candidates, lower the others as far as the admins have permitted,
-	// and keep the highest.
+	// Skip the candidates that an admin's withdrawal drops, lower the others as far as the
+	// admins have permitted, and keep the highest.
 	var p past
 	for _, file := range sortedKeys(versions) {
 		isLast := slices.Contains(last, file)
@@ -79,8 +86,8 @@ func (pf *packageFloors) readPast(architecture string) past {
 			p.highest = level{version: version, withdrawn: version == versions[file] && pf.withdrawnByAnybody[file]}
 		}
 	}
-	// A partial history cannot tell which decided files an exempt file has replaced, so add
-	// a placeholder for an unknown version.
+	// A [partialHistory] cannot tell which decided files an exempt file has replaced, so
+	// add a placeholder for an unknown version.
 	if pf.isPartial && pf.hasUnconfirmed {
 		p.unknown = append(p.unknown, attest.Key{})
 	}
@@ -90,8 +97,9 @@ func (pf *packageFloors) readPast(architecture string) past {
 	return p
 }
 
-// findVersionsThatLeft returns the files for an architecture that have ever left the index, with their
-// versions. A version is empty if the log does not know it.
+// findVersionsThatLeft returns the versions of the files in decided that have ever left the
+// index. It adds, with an empty version, the other files for architecture that the log has
+// ever recorded as removed.
 func (pf *packageFloors) findVersionsThatLeft(architecture string, decided []translog.Package) map[attest.Key]string {
 	id, classKey, _ := keysOf(pf.name, architecture)
 	versions := map[attest.Key]string{}
@@ -150,9 +158,9 @@ func (pf *packageFloors) findLoweringExemptions(decided []translog.Package) []lo
 	return exemptions
 }
 
-// lowerByExemptions returns version, which left the index at the time left, lowered by each
-// of exemptions that ends after that time. An empty version is unknown, and counts as
-// higher than any other version.
+// lowerByExemptions returns the lowest of version, which left the index at the time left,
+// and the versions of the exemptions that end after that time. An empty version is unknown,
+// and counts as higher than any other version.
 func (pf *packageFloors) lowerByExemptions(version string, left attest.Time, exemptions []loweringExemption) string {
 	for _, r := range exemptions {
 		if left >= r.until {
@@ -166,9 +174,10 @@ func (pf *packageFloors) lowerByExemptions(version string, left attest.Time, exe
 }
 
 // publisherChoosesFiles reports whether the admins have let a publisher list any file as
-// this package, through the rule "report" or an exemption of its name. Such a publisher can
-// put old content under a high version anyway, so refusing every version after an unknown
-// version would only block honest updates.
+// this package, through the rule "report" or an exemption of its name. An ended exemption
+// counts too, unless it rests on a stolen key. Such a publisher can put old content under a
+// high version anyway, so refusing every version after an unknown version would only block
+// honest updates.
 func (pf *packageFloors) publisherChoosesFiles() bool {
 	if pf.q.Index.Rule == attest.IndexReport {
 		return true

@@ -10,7 +10,8 @@ import (
 )
 
 // permission is one entry of a rollback, the statement with which the admins let an index
-// go back to a lower version.
+// go back to older package files. The entry names one such file, which may then be below
+// the package's [floor], the minimum version that otherwise prevents downgrades.
 type permission struct {
 	*translog.Rollback
 
@@ -50,6 +51,8 @@ func (m permission) matches(p *listedFile) bool {
 // rest on stolen keys.
 func (m permission) isActiveAt(at attest.Time) bool { return !m.Stolen && at < m.Until }
 
+// replaces reports whether the rollback names file among the higher versions that it
+// replaces.
 func (m permission) replaces(file attest.Key) bool {
 	return slices.ContainsFunc(m.Replaces, func(d attest.Digest) bool { return attest.KeyOf(d) == file })
 }
@@ -76,15 +79,16 @@ func (pf *packageFloors) mayGoBackTo(p *listedFile) bool {
 	return false
 }
 
-// isAbove reports whether some machine would prefer the given version and architecture to
-// m's entry.
+// isAbove reports whether version is higher than that of m's entry, and architecture
+// competes with the entry's on the same machines according to [shareClients].
 func (pf *packageFloors) isAbove(m permission, version, architecture string) bool {
 	return shareClients(architecture, m.entry.Architecture) && pf.format.CompareVersions(version, m.entry.Version) > 0
 }
 
-// listsHigherEntriesOf reports whether each component of the new index that lists m's entry
-// also lists the higher entries of the same rollback and package. Otherwise an entry for
-// all architectures could take some machines further back than the admins intended.
+// listsHigherEntriesOf reports whether each component of the new index (such as apt's main
+// or contrib) that lists m's entry also lists the higher entries of the same rollback and
+// package. Otherwise an entry for all architectures could take some machines further back
+// than the admins intended.
 func (pf *packageFloors) listsHigherEntriesOf(m permission) bool {
 	for _, higher := range pf.permissions[pf.name] {
 		if higher.Rollback != m.Rollback || !pf.isAbove(m, higher.entry.Version, higher.entry.Architecture) {
@@ -113,9 +117,9 @@ func isInSameComponent(dir, architecture string, found []string) bool {
 }
 
 // accountsForHigherOffers reports whether m accounts for each file in the last signed index
-// that is higher than its entry. The rollback must list such a file under Replaces, or else
-// it must name the file and the file must stay in its place. A release that came after the
-// rollback fails both tests.
+// that is above its entry. The rollback must list such a file under Replaces.
+// Alternatively, it lists the file under Entries or Beside, and the file stays in its list.
+// A release that came after the rollback fails both tests.
 func (pf *packageFloors) accountsForHigherOffers(m permission) bool {
 	for at, files := range pf.signed {
 		for _, p := range files {
@@ -133,13 +137,14 @@ func (pf *packageFloors) accountsForHigherOffers(m permission) bool {
 	return true
 }
 
-// accountsForHigherPast reports whether m passes every file that has left the index and may
-// be higher than its entry. Without this check, a publisher could first remove a later
-// release, and then go back.
+// accountsForHigherPast reports whether m passes (see [permission.passes]) each file from
+// [packageFloors.findVersionsThatLeft] that may be higher than its entry. Without this
+// check, a publisher could first remove a later release, and then go back.
 func (pf *packageFloors) accountsForHigherPast(m permission) bool {
 	architecture := m.entry.Architecture
 	for file, version := range pf.findVersionsThatLeft(architecture, pf.decidedFilesFor(architecture)) {
 		mayBeHigher := pf.isAbove(m, version, architecture)
+		// An unknown version may be higher, unless the file is the entry itself.
 		if version == "" {
 			mayBeHigher = file != attest.KeyOf(m.entry.SHA256)
 		}
@@ -178,10 +183,11 @@ func (pf *packageFloors) lowerByPermissions(version string, file attest.Key, arc
 	return version
 }
 
-// effectiveExemption returns the exemption on which p's version depends, given p's own
-// exemption x. If a valid rollback names p, the file depends on no exemption, and the
-// result is zero. If only rollbacks that rest on stolen keys name it, the result is
-// exemptionByThief, so that it must leave. Otherwise the result is x.
+// effectiveExemption returns the exemption on which p's version depends, given x, the
+// admins' exemption of p's bytes. If a rollback that rests on no stolen key names p, even
+// an ended one, the file depends on no exemption, and the result is zero. If only rollbacks
+// that rest on stolen keys name p, the result is exemptionByThief, so that p must leave.
+// Otherwise the result is x.
 func (e *evaluation) effectiveExemption(p *listedFile, x exemption) exemption {
 	reason := x
 	for _, m := range e.permissions[p.identity.name()] {

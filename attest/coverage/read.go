@@ -13,10 +13,13 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// ReadIndex reads the packages of the index file content, in the format that rules names.
-// It fails for an unknown format, and stops at the next entry when ctx is done. open opens
-// the lists that the index names, as for [repoindex.Release.Read]. For an rpm index, the
-// caller must also check the entries that [Listing.Unconfirmed] returns.
+// ReadIndex reads the packages of a repository index. content is the signed file, such as a
+// Release file, and rules gives its format. open opens the package lists that the index
+// names, as for [repoindex.Release.Read]. ReadIndex fails for an unknown format, and stops
+// at the next entry when ctx is done.
+//
+// For an rpm index, the caller must also compare the entries that [Listing.Unconfirmed]
+// returns with their package files.
 func ReadIndex(ctx context.Context, rules *policy.Index, content []byte, open func(repoindex.File) (io.ReadCloser, error)) (*Listing, error) {
 	return read(ctx, rules.Format, byText{}, func(f *indexformat.Format, each func(repoindex.Entry) error) error {
 		index, err := indexfile.Parse(f, content)
@@ -60,9 +63,9 @@ func ReadPacman(database io.Reader) (*Listing, error) {
 	return ReadPacmanContext(context.Background(), database)
 }
 
-// ReadPacmanContext reads the packages in a pacman database. It stops at the next entry when ctx
-// ends. It refuses entries that contain a signature, because their digest does not decide what
-// pacman installs.
+// ReadPacmanContext reads the packages in a pacman database. It stops at the next entry
+// when ctx ends. It refuses entries that contain a signature, because pacman would check
+// that signature instead of the digest on which the rebuilders voted.
 func ReadPacmanContext(ctx context.Context, database io.Reader) (*Listing, error) {
 	return read(ctx, policy.IndexPacman, nil, func(_ *indexformat.Format, each func(repoindex.Entry) error) error {
 		return repoindex.ReadPacman(database, each)
@@ -70,7 +73,8 @@ func ReadPacmanContext(ctx context.Context, database io.Reader) (*Listing, error
 }
 
 // read builds a listing from the entries that parse passes to its callback. It reuses the
-// files in known, and adds new files to known.
+// files in the cache known, and adds new files to it. known may be nil if parse does not
+// set the entries' Text.
 func read(ctx context.Context, format policy.IndexFormat, known byText, parse func(f *indexformat.Format, each func(repoindex.Entry) error) error) (*Listing, error) {
 	f, err := indexformat.Lookup(format)
 	if err != nil {
@@ -109,8 +113,9 @@ func (l *Listing) byText() byText {
 	return known
 }
 
-// add caches p if the text of its entry is known. It skips an irregular entry, because the
-// listing may spell its names differently than the text does.
+// add caches p if the text of its entry is known. It skips an irregular entry (one that no
+// decision can vouch for, as with capitals in its name), because the listing may spell its
+// names differently than the text does.
 func (known byText) add(p *listedFile) {
 	if p.text != (repoindex.TextID{}) && p.irregular == "" {
 		known[p.text] = p

@@ -7,11 +7,14 @@ import (
 )
 
 // OtherRelations is the beginning of [Problem].Why for an entry whose relations contradict
-// the votes on its package.
+// the votes on its package. Relations are the fields by which a package manager decides
+// what to install, such as dependencies and conflicts. Clients read them from the index, so
+// rebuilders vote on the relations in the package, and the index must match.
 const OtherRelations = "its relations in the index differ from those in the package"
 
-// compareRelations returns s updated by the comparison of p's relations with the votes and
-// with earlier, the same file in the last signed index. It applies only to an index whose
+// compareRelations compares p's relations with the votes and with earlier, the same file in
+// the last signed index, and returns the updated status s. A file that a decision covers
+// loses that coverage if its relations fail the comparison. Call it only for an index whose
 // policy compares relations.
 func (e *evaluation) compareRelations(p, earlier *listedFile, r rank, s coverStatus) coverStatus {
 	changed := earlier != nil && earlier.relations != p.relations && !e.q.Skipped
@@ -33,16 +36,18 @@ func (e *evaluation) compareRelations(p, earlier *listedFile, r rank, s coverSta
 	case changed:
 		return coverStatus{why: "its relations were not voted on, and differ from those in the last signed index", advice: "restore its entry, or " + howToVote(p)}
 	case earlier == nil && !r.isPermitted && (e.wasRemoved(p) || e.wasReplaced(p)):
-		// Otherwise a publisher could change the relations in two steps: remove the file, and list it again.
+		// The file returns without a rollback. Accepting it would let a publisher change
+		// the relations in two steps: remove the file, and list it again.
 		return coverStatus{why: "its relations were not voted on, and the last signed index no longer has them", advice: howToVote(p)}
 	}
 	s.uncompared = true
 	return s
 }
 
-// findVotedRelations returns the digest of p's relations from the first suite that has a
-// vote on them, in any release. If there is no vote, voted is zero, and excused reports
-// whether p was decided under a policy that did not yet require one.
+// findVotedRelations returns the digest of p's relations as the rebuilders voted on them,
+// from the first of e.suites that has such a vote for p's bytes. If there is no vote, voted
+// is zero, and excused reports whether p was decided under a policy that did not yet
+// require one.
 func (e *evaluation) findVotedRelations(p *listedFile) (voted attest.Digest, excused bool) {
 	file := p.file()
 	for _, suite := range e.suites {
