@@ -7,9 +7,12 @@ import (
 )
 
 // refusalOfVersion returns the reason why p may not be listed in its version, or "" if it
-// may. earlier is the same file in the last signed index, or nil, and x is p's exemption.
-// If the admins have permitted a downgrade, it also records the displaced files in the
-// result.
+// may. A version must reach the package's [floor], the minimum that earlier indexes set,
+// unless the admins permit a rollback or exempt the file.
+//
+// earlier is the same file in the last signed index, or nil. r is the comparison of p with
+// the floor, and x is p's exemption. For a permitted downgrade, refusalOfVersion also calls
+// [evaluation.recordDisplaced].
 func (e *evaluation) refusalOfVersion(p, earlier *listedFile, r rank, x exemption) string {
 	// A rollback or an active exemption lets the file be below the floor.
 	if r.isPermitted {
@@ -36,8 +39,8 @@ func (e *evaluation) isForbiddenReturn(p, earlier *listedFile, r rank, x exempti
 	if e.mayStay(p, earlier, x) || !e.wasReplaced(p) {
 		return false
 	}
-	// A confirmed file may be listed beside a newer version, because clients install it
-	// only on explicit request.
+	// A file whose entry a decision confirms may be listed beside a newer version, because
+	// clients install it only on explicit request.
 	if !r.isChosen && e.isDecidedAsListed(p) {
 		return false
 	}
@@ -49,8 +52,8 @@ func (e *evaluation) isForbiddenReturn(p, earlier *listedFile, r rank, x exempti
 }
 
 // refusalOfExemptDowngrade returns the reason why p's active exemption does not permit its
-// version, or "" if it does. If it permits a downgrade, the displaced files are recorded in
-// the result.
+// version, or "" if it does. If it permits a downgrade, it calls
+// [evaluation.recordDisplaced].
 //
 // An exemption names only bytes, and the publisher chooses the name and version in the
 // entry. Unless a decision confirms the entry, the file may be listed below the floor, but
@@ -71,12 +74,13 @@ func (e *evaluation) refusalOfExemptDowngrade(p, earlier *listedFile, r rank) st
 	return ""
 }
 
-// findOtherName returns the name of the package to which a file is known to belong, if the file's entry
-// has another name. Otherwise it returns "".
+// findOtherName returns the package name that the log, or else the last signed index, has
+// for p's file, if p's entry has a different name. Otherwise it returns "".
 func (e *evaluation) findOtherName(p, earlier *listedFile) string {
 	name := p.identity.name()
 	decided, known := e.log.DecidedPackage(p.key())
-	// The log has no architecture for a tag's package, and may only have guessed its name.
+	// For a package built from a Git tag, the log has no architecture, and may only have
+	// guessed the name.
 	if known && decided.Architecture != "" {
 		name = decided.Name
 	} else if earlier != nil {
@@ -89,10 +93,10 @@ func (e *evaluation) findOtherName(p, earlier *listedFile) string {
 }
 
 // findExposed returns a file without an active exemption that clients would choose if the
-// exempt file p displaced the files in r.displaces. Such a file is in another list or is
-// for all architectures, and its version is at least p's but below the displaced version.
-// chosen holds the package's newest files in each place. It returns nil if there is no such
-// file, or if p is not exempt.
+// exempt file p displaced the files in r.displaces. Such a file is for the same machines as
+// p, and its version is at least p's but below the highest displaced version. chosen holds
+// the package's newest files in each list and architecture. It returns nil if there is no
+// such file, or if p has no active exemption.
 func (e *evaluation) findExposed(p *listedFile, r rank, chosen []*listedFile) *listedFile {
 	if !e.exemptionOfFile(p).active {
 		return nil
@@ -110,17 +114,21 @@ func (e *evaluation) findExposed(p *listedFile, r rank, chosen []*listedFile) *l
 	return nil
 }
 
-// recordDisplaced adds displaced, the files that give way to a lower version, to the
-// result's Removed list, so that later indexes can still find them in the log. It skips a
-// file for which a Barred record is enough. That record is not enough for an unconfirmed
-// file, because the log knows the package of a barred file only from a decision, nor for a
-// file that was barred before, because the log records only the first time.
+// recordDisplaced adds some of displaced, the files that give way to a lower version, to
+// the result's Removed list, so that later indexes can still find them in the log.
+//
+// [evaluation.recordDepartures] records a replaced file as barred, which is enough for most
+// files. It is not enough if no decision confirms the file's entry, because the log knows
+// the package of a barred file only from a decision. Nor is it enough for a file that was
+// barred before, because the log records only the first time.
 func (e *evaluation) recordDisplaced(displaced []*listedFile) {
 	if e.q.Index.Rule == attest.IndexReport {
-		return // This rule ignores unknown versions.
+		return // This rule ignores unknown versions, so it needs no records.
 	}
 	for _, p := range displaced {
-		// Older signers confirmed no file with an underscore, and monitors compare their decisions with this result.
+		// Older signers treated every file with an underscore in its package or source name
+		// as unconfirmed. Monitors compare their decisions with this result, so such files
+		// are still recorded.
 		if !e.isDecidedAsListed(p) || e.wasReplaced(p) || e.entryOf(p).HasUnderscore() {
 			e.result.Removed = append(e.result.Removed, p.asRemoved()...)
 		}

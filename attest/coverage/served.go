@@ -7,12 +7,13 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// servedFile describes a signed rpm package as clients download it. The rest of this
-// package identifies the file by its digest before signing, so that a new signature does
-// not make it a different file.
+// servedFile describes a signed rpm package as clients download it. An rpm signature is
+// embedded in the file and changes its digest. The rest of this package identifies the file
+// by its digest before signing, so that a new signature does not make it a different file.
 type servedFile struct {
 	sha256 attest.Digest
 	size   int64
+	// header is the digest of the rpm header, which signing does not change.
 	header attest.Digest
 }
 
@@ -22,9 +23,10 @@ func servedFileOf(e repoindex.Entry) *servedFile {
 }
 
 // Unconfirmed returns the entries of an rpm index that are not byte for byte in confirmed,
-// an index whose entries were already compared with their files. [Judge] trusts such
-// entries, so the caller must compare each of them with its file (docs/spec/rpm-index.md).
-// Only File, Size, SHA256, Served and Text are set. confirmed may be nil.
+// an index whose entries were already compared with their files. [Judge] assumes that rpm
+// entries describe their files correctly, so the caller must compare each returned entry
+// with its file (docs/spec/rpm-index.md). Only File, Size, SHA256, Served and Text are set.
+// confirmed may be nil.
 //
 // For other formats it returns nil, because they list the digests on which the rebuilders
 // voted.

@@ -6,8 +6,10 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 )
 
-// rank is the result of comparing a listed file with the [floor] of its package. If the
-// file is in several lists, the rank holds the worst result.
+// rank is the result of comparing a listed file with the [floor] of its package, the
+// minimum version that prevents a downgrade. A package has one floor in each [place], which
+// is one package list and one architecture. If the file is in several places, the rank
+// combines the results.
 //
 // Files of packages that need no check have the zero rank.
 type rank struct {
@@ -34,7 +36,7 @@ type rank struct {
 // refuses nothing itself: [evaluation.judge] does that, after taking exemptions into
 // account.
 func (e *evaluation) compareVersions(now *Listing) map[*listedFile]rank {
-	// The first index has no floor. A partial history may know earlier indexes although
+	// The first index has no floor. A [partialHistory] may know earlier indexes although
 	// Previous is zero, so it is checked anyway.
 	isFirst := e.q.Previous.IsZero() && e.q.MayStay.Len() == 0
 	if isFirst && !e.isPartial {
@@ -54,8 +56,9 @@ func (e *evaluation) compareVersions(now *Listing) map[*listedFile]rank {
 }
 
 // findNamesToCheck returns the names of the packages whose versions must be compared with
-// their floors: packages that differ from the last signed index, packages in inDoubt, and
-// packages with a file that can no longer rely on its ended exemption.
+// their floors: packages that have changed since the last signed index, packages in inDoubt
+// (whose floor a stolen key may have lowered), and packages with a file that can no longer
+// rely on its ended exemption.
 func (e *evaluation) findNamesToCheck(now *Listing, inDoubt map[string]bool) map[string]bool {
 	names := now.changedSince(e.q.MayStay)
 	for name := range inDoubt {
@@ -118,9 +121,9 @@ func (e *evaluation) rankChosen(p *listedFile, floor floor, r rank) rank {
 }
 
 // describeDowngrade returns the reason why p may not be the newest version in a place with
-// the given floor, or "" if it may. p must reach the floor's known versions, must not owe
-// its rank to an epoch that only the index gives it, and must not follow a file of unknown
-// version.
+// the given floor, or "" if it may. p must reach the floor's known versions, must not be
+// higher merely through an epoch (the 1 in 1:2.0) that only the index gives it, and must
+// not follow a file of unknown version.
 func (e *evaluation) describeDowngrade(p *listedFile, floor floor) string {
 	if higher, isBelow := e.findHigher(floor, p); isBelow {
 		return e.describeLowerVersion(p, higher, floor.inDoubt)
@@ -160,8 +163,9 @@ func (e *evaluation) findHigher(f floor, p *listedFile) (level, bool) {
 	return level{}, false
 }
 
-// isUpgrade reports whether p is higher than the version that clients were offered last. It
-// returns false if no such version is known.
+// isUpgrade reports whether p is higher than f.last, the newest file of the last signed
+// index. Without such a file, it compares p with the highest version that has left the
+// index, and returns false if that is unknown too.
 func (e *evaluation) isUpgrade(f floor, p *listedFile) bool {
 	if f.last != nil {
 		return e.format.CompareVersions(p.identity.version(), f.last.identity.version()) > 0
@@ -177,8 +181,8 @@ func (e *evaluation) compareWith(l level, p *listedFile) int {
 
 // versionFor returns the version of p to compare with l. Against a file of the last signed
 // index, that is the version in p's entry. Against a version from the log, it is the lower
-// of the entry's version and p's decided version: the log holds versions as they were
-// decided, so an epoch that only the entry adds must not help.
+// of the entry's version and the version in the decision about p, if there is one. The log
+// holds versions as they were decided, so an epoch that only the entry adds must not help.
 func (e *evaluation) versionFor(l level, p *listedFile) string {
 	version := p.identity.version()
 	if l.file != nil {
@@ -200,6 +204,8 @@ func (e *evaluation) gainsEpoch(p, offered *listedFile) bool {
 	if decided == "" || compareEpochs(p.identity.version(), decided) <= 0 {
 		return false
 	}
+	// The entry may keep its extra epoch if it does not exceed offered's epoch, and offered
+	// was not decided with a higher epoch than p.
 	if compareEpochs(p.identity.version(), offered.identity.version()) > 0 {
 		return true
 	}

@@ -53,8 +53,10 @@ func (r *Reader) read() ([]byte, error) {
 			return nil, err
 		}
 		r.signed, r.ended = false, true
+		// The signature counts as a blank line, which ends the last paragraph.
 		return nil, nil
 	case r.signed:
+		// Undo OpenPGP's dash-escaping.
 		line = bytes.TrimPrefix(line, []byte("- "))
 	}
 	r.started = true

@@ -32,8 +32,9 @@ type Reader struct {
 	started bool // a non-blank line was read
 	signed  bool // the reader is inside a signed message
 	ended   bool // the signed message has ended
-	text    []byte
-	fields  []span
+	// text holds the lines of the current paragraph, and fields locates its fields in text.
+	text   []byte
+	fields []span
 }
 
 // span locates a field in Reader.text, by the offsets of its name, its colon and its end.
@@ -100,8 +101,9 @@ func (r *Reader) add(line []byte) error {
 	return nil
 }
 
-// isName reports whether name is a valid field name according to deb822(5). It must not
-// begin with "-" or "#".
+// isName reports whether name, the text before the first colon of a line, is a valid field
+// name according to deb822(5): printable ASCII without spaces that begins with neither "-"
+// nor "#".
 func isName(name []byte) bool {
 	for _, c := range name {
 		if c <= ' ' || c > '~' {

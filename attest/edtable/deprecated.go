@@ -1,4 +1,5 @@
-// Package edtable verifies Ed25519 signatures with the standard library.
+// Package edtable is a thin wrapper around crypto/ed25519 that remains for compatibility.
+// Despite the names, it precomputes no tables and verifies each signature by itself.
 //
 // Deprecated: use crypto/ed25519.
 package edtable

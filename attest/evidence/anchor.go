@@ -7,8 +7,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// MaxAnchor is the maximum size in bytes of an anchor, which consists of a decision and an
-// inclusion proof.
+// MaxAnchor is the maximum size in bytes of an anchor: a decision with the proof that an
+// external transparency log contains it too.
 const MaxAnchor = 2 * attest.MaxEnvelope
 
 // Anchored is the position of a decision in an external transparency log.

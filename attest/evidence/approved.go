@@ -17,8 +17,8 @@ type ApprovedBundle struct {
 	Certificate []byte             `json:"certificate"`    // OpenPGP, binary
 	Decision    *Sigstore          `json:"decision"`       // with its log entry; it contains the approval
 	MediaType   string             `json:"mediaType"`      // always [ApprovedMediaType]
-	Policies    []*attest.Envelope `json:"policies"`       // oldest first; the last is the decision's
-	Proof       *Proof             `json:"proof,omitzero"` // for verifiers that pinned a later policy
+	Policies    []*attest.Envelope `json:"policies"`       // oldest first; the decision was made under the last
+	Proof       *Proof             `json:"proof,omitzero"` // for verifiers that trust a later policy
 	Signature   []byte             `json:"signature"`      // binary packet
 }
 

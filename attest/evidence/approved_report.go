@@ -13,25 +13,26 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/level"
 )
 
-// ApprovedReport is the result of verifying the evidence of an approval. Only a report
-// returned by [VerifyApproved] is usable. Display [attest.ApprovedDecision.Sentence]
-// together with the verdict.
+// ApprovedReport is the result of verifying the evidence of a file or Git tag that people
+// approved and nobody rebuilt. Only a report returned by [VerifyApproved] is usable.
+// Display [attest.ApprovedDecision.Sentence] together with the result, so that users see
+// that nothing was rebuilt.
 type ApprovedReport struct {
 	Steps    []Step // the checks that passed, in order
 	Approval attest.SigningApproval
 	ID       attest.Digest   // digest of the approval
 	Policy   *policy.Version // policy under which the approval was decided
-	Pinned   *policy.Version // as in [Report]
+	Pinned   *policy.Version // policy that the verifier trusts
 	Decision attest.ApprovedDecision
 	Origin   string // origin of the log
 	LogIndex int64  // number of the decision's log entry
 	TreeSize int64  // size of the tree that the inclusion proof is for
 
-	Seen      attest.Time            // when the witnesses saw the decision; zero if there are none
+	Seen      attest.Time            // when the log's witnesses saw the decision; zero if there are none
 	Witnesses []translog.Cosignature // a quorum of cosignatures, ordered by time
 
-	Unwitnessed bool // as in [Report]
-	Insecure    bool // as in [Report]
+	Unwitnessed bool // too few independent witnesses vouch for the log
+	Insecure    bool // the evidence depends on a policy that is marked insecure
 
 	certificate *openpgp.Certificate
 	signature   []byte
@@ -60,6 +61,7 @@ func (r *ApprovedReport) CheckFile(name string, file io.Reader) (FileSignature, 
 		return FileSignature{}, err
 	}
 	a := r.Approval
+	// The name and kind are placeholders, since only the size and digests are compared.
 	found, state, err := attest.HashArtifact(file, "file", "file")
 	if err != nil {
 		return FileSignature{}, err
@@ -71,9 +73,9 @@ func (r *ApprovedReport) CheckFile(name string, file io.Reader) (FileSignature, 
 	return r.CheckState(state)
 }
 
-// CheckState is like [ApprovedReport.CheckFile], but takes the SHA-512 state that
-// [attest.HashArtifact] returned for the file. It compares size and SHA-512, but neither
-// name nor SHA-256.
+// CheckState is like [ApprovedReport.CheckFile], but takes the unfinished SHA-512 hash
+// ([attest.State]) that [attest.HashArtifact] returned for the file. It compares size and
+// SHA-512, but neither name nor SHA-256.
 func (r *ApprovedReport) CheckState(state []byte) (FileSignature, error) {
 	if err := r.checkSubject(attest.ApprovedFile, ""); err != nil {
 		return FileSignature{}, err

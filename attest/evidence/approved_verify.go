@@ -54,8 +54,9 @@ func verifyApproved(b *ApprovedBundle, p policyPath) (*ApprovedReport, error) {
 	return r, nil
 }
 
-// checkPolicyChain links the pinned policy to the policy that the decision names. The
-// decision's signature is verified in the next step, with a key from that policy.
+// checkPolicyChain links the pinned policy, which the caller trusts, to the policy that the
+// decision names, which becomes v.own. The decision's signature is verified in the next
+// step, with a key from that policy.
 func (v *approvedVerifier) checkPolicyChain() (string, error) {
 	claimed, err := attest.ParseApprovedDecision(v.bundle.Decision.Envelope.Payload)
 	if err != nil {
@@ -112,9 +113,9 @@ func (v *approvedVerifier) checkApproval() (string, error) {
 		r.Approval.Kind, r.Approval.Name, r.Approval.Suite, r.Approval.Until, approved.Threshold, approved.Eligible), nil
 }
 
-// checkSeenBeforeExpiry returns an error if seen, the time at which the witnesses saw the
-// decision, is not before the approval's end. This catches a backdated decision. seen is
-// zero if there are no witnesses, and then passes.
+// checkSeenBeforeExpiry returns an error if seen, the time at which the log's witnesses saw
+// the decision, is not before the approval's end. This catches a backdated decision.
+// Without witnesses, seen is zero and the check passes.
 func (v *approvedVerifier) checkSeenBeforeExpiry(seen attest.Time) error {
 	if until := v.report.Approval.Until; seen >= until {
 		return fmt.Errorf("%w at %v, and the witnesses saw the decision at %v", policy.ErrApprovalEnded, until, seen)
@@ -122,6 +123,8 @@ func (v *approvedVerifier) checkSeenBeforeExpiry(seen attest.Time) error {
 	return nil
 }
 
+// checkCertificate checks that the bundle has the certificate that the decision names.
+// checkApproval has already checked that the policy permits this certificate.
 func (v *approvedVerifier) checkCertificate() (string, error) {
 	r := v.report
 	c, err := binaryCertificate(v.bundle.Certificate)

@@ -41,7 +41,7 @@ func (b *Batch) Verify(bundle *Bundle) (*Report, error) {
 }
 
 // parseCertificate is [binaryCertificate] with a cache of the last result, because
-// consecutive bundles usually have the same certificate. b may be nil.
+// consecutive bundles usually have the same certificate. If b is nil, nothing is cached.
 func (b *Batch) parseCertificate(raw []byte) (*openpgp.Certificate, error) {
 	if b == nil {
 		return binaryCertificate(raw)

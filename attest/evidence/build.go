@@ -15,10 +15,13 @@ import (
 // Parts holds the inputs of [Build]. Votes, Earlier, Certificates and Signatures may be in
 // any order, because Build sorts them.
 type Parts struct {
-	Policies     []*attest.Envelope // from the first to the release's, oldest first
-	Request      *attest.Envelope
+	Policies []*attest.Envelope // from the first to the release's, oldest first
+	Request  *attest.Envelope
+	// Opening is the coordinator's signed start of the release, and OpeningProof shows that
+	// it is in the log.
 	Opening      *attest.Envelope
 	OpeningProof translog.Proof
+	// Claim describes the publisher's own build. It is nil if the request has no claim.
 	Claim        *attest.Claim
 	Votes        []*attest.Envelope // the votes that the decision lists
 	Artifacts    attest.Artifacts   // the decided set
@@ -35,9 +38,9 @@ type Logged struct {
 }
 
 // Build assembles a bundle and verifies it, so that invalid evidence is never published.
-// For the verification it pins the oldest of the bundle's policies, and uses the witnesses
-// of the release's policy. If the bundle has no signatures, the witnesses may have seen the
-// decision too late, as in [Reevaluate].
+// For the verification it trusts the oldest of the bundle's policies, and uses the
+// witnesses of the release's policy. Like [Reevaluate], it accepts a decision that the
+// witnesses saw too late if the bundle has no signatures.
 func Build(in Parts) (*Bundle, error) {
 	b, err := build(in)
 	if err != nil {

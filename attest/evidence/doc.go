@@ -1,11 +1,12 @@
 // Package evidence verifies offline why a file was signed. It reads and writes evidence
 // bundles, one per release, repository index or approval (docs/spec/evidence-bundle.md).
 //
-// A bundle holds everything that led to a signature: the policies, the request, the
-// opening, every vote, the artifact list, the signer's decision with the proof that it is
-// in the log, and the OpenPGP signatures with their certificates. Nothing in it is trusted.
-// The caller supplies a trusted policy, the pinned policy, in a [Trust]. Verification needs
-// no network and no clock.
+// The bundle of a release holds everything that led to a signature: the policies, the
+// publisher's request, the coordinator's opening of the release, the votes that the
+// decision lists, the artifact list, the signer's decision with the proof that it is in the
+// log, and the signatures with their certificates. Nothing in it is trusted. The caller
+// supplies a trusted policy, the pinned policy, in a [Trust]. Verification needs no network
+// and no clock.
 //
 // Call [ParseTrust], [Parse] and [Verify], then [Report.CheckFile] for each file. For a
 // repository index the functions are [ParseIndex], [VerifyIndex] and
@@ -21,11 +22,12 @@
 //
 // # What it proves
 //
-//   - The operators that the policy names built identical artifacts for the request.
+//   - Enough of the rebuilders' operators that the policy names built identical artifacts
+//     for the request.
 //   - The decision follows from their votes; [policy.Follows] checks this here and in the
 //     signer.
 //   - The decision is in the log, under a checkpoint that the log signed.
-//   - If the trust names witnesses: enough of them cosigned that checkpoint, in time
+//   - If witnesses are required: enough of them cosigned that checkpoint, in time
 //     ([policy.Confirm]).
 //   - The file is one of the decided artifacts, and its signatures are valid.
 //
