@@ -22,32 +22,36 @@ const (
 	MaxBundle = 64 << 20
 	// MaxPolicies bounds the chain of policies in a bundle.
 	MaxPolicies = 256
-	// MaxEarlier bounds the earlier decisions whose signatures are reused.
+	// MaxEarlier bounds [Bundle].Earlier.
 	MaxEarlier = 64
 
 	maxSignatures = attest.MaxSet * policy.MaxCertificates
 )
 
-// Bundle is the evidence for one release. Its JSON members have the order and names of
-// docs/spec/evidence-bundle.md, and its lists are sorted as specified there, so that the
-// same evidence always has the same bytes.
+// Bundle is the evidence for one release: all that is needed to check offline that the
+// rebuilders agreed and that the signer's decision is in the log. Bytes that an earlier
+// release has signed keep their signature, so a bundle also holds those earlier decisions.
+//
+// Its JSON members have the order and names of docs/spec/evidence-bundle.md, and its lists
+// are sorted as specified there, so that the same evidence always has the same bytes.
 type Bundle struct {
 	Artifacts    attest.Artifacts   `json:"artifacts"`
 	Certificates [][]byte           `json:"certificates"`    // OpenPGP, binary, sorted by fingerprint
-	Claim        *attest.Claim      `json:"claim,omitzero"`  // the claim whose salted digest is in the request
+	Claim        *attest.Claim      `json:"claim,omitzero"`  // the publisher's own build, if the request has its salted digest
 	Decision     *Sigstore          `json:"decision"`        // with its log entry
 	Earlier      []*Sigstore        `json:"earlier"`         // decisions whose signatures are reused, by log index
 	MediaType    string             `json:"mediaType"`       // always [MediaType]
-	Opening      *attest.Envelope   `json:"opening"`         // its digest is the release id
+	Opening      *attest.Envelope   `json:"opening"`         // the coordinator's start of the release; its digest is the release id
 	OpeningProof string             `json:"openingLogProof"` // C2SP tlog-proof of the opening's leaf
 	Policies     []*attest.Envelope `json:"policies"`        // oldest first; the last is the release's
-	Proof        *Proof             `json:"proof,omitzero"`  // for verifiers that pinned a later policy
+	Proof        *Proof             `json:"proof,omitzero"`  // for verifiers that trust a later policy
 	Request      *attest.Envelope   `json:"request"`
 	Signatures   []Signature        `json:"signatures"` // sorted by artifact, then certificate
 	Votes        []*attest.Envelope `json:"votes"`      // votes and failure statements, sorted by digest
 }
 
-// Signature is one signature over a file or a derived value.
+// Signature is one signature over a file, or over a value that rebuilders derive from a
+// file, such as an rpm header.
 type Signature struct {
 	Artifact    string               `json:"artifact"`
 	Certificate string               `json:"certificate"` // fingerprint of the signing key, or of the X.509 certificate

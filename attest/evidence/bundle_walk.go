@@ -5,13 +5,15 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// walk reads or writes the members of a bundle with package canonical. The other kinds of
-// evidence are parsed through their struct tags, but release bundles need this faster
-// parser, because a user's machine reads hundreds of them before an upgrade.
+// walk reads or writes the members of a bundle with package canonical, depending on the
+// direction of w. [Parse] uses it. The other kinds of evidence are parsed through their
+// struct tags, but release bundles need this faster parser, because a user's machine reads
+// hundreds of them before an upgrade.
 func (b *Bundle) walk(w *canonical.Walk) {
 	w.Text(`{"artifacts":`)
 	b.Artifacts.Walk(w)
 	canonical.List(w, `,"certificates":`, &b.Certificates, func(c *[]byte) { w.Base64("", c) })
+	// An optional member is omitted if it is nil. Has does not accept "null" in its place.
 	if w.Has(`,"claim":`, "null", b.Claim != nil) {
 		walkClaim(w, canonical.Present(w, &b.Claim))
 	}
@@ -57,6 +59,8 @@ func (s *Sigstore) walk(w *canonical.Walk) {
 		w.Base64(`{"canonicalizedBody":`, &e.CanonicalizedBody)
 		canonical.Word(w, `,"inclusionProof":{"checkpoint":{"envelope":`, &p.Checkpoint.Envelope)
 		canonical.List(w, `},"hashes":`, &p.Hashes, func(h *[]byte) { w.Base64("", h) })
+		// Sigstore writes numbers as strings, so the fixed texts around them include the
+		// quotes.
 		canonical.Number(w, `,"logIndex":"`, &p.LogIndex)
 		w.Base64(`","rootHash":`, &p.RootHash)
 		canonical.Number(w, `,"treeSize":"`, &p.TreeSize)

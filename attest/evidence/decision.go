@@ -10,7 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// decided is a verified, logged decision that signatures may refer to.
+// decided is a signer's decision about a release whose signature and inclusion in the log
+// were verified. Each signature in a bundle names such a decision: the release's own, or an
+// earlier one if the same bytes were signed before.
 type decided struct {
 	attest.Decision
 
@@ -22,7 +24,8 @@ type decided struct {
 
 // checkDecisionLogged verifies the signer's signature on the decision, and that the
 // decision is about this release and its artifacts. It also verifies that the decision is
-// in the log after the opening, and records when the witnesses saw it.
+// in the log after the opening, which started the release, and records when the log's
+// witnesses saw it.
 func (v *verifier) checkDecisionLogged() (string, error) {
 	p := v.policyCase.Policy
 	d, proof, err := v.bundle.Decision.Open(p.SignerKey, p.Log.Key)
@@ -80,6 +83,8 @@ func (v *verifier) checkVerdict() (string, error) {
 	if v.contradiction != nil {
 		return "", v.contradiction
 	}
+	// Votes are blind if the files were not yet public, so that no rebuilder could copy
+	// their digests.
 	blind := "the votes were blind, as far as this evidence shows"
 	switch {
 	case !d.Blind:
@@ -135,7 +140,8 @@ func (v *verifier) checkEarlierDecisions() (string, error) {
 	return fmt.Sprintf("%d in the log, before this one%s", len(v.earlier), older.String()), nil
 }
 
-// filesDecidedBefore returns the names of the release's files whose digests an earlier decision has made public.
+// filesDecidedBefore returns the short names of the release's files whose digests one of
+// the bundle's earlier decisions has made public.
 func (v *verifier) filesDecidedBefore() []string {
 	var names []string
 	for _, a := range v.bundle.Artifacts.Files() {

@@ -13,7 +13,9 @@ import (
 )
 
 // ErrNotDerived reports that the rebuilders did not vote on the requested derived value of
-// a file, so the release has no signature to embed in that file.
+// a file, so the release has no signature to embed in that file. A derived value is the
+// part or digest of a file that an embedded signature covers, such as an rpm header; see
+// [attest.Derivation].
 var ErrNotDerived = errors.New("the rebuilders did not vote on this derived value")
 
 // Embedded holds the verified signatures that belong inside a file: an EFI program or an
@@ -36,6 +38,7 @@ type EmbeddedSignature struct {
 // name. Errors about the evidence wrap [ErrNotVerified], and may wrap [ErrNotDerived] or
 // [ErrUnsigned].
 func (r *Report) CheckDerived(file string, d attest.Derivation, value io.Reader) (*Embedded, error) {
+	// "file" is a placeholder, because file may be empty.
 	found, state, err := d.Hash(value, "file")
 	if err != nil {
 		return nil, err
@@ -65,6 +68,8 @@ func (r *Report) findDerived(file string, found attest.Artifact) (attest.Artifac
 	same := func(a attest.Artifact) bool { return ofKind(a) && sameBytes(a, found) }
 	named, hasValue := r.set.Find(d.NameFor(file))
 	_, hasFile := r.set.Find(file)
+	// named is the value that was decided for this file, and other is the position of any
+	// decided value with the same bytes.
 	switch other := slices.IndexFunc(r.set, same); {
 	case same(named):
 		return named, nil
@@ -94,6 +99,8 @@ func (v *verifier) openAuthenticode(s Signature, a attest.Artifact) (signature, 
 	if by := parsed.Certificate.Fingerprint(); by != s.Certificate {
 		return signature{}, fmt.Errorf("it is by certificate %s, listed under %s", by, s.Certificate)
 	}
+	// The artifact a describes the 32 bytes of the Authenticode digest, so hash these bytes
+	// to compare them.
 	digest := parsed.Digest[:]
 	if !sameBytes(a, attest.Artifact{Size: int64(len(digest)), SHA256: attest.SHA256(digest), SHA512: sha512.Sum512(digest)}) {
 		return signature{}, errors.New("it is over another Authenticode digest than the rebuilders voted on")

@@ -15,9 +15,9 @@ type logEntry struct {
 	cosignatures    []translog.Cosignature
 }
 
-// checkLogged verifies that decision is in the log of its own policy, and that the required
-// witnesses cosigned the checkpoint. The caller must have verified the decision's
-// signature.
+// checkLogged verifies that decision is in the log of p.own, the policy under which it was
+// made, and that the required witnesses cosigned the log's checkpoint. The caller must have
+// verified that signer signed the decision.
 func (p *policyPath) checkLogged(decision *Sigstore, signer string) (logEntry, error) {
 	proof, err := decision.verifyInclusion(signer, p.own.SignerKey, p.own.Log.Key)
 	if err != nil {
@@ -32,10 +32,10 @@ func (e logEntry) describe(decided attest.Time) string {
 	return fmt.Sprintf("signer %s decided at %v: entry %d of %s, in a tree of %d%s", e.signer, decided, e.index, e.origin, e.treeSize, describeCosigners(e.cosignatures))
 }
 
-// checkInForce checks that the decision's own policy was in force at the time decided, by
-// the signer's clock, and at the time seen, if there are witnesses. The second check is
-// needed because a thief of an old statement key can backdate a decision, but cannot
-// backdate the cosignatures.
+// checkInForce checks that p.own was in force at two times: decided, which the signer's
+// clock gave the decision, and seen, at which the witnesses saw the decision. Without
+// witnesses it checks only the first. The second check is needed because a thief of a
+// signer's old key can backdate a decision, but cannot backdate the cosignatures.
 func (p *policyPath) checkInForce(decided, seen attest.Time) (string, error) {
 	if err := p.own.InForce(decided); err != nil {
 		return "", err

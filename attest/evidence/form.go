@@ -46,8 +46,9 @@ func encode(b anyBundle) ([]byte, error) {
 	return data, err
 }
 
-// hasMediaType reports whether evidence has this media type. A search is enough, because evidence
-// is canonical JSON, in which quotes inside a string are escaped.
+// hasMediaType reports whether data contains a JSON member mediaType with this value. A
+// search is enough, because evidence is canonical JSON, in which quotes inside a string are
+// escaped.
 func hasMediaType(data []byte, mediaType string) bool {
 	return bytes.Contains(data, []byte(`"mediaType":"`+mediaType+`"`))
 }

@@ -13,7 +13,7 @@ type Chooser string
 
 // The choosers. Their values appear in machine-readable output.
 const (
-	ChosenByTagKey    Chooser = "tag-key"   // rebuilders vote only if a tag key of the policy signed the tag
+	ChosenByTagKey    Chooser = "tag-key"   // a maintainer whose key the policy names had to sign the tag
 	ChosenByPublisher Chooser = "publisher" // the policy names no keys for the source
 )
 
@@ -21,7 +21,7 @@ const (
 type Git struct {
 	attest.GitSource
 
-	ChosenBy Chooser  `json:"chosenBy,omitzero"` // empty if the release's policy is not known
+	ChosenBy Chooser  `json:"chosenBy,omitzero"` // empty if the policy or its suite is not known
 	TagKeys  []string `json:"tagKeys,omitzero"`  // descriptions of the keys, one of which must have signed the tag
 }
 

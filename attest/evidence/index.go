@@ -20,7 +20,7 @@ type IndexBundle struct {
 	Decision    *Sigstore          `json:"decision"`       // with its log entry
 	MediaType   string             `json:"mediaType"`      // always [IndexMediaType]
 	Policies    []*attest.Envelope `json:"policies"`       // oldest first; the last is the decision's
-	Proof       *Proof             `json:"proof,omitzero"` // for verifiers that pinned a later policy
+	Proof       *Proof             `json:"proof,omitzero"` // for verifiers that trust a later policy
 	Request     *attest.Envelope   `json:"request"`
 	Second      *IndexSigner       `json:"second,omitzero"` // nil unless two certificates have signed
 	Signatures  []IndexSignature   `json:"signatures"`      // sorted by kind
@@ -78,8 +78,8 @@ type IndexParts struct {
 	Policies    []*attest.Envelope // from the first to the decision's, oldest first
 	Decision    Logged
 	Certificate *openpgp.Certificate
-	// Signatures holds a cleartext and a detached signature for apt, and only a detached
-	// signature for pacman, in any order.
+	// Signatures holds one signature of each kind that the index's format needs, in any
+	// order. For example, apt needs a cleartext and a detached signature.
 	Signatures []IndexSignature
 	// SecondCertificate and SecondSignatures are set if two certificates have signed.
 	SecondCertificate *openpgp.Certificate

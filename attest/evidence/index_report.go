@@ -21,26 +21,29 @@ import (
 
 // IndexReport is the result of verifying an [IndexBundle]. Only a report returned by
 // [VerifyIndex] is usable.
+//
+// The decision counts the covered packages of the index: those that the log has a decision
+// to sign. A covered package is called reproduced only if two builds agreed on it.
 type IndexReport struct {
 	Steps    []Step // the checks that passed, in order
 	Request  attest.IndexRequest
 	Policy   *policy.Version // policy under which the index was decided
-	Pinned   *policy.Version // as in [Report]
+	Pinned   *policy.Version // policy that the verifier trusts
 	Decision attest.IndexDecision
 	Origin   string // origin of the log
 	LogIndex int64  // number of the decision's log entry
 	TreeSize int64  // size of the tree that the inclusion proof is for
 
-	Seen      attest.Time            // when the witnesses saw the decision; zero if there are none
+	Seen      attest.Time            // when the log's witnesses saw the decision; zero if there are none
 	Witnesses []translog.Cosignature // a quorum of cosignatures, ordered by time
 
-	Unwitnessed bool // as in [Report]
-	Insecure    bool // as in [Report]
-	// Shared is true if a signing certificate also signs other indexes or files. Clients
-	// then cannot tell from the key what a signature is for.
+	Unwitnessed bool // too few independent witnesses vouch for the log
+	Insecure    bool // the evidence depends on a policy that is marked insecure
+	// Shared is true if the policy marks a signing certificate as shared with other indexes
+	// or files. Clients then cannot tell from the key what a signature is for.
 	Shared bool
-	// Relations is true if the policy requires the relations in the entries to be compared
-	// with those in the packages.
+	// Relations is true if the policy requires the dependencies, conflicts and similar
+	// fields in the index to be compared with those in the packages.
 	Relations bool
 
 	signsOtherIndexes, signsFiles bool // other uses of a shared certificate
@@ -48,11 +51,11 @@ type IndexReport struct {
 	notReproduced string // why the covered packages cannot be called reproduced
 
 	format *indexformat.Format
-	// lists that the policy allows to be missing
+	// unchecked names the package lists that the policy allows to be missing.
 	unchecked []string
 	signers   []indexSigner
 
-	cleartext, detached []byte // see [IndexBundle.Packets]
+	cleartext, detached []byte // the signatures of each kind, as concatenated packets
 }
 
 // indexSigner is an [IndexSigner] whose certificate was parsed and found in the policy.

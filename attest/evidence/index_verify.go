@@ -57,8 +57,8 @@ func (v *indexVerifier) verify() (*IndexReport, error) {
 	return v.report, nil
 }
 
-// checkPolicyChain links the pinned policy to the policy that the decision names. The
-// decision's signature is verified later, with a key from that policy.
+// checkPolicyChain links the pinned policy, which the caller trusts, to the policy that the
+// decision names. The decision's signature is verified later, with a key from that policy.
 func (v *indexVerifier) checkPolicyChain() (string, error) {
 	claimed, err := attest.ParseIndexDecision(v.bundle.Decision.Envelope.Payload)
 	if err != nil {
@@ -125,7 +125,8 @@ func (v *indexVerifier) checkDecisionLogged() (string, error) {
 }
 
 // checkRule checks that the package counts in the decision satisfy the policy's rule for
-// the index.
+// the index. The rule says which packages must be covered, that is, have a decision of
+// their own in the log.
 func (v *indexVerifier) checkRule() (string, error) {
 	d, c := v.report.Decision, v.report.Decision.Counts
 	if err := indexformat.CheckCounts(d, v.rules); err != nil {
@@ -155,8 +156,9 @@ func (v *indexVerifier) checkDates() (string, error) {
 	return fmt.Sprintf("dated %v, valid until %v", d.Date, d.ValidUntil), nil
 }
 
-// checkCertificates checks that the policy lists the signing certificates, and in the same order. One of
-// two certificates may be missing: it may have expired, or clients may accept only one signature.
+// checkCertificates checks that the policy lists the bundle's certificates for this index,
+// and in the same order. If the policy lists two, the bundle may have only one: the other
+// may have expired, or clients may accept only one signature.
 func (v *indexVerifier) checkCertificates() (string, error) {
 	r := v.report
 	if v.bundle.Second != nil && !r.format.SeveralSigners {
@@ -192,7 +194,7 @@ func joinFingerprints(certificates []policy.Certificate) string {
 	return strings.Join(fingerprints, " or ")
 }
 
-// recordSharing records what else a certificate of the index signs.
+// recordSharing records in r what else c, a certificate of the index, signs.
 func (r *IndexReport) recordSharing(c policy.Certificate) {
 	suites, indexes := r.Policy.Uses(c.Fingerprint)
 	r.Shared = r.Shared || c.Shared

@@ -14,7 +14,8 @@ import (
 const (
 	// NotationEvidence is the log's origin and the decision's digest, with a space between them.
 	NotationEvidence = "evidence@reprosign.github.io"
-	// NotationGround is the ground of the decision.
+	// NotationGround is the decision's [attest.Ground], the reason why it permits signing,
+	// such as "quorum".
 	NotationGround = "ground@reprosign.github.io"
 	// NotationDataDigest is the file's own SHA-512: "sha512:" and hexadecimal digits.
 	NotationDataDigest = "data-digest@reprosign.github.io"
@@ -32,9 +33,9 @@ func parseReference(text string) (attest.Digest, error) {
 	return attest.ParseDigest(digest)
 }
 
-// Notations returns the notations of a signature over a file. The signer writes them, and
-// the verifier expects exactly the same bytes. Both derive them from the logged decision
-// and the file alone.
+// Notations returns the notations of a signature over a file. origin is the name of the
+// log, and sha512 is the file's digest. The signer writes these notations, and the verifier
+// computes them again and expects exactly the same bytes.
 func Notations(origin string, decision attest.Digest, ground attest.Ground, sha512 attest.Digest512) []openpgp.Notation {
 	return []openpgp.Notation{
 		{Name: NotationEvidence, Value: Reference(origin, decision)},
@@ -47,11 +48,13 @@ func Notations(origin string, decision attest.Digest, ground attest.Ground, sha5
 // has at most 249 bytes.
 const maxShortOrigin = 100
 
-// ShortNotations returns the notations of a short signature, which only an rpm header may have. rpm
-// before 4.17.1 refuses a signature whose hashed part exceeds 255 bytes, and [Notations] never fit.
+// ShortNotations returns the notations of a short signature, which only an rpm header may
+// have. rpm before 4.17.1 refuses a signature whose hashed part exceeds 255 bytes, and the
+// result of [Notations] is too long for that.
 //
-// A short signature has only [NotationEvidence], with origin cut to 100 bytes. It loses nothing,
-// because the decision states its ground and the header's digest.
+// A short signature has only [NotationEvidence], with origin cut to 100 bytes. The other
+// notations are dispensable, because the decision states its ground and the header's
+// digest.
 func ShortNotations(origin string, decision attest.Digest) []openpgp.Notation {
 	if len(origin) > maxShortOrigin {
 		origin = strings.ToValidUTF8(origin[:maxShortOrigin], "") // drops a truncated character
