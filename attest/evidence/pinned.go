@@ -61,10 +61,10 @@ func (p *policyPath) checkAgainstPinned(c decidedCase) ([]Step, error) {
 // its log entry. It takes the entry's number from the evidence; for an ended policy,
 // [policyPath.checkEndedPolicy] then establishes that this number can be trusted.
 func (p *policyPath) checkNotStolen(c decidedCase) (string, error) {
-	f := c.loggedDecision()
+	logged := c.loggedDecision()
 	var found []policy.Stolen
 	counts := func(key attest.VerifierKey) bool {
-		s, stolen := p.stolenAt(key, f.entry)
+		s, stolen := p.stolenAt(key, logged.entry)
 		if stolen {
 			found = append(found, s)
 		}
@@ -72,10 +72,10 @@ func (p *policyPath) checkNotStolen(c decidedCase) (string, error) {
 	}
 	refuse := func(why string) (string, error) {
 		return "", fmt.Errorf("%w: it is entry %d, and policy %d declares the key of %s stolen since entry %d; %s",
-			ErrStolen, f.entry, p.pinned.Serial, found[0].Key.Name(), found[0].Since, why)
+			ErrStolen, logged.entry, p.pinned.Serial, found[0].Key.Name(), found[0].Since, why)
 	}
 	// The keys of the authors and of the log are indispensable.
-	for _, a := range f.authors {
+	for _, a := range logged.authors {
 		key, err := a.key(&p.own.Policy, a.name)
 		if err != nil {
 			return "", err
@@ -97,7 +97,7 @@ func (p *policyPath) checkNotStolen(c decidedCase) (string, error) {
 		}
 		return refuse("without it, " + err.Error())
 	}
-	return fmt.Sprintf("the decision depends on no key that policy %d declares stolen at entry %d", p.pinned.Serial, f.entry), nil
+	return fmt.Sprintf("the decision depends on no key that policy %d declares stolen at entry %d", p.pinned.Serial, logged.entry), nil
 }
 
 // stolenAt reports whether the pinned policy declares key stolen for a decision at the

@@ -23,14 +23,14 @@ func (v *approvedVerifier) checkUnder(rules *policy.Policy, witnesses policy.Wit
 	if err != nil {
 		return err
 	}
-	left := 0
+	counted := 0
 	for _, key := range v.approvers {
 		if counts(key) && slices.ContainsFunc(eligible.Keys, func(k attest.VerifierKey) bool { return sameKey(k, key) }) {
-			left++
+			counted++
 		}
 	}
-	if left < eligible.Threshold {
-		return fmt.Errorf("too few approvers are left: %d of the %d needed", left, eligible.Threshold)
+	if counted < eligible.Threshold {
+		return fmt.Errorf("too few approvers are left: %d of the %d needed", counted, eligible.Threshold)
 	}
 	suite, err := rules.Suite(a.Suite)
 	if err != nil {

@@ -102,7 +102,7 @@ func (e staleError) Unwrap() []error { return []error{e.error, policy.ErrStale} 
 // checkProof uses the evidence's [Proof] to verify that the decision was logged before its
 // policy ended. why is the reason that the decision does not satisfy the pinned policy, and
 // is reported if there is no proof.
-func (p *policyPath) checkProof(f loggedDecision, why error) (string, error) {
+func (p *policyPath) checkProof(logged loggedDecision, why error) (string, error) {
 	if p.proof == nil {
 		return "", needsProof("it was decided under policy %d, and under the pinned policy %d %v", p.own.Serial, p.pinned.Serial, why)
 	}
@@ -112,7 +112,7 @@ func (p *policyPath) checkProof(f loggedDecision, why error) (string, error) {
 			return "", err
 		}
 		if by, trusted := p.isTrustedCheckpoint(end.Checkpoint); trusted {
-			detail, err := p.checkLoggedBeforeEnd(f, decision, end)
+			detail, err := p.checkLoggedBeforeEnd(logged, decision, end)
 			return detail + describeCosigners(by), err
 		}
 	}
@@ -132,13 +132,13 @@ func (p *policyPath) isTrustedCheckpoint(checkpoint []byte) ([]translog.Cosignat
 
 // checkLoggedBeforeEnd verifies the inclusion proofs decision and end, and checks that the
 // decision's entry precedes the entry that ended its policy.
-func (p *policyPath) checkLoggedBeforeEnd(f loggedDecision, decision, end translog.Proof) (string, error) {
-	leaf, err := f.decision.Leaf()
+func (p *policyPath) checkLoggedBeforeEnd(logged loggedDecision, decision, end translog.Proof) (string, error) {
+	leaf, err := logged.decision.Leaf()
 	if err != nil {
 		return "", err
 	}
-	if decision.Index != f.entry {
-		return "", fmt.Errorf("the proof is about entry %d, the decision is entry %d", decision.Index, f.entry)
+	if decision.Index != logged.entry {
+		return "", fmt.Errorf("the proof is about entry %d, the decision is entry %d", decision.Index, logged.entry)
 	}
 	checkpoint, err := decision.Verify(leaf, p.pinned.Log.Key)
 	if err != nil {

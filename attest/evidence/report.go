@@ -148,8 +148,8 @@ const filesAndIndexes = "one key for files and indexes: clients cannot tell from
 func (r *Report) sharedCertificateCaveats() (c []string) {
 	var otherSuites, indexes bool
 	for _, s := range r.signatures {
-		n, m := r.Policy.Uses(s.Certificate)
-		otherSuites, indexes = otherSuites || n > 1, indexes || m > 0
+		suiteCount, indexCount := r.Policy.Uses(s.Certificate)
+		otherSuites, indexes = otherSuites || suiteCount > 1, indexes || indexCount > 0
 	}
 	if otherSuites {
 		c = append(c, "shared certificate: it signs the files of other suites too, and clients cannot tell by the key whose rules a file has met")
