@@ -11,7 +11,7 @@ import (
 )
 
 // ErrOtherInstallation reports that the policies in the evidence are unrelated to the
-// policies in the trust file.
+// policies in the trust file, so they seem to belong to another log with other admins.
 var ErrOtherInstallation = errors.New("the trust file is of another installation than the evidence")
 
 // policyPath links two policies: the pinned policy, which the caller trusts, and the
@@ -24,8 +24,9 @@ var ErrOtherInstallation = errors.New("the trust file is of another installation
 type policyPath struct {
 	trust Trust
 	proof *Proof // from the evidence; may be nil
-	// ownWitnesses makes the check use the witnesses of the last policy, as the signer did, instead of
-	// the witnesses of the pinned policy.
+	// ownWitnesses makes the check use the witnesses of the decision's own policy, as the
+	// signer did, instead of the witnesses of the pinned policy. Witnesses are the parties
+	// that cosign the log's checkpoints.
 	ownWitnesses bool
 	// chainPreloaded is true if a [Batch] has already set chain to all policies of the
 	// trust, and these include the policies of the evidence.
@@ -36,7 +37,7 @@ type policyPath struct {
 	trustedWitnesses policy.Witnesses // the witnesses of the trust file, or else of the pinned policy
 	witnesses        policy.Witnesses // the witnesses that must have cosigned the evidence's checkpoints
 
-	unwitnessed, insecure bool // see [Report]
+	unwitnessed, insecure bool // values for [Report].Unwitnessed and [Report].Insecure
 }
 
 // builderPath returns the policyPath for verifying evidence that was just built. It pins

@@ -15,7 +15,9 @@ import (
 var ErrStolen = errors.New("the decision depends on a stolen key")
 
 // decidedCase is a release, an index or an approval that has passed verification under its
-// own policy, and must still be checked against the pinned policy.
+// own policy, the policy under which it was decided. It must still be checked against the
+// pinned policy, which the caller trusts. The pinned policy may be newer, so that the own
+// policy has ended, and may declare keys stolen.
 type decidedCase interface {
 	// loggedDecision returns the decision, its log entry and its authors.
 	loggedDecision() loggedDecision
@@ -58,8 +60,9 @@ func (p *policyPath) checkAgainstPinned(c decidedCase) ([]Step, error) {
 }
 
 // checkNotStolen verifies that the decision is valid without the keys that were stolen at
-// its log entry. It takes the entry's number from the evidence; for an ended policy,
-// [policyPath.checkEndedPolicy] then establishes that this number can be trusted.
+// its log entry. It takes the entry's number from the evidence. A forged number does not
+// help a thief: if the own policy has ended, [policyPath.checkEndedPolicy] follows, and
+// otherwise [policyPath.stolenAt] ignores the number.
 func (p *policyPath) checkNotStolen(c decidedCase) (string, error) {
 	logged := c.loggedDecision()
 	var found []policy.Stolen

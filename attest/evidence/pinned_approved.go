@@ -14,9 +14,11 @@ func (v *approvedVerifier) loggedDecision() loggedDecision {
 	}}
 }
 
-// checkUnder implements [decidedCase]. Enough of the approvers must be eligible under
-// rules, the certificate must be permitted, and the witnesses must have seen the decision
-// while its policy and its approval were valid.
+// checkUnder implements [decidedCase]: it checks the decision about an approved file or tag
+// again under rules, which may be a newer policy. Enough of the approvers must be eligible
+// under rules and pass counts, which excludes stolen keys. rules must permit the
+// certificate. If there are witnesses, they must have seen the decision while its own
+// policy and its approval were valid.
 func (v *approvedVerifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error {
 	a := v.report.Approval
 	eligible, err := rules.Eligible(a.Suite, a.Kind)

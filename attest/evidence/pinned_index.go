@@ -17,9 +17,13 @@ func (v *indexVerifier) loggedDecision() loggedDecision {
 	}}
 }
 
-// checkUnder implements [decidedCase]. rules must admit the request, be no stricter for
-// this index than the decision's own policy, and list the signing certificates. It checks
-// no rebuilder keys, because the evidence of an index has no votes.
+// checkUnder implements [decidedCase]: it checks the decision about an index again under
+// rules, which may be a newer policy than the decision's own. rules must admit the request,
+// be no stricter for this index than the own policy, accept the index's dates, and list the
+// signing certificates. If there are witnesses, they must have seen the decision while its
+// own policy was in force.
+//
+// It checks no rebuilder keys, because the evidence of an index has no votes.
 func (v *indexVerifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, _ func(attest.VerifierKey) bool) error {
 	r := v.report
 	suite, index, err := rules.AdmitIndex(r.Request.Publisher, r.Request.Suite, r.Request.Index)
@@ -48,14 +52,17 @@ func (v *indexVerifier) checkUnder(rules *policy.Policy, witnesses policy.Witnes
 	return v.own.InForce(at)
 }
 
-// isAtLeastAsLenient reports whether the rules now permit every index that the rules then
-// permit, apart from its dates. The rules are compared because the evidence lacks the data
-// to evaluate the index itself again.
+// isAtLeastAsLenient reports whether now describes the same index as then, and no setting
+// of now is stricter, apart from the limits on dates. The settings are compared because the
+// evidence lacks the data to evaluate the index itself again.
 func isAtLeastAsLenient(now, then *policy.Index) bool {
 	strictness := []attest.IndexRule{attest.IndexReport, attest.IndexNew, attest.IndexAll}
 	within := func(some, all []string) bool {
 		return !slices.ContainsFunc(some, func(s string) bool { return !slices.Contains(all, s) })
 	}
+	// A stricter rule or the comparison of Relations may not be added. The permissions
+	// KeepExempted and ExemptNames, the suites in Also and the lists in Unchecked may not
+	// be taken away.
 	return now.Format == then.Format && now.PublishedAs == then.PublishedAs && now.Architecture == then.Architecture &&
 		slices.Index(strictness, now.Rule) <= slices.Index(strictness, then.Rule) && (then.Relations || !now.Relations) &&
 		(now.KeepExempted || !then.KeepExempted) && (now.ExemptNames || !then.ExemptNames) &&

@@ -18,8 +18,11 @@ func (v *verifier) loggedDecision() loggedDecision {
 	}}
 }
 
-// checkUnder implements [decidedCase]. rules must permit the artifacts, the tag keys and
-// the certificates, and the votes whose keys still count must agree on the decided files.
+// checkUnder implements [decidedCase]: it checks the decision about a release again under
+// rules, which may be a newer policy than v.own, the release's own policy. rules must
+// permit the artifacts, the keys that sign Git tags and the certificates. The votes must
+// still agree on the decided files without the keys that counts rejects, such as stolen
+// keys.
 func (v *verifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error {
 	suite, err := rules.Suite(v.suite.Name)
 	if err != nil {
@@ -54,6 +57,8 @@ func (v *verifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, 
 		return nil
 	}
 	times, err := v.witnessTimes(witnesses)
+	// If Reevaluate has already recorded that the decision came too late, Confirm would
+	// only repeat that.
 	if err != nil || v.report.TooLate != nil {
 		return err
 	}
@@ -96,8 +101,8 @@ func checkAgreed(v policy.Verdict, set attest.Digest) error {
 
 // backdated returns a policy for evaluating the release again. It has the keys and rules of
 // rules, with suite as its only suite, but the digest, serial and time limits of the
-// release's own policy. Its settle time is zero, because the release has already waited for
-// the rebuilders that were invited then.
+// release's own policy. Its settle time, the wait for further votes, is zero, because the
+// release has already waited for the rebuilders that were invited then.
 func (v *verifier) backdated(rules *policy.Policy, suite policy.Suite) *policy.Version {
 	then := &policy.Version{Policy: *rules, Digest: v.own.Digest}
 	then.Serial = v.own.Serial

@@ -24,13 +24,14 @@ var (
 	ErrEnded = errors.New("decided under a policy that had ended")
 )
 
-// Proof shows a verifier that has pinned a later policy that a decision was logged before
-// its own policy ended. The keys of the old policy may have been stolen since, but a thief
-// cannot insert an entry into the log's past.
+// Proof shows that a decision was logged before its own policy, under which it was made,
+// was replaced. It is for a verifier whose trusted (pinned) policy is a later one. The keys
+// of the old policy may have been stolen since, but a thief cannot insert an entry into the
+// log's past.
 type Proof struct {
-	// Inclusions holds the same proofs under checkpoints of different log keys or
-	// witnesses, newest first. A verifier uses the first inclusion whose checkpoint was
-	// signed by the log key and the witnesses of its trust file.
+	// Inclusions holds the same pair of proofs under several checkpoints, newest first,
+	// because the log's key and witnesses can change. A verifier uses the first inclusion
+	// whose checkpoint was signed by the log key and the witnesses of its trust file.
 	Inclusions []Inclusion `json:"inclusions"`
 	// Policies holds all policies after the decision's own, oldest first. They link the
 	// pinned policy back to the decision's policy if the trust file has no history.
@@ -144,8 +145,9 @@ func (p *policyPath) checkLoggedBeforeEnd(logged loggedDecision, decision, end t
 	if err != nil {
 		return "", fmt.Errorf("decision: %w", err)
 	}
-	// The end must be the entry of the immediate successor. A later policy's entry would
-	// also admit decisions that were forged between the two.
+	// The end must be the entry of the immediate successor, which is the first policy that
+	// Since returns. A later policy's entry would also admit decisions that were forged
+	// between the two.
 	next := p.chain.Since(p.own.Serial)[0]
 	if leaf, err = p.recordLeaf(next); err != nil {
 		return "", err

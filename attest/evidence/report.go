@@ -27,25 +27,26 @@ type Report struct {
 	Release  attest.Digest
 	Request  attest.Request
 	Policy   *policy.Version // policy under which the release was opened and decided
-	Pinned   *policy.Version // the trust file's policy, which may be the same as Policy, older or newer
+	Pinned   *policy.Version // policy that the verifier trusts; may be the same as Policy, older or newer
 	Decision attest.Decision
 	Verdict  policy.Verdict
 	Origin   string // origin of the log
 	LogIndex int64  // number of the decision's log entry
 	TreeSize int64  // size of the tree that the inclusion proof is for
 
-	// Operators lists the operators whose counted votes are for the decided files. It
-	// ignores votes by keys that the pinned policy declares stolen at the decision's entry.
+	// Operators lists the rebuilders' operators whose counted votes are for the decided
+	// files. It ignores votes by keys that the pinned policy declares stolen at the
+	// decision's entry.
 	Operators []string
 
-	OpeningLeaf []byte // the opening's leaf in the log
+	OpeningLeaf []byte // log leaf of the opening, the coordinator's start of the release
 
 	Seen      policy.Seen            // when the witnesses saw opening and decision; zero if there are none
 	Witnesses []translog.Cosignature // a quorum of cosignatures on the decision's checkpoint, ordered by time
 
-	// Unwitnessed is true if there are no witnesses, or too few independent ones. The log's
-	// operator, alone or with one other operator, could then have forged the log and its
-	// times.
+	// Unwitnessed is true if too few independent witnesses, or none, are required to cosign
+	// the log. The log's operator, alone or with one other operator, could then have forged
+	// the log and its times.
 	Unwitnessed bool
 	// Insecure is true if a policy that the evidence depends on is marked insecure: the
 	// release's policy, the pinned policy, a policy that leads from the pinned one to a
@@ -56,8 +57,9 @@ type Report struct {
 	// report.
 	TooLate error
 
-	decision   attest.Digest
-	set        attest.Artifacts
+	decision attest.Digest
+	set      attest.Artifacts
+	// claim describes the publisher's own build. It is nil if the publisher made none.
 	claim      *attest.Claim
 	signing    []string // fingerprints of the signing certificates, in the policy's order
 	signatures []signature
@@ -77,9 +79,10 @@ type signature struct {
 	Signature
 
 	certificate *openpgp.Certificate // nil for Authenticode, which is verified already
-	holder      string
-	created     attest.Time
-	reused      bool
+	// holder, created and reused become UserID, Created and Reused of a [FileSignature].
+	holder  string
+	created attest.Time
+	reused  bool
 }
 
 // File is the result of [Report.CheckFile]: a decided file and its verified signatures.
@@ -123,9 +126,10 @@ func (r *Report) Caveats() []string {
 	return c
 }
 
-// notBlindCaveats returns the caveat about files that a rebuilder could have voted for
-// without building them, or nil if there are none. The decision's Blind flag only repeats
-// the publisher's assertion, so an earlier decision about a file overrides it.
+// notBlindCaveats returns the caveat about votes that were not blind: the digests were
+// already public, so a rebuilder could have voted without building. It returns nil if the
+// evidence shows no such files. The decision's Blind flag only repeats the publisher's
+// assertion, so an earlier decision about a file overrides it.
 func (r *Report) notBlindCaveats() []string {
 	const copied = "not blind: an earlier decision made the digests of %s public, so the votes for them could have been copied"
 	switch {
@@ -234,16 +238,16 @@ func describesItself(a attest.Artifact) bool {
 	return slices.Contains([]string{"deb", "pkg.tar.zst", "rpm", "srpm", "wheel", "sdist"}, a.Kind)
 }
 
-// Covers returns an error unless the decision lists an artifact with the name, size and
-// digests of a. An empty name matches any name, and a.Kind is ignored. Covers checks no
-// signature.
+// Covers returns an error unless the decision lists a file with the name, size and digests
+// of a. An empty name matches any name, and a.Kind is ignored. Covers checks no signature.
 func (r *Report) Covers(a attest.Artifact) error {
 	_, err := r.find(a)
 	return err
 }
 
-// decidedName resolves a short name to the qualified name in the decided set. It returns
-// name unchanged if the set has that name, or has no match.
+// decidedName resolves a short name such as SHA256SUMS to the qualified name in the decided
+// set, such as hello@1.2@amd64@SHA256SUMS. It returns name unchanged if the set has that
+// name, or has no match.
 func (r *Report) decidedName(name string) string {
 	if _, ok := r.set.Find(name); ok {
 		return name
@@ -284,8 +288,8 @@ func sameBytes(a, b attest.Artifact) bool {
 
 // CheckFile checks that file is one of the decided files, and verifies the signatures over
 // it. It reads file once. name is the name under which the file would be installed, or its
-// qualified name, or "" to accept any name. If the file was not decided or has no valid
-// signature, the error wraps [ErrNotVerified].
+// name in the decision, or "" to accept any name. If the file was not decided, or its
+// signatures are missing or invalid, the error wraps [ErrNotVerified].
 func (r *Report) CheckFile(name string, file io.Reader) (*File, error) {
 	// Hash under a placeholder name, because name may be empty or not a valid artifact
 	// name.
@@ -308,8 +312,9 @@ func (r *Report) CheckFile(name string, file io.Reader) (*File, error) {
 	return f, nil
 }
 
-// signaturesOver verifies all signatures over the named artifact, whose SHA-512 state is
-// state, and returns them. If there is none, the error wraps [ErrUnsigned].
+// signaturesOver returns the signatures over the named artifact. It verifies the OpenPGP
+// signatures against state, the artifact's unfinished SHA-512 hash; Authenticode signatures
+// are verified already. If there is no signature, the error wraps [ErrUnsigned].
 func (r *Report) signaturesOver(name string, state attest.State) (verified []EmbeddedSignature, err error) {
 	for _, s := range r.signatures {
 		if s.Artifact != name {

@@ -11,9 +11,9 @@ import (
 )
 
 // Reproduced reports whether two builds agree on the named file: the builds of two of
-// [Report].Operators, or one operator's build and the publisher's claim for this file. name
-// must be spelled as in the decision. A decided file that is not reproduced was built once,
-// and compared with nothing.
+// [Report].Operators, or one operator's build and the publisher's claim (the digests of its
+// own build) for this file. name must be spelled as in the decision. A decided file that is
+// not reproduced was built once, and compared with nothing.
 func (r *Report) Reproduced(name string) bool {
 	_, decided := r.set.Find(name)
 	return decided && reproduced.File(len(r.Operators), r.claim, name)
@@ -37,9 +37,11 @@ func (r *Report) builtOnceCaveats() []string {
 	return []string{fmt.Sprintf("%s: only operator %s built %s; the publisher's claim covers only the other files", reproduced.BuiltOnce, operator, strings.Join(names, ", "))}
 }
 
-// Reproduced reports whether the evidence shows that two builds agree on every covered package. The
-// evidence of an index has no votes, and a package may have been decided under any earlier policy. So
-// all these policies must be known, and each must have required a second build.
+// Reproduced reports whether the evidence shows that two builds agree on every covered
+// package, that is, every package of the index that has its own decision in the log. The
+// evidence of an index has no votes, and a package may have been decided under any earlier
+// policy. So all these policies must be known, and each must have required a second build
+// in the suites that count for the index.
 func (r *IndexReport) Reproduced() bool { return r.notReproduced == "" }
 
 // whyNotReproduced returns the reason why [IndexReport.Reproduced] must be false, or "" if
@@ -62,8 +64,9 @@ func (v *indexVerifier) whyNotReproduced() string {
 	return ""
 }
 
-// knowsAllBefore reports whether a chain has every predecessor of a policy, back to the first policy. It follows
-// the digests, because serials do not count policies: a restore continues with a serial that is a date.
+// knowsAllBefore reports whether chain has every predecessor of p, back to the first
+// policy. It follows the digests, because serials can have gaps: after a restore from a
+// backup, the next serial is a date.
 func knowsAllBefore(chain *policy.Chain, p *policy.Version) bool {
 	for !p.Previous.IsZero() {
 		previous, known := chain.ByDigest(p.Previous)

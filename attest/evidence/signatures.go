@@ -51,10 +51,13 @@ func (v *verifier) openCertificates() (string, error) {
 	return fmt.Sprintf("%d, for artifacts of suite %s", len(v.certificates), v.suite.Name), nil
 }
 
-// openSignatures checks that each signature is by a permitted certificate and refers to a
-// decision in the bundle, and that no certificate or earlier decision is unused. The
-// cryptographic check of an OpenPGP signature needs the file, so [Report.CheckFile] does it
-// later.
+// openSignatures checks that each signature is by a permitted certificate and names a
+// decision in the bundle: the release's own, or an earlier decision about the same bytes,
+// whose signature the release reuses. It also checks that no certificate or earlier
+// decision is unused.
+//
+// The cryptographic check of an OpenPGP signature needs the file, so [Report.CheckFile]
+// does it later.
 func (v *verifier) openSignatures() (string, error) {
 	reused := 0
 	if len(v.bundle.Signatures) == 0 && len(v.bundle.Certificates)+len(v.bundle.Earlier) == 0 {
@@ -116,8 +119,8 @@ func (v *verifier) openSignature(s Signature) (signature, error) {
 	return signature{Signature: s, certificate: by.Certificate, holder: by.UserIDs()[0], created: d.Decided, reused: d != &v.decided}, nil
 }
 
-// isNamedBy reports whether s has exactly the creation time and notations that d prescribes
-// for a signature over a.
+// isNamedBy reports whether s has exactly the creation time and OpenPGP notations that d
+// prescribes for a signature over a. For an rpm header, [ShortNotations] are accepted too.
 func (d *decided) isNamedBy(s *openpgp.Signature, a attest.Artifact) bool {
 	if attest.At(s.Created) != d.Decided {
 		return false
