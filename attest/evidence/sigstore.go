@@ -75,24 +75,24 @@ type sigstoreLogID struct {
 
 // NewSigstore returns the Sigstore bundle of decision. It fails unless the key statement
 // signed the decision, and proof shows its inclusion in the log whose key is log.
-func NewSigstore(decision *attest.Envelope, statement, log attest.VerifierKey, proof translog.Proof) (*Sigstore, error) {
-	leaf, err := translog.Leaf(decision, statement)
+func NewSigstore(decision *attest.Envelope, signerKey, logKey attest.VerifierKey, proof translog.Proof) (*Sigstore, error) {
+	leaf, err := translog.Leaf(decision, signerKey)
 	if err != nil {
 		return nil, err
 	}
-	return sigstoreOf(decision, leaf, statement, log, proof)
+	return sigstoreOf(decision, leaf, signerKey, logKey, proof)
 }
 
-func sigstoreOf(decision *attest.Envelope, leaf []byte, statement, log attest.VerifierKey, proof translog.Proof) (*Sigstore, error) {
-	checkpoint, err := proof.Verify(leaf, log)
+func sigstoreOf(decision *attest.Envelope, leaf []byte, signerKey, logKey attest.VerifierKey, proof translog.Proof) (*Sigstore, error) {
+	checkpoint, err := proof.Verify(leaf, logKey)
 	if err != nil {
 		return nil, err
 	}
-	id, err := translog.LogID(log)
+	id, err := translog.LogID(logKey)
 	if err != nil {
 		return nil, err
 	}
-	hint := attest.SHA256(statement.SPKI())
+	hint := attest.SHA256(signerKey.SPKI())
 	hashes := make([][]byte, len(proof.Hashes))
 	for i := range proof.Hashes {
 		hashes[i] = proof.Hashes[i][:]
@@ -172,12 +172,12 @@ func sshFingerprint(spki []byte) string {
 
 // Open verifies the decision's signature with the key of the signer that it names, and its
 // inclusion in the log whose key is log. It returns the decision and the inclusion proof.
-func (s *Sigstore) Open(signers attest.Keys, log attest.VerifierKey) (attest.Decision, translog.Proof, error) {
+func (s *Sigstore) Open(signers attest.Keys, logKey attest.VerifierKey) (attest.Decision, translog.Proof, error) {
 	decision, err := attest.OpenDecision(s.Envelope, signers)
 	if err != nil {
 		return attest.Decision{}, translog.Proof{}, err
 	}
-	proof, err := s.verifyInclusion(decision.Signer, signers, log)
+	proof, err := s.verifyInclusion(decision.Signer, signers, logKey)
 	if err != nil {
 		return attest.Decision{}, translog.Proof{}, err
 	}
@@ -186,7 +186,7 @@ func (s *Sigstore) Open(signers attest.Keys, log attest.VerifierKey) (attest.Dec
 
 // verifyInclusion verifies that the log contains the statement that signer signed, and
 // returns the inclusion proof. The caller must have verified the statement's signature.
-func (s *Sigstore) verifyInclusion(signer string, signers attest.Keys, log attest.VerifierKey) (translog.Proof, error) {
+func (s *Sigstore) verifyInclusion(signer string, signers attest.Keys, logKey attest.VerifierKey) (translog.Proof, error) {
 	key, err := signers(signer)
 	if err != nil {
 		return translog.Proof{}, err
@@ -198,7 +198,7 @@ func (s *Sigstore) verifyInclusion(signer string, signers attest.Keys, log attes
 	if key.Algorithm() != attest.ECDSAP256 {
 		return translog.Proof{}, malformed("the key of signer %s is %v, expected %v", signer, key.Algorithm(), attest.ECDSAP256)
 	}
-	made, err := sigstoreOf(s.Envelope, translog.OwnLeaf(s.Envelope, key), key, log, proof)
+	made, err := sigstoreOf(s.Envelope, translog.OwnLeaf(s.Envelope, key), key, logKey, proof)
 	if err != nil {
 		return translog.Proof{}, err
 	}
@@ -272,17 +272,17 @@ var ed25519Prefix = []byte{0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70,
 // TrustedRoot returns a Sigstore trusted root, the file that makes cosign trust the key log
 // from the time since. Distribute it separately from the bundles, because a file that came
 // with the evidence cannot vouch for the evidence.
-func TrustedRoot(log attest.VerifierKey, since attest.Time) ([]byte, error) {
-	id, err := translog.LogID(log)
+func TrustedRoot(logKey attest.VerifierKey, since attest.Time) ([]byte, error) {
+	id, err := translog.LogID(logKey)
 	if err != nil {
 		return nil, fmt.Errorf("making trusted root: %w", err)
 	}
-	public, ok := log.Public().(ed25519.PublicKey)
+	public, ok := logKey.Public().(ed25519.PublicKey)
 	if !ok {
-		return nil, fmt.Errorf("making trusted root: log key is a %T", log.Public())
+		return nil, fmt.Errorf("making trusted root: log key is a %T", logKey.Public())
 	}
 	return attest.MarshalCanonical(trustedRoot{trustedRootMediaType, []trustedRootLog{{
-		BaseURL:       "https://" + log.Name(),
+		BaseURL:       "https://" + logKey.Name(),
 		HashAlgorithm: hashAlgorithm,
 		LogID:         sigstoreLogID{id[:]},
 		PublicKey:     trustedRootKey{logKeyDetails, append(bytes.Clone(ed25519Prefix), public...), trustedRootTime{since}},
