@@ -40,7 +40,7 @@ type sigstoreMaterial struct {
 }
 
 type sigstoreKeyHint struct {
-	Hint []byte `json:"hint"` // SHA-256 of the statement key's SubjectPublicKeyInfo
+	Hint []byte `json:"hint"` // SHA-256 of the SubjectPublicKeyInfo of the signer's key
 }
 
 type sigstoreEntry struct {
@@ -73,8 +73,8 @@ type sigstoreLogID struct {
 	KeyID []byte `json:"keyId"`
 }
 
-// NewSigstore returns the Sigstore bundle of decision. It fails unless the key statement
-// signed the decision, and proof shows its inclusion in the log whose key is log.
+// NewSigstore returns the Sigstore bundle of decision. It fails unless signerKey signed the
+// decision, and proof shows its inclusion in the log whose key is logKey.
 func NewSigstore(decision *attest.Envelope, signerKey, logKey attest.VerifierKey, proof translog.Proof) (*Sigstore, error) {
 	leaf, err := translog.Leaf(decision, signerKey)
 	if err != nil {
@@ -170,8 +170,9 @@ func sshFingerprint(spki []byte) string {
 	return "SHA256:" + base64.RawStdEncoding.EncodeToString(sum[:])
 }
 
-// Open verifies the decision's signature with the key of the signer that it names, and its
-// inclusion in the log whose key is log. It returns the decision and the inclusion proof.
+// Open verifies the signature on a decision about a release, with the key of the signer
+// that the decision names. It also verifies the decision's inclusion in the log whose key
+// is logKey. It returns the decision and the inclusion proof.
 func (s *Sigstore) Open(signers attest.Keys, logKey attest.VerifierKey) (attest.Decision, translog.Proof, error) {
 	decision, err := attest.OpenDecision(s.Envelope, signers)
 	if err != nil {
@@ -202,8 +203,9 @@ func (s *Sigstore) verifyInclusion(signer string, signers attest.Keys, logKey at
 	if err != nil {
 		return translog.Proof{}, err
 	}
-	// Many members of a Sigstore bundle are redundant. Comparing s with the rebuilt bundle
-	// proves that none of them contradicts the rest.
+	// Many members of a Sigstore bundle are redundant. sigstoreOf has verified the proof
+	// and derived all members again, so the comparison proves that none of them contradicts
+	// the rest.
 	if !reflect.DeepEqual(s, made) {
 		return translog.Proof{}, malformed("members of the Sigstore bundle contradict its statement or its log entry")
 	}
@@ -269,9 +271,9 @@ type trustedRootTime struct {
 // SubjectPublicKeyInfo (RFC 8410).
 var ed25519Prefix = []byte{0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00}
 
-// TrustedRoot returns a Sigstore trusted root, the file that makes cosign trust the key log
-// from the time since. Distribute it separately from the bundles, because a file that came
-// with the evidence cannot vouch for the evidence.
+// TrustedRoot returns a Sigstore trusted root, the file that makes cosign trust logKey from
+// the time since. Distribute it separately from the bundles, because a file that came with
+// the evidence cannot vouch for the evidence.
 func TrustedRoot(logKey attest.VerifierKey, since attest.Time) ([]byte, error) {
 	id, err := translog.LogID(logKey)
 	if err != nil {

@@ -28,8 +28,10 @@ const (
 // earlier policy must also satisfy the pinned policy, or have a [Proof].
 type Trust struct {
 	Policy *attest.Envelope
-	// Witnesses replace the witnesses of the policy. If the field is zero, the verifier uses the
-	// witnesses of the pinned policy. The witnesses of later policies never count.
+	// Witnesses, unless zero, replace the pinned policy's witnesses, the parties that must
+	// have cosigned the log's checkpoints. The witnesses of later policies never count. A
+	// bundle under an earlier policy also needs the cosignatures that its own policy
+	// requires.
 	Witnesses policy.Witnesses
 	// History holds policies before the pinned one, oldest first. Each policy names the
 	// digest of its predecessor, so only Policy has to be trusted. The history need not
@@ -57,6 +59,8 @@ func ParseTrust(data []byte) (Trust, error) {
 }
 
 func parseTrust(data []byte) (Trust, error) {
+	// In canonical JSON, a trustFile begins with its media type. Anything else must be a
+	// bare envelope.
 	if !bytes.HasPrefix(data, []byte(`{"mediaType":`)) {
 		e, err := attest.ParseEnvelope(data)
 		if err != nil {
@@ -127,6 +131,7 @@ func (t Trust) WithHistory(known []*attest.Envelope) (Trust, error) {
 	extendBackward(chain, slices.Concat(t.History, known))
 	versions := chain.Since(0)
 	t.History = nil
+	// The last version is the pinned policy. Keep up to MaxHistory versions before it.
 	for _, v := range versions[max(0, len(versions)-1-MaxHistory) : len(versions)-1] {
 		t.History = append(t.History, v.Envelope)
 	}

@@ -11,8 +11,9 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// ErrNotVerified is wrapped by every error of a verification that failed. The rest of
-// the error says which step failed, and why.
+// ErrNotVerified is wrapped by the errors of [Verify] and its variants for indexes and
+// approvals, and by errors about a file that does not match its report. The rest of the
+// error says which step failed, and why.
 var ErrNotVerified = errors.New("evidence not verified")
 
 func notVerified(step string, err error) error {
@@ -95,7 +96,9 @@ func Reevaluate(b *Bundle, t Trust) (*Report, error) {
 	return v.verify()
 }
 
-// verifier is the state of one verification. Each step stores what it has verified here, for the later steps.
+// verifier is the state of one verification of a [Bundle]. Each step stores what it has
+// verified here, for the later steps. The pinned policy in policyPath is the policy that
+// the caller trusts.
 type verifier struct {
 	policyPath
 
@@ -108,11 +111,13 @@ type verifier struct {
 	suite      *policy.Suite
 	policyCase policy.Case // input for evaluating the votes, filled in by the steps
 
+	// openingIndex is the number of the opening's log entry.
 	openingIndex  int64
 	decided       decided
 	contradiction error // how the decision differs from what the votes agree on
-	earlier       []decided
-	certificates  []certificate
+	// earlier holds the decisions of earlier releases whose signatures this release reuses.
+	earlier      []decided
+	certificates []certificate
 }
 
 // checkPolicyChain checks that the bundle's policies link the pinned policy with the release's policy, which
@@ -155,7 +160,8 @@ func (v *verifier) checkRequest() (string, error) {
 	return fmt.Sprintf("publisher %s requested %s %s (%s) in suite %s, as the policy allows", r.Publisher, r.Source, r.Version, r.Architecture, r.Suite), nil
 }
 
-// checkOpening checks that a coordinator signed the opening, and that the opening names the request.
+// checkOpening checks that a coordinator signed the opening, the statement that starts a
+// release, and that the opening names the request.
 func (v *verifier) checkOpening() (string, error) {
 	o, err := attest.OpenOpening(v.bundle.Opening, v.policyCase.Policy.CoordinatorKey)
 	if err != nil {

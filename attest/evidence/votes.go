@@ -16,7 +16,7 @@ const VotesMediaType = "application/vnd.reprosign.votes.v1+json"
 // release that ended without a decision, and so has no [Bundle].
 type Votes struct {
 	MediaType  string             `json:"mediaType"`  // always [VotesMediaType]
-	Opening    *attest.Envelope   `json:"opening"`    // its digest is the release id
+	Opening    *attest.Envelope   `json:"opening"`    // the coordinator's start of the release; its digest is the release id
 	Policies   []*attest.Envelope `json:"policies"`   // oldest first; the last is the release's
 	Sets       []attest.Artifacts `json:"sets"`       // the artifact sets that were built
 	Statements []*attest.Envelope `json:"statements"` // votes and failure statements
@@ -75,12 +75,13 @@ func (v *Votes) check() error {
 }
 
 // Verify checks that each statement is about this release and was signed by the rebuilder
-// that it names, with its key in the release's policy. It returns the statements in order.
+// that it names, with its key in the release's policy. It returns the statements in the
+// order of v.Statements.
 //
-// The release's policy must be linked to the policy pinned in t. If it is older, the pinned
-// policy must still have the same keys, because nothing here proves when the statements
-// were signed. Verify does not evaluate the votes, and does not prove that they are
-// complete.
+// A chain of policies must link the release's policy to the trusted (pinned) policy in t.
+// If the release's policy is older, the pinned policy must still have the keys that signed
+// the opening and the statements, because nothing here proves when they were signed. Verify
+// does not evaluate the votes, and does not prove that they are complete.
 func (v *Votes) Verify(t Trust) ([]Vote, error) {
 	if err := v.check(); err != nil {
 		return nil, err
@@ -94,7 +95,7 @@ func (v *Votes) Verify(t Trust) ([]Vote, error) {
 		return nil, err
 	}
 	version, _, err := p.linkPolicies(v.Policies, claimedPolicy{claimed.Policy, claimed.PolicySerial, "release", "opened"})
-	if errors.Is(err, ErrNeedsProof) { // votes cannot have a proof
+	if errors.Is(err, ErrNeedsProof) { // unlike a bundle, Votes cannot carry a Proof of its age
 		return nil, fmt.Errorf("the trusted policy %d does not lead back to policy %d of this release; use a trust file with the earlier policies", p.pinned.Serial, claimed.PolicySerial)
 	}
 	if err != nil {

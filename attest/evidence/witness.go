@@ -22,9 +22,10 @@ func describeCosigners(by []translog.Cosignature) string {
 	return ", cosigned by " + strings.Join(names, " and ")
 }
 
-// checkWitnessTime checks the decision again with the times that the witnesses attest,
-// instead of the clocks of the coordinator and the signer. With allowTooLate, a late
-// decision without signatures is recorded in the report and is not an error.
+// checkWitnessTime checks the decision again with the times at which the witnesses cosigned
+// the log, because the coordinator and the signer could lie about their clocks. With
+// allowTooLate, a late decision without signatures is recorded in the report and is not an
+// error.
 func (v *verifier) checkWitnessTime() (string, error) {
 	if v.witnesses.IsZero() {
 		return "there are no witnesses: only coordinator and signer vouch for the time", nil

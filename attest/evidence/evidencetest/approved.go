@@ -15,7 +15,8 @@ import (
 
 // Names in a world with [Options].Approvals.
 const (
-	// ApprovedHolder is the holder of the certificate that signs by approval.
+	// ApprovedHolder is the name from which the key and certificate that sign by approval
+	// are derived.
 	ApprovedHolder = "approved"
 	// ImageName is the name of the approved file.
 	ImageName = "image.iso"
@@ -39,8 +40,9 @@ func (w *World) addApprovals(tb testing.TB) {
 	s.Certificates = append(s.Certificates, policy.Certificate{Fingerprint: w.Certify(tb, ApprovedHolder).Fingerprint(), Use: policy.UseApproved})
 }
 
-// Approved is a fixture for a file or a tag that is signed by approval, with all statements
-// about it. A test may change its fields before it calls Sign, which derives the rest.
+// Approved is a fixture for a file or a Git tag that is signed because people approved it,
+// not because it was rebuilt. It has all statements about it. A test may change its fields
+// before it calls Sign, which derives the rest.
 type Approved struct {
 	World   *World
 	Content []byte // content of the file, or text of the tag
@@ -137,6 +139,8 @@ func (x *Approved) Sign(tb testing.TB) *Approved {
 	}
 	x.SealedApproval, x.SealedDecision = d.Approval, seal(tb, x.Signer, *d)
 	x.LogIndex = x.World.Log.Append(tb, x.SealedDecision, x.Signer.VerifierKey)
+	// Unless the test has set the witnesses' clock, they see the decision a second after it
+	// was made.
 	if x.World.Log.Now == 0 {
 		x.World.Log.Now = d.Decided + 1
 	}

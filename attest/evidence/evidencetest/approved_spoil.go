@@ -9,10 +9,11 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// ApprovedSpoil is a test case for evidence of an approval with exactly one defect.
+// ApprovedSpoil is a test case in which the evidence of an approved file or tag is spoiled
+// by one defect, so that verification must fail.
 type ApprovedSpoil struct {
 	Name  string
-	World Options // options of the world; Make always turns approvals on
+	World Options // options of the fixture; Make always turns approvals on
 	Tag   bool    // approve a tag instead of a file
 	// Before, if set, modifies the approval before it is sealed, logged and signed.
 	Before func(tb testing.TB, x *Approved)
@@ -121,6 +122,9 @@ func spoiledApprovals() []ApprovedSpoil {
 
 func spoiledApprovedSignatures() []ApprovedSpoil {
 	const unnamed = "do not name this decision"
+	// with replaces the signature by one with changed options. The cases index the
+	// notations in the order of evidence.ApprovedNotations: decision, ground, file digest,
+	// sentence.
 	with := func(change func(*openpgp.Options)) func(testing.TB, *Approved, *evidence.ApprovedBundle) {
 		return func(tb testing.TB, x *Approved, b *evidence.ApprovedBundle) { b.Signature = x.signature(tb, change) }
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Claim returns a claim that files is the complete output of the build.
+// Claim returns a publisher's claim that files is the complete output of its own build.
 func Claim(tb testing.TB, files attest.Artifacts) *attest.Claim {
 	tb.Helper()
 	set, err := files.SetDigest()
@@ -22,11 +22,12 @@ func PartialClaim(tb testing.TB, files attest.Artifacts) *attest.Claim {
 	tb.Helper()
 	c := Claim(tb, files)
 	c.Files = &files
+	// The salt of a partial claim begins with a fixed marker.
 	copy(c.Salt[:], attest.PartialSalt)
 	return c
 }
 
-// Lists returns artifact lists by their set digests.
+// Lists returns a map from the set digest of each of lists to that list.
 func Lists(tb testing.TB, lists ...attest.Artifacts) map[attest.Digest]attest.Artifacts {
 	tb.Helper()
 	by := map[attest.Digest]attest.Artifacts{}
@@ -40,5 +41,6 @@ func Lists(tb testing.TB, lists ...attest.Artifacts) map[attest.Digest]attest.Ar
 	return by
 }
 
-// requireConfirmedBuilds makes the suite require confirmed builds.
+// requireConfirmedBuilds makes the first suite require that the publisher claims its own
+// build, and that a rebuilder confirms it.
 func requireConfirmedBuilds(p *policy.Policy) { p.Suites[0].ConfirmedBuilds = true }

@@ -7,8 +7,8 @@ import (
 )
 
 // Complain returns a complaint by the rebuilder with key that the release's decision omits
-// statement, and a receipt that confirms statement as counted. It does not check that the
-// complaint is justified.
+// statement. It also returns the coordinator's receipt, which confirms that statement
+// arrived in time to be counted. It does not check that the complaint is justified.
 func (r *Release) Complain(tb testing.TB, key attest.SigningKey, statement *attest.Envelope) (complaint, receipt *attest.Envelope) {
 	tb.Helper()
 	receipt = seal(tb, r.World.Coordinator, attest.Receipt{

@@ -10,11 +10,13 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// PlainSignature returns a signature line for the note signed, with a plain signature (C2SP
-// signed-note type 0x01) by witness's key. A verifier must not accept it as a cosignature.
+// PlainSignature returns a signature line for signed, a checkpoint in the C2SP signed-note
+// format. The line has a plain signature (type 0x01) by the Ed25519 test key with witness's
+// name. A verifier must not accept it as a cosignature, which has a timestamp.
 func PlainSignature(tb testing.TB, signed []byte, witness attest.SigningKey) []byte {
 	tb.Helper()
 	plain := Ed25519Key(tb, "witness", witness.Name())
+	// The signed text ends before the blank line that precedes the signature lines.
 	signature, err := plain.Sign(signed[:bytes.LastIndex(signed, []byte("\n\n"))+1])
 	if err != nil {
 		tb.Fatal(err)
@@ -22,14 +24,14 @@ func PlainSignature(tb testing.TB, signed []byte, witness attest.SigningKey) []b
 	return signatureLine(plain.Name(), plain.ID(), signature)
 }
 
-// Unknown returns a note's signature line with the given name and an unknown key and
-// signature type.
+// Unknown returns a note's signature line with the given name and a key id that no verifier
+// knows. Its filler bytes have the length of an ML-DSA-44 cosignature.
 func Unknown(name string) []byte {
 	return signatureLine(name, 0x06060606, bytes.Repeat([]byte{6}, 2428))
 }
 
-// Backdate returns a copy of the note signed, in which the cosignature on the line with
-// index number claims the time at. The signature is not updated.
+// Backdate returns a copy of the note signed, in which the cosignature on line number
+// (counted from 0) claims the time at. The signature is not updated.
 func Backdate(tb testing.TB, signed []byte, number int, at attest.Time) []byte {
 	tb.Helper()
 	lines := bytes.SplitAfter(signed, []byte("\n"))
@@ -38,6 +40,7 @@ func Backdate(tb testing.TB, signed []byte, number int, at attest.Time) []byte {
 	if err != nil {
 		tb.Fatal(err)
 	}
+	// The timestamp follows the 4 bytes of the key id.
 	binary.BigEndian.PutUint64(raw[4:], uint64(at))
 	lines[number] = fmt.Appendf(nil, "— %s %s\n", fields[1], base64.StdEncoding.EncodeToString(raw))
 	return bytes.Join(lines, nil)
