@@ -21,6 +21,7 @@ type signedIndexStore interface {
 type currentIndex struct {
 	attest.IndexDecision
 
+	// decision is the digest of the decision's envelope.
 	decision attest.Digest
 	rules    *policy.Index // the rules with which to read its files
 }
