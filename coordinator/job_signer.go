@@ -43,7 +43,7 @@ func (c *Coordinator) checkSignerIsInformed(ctx context.Context) error {
 	case serial > 0:
 		return bus.Errorf(bus.KindNotReady, "policy %d is not in the published log yet", serial)
 	}
-	if waits, err := c.store.UnpublishedWithdrawal(ctx); err != nil || !waits {
+	if unpublished, err := c.store.UnpublishedWithdrawal(ctx); err != nil || !unpublished {
 		return err
 	}
 	return bus.Errorf(bus.KindNotReady, "a rollback, a revocation, a withdrawal, or its lifting, is not in the published log yet")

@@ -61,19 +61,19 @@ func ProveInTime(ctx context.Context, r ProofReader, index int64) (*evidence.Pro
 		if len(notes) == evidence.MaxInclusions || slices.ContainsFunc(notes, func(note []byte) bool { return accepts(&p, note) }) {
 			continue
 		}
-		over, err := r.CheckpointsOver(ctx, entry.LogIndex, checkpointsTried)
+		checkpoints, err := r.CheckpointsOver(ctx, entry.LogIndex, checkpointsTried)
 		if err != nil {
 			return nil, err
 		}
-		i := slices.IndexFunc(over, func(c CheckpointView) bool { return accepts(&p, c.Note) })
+		i := slices.IndexFunc(checkpoints, func(c CheckpointView) bool { return accepts(&p, c.Note) })
 		if i < 0 {
 			continue // the policy was replaced before a checkpoint was published under it
 		}
-		inclusion, err := proveInclusion(tileReader{ctx, r}, over[i].Note, index, later[0].LogIndex)
+		inclusion, err := proveInclusion(tileReader{ctx, r}, checkpoints[i].Note, index, later[0].LogIndex)
 		if err != nil {
 			return nil, err
 		}
-		proof.Inclusions, notes = append(proof.Inclusions, inclusion), append(notes, over[i].Note)
+		proof.Inclusions, notes = append(proof.Inclusions, inclusion), append(notes, checkpoints[i].Note)
 	}
 	if len(proof.Inclusions) == 0 {
 		return nil, fmt.Errorf("published policy after log entry %d: %w", index, ErrNotFound)

@@ -29,20 +29,20 @@ func (c api) ReadLog(ctx context.Context, q bus.LogRequest) bus.LogReply {
 	}
 	timer := time.NewTimer(time.Duration(q.WaitSeconds) * time.Second)
 	defer timer.Stop()
-	for over := q.WaitSeconds == 0; ; {
+	for timedOut := q.WaitSeconds == 0; ; {
 		grown := c.logGrown.wait() // subscribe before reading, so that no entry is missed
 		note, entries, err := c.logEntries(ctx, q.From, bus.MaxLogEntries)
 		if err != nil {
 			return bus.LogReply{Error: toBusError(err)}
 		}
-		if len(entries) > 0 || over {
+		if len(entries) > 0 || timedOut {
 			c.metrics.entriesRead.Add(float64(len(entries)))
 			return bus.LogReply{Checkpoint: note, Entries: entries}
 		}
 		select {
 		case <-grown:
 		case <-timer.C:
-			over = true
+			timedOut = true
 		case <-ctx.Done():
 			return bus.LogReply{Error: bus.Errorf(bus.KindUnavailable, "coordinator is stopping; try again")}
 		}

@@ -64,10 +64,10 @@ func RecallPolicies(trust *policy.Chain, stored []*attest.Envelope) error {
 	pinned := trust.Newest()
 	for _, e := range stored {
 		var err error
-		if head, unread := policy.ReadHead(e.Payload); unread != nil || head.Serial >= pinned.Serial {
+		if head, headErr := policy.ReadHead(e.Payload); headErr != nil || head.Serial >= pinned.Serial {
 			err = trust.Add(e)
-		} else if _, misfit := trust.Adopt(e); errors.Is(misfit, policy.ErrOtherChain) {
-			err = misfit // other errors are ignored, because an unreadable old policy affects only old releases
+		} else if _, adoptErr := trust.Adopt(e); errors.Is(adoptErr, policy.ErrOtherChain) {
+			err = adoptErr // other errors are ignored, because an unreadable old policy affects only old releases
 		}
 		if errors.Is(err, policy.ErrUnreadable) {
 			return fmt.Errorf("stored policy %s: %w", e.Digest().Short(), err)
@@ -176,10 +176,10 @@ func (c *Coordinator) refreshPolicies(ctx context.Context) error {
 			return fmt.Errorf("stored policy %s: %w", e.Digest().Short(), err)
 		}
 	}
-	now := c.trust.Newest()
-	c.metrics.policyExpires.Set(float64(now.Expires))
-	if now.Serial != before {
-		c.log.InfoContext(ctx, "policy in force", slog.Any("serial", now.Serial), slog.Any("policy", now.Digest))
+	newest := c.trust.Newest()
+	c.metrics.policyExpires.Set(float64(newest.Expires))
+	if newest.Serial != before {
+		c.log.InfoContext(ctx, "policy in force", slog.Any("serial", newest.Serial), slog.Any("policy", newest.Digest))
 	}
 	return nil
 }
@@ -191,24 +191,24 @@ func (c *Coordinator) loadPolicies(ctx context.Context) error {
 	}
 	c.parties.mu.Lock()
 	defer c.parties.mu.Unlock()
-	now := c.trust.Newest()
-	if now.Serial == c.parties.prepared {
+	newest := c.trust.Newest()
+	if newest.Serial == c.parties.prepared {
 		return nil
 	}
-	if c.parties.onPolicy != nil && now.Serial != c.parties.first {
+	if c.parties.onPolicy != nil && newest.Serial != c.parties.first {
 		if err := retry.Sleep(ctx, reloadDelay); err != nil {
 			return err
 		}
-		if err := c.parties.onPolicy(ctx, now); err != nil {
-			return fmt.Errorf("applying policy %d to the bus: %w", now.Serial, err)
+		if err := c.parties.onPolicy(ctx, newest); err != nil {
+			return fmt.Errorf("applying policy %d to the bus: %w", newest.Serial, err)
 		}
 	}
-	for _, r := range now.Rebuilders {
+	for _, r := range newest.Rebuilders {
 		if err := c.bus.EnsureRebuilder(ctx, r.Key.Name()); err != nil {
 			return fmt.Errorf("consumers of rebuilder %s: %w", r.Key.Name(), err)
 		}
 	}
-	c.parties.prepared = now.Serial
+	c.parties.prepared = newest.Serial
 	return nil
 }
 

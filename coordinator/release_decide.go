@@ -137,8 +137,8 @@ func encodedSize(u Undecided) int {
 // envelopeSize estimates the size of an envelope in a message, in bytes. Base64 makes the payload a third
 // larger, and the constants are upper limits for the rest.
 func envelopeSize(e *attest.Envelope) int {
-	const around, perSignature = 200, 200
-	return len(e.Payload)*4/3 + around + perSignature*len(e.Signatures)
+	const overhead, perSignature = 200, 200
+	return len(e.Payload)*4/3 + overhead + perSignature*len(e.Signatures)
 }
 
 // requestDecisions returns the signer's answer to each case. An error means that the whole request failed. The
@@ -261,12 +261,12 @@ func checkNoVoteOmitted(u Undecided, version *policy.Version, d attest.Decision)
 	if !slices.ContainsFunc(u.Votes, unlisted) {
 		return nil
 	}
-	k := policy.Case{
+	recount := policy.Case{
 		Policy: version, RequestDigest: u.RequestDigest, Opening: u.Terms, Release: u.Release, Claim: u.Claim,
 		Lists: map[attest.Digest]attest.Artifacts{d.Set: u.Artifacts},
 	}
 	var err error
-	k.Request, err = attest.ParseRequest(u.Request.Payload)
+	recount.Request, err = attest.ParseRequest(u.Request.Payload)
 	if err != nil {
 		return err
 	}
@@ -275,13 +275,13 @@ func checkNoVoteOmitted(u Undecided, version *policy.Version, d attest.Decision)
 		if err != nil {
 			return err
 		}
-		k.Votes = append(k.Votes, policy.Vote{Rebuild: r, Statement: e.Digest()})
+		recount.Votes = append(recount.Votes, policy.Vote{Rebuild: r, Statement: e.Digest()})
 	}
-	accepted := policy.Evaluate(k, d.Decided).Accepted
+	accepted := policy.Evaluate(recount, d.Decided).Accepted
 	for i, e := range u.Votes {
-		if unlisted(e) && slices.Contains(accepted, k.Votes[i].Statement) {
+		if unlisted(e) && slices.Contains(accepted, recount.Votes[i].Statement) {
 			return fmt.Errorf("signer's decision leaves out a counted statement of %s that the signer received; check the signer's log",
-				k.Votes[i].Rebuilder)
+				recount.Votes[i].Rebuilder)
 		}
 	}
 	return nil
