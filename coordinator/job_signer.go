@@ -13,9 +13,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// callSigner runs call, a request to the signer, with the given timeout. It first checks
-// that the signer can know the newest policy and withdrawals. about names the subject of
-// the request in errors.
+// callSigner runs call, a request to the signer, with the given timeout. It does not send
+// the request while checkSignerIsInformed fails. about names the subject of the request in
+// errors.
 func (c *Coordinator) callSigner(ctx context.Context, about string, timeout time.Duration, call func(context.Context) (bus.SignReply, error)) (bus.SignReply, error) {
 	if err := c.checkSignerIsInformed(ctx); err != nil {
 		return bus.SignReply{}, err
@@ -32,10 +32,11 @@ func (c *Coordinator) callSigner(ctx context.Context, about string, timeout time
 	return reply, nil
 }
 
-// checkSignerIsInformed returns an error of kind [bus.KindNotReady] while a stored policy,
-// withdrawal, lift, rollback or revocation is not in the published log. The signer reads
-// only the published log, so it could sign something that the admins have stopped, or
-// refuse something that they allow.
+// checkSignerIsInformed returns an error of kind [bus.KindNotReady] while the published log
+// lacks a stored entry that changes what may be signed: a policy, an admin's withdrawal of
+// files, the lifting of a withdrawal, a permission to roll an index back, or the revocation
+// of a key. The signer reads only the published log, so it could sign something that the
+// admins have stopped, or refuse something that they allow.
 func (c *Coordinator) checkSignerIsInformed(ctx context.Context) error {
 	switch serial, err := c.store.UnpublishedPolicy(ctx); {
 	case err != nil:
@@ -81,10 +82,11 @@ func (c *Coordinator) decisionEntry(ctx context.Context, sealed *attest.Envelope
 	return newLogEntry(sealed, key)
 }
 
-// proveDecision returns the inclusion proof of the decision at index, under a checkpoint
-// that the policy under accepts. If there is no such checkpoint, the error has the kind
-// [bus.KindNotReady]. If under has also been superseded, the kind is [bus.KindConflict],
-// because that checkpoint may never come.
+// proveDecision returns the inclusion proof of the decision at index, with a checkpoint (a
+// signed tree head) whose log key and witnesses the policy under accepts. If there is no
+// such checkpoint, the error has the kind [bus.KindNotReady]. If that policy is no longer
+// the newest, the kind is [bus.KindConflict] instead, because the checkpoint may never
+// come.
 func (c *Coordinator) proveDecision(ctx context.Context, index int64, under *policy.Version) (translog.Proof, error) {
 	proof, err := c.prover.Proof(ctx, index, under)
 	switch {
@@ -101,6 +103,7 @@ func (c *Coordinator) proveDecision(ctx context.Context, index int64, under *pol
 // because another signer may have taken over since the decision.
 func openSigned[S any](e *attest.Envelope, open func(*attest.Envelope, attest.Keys) (S, error), decidedUnder, newest *policy.Version) (statement S, logged Entry, err error) {
 	for _, version := range []*policy.Version{decidedUnder, newest} {
+		// Remember the key that open looks up, because the log entry needs it.
 		var key attest.VerifierKey
 		statement, err = open(e, func(name string) (_ attest.VerifierKey, err error) {
 			key, err = version.SignerKey(name)

@@ -28,7 +28,8 @@ type Tile struct {
 type Grow func(old Tree, leaves []tlog.Hash, read func([]tlog.Tile) ([][]byte, error)) (Tree, []Tile, error)
 
 // Seen holds the time at which witnesses cosigned a checkpoint, and the check of decisions
-// against that time.
+// against that time. Witnesses are independent parties that confirm that the log has only
+// grown, and their signatures also serve as timestamps.
 type Seen struct {
 	// At is when a quorum of the witnesses had cosigned the checkpoint.
 	At attest.Time
@@ -54,16 +55,16 @@ type LogStore interface {
 	// returned.
 	Committed(ctx context.Context) (tree Tree, published bool, err error)
 	// Publish stores note, the signed checkpoint of a committed tree. In the same
-	// transaction, it marks the releases whose decisions the checkpoint newly covers as
-	// logged, and creates their signing jobs.
+	// transaction, it moves the releases in the state [Agreed] whose decisions the
+	// checkpoint newly covers to [Logged], and creates their signing jobs.
 	//
 	// Publishing the same tree again changes nothing, even with different cosignatures. A
 	// different tree of the same size returns [ErrForked].
 	Publish(ctx context.Context, tree Tree, note []byte) error
 	// PublishSeen is like Publish for a checkpoint that the required witnesses have
-	// cosigned. It calls seen.Confirm for each newly covered decision. A release that was
-	// decided too late by the witnesses' time expires, and its request gets another attempt
-	// if any is left.
+	// cosigned. It calls seen.Confirm for each release that it would mark as logged. A
+	// release that was decided too late by the witnesses' time expires instead, and its
+	// request gets another attempt if any is left.
 	PublishSeen(ctx context.Context, tree Tree, note []byte, seen Seen) error
 	// Await sets reason as the status text of the releases that are decided but not yet
 	// logged. It may skip releases that another transaction has locked.

@@ -32,19 +32,22 @@ type ProofReader interface {
 	// first.
 	PoliciesAfter(ctx context.Context, index int64) ([]PolicyEntry, error)
 	// CheckpointsOver returns the first limit checkpoints that cover the entry at index,
-	// followed by the newest checkpoint.
+	// followed by the newest one unless it is among them.
 	CheckpointsOver(ctx context.Context, index int64, limit int) ([]CheckpointView, error)
 	// Tile returns the hashes of tile t, exactly t.W of them.
 	Tile(ctx context.Context, t tlog.Tile) ([]byte, error)
 }
 
-// ProveInTime returns the proof that the entry at index was logged before the next policy.
-// A verifier may trust any later policy, with that policy's log key and witnesses. So the
-// proof has an acceptable checkpoint for each later policy, newest first, up to
-// [evidence.MaxInclusions] checkpoints. The result changes only when another policy is
-// logged.
+// ProveInTime returns the proof that the entry at index, a decision, was logged before the
+// next policy, and so while its own policy was still current.
 //
-// The error wraps [ErrNotFound] if no published policy follows the entry.
+// A verifier may trust any later policy, and accepts only checkpoints (signed tree heads)
+// with that policy's log key and witnesses. So ProveInTime looks for an acceptable
+// checkpoint for each later policy, newest first, and includes up to
+// [evidence.MaxInclusions] of them.
+//
+// The error wraps [ErrNotFound] if no published policy follows the entry, or none of these
+// has an acceptable checkpoint.
 func ProveInTime(ctx context.Context, r ProofReader, index int64) (*evidence.Proof, error) {
 	later, err := r.PoliciesAfter(ctx, index)
 	if err != nil {
@@ -57,6 +60,8 @@ func ProveInTime(ctx context.Context, r ProofReader, index int64) (*evidence.Pro
 		if err != nil {
 			return nil, fmt.Errorf("policy in log entry %d: %w", entry.LogIndex, err)
 		}
+		// The loop runs from newest to oldest, so Record ends up as that of the policy that
+		// directly follows the entry.
 		proof.Policies, proof.Record = slices.Insert(proof.Policies, 0, entry.Policy), entry.Record
 		if len(notes) == evidence.MaxInclusions || slices.ContainsFunc(notes, func(note []byte) bool { return accepts(&p, note) }) {
 			continue
@@ -67,7 +72,7 @@ func ProveInTime(ctx context.Context, r ProofReader, index int64) (*evidence.Pro
 		}
 		i := slices.IndexFunc(checkpoints, func(c CheckpointView) bool { return accepts(&p, c.Note) })
 		if i < 0 {
-			continue // the policy was replaced before a checkpoint was published under it
+			continue // for example, it was replaced before a checkpoint was published under it
 		}
 		inclusion, err := proveInclusion(tileReader{ctx, r}, checkpoints[i].Note, index, later[0].LogIndex)
 		if err != nil {
@@ -91,8 +96,8 @@ func accepts(p *policy.Policy, note []byte) bool {
 	return err == nil
 }
 
-// proveInclusion proves two entries under the checkpoint note: the decision, and at end the
-// policy that followed it.
+// proveInclusion proves two entries under the checkpoint note: the decision at the index
+// decision, and the policy that followed it at the index end.
 func proveInclusion(from tileReader, note []byte, decision, end int64) (evidence.Inclusion, error) {
 	c, err := translog.ReadForeign(note)
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// ReadLog returns the log entries from q.From on, with a checkpoint. If there are none, it
-// waits up to q.WaitSeconds for the log to grow. Entries and their envelopes are public
-// once a checkpoint covers them.
+// ReadLog returns a batch of log entries from q.From on, with the newest checkpoint (signed
+// tree head). If there are none, it waits up to q.WaitSeconds for the log to grow. Entries
+// and their envelopes are public once a checkpoint covers them.
 //
 // If q.Newest or q.VotesOf is set, it returns the newest entry or the votes of decisions
 // instead.
@@ -84,9 +84,11 @@ func (c *Coordinator) votesOf(ctx context.Context, entries []int64) ([]bus.Decid
 }
 
 // newestEntry returns the newest published entry, its checkpoint, and the right edge of the
-// tree before that entry. The edge is the entry's inclusion proof in reverse order, because
-// all siblings on the path from the last leaf to the root are on the left.
+// tree before that entry: the subtree hashes from which a reader can continue the tree
+// without reading earlier entries. The edge is the entry's inclusion proof in reverse
+// order, because all siblings on the path from the last leaf to the root are on the left.
 func (c *Coordinator) newestEntry(ctx context.Context) (bus.LogReply, error) {
+	// Reading beyond the end of the log returns only the newest checkpoint.
 	note, _, err := c.logEntries(ctx, translog.MaxTreeSize, 1)
 	if err != nil || note == nil {
 		return bus.LogReply{}, err
@@ -97,6 +99,7 @@ func (c *Coordinator) newestEntry(ctx context.Context) (bus.LogReply, error) {
 	}
 	proof, err := c.prover.Proof(ctx, newest.Size-1, c.trust.Newest())
 	proven, readErr := translog.ReadForeign(proof.Checkpoint) // compare parsed checkpoints, because the cosignatures may differ
+	// The proof gives the edge only if it is for the tree that ends with this entry.
 	if errors.Is(err, ErrNotFound) || err == nil && (readErr != nil || proven != newest) {
 		return bus.LogReply{}, bus.Errorf(bus.KindNotReady, "the log is growing, or not yet witnessed as the newest policy requires; try again")
 	}

@@ -31,8 +31,8 @@ func newLogEntry(e *attest.Envelope, key attest.VerifierKey) (Entry, error) {
 }
 
 // newRecordEntry returns a log entry for envelopes that cannot be log leaves themselves,
-// because they are not signed with P-256. The leaf is a record that lists them, signed with
-// the opening key. The envelopes are attached as further bodies.
+// because a leaf needs a P-256 signature. The leaf is a record that lists them, signed with
+// the coordinator's key (the opening key). The envelopes are attached as further bodies.
 func (c *Coordinator) newRecordEntry(kind attest.RecordKind, envelopes ...*attest.Envelope) (Entry, error) {
 	r, err := attest.NewRecord(c.key.Name(), kind, envelopes...)
 	if err != nil {
@@ -54,16 +54,19 @@ func (c *Coordinator) newRecordEntry(kind attest.RecordKind, envelopes ...*attes
 	return out, nil
 }
 
-// RecallPolicies adds the stored policies, given oldest first, to trust, which ends with
-// the pinned policy. Any policy of the stored chain may be pinned.
+// RecallPolicies adds the stored policies, given oldest first, to trust. trust ends with
+// the pinned policy, the one that the configuration trusts from the start. Any policy of
+// the stored chain may be pinned.
 //
-// If the pinned policy is not stored, it must directly follow the newest stored policy, or
-// trust must contain the policies in between. Evidence of earlier releases verifies only if
-// each policy names its predecessor.
+// If the pinned policy is newer than all stored policies, it must directly follow the
+// newest of them, or trust must contain the policies in between. Evidence of earlier
+// releases verifies only if each policy names its predecessor.
 func RecallPolicies(trust *policy.Chain, stored []*attest.Envelope) error {
 	pinned := trust.Newest()
 	for _, e := range stored {
 		var err error
+		// Add verifies the pinned policy and its successors, and also reports a policy
+		// whose serial cannot be read. Adopt inserts the older policies.
 		if head, headErr := policy.ReadHead(e.Payload); headErr != nil || head.Serial >= pinned.Serial {
 			err = trust.Add(e)
 		} else if _, adoptErr := trust.Adopt(e); errors.Is(adoptErr, policy.ErrOtherChain) {
@@ -98,7 +101,8 @@ func unstored(trust *policy.Chain, stored []*attest.Envelope) []*policy.Version 
 	return trust.Since(head.Serial)
 }
 
-// storePinned stores and logs, in their order, the policies of the pinned file that the store lacks.
+// storePinned stores and logs, oldest first, the policies of c.trust that are newer than
+// all stored ones. If the store is empty, it skips those that this coordinator may not log.
 func (c *Coordinator) storePinned(ctx context.Context) error {
 	stored, err := c.store.Policies(ctx, 0)
 	if err != nil {
@@ -159,12 +163,12 @@ type busParties struct {
 }
 
 // refreshPolicies adds the stored policies that are newer than c.trust to it. Call it
-// before relying on the newest policy: the notification about a policy reaches the loops in
-// no particular order.
+// before relying on the newest policy, because the notification about a new policy may not
+// have been handled yet.
 //
 // If a newer version of the program has stored a policy that this version cannot read, the
-// error wraps [policy.ErrUnreadable]. That ends [Coordinator.Run], and leaves the work to
-// the newer version.
+// error wraps [policy.ErrUnreadable]. In a background loop, that ends [Coordinator.Run] and
+// leaves the work to the newer version.
 func (c *Coordinator) refreshPolicies(ctx context.Context) error {
 	before := c.trust.Newest().Serial
 	stored, err := c.store.Policies(ctx, before)

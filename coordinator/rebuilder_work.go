@@ -13,9 +13,11 @@ import (
 )
 
 const (
-	// MissingAfter is how long after its last heartbeat an agent counts as missing.
+	// MissingAfter is how long after its last heartbeat an agent (one process of a
+	// rebuilder) no longer counts as running.
 	MissingAfter = 2 * time.Minute
-	// scheduleSlack is how late a scheduled agent may be, as the schedulers of CI services often are.
+	// scheduleSlack is how late a scheduled agent may be. Such an agent runs periodically,
+	// often from a CI service whose scheduler is not punctual.
 	scheduleSlack = time.Hour
 )
 
@@ -80,7 +82,7 @@ const (
 	AgentScheduled AgentStatus = "scheduled" // between two runs
 	AgentStopped   AgentStatus = "stopped"   // it was shut down
 	AgentWrongKey  AgentStatus = "wrong-key" // it runs, but not with the key that the policy names
-	AgentMissing   AgentStatus = "missing"   // not seen for [MissingAfter], or a run is overdue
+	AgentMissing   AgentStatus = "missing"   // silent for [MissingAfter] and not expected back, or a run is overdue
 )
 
 // Status returns the agent's status at the time now.
@@ -111,8 +113,9 @@ type workReader interface {
 	Work(ctx context.Context) (map[string]WorkView, error)
 }
 
-// addWork adds the current activity of each rebuilder whose vote is pending to s. This is
-// no secret: the dashboard shows it to everybody, even during the embargo.
+// addWork adds to s the current activity of each rebuilder whose vote is pending and that
+// has sent a heartbeat. This is no secret: the dashboard shows it to everybody, even while
+// the votes are secret.
 func (c api) addWork(ctx context.Context, s *bus.ReleaseStatus) {
 	work, err := c.reader.Work(ctx)
 	if err != nil { // the status is still useful without it

@@ -19,19 +19,24 @@ import (
 
 // These limit the requests for decisions, and set the pauses before the coordinator tries again.
 const (
+	// decideBatch is the maximum number of releases that are leased at once.
 	decideBatch = 256
 	// decideTimeout limits the wait for the answer to one request.
 	decideTimeout = 20 * time.Second
 	// decideBytes keeps a request for decisions well below bus.MaxMessage.
 	decideBytes = bus.MaxMessage / 2
 
-	policyLag     = 2 * time.Second
-	refusedPause  = 15 * time.Second
+	// policyLag is how long a release waits if this replica has not loaded its policy yet.
+	policyLag = 2 * time.Second
+	// refusedPause is the base of the pause after an unexpected failure.
+	refusedPause = 15 * time.Second
+	// notReadyPause is the base of the pause after a temporary failure, or a refusal that
+	// is not final yet.
 	notReadyPause = time.Second
 )
 
-// decide requests the signer's decisions about releases whose vote set is closed, until
-// none is due.
+// decide requests the signer's decisions about the releases that have enough agreeing votes
+// and accept no more, until none is due. Such a release with its votes is called a case.
 func (c *Coordinator) decide(ctx context.Context) error {
 	if err := c.refreshPolicies(ctx); err != nil {
 		return err
@@ -88,8 +93,9 @@ func (c *Coordinator) extendLeases(ctx context.Context, cases []Undecided, until
 	return nil
 }
 
-// dropSuperseded expires the cases that were opened under an older policy, and returns the other cases. A
-// policy that this replica does not know must be newer, because another replica has stored it.
+// dropSuperseded expires the cases that were opened under an older policy, so that their
+// requests can be opened again, and returns the other cases. It keeps a case whose policy
+// this replica does not know, because another replica has just stored that policy.
 func (c *Coordinator) dropSuperseded(ctx context.Context, cases []Undecided) ([]Undecided, error) {
 	newest := c.trust.Newest()
 	var current []Undecided
@@ -294,6 +300,8 @@ const notSigned = "the signer does not sign it: "
 // if the signer has refused it several times in a row, and otherwise postpones it. The signer's claim that the
 // deadline has passed does not count as a refusal, because the database's clock decides that.
 func (c *Coordinator) postponeOrRefuse(ctx context.Context, u Undecided, why error) error {
+	// A refusal does not count either while the signer may lack recent log entries, such as
+	// a new policy.
 	refused := isRefusal(why) && reason.OfError(why) != bus.CodeExpired && c.checkSignerIsInformed(ctx) == nil
 	isFinal := c.decisionFailures.countRefusal(u.Release, refused)
 	if !isFinal {
@@ -301,6 +309,7 @@ func (c *Coordinator) postponeOrRefuse(ctx context.Context, u Undecided, why err
 	}
 	c.log.WarnContext(ctx, "release refused", slog.Any("release", u.Release), slog.Any("reason", why))
 	message := notSigned + withoutSecrets(why.Error(), u.Artifacts)
+	// Another attempt can succeed only under a different policy.
 	reopen := u.Terms.Policy != c.trust.Newest().Digest
 	return c.ignoreLostLease(c.store.Expire(ctx, u.Release, u.Fence, message, policy.ReasonSignerRefuses, reopen))
 }
@@ -354,8 +363,9 @@ func (c *Coordinator) ignoreLostLease(err error) error {
 // hexRun matches a digest, even if it is shortened.
 var hexRun = regexp.MustCompile(`[0-9a-fA-F]{12,}`)
 
-// withoutSecrets removes file names and digests from a message of another process. They are under embargo:
-// they stay secret until the decision, so that no rebuilder can copy another's result.
+// withoutSecrets removes the names of files, and anything that looks like a digest, from
+// the message s. They stay secret until the decision is in the log, so that no rebuilder
+// can copy another's result.
 func withoutSecrets(s string, files attest.Artifacts) string {
 	for _, a := range files {
 		s = strings.ReplaceAll(s, a.Name, "…")
