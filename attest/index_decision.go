@@ -21,10 +21,10 @@ type IndexRule string
 // The rules, from the weakest to the strictest.
 const (
 	IndexReport IndexRule = "report" // no package must be covered; uncovered packages are only counted
-	// IndexNew requires this of packages that the last signed index did not list in the
-	// same way.
+	// IndexNew requires coverage of the packages that the last signed index did not list in
+	// the same way.
 	IndexNew IndexRule = "new"
-	IndexAll IndexRule = "all" // unchanged packages must be covered too
+	IndexAll IndexRule = "all" // both new and unchanged packages must be covered
 )
 
 // IndexRules returns all rules, from the weakest to the strictest.

@@ -106,8 +106,8 @@ func checkSurelyNotStopped(newest *policy.Version, r translog.Release, signed bo
 			return fmt.Errorf("its decision at log entry %d may depend on the stolen key of %s", r.Decision.Index, s.Key.Name())
 		}
 	}
-	// Until a release from a Git tag is signed, the withdrawal of its tag or a newer rule
-	// about signed tags can stop it too.
+	// Until a release is signed, the withdrawal of its Git tag or a newer rule about signed
+	// tags can stop it too.
 	if !signed && (r.Tag != "" || hasOtherTagRules(newest, r)) {
 		return fmt.Errorf("its decision at log entry %d is not signed, and may be stopped", r.Decision.Index)
 	}
