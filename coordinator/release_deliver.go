@@ -93,8 +93,8 @@ func newDeliveries(store DeliveryStore) deliveries {
 	return deliveries{store: store, slots: semaphore.NewWeighted(copiesAtOnce), requested: newBroadcast()}
 }
 
-// use waits for one of the copiesAtOnce slots, and then calls call with the store.
-func (d deliveries) use(ctx context.Context, call func(DeliveryStore) error) error {
+// withSlot waits for one of the copiesAtOnce slots, and then calls call with the store.
+func (d deliveries) withSlot(ctx context.Context, call func(DeliveryStore) error) error {
 	if err := d.slots.Acquire(ctx, 1); err != nil {
 		return bus.Errorf(bus.KindUnavailable, "coordinator is busy or stopping; try again")
 	}
@@ -103,7 +103,7 @@ func (d deliveries) use(ctx context.Context, call func(DeliveryStore) error) err
 }
 
 func (d deliveries) storePiece(ctx context.Context, rebuilder string, p bus.BuildPiece) (wrong bool, err error) {
-	err = d.use(ctx, func(s DeliveryStore) (err error) {
+	err = d.withSlot(ctx, func(s DeliveryStore) (err error) {
 		wrong, err = s.StoreArtifactPiece(ctx, rebuilder, p)
 		return err
 	})
@@ -114,7 +114,7 @@ func (d deliveries) storePiece(ctx context.Context, rebuilder string, p bus.Buil
 // which of them are already stored.
 func (c api) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest) (*bus.Delivery, *bus.Error) {
 	var d DeliveryState
-	err := c.deliveries.use(ctx, func(s DeliveryStore) (err error) {
+	err := c.deliveries.withSlot(ctx, func(s DeliveryStore) (err error) {
 		d, err = s.RequestArtifacts(ctx, q, bus.MaxDelivery)
 		return err
 	})
@@ -137,7 +137,7 @@ func (c api) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest) (*bus.
 
 // DownloadArtifact gives a publisher a piece of an artifact of a signed release.
 func (c api) DownloadArtifact(ctx context.Context, p bus.ArtifactPiece) (data []byte, _ *bus.Error) {
-	err := c.deliveries.use(ctx, func(s DeliveryStore) (err error) {
+	err := c.deliveries.withSlot(ctx, func(s DeliveryStore) (err error) {
 		data, err = s.ArtifactPiece(ctx, p)
 		return err
 	})
@@ -155,7 +155,7 @@ func (c api) RequestedReleases(ctx context.Context, waitSeconds int) (releases [
 	defer timer.Stop()
 	for {
 		requested := c.deliveries.requested.wait() // subscribe before reading, so that no request is missed
-		err := c.deliveries.use(ctx, func(s DeliveryStore) (err error) {
+		err := c.deliveries.withSlot(ctx, func(s DeliveryStore) (err error) {
 			releases, err = s.RequestedReleases(ctx)
 			return err
 		})
@@ -175,7 +175,7 @@ func (c api) RequestedReleases(ctx context.Context, waitSeconds int) (releases [
 // OfferArtifacts returns the piece of its outputs that rebuilder should upload next, or nil
 // if none is needed.
 func (c api) OfferArtifacts(ctx context.Context, rebuilder string, o bus.Offer) (next *bus.ArtifactPiece, _ *bus.Error) {
-	err := c.deliveries.use(ctx, func(s DeliveryStore) error {
+	err := c.deliveries.withSlot(ctx, func(s DeliveryStore) error {
 		offered, err := c.withTerms(ctx, rebuilder, o)
 		if err == nil {
 			next, err = s.NextUpload(ctx, offered)

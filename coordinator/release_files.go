@@ -38,13 +38,13 @@ func (m MissingFiles) Error() string {
 // requestFiles returns the files that agents must download from the coordinator to build r:
 // those in named, and the recipe's sources without a URL. If named is empty, the publisher
 // may be repeating a request, so the files of the earlier request are used in its place.
-func (c *Coordinator) requestFiles(ctx context.Context, r attest.Request, named []bus.RepositoryFile) ([]bus.RepositoryFile, error) {
-	if err := checkFiles(named); err != nil {
+func (c *Coordinator) requestFiles(ctx context.Context, r attest.Request, declared []bus.RepositoryFile) ([]bus.RepositoryFile, error) {
+	if err := checkFiles(declared); err != nil {
 		return nil, err
 	}
 	withoutURL := slices.DeleteFunc(slices.Clone(r.Recipe.Sources), func(s attest.Source) bool { return len(s.URLs) > 0 || s.Size == 0 })
-	files := slices.Clone(named)
-	if len(named) == 0 && len(withoutURL) > 0 {
+	files := slices.Clone(declared)
+	if len(declared) == 0 && len(withoutURL) > 0 {
 		var err error
 		if files, err = c.store.EarlierFiles(ctx, r, withoutURL); err != nil {
 			return nil, err
@@ -64,10 +64,10 @@ func (c *Coordinator) requestFiles(ctx context.Context, r attest.Request, named 
 // explainUnnamedFiles returns err, unless it is a [MissingFiles] with a file that is not in
 // named. The publisher's client does not know that it should upload such a file, so the
 // result is then an error that explains this.
-func explainUnnamedFiles(err error, r attest.Request, named []bus.RepositoryFile) error {
+func explainUnnamedFiles(err error, r attest.Request, declared []bus.RepositoryFile) error {
 	missing, _ := errors.AsType[MissingFiles](err)
 	for _, d := range missing {
-		if slices.ContainsFunc(named, func(f bus.RepositoryFile) bool { return f.SHA256 == d }) {
+		if slices.ContainsFunc(declared, func(f bus.RepositoryFile) bool { return f.SHA256 == d }) {
 			continue
 		}
 		what := "file " + d.String()

@@ -177,31 +177,31 @@ func linksOf(j Job, key attest.VerifierKey, signatures [][]byte) (map[attest.Dig
 // buildEvidence builds the release's evidence with all signatures known so far.
 func (c *Coordinator) buildEvidence(ctx context.Context, made Made, p logProofs, parts *Parts) ([]byte, error) {
 	j := made.Job
-	in := evidence.Parts{
+	bundleParts := evidence.Parts{
 		Request: j.Request, Opening: j.Opening, OpeningProof: p.opening,
 		Claim: parts.Claim, Votes: parts.Votes, Artifacts: j.Artifacts,
 		Decision: evidence.Logged{Envelope: j.Decision, Proof: p.decision},
 	}
 	for _, s := range parts.Signatures {
-		in.Signatures = append(in.Signatures, evidence.Signature{
+		bundleParts.Signatures = append(bundleParts.Signatures, evidence.Signature{
 			Artifact: s.Artifact, Certificate: s.Certificate, Kind: s.Kind, Signature: s.Signature,
 		})
 	}
 	for name, signature := range made.Signatures {
-		in.Signatures = append(in.Signatures, evidence.Signature{
+		bundleParts.Signatures = append(bundleParts.Signatures, evidence.Signature{
 			Artifact: name, Certificate: j.Certificate, Kind: attest.SignatureKindOf(j.Certificate), Signature: signature,
 		})
 	}
-	earlierPolicies, err := c.addEarlierDecisions(ctx, &in, p.under)
+	earlierPolicies, err := c.addEarlierDecisions(ctx, &bundleParts, p.under)
 	if err != nil {
 		return nil, err
 	}
-	in.Policies = c.trust.To(p.under.Digest, earlierPolicies...)
-	in.Certificates, err = usedCertificates(made, parts, in.Signatures)
+	bundleParts.Policies = c.trust.To(p.under.Digest, earlierPolicies...)
+	bundleParts.Certificates, err = usedCertificates(made, parts, bundleParts.Signatures)
 	if err != nil {
 		return nil, err
 	}
-	b, err := evidence.Build(in)
+	b, err := evidence.Build(bundleParts)
 	if err != nil {
 		return nil, err
 	}
@@ -211,32 +211,32 @@ func (c *Coordinator) buildEvidence(ctx context.Context, made Made, p logProofs,
 // addEarlierDecisions adds the decisions of other releases to the evidence, if a signature names them. That
 // happens when several releases contain the same bytes, because the signature names the first of their
 // decisions in the log. It returns the policies of the added decisions.
-func (c *Coordinator) addEarlierDecisions(ctx context.Context, in *evidence.Parts, version *policy.Version) ([]attest.Digest, error) {
-	own := in.Decision.Envelope.Digest()
+func (c *Coordinator) addEarlierDecisions(ctx context.Context, bundleParts *evidence.Parts, version *policy.Version) ([]attest.Digest, error) {
+	own := bundleParts.Decision.Envelope.Digest()
 	known := map[attest.Digest]bool{own: true}
 	policies := []attest.Digest{}
-	for _, s := range in.Signatures {
-		named, err := s.Decision()
+	for _, s := range bundleParts.Signatures {
+		digest, err := s.Decision()
 		if err != nil {
 			return nil, fmt.Errorf("signature of %s: %w", s.Artifact, err)
 		}
-		if known[named] {
+		if known[digest] {
 			continue
 		}
-		known[named] = true
-		first, err := c.store.DecisionByDigest(ctx, named)
+		known[digest] = true
+		earlier, err := c.store.DecisionByDigest(ctx, digest)
 		if err != nil {
 			return nil, err
 		}
-		d, err := attest.ParseDecision(first.Envelope.Payload)
+		d, err := attest.ParseDecision(earlier.Envelope.Payload)
 		if err != nil {
 			return nil, err
 		}
-		proof, err := c.prover.Proof(ctx, first.LogIndex, version)
+		proof, err := c.prover.Proof(ctx, earlier.LogIndex, version)
 		if err != nil {
 			return nil, err
 		}
-		in.Earlier = append(in.Earlier, evidence.Logged{Envelope: first.Envelope, Proof: proof})
+		bundleParts.Earlier = append(bundleParts.Earlier, evidence.Logged{Envelope: earlier.Envelope, Proof: proof})
 		policies = append(policies, d.Policy)
 	}
 	return policies, nil

@@ -292,8 +292,8 @@ func (c *Coordinator) publishTasks(ctx context.Context) error {
 			tasks[request.Suite] = append(tasks[request.Suite], bus.Task{Opening: r.Opening, Request: r.Body})
 			done = append(done, r.ID)
 		}
-		for suite, some := range tasks {
-			if err := c.bus.PublishTask(ctx, suite, some...); err != nil {
+		for suite, suiteTasks := range tasks {
+			if err := c.bus.PublishTask(ctx, suite, suiteTasks...); err != nil {
 				return err
 			}
 		}
