@@ -16,11 +16,12 @@ import (
 )
 
 const (
-	// maxUnconfirmedBytes limits the total size of one rebuilder's copies that are
-	// incomplete, or that no decision names yet. It allows for the largest delivery.
+	// maxUnconfirmedBytes limits the total size of one rebuilder's copies (the built files
+	// that it uploads) that are incomplete, or that no decision names yet. It allows for
+	// the largest delivery.
 	maxUnconfirmedBytes = 8 << 30
-	// maxCopyBytes limits the total size of the agreed copies of releases from Git. The
-	// same limit applies separately to the agreed copies of all other releases.
+	// maxCopyBytes limits the total size of the agreed copies, those that a decision names.
+	// It applies separately to releases that are built from Git and to all other releases.
 	maxCopyBytes = 16 << 30
 	// copiesAtOnce limits the database connections that deliveries use, so that some stay
 	// free for votes.
@@ -33,18 +34,19 @@ const (
 // publisher requests the artifacts of a signed release. Rebuilders poll for such requests
 // and upload the files in pieces, and the publisher then downloads them.
 type DeliveryStore interface {
-	// RequestArtifacts records that a publisher is waiting for the artifacts in q, and
-	// returns their state. The request lapses unless it is repeated. Nothing is recorded if
-	// the artifacts exceed limit bytes in total, if the release is not signed, or if it has
-	// a withdrawn file; the result shows which. It returns [ErrNotFound] if the release is
-	// unknown.
+	// RequestArtifacts records that a publisher is waiting for those artifacts in q that
+	// are not stored yet, and returns their state. The request lapses unless it is
+	// repeated. Nothing is recorded if the artifacts exceed limit bytes in total, if the
+	// release is not signed, or if it has a withdrawn file; the result shows which. It
+	// returns [ErrNotFound] if the release is unknown.
 	RequestArtifacts(ctx context.Context, q bus.DeliveryRequest, limit int64) (DeliveryState, error)
-	// RequestedReleases returns the releases whose artifacts a publisher waits for.
+	// RequestedReleases returns up to [bus.MaxReleasesAsked] releases whose artifacts a
+	// publisher has recently requested.
 	RequestedReleases(ctx context.Context) ([]attest.Digest, error)
 	// NextUpload returns the piece that o.Rebuilder should upload next, or nil if none is
 	// needed. Until the decision is in the log, the result must not depend on other
-	// rebuilders' votes or uploads, because that would break the embargo. It returns
-	// [ErrQuota] if the upload would exceed o.Quota.
+	// rebuilders' votes or uploads, because it would reveal what they have built. It
+	// returns [ErrQuota] if the upload would exceed o.Quota.
 	NextUpload(ctx context.Context, o Offered) (*bus.ArtifactPiece, error)
 	// StoreArtifactPiece stores the next piece of an upload that NextUpload has started,
 	// and returns [ErrNotFound] for any other piece. After the last piece it verifies the
@@ -53,9 +55,9 @@ type DeliveryStore interface {
 	// ArtifactPiece returns a piece of an artifact of a signed release. It returns
 	// [ErrNotFound] if the artifact is not stored or is withdrawn.
 	ArtifactPiece(ctx context.Context, p bus.ArtifactPiece) ([]byte, error)
-	// DropCopies deletes the copies that are no longer needed. Among the agreed copies it
-	// keeps the most recently used: up to limit bytes for releases from Git, and another
-	// limit bytes for all other releases.
+	// DropCopies deletes the copies that have expired or are no longer needed. Among the
+	// other agreed copies it keeps the most recently used: up to limit bytes for releases
+	// from Git, and another limit bytes for all other releases.
 	DropCopies(ctx context.Context, limit int64) error
 }
 
@@ -147,8 +149,8 @@ func (c api) DownloadArtifact(ctx context.Context, p bus.ArtifactPiece) (data []
 	return data, toBusError(err)
 }
 
-// RequestedReleases returns the releases whose artifacts a publisher is waiting for. If
-// there are none, it waits up to waitSeconds for a request. These releases are signed, so
+// RequestedReleases returns releases whose artifacts a publisher is waiting for. If there
+// are none, it waits up to waitSeconds for a request. These releases have been signed, so
 // the list reveals nothing secret.
 func (c api) RequestedReleases(ctx context.Context, waitSeconds int) (releases []attest.Digest, _ *bus.Error) {
 	timer := time.NewTimer(time.Duration(waitSeconds) * time.Second)
@@ -191,7 +193,8 @@ func (c api) OfferArtifacts(ctx context.Context, rebuilder string, o bus.Offer) 
 	return next, c.rebuilderBusError(ctx, rebuilder, "offering artifacts", err)
 }
 
-// withTerms adds the quota and the suite's retention period to the offer o.
+// withTerms completes the offer o with the rebuilder's quota, the suite's retention period,
+// and whether the release is built from Git.
 func (c *Coordinator) withTerms(ctx context.Context, rebuilder string, o bus.Offer) (Offered, error) {
 	release, err := c.store.Release(ctx, o.Release)
 	if err != nil {

@@ -9,22 +9,27 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// EarlierVote is a vote in another release of the same build: of the same suite, source, version and
-// architecture. That release may be an earlier attempt, or belong to another request.
+// EarlierVote is a vote in another release of the same build: of the same suite, source,
+// version and architecture. That release may be an earlier attempt, or belong to another
+// request. Set is the digest of the files that the rebuilder built.
 type EarlierVote struct {
 	Rebuilder string
 	Operator  string // under the policy of that release
 	Set       attest.Digest
 }
 
-// awaitsDissenters reports whether a release on which enough operators agree must still wait for operators
-// that have voted for other files in another release of the same build.
+// awaitsDissenters reports whether a release on which enough operators agree must still
+// wait for earlier dissenters: operators that have no result yet, and that voted for other
+// files in another release of the same build. It must wait if repeating their dissent would
+// exceed the suite's MaxDissent.
 //
-// The settle time alone is too short for that. Whoever can start a new attempt could otherwise have the
-// release signed by operators that reuse their results, or that are faster, while the dissenter still builds.
+// The settle time, for which every release waits for further votes, is too short for that.
+// Whoever can start a new attempt could otherwise have the release signed by operators that
+// reuse their results, or that are faster, while the dissenter still builds.
 //
-// Only the coordinator knows the earlier votes, so the rule can only close the votes later. It ends at the
-// deadline, so that an operator cannot block a release by dissenting once and then staying silent.
+// Only the coordinator knows the earlier votes, so the signer cannot enforce this rule, and
+// the rule can only delay the end of voting. The wait ends at the deadline, so that an
+// operator cannot block a release by dissenting once and then staying silent.
 func awaitsDissenters(k Case, verdict policy.Verdict, at attest.Time) bool {
 	if at >= k.Opening.Deadline {
 		return false
@@ -65,8 +70,9 @@ func withoutResult(verdict policy.Verdict) []string {
 	return operators
 }
 
-// dissentedEarlier reports whether an operator has voted for another set than the agreed one. The admins may
-// since have renamed the operator or replaced its rebuilder, so either name identifies the vote.
+// dissentedEarlier reports whether one of the earlier votes of operator is for another set
+// of files than agreed. The admins may since have renamed the operator or replaced its
+// rebuilder, so either name identifies the vote.
 func dissentedEarlier(operator string, invited []*policy.Rebuilder, earlier []EarlierVote, agreed attest.Digest) bool {
 	for _, vote := range earlier {
 		if vote.Set == agreed {
@@ -84,10 +90,11 @@ func dissentedEarlier(operator string, invited []*policy.Rebuilder, earlier []Ea
 	return false
 }
 
-// waitForDissenters turns the transition of an agreed release into a wait until its deadline.
+// waitForDissenters changes t, the transition of an agreed release, so that the release
+// waits and is evaluated again no later than at its deadline.
 //
-// The embargo hides who built what. So the reason names all operators without a result, which is public,
-// and does not say which of them have dissented.
+// Who built what is still secret. So the reason names all operators without a result, which
+// is public, and does not say which of them have dissented.
 func waitForDissenters(t Transition, k Case, verdict policy.Verdict) Transition {
 	deadline := k.Opening.Deadline
 	t.Due = min(deadline, verdict.Next)

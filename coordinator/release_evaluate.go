@@ -13,8 +13,9 @@ import (
 // evaluateBatch bounds the releases that one transaction judges.
 const evaluateBatch = 256
 
-// evaluate judges every release that is due. A release is due when new votes may decide it, or when its settle
-// time or its deadline has passed.
+// evaluate judges the open releases that are due, and stores their next states. A release
+// is due when new votes may decide it, or when its deadline or its settle time (the wait
+// for further votes after it has enough) has passed.
 func (c *Coordinator) evaluate(ctx context.Context) error {
 	for {
 		if err := c.refreshPolicies(ctx); err != nil {
@@ -46,6 +47,7 @@ func (c *Coordinator) judge(k Case, at attest.Time) Transition {
 		}
 	}
 	t.PolicyEnded = at >= version.Expires
+	// t.Close means that the operators agree on t.Set, and that voting ends.
 	if t.Close {
 		if err := c.checkAgreedSet(version, k, t.Set); err != nil {
 			return Transition{
@@ -54,20 +56,23 @@ func (c *Coordinator) judge(k Case, at attest.Time) Transition {
 			}
 		}
 	}
-	// An attempt that expired before its deadline is retried only after a pause.
+	// An attempt that expired early, before its deadline and the end of its policy, is
+	// retried only after a pause. It was probably ended by faults of machines, which need
+	// time to be fixed.
 	if t.State == Expired && at <= min(k.Opening.Deadline, version.Expires-1) {
 		t.Again = at.Add(pauseAfter(k.Opening.Attempt, c.retryAfter))
 	}
 	return t
 }
 
-// Judge evaluates the case k under the policy version at the time at, and turns the verdict
-// into a transition. It is the source of everything that the coordinator reports about a
-// release's votes.
+// Judge evaluates the case k (a release with its votes) under the policy version at the
+// time at, and turns the verdict into a transition. The transition's Reason is public at
+// once, so digests are removed from it.
 func Judge(version *policy.Version, k Case, at attest.Time) Transition {
 	k.Policy = version
-	// Rebuilders cancel their builds shortly before the deadline, and their reports can arrive after it. So the release
-	// is judged as of its deadline until ReportTime has passed.
+	// Rebuilders cancel their builds shortly before the deadline, and their failure reports
+	// can arrive after it. So the release is judged as of its deadline until ReportTime has
+	// passed.
 	if deadline := k.Opening.Deadline; at > deadline && at <= deadline.Add(ReportTime) {
 		at = deadline
 	}
@@ -117,7 +122,8 @@ const (
 	longestPause = time.Hour
 )
 
-// pauseAfter returns the pause after an attempt. It grows fourfold with each attempt, because a fault that
+// pauseAfter returns the pause after the given attempt, where first is the pause after
+// attempt 1. It grows fourfold with each attempt, up to longestPause, because a fault that
 // lasts longer than a minute usually needs a person, who may be asleep.
 func pauseAfter(attempt int, first time.Duration) time.Duration {
 	pause := first

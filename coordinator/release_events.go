@@ -10,10 +10,12 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
+// eventBatch is the number of events or equivocations that are read from the store at once.
 const eventBatch = 500
 
-// publishEvents logs new equivocations, and then publishes the stored state changes on the
-// bus. Each event is published at least once.
+// publishEvents logs new equivocations, and then publishes the stored state changes of
+// releases on the bus. An event is marked as published only after it was sent, so it may be
+// sent twice.
 func (c *Coordinator) publishEvents(ctx context.Context) error {
 	if err := c.logEquivocations(ctx); err != nil {
 		return err
@@ -41,6 +43,8 @@ func (c *Coordinator) publishEvents(ctx context.Context) error {
 	}
 }
 
+// logEquivocations adds the stored equivocations to the transparency log. An equivocation
+// is a pair of different votes by one operator on one release.
 func (c *Coordinator) logEquivocations(ctx context.Context) error {
 	for {
 		proofs, err := c.store.UnloggedEquivocations(ctx, eventBatch)

@@ -35,9 +35,11 @@ func (m MissingFiles) Error() string {
 	return fmt.Sprintf("%d files that the request names are missing", len(m))
 }
 
-// requestFiles returns the files that agents must download from the coordinator to build r:
-// those in named, and the recipe's sources without a URL. If named is empty, the publisher
-// may be repeating a request, so the files of the earlier request are used in its place.
+// requestFiles returns the files that rebuilders must download from the coordinator to
+// build r: those that the publisher has declared, and the recipe's non-empty sources
+// without a URL. If declared is empty, the publisher may be repeating a request, so the
+// files of the earlier request are used in its place. The result is nil if there are no
+// such declared or earlier files, and the build needs no uploads.
 func (c *Coordinator) requestFiles(ctx context.Context, r attest.Request, declared []bus.RepositoryFile) ([]bus.RepositoryFile, error) {
 	if err := checkFiles(declared); err != nil {
 		return nil, err
@@ -50,6 +52,7 @@ func (c *Coordinator) requestFiles(ctx context.Context, r attest.Request, declar
 			return nil, err
 		}
 	}
+	// The list of packages of a build environment must be uploaded for any back-end.
 	if len(files) == 0 && !slices.Contains(backendsNeedingUploads, r.Recipe.Backend) && !slices.ContainsFunc(withoutURL, func(s attest.Source) bool { return s.Name == buildenv.SourceName }) {
 		return nil, nil // the back-end gets them elsewhere, as Go modules from a proxy
 	}
@@ -62,7 +65,7 @@ func (c *Coordinator) requestFiles(ctx context.Context, r attest.Request, declar
 }
 
 // explainUnnamedFiles returns err, unless it is a [MissingFiles] with a file that is not in
-// named. The publisher's client does not know that it should upload such a file, so the
+// declared. The publisher's client does not know that it should upload such a file, so the
 // result is then an error that explains this.
 func explainUnnamedFiles(err error, r attest.Request, declared []bus.RepositoryFile) error {
 	missing, _ := errors.AsType[MissingFiles](err)

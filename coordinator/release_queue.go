@@ -23,9 +23,9 @@ const topicQueue Topic = "queue"
 // removes it, and the caller opens its release. If the caller fails in between,
 // [Coordinator.openNext] opens it.
 type queueStore interface {
-	// Enqueue stores s, unless it is already stored. quota is the publisher's quota. An
-	// urgent request skips the queue, or leaves it if it is already queued. There are three
-	// outcomes:
+	// Enqueue stores s, unless it is already stored. quota is the publisher's limit on open
+	// releases. An urgent request skips the queue, or leaves it if it is already queued.
+	// There are three outcomes:
 	//
 	//   - newest is not nil: the request already has a release, and this is its newest
 	//     attempt.
@@ -46,8 +46,8 @@ type queueStore interface {
 	// The caller must open the request. If it has not done so after the duration fresh,
 	// [Store.Unopened] returns the request.
 	Dequeue(ctx context.Context, fresh time.Duration, choose func(backlog.State) (backlog.Head, bool)) (*Submission, error)
-	// UrgentFor returns the urgent releases that rebuilder has neither answered nor begun
-	// to build, oldest first.
+	// UrgentFor returns up to [bus.MaxWorking] urgent releases that rebuilder has neither
+	// answered nor begun to build, in the order in which they became urgent.
 	UrgentFor(ctx context.Context, rebuilder string) ([]attest.Digest, error)
 	// Request returns the stored request with the given digest, queued or not, or
 	// [ErrNotFound].
@@ -126,8 +126,8 @@ func (c *Coordinator) dequeue(ctx context.Context) (*Submission, error) {
 		}
 		// Next lets suites and publishers take turns. It picks the first request whose
 		// publisher is below its quota, and for which enough operators have room. It also
-		// picks a request that can never be opened under this policy, for example because
-		// its suite is gone, so that the caller ends it.
+		// picks a request that the policy no longer admits, for example because its suite
+		// is gone, so that the caller ends it.
 		return s.Next(version)
 	})
 }

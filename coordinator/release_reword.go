@@ -6,14 +6,14 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// reword updates the explanations of releases that received statements after their votes
-// were closed. It changes no release's state.
+// reword updates the texts that explain the outcome of a release, if rebuilders' statements
+// arrived after voting on it ended. It changes no release's state.
 func (c *Coordinator) reword(ctx context.Context) error {
 	for {
 		n, err := c.store.Reword(ctx, evaluateBatch, func(k Case, at attest.Time) Transition {
 			version, known := c.trust.ByDigest(k.Opening.Policy)
 			if !known {
-				return Transition{} // changes nothing
+				return Transition{} // keeps the stored explanation
 			}
 			return Judge(version, k, at)
 		})

@@ -22,13 +22,15 @@ import (
 const (
 	// signAtOnce is the number of requests that a signer handles at one time.
 	signAtOnce = 4
-	// signTimeout and perSignature limit the wait for a signer when no other signer can take over. The slowest
-	// device makes an RSA signature in well under perSignature.
+	// The timeout of a request for signatures is signTimeout, plus perSignature for each
+	// signature of a release. The slowest device makes an RSA signature in well under
+	// perSignature.
 	signTimeout  = 20 * time.Second
 	perSignature = time.Second
 )
 
-// sign starts the signing jobs of logged decisions that are due.
+// sign starts the signing jobs that are due. A release whose decision is in the published
+// log has one job for each certificate that must sign it.
 func (c *Coordinator) sign(ctx context.Context) error {
 	return runDueJobs(ctx, c.releases, c.store.ClaimJobs, func(j Job) { c.runLeased(ctx, c.releases, c.releaseJob(j)) })
 }
@@ -40,6 +42,7 @@ func (c *Coordinator) releaseJob(j Job) job {
 		attempts:    j.Attempts,
 		certificate: j.Certificate,
 		step:        func(ctx context.Context) error { return c.signRelease(ctx, j) },
+		// A release is never decided again, so the last argument is ignored.
 		retry: func(ctx context.Context, why string, at time.Time, _ bool) error {
 			if why != "" {
 				why = c.withDelay("logged, but " + why)
@@ -86,7 +89,8 @@ func (c *Coordinator) makeSignatures(ctx context.Context, j Job) (Made, error) {
 	return made, err
 }
 
-// logProofs has the policy of a decision, and the proofs that the opening and the decision are in the log. The
+// logProofs holds the policy of a decision, and the proofs that the decision and the
+// release's opening (the coordinator's statement that started it) are in the log. The
 // proofs use checkpoints that a client accepts if it trusts this policy.
 type logProofs struct {
 	under             *policy.Version
@@ -157,7 +161,9 @@ func (c *Coordinator) requestSignatures(ctx context.Context, made *Made, parts *
 	return err
 }
 
-// linksOf verifies the signer's link signatures, if it made any, and returns the links.
+// linksOf verifies the signer's signatures for in-toto links, if it made any, and returns
+// the links by file digest. A link is an attestation in the format of rebuilderd.
+// signatures is in the order of j.Missing.
 func linksOf(j Job, key attest.VerifierKey, signatures [][]byte) (map[attest.Digest][]byte, error) {
 	links := map[attest.Digest][]byte{}
 	for _, a := range j.Artifacts.Files() {
@@ -208,9 +214,10 @@ func (c *Coordinator) buildEvidence(ctx context.Context, made Made, p logProofs,
 	return b.Encode()
 }
 
-// addEarlierDecisions adds the decisions of other releases to the evidence, if a signature names them. That
-// happens when several releases contain the same bytes, because the signature names the first of their
-// decisions in the log. It returns the policies of the added decisions.
+// addEarlierDecisions adds to bundleParts the decisions of other releases that its
+// signatures name. Several releases can contain the same bytes, which are signed only once,
+// and that signature names the first of their decisions in the log. It returns the policies
+// of the added decisions.
 func (c *Coordinator) addEarlierDecisions(ctx context.Context, bundleParts *evidence.Parts, version *policy.Version) ([]attest.Digest, error) {
 	own := bundleParts.Decision.Envelope.Digest()
 	known := map[attest.Digest]bool{own: true}
@@ -242,8 +249,9 @@ func (c *Coordinator) addEarlierDecisions(ctx context.Context, bundleParts *evid
 	return policies, nil
 }
 
-// usedCertificates parses the certificates that the given signatures were made with. It leaves out the suite's
-// other certificates, which the store may know although they have not signed yet.
+// usedCertificates parses the OpenPGP certificates that the given signatures were made
+// with. It leaves out the suite's other certificates, which the store may know although
+// they have not signed yet.
 func usedCertificates(made Made, parts *Parts, signatures []evidence.Signature) ([]*openpgp.Certificate, error) {
 	all := map[string][]byte{}
 	maps.Copy(all, parts.Certificates)

@@ -23,10 +23,12 @@ const (
 	openGracePeriod = 5 * time.Second
 )
 
-// Submit verifies and stores a release request, and opens it if there is room. publisher is
-// the identity of the connection. Submitting the same request again returns its newest
-// release. For a queued request, the reply has the request's digest in place of a release
-// ID.
+// Submit verifies and stores a release request, and opens it if there is room. To open a
+// request is to start a release, one attempt at building it; if the attempt expires,
+// another may follow. publisher is the identity of the connection.
+//
+// If the request is already stored and still valid, Submit returns its newest release. For
+// a queued request, the reply has the request's digest in place of a release ID.
 func (c api) Submit(ctx context.Context, publisher string, r bus.SubmitRequest) bus.SubmitReply {
 	release, attempt, err := c.submitRequest(ctx, publisher, r)
 	if missing, ok := errors.AsType[MissingFiles](err); ok {
@@ -76,14 +78,17 @@ func (c *Coordinator) submitRequest(ctx context.Context, publisher string, r bus
 	if err := version.InForce(attest.At(now)); err != nil {
 		return none, 0, bus.Errorf(bus.KindDenied, "%v", err)
 	}
-	// A repeated request may come without its claim, which is then taken from the earlier
-	// submission.
+	// The claim lists the files that the publisher has built itself, and the request has
+	// only its salted digest. A repeated request may come without the claim, which is then
+	// taken from the earlier submission.
 	if r.Claim == nil && !request.Claim.IsZero() {
 		r.Claim, err = c.store.EarlierClaim(ctx, request)
 		if err != nil && !errors.Is(err, ErrNotFound) {
 			return none, 0, err
 		}
 	}
+	// A claim must be present exactly if the request has a digest for one, and must match
+	// that digest.
 	if request.Claim.IsZero() != (r.Claim == nil) || r.Claim != nil && !r.Claim.Matches(request.Claim) {
 		return none, 0, bus.Errorf(bus.KindInvalid, "the claim does not match the salted digest in the request")
 	}
@@ -114,9 +119,9 @@ func (c *Coordinator) submitRequest(ctx context.Context, publisher string, r bus
 	return c.openAttempt(ctx, s, 1)
 }
 
-// openAttempt opens the given attempt at s, and returns the release ID and attempt. If
-// another replica opens the same attempt concurrently, the store keeps one of the two
-// releases, and openAttempt returns the ID of that one.
+// openAttempt opens the given attempt at s, and returns the release ID and attempt. If the
+// attempt is already open, for example through another replica, it returns the ID of the
+// request's newest release.
 func (c *Coordinator) openAttempt(ctx context.Context, s Submission, attempt int) (attest.Digest, int, error) {
 	version := c.trust.Newest()
 	r, err := c.newRelease(ctx, version, s, attempt)
@@ -147,8 +152,8 @@ func (c *Coordinator) openAttempt(ctx context.Context, s Submission, attempt int
 	return r.ID, attempt, nil
 }
 
-// newRelease signs the opening for an attempt at s under the policy version, and returns
-// the release, ready to be stored.
+// newRelease signs the opening, the statement that starts an attempt at s under the policy
+// version, and returns the release, ready to be stored.
 func (c *Coordinator) newRelease(ctx context.Context, version *policy.Version, s Submission, attempt int) (NewRelease, error) {
 	suite, err := version.Suite(s.Request.Suite)
 	if err != nil {
@@ -215,8 +220,8 @@ type attemptCounter interface {
 }
 
 // countedAttempt returns the attempt number to write into the number-th opening of request.
-// After a policy change it is the same as in the previous opening, so that the change uses
-// up no retry.
+// If the previous attempt ended because its policy did, the number stays the same, so that
+// a policy change uses up no retry.
 func (c *Coordinator) countedAttempt(ctx context.Context, request attest.Digest, number int) (int, error) {
 	if number == 1 {
 		return number, nil
@@ -274,7 +279,7 @@ func (c *Coordinator) checkStillAdmitted(s Submission) error {
 }
 
 // publishTasks sends the tasks of newly opened releases to the rebuilders. A task is marked
-// as published only after it was sent, so it may be sent twice. Agents recognize a task
+// as published only after it was sent, so it may be sent twice. Rebuilders recognize a task
 // that they have already begun.
 func (c *Coordinator) publishTasks(ctx context.Context) error {
 	for {
