@@ -87,9 +87,9 @@ func (c api) LostAbout(ctx context.Context, about, after attest.Digest) (attest.
 	return lost, toBusError(err)
 }
 
-// withdrawnBeforeRestore always returns an error. If a lost withdrawal covers the file, the
+// lostWithdrawalError always returns an error. If a lost withdrawal covers the file, the
 // error names its author and reason. If none does, it is [ErrNotFound].
-func (c *Coordinator) withdrawnBeforeRestore(ctx context.Context, sha256 attest.Digest) error {
+func (c *Coordinator) lostWithdrawalError(ctx context.Context, sha256 attest.Digest) error {
 	for after := (attest.Digest{}); ; {
 		page, err := c.store.LostAbout(ctx, sha256, after)
 		if err != nil {

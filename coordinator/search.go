@@ -77,12 +77,12 @@ func (c *Coordinator) items(ctx context.Context, q bus.ItemsRequest) (*bus.Items
 		}
 		by.Parties = append(by.Parties, key)
 	}
-	read := map[attest.Digest]*policy.Policy{}
+	cache := map[attest.Digest]*policy.Policy{}
 	by.Policies = func(ctx context.Context, digest attest.Digest) (_ *policy.Policy, err error) {
-		if read[digest] == nil {
-			read[digest], err = c.storedPolicy(ctx, digest)
+		if cache[digest] == nil {
+			cache[digest], err = c.storedPolicy(ctx, digest)
 		}
-		return read[digest], err
+		return cache[digest], err
 	}
 	page, err := by.Page(ctx, c.store, q.Kind, q.After)
 	if err != nil || q.Kind != bus.ItemRelease {

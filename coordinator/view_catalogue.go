@@ -71,8 +71,8 @@ type CatalogueStore interface {
 	TidyLists(ctx context.Context, keep time.Duration) error
 }
 
-// changesStay is how long updates are kept for readers that have missed them.
-const changesStay = 30 * 24 * time.Hour
+// updateRetention is how long updates are kept for readers that have missed them.
+const updateRetention = 30 * 24 * time.Hour
 
 // catalogue adds the files of releases whose embargo has ended to the catalog, where they
 // can be found by name and digest.
@@ -83,7 +83,7 @@ func (c *Coordinator) catalogue(ctx context.Context) error {
 			return err
 		}
 		if n < catalogueBatch {
-			return c.store.TidyLists(ctx, changesStay)
+			return c.store.TidyLists(ctx, updateRetention)
 		}
 	}
 }

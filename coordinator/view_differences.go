@@ -157,15 +157,15 @@ func anyDiffers(builds []BuildView) bool {
 // differingValue returns the alphabetically first name of a derived value that is not the
 // same in all builds, or "".
 func differingValue(builds []BuildView, sets map[attest.Digest]attest.Artifacts) string {
-	given, built := map[attest.Artifact]int{}, 0
+	buildsWith, built := map[attest.Artifact]int{}, 0
 	for _, b := range builds {
 		built += min(len(sets[b.Rebuild.Set]), 1)
 		for _, a := range sets[b.Rebuild.Set] {
-			given[a]++
+			buildsWith[a]++
 		}
 	}
 	first := ""
-	for a, n := range given {
+	for a, n := range buildsWith {
 		if n < built && attest.IsDerived(a.Name) && (first == "" || a.Name < first) {
 			first = a.Name
 		}

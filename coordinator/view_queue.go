@@ -171,9 +171,9 @@ func (e *Examiner) remedyForQueue(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	full := state.AtQuota(e.config.Trust.Newest())
-	if len(full) == 0 {
+	atQuota := state.AtQuota(e.config.Trust.Newest())
+	if len(atQuota) == 0 {
 		return "they wait for the rebuilders, so more slots open them sooner", nil
 	}
-	return "the quota of " + strings.Join(full, ", ") + " is full; if the rebuilders have room, a higher quota opens them sooner", nil
+	return "the quota of " + strings.Join(atQuota, ", ") + " is full; if the rebuilders have room, a higher quota opens them sooner", nil
 }

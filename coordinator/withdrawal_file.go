@@ -71,5 +71,5 @@ func (c *Coordinator) explainUnknownFile(ctx context.Context, sha256 attest.Dige
 			return bus.Errorf(bus.KindConflict, "the file was withdrawn by %s %s: %s", w.Role, w.By, w.Reason)
 		}
 	}
-	return c.withdrawnBeforeRestore(ctx, sha256)
+	return c.lostWithdrawalError(ctx, sha256)
 }
