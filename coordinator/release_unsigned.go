@@ -26,8 +26,8 @@ const (
 )
 
 // Unsigned is a decision in the published log that has no evidence yet, because it has led
-// to no signature: its release was withdrawn, the witnesses saw it too late, or the signer
-// is unavailable.
+// to no signature. For example, its release was withdrawn, it was logged too late, or the
+// signer is unavailable.
 type Unsigned struct {
 	Release   attest.Digest
 	Opening   *attest.Envelope
@@ -42,8 +42,8 @@ type Unsigned struct {
 // it. Its methods may be called from several replicas at once.
 type UnsignedStore interface {
 	// ClaimUnsigned leases up to limit decisions without evidence that have been in the
-	// published log for at least the duration after, longest waiting first. The leases need
-	// no fencing, because two replicas build the same bundle.
+	// published log for at least the duration after, longest due first. The leases need no
+	// fencing, because two replicas build the same bundle.
 	ClaimUnsigned(ctx context.Context, after time.Duration, limit int, lease time.Duration) ([]Unsigned, error)
 	// StoreUnsigned stores bundle as the evidence of release, and removes the release from
 	// the outbox. It keeps existing evidence, so that a published signature never

@@ -17,8 +17,10 @@ import (
 )
 
 // restoreStore is the part of a [Store] that recovers from the restore of a backup. A
-// restore loses the entries that were logged after the backup. The artifact names and
-// withdrawals among them must stay binding, so they are logged again as "lost items".
+// restore loses the entries that were logged after the backup, so it ends the log and
+// begins a new one, the next log. Two kinds of lost entries must stay binding: withdrawals,
+// and the names of signed artifacts, which may not be signed again with other content. They
+// are logged again as "lost items", in a statement of loss.
 type restoreStore interface {
 	// Pause keeps all unfinished requests from getting another attempt, and refuses the
 	// waiting index requests that are undecided. serial is that of the policy that begins
@@ -30,10 +32,10 @@ type restoreStore interface {
 	// if policy is not the serial of the newest policy, which may no longer list the
 	// statement's author.
 	AddLost(ctx context.Context, lost attest.Lost, policy uint64, entry Entry) error
-	// LostAbout returns one page of the lost items that concern about and are not lifted,
-	// ordered by ID and starting after the ID after. about may be an item's ID, a
-	// withdrawal's digest or request, a file's SHA-256, or a [lostnames.VersionKey]. An
-	// empty page marks the end.
+	// LostAbout returns one page of the lost items that concern about and that the admins
+	// have not lifted, ordered by ID and starting after the ID after. about may be an
+	// item's ID, a withdrawal's digest or request, a file's SHA-256, or a
+	// [lostnames.VersionKey]. An empty page marks the end.
 	LostAbout(ctx context.Context, about, after attest.Digest) (attest.Lost, error)
 }
 
@@ -41,7 +43,9 @@ type restoreStore interface {
 // created. Call it before v is stored. The new policy would open these releases again, and
 // the backup does not show which of them were withdrawn later.
 func (c *Coordinator) pauseIfRestored(ctx context.Context, v *policy.Version) error {
-	// reprosign restore puts the policy's serial in front of the origin.
+	// reprosign restore names the next log by putting the policy's serial and a dot in
+	// front of the origin, the log's name. The first policy of an installation has no
+	// predecessor, and cannot come from a restore.
 	if !strings.HasPrefix(v.Log.Origin, fmt.Sprintf("%d.", v.Serial)) || v.Previous.IsZero() {
 		return nil
 	}
@@ -87,8 +91,9 @@ func (c api) LostAbout(ctx context.Context, about, after attest.Digest) (attest.
 	return lost, toBusError(err)
 }
 
-// lostWithdrawalError always returns an error. If a lost withdrawal covers the file, the
-// error names its author and reason. If none does, it is [ErrNotFound].
+// lostWithdrawalError returns an error that names the author and reason of a lost
+// withdrawal that covers the file with the given digest. If there is none, it returns
+// [ErrNotFound]. It never returns nil.
 func (c *Coordinator) lostWithdrawalError(ctx context.Context, sha256 attest.Digest) error {
 	for after := (attest.Digest{}); ; {
 		page, err := c.store.LostAbout(ctx, sha256, after)
@@ -134,6 +139,8 @@ func (c *Coordinator) logLost(ctx context.Context, page attest.Lost) error {
 	return c.storeLoss(ctx, lost)
 }
 
+// storeLoss signs a statement of loss for the items in lost, and stores it with its log
+// entry.
 func (c *Coordinator) storeLoss(ctx context.Context, lost attest.Lost) error {
 	newest := c.trust.Newest()
 	key, err := newest.CoordinatorKey(c.key.Name())
@@ -193,6 +200,7 @@ func (c *Coordinator) withdrawReleaseAgain(ctx context.Context, w attest.Withdra
 	if err != nil {
 		return err
 	}
+	// The author must be listed in the newest policy, or in the policy of the release.
 	authorities := []*policy.Version{c.trust.Newest()}
 	if own, known := c.trust.ByDigest(opening.Policy); known {
 		authorities = append(authorities, own)

@@ -13,8 +13,8 @@ import (
 
 // RevocationStore is the part of a [Store] that logs the revocations of OpenPGP keys.
 type RevocationStore interface {
-	// LogRevocation stores a verified revocation with its certificate and its
-	// log entry. It returns ErrExists if the log has that signature for that certificate already.
+	// LogRevocation stores a verified revocation with its certificate and its log entry. It
+	// returns [ErrExists] if the log already has that signature for that certificate.
 	LogRevocation(ctx context.Context, certificate *openpgp.Certificate, signature []byte, entry Entry) error
 }
 
@@ -62,7 +62,8 @@ type revocationReader interface {
 	Revocations(ctx context.Context) ([][]byte, error)
 }
 
-// revokedCertificates returns the revoked OpenPGP certificates that have signed a release, with their revocations.
+// revokedCertificates returns the revoked OpenPGP certificates that have signed release.
+// Each is in binary form and includes its revocation.
 func (c *Coordinator) revokedCertificates(ctx context.Context, release *bus.ReleaseStatus) (revoked [][]byte, err error) {
 	revocations, err := c.reader.Revocations(ctx)
 	if err != nil || len(revocations) == 0 {

@@ -11,7 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/search"
 )
 
-// Search implements [bus.SearchAPI].
+// Search implements [bus.SearchAPI]. It returns the queued requests that match text, then
+// the matches among releases, and then the requests that ended without a release.
 func (c api) Search(ctx context.Context, text string) (bus.Found, *bus.Error) {
 	q, err := search.Parse(text)
 	if err != nil {
@@ -27,15 +28,16 @@ func (c api) Search(ctx context.Context, text string) (bus.Found, *bus.Error) {
 	if err != nil {
 		return bus.Found{}, toBusError(err)
 	}
-	// A request that was never opened comes last, so that it hides no release.
+	// Requests that ended without a release come last, so that a client that takes the
+	// first match prefers a release.
 	ended, err := c.searchEnded(ctx, q)
 	found.Matches = slices.Concat(waiting, found.Matches, ended)
 	return found, toBusError(err)
 }
 
-// storedPolicy returns the policy with the given digest. It falls back to the store,
-// because the policy may be older than the pinned one, or another coordinator may have just
-// stored it.
+// storedPolicy returns the policy with the given digest. If c.trust lacks it, it looks in
+// the store, because the policy may be older than those in the chain, or another
+// coordinator may have just stored it.
 func (c *Coordinator) storedPolicy(ctx context.Context, digest attest.Digest) (*policy.Policy, error) {
 	if v, ok := c.trust.ByDigest(digest); ok {
 		return &v.Policy, nil
@@ -53,8 +55,13 @@ func (c *Coordinator) storedPolicy(ctx context.Context, digest attest.Digest) (*
 	return nil, fmt.Errorf("policy %s is not stored", digest.Short())
 }
 
-// items serves [bus.Conn.Items]. It queries the store, because the reader cannot see
-// approvals and indexes that are not decided yet.
+// items serves [bus.Conn.Items], which lists things that were or may be signed, such as
+// releases, approvals and indexes. q selects them in one of three ways: as the files that
+// certain indexes or exemptions brought into a repository, by a search text, or by the keys
+// that were involved.
+//
+// It queries the store, because the public reader cannot see approvals and indexes that are
+// not decided yet.
 func (c *Coordinator) items(ctx context.Context, q bus.ItemsRequest) (*bus.Items, error) {
 	if q.BroughtBy != nil {
 		return c.filesBroughtIn(ctx, *q.BroughtBy, q.After)
@@ -91,8 +98,9 @@ func (c *Coordinator) items(ctx context.Context, q bus.ItemsRequest) (*bus.Items
 	return page, c.markStolen(ctx, page.List)
 }
 
-// markStolen sets the state [Stolen] on those of releases that have it. The store's items
-// lack that state, because only the reader computes it.
+// markStolen sets the state [Stolen] on those of releases that relied on a stolen key and
+// are not confirmed by another release. The store's items lack that state, because only the
+// reader computes it.
 func (c *Coordinator) markStolen(ctx context.Context, releases []bus.Item) error {
 	if len(releases) == 0 {
 		return nil

@@ -10,8 +10,10 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// View is the public information about a release, with the embargo already applied. The
-// dashboard's pages, the JSON API and the bus all show it.
+// View is the public information about a release. The dashboard's pages, the JSON API and
+// the bus all show it. It omits what is under embargo: the digests of the builds stay
+// secret until the decision is in the log or the last attempt ends, so that no rebuilder
+// can copy them.
 type View struct {
 	Release      attest.Digest
 	Request      attest.Digest
@@ -33,14 +35,14 @@ type View struct {
 	Threshold    int
 	Operators    int
 	Blind        bool
-	Claimed      bool // the request has a claim
+	Claimed      bool // the request has a claim: the digests of the publisher's own build
 	Disclosed    bool // the embargo is over: digests are shown
 	Opened       attest.Time
 	Deadline     attest.Time
 	DecidedAt    attest.Time // this and the next three times are zero until the event
 	LoggedAt     attest.Time
 	SignedAt     attest.Time
-	EndedAt      attest.Time // conflict, expired, withdrawn
+	EndedAt      attest.Time // when it reached the state conflict, expired or withdrawn
 	Votes        []VoteView  // one for each invited rebuilder, sorted by name
 	Decision     attest.Digest
 	LogIndex     int64 // -1 until logged
@@ -50,16 +52,17 @@ type View struct {
 	HasEvidence  bool
 }
 
-// Reported is the view of a rebuilder that has sent a result which the embargo still hides.
+// Reported is the status of a rebuilder that has sent a result which the embargo still
+// hides.
 const Reported policy.View = "reported"
 
-// VoteView is one rebuilder's view of a release.
+// VoteView is the public status of one rebuilder's vote on a release.
 type VoteView struct {
 	Rebuilder string
 	Operator  string
 	View      policy.View
-	Statement attest.Digest // after the embargo
-	Set       attest.Digest // after the embargo, and only for a vote
+	Statement attest.Digest // digest of the rebuilder's statement; zero during the embargo
+	Set       attest.Digest // digest of the built files; zero during the embargo, or without a vote
 	At        attest.Time   // when it was committed; zero while pending
 	Cause     attest.Cause  // the cause of a machine fault or failed download, if the agent reported one
 }
@@ -87,11 +90,12 @@ type Filter struct {
 	Suite, Source, Version, Architecture string
 	State                                State
 	Rebuilder                            string // an invited rebuilder
-	// LastTries leaves out each undecided release that was followed by another try for the
-	// same version, architecture and part.
+	// LastTries leaves out each undecided release that was followed by another try, a later
+	// release of the same source, version, architecture and part. It has no effect together
+	// with Result or Published.
 	LastTries bool
-	// Result selects the packages whose [Standing] has this result, and lists the release
-	// behind each standing.
+	// Result selects the sources whose newest version has this result (see [Standing]), and
+	// lists the release that determines each result.
 	Result Result
 	// Published selects the packages whose published version has this rating, and lists the
 	// release behind each rating. It cannot be combined with Result.
@@ -121,7 +125,7 @@ type Reader interface {
 	// artifact with this SHA-256. It returns [ErrNotFound] for an artifact that is not
 	// decided.
 	ByArtifact(ctx context.Context, sha256 attest.Digest) (attest.Digest, error)
-	// Evidence returns a signed release's bundle.
+	// Evidence returns the evidence bundle of a release.
 	Evidence(ctx context.Context, release attest.Digest) ([]byte, error)
 }
 

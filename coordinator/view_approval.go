@@ -2,8 +2,9 @@ package coordinator
 
 import "github.com/reprosign/reprosign/attest"
 
-// ApprovedView is the public information about a file or tag that is signed by approval. It
-// exists once a decision about the approval is in the published log.
+// ApprovedView is the public information about an approval: a statement in which several
+// people permit signing a file or a Git tag that nobody rebuilt. It exists once a decision
+// about the approval is in the published log.
 type ApprovedView struct {
 	ID     attest.Digest       `json:"id"` // of the approval's payload
 	Kind   attest.ApprovedKind `json:"kind"`
@@ -31,7 +32,7 @@ type ApprovedView struct {
 	LogIndex    int64         `json:"logIndex"`
 	Decided     attest.Time   `json:"decided"`
 
-	Signed attest.Time `json:"signed,omitzero"` // stays after a withdrawal
+	Signed attest.Time `json:"signed,omitzero"` // when it was signed; stays set after a withdrawal
 	// SignedFor is the approval that the signature names: this one, or an earlier one of the same bytes.
 	SignedFor attest.Digest `json:"signedFor,omitzero"`
 }
@@ -41,5 +42,5 @@ type ApprovedFilter struct {
 	ID, SHA256  string // the digest or its start, in lower-case hexadecimal
 	Kind        attest.ApprovedKind
 	Suite, Name string
-	Before      int64 // only decisions with a lower index in the log
+	Before      int64 // the paging cursor: only decisions with a lower index in the log
 }

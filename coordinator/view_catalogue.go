@@ -11,19 +11,22 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// catalogueBatch is the number of releases that one transaction adds to the catalog.
+// catalogueBatch is the number of releases that one transaction adds to the catalog, the
+// tables in which users look up files by package name or digest.
 const catalogueBatch = 200
 
-// Disclosed is a release whose embargo is over, with everything that was built.
+// Disclosed is a release whose embargo is over, so that the digests of its builds are
+// public. It holds everything that was built.
 type Disclosed struct {
 	Release      attest.Digest
 	Source       string
 	Version      string
 	Architecture string
-	Decided      attest.Digest // the agreed set, zero if there is none
-	Claimed      attest.Artifacts
-	Blind        bool                               // Claimed is secret, because another attempt may follow
-	Built        map[attest.Digest]attest.Artifacts // by set digest
+	Decided      attest.Digest // digest of the agreed set of files, or zero if there is none
+	// Claimed lists the files that the publisher has built itself.
+	Claimed attest.Artifacts
+	Blind   bool                               // Claimed is secret, because another attempt may follow
+	Built   map[attest.Digest]attest.Artifacts // by set digest
 }
 
 // Result is the outcome of a release's builds for one of its files.
@@ -71,7 +74,7 @@ type CatalogueStore interface {
 	TidyLists(ctx context.Context, keep time.Duration) error
 }
 
-// updateRetention is how long updates are kept for readers that have missed them.
+// updateRetention is how long each [Update] is kept for readers that have missed it.
 const updateRetention = 30 * 24 * time.Hour
 
 // catalogue adds the files of releases whose embargo has ended to the catalog, where they
@@ -89,15 +92,16 @@ func (c *Coordinator) catalogue(ctx context.Context) error {
 }
 
 // Describe returns the catalog entries for a release. The packages are the agreed files or,
-// without a decision, all files that were built or claimed. The differing files are those
-// that are not the agreed ones; without a decision, that is every file that was built or
-// published.
+// without a decision, all files that were built or publicly claimed. The differing files
+// are the built files other than the agreed ones, and the publicly claimed files that
+// nobody built.
 //
 // The result reveals nothing about a secret claim, except which of the built files differ
 // from it.
 func Describe(d Disclosed) ([]Package, []DifferingFile) {
 	agreed := digestsOf(d.Built[d.Decided])
 	var differing []DifferingFile
+	// contents holds the distinct digests that were seen for each file name.
 	contents := map[string]map[attest.Digest]bool{}
 	addContent := func(a attest.Artifact) {
 		if contents[a.Name] == nil {
@@ -121,6 +125,8 @@ func Describe(d Disclosed) ([]Package, []DifferingFile) {
 				differing = append(differing, DifferingFile{Name: a.Name, SHA256: a.SHA256})
 			}
 		}
+		// A secret claim counts only for names that were built, so that it reveals no other
+		// names.
 		if !d.Blind || contents[a.Name] != nil {
 			addContent(a)
 		}

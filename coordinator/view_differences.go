@@ -39,13 +39,16 @@ type ComparisonView struct {
 }
 
 // BuildReader reads the public information about the builds of a release. It returns
-// nothing before the release's embargo is over.
+// nothing before the release's embargo, the time during which its digests are secret, is
+// over.
 type BuildReader interface {
 	// Sets returns the artifact sets that were built, by set digest.
 	Sets(ctx context.Context, release attest.Digest) (map[attest.Digest]attest.Artifacts, error)
-	// Published returns the files that the request of a release claims, if they are public.
+	// Published returns the files of the publisher's own build (its claim), if they were
+	// public before the release was built.
 	Published(ctx context.Context, release attest.Digest) (attest.Artifacts, error)
-	// Builds returns the statements of a release, sorted by rebuilder.
+	// Builds returns the statement that counts for each rebuilder that has reported on a
+	// release, sorted by rebuilder.
 	Builds(ctx context.Context, release attest.Digest) ([]BuildView, error)
 	// Comparisons returns the comparisons of a release, sorted by number.
 	Comparisons(ctx context.Context, release attest.Digest) ([]ComparisonView, error)
@@ -74,12 +77,12 @@ type BuildFileView struct {
 
 // Explained is the progress of collecting the files that explain a release's builds.
 type Explained struct {
-	// Listed is true once the wanted files have been listed, which happens when an agent
+	// Listed is true once the wanted files have been listed, which happens when a rebuilder
 	// first polls for them.
 	Listed bool
 	// Ended is the time since the release ended.
 	Ended time.Duration
-	// Comparing is true if an agent makes comparisons at present.
+	// Comparing is true if some rebuilder has recently offered to make comparisons.
 	Comparing bool
 	Files     []BuildFileView // without logs and the texts of comparisons
 }
@@ -139,8 +142,9 @@ func DifferencesOf(ctx context.Context, r BuildReader, release attest.Digest) (*
 		}
 	}
 	out.NotCompared, out.Pending = explained.notCompared(out.Files)
-	// If a build differs but no file does, the difference is in a derived value, or in a
-	// claim whose files are secret.
+	// If a build differs but no file does, the difference is in a derived value (data that
+	// rebuilders compute from a file and vote on, such as an rpm header), or in a claim
+	// whose files are secret.
 	if value := differingValue(builds, sets); len(out.Files) == 0 && value != "" {
 		out.NotCompared = fmt.Sprintf(valueNotCompared, value)
 	} else if len(out.Files) == 0 && anyDiffers(builds) {
@@ -155,10 +159,11 @@ func anyDiffers(builds []BuildView) bool {
 }
 
 // differingValue returns the alphabetically first name of a derived value that is not the
-// same in all builds, or "".
+// same in all builds that produced artifacts, or "".
 func differingValue(builds []BuildView, sets map[attest.Digest]attest.Artifacts) string {
 	buildsWith, built := map[attest.Artifact]int{}, 0
 	for _, b := range builds {
+		// Count the builds that have at least one artifact.
 		built += min(len(sets[b.Rebuild.Set]), 1)
 		for _, a := range sets[b.Rebuild.Set] {
 			buildsWith[a]++
@@ -175,10 +180,10 @@ func differingValue(builds []BuildView, sets map[attest.Digest]attest.Artifacts)
 
 // differingFiles compares the builds with each other and with published. It returns the
 // files that have several versions or are missing from a build, sorted by name, and the
-// number of the other files.
+// number of the other files. It returns nothing if no build produced a file.
 //
-// The versions of a file are ordered with the agreed one first, and then by their number of
-// rebuilders.
+// The versions of a file are ordered with the agreed one first, and then by descending
+// number of rebuilders.
 func differingFiles(builds []BuildView, sets map[attest.Digest]attest.Artifacts, published attest.Artifacts) (differing []bus.DifferingFile, alike int) {
 	differing = []bus.DifferingFile{}
 	agreed := map[attest.Digest]bool{} // files of the agreed set
@@ -286,8 +291,9 @@ const (
 	headBytes = 4 << 10
 )
 
-// excerptHead returns the first complete lines of text, within headLines and headBytes. It
-// removes control characters, because the text is untrusted.
+// excerptHead returns the first lines of text, up to headLines lines from its first
+// headBytes bytes. It drops an incomplete last line unless that is the only one. It
+// sanitizes the lines, because the text is untrusted.
 func excerptHead(text []byte) string {
 	text = text[:min(len(text), headBytes)]
 	var out strings.Builder

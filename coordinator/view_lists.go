@@ -28,9 +28,11 @@ type PackageView struct {
 	Opened  attest.Time
 	Newest  bool          // it is the newest version of this package in its suite and architecture
 	Policy  attest.Digest // of the release
-	// Counted is the result of the source's [Standing], if the release counts for that.
+	// Counted is the result for the newest version of the source (its [Standing]), if the
+	// release is one of those that determine this result.
 	Counted Result
-	// Published is the rating of the source's published version, if the release counts for that.
+	// Published is the reproducibility rating of the source's published version, if the
+	// release is one of those that determine this rating.
 	Published standing.Rating
 }
 

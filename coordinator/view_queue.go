@@ -21,9 +21,10 @@ const queued State = bus.StateQueued
 
 // queueReader reads the queue of release requests.
 type queueReader interface {
-	// Queued returns up to limit requests that match f and have no release, by architecture
-	// and in the order in which they will be opened. With f.Ended, it returns the requests
-	// that ended without a release, newest first.
+	// Queued returns up to limit requests that match f and wait for their first release,
+	// ordered by architecture and then by position in its queue. If f.Digest is set, it
+	// returns that request even if it no longer waits. With f.Ended, it returns the
+	// requests that ended without a release, newest first.
 	Queued(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error)
 	// Queues returns a summary for each architecture that has queued requests. It leaves
 	// out paused requests.
@@ -58,8 +59,8 @@ func (c *Coordinator) viewOfUnopened(ctx context.Context, request attest.Digest)
 	return c.reader.View(ctx, newest)
 }
 
-// viewOfSource returns the last queued request for source or, if none is queued, the
-// source's newest release.
+// viewOfSource returns a queued request for source, the last one that Queued returns. If
+// none is queued, it returns the source's newest release.
 func (c *Coordinator) viewOfSource(ctx context.Context, source string) (*View, error) {
 	found, err := c.reader.Queued(ctx, backlog.Filter{Source: source}, bus.MaxList)
 	if err != nil {
@@ -109,11 +110,13 @@ func (c *Coordinator) listQueued(ctx context.Context, r bus.ListRequest) ([]*bus
 // searchQueued returns the queued requests that match q by a prefix of their digest, or by
 // source name and version.
 func (c *Coordinator) searchQueued(ctx context.Context, q search.Query) ([]bus.Match, error) {
+	// A query without a digest prefix needs a source name, and a package URL matches no
+	// request.
 	if q.Prefix == "" && (q.Name == "" || q.URL.Type != "") {
 		return nil, nil
 	}
 	found, err := c.reader.Queued(ctx, backlog.Filter{Prefix: q.Prefix, Source: q.Name, Version: q.Version}, bus.MaxList)
-	slices.Reverse(found) // newest first
+	slices.Reverse(found) // within an architecture, the end of the queue comes first
 	return c.matchesOf(q, found), err
 }
 
@@ -164,8 +167,9 @@ func (e *Examiner) examineQueue(ctx context.Context) ([]health.Finding, error) {
 	}}, nil
 }
 
-// remedyForQueue returns advice on shortening the queue: a higher quota if a quota holds a
-// request back, and otherwise more slots.
+// remedyForQueue returns advice on shortening the queue: a higher quota if a publisher's
+// limit on open releases holds a request back, and otherwise more build slots on the
+// rebuilders.
 func (e *Examiner) remedyForQueue(ctx context.Context) (string, error) {
 	state, err := e.config.Store.Backlog(ctx)
 	if err != nil {
