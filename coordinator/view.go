@@ -29,27 +29,31 @@ type View struct {
 	Final        bool              // neither another state nor another attempt will come
 	Reason       string            // one sentence; contains no digest
 	Code         policy.ReasonCode // the machine-readable form of Reason
+	// Diagnosis says who built something different, if builds differ.
 	Diagnosis    bus.Diagnosis
 	PolicySerial uint64
 	Policy       attest.Digest
-	Threshold    int
-	Operators    int
-	Blind        bool
-	Claimed      bool // the request has a claim: the digests of the publisher's own build
-	Disclosed    bool // the embargo is over: digests are shown
-	Opened       attest.Time
-	Deadline     attest.Time
-	DecidedAt    attest.Time // this and the next three times are zero until the event
-	LoggedAt     attest.Time
-	SignedAt     attest.Time
-	EndedAt      attest.Time // when it reached the state conflict, expired or withdrawn
-	Votes        []VoteView  // one for each invited rebuilder, sorted by name
-	Decision     attest.Digest
-	LogIndex     int64 // -1 until logged
-	TreeSize     int64 // of the first checkpoint that covers the decision
-	Artifacts    []ArtifactView
-	Withdrawn    string // the withdrawal's reason
-	HasEvidence  bool
+	// Threshold is how many of the invited Operators must agree.
+	Threshold int
+	Operators int
+	// Blind means that the files were not public while they were built, so that no vote can
+	// be a copy.
+	Blind       bool
+	Claimed     bool // the request has a claim: the digests of the publisher's own build
+	Disclosed   bool // the embargo is over: digests are shown
+	Opened      attest.Time
+	Deadline    attest.Time
+	DecidedAt   attest.Time // this and the next three times are zero until the event
+	LoggedAt    attest.Time
+	SignedAt    attest.Time
+	EndedAt     attest.Time // when it reached the state conflict, expired or withdrawn
+	Votes       []VoteView  // one for each invited rebuilder, sorted by name
+	Decision    attest.Digest
+	LogIndex    int64 // -1 until logged
+	TreeSize    int64 // of the first checkpoint that covers the decision
+	Artifacts   []ArtifactView
+	Withdrawn   string // the withdrawal's reason
+	HasEvidence bool
 }
 
 // Reported is the status of a rebuilder that has sent a result which the embargo still
