@@ -55,7 +55,7 @@ func (y Ceremony) Revoke(ctx context.Context, r RevokeOptions) error {
 	if err := y.listSigned(c.Fingerprint()); err != nil { // only warn, because the revocation may be urgent
 		y.notef("warning: %v", err)
 	}
-	y.notef("%s: certificate %s is %s.\n%s", c.File, c.displayName(), c.Validity(), consequences(revocation.Reason))
+	y.notef("%s: certificate %s is %s.\n%s", c.File, c.displayName(), c.Validity(), describeConsequences(revocation.Reason))
 	y.reportOtherRevokedKeys(c, addition)
 	y.notef("Nothing has changed yet. Keep the file private until you revoke the key: a revocation cannot be undone.")
 	y.advisePublishing(c)
@@ -181,7 +181,7 @@ Then, here:
 	return openpgp.Revoke(c.Certificate(), y.recordingKey(k, "revocation"), openpgp.Revocation{Created: y.Now, Reason: r.Reason})
 }
 
-func consequences(reason openpgp.Reason) string {
+func describeConsequences(reason openpgp.Reason) string {
 	const clients = " apt 2 and pacman refuse every signature by a revoked key, so clients need the next key, and indexes signed by it, first." +
 		" dnf and zypper go on trusting the key until their users remove it (docs/guides/rpm.md#after-a-theft)."
 	if reason.KeepsEarlier() {

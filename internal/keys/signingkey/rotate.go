@@ -89,16 +89,16 @@ func (y Ceremony) Rotate(ctx context.Context, oldFile, newFile, dir string) erro
 	return nil
 }
 
-func (y Ceremony) openRotationKey(ctx context.Context, file string) (p rotationKey, err error) {
-	p.Certificate, err = y.readMerged(file)
+func (y Ceremony) openRotationKey(ctx context.Context, file string) (k rotationKey, err error) {
+	k.Certificate, err = y.readMerged(file)
 	if err != nil {
-		return p, err
+		return k, err
 	}
-	if err := p.checkValid(y.Now); err != nil {
-		return p, err
+	if err := k.checkValid(y.Now); err != nil {
+		return k, err
 	}
-	p.key, err = y.openKey(ctx, p.Certificate)
-	return p, err
+	k.key, err = y.openKey(ctx, k.Certificate)
+	return k, err
 }
 
 func prepareDirectory(dir string, files ...string) error {

@@ -151,43 +151,43 @@ type CertifyX509Options struct {
 // CertifyX509 writes a self-signed Secure Boot certificate for a key in the device, and
 // prints its fingerprint. If n.Request is set, it writes a certificate signing request
 // instead.
-func (y Ceremony) CertifyX509(ctx context.Context, n CertifyX509Options) error {
-	if err := CheckSubject(n.Subject); err != nil {
+func (y Ceremony) CertifyX509(ctx context.Context, opts CertifyX509Options) error {
+	if err := CheckSubject(opts.Subject); err != nil {
 		return err
 	}
-	if err := checkNew(n.Out); err != nil {
+	if err := checkNew(opts.Out); err != nil {
 		return err
 	}
-	signer, err := y.OpenSecureBoot(ctx, n.ID)
+	signer, err := y.OpenSecureBoot(ctx, opts.ID)
 	if err != nil {
 		return err
 	}
-	k := deviceKey{signer, n.ID}
-	if n.Request {
-		return y.requestX509(k, n)
+	k := deviceKey{signer, opts.ID}
+	if opts.Request {
+		return y.requestX509(k, opts)
 	}
-	c, err := SelfSign(y.recordingKey(k, "certificate"), n.Subject, y.Now)
+	c, err := SelfSign(y.recordingKey(k, "certificate"), opts.Subject, y.Now)
 	if err != nil {
 		return err
 	}
-	if err := write(durable.File{Path: n.Out, Data: c.PEM(), Mode: public}); err != nil {
+	if err := write(durable.File{Path: opts.Out, Data: c.PEM(), Mode: public}); err != nil {
 		return err
 	}
 	y.notef("%s contains the certificate; name it and key = %q in a table [[secure_boot]] of the signer's settings, "+
-		"and pass it to reprosign secure-boot enable with --certificate", n.Out, n.ID)
+		"and pass it to reprosign secure-boot enable with --certificate", opts.Out, opts.ID)
 	_, err = fmt.Fprintln(y.Out, c.Fingerprint())
 	return err
 }
 
-func (y Ceremony) requestX509(k deviceKey, n CertifyX509Options) error {
-	template := &x509.CertificateRequest{Subject: pkix.Name{CommonName: n.Subject}, SignatureAlgorithm: x509.SHA256WithRSA}
+func (y Ceremony) requestX509(k deviceKey, opts CertifyX509Options) error {
+	template := &x509.CertificateRequest{Subject: pkix.Name{CommonName: opts.Subject}, SignatureAlgorithm: x509.SHA256WithRSA}
 	der, err := x509.CreateCertificateRequest(rand.Reader, template, y.recordingKey(k, "certificate request"))
 	if err != nil {
 		return fmt.Errorf("signing the request: %w", err)
 	}
-	if err := write(durable.File{Path: n.Out, Data: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}), Mode: public}); err != nil {
+	if err := write(durable.File{Path: opts.Out, Data: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}), Mode: public}); err != nil {
 		return err
 	}
-	y.notef("%s contains the request; pass the certificate that your authority issues to reprosign secure-boot enable with --certificate", n.Out)
+	y.notef("%s contains the request; pass the certificate that your authority issues to reprosign secure-boot enable with --certificate", opts.Out)
 	return nil
 }
