@@ -8,9 +8,10 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Restore is the recorded state of restores of the device from a backup. A restore resets
-// the device's signature counters to the values in the backup, and monitors need to know
-// that (docs/design/invariants.md, 11).
+// Restore is the recorded state of restores of the signing device from a backup. Monitors
+// compare the device's signature counters with the signatures that the log and the signer's
+// records explain. A restore resets the counters to the values in the backup, so monitors
+// need to know of it (docs/design/invariants.md, 11).
 type Restore struct {
 	// Begun is when a restore began that is neither finished nor abandoned; zero if there is none.
 	Begun time.Time
@@ -19,7 +20,8 @@ type Restore struct {
 	Finished time.Time
 	// Counts are the restored device's counts of signatures, by key id.
 	Counts map[string]uint64
-	// Recorded is the result of [State.Recorded] at the time when the restore was finished.
+	// Recorded is the number of signatures outside the log that [State.Record] had recorded
+	// when the restore was finished, by key ID.
 	Recorded map[string]int
 	// Entries is the number of log entries before the restore, and Leaf the hash of the
 	// last entry.
@@ -84,6 +86,7 @@ func (s State) Restore() (Restore, error) {
 			recorded[r.Key]++
 		case r.Restore == restoreBegun:
 			begun = append(begun, r)
+		// Ignore the end of a restore that has not begun.
 		case len(begun) == 0:
 		case r.Restore == restoreAbandoned:
 			begun = begun[:len(begun)-1]

@@ -11,14 +11,16 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// CarriedFile is the keyring with the revoked certificates that a restore has found. A signer has it in
-// its state directory, and a coordinator beside its pinned policy.
+// CarriedFile is the name of the keyring with the revoked certificates that were found
+// while an installation was restored from a backup. It carries these revocations over,
+// because the restored log may lack them. A signer has it in its state directory, and a
+// coordinator beside its trusted policy.
 const CarriedFile = "lost-revocations.pgp"
 
-// Revocations returns all revocations that a signer knows. It reads them from the
-// certificate files of keys, from the [JoinedEnding] files beside them, from each
-// certificate that the signer has used, and from [CarriedFile]. Several files may have the
-// same primary key, and a revocation in one file applies to all of them.
+// Revocations returns the revocations in a signer's files. It reads the certificate files
+// of keys, the [JoinedEnding] files beside them, the certificates in the state directory,
+// and [CarriedFile]. Several files may have the same primary key, so a revocation in one
+// file can apply to the certificate in another.
 //
 // An unreadable file is skipped, so that the revocations in the other files still take
 // effect.
@@ -75,6 +77,7 @@ func KeepRevocations(keys []Key, state State, found openpgp.Revocations) error {
 	for _, c := range Certificates(keys, state) {
 		before := c.With(known)
 		after := before.With(found)
+		// With returns an equal value if it adds nothing.
 		if after != before {
 			errs = append(errs, state.store(c.Fingerprint()+".revoked.asc", after))
 		}
@@ -93,7 +96,8 @@ func filesIn(dir, ending string) []string {
 	return files
 }
 
-// With returns c with those revocations in all added that apply to it.
+// With returns c extended by the revocations in all that revoke its primary key or its
+// signing subkey.
 func (c Certificate) With(all openpgp.Revocations) Certificate {
 	return Certificate{c.WithRevocations(all), c.File}
 }

@@ -14,12 +14,13 @@ import (
 
 // RevokeOptions are the options of [Ceremony.Revoke].
 type RevokeOptions struct {
+	// Certificate is the file with the certificate to revoke.
 	Certificate string
 	// Stored is a file with a revocation that was made earlier. If it is empty, the device
 	// signs a new revocation with Reason.
 	Stored string
 	Reason openpgp.Reason
-	Out    string // new file
+	Out    string // the output file, which must not exist yet
 }
 
 // Revoke writes a certificate with its revocation to a private file, and lists what the key signed.
@@ -29,6 +30,8 @@ func (y Ceremony) Revoke(ctx context.Context, r RevokeOptions) error {
 	if err != nil {
 		return err
 	}
+	// Sign a second revocation only if it is stricter: the first left earlier signatures
+	// valid, and the new reason invalidates them too.
 	if was, revoked := c.Revocation(); revoked && r.Stored == "" && (!was.Reason.KeepsEarlier() || r.Reason.KeepsEarlier()) {
 		y.reportRevocationStatus(c)
 		return fmt.Errorf("certificate %s is %s already; --list shows what it signed", c.File, c.Validity())
@@ -64,7 +67,7 @@ func (y Ceremony) Revoke(ctx context.Context, r RevokeOptions) error {
 	return nil
 }
 
-// adviseReplacing prints the steps of [AfterRevocation], one on each line.
+// adviseReplacing prints the commands that replace the revoked certificate c in the policy.
 func (y Ceremony) adviseReplacing(c Certificate) {
 	addKey := addKeyCommand
 	again := "submit earlier releases with --again, and publish each repository"
@@ -113,8 +116,8 @@ func (y Ceremony) findRevocation(c Certificate) (entry int64, logged bool) {
 	if y.State == "" {
 		return 0, false
 	}
-	// If the copy cannot be read, the revocation is not found, and the caller prints a
-	// warning.
+	// The error is ignored because the result is used only for advice. The revocation then
+	// counts as not logged, unless it was read before the error.
 	_ = y.Facts(func(f translog.Fact) error {
 		if r := f.Revocation; r != nil && (r.Certificate == c.Fingerprint() || r.Key == c.primaryFingerprint()) {
 			logged = true
@@ -135,9 +138,10 @@ func (y Ceremony) signerHasRevoked(c Certificate) bool {
 	})
 }
 
-// reportOtherRevokedKeys prints which of the signer's other keys the revocations in
-// additions affect. It warns about a key whose revocation would not reach the signer,
-// because c cannot carry the revocation of another subkey.
+// reportOtherRevokedKeys prints the signer's other keys that the revocations in additions
+// newly revoke. If such a revocation is neither in c nor in the signer's files, it prints a
+// warning instead: the revocation would not reach the signer, because c cannot carry the
+// revocation of another subkey.
 func (y Ceremony) reportOtherRevokedKeys(c Certificate, additions ...[]byte) {
 	var given openpgp.Revocations
 	for _, addition := range additions {

@@ -12,9 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// announcement is the text that both keys sign. Only the fingerprints and the date vary. It
-// has no fields, so no client can mistake it for an index or a Git object
-// (docs/design/invariants.md, 13).
+// announcement is the text that both keys sign in a rotation, the replacement of a signing
+// key by its successor. Only the fingerprints and the date vary. It has no header fields,
+// so no client can mistake it for an index or a Git object.
 const announcement = `Announcement of a new signing key, %s
 
 The OpenPGP key
@@ -47,10 +47,11 @@ type rotationKey struct {
 	key deviceKey
 }
 
-// Rotate makes the keys of oldFile and newFile certify each other and sign an announcement.
-// It writes old.asc, new.asc and announcement.asc to dir, which it creates if necessary. If
-// a primary key is not in the device, Rotate prints the gpg commands for its certification
-// instead.
+// Rotate has the keys of the certificates in oldFile and newFile certify each other and
+// sign an announcement. It writes old.asc, new.asc and announcement.asc to dir, which it
+// creates if necessary. Subkeys of the same primary key need no certification. Otherwise,
+// if a primary key is not in the device, Rotate prints the gpg commands for its
+// certification instead.
 func (y Ceremony) Rotate(ctx context.Context, oldFile, newFile, dir string) error {
 	old, err := y.openRotationKey(ctx, oldFile)
 	if err != nil {
@@ -169,6 +170,9 @@ func (y Ceremony) mergeCommand(c Certificate) string {
 	return words.Shell("reprosign-signer", "key", "merge", k.File, c.File)
 }
 
+// rotationSteps is the format of the advice after a rotation. Its arguments are the two
+// merge commands, the new and the old certificate file, the announcement's file, and the
+// export command.
 const rotationSteps = `Next steps (docs/operate/signing-key.md). KEY is the file with an admin's key, and REPOSITORY is each
 repository whose index the old key signs.
 1. Store the certificates, and have both keys sign:
@@ -182,6 +186,8 @@ repository whose index the old key signs.
   reprosign policy edit --remove-certificate %[4]s --key KEY
   reprosign publish REPOSITORY`
 
+// approvedRotationSteps replaces rotationSteps for a key that signs approved files or tags,
+// which nobody rebuilds. It takes the same arguments.
 const approvedRotationSteps = `Next steps (docs/operate/signing-key.md). KEY is the file with an admin's key.
 1. Store the certificates, and add the new one to the policy. The old key still signs:
   %s

@@ -53,8 +53,13 @@ func (y Ceremony) listSigned(fingerprint string) error {
 type listing struct {
 	Ceremony
 
-	certificate              string
-	suites                   map[attest.Digest]string // keyed by signed release or decision; for a release, its suite
+	// certificate is the fingerprint whose signatures are listed.
+	certificate string
+	// suites has a key for each release ID and decision digest for which the certificate
+	// has signed. The values are empty until the second pass stores the suite of each
+	// release.
+	suites map[attest.Digest]string
+	// These count the printed lines of each kind.
 	files, indexes, approved int
 }
 
@@ -113,8 +118,8 @@ func (l *listing) print(f translog.Fact) error {
 	return nil
 }
 
-// printFiles prints each file of d once, whether the key signed the file itself or a value
-// derived from it.
+// printFiles prints the files of d that this kind of key signs, either directly or through
+// a value derived from the file, such as an rpm header. Each is printed once.
 func (l *listing) printFiles(d *translog.DecisionFact) {
 	signed := map[string]bool{}
 	for _, a := range d.Artifacts {

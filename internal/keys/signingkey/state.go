@@ -18,7 +18,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// State is the signer's state directory. Commands use it while the signer runs.
+// State is the path of the signer's state directory, or empty if it is not known. The
+// directory has the certificates that the signer uses, and a record of the signatures that
+// are not in the log. Commands may use it while the signer runs.
 type State string
 
 // ErrNoState means that the state directory is not on this machine, or does not exist yet.
@@ -29,7 +31,8 @@ const (
 	RecordFile = "key-signatures.jsonl"
 	// maxRecord limits the size of that file, in bytes. A line has about 100 bytes.
 	maxRecord = 4 << 20
-	usedDir   = "certificates"
+	// usedDir is the subdirectory with the certificates that the signer has used.
+	usedDir = "certificates"
 )
 
 // record is one line of [RecordFile]: a signature, or a step of a [Restore].
@@ -38,6 +41,8 @@ type record struct {
 	Key     string    `json:"key,omitzero"` // id in the device
 	Purpose string    `json:"purpose,omitzero"`
 
+	// Restore names the step, such as restoreBegun. Entries and Leaf belong to the
+	// beginning of a restore, and Counts to its end.
 	Restore string            `json:"restore,omitzero"`
 	Entries int64             `json:"entries,omitzero"`
 	Leaf    attest.Digest     `json:"leaf,omitzero"`
@@ -82,6 +87,7 @@ func (s State) appendLine(line []byte) error {
 	if err != nil {
 		return err
 	}
+	// last is the file's last byte. An empty file counts as ending in a newline.
 	last := []byte{'\n'}
 	if info.Size() == 0 {
 		err = f.Chmod(public)

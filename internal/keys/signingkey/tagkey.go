@@ -6,14 +6,15 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// TagKey is a copy of a certificate among the tag keys of a policy. Rebuilders verify tags
-// with this copy, so an extension or a revocation reaches them only with the next policy.
+// TagKey is a copy of a signer's certificate among the tag keys of a policy, the keys that
+// may sign the Git tags from which releases are built. Rebuilders verify tags with this
+// copy, so a later expiry date or a revocation reaches them only with the next policy.
 type TagKey struct {
 	*openpgp.Published
 
 	Key   policy.TagKey
 	Suite string
-	Rule  *policy.TagRule // in the policy
+	Rule  *policy.TagRule // the rule that lists Key; it points into the policy
 }
 
 // TagKeys returns the copies of the certificate whose signing key has this fingerprint.

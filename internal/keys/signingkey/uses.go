@@ -7,11 +7,12 @@ import (
 )
 
 // Uses lists the keys in a signer's settings by their purpose. No key may be in both lists:
-// firmware trusts a key for many years, so that key must sign nothing but EFI programs.
+// firmware trusts a Secure Boot key for many years, so that key must sign nothing but EFI
+// programs.
 //
-// [Uses.CheckOpenPGP] and [Uses.CheckSecureBoot] compare both key IDs, because a
-// certificate file may be missing, and public keys, because a device may have several IDs
-// for one key. Their argument public may be nil.
+// [Uses.CheckOpenPGP] and [Uses.CheckSecureBoot] compare a key's ID in the device, which
+// works even if a certificate file is missing. They also compare the public key, unless it
+// is nil, because a device may have several IDs for one key.
 type Uses struct{ OpenPGP, SecureBoot []Key }
 
 // CheckOpenPGP returns an error if the key must not be used for OpenPGP, because it is a
@@ -40,7 +41,8 @@ func (u Uses) CheckSecureBoot(id string, public crypto.PublicKey) error {
 	return nil
 }
 
-// Has reports whether either list has the certificate with this fingerprint.
+// Has reports whether a key in either list has a readable certificate with this
+// fingerprint.
 func (u Uses) Has(fingerprint string) bool {
 	return slices.ContainsFunc(slices.Concat(u.OpenPGP, u.SecureBoot), func(k Key) bool {
 		found, err := Fingerprint(k.File)

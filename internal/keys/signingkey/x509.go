@@ -126,7 +126,7 @@ func SelfSign(signer crypto.Signer, subject string, now time.Time) (X509, error)
 		Subject:            pkix.Name{CommonName: subject},
 		SubjectKeyId:       id[:20],                                                     // the usual length
 		NotBefore:          now.AddDate(0, 0, -1),                                       // for clocks that are behind
-		NotAfter:           time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC), // RFC 5280, section 4.1.2.5
+		NotAfter:           time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC), // no expiry: RFC 5280, section 4.1.2.5
 		SignatureAlgorithm: x509.SHA256WithRSA,
 
 		BasicConstraintsValid: true, // with IsCA false
@@ -143,13 +143,14 @@ func SelfSign(signer crypto.Signer, subject string, now time.Time) (X509, error)
 
 // CertifyX509Options describes a certificate for Secure Boot, of a key in the device.
 type CertifyX509Options struct {
+	// ID names the key in the device, and Subject is the certificate's common name.
 	ID, Subject string
 	Out         string // a new file
 	Request     bool   // write a request to a certificate authority instead
 }
 
 // CertifyX509 writes a self-signed Secure Boot certificate for a key in the device, and
-// prints its fingerprint. If n.Request is set, it writes a certificate signing request
+// prints its fingerprint. If opts.Request is set, it writes a certificate signing request
 // instead.
 func (y Ceremony) CertifyX509(ctx context.Context, opts CertifyX509Options) error {
 	if err := CheckSubject(opts.Subject); err != nil {
