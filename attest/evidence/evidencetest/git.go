@@ -117,15 +117,15 @@ func spoiledGit() []Spoil {
 }
 
 func gitChanges() []policyChange {
-	tags := func(now ...policy.TagRule) step {
-		return editRules(func(_ *policy.Policy, s *policy.Suite) { s.Tags = now })
+	tags := func(rules ...policy.TagRule) step {
+		return editRules(func(_ *policy.Policy, s *policy.Suite) { s.Tags = rules })
 	}
 	requireSignedTags := editRules(func(_ *policy.Policy, s *policy.Suite) { s.SignedTagsOnly = true })
-	const unsigned = "may lack a signature"
+	const whyUnsigned = "may lack a signature"
 	return []policyChange{
 		{name: "one more tag key", world: FromGit(TagRule(Source, "ann")), step: tags(TagRule("*", "ann", "bob"))},
-		{name: "the first tag key", world: FromGit(), step: tags(TagRule(Source, "ann")), needsProof: unsigned},
-		{name: "a tag key removed", world: FromGit(TagRule(Source, "ann", "bob")), step: tags(TagRule(Source, "ann")), needsProof: unsigned},
+		{name: "the first tag key", world: FromGit(), step: tags(TagRule(Source, "ann")), needsProof: whyUnsigned},
+		{name: "a tag key removed", world: FromGit(TagRule(Source, "ann", "bob")), step: tags(TagRule(Source, "ann")), needsProof: whyUnsigned},
 		{name: "a narrower rule for the file name", world: FromGit(TagRule("*", "ann")), step: tags(TagRule("*", "ann"), TagRule(Source+"-0*", "bob")), needsProof: "reserved"},
 		{name: "a file name reserved", world: FromGit(), step: tags(TagRule(Source+"-0*", "ann")), needsProof: "reserved"},
 		{name: "only signed tags", world: FromGit(TagRule("other", "ann")), step: requireSignedTags, needsProof: "no tag key"},

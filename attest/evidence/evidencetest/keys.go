@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-func deriveSeed(what string) []byte {
-	sum := sha256.Sum256([]byte("evidencetest " + what))
+func deriveSeed(label string) []byte {
+	sum := sha256.Sum256([]byte("evidencetest " + label))
 	return sum[:]
 }
 
@@ -27,16 +27,16 @@ var cache sync.Map
 
 // cached calls create on the first use of the key what, and returns that same, shared
 // result on every call.
-func cached[T any](what string, create func() T) T {
-	v, _ := cache.LoadOrStore(what, sync.OnceValue(create))
+func cached[T any](key string, create func() T) T {
+	v, _ := cache.LoadOrStore(key, sync.OnceValue(create))
 	value, _ := v.(func() T) // nil, which panics below, if the key was used with another type
 	return value()
 }
 
 // Ed25519 returns the private key that is derived from the string what. The key is shared,
 // so clone it before modifying it.
-func Ed25519(what string) ed25519.PrivateKey {
-	return cached("ed25519 "+what, func() ed25519.PrivateKey { return ed25519.NewKeyFromSeed(deriveSeed(what)) })
+func Ed25519(label string) ed25519.PrivateKey {
+	return cached("ed25519 "+label, func() ed25519.PrivateKey { return ed25519.NewKeyFromSeed(deriveSeed(label)) })
 }
 
 // Ed25519Key returns the Ed25519 key that is derived from role and name. It is for an
@@ -96,9 +96,9 @@ func P256Key(tb testing.TB, role, name string) attest.SigningKey {
 
 // NATSUser returns a valid public NATS user nkey that is derived from the string what. Use
 // it for parties that never connect to the bus.
-func NATSUser(what string) string {
+func NATSUser(label string) string {
 	const user, polynomial = 20 << 3, 0x1021
-	raw := append([]byte{user}, Ed25519("nats " + what)[32:]...)
+	raw := append([]byte{user}, Ed25519("nats " + label)[32:]...)
 	var crc uint16
 	for _, b := range raw {
 		crc ^= uint16(b) << 8

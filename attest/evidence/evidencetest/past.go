@@ -82,10 +82,10 @@ func (p *pastWorld) decide(tb testing.TB, w *World, attempt int) {
 }
 
 // record logs the current policy in a record that is signed with the coordinator key by.
-func (p *pastWorld) record(tb testing.TB, by attest.SigningKey) {
+func (p *pastWorld) record(tb testing.TB, coordinator attest.SigningKey) {
 	tb.Helper()
 	p.policies = append(p.policies, p.Envelope)
-	p.records = append(p.records, p.Log.Record(tb, attest.RecordPolicy, by, p.Envelope))
+	p.records = append(p.records, p.Log.Record(tb, attest.RecordPolicy, coordinator, p.Envelope))
 }
 
 // applySteps puts further policies in force. Each is logged by the coordinator of the

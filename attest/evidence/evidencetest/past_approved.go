@@ -21,10 +21,10 @@ func ApprovedAgeds(tb testing.TB) []Aged {
 }
 
 // approverKeys returns a replacement for the keys of the approvers at the given indexes.
-func approverKeys(places ...int) replacement {
+func approverKeys(indexes ...int) replacement {
 	return func(tb testing.TB, w *World, p *policy.Policy) (old []attest.VerifierKey) {
 		w.Approvers = slices.Clone(w.Approvers)
-		for _, i := range places {
+		for _, i := range indexes {
 			k := w.Approvers[i]
 			w.Approvers[i] = Ed25519Key(tb, "next approver", k.Name())
 			old, p.Approvers[i] = append(old, k.VerifierKey), w.Approvers[i].VerifierKey
@@ -34,21 +34,21 @@ func approverKeys(places ...int) replacement {
 }
 
 func approvedChanges() []policyChange {
-	const few = "too few approvers"
+	const whyTooFew = "too few approvers"
 	all := []policyChange{
 		{name: "dates", step: nextYear},
 		{name: "a spare approver stolen before", step: steal(approverKeys(2), 0)},
-		{name: "an approver's key", step: replaceKeys(approverKeys(0)), needsProof: few},
+		{name: "an approver's key", step: replaceKeys(approverKeys(0)), needsProof: whyTooFew},
 		{name: "the admins instead", step: editRules(func(_ *policy.Policy, s *policy.Suite) {
 			s.Approvals[0] = policy.ApprovalRule{Kind: attest.ApprovedFile}
-		}), needsProof: few},
-		{name: "a higher threshold", step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.Approvals[0].Threshold = 3 }), needsProof: few},
+		}), needsProof: whyTooFew},
+		{name: "a higher threshold", step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.Approvals[0].Threshold = 3 }), needsProof: whyTooFew},
 		{name: "only tags", step: editRules(func(_ *policy.Policy, s *policy.Suite) { s.Approvals = s.Approvals[1:] }), needsProof: "rule"},
 		{name: "the certificate", step: edit(replaceCertificates), needsProof: "certificate"},
 		{name: "the signer's key", step: replaceKeys(signerKey), needsProof: "key of signer"},
 		{name: "two witnesses", step: replaceKeys(witnessKeys(2)), needsProof: "not cosigned by enough"},
-		{name: "an approver stolen afterwards", step: steal(approverKeys(1), decidedAt+1), needsProof: few},
-		{name: "an approver stolen before", step: steal(approverKeys(1), decidedAt), stolen: few},
+		{name: "an approver stolen afterwards", step: steal(approverKeys(1), decidedAt+1), needsProof: whyTooFew},
+		{name: "an approver stolen before", step: steal(approverKeys(1), decidedAt), stolen: whyTooFew},
 		{name: "the signer stolen before", step: steal(signerKey, decidedAt), stolen: "its signer"},
 	}
 	for i := range all {
