@@ -12,15 +12,18 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Positions of the derived values in the artifact set of a world with [Options].Derived.
-// Each value follows its file.
+// Positions of the derived values in the artifact set of a test [World] with
+// [Options].Derived. A derived value is one that rebuilders compute from a built file and
+// vote on: an Authenticode digest, a package's relations or an rpm header. Each value
+// follows its file.
 const (
 	AuthenticodeAt = 1
 	RelationsAt    = 3
 	RPMHeaderAt    = 5
 )
 
-// allowDerived allows all derivations, with certificate 0 of [SecureBoot].
+// allowDerived makes s allow all three kinds of derived value, with certificate 0 of
+// [SecureBoot]. s must have an index.
 func allowDerived(tb testing.TB, s *policy.Suite) {
 	tb.Helper()
 	certificate, _ := SecureBoot(tb, 0)
@@ -56,8 +59,9 @@ func (r *Release) authenticode(tb testing.TB, number int, digest, decision attes
 	return evidence.Signature{Artifact: r.Artifacts[AuthenticodeAt].Name, Certificate: certificate.Fingerprint(), Kind: attest.Authenticode, Signature: signature}
 }
 
-// ShortSignature returns a short signature for the release's decision over the artifact at
-// index at. It is valid only over an rpm header.
+// ShortSignature returns a short signature over the artifact at index at. Such a signature
+// has only one notation, which names the release's decision, so that it fits into an rpm
+// package. Verifiers accept it only over an rpm header.
 func (r *Release) ShortSignature(tb testing.TB, at int) []byte {
 	tb.Helper()
 	return r.signWith(tb, at, r.decided.Decided, evidence.ShortNotations(r.World.Policy.Log.Origin, r.Decision.Digest()))
@@ -80,6 +84,7 @@ func withShortHeader(tb testing.TB, w *World) *evidence.Bundle {
 	return build(tb, r.Parts())
 }
 
+// soundDerived returns the test cases for valid evidence with derived values.
 func soundDerived() []Sound {
 	world := Options{Derived: true}
 	return []Sound{
@@ -95,6 +100,7 @@ func soundDerived() []Sound {
 	}
 }
 
+// spoiledDerived returns the test cases with a defect in a derived value or a signature.
 func spoiledDerived() []Spoil {
 	// In a bundle, the Secure Boot signature has the same index as its derived value has in
 	// the artifact set.

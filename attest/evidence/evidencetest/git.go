@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Git returns the Git source of the test releases.
+// Git returns the Git source of the test releases in a [World] that is built with
+// [FromGit].
 func Git() attest.GitSource {
 	return attest.GitSource{
 		Repository: "https://example.org/hello.git", Tag: "v" + Version, Commit: strings.Repeat("c0", 20),
@@ -34,14 +35,15 @@ func GitRecipe(from attest.GitSource) attest.Recipe {
 	return r
 }
 
-// TagKey returns the public SSH key of a holder.
+// TagKey returns a made-up public SSH key for the named holder. It has no private key.
 func TagKey(holder string) policy.TagKey {
 	point := attest.SHA256([]byte("tags of " + holder))
 	blob := append([]byte("\x00\x00\x00\x0bssh-ed25519\x00\x00\x00\x20"), point[:]...)
 	return policy.TagKey{SSH: "ssh-ed25519 " + base64.StdEncoding.EncodeToString(blob)}
 }
 
-// TagRule returns a tag rule for source with the SSH keys of holders.
+// TagRule returns a tag rule, which requires that the Git tags of source are signed with
+// the [TagKey] of one of holders. source is a name, or a prefix followed by *.
 func TagRule(source string, holders ...string) policy.TagRule {
 	rule := policy.TagRule{Source: source}
 	for _, holder := range holders {
@@ -69,14 +71,16 @@ func fromSignedTags() Options {
 	return o
 }
 
-// withQualifiedName is [FromGit] with a file whose name is qualified, because sources with
-// other tag keys may have a file of the same short name.
+// withQualifiedName is [FromGit] with a file that has a qualified name,
+// source@version@architecture@SHA256SUMS. The prefix distinguishes it from the SHA256SUMS
+// of sources with other tag keys.
 func withQualifiedName() Options {
 	o := FromGit(TagRule("*", "ann"), TagRule(Source, "bob"))
 	o.Files = []string{Source + "@" + Version + "@" + Architecture + "@SHA256SUMS"}
 	return o
 }
 
+// soundGit returns the test cases for valid evidence of releases from Git.
 func soundGit() []Sound {
 	return []Sound{
 		{Name: "with a qualified name", World: withQualifiedName(), Unwitnessed: true},
@@ -86,6 +90,8 @@ func soundGit() []Sound {
 	}
 }
 
+// spoiledGit returns the test cases whose request or file names violate the suite's rules
+// for Git.
 func spoiledGit() []Spoil {
 	request := func(change func(*attest.Request)) func(testing.TB, *Release, *evidence.Bundle) {
 		return func(tb testing.TB, r *Release, b *evidence.Bundle) {
@@ -116,6 +122,9 @@ func spoiledGit() []Spoil {
 	}
 }
 
+// gitChanges returns changes to the suite's rules for Git, with their effect on earlier
+// evidence. The files of a release are named hello-0000_…, so a rule for "hello-0*"
+// reserves their names for other sources.
 func gitChanges() []policyChange {
 	tags := func(rules ...policy.TagRule) step {
 		return editRules(func(_ *policy.Policy, s *policy.Suite) { s.Tags = rules })

@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// IndexName is the name of a world's repository index, and the holder of the
-// certificate that signs it.
+// IndexName is the name of the repository index of a test [World]. It is also the holder of
+// the index's certificate: the name from which [Certify] derives the key.
 const IndexName = "main"
 
 func (w *World) addIndex(tb testing.TB) {
@@ -36,8 +36,8 @@ func AddNext(tb testing.TB) func(*policy.Policy) {
 	return func(p *policy.Policy) { p.Suites[0].Certificates = append(p.Suites[0].Certificates, next) }
 }
 
-// Index is a fixture for a signed repository index, with all statements about it. A test
-// may change its fields before it calls Sign, which derives the rest.
+// Index is a fixture for a signed repository index, with its request and decision. A test
+// may change its fields before it calls Sign, which fills in the last group of fields.
 type Index struct {
 	World   *World
 	Content []byte
@@ -63,6 +63,8 @@ func (w *World) NewIndex() *Index {
 		Signer: w.Signer.Name(), Policy: w.Version.Digest, PolicySerial: w.Version.Serial, Suite: Suite, Index: IndexName,
 		Rule: w.Policy.Suites[0].Indexes[0].Rule, Decided: decided, Counts: attest.Counts{Packages: 1893, Covered: 412},
 	}
+	// The metadata of rpm has a date, and apt's also has an expiry. A pacman database has
+	// neither.
 	if w.Options.Index == policy.IndexRPM {
 		x.Decision.Date = decided - 60
 	}
@@ -89,6 +91,7 @@ func (x *Index) Sign(tb testing.TB) *Index {
 	}
 	x.SealedDecision = seal(tb, x.Signer, x.Decision)
 	x.LogIndex = x.World.Log.Append(tb, x.SealedDecision, x.Signer.VerifierKey)
+	// Let the witnesses cosign just after the decision, unless a time was set before.
 	if x.World.Log.Now == 0 {
 		x.World.Log.Now = x.Decision.Decided + 1
 	}
@@ -99,6 +102,8 @@ func (x *Index) Sign(tb testing.TB) *Index {
 	return x
 }
 
+// signedBy returns holder's signatures over the index: for apt the one in InRelease, and
+// then for every format a detached one.
 func (x *Index) signedBy(tb testing.TB, holder string) (signatures []evidence.IndexSignature) {
 	tb.Helper()
 	o := openpgp.Options{
@@ -152,7 +157,8 @@ func (x *Index) Bundle(tb testing.TB) *evidence.IndexBundle {
 	return b
 }
 
-// Made appends an [attest.IndexSigned] statement to the log for each certificate.
+// Made logs the signer's statement that it made the signatures, one [attest.IndexSigned]
+// for each signing certificate. Call it after [Index.Sign].
 func (x *Index) Made(tb testing.TB) {
 	tb.Helper()
 	x.madeBy(tb, x.Holder, x.Signatures)

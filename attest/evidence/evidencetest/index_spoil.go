@@ -12,7 +12,7 @@ import (
 // IndexSpoil is a test case for evidence of a repository index with exactly one defect.
 type IndexSpoil struct {
 	Name  string
-	World Options // options of the world; the index format defaults to apt
+	World Options // options of the test [World]; the index format defaults to apt
 	// Before, if set, modifies the index before it is sealed, logged and signed.
 	Before func(tb testing.TB, x *Index)
 	// After, if set, modifies the finished bundle.
@@ -23,7 +23,7 @@ type IndexSpoil struct {
 	holders [2]string // if set, the policy has two index certificates, and these holders sign
 }
 
-// Make returns the spoiled bundle and the trust that it is verified with.
+// Make returns the bundle with the defect, and the trusted policy to verify it with.
 func (s IndexSpoil) Make(tb testing.TB) (*evidence.IndexBundle, evidence.Trust) {
 	tb.Helper()
 	if s.World.Index == "" {
@@ -57,6 +57,10 @@ func changeDecision(change func(d *attest.IndexDecision)) func(testing.TB, *Inde
 }
 
 // IndexSpoils returns the test cases that every implementation of the verifier must refuse.
+//
+// They start from [World.NewIndex], whose decision counts 1893 packages, 412 of them
+// covered by a logged decision. For apt, signature 0 is the one in InRelease, and signature
+// 1 is Release.gpg.
 func IndexSpoils() []IndexSpoil {
 	week := Options{Change: func(p *policy.Policy) { p.Suites[0].Indexes[0].Validity = 7 * day }}
 	both := [2]string{IndexName, NextHolder}

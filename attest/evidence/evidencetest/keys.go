@@ -15,32 +15,34 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
+// deriveSeed returns 32 bytes of key material that depend only on label, so that every test
+// run has the same keys.
 func deriveSeed(label string) []byte {
 	sum := sha256.Sum256([]byte("evidencetest " + label))
 	return sum[:]
 }
 
-// cache holds the results of [cached], by key. It is global because all worlds of a test
-// binary have the same keys, and under the race detector the curve arithmetic would take
-// most of the time of a small world.
+// cache holds the results of [cached], by key. It is global because the fixtures of a test
+// binary share their keys, and under the race detector the curve arithmetic would take most
+// of a small test's time.
 var cache sync.Map
 
-// cached calls create on the first use of the key what, and returns that same, shared
-// result on every call.
+// cached calls create on the first use of key, and returns that same, shared result on
+// every call with key.
 func cached[T any](key string, create func() T) T {
 	v, _ := cache.LoadOrStore(key, sync.OnceValue(create))
 	value, _ := v.(func() T) // nil, which panics below, if the key was used with another type
 	return value()
 }
 
-// Ed25519 returns the private key that is derived from the string what. The key is shared,
-// so clone it before modifying it.
+// Ed25519 returns the private key that is derived from label. The key is shared, so clone
+// it before modifying it.
 func Ed25519(label string) ed25519.PrivateKey {
 	return cached("ed25519 "+label, func() ed25519.PrivateKey { return ed25519.NewKeyFromSeed(deriveSeed(label)) })
 }
 
-// Ed25519Key returns the Ed25519 key that is derived from role and name. It is for an
-// admin, a publisher, a rebuilder, or a log, whose name is its origin.
+// Ed25519Key returns the Ed25519 key that is derived from role and name. It suits an admin,
+// an approver, a publisher, a rebuilder or a log. A log's name is its origin.
 func Ed25519Key(tb testing.TB, role, name string) attest.SigningKey {
 	tb.Helper()
 	k, err := attest.NewSigningKey(name, Ed25519(role+" "+name))
@@ -94,9 +96,11 @@ func P256Key(tb testing.TB, role, name string) attest.SigningKey {
 	return k
 }
 
-// NATSUser returns a valid public NATS user nkey that is derived from the string what. Use
-// it for parties that never connect to the bus.
+// NATSUser returns a valid public NATS user key (nkey) that is derived from label. Use it
+// for parties that never connect to NATS.
 func NATSUser(label string) string {
+	// An nkey is the base32 of a type byte ("U" for a user), the public key, and their
+	// CRC-16/XMODEM. The public key is the second half of an Ed25519 private key.
 	const user, polynomial = 20 << 3, 0x1021
 	raw := append([]byte{user}, Ed25519("nats " + label)[32:]...)
 	var crc uint16

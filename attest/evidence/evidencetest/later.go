@@ -50,8 +50,8 @@ func (w *World) SealLater(tb testing.TB, p policy.Policy, format uint64) *attest
 // LaterFormat returns the first format that this program cannot read.
 func LaterFormat() uint64 { return policy.KnownFormat() + 1 }
 
-// LaterAdvice returns the error text that this program gives for a policy 2 in the
-// [LaterFormat].
+// LaterAdvice returns the error text that this program gives for a policy with serial 2 in
+// the [LaterFormat].
 func LaterAdvice() string {
 	return fmt.Sprintf("policy 2 is of format %d, this program reads formats up to %d; install a reprosign that reads policy format %[1]d", LaterFormat(), policy.KnownFormat())
 }

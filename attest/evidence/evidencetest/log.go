@@ -14,7 +14,8 @@ import (
 type Log struct {
 	Key    attest.SigningKey
 	Leaves [][]byte
-	// Entries are the leaves with their envelopes, as a follower reads them.
+	// Entries are the leaves with their envelopes, as a client that downloads the log
+	// receives them.
 	Entries []translog.Entry
 	// Witnesses cosign every checkpoint. Witness i does so at the time Now plus i seconds.
 	Witnesses []attest.SigningKey
@@ -34,7 +35,8 @@ func (l *Log) Append(tb testing.TB, e *attest.Envelope, key attest.VerifierKey, 
 	return l.Add(tb, translog.Entry{Leaf: leaf, Envelope: e, Bodies: bodies})
 }
 
-// Record logs bodies in a record that coordinator signs, and returns the entry's index.
+// Record logs bodies in a record, a statement of coordinator that lists their digests. It
+// returns the entry's index.
 func (l *Log) Record(tb testing.TB, kind attest.RecordKind, coordinator attest.SigningKey, bodies ...*attest.Envelope) int64 {
 	tb.Helper()
 	r, err := attest.NewRecord(coordinator.Name(), kind, bodies...)

@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Other is a release that was only opened and logged. Unlike a [Release], it has no votes,
-// decision or signatures until a test adds them.
+// Other is a further release of a test [World], which was only opened and logged. Unlike a
+// [Release], it has no votes, decision or signatures until a test adds them.
 type Other struct {
 	ID      attest.Digest
 	Request *attest.Envelope
@@ -19,7 +19,8 @@ type Other struct {
 	opening attest.Opening
 }
 
-// Open opens and logs the given attempt to release source in suite.
+// Open opens and logs a release of source in suite. attempt counts from 1, and each attempt
+// is opened an hour after the previous one.
 func (w *World) Open(tb testing.TB, suite, source string, attempt int) *Other {
 	tb.Helper()
 	return w.OpenVersion(tb, suite, source, Version, attempt)

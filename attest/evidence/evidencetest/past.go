@@ -9,9 +9,11 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Aged is a test case for evidence that is verified after its policy has ended. It holds
-// the evidence, the trust file, and the verdict that every implementation of the verifier
-// must reach.
+// Aged is a test case for evidence that is verified after a later policy has replaced the
+// policy under which it was made. It holds the evidence, the trust file, and the verdict
+// that every implementation of the verifier must reach. The evidence may carry an
+// [evidence.Proof], which shows that the decision was logged before its policy was
+// replaced.
 type Aged struct {
 	Name string
 	// Exactly one of Bundle, Index and Approved is set.
@@ -35,11 +37,12 @@ func Ageds(tb testing.TB) []Aged {
 	})
 }
 
-// decidedAt is the log entry of the decision that [newPast] makes.
+// decidedAt is the index in the log of the decision that [newPast] makes. The first policy
+// and the opening precede it.
 const decidedAt = 2
 
-// pastWorld is a world that logs each of its policies, with evidence that was made under
-// the first policy.
+// pastWorld is a [World] that logs each of its policies. One of bundle, index and approved
+// holds evidence, which [newPast] makes under the first policy.
 type pastWorld struct {
 	*World
 
@@ -53,12 +56,11 @@ type pastWorld struct {
 }
 
 // newPast builds a world with three witnesses, makes evidence under its first policy, and
-// then applies steps. The evidence is of the approved file or the index if o asks for one,
-// and otherwise of a release.
+// then applies steps, each of which puts a further policy in force.
 func newPast(tb testing.TB, o Options, steps ...step) *pastWorld {
 	tb.Helper()
 	o.Witnesses = 3
-	o.Artifacts = o.Claimed + 1 // a partial claim leaves one file out
+	o.Artifacts = o.Claimed + 1 // one file, plus those of the publisher's partial claim
 	p := &pastWorld{World: New(tb, o)}
 	p.first, p.firstLog = *p.World, *p.Log
 	p.record(tb, p.Coordinator)
@@ -67,13 +69,16 @@ func newPast(tb testing.TB, o Options, steps ...step) *pastWorld {
 	return p
 }
 
+// decide makes evidence with the keys of w, and stores it in p. The evidence is about an
+// approved file or an index if the options ask for one, and otherwise about a release. With
+// derived values it is always about a release, although such a world has an index.
 func (p *pastWorld) decide(tb testing.TB, w *World, attempt int) {
 	tb.Helper()
 	if w.Options.Derived || w.Options.Index == "" && !w.Options.Approvals {
 		p.bundle = w.Release(tb, attempt).Bundle(tb)
 		return
 	}
-	w.Open(tb, Suite, Source, attempt) // like a release, so that every decision is at decidedAt
+	w.Open(tb, Suite, Source, attempt) // takes one log entry as a release does, so that decidedAt fits all kinds
 	if w.Options.Approvals {
 		p.approved = w.NewApprovedFile().Sign(tb).Bundle(tb)
 		return
@@ -81,7 +86,7 @@ func (p *pastWorld) decide(tb testing.TB, w *World, attempt int) {
 	p.index = w.NewIndex().Sign(tb).Bundle(tb)
 }
 
-// record logs the current policy in a record that is signed with the coordinator key by.
+// record logs the current policy in a record that coordinator signs.
 func (p *pastWorld) record(tb testing.TB, coordinator attest.SigningKey) {
 	tb.Helper()
 	p.policies = append(p.policies, p.Envelope)
@@ -120,8 +125,9 @@ func (p *pastWorld) entry() int64 {
 	return p.bundle.Decision.Material.Entries[0].LogIndex
 }
 
-// prove returns a proof for the evidence under the current checkpoint. It presents the
-// entry of p.policies[end] as the end of the first policy, so only an end of 1 is correct.
+// prove returns a proof for the evidence under the current checkpoint. It presents the log
+// entry of p.policies[end] as the entry that replaced the first policy. An honest proof has
+// an end of 1.
 func (p *pastWorld) prove(tb testing.TB, end int) *evidence.Proof {
 	tb.Helper()
 	return &evidence.Proof{

@@ -9,7 +9,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// ApprovedAgeds is like [Ageds], but for the evidence of an approved file.
+// ApprovedAgeds returns test cases for evidence that is verified after its policy was
+// replaced. It is like [Ageds], but for a file that was approved by people instead of
+// rebuilt.
 func ApprovedAgeds(tb testing.TB) []Aged {
 	tb.Helper()
 	return cached("approved aged", func() []Aged {
@@ -20,7 +22,8 @@ func ApprovedAgeds(tb testing.TB) []Aged {
 	})
 }
 
-// approverKeys returns a replacement for the keys of the approvers at the given indexes.
+// approverKeys returns a function that replaces the keys of the approvers at the given
+// indexes.
 func approverKeys(indexes ...int) replacement {
 	return func(tb testing.TB, w *World, p *policy.Policy) (old []attest.VerifierKey) {
 		w.Approvers = slices.Clone(w.Approvers)
@@ -33,6 +36,10 @@ func approverKeys(indexes ...int) replacement {
 	}
 }
 
+// approvedChanges returns changes of policy, with their effect on earlier evidence of an
+// approved file. Approvers 0 and 1 signed the approval, and approver 2 is spare. The second
+// argument of [steal] is the log entry from which the key counts as stolen; the decision is
+// at [decidedAt].
 func approvedChanges() []policyChange {
 	const whyTooFew = "too few approvers"
 	all := []policyChange{
@@ -57,8 +64,8 @@ func approvedChanges() []policyChange {
 	return all
 }
 
-// lateWithoutAWitness returns a case in which the decision was seen in time only if the
-// cosignature of a stolen witness key is counted.
+// lateWithoutAWitness returns a case in which two witnesses, the quorum, saw the decision
+// before the approval expired, but the key of one of them is later declared stolen.
 func lateWithoutAWitness(tb testing.TB) Aged {
 	tb.Helper()
 	p := newPast(tb, Options{Approvals: true})
