@@ -206,7 +206,7 @@ func bindNames(ctx context.Context, tx pgx.Tx, due []pendingDecision) (bound []p
 		}
 		// Treat the conflict as permanent, even if the other content has only reserved the
 		// name.
-		p.bound = true
+		p.permanent = true
 		refused = append(refused, v.Release)
 		lost = append(lost, move{release: v.Release, Transition: p.transition(0)})
 	}

@@ -43,10 +43,10 @@ func (r *reservation) add(release attest.Digest, suite, source string, recipe at
 // problem is the reason why a release cannot be decided with one of its files: the file's
 // name is taken, or the file is withdrawn.
 type problem struct {
-	name   string
-	bound  bool // the problem is permanent; otherwise an undecided release holds the name
-	why    string
-	advice string // appended to why if the problem is permanent
+	name      string
+	permanent bool // the problem is permanent; otherwise an undecided release holds the name
+	why       string
+	advice    string // appended to why if the problem is permanent
 
 	withdrawn bool // the file is withdrawn; otherwise its name is taken
 }
@@ -54,7 +54,7 @@ type problem struct {
 // transition returns the transition that replaces the closing of the release: a conflict if
 // the problem is permanent, and otherwise another evaluation after reservationPause.
 func (p problem) transition(now attest.Time) coordinator.Transition {
-	if p.bound {
+	if p.permanent {
 		return coordinator.Transition{
 			State:      coordinator.Conflict,
 			Reason:     fmt.Sprintf("agreed, but %s%s", p.why, p.advice),
@@ -164,7 +164,7 @@ func (r *reservation) problems(ctx context.Context, tx pgx.Tx, owners map[fileNa
 	problems := map[attest.Digest]problem{}
 	for _, w := range r.wanted {
 		o := owners[fileName{w.suite, w.name}]
-		p := problem{name: w.name, bound: o.bound, advice: ": publish it under another name or version"}
+		p := problem{name: w.name, permanent: o.bound, advice: ": publish it under another name or version"}
 		switch {
 		case o.source != w.source:
 			p.why = fmt.Sprintf("the file name %s belongs to the source %s in this suite", w.name, o.source)
@@ -178,7 +178,7 @@ func (r *reservation) problems(ctx context.Context, tx pgx.Tx, owners map[fileNa
 		default:
 			continue
 		}
-		if known, ok := problems[w.release]; !ok || p.bound && !known.bound {
+		if known, ok := problems[w.release]; !ok || p.permanent && !known.permanent {
 			problems[w.release] = p
 		}
 	}

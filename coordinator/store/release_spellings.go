@@ -39,7 +39,7 @@ func (r *reservation) spellingConflicts(ctx context.Context, tx pgx.Tx) (map[att
 	problems := map[attest.Digest]problem{}
 	for _, w := range r.wanted {
 		if why := w.contradiction(namesakes[shortName{w.release, outputname.Short(w.name)}]); why != "" {
-			problems[w.release] = problem{name: w.name, bound: true, why: why, advice: ": publish it under another name or version"}
+			problems[w.release] = problem{name: w.name, permanent: true, why: why, advice: ": publish it under another name or version"}
 		}
 	}
 	return problems, nil

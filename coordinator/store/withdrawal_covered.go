@@ -80,7 +80,7 @@ func endBlocked(ctx context.Context, tx pgx.Tx, closed []coordinator.Undecided) 
 
 // problem returns the permanent problem that c causes for its release.
 func (c covered) problem() problem {
-	return problem{name: c.name, bound: true, withdrawn: true, why: c.String()}
+	return problem{name: c.name, permanent: true, withdrawn: true, why: c.String()}
 }
 
 // suspendJobs cancels the open signing jobs of release if it has a withdrawn file, because
