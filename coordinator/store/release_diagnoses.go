@@ -11,8 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// diagnoses collects the diagnoses of locked releases. Votes are never deleted, so a release never
-// loses its diagnosis.
+// diagnoses collects diagnoses, to store them in one statement. A diagnosis says how the
+// builds of a release differ, for example that one rebuilder differs from all others. The
+// caller must have locked the releases.
 type diagnoses struct {
 	releases []attest.Digest
 	found    []bus.Diagnosis
@@ -39,14 +40,17 @@ func (d *diagnoses) write(ctx context.Context, tx pgx.Tx) error {
 	return err
 }
 
-// Suspects returns up to limit of the newest releases in suites that ended unsigned with a
-// diagnosis that points to one machine, and their total number. It omits diagnoses that are
-// older than within, and releases that an admin has withdrawn. A publisher's withdrawal
-// does not count, because the publisher may be the suspect.
+// Suspects returns up to limit releases in suites whose diagnosis blames a single rebuilder
+// or the publisher, latest diagnosis first, and their total number. It considers only the
+// last attempt at each request, and only if that ended without a logged decision.
+//
+// It omits diagnoses that are older than within, and releases that an admin has withdrawn.
+// A publisher's withdrawal does not count, because the publisher may be the suspect.
 func (w *Writer) Suspects(ctx context.Context, suites []string, within time.Duration, limit int) (newest []coordinator.Suspect, count int, err error) {
-	// The diagnosis TooFewBuilds counts only if the claim is the publisher's own build: a
-	// blind claim, or one for a Git tag. For an imported package, it is common that a
-	// single rebuilder differs from the published file.
+	// TooFewBuilds counts only if the publisher's claim (the digests that it expects) comes
+	// from its own build: the files were not public before the rebuilds (blind), or the
+	// release is of a Git tag. For an imported package, it is common that a single
+	// rebuilder differs from the published file.
 	rows, err := w.pool.Query(ctx, `
 		SELECT r.id, r.source, r.version, d.diagnosis, count(*) OVER ()
 		  FROM diagnoses d
@@ -66,9 +70,10 @@ func (w *Writer) Suspects(ctx context.Context, suites []string, within time.Dura
 	return newest, count, wrap("looking for builds that differ from all others", err)
 }
 
-// Contradicting implements [coordinator.ClaimStore]. It searches only the claims of
-// releases with a diagnosis, which are few. File lists are stored as JSON with hexadecimal
-// digests, so a substring search finds the file.
+// Contradicting implements [coordinator.ClaimStore]. It returns the newest release whose
+// claim lists file, although no rebuilder built that file. It searches only releases with a
+// diagnosis, which are few, and whose digests are no longer secret. File lists are stored
+// as JSON with hexadecimal digests, so a substring search finds the file.
 func (w *Writer) Contradicting(ctx context.Context, file attest.Digest) (attest.Digest, error) {
 	var release attest.Digest
 	err := w.pool.QueryRow(ctx, `

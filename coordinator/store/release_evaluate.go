@@ -18,15 +18,16 @@ import (
 const reservationPause = 30 * time.Second
 
 // reasonNameTaken is the status text of such a release. It omits the file name, which is
-// under embargo.
+// still secret.
 const reasonNameTaken = "enough operators agree; waiting because another undecided release has a file of the same name and other content or source"
 
 // EvaluateDue calls judge for up to limit releases that are due for evaluation, stores the
-// resulting transitions, and returns the number of releases. A release whose vote set
-// closes then waits for [Writer.ClaimUndecided].
+// resulting transitions, and returns the number of releases. If enough operators agree, the
+// release closes: no further vote counts, and it waits for [Writer.ClaimUndecided] to take
+// it to the signer.
 //
-// It skips releases that another transaction has locked. That transaction is either
-// evaluating them, or storing a vote that makes them due again.
+// EvaluateDue skips releases that another transaction has locked, for example to evaluate
+// them or to store a vote.
 func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordinator.Case, attest.Time) coordinator.Transition) (n int, err error) {
 	err = w.txAsync(ctx, "evaluating releases", func(tx pgx.Tx) error {
 		rows, err := tx.Query(ctx, `
@@ -64,9 +65,9 @@ func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordina
 		for _, k := range cases {
 			m := move{release: k.Release, Transition: judge(k, attest.At(now))}
 			if k.Opening.PolicySerial < newest {
-				// A judge that has not loaded the new policy leaves the release open.
-				// Evaluate it again soon, because rebuilders refuse the release and it
-				// would otherwise wait for its deadline.
+				// A newer policy exists, but judge may not have loaded it and may leave the
+				// release open. Rebuilders refuse such a release, so it would wait for its
+				// deadline. A zero Due has it evaluated again in a second.
 				m.Due = 0
 			}
 			if m.Close {
@@ -185,8 +186,8 @@ func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 		           AS u (id, state, reason, due, set_digest, ended, explanation, views, codes)
 		 WHERE r.id = u.id`, ids, states, reasons, due, sets, ended, explanations, views, codes)
 	// An ended release's request gets another attempt if the transition asks for a retry
-	// and attempts are left. An attempt that ended with its policy is excused: it uses up
-	// no retry.
+	// and attempts are left. An attempt that ended because its policy did is excused: it
+	// uses up no retry.
 	exec(b, `
 		UPDATE request_progress p SET wanted = u.again AND NOT p.withdrawn, open = u.again AND NOT p.withdrawn, next_at = u.next,
 		       excused = CASE WHEN u.excused THEN u.attempt ELSE p.excused END
@@ -248,8 +249,8 @@ func (s *topicSet) add(t coordinator.Topic) {
 }
 
 // NextDue returns the earliest time at which timed work for topic becomes due, or zero if
-// there is none. No notification announces such work. The time may be in the past while
-// another replica is working on the item.
+// there is none. Workers need it because no notification is sent when that time comes. The
+// time may be in the past while another replica is working on the item.
 func (w *Writer) NextDue(ctx context.Context, topic coordinator.Topic) (time.Time, error) {
 	var query string
 	switch topic {

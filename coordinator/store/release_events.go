@@ -8,8 +8,9 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// UnpublishedEvents returns up to limit state changes that are not published on the bus
-// yet, oldest first. A trigger records an event for every change of state.
+// UnpublishedEvents returns up to limit changes of releases' states that are not published
+// on the message bus yet, oldest first. Database triggers record these changes in the table
+// events.
 func (w *Writer) UnpublishedEvents(ctx context.Context, limit int) ([]coordinator.Event, error) {
 	return confirmedRows(ctx, w, "reading unpublished events", scanEvent, `
 		SELECT e.sequence, e.release, o.suite, e.state, e.at
@@ -23,7 +24,8 @@ func scanEvent(row pgx.CollectableRow) (coordinator.Event, error) {
 	return e, err
 }
 
-// EventsPublished deletes the events with the given sequence numbers from the outbox.
+// EventsPublished deletes the events with the given sequence numbers, so that they are not
+// published again.
 func (w *Writer) EventsPublished(ctx context.Context, sequences []int64) error {
 	return w.txAsync(ctx, "marking events as published", func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, `DELETE FROM events WHERE sequence = ANY($1)`, sequences)

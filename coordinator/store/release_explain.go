@@ -27,9 +27,13 @@ const (
 	maxWantedFiles = 1000
 )
 
-// Unexplained returns those of releases that need an explanation: the embargo is over,
-// builds failed or differ from each other or from the claim, and [Writer.WantFiles] has not
-// been called since the last statement arrived.
+// Unexplained returns those of releases for which logs and files should be collected from
+// the rebuilders, to explain why builds failed or differ. They may differ from each other
+// or from the publisher's claim (the digests that it expects).
+//
+// It omits releases under embargo, whose digests are still secret, and releases for which
+// [Writer.WantFiles] has covered all statements. A call by an older coordinator, which did
+// not know all kinds of files, does not count (all_kinds is false).
 func (w *Writer) Unexplained(ctx context.Context, releases []attest.Digest) ([]coordinator.Explanation, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT q.release, s.number
@@ -49,7 +53,7 @@ func (w *Writer) Unexplained(ctx context.Context, releases []attest.Digest) ([]c
 }
 
 // WantFiles records the logs, files and comparisons in x as wanted, so that rebuilders
-// upload them to explain why builds differ. It skips files that would take the release
+// upload them to explain why builds differ. It skips uploads that would take the release
 // above perRelease bytes. If the files of all releases then exceed total bytes, it deletes
 // the oldest. It does nothing while the release is under embargo.
 func (w *Writer) WantFiles(ctx context.Context, x coordinator.Explanation, perRelease, total int64) error {
@@ -128,6 +132,8 @@ func wantFile(ctx context.Context, tx pgx.Tx, f coordinator.WantedFile, room *in
 	size := &f.File.Size
 	need := f.File.Size
 	empty := f.File.SHA256 == sha256.Sum256(nil) // an empty file needs no upload
+	// A size of zero means unknown, unless the file is empty. Store NULL, and reserve the
+	// maximum size.
 	if need == 0 && !empty {
 		size, need = nil, f.Limit()
 	}
@@ -198,8 +204,8 @@ func touchListIfComparison(ctx context.Context, tx pgx.Tx, files ...int64) error
 	return err
 }
 
-// WantedFrom assigns the wanted logs and outputs of releases to rebuilder for upload, and
-// returns them.
+// WantedFrom assigns to rebuilder a batch of the missing logs and outputs of releases that
+// it can upload, and returns them.
 func (w *Writer) WantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error) {
 	return w.wantedFrom(ctx, rebuilder, releases, bus.FileLog, bus.FileOutput)
 }
@@ -210,12 +216,14 @@ func (w *Writer) AllWantedFrom(ctx context.Context, rebuilder string, releases [
 	return w.wantedFrom(ctx, rebuilder, releases, bus.FileLog, bus.FileOutput, bus.FileBuildInfo, bus.FilePublished)
 }
 
-// wantedFrom assigns missing files of the given kinds to rebuilder, and returns them. The
-// column bringer holds the assignee. An assignment lasts for uploadTimeout, and a repeated
-// call does not extend it.
+// wantedFrom assigns up to maxWantedFiles missing files of the given kinds to rebuilder,
+// and returns them. The column bringer holds the assignee. After uploadTimeout without an
+// uploaded piece, another rebuilder can take the file over; a repeated call does not extend
+// that time.
 //
-// A rebuilder that has failed to upload a file gets it again after 1, 4, 9 … hours, because
-// a mirror may be back, or the policy may name a new one.
+// A rebuilder that has failed to upload a file gets it again after n² hours, where n counts
+// all failures for that file, because a mirror may be back, or the policy may name a new
+// one.
 func (w *Writer) wantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest, kinds ...string) ([]bus.BuildFile, error) {
 	var wanted []bus.BuildFile
 	err := w.txAsync(ctx, "looking for files to request", func(tx pgx.Tx) error {
@@ -239,7 +247,8 @@ func (w *Writer) wantedFrom(ctx context.Context, rebuilder string, releases []at
 }
 
 // NoteMissingFile records why rebuilder cannot upload a file, and ends the assignment. It
-// returns [coordinator.ErrNotFound] if the file is not assigned to rebuilder.
+// returns [coordinator.ErrNotFound] if the file is not assigned to rebuilder, or is already
+// stored.
 func (w *Writer) NoteMissingFile(ctx context.Context, rebuilder string, m bus.MissingFile) error {
 	f := m.File
 	return w.txAsync(ctx, fmt.Sprintf("storing why a file of release %s is missing", f.Release.Short()), func(tx pgx.Tx) error {
@@ -271,6 +280,7 @@ func (w *Writer) StoreBuildPiece(ctx context.Context, rebuilder string, p bus.Bu
 			return err
 		}
 		if size != f.File.Size {
+			// A file of another size is not the assigned file.
 			return pgx.ErrNoRows
 		}
 		if _, err := tx.Exec(ctx, `INSERT INTO build_pieces (file, number, data) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`, id, p.Number, p.Data); err != nil {
@@ -341,6 +351,8 @@ func storeCause(ctx context.Context, tx pgx.Tx, id int64, f bus.BuildFile) error
 // ClaimComparison leases to rebuilder the comparison that has been due longest. It returns
 // [coordinator.ErrNotFound] if there is none. A comparison is leased at most three times.
 func (w *Writer) ClaimComparison(ctx context.Context, rebuilder string, lease time.Duration) (*bus.Comparison, error) {
+	// Record that some rebuilder makes comparisons, so that readers know whether to expect
+	// one. The condition limits the writes to one in 30 seconds.
 	err := w.txAsync(ctx, "storing that a rebuilder makes comparisons", func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, `UPDATE comparers SET asked_at = now() WHERE asked_at < now() - interval '30 seconds'`)
 		return err
@@ -396,8 +408,8 @@ func (w *Writer) FinishComparison(ctx context.Context, rebuilder string, r bus.C
 	})
 }
 
-// buildPiece returns a piece of a built or published file that is stored for a comparison,
-// if its release's embargo is over.
+// buildPiece returns a piece of a built or published file that is completely stored, if its
+// release's embargo is over.
 func (w *Writer) buildPiece(ctx context.Context, p bus.PieceOf) ([]byte, error) {
 	var data []byte
 	err := w.pool.QueryRow(ctx, `

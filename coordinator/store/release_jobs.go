@@ -131,8 +131,8 @@ func scanJob(row pgx.CollectableRow) (coordinator.Job, error) {
 }
 
 // RetryJob moves the end of the job's lease to retryAt. A non-empty reason becomes the
-// release's status text. If a file of the release has been withdrawn, RetryJob cancels the
-// release's jobs. It returns [coordinator.ErrFenced] if the lease is already lost.
+// release's status text. If a withdrawal covers a file of the release, RetryJob cancels the
+// release's open jobs. It returns [coordinator.ErrFenced] if the lease is already lost.
 func (w *Writer) RetryJob(ctx context.Context, j coordinator.Job, reason string, retryAt time.Time) error {
 	return w.txAsync(ctx, "ending the lease of a signing job of release "+j.Release.Short(), func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, `SELECT FROM releases WHERE id = $1 FOR NO KEY UPDATE`, j.Release[:]); err != nil {
@@ -149,9 +149,9 @@ func (w *Writer) RetryJob(ctx context.Context, j coordinator.Job, reason string,
 	})
 }
 
-// setWaitReason sets reason as the status text of the job's release. It also updates the
-// releases with the same bytes whose jobs have not been tried yet, because they wait for
-// this job.
+// setWaitReason sets reason as the status text of the job's release. Releases with the same
+// bytes whose jobs have not been tried yet wait for this job, so they get a text that says
+// so, unless they are locked.
 func setWaitReason(ctx context.Context, tx pgx.Tx, j coordinator.Job, reason string) error {
 	b := &pgx.Batch{}
 	exec(b, `UPDATE releases SET reason = $2 WHERE id = $1 AND state = 'logged'`, j.Release[:], attest.CleanReason(reason))
@@ -169,8 +169,8 @@ func setWaitReason(ctx context.Context, tx pgx.Tx, j coordinator.Job, reason str
 
 // RefuseJob expires a logged release that will not be signed, and cancels its open jobs.
 // Signatures by other certificates are kept. If the release's policy has been superseded,
-// its request gets another attempt. RefuseJob returns [coordinator.ErrFenced] if the lease
-// is already lost.
+// its request gets another attempt, up to [attest.MaxAttempts]. RefuseJob returns
+// [coordinator.ErrFenced] if the lease is already lost.
 func (w *Writer) RefuseJob(ctx context.Context, j coordinator.Job, reason string) error {
 	reason = attest.CleanReason(reason)
 	return w.tx(ctx, "ending release "+j.Release.Short(), func(tx pgx.Tx) error {
@@ -196,16 +196,19 @@ func (w *Writer) RefuseJob(ctx context.Context, j coordinator.Job, reason string
 	})
 }
 
-// Signing counts the releases whose decisions are logged and that wait for signatures.
+// Signing counts the releases that have an open signing job.
 func (w *Writer) Signing(ctx context.Context) (n int, err error) {
 	err = w.pool.QueryRow(ctx, `SELECT count(DISTINCT release) FROM signing_jobs WHERE state = 'open'`).Scan(&n)
 	return n, wrap("counting the releases that wait for signatures", err)
 }
 
-// Unsignable returns up to limit logged releases that need an operator's attention, oldest
-// first, and their total number. These are releases whose signing still fails a minute
-// after they were logged, and releases that were refused in the last week and have no later
-// try.
+// Unsignable returns up to limit logged releases that need attention, in the order in which
+// they were logged, and their total number. There are two kinds:
+//
+//   - releases that were logged over a minute ago, and have an open job that was leased
+//     more than once
+//   - releases that expired unsigned in the last week, unless a later release builds the
+//     same version
 func (w *Writer) Unsignable(ctx context.Context, limit int) (coordinator.Stuck, error) {
 	var stuck coordinator.Stuck
 	rows, err := w.pool.Query(ctx, `

@@ -27,8 +27,8 @@ type wantedName struct {
 
 // reservation collects the file names that the releases of one transaction need. Within a
 // suite, a file name may only ever have one content. A release holds its names from the
-// closing of its votes, and its decision binds them permanently. If it ends without a
-// decision, the names become free again.
+// time when it closes, that is, when enough votes agree. The signer's decision then binds
+// them permanently. If the release ends without a decision, the names become free again.
 type reservation struct{ wanted []wantedName }
 
 // add adds the names of a release's artifacts to r. recipe only improves the advice in a
@@ -207,8 +207,8 @@ func (r *reservation) blocked(ctx context.Context, tx pgx.Tx) (map[attest.Digest
 	return problems, err
 }
 
-// distinctNames sorts r.wanted, and returns one entry for each suite and name. All
-// transactions lock names in this order, which prevents deadlocks.
+// distinctNames sorts r.wanted, and returns one entry for each suite and name. reserve and
+// confirm lock names in this order, to avoid deadlocks.
 func (r *reservation) distinctNames() columns {
 	slices.SortFunc(r.wanted, func(a, b wantedName) int {
 		return cmp.Or(strings.Compare(a.suite, b.suite), strings.Compare(a.name, b.name),
