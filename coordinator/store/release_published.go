@@ -11,16 +11,19 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// publishedRate is a query for the reproducibility rate of the published versions. It
-// returns no row while some packages are waiting to be rated.
+// publishedRate is a query for the reproducibility rate of the published versions. A
+// package's published version is the one that users get (see [standing.Published]). The
+// query returns no row while the table unrated has rows, because the counts are then out of
+// date.
 const publishedRate = `
 	SELECT COALESCE(sum(n) FILTER (WHERE rated = 'reproduced'), 0)::bigint AS reproduced, COALESCE(sum(n), 0)::bigint AS packages
 	  FROM published_counts WHERE rated IN ('reproduced', 'not-reproduced', 'publisher-differs', 'failed')
 	HAVING NOT EXISTS (SELECT FROM unrated)`
 
 // rankPublished takes up to limit releases from the table unrated, updates the published
-// versions of their packages, and returns the number of releases. Only one replica runs it
-// at a time; the others return 0.
+// versions of their packages, and returns the number of releases. That table lists the
+// releases whose package may have another published version now. Only one replica runs
+// rankPublished at a time; the others return 0.
 func (w *Writer) rankPublished(ctx context.Context, limit int) (n int, err error) {
 	err = w.txAsync(ctx, "finding the published versions of packages", func(tx pgx.Tx) error {
 		n = 0
@@ -53,8 +56,8 @@ func (w *Writer) findPublished(ctx context.Context, tx pgx.Tx, packages []*ranke
 	if err != nil {
 		return nil, err
 	}
-	// Most packages need only the tries of their newest version, so load these in one
-	// query. Other versions are loaded on demand.
+	// Most packages need only the tries (the releases) of their newest version, so load
+	// these in one query. Other versions are loaded on demand.
 	newest, err := w.loadTries(ctx, tx, packages)
 	if err != nil {
 		return nil, err
@@ -111,8 +114,9 @@ func asDigests(values [][]byte) []attest.Digest {
 	return digests
 }
 
-// writePublished stores the published version of each package, and records the rate. For
-// each suite in which something changed, it records one change for readers.
+// writePublished stores the published version of each package, and adds the rate to its
+// history. For each suite in which something changed, it records a change of one release,
+// which tells readers that their cached lists are stale.
 func writePublished(ctx context.Context, tx pgx.Tx, packages []*rankedPackage, published []standing.Published) error {
 	b := &pgx.Batch{}
 	changed := map[string]attest.Digest{}
@@ -136,8 +140,9 @@ func writePublished(ctx context.Context, tx pgx.Tx, packages []*rankedPackage, p
 	return notify(ctx, tx, topicStandings)
 }
 
-// queuePublished adds a statement to b that stores v as the published version of p, or
-// deletes the row if v is empty. The statement returns a row if it changes anything.
+// queuePublished adds a statement to b that stores v as the published version of p. If v
+// has neither a version nor a refused release, the statement deletes the row instead. It
+// returns a row if it changes anything.
 func queuePublished(b *pgx.Batch, p *rankedPackage, v standing.Published) *pgx.QueuedQuery {
 	if v.Version == "" && v.Refused.IsZero() {
 		return b.Queue(`DELETE FROM published_versions WHERE (source, suite, architecture) = ($1, $2, $3) RETURNING true`, p.source, p.suite, p.architecture)
@@ -146,8 +151,8 @@ func queuePublished(b *pgx.Batch, p *rankedPackage, v standing.Published) *pgx.Q
 	if !v.Refused.IsZero() {
 		refused = v.Refused[:]
 	}
-	// The row refers to the first release that counts. A withdrawn version has none, so its
-	// row refers to the version's last release.
+	// The row refers to v.Releases[0], the worst of the releases that determine the rating.
+	// A withdrawn version has none, so its row refers to the version's last release.
 	return b.Queue(`
 		INSERT INTO published_versions AS p (source, suite, architecture, version, result, releases, insecure, refused, refused_because, release, opened_at)
 		SELECT $1, $2, $3, $4, $5, COALESCE($6::bytea[], '{}'), $7, $8::bytea, $9, l.id, l.opened_at

@@ -22,18 +22,18 @@ const (
 	notQueued = `(p.next_at IS NULL OR p.next_at < ` + queuedNextAt + `)`
 )
 
-// Enqueue stores a request like [Writer.Submit], but queues it instead of refusing it if
-// the publisher is at its quota. It returns the request's newest release if there is one,
-// and reports whether the request is queued. If there is no release and the request is not
-// queued, the caller must open it.
+// Enqueue stores a request like [Writer.Submit], but queues it if it may have to wait for
+// the publisher's quota or for the rebuilders' capacity. It returns the request's newest
+// release if there is one, and reports whether the request is queued. If there is no
+// release and the request is not queued, the caller must open it.
 //
 // The queue has one first-in, first-out lane for each suite, architecture and publisher. A
-// request waits in its lane, without a release or deadline, until [Writer.Dequeue] removes
+// request waits in its lane, without a release or deadline, for [Writer.Dequeue] to take
 // it. An urgent request skips the queue, and a stored request that is submitted again as
 // urgent leaves it.
 //
-// Enqueue returns a [bus.KindDenied] error if the publisher has too many queued or urgent
-// requests.
+// Enqueue returns a [bus.KindDenied] error if the request would exceed the publisher's
+// limit of queued or urgent requests.
 func (w *Writer) Enqueue(ctx context.Context, s coordinator.Submission, quota int, urgent bool) (newest *coordinator.Release, queued bool, err error) {
 	err = w.txAsync(ctx, "storing release request", func(tx pgx.Tx) error {
 		stored, err := storeRequest(ctx, tx, s, quota)
@@ -61,8 +61,8 @@ func (w *Writer) Enqueue(ctx context.Context, s coordinator.Submission, quota in
 	return newest, queued, err
 }
 
-// joinQueue appends the request s to its lane, unless it can be opened at once. It returns
-// a [bus.KindDenied] error if the publisher's queue is full. The caller holds the
+// joinQueue appends the request s to its lane, unless nothing could make it wait. It
+// returns a [bus.KindDenied] error if the publisher's queue is full. The caller holds the
 // publisher's lock, so the limit is exact.
 func joinQueue(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quota int, withinQuota bool) error {
 	r := s.Request
@@ -89,10 +89,10 @@ func joinQueue(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quota i
 	return send(ctx, tx, b)
 }
 
-// markUrgent marks an unfinished request as urgent and removes it from the queue.
-// Rebuilders take urgent releases first. Marking a request again has no effect, and does
-// not count against the publisher's limit. markUrgent returns an error if that limit is
-// exceeded, or if a restore has paused the request.
+// markUrgent marks an unfinished request as urgent and removes it from the queue. Marking a
+// request again has no effect, and does not count against the publisher's limit of urgent
+// requests. markUrgent returns an error if that limit is exceeded, or if the request is
+// paused because the database was restored from a backup.
 func markUrgent(ctx context.Context, tx pgx.Tx, s coordinator.Submission) error {
 	var paused bool
 	if err := tx.QueryRow(ctx, `SELECT wanted AND paused FROM request_progress WHERE request = $1`, s.Digest[:]).Scan(&paused); err != nil {
@@ -195,8 +195,8 @@ func (w *Writer) Backlog(ctx context.Context) (state backlog.State, err error) {
 // and rebuilders.
 func readBacklog(ctx context.Context, tx pgx.Tx) (s backlog.State, err error) {
 	// The head of a lane is its oldest request that is not paused. The order implements
-	// taking turns: first the suite that was served longest ago, and within it the
-	// publisher that was served longest ago.
+	// taking turns: first the suite and architecture that were served longest ago, and
+	// within them the publisher that was served longest ago.
 	rows, err := tx.Query(ctx, `
 		SELECT l.suite, l.architecture, l.publisher, head.request
 		  FROM (SELECT *, max(served_at) OVER (PARTITION BY suite, architecture) AS suite_served_at FROM queue_lanes) l
@@ -220,13 +220,13 @@ func readBacklog(ctx context.Context, tx pgx.Tx) (s backlog.State, err error) {
 	return s, err
 }
 
-// selectLoads is a query for the number of requests in each lane that count against the
-// publisher's quota. Its columns are named after the fields of [backlog.Load].
+// selectLoads is a query for the number of requests in each lane that the queue counts
+// against the publisher's quota. Its columns are named after the fields of [backlog.Load].
 //
-// The first branch finds the requests that are not queued and wait for an attempt to be
-// opened; they are starting unless they wait for a delayed retry. The second finds the
-// releases that are building, and for which fewer operators than the threshold have
-// reported.
+// The first branch finds the requests that are neither queued nor paused, and wait for an
+// attempt to be opened; they are starting unless they wait for a delayed retry. The second
+// finds the releases that are building, and for which fewer operators than the threshold
+// have reported.
 const selectLoads = `
 	WITH started (request, starting) AS (
 	     SELECT request, attempts = 0 OR next_at IS NULL OR next_at <= now()
@@ -239,14 +239,15 @@ const selectLoads = `
 	       count(*) AS "Started", count(*) FILTER (WHERE starting) AS "Starting"
 	  FROM started s JOIN requests q ON q.digest = s.request GROUP BY 1, 2, 3`
 
-// selectRebuilders is a query for each rebuilder's slots and unanswered releases. Its
-// columns are named after the fields of [backlog.Rebuilder]. $1 is the agent name that
-// scheduled rebuilders use, and $2 is the time without a heartbeat after which an agent is
-// missing.
+// selectRebuilders is a query for each rebuilder's slots (how many builds it runs at once)
+// and unanswered releases. Its columns are named after the fields of [backlog.Rebuilder].
+// An agent is one process of a rebuilder. $1 is the agent name that scheduled rebuilders
+// use, and $2 is the time without a heartbeat after which an agent is missing.
 //
-// A rebuilder never answers a task that it has refused, and that task must not take up its
-// capacity until the deadline. So a release that was opened before the rebuilder last
-// caught up (see [Writer.NoteWork]) counts only while an agent is building it.
+// A rebuilder does not answer a task that it has refused, and that task must not take up
+// its capacity until the deadline. So a release that was opened before the rebuilder last
+// caught up with its tasks (see [Writer.NoteWork]) counts only while an agent is building
+// it.
 const selectRebuilders = `
 	WITH fleet AS (
 	     SELECT rebuilder, max(caught_up_at) AS caught_up_at,
@@ -262,8 +263,9 @@ const selectRebuilders = `
 // in the row u of the view unanswered.
 const isBeingBuilt = `EXISTS (SELECT FROM agents a WHERE a.rebuilder = u.rebuilder AND NOT a.stopped AND u.release::bytea = ANY(a.releases))`
 
-// UrgentFor returns the urgent releases that rebuilder has neither answered nor started to
-// build, oldest first.
+// UrgentFor returns up to [bus.MaxWorking] urgent releases that rebuilder is invited to and
+// is not building, and that its operator has not answered. They are in the order in which
+// they became urgent.
 func (w *Writer) UrgentFor(ctx context.Context, rebuilder string) ([]attest.Digest, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT u.release FROM request_progress p JOIN unanswered u ON u.request = p.request

@@ -12,13 +12,15 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Submit stores the request s, and reports whether it is new. If the request already has
-// releases, Submit returns the newest. quota limits the publisher's unfinished requests;
-// repeating a request that is under way does not count.
+// Submit stores the request s, and reports whether it is new. Each attempt at a request is
+// a release, which starts with an opening. If the request already has releases, Submit
+// returns the newest.
 //
-// It returns [coordinator.ErrQuota] if the quota is reached, [coordinator.MissingFiles] if
-// files of the request are not uploaded, and a [bus.KindConflict] error if the version is
-// already open or decided with another Git commit.
+// quota limits the publisher's unfinished requests. Unless the request is already under
+// way, Submit returns [coordinator.ErrQuota] if the quota is reached,
+// [coordinator.MissingFiles] if files of the request are not uploaded, and a
+// [bus.KindConflict] error if the version is already open or decided with another Git
+// commit.
 //
 // The commit is asynchronous, so that the publisher's lock is held only briefly. The
 // opening that follows makes the request durable, and the publisher gets no reply before
@@ -212,8 +214,8 @@ func referenceFiles(ctx context.Context, tx pgx.Tx, s coordinator.Submission) er
 }
 
 // EarlierFiles returns the files of the newest stored request that has the same publisher,
-// suite, source, version and architecture as r, and whose files include all of sources. The
-// files' contents may have been deleted since.
+// suite, source, version and architecture as r, and whose files include all of sources. It
+// does not protect the files from being deleted.
 func (w *Writer) EarlierFiles(ctx context.Context, r attest.Request, sources []attest.Source) ([]bus.RepositoryFile, error) {
 	digests := make([][]byte, len(sources))
 	for i := range sources {

@@ -52,6 +52,9 @@ func (w *Writer) Reword(ctx context.Context, limit int, judge func(coordinator.C
 			t := judge(cases[i], attest.At(s.at))
 			diagnosed.add(s.id, t.Diagnosis)
 			views[i] = viewsLiteral(t.Views)
+			// Take the new explanation only if the result matches what happened: the votes
+			// closed and the release has not expired since, or the judge arrives at the
+			// stored state.
 			if t.Close && s.closed && s.state != coordinator.Expired || !t.Close && t.State == s.state {
 				explanations[i] = &t.Explanation
 				codes[i] = reasonCodes{t.Explanation: t.ExplanationCode}

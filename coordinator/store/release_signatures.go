@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// FinishJob stores the signer's answer to a job. If the caller does not know whether a call succeeded, it can
-// safely repeat the call.
+// FinishJob stores the signer's answer to a signing job, which signs one release with one
+// certificate. If the caller does not know whether a call succeeded, it can safely repeat
+// the call.
 func (w *Writer) FinishJob(ctx context.Context, m coordinator.Made) error {
 	return w.tx(ctx, "storing signatures of release "+m.Job.Release.Short(), func(tx pgx.Tx) error {
 		done, err := lockJob(ctx, tx, m.Job)
@@ -33,8 +34,9 @@ func (w *Writer) FinishJob(ctx context.Context, m coordinator.Made) error {
 	})
 }
 
-// lockJob locks a job's release, and reports whether the job is already done. If it is not, lockJob ends the
-// job's lease.
+// lockJob locks a job's release, and reports whether the job is already done. If it is not,
+// lockJob ends the job's lease, or returns [coordinator.ErrTooLate] if the release is no
+// longer in the state Logged.
 func lockJob(ctx context.Context, tx pgx.Tx, j coordinator.Job) (done bool, err error) {
 	var release coordinator.State
 	b := &pgx.Batch{}
@@ -54,8 +56,9 @@ func lockJob(ctx context.Context, tx pgx.Tx, j coordinator.Job) (done bool, err 
 	return false, releaseLease(j).end(ctx, tx)
 }
 
-// insertSignatures stores a job's signatures. It fails if an artifact already has a different signature by the
-// same certificate, or would be left without a signature.
+// insertSignatures stores a job's signatures. It fails if one of them differs from a stored
+// signature of the same bytes by the same certificate, or if an artifact that the
+// certificate must sign would be left unsigned.
 func insertSignatures(ctx context.Context, tx pgx.Tx, m coordinator.Made) error {
 	kind := attest.SignatureKindOf(m.Job.Certificate)
 	var names []string
@@ -151,8 +154,9 @@ func finishJob(ctx context.Context, tx pgx.Tx, m coordinator.Made) error {
 	return notify(ctx, tx, coordinator.TopicSign)
 }
 
-// queueLinks queues the SQL that stores links. It also marks their release to be catalogued again, so that
-// dashboards notice the links.
+// queueLinks queues the SQL that stores links, the attestations for rebuilderd's clients,
+// which are keyed by the artifact's SHA-256. It also marks their release to be catalogued
+// again, so that dashboards notice the links.
 func queueLinks(b *pgx.Batch, release attest.Digest, links map[attest.Digest][]byte) {
 	var files, documents [][]byte
 	for file, document := range links {
@@ -223,12 +227,13 @@ func priorSignatures(ctx context.Context, tx pgx.Tx, release attest.Digest) ([]c
 		 WHERE a.release = $1 AND s.certificate IN (SELECT unnest(certificates) FROM decisions WHERE release = $1)
 		 ORDER BY a.position, s.certificate, s.kind`, release[:])
 	all, err := collect(rows, err, pgx.RowToStructByPos[coordinator.PriorSignature])
-	// A build can produce a file that has the same bytes as a derived value. The file must not get the value's
-	// signature, nor the value the file's.
+	// A build can produce a file that has the same bytes as a derived value, which is data
+	// that rebuilders compute from a built file, such as an rpm header. The file must not
+	// get the value's signature, nor the value the file's.
 	return slices.DeleteFunc(all, func(s coordinator.PriorSignature) bool { return !s.Kind.Signs(s.Artifact) }), err
 }
 
-// DecisionByDigest returns a decision that is in the log.
+// DecisionByDigest returns the logged decision about a release that has the digest d.
 func (w *Writer) DecisionByDigest(ctx context.Context, d attest.Digest) (coordinator.LoggedDecision, error) {
 	var out coordinator.LoggedDecision
 	err := w.pool.QueryRow(ctx, `

@@ -11,14 +11,17 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/spelling"
 )
 
-// shortName identifies a file of a release by the name under which users download it.
+// shortName identifies a file of a release by the name under which users download it, such
+// as SHA256SUMS. The log has either that short name or a qualified name, such as
+// hello@1.2@amd64@SHA256SUMS. The two are spellings of one name.
 type shortName struct {
 	release attest.Digest
 	name    string
 }
 
-// namesake is a decided file that has the same short name as a wanted file. wantedSource
-// and wantedVersion describe the release of the wanted file.
+// namesake is a file that the signer has decided to sign, and that has the same short name
+// as a wanted file, a file of a release that is yet to be decided. wantedSource and
+// wantedVersion describe the release of the wanted file.
 type namesake struct {
 	spelling.File
 
@@ -45,8 +48,8 @@ func (r *reservation) spellingConflicts(ctx context.Context, tx pgx.Tx) (map[att
 	return problems, nil
 }
 
-// contradiction returns a message that names a file in namesakes that conflicts with w, or
-// "" if there is none.
+// contradiction returns a message that names a file in namesakes that conflicts with w. It
+// returns "" if there is none, or if w's own spelling is already decided for this version.
 func (w wantedName) contradiction(namesakes []namesake) (why string) {
 	for _, n := range namesakes {
 		file := spelling.File{Source: n.wantedSource, Version: n.wantedVersion, Name: w.name, SHA256: w.sha256}
