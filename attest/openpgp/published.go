@@ -198,7 +198,7 @@ func (w certPackets) evaluate() (*Published, error) {
 		return nil, err
 	}
 	// own gets only what parseCertificate accepts: no revocations, and no signatures by other keys.
-	own := certPackets{primary: part{packet: w.primary.packet}}
+	reduced := certPackets{primary: part{packet: w.primary.packet}}
 	for _, id := range w.userIDs {
 		id.signatures = slices.DeleteFunc(slices.Clone(id.signatures), func(s packet) bool { return !issuedBy(s, primary.fingerprint) })
 		revoked, err := isUserIDRevoked(primary, id)
@@ -206,15 +206,15 @@ func (w certPackets) evaluate() (*Published, error) {
 			return nil, err
 		}
 		if !revoked {
-			own.userIDs = append(own.userIDs, withoutReplacedSHA1(id))
+			reduced.userIDs = append(reduced.userIDs, withoutReplacedSHA1(id))
 		}
 	}
 	for _, subkey := range w.subkeys {
 		subkey.signatures = slices.DeleteFunc(slices.Clone(subkey.signatures), ofType(typeSubRevocation))
-		own.subkeys = append(own.subkeys, withoutReplacedSHA1(subkey))
+		reduced.subkeys = append(reduced.subkeys, withoutReplacedSHA1(subkey))
 	}
 	p := &Published{certPackets: w}
-	p.certificate, err = parseCertificate(own.encode())
+	p.certificate, err = parseCertificate(reduced.encode())
 	if err != nil {
 		return nil, err
 	}
