@@ -14,7 +14,9 @@ import (
 // strongHashes are the hash functions that a [PersonalSignature] may use.
 var strongHashes = []crypto.Hash{crypto.SHA224, crypto.SHA256, crypto.SHA384, crypto.SHA512, crypto.SHA3_256, crypto.SHA3_512}
 
-// PersonalSignature is a detached signature that gpg or sq made.
+// PersonalSignature is a detached signature that a person made with a program such as gpg
+// or sq, for example on a Git tag. [PersonalKey.Verify] verifies it against that person's
+// certificate.
 type PersonalSignature struct{ packet *pgp.Signature }
 
 // ParsePersonalSignature reads one armored signature on a file or a text, and does not verify

@@ -24,12 +24,13 @@ func (f fingerprint) String() string { return fmt.Sprintf("%X", f[:]) }
 
 func (f fingerprint) keyID() []byte { return f[len(f)-8:] }
 
-// publicKey is one component key of a certificate.
+// publicKey is the primary key or a subkey of an OpenPGP certificate. Only version 4
+// Ed25519 and RSA keys are supported.
 type publicKey struct {
 	algorithm
 	key         crypto.PublicKey // ed25519.PublicKey or *rsa.PublicKey
 	created     uint32
-	body        []byte // of the packet
+	body        []byte // the body of the public key packet
 	fingerprint fingerprint
 }
 
@@ -43,8 +44,9 @@ const nativePoint = 0x40
 // gpg's defaults for many years.
 var rsaLengths = [...]int{2048, 3072, RSABits}
 
-// newPublicKey builds the packet body of a key. The fingerprint covers the creation time,
-// so that time must never change after the ceremony that has created the key.
+// newPublicKey returns key in OpenPGP form, with its packet body and fingerprint. The
+// fingerprint covers the creation time, so the same key with another time has another
+// fingerprint.
 func newPublicKey(key crypto.PublicKey, created uint32) (publicKey, error) {
 	header := binary.BigEndian.AppendUint32([]byte{version4}, created)
 	var id byte
@@ -71,6 +73,7 @@ func newPublicKey(key crypto.PublicKey, created uint32) (publicKey, error) {
 		return publicKey{}, err
 	}
 	if k, ok := key.(*rsa.PublicKey); ok {
+		// An RSA signature has as many bytes as the key's modulus.
 		a.width = k.Size()
 	}
 	p := publicKey{algorithm: a, key: key, created: created, body: append(append(header, id), material...)}
@@ -85,6 +88,8 @@ func fingerprintOfBody(body []byte) fingerprint {
 // parsePublicKey parses the body of a public key packet. It accepts exactly the bodies that
 // newPublicKey writes.
 func parsePublicKey(body []byte) (publicKey, error) {
+	// The version (1 byte), the creation time (4) and the algorithm (1) precede the key
+	// material.
 	const fixed = 6
 	if len(body) >= fixed && (body[0] == 5 || body[0] == 6) {
 		return publicKey{}, unsuitable("public key is of version %d; only version 4 is supported", body[0])

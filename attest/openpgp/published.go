@@ -39,13 +39,14 @@ type certPackets struct {
 }
 
 // ParsePublished reads one certificate, binary or armored, as gpg --export writes it. It
-// verifies self-signatures and revocations; [Published.CertifiedBy] verifies certifications
-// by others. Pictures and subkeys that cannot sign are omitted. Several signing subkeys are
-// an error. A revocation certificate, or a revoked copy of the certificate, may precede or
-// follow it.
+// does not verify certifications by other keys; [Published.CertifiedBy] does. It omits
+// photo ids and subkeys that cannot sign. Several signing subkeys are an error. A
+// revocation certificate, or a revoked copy of the certificate, may precede or follow the
+// certificate.
 //
-// The remaining packets must meet the rules of [ParseCertificate], whose errors it returns.
-// An expired or revoked certificate is not an error.
+// The remaining keys and self-signatures must meet the rules of [ParseCertificate], whose
+// errors it returns, and key revocations must verify. An expired or revoked certificate is
+// not an error.
 func ParsePublished(data []byte) (*Published, error) { return ParsePublishedKey(data, "") }
 
 // ParsePublishedKey is like [ParsePublished], but the caller chooses the signing key by its
@@ -83,7 +84,8 @@ func parsePublished(data []byte, signing string) (*Published, error) {
 	return p, nil
 }
 
-// mergeCopies returns the first copy of a certificate with the user ids and signatures of the others.
+// mergeCopies merges copies of one certificate into the first copy. The later copies
+// contribute user ids and signatures, but no subkeys.
 func mergeCopies(copies [][]byte) (certPackets, error) {
 	if len(copies) > maxCopies {
 		return certPackets{}, errSeveral
@@ -108,7 +110,8 @@ func mergeCopies(copies [][]byte) (certPackets, error) {
 }
 
 // evaluateKey reduces w to one signing key, and then calls [certPackets.evaluate]. signing
-// is the fingerprint of that key, or "" to select the only key that can sign.
+// is the fingerprint of that key. If it is "", the signing subkey is selected, or the
+// primary key if no subkey can sign.
 func (w certPackets) evaluateKey(signing string) (*Published, error) {
 	if w.primary.raw == nil {
 		return nil, unsuitable("no primary key; a revocation certificate must be merged with its certificate")
@@ -179,6 +182,7 @@ func splitCertificate(data []byte) (certPackets, error) {
 			w.subkeys = append(w.subkeys, part{packet: p})
 			current = &w.subkeys[len(w.subkeys)-1]
 		case p.tag == tagUserAttribute:
+			// Drop the photo id, together with the signatures that follow it.
 			current = new(part)
 		default:
 			return certPackets{}, malformed("packet of type %d at place %d does not belong in a certificate", p.tag, place)
@@ -197,7 +201,8 @@ func (w certPackets) evaluate() (*Published, error) {
 	if err != nil {
 		return nil, err
 	}
-	// own gets only what parseCertificate accepts: no revocations, and no signatures by other keys.
+	// parseCertificate refuses revocations and certifications by other keys, so reduced is
+	// built without them.
 	reduced := certPackets{primary: part{packet: w.primary.packet}}
 	for _, id := range w.userIDs {
 		id.signatures = slices.DeleteFunc(slices.Clone(id.signatures), func(s packet) bool { return !issuedBy(s, primary.fingerprint) })
@@ -270,7 +275,7 @@ func (p *Published) Revocation() (Revocation, bool) {
 // Binary returns the certificate with its revocations and certifications, without armor.
 func (p *Published) Binary() []byte { return p.encode() }
 
-// Armor returns [Published.Binary] in armored form. The result is always the same.
+// Armor returns [Published.Binary] in armored form. The encoding is deterministic.
 func (p *Published) Armor() []byte { return encodeArmor(blockCertificate, p.encode()) }
 
 // ofType returns a function that reports whether a signature packet is of version 4 and has
@@ -283,8 +288,8 @@ func ofType(kind byte) func(packet) bool {
 const signatureHead = 6
 
 // signatureAreas splits a version 4 signature packet of any algorithm into the signed part,
-// the unhashed subpackets and the signature value. ok is false if the packet is truncated
-// or of another version.
+// the unhashed subpackets and the rest, which holds the signature value. ok is false if the
+// packet is of another version or ends before the end of its subpackets.
 func signatureAreas(p packet) (signed, unhashed, value []byte, ok bool) {
 	if len(p.body) < signatureHead || p.body[0] != version4 {
 		return nil, nil, nil, false

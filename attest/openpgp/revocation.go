@@ -136,7 +136,7 @@ func (c *Certificate) verifyRevocation(p packet) (Revocation, error) {
 }
 
 // isUserIDRevoked reports whether the self-signatures of id include a revocation. It
-// returns an error if that revocation does not verify.
+// returns an error if the first revocation does not verify.
 func isUserIDRevoked(primary publicKey, id part) (bool, error) {
 	i := slices.IndexFunc(id.signatures, ofType(typeUserRevocation))
 	if i < 0 {
@@ -156,10 +156,10 @@ func isUserIDRevoked(primary publicKey, id part) (bool, error) {
 // may come from untrusted sources, because [Published.WithRevocations] verifies them.
 type Revocations [][]byte
 
-// Collect adds the revocations in file to r. file may be a keyring, a certificate or a
-// revocation certificate, binary or armored, or a concatenation of such files. Collect also
-// finds an armored revocation next to a damaged certificate. It ignores a file of more than
-// [MaxKeyring] bytes.
+// Collect adds to r the key and subkey revocations in file that r lacks. file may be a
+// keyring, a certificate or a revocation certificate, binary or armored, or a concatenation
+// of such files. Collect also finds an armored revocation next to a damaged certificate. It
+// ignores a file of more than [MaxKeyring] bytes.
 func (r *Revocations) Collect(file []byte) {
 	if len(file) > MaxKeyring {
 		return
@@ -193,6 +193,7 @@ func (p *Published) withRevocation(s packet) *Published {
 	w := p.clone()
 	key := &w.primary
 	if ofType(typeSubRevocation)(s) && len(w.subkeys) > 0 {
+		// A Published has at most one subkey, the signing subkey.
 		key = &w.subkeys[0]
 	}
 	if key.hasSignature(s) {

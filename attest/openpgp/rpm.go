@@ -5,9 +5,10 @@ import (
 	"slices"
 )
 
-// CheckRPM returns an error if rpm cannot import the certificate. rpm 4.18 refuses
-// certificates with certain subpackets that are marked critical; other programs accept
-// them. Only the holder of the primary key can remove the marks, by a new self-signature.
+// CheckRPM returns an error if a self-signature has a critical subpacket other than the
+// creation time, the issuer or the key flags. rpm 4.18 refuses to import certificates with
+// such subpackets, although other programs accept them. Only the holder of the primary key
+// can remove the critical marks, by a new self-signature.
 func (c *Certificate) CheckRPM() error {
 	p, err := readParts(c.raw)
 	if err != nil {

@@ -7,8 +7,9 @@ import (
 	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// toGoCrypto returns p as a go-crypto key. go-crypto verifies all self-signatures, and
-// independently verifies every signature that this package makes.
+// toGoCrypto returns p as a key of the library go-crypto. This package has its own OpenPGP
+// encoder and parser, and uses go-crypto as an independent implementation (the "second
+// reader" in errors) to verify self-signatures and to check the signatures that it makes.
 func (p publicKey) toGoCrypto() (*pgp.PublicKey, error) {
 	return parseWithGoCrypto[*pgp.PublicKey](appendPacket(nil, tagPublicKey, p.body))
 }

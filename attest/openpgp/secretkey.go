@@ -19,19 +19,19 @@ import (
 var ErrPassphrase = errors.New("wrong passphrase, or a damaged key")
 
 // SecretKey is one key, primary or subkey, from a file that gpg exported. It is meant for
-// import into an HSM.
+// import into a hardware security module (HSM).
 type SecretKey struct {
 	// Fingerprint has 40 upper-case hexadecimal digits.
 	Fingerprint string
-	// Certificate is the certificate in which this key signs. It contains the packets of the existing
-	// certificate, except other subkeys, revoked user ids, pictures and signatures by other people. It
-	// can be nil if Unfit is set.
+	// Certificate is the exported certificate, reduced to this signing key as by
+	// [ParsePublishedKey] and [Published.Certificate]. It can be nil if Unfit is set.
 	Certificate *Certificate
 	// Public is the binary certificate with all its subkeys. It is not verified.
 	Public []byte
 	// Unfit is the reason why this key cannot be used to sign, or nil if it can.
 	Unfit error
-	// Locked is true if the key is encrypted with a passphrase.
+	// Locked is true if [SecretKey.Use] needs a passphrase to decrypt the key. It is
+	// meaningful only if Unfit is nil.
 	Locked bool
 
 	packet []byte // the key's packet, including the secret
@@ -58,6 +58,8 @@ func parseSecretKeys(data []byte, now time.Time) ([]SecretKey, error) {
 	if len(data) > MaxExportedKey {
 		return nil, malformed("more than the %d bytes allowed", MaxExportedKey)
 	}
+	// The first byte of every packet has its highest bit set, so other data can only be
+	// armor.
 	if len(data) > 0 && data[0]&0x80 == 0 {
 		if bytes.HasPrefix(bytes.TrimSpace(data), []byte(armorLine("BEGIN", blockCertificate))) {
 			return nil, errPublicKey
@@ -73,6 +75,7 @@ func parseSecretKeys(data []byte, now time.Time) ([]SecretKey, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Assemble the public certificate, without photo ids and revoked user ids.
 	var public []byte
 	for _, part := range list {
 		if part.key != nil || !part.omittable {
@@ -110,9 +113,10 @@ func certificateOf(public []byte, signing string) (*Certificate, error) {
 	return p.certificate, nil
 }
 
-// readProtection reports whether secret is encrypted with a passphrase (RFC 9580 §3.7.2.1).
-// It accepts only the method that gpg exports, with a SHA-1 checksum, because other methods
-// may demand any amount of memory.
+// readProtection reports whether secret, the secret part of a key packet, is encrypted with
+// a passphrase (RFC 9580 §3.7.2.1). Of the encryption methods it accepts only the one that
+// gpg exports, with a SHA-1 checksum, because other methods may demand any amount of
+// memory.
 func readProtection(secret []byte) (locked bool, err error) {
 	const (
 		unprotected  = 0

@@ -5,17 +5,21 @@ import (
 	"encoding/binary"
 )
 
-// selfSignature is a parsed self-signature on a user id or a subkey.
+// selfSignature is a parsed signature by which a certificate's primary key binds a user id
+// or a subkey. It also represents a back-signature, by which a subkey confirms that it
+// belongs to the primary key.
 type selfSignature struct {
 	body
 	created  uint32
 	flags    byte
-	lifetime uint32 // seconds from the creation of the key, 0 = without end
+	lifetime uint32 // seconds from the key's creation to its expiry; 0 means never
 	embedded []byte // body of the subkey's back-signature
 }
 
-// harmlessSubpackets are the preferences, features and notations that gpg and sq write into
-// self-signatures. They do not affect the validity of a signing key.
+// harmlessSubpackets are the types of the subpackets that gpg and sq write into
+// self-signatures, and that do not affect the validity of a signing key. The numbers stand
+// for algorithm preferences (11, 21, 22, 34, 39), key server preferences (23) and features
+// (30).
 var harmlessSubpackets = [...]byte{11, subNotation, 21, 22, 23, subPrimaryUserID, 30, 34, 39}
 
 var errForeign = malformed("certification by another key, which only a published certificate may have")

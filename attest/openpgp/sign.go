@@ -19,8 +19,9 @@ var (
 	ErrNotValidThen = errors.New("outside the certificate's validity")
 )
 
-// Options holds the creation time and notations of a new signature. Take them from the
-// logged decision, so that signing again gives the same bytes.
+// Options holds the creation time and notations of a new signature. Derive them from the
+// signer's logged decision to sign, not from the clock, so that signing again after a crash
+// gives the same bytes.
 type Options struct {
 	// Created is the creation time in whole seconds. The certificate must be valid then.
 	Created time.Time
@@ -29,13 +30,15 @@ type Options struct {
 }
 
 // SignState returns a binary signature of kind [DetachedBinary] over a file without reading
-// the file. It needs the internal state of SHA-512 after the file ([StateSize] bytes), the
-// file's size in bytes and its SHA-512.
+// the file. It needs the internal state of SHA-512 after hashing the file ([StateSize]
+// bytes), the file's size in bytes and its SHA-512. An OpenPGP signature covers the file
+// followed by a trailer, so SignState resumes the hash from that state.
 //
 // Equal arguments give equal signatures. Errors wrap
 //
 //   - [ErrBadState] if the state does not match size and digest;
 //   - [ErrOtherKey] if key is not the private key of [Certificate.SigningKey];
+//   - [ErrMalformed] if o is invalid;
 //   - [ErrNotValidThen] if the certificate is not valid at the creation time;
 //   - [ErrBadSignature] if the key returned a bad signature;
 //   - or the error of the key.
@@ -86,8 +89,8 @@ func signState(cert *Certificate, key crypto.Signer, kind Kind, state []byte, si
 	if err != nil {
 		return nil, err
 	}
-	// The signature type comes from this package and never from the state's sender, who can
-	// therefore not obtain a signature on a key or a certificate.
+	// This package chooses the signature type, so whoever supplied the state cannot obtain
+	// a signature that counts as a certification or a revocation.
 	b := body{algorithm: signing.algorithm, kind: kind.typeOctet(), hash: hashSHA512}
 	b.hashed = appendHashed(nil, created, signing.fingerprint, o.Notations)
 	if err := b.sign(signing, key, h); err != nil {

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// Kind is the kind of a signature. For each artifact, certificate and kind, reprosign makes
-// at most one signature (docs/design/invariants.md, number 3).
+// Kind is the form of an OpenPGP signature: [DetachedBinary] or [Cleartext].
 type Kind string
 
 // DetachedBinary is a signature over the bytes of a file (type 0x00), stored in a file of
@@ -37,8 +36,8 @@ type Signature struct {
 	body body
 }
 
-// ParseSignature reads a binary signature and does not verify it. It accepts exactly the
-// form that [SignState] and [SignBytes] write. Errors wrap [ErrMalformed].
+// ParseSignature reads a binary signature and does not verify it. It accepts only the form
+// that [SignState] and [SignBytes] write. Errors wrap [ErrMalformed].
 func ParseSignature(data []byte) (*Signature, error) {
 	return parseKind(DetachedBinary, data)
 }

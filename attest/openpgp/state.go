@@ -10,9 +10,10 @@ import (
 	"hash"
 )
 
-// A state is Go's encoding of an unfinished SHA-512. It consists of the magic "sha\x07", eight
-// chaining words, a buffer of one block whose unused part is zero, and the byte count. A test
-// compares this encoding with a golden file, in case Go changes it.
+// A state is Go's encoding of an unfinished SHA-512. It lets [SignState] sign a file
+// without having the file. It consists of the magic "sha\x07", eight chaining words, a
+// buffer of one block whose unused part is zero, and the byte count. A test compares this
+// encoding with a golden file, in case Go changes it.
 const (
 	// StateSize is the length of a state in bytes.
 	StateSize = 204
@@ -31,9 +32,9 @@ func badState(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrBadState, fmt.Errorf(format, args...))
 }
 
-// restoreStateOfFile restores a state only if it has hashed exactly size bytes and gives exactly
-// digest. The packages that count votes check states too. But this is the last check before the key
-// signs, so it does not rely on them.
+// restoreStateOfFile restores a state only if it has hashed exactly size bytes and gives
+// exactly digest. This is the last check before the key signs, so it does not rely on
+// earlier checks by other packages.
 func restoreStateOfFile(state []byte, size uint64, digest [sha512.Size]byte) (hash.Hash, error) {
 	h, err := restoreState(state)
 	if err != nil {
@@ -48,9 +49,9 @@ func restoreStateOfFile(state []byte, size uint64, digest [sha512.Size]byte) (ha
 	return h, nil
 }
 
-// restoreState accepts exactly the encodings that Go writes for an unfinished SHA-512.
-// UnmarshalBinary checks the magic, but accepts any bytes in the unused part of the buffer. Encoding
-// the state again reveals such bytes.
+// restoreState returns the hash that state encodes. It accepts only encodings that Go
+// writes. UnmarshalBinary checks the magic, but accepts any bytes in the unused part of the
+// buffer. Encoding the state again reveals such bytes.
 func restoreState(state []byte) (hash.Hash, error) {
 	if len(state) != StateSize {
 		return nil, badState("%d bytes, %d expected", len(state), StateSize)
