@@ -14,7 +14,7 @@ import (
 
 // announcement is the text that both keys sign in a rotation, the replacement of a signing
 // key by its successor. Only the fingerprints and the date vary. It has no header fields,
-// so no client can mistake it for an index or a Git object.
+// so no client can mistake it for an index or a Git object (docs/design/invariants.md, 14).
 const announcement = `Announcement of a new signing key, %s
 
 The OpenPGP key

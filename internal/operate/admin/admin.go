@@ -26,7 +26,8 @@ import (
 // Client runs the admin commands, and interacts with the user through its callbacks. All
 // fields but Confirm are required.
 type Client struct {
-	// Connect connects to the bus. Each method calls it once, and closes the connection.
+	// Connect connects to the bus, the message server through which the coordinator is
+	// reached. A method that calls it also closes the connection.
 	Connect func(context.Context) (*bus.Conn, error)
 	// Newest returns the newest policy that follows from the user's trusted policy.
 	Newest func(context.Context, *bus.Conn) (*policy.Version, error)
@@ -36,8 +37,8 @@ type Client struct {
 	Note, Warn func(format string, args ...any)
 	// Done prints a result, and Hint a possible next step.
 	Done, Hint func(format string, args ...any)
-	// Confirm asks the user a yes-or-no question before anything is signed. If it is nil,
-	// there is no prompt.
+	// Confirm asks the user a yes-or-no question, such as whether to sign an exemption. If
+	// it is nil, there is no prompt, and the answer is yes.
 	Confirm func(ctx context.Context, question string) (bool, error)
 }
 
@@ -90,7 +91,8 @@ func nameKey(file string, private crypto.Signer, p *policy.Version, role attest.
 }
 
 // fetchWithdrawable queries the coordinator for the releases that contain t and the
-// withdrawals that cover it. t is the digest of a file, a release or a withdrawal.
+// withdrawals that cover it. t identifies a file, a release or a withdrawal. For the digest
+// of a logged lift, the result has the withdrawals that it lifted.
 func fetchWithdrawable(ctx context.Context, conn *bus.Conn, t query.Target) (*bus.Withdrawable, error) {
 	found, err := t.Withdrawable(ctx, conn)
 	if bus.KindOf(err) == bus.KindInvalid {

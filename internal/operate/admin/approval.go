@@ -13,7 +13,8 @@ import (
 )
 
 // Approval is a statement that several admins sign, together with the signatures collected
-// so far.
+// so far. It lifts withdrawals, exempts files or package names from the rule that an index
+// lists only rebuilt files, or permits an index to roll back to older versions.
 type Approval struct {
 	attest.Approval
 
@@ -25,7 +26,7 @@ type Approval struct {
 	Rollback *attest.Rollback
 
 	Envelope *attest.Envelope // nil until the first admin has signed
-	Tally    policyedit.Tally // if no signature is missing, the coordinator has accepted it
+	Tally    policyedit.Tally // which admins have signed, and how many signatures are missing
 	// Effect is the word that describes the effect on the files in messages: "lifted",
 	// "permitted", "exempt", or "changed" if one of them is exempt already.
 	Effect string
@@ -45,8 +46,8 @@ func readApproval(path string, kinds ...attest.ApprovalKind) (*Approval, error) 
 	return a, nil
 }
 
-// parseApproval reads an approval of any kind from path, without verifying its signatures.
-// It returns nil if path cannot be read as an approval.
+// parseApproval reads an [Approval] of any kind from path, without verifying its
+// signatures. It returns nil if path is a pipe, or cannot be read as an approval.
 func parseApproval(path string) *Approval {
 	if userfile.IsPiped(path) { // a pipe can be read only once
 		return nil

@@ -25,10 +25,12 @@ type Document int
 
 // The kinds of documents.
 const (
-	PolicyDocument    Document = iota // also the policy of a restore
-	ExemptionDocument                 // of files or of names
+	PolicyDocument    Document = iota // a policy, including the one that a restore from a backup needs
+	ExemptionDocument                 // lets an index list files, or packages by name, that were not rebuilt
+	// LiftDocument ends withdrawals.
 	LiftDocument
-	ApprovalDocument // of a file or a tag that nobody rebuilds
+	ApprovalDocument // permits signing a file or a tag that nobody rebuilds
+	// RollbackDocument lets an index return to older versions.
 	RollbackDocument
 )
 
@@ -77,7 +79,8 @@ func hasDamagedContent(file string) bool {
 
 // CountersignExemption is like [Client.Exempt] for an admin who adds a signature to the
 // exemption in file. copies are the paths of the admin's own copies of some of the exempted
-// files. They let it show the package names and versions of these files.
+// files, from which it shows their package names and versions. keys are the files with the
+// admins' private keys.
 func (c Client) CountersignExemption(ctx context.Context, file string, copies, keys []string) (a *Approval, listable []string, err error) {
 	a, names, err := readExemption(file, copies)
 	if err != nil {
@@ -86,8 +89,9 @@ func (c Client) CountersignExemption(ctx context.Context, file string, copies, k
 	return c.exempt(ctx, a, names, keys)
 }
 
-// SignExemptionOffline adds signatures to the exemption in a file, and submits nothing. trusted is the
-// newest policy that the admin has. If it is nil, the tally of the result is empty.
+// SignExemptionOffline is like [Client.CountersignExemption], but does not connect, and
+// submits nothing. trusted is the newest policy that the admin has. If it is nil, the
+// signatures are not counted, and the result's Tally is zero.
 func (c Client) SignExemptionOffline(ctx context.Context, file string, copies, keys []string, trusted *policy.Version) (*Approval, error) {
 	a, names, err := readExemption(file, copies)
 	if err != nil {
