@@ -41,7 +41,7 @@ func (c Client) findKeys(ctx context.Context, conn *bus.Conn, names []string) (f
 		role, key, err := policyedit.FindKey(name, known)
 		if err == nil {
 			c.Note("%s is the %s key %v", name, role, key)
-			c.noteSignedPolicies(key, known)
+			c.warnOfSignedPolicies(key, known)
 			keys.all.Parties = append(keys.all.Parties, key.String())
 			switch role {
 			case string(attest.RolePublisher):
@@ -52,7 +52,7 @@ func (c Client) findKeys(ctx context.Context, conn *bus.Conn, names []string) (f
 			continue
 		}
 		fingerprints := []string{name, strings.ToUpper(strings.NewReplacer(" ", "", ":", "").Replace(name))}
-		if info, missing := os.Stat(name); missing == nil && !info.IsDir() {
+		if info, errStat := os.Stat(name); errStat == nil && !info.IsDir() {
 			fingerprints = fingerprintsOfFile(name)
 			err = failure.Advise(failure.Usagef("%s has no certificate and no tag key of any policy", name), "name the key of a party as ROLE:NAME")
 		}
@@ -88,7 +88,7 @@ func allPolicies(ctx context.Context, conn *bus.Conn) ([]*policy.Version, error)
 	return known, nil
 }
 
-func (c Client) noteSignedPolicies(key attest.VerifierKey, known []*policy.Version) {
+func (c Client) warnOfSignedPolicies(key attest.VerifierKey, known []*policy.Version) {
 	var serials []string
 	for _, v := range known {
 		if policyedit.HasSigned(v.Envelope, key) {

@@ -105,8 +105,8 @@ func derivedValueOf(path string) (attest.Digest, error) {
 	if !ok {
 		return attest.Digest{}, nil
 	}
-	value, unfit := derive.Value(derivation, f, file)
-	if unfit == nil && value != nil {
+	value, errDerive := derive.Value(derivation, f, file)
+	if errDerive == nil && value != nil {
 		digest, _, err := osfile.ReadDigest(value)
 		return digest, err
 	}
