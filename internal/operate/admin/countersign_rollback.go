@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// kindRollback is the [Approval].Kind of a rollback permission. It is internal, and occurs
-// in no signed statement.
+// kindRollback is the [Approval].Kind of a rollback permission, by which the admins let an
+// index return to older package versions (see [attest.Rollback]). The kind is internal, and
+// occurs in no signed statement.
 const kindRollback attest.ApprovalKind = "rollback"
 
 // approvalOfRollback checks the rollback permission r, and returns it as an unsigned
@@ -33,9 +34,10 @@ func wrapRollback(r attest.Rollback, signed *attest.Envelope) *Approval {
 	return &Approval{Approval: terms, Rollback: &r, Envelope: signed, Effect: "permitted"}
 }
 
-// CountersignRollback shows the rollback permission in file, and signs it after
-// confirmation. It submits the permission if that then has enough signatures. copies are as
-// for [Client.CountersignExemption].
+// CountersignRollback shows the rollback permission in file, and after confirmation signs
+// it with the keys in the files keys. It submits the permission if that then has enough
+// signatures. copies are the paths of the admin's own copies of files that the permission
+// names by digest; they are used to show what these files are.
 func (c Client) CountersignRollback(ctx context.Context, file string, copies, keys []string) (*Approval, error) {
 	a, names, err := readPermission(file, copies)
 	if err != nil {

@@ -11,15 +11,16 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// Exempt signs an approval that exempts files from the rules of indexes, with the keys in
-// the files keys, and submits it if it has enough signatures.
+// Exempt signs an exemption, which lets indexes list files for a limited time although they
+// were not rebuilt. It signs with the keys in the files keys, and submits the exemption if
+// it then has enough signatures.
 //
 // For the first admin, args are package files or their digests, and reason and until are
 // required. until is a day, or a time in RFC 3339. For the other admins, args is just the
-// file with the approval, which may also come from [Client.ExemptNames].
+// file with the exemption, which may also come from [Client.ExemptNames].
 //
-// listable has the names of the files that indexes may then list, which excludes withdrawn
-// files.
+// listable has the names of the exempted files that are not withdrawn. It is nil for an
+// exemption by name.
 func (c Client) Exempt(ctx context.Context, args []string, until, reason string, keys []string) (a *Approval, listable []string, err error) {
 	a, paths, err := findExemption(args, until, reason)
 	if err != nil {
@@ -40,6 +41,7 @@ func (c Client) exempt(ctx context.Context, a *Approval, names map[attest.Digest
 	if err != nil {
 		return nil, nil, err
 	}
+	// An envelope means that another admin has signed first.
 	if a.Envelope != nil {
 		if err := c.showExemption(ctx, conn, a, names); err != nil {
 			return nil, nil, err

@@ -14,8 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// kindNames is the [Approval].Kind of an exemption by name. It is internal, and occurs in
-// no signed statement.
+// kindNames is the [Approval].Kind of an exemption by name, which lets the indexes of a
+// suite list any version of some packages without a rebuild, for a limited time. The kind
+// is internal, and occurs in no signed statement.
 const kindNames attest.ApprovalKind = "name-exemption"
 
 // maxNamesFile bounds a file with names of packages, in bytes.
@@ -135,7 +136,8 @@ func approvalOfNames(x attest.NameExemption) *Approval {
 	return &Approval{Approval: attest.Approval{Kind: kindNames, Reason: x.Reason, Until: x.Until}, Names: &x, Effect: "exempt"}
 }
 
-// approveNames shows what an exemption by name changes, and signs it.
+// approveNames shows what the exemption by name a changes, and signs it after confirmation.
+// It submits a if that then has enough signatures.
 func (c Client) approveNames(ctx context.Context, conn *bus.Conn, newest *policy.Version, a *Approval, keys []string) error {
 	x := a.Names
 	if err := newest.AdmitNameExemption(*x); err != nil {

@@ -18,9 +18,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// An exemption contains only digests and a reason, and the first admin may have written
-// anything into the reason. So a countersigning admin gets the names of the files from
-// their own copies, or from the server.
+// An exemption lets indexes list files that were not rebuilt. It identifies them only by
+// their digests, and the first admin may have written anything into its reason. So an admin
+// who countersigns it gets the names of the files from their own copies, or from the
+// server.
 
 // showExemption shows the files and the terms of an exemption to a countersigning admin. It
 // first adds the file names that the server knows to names.
@@ -125,6 +126,8 @@ func nameCopies(statement string, files []attest.Digest, copies []string) (map[a
 	return names, nil
 }
 
+// describeCopy returns the SHA-256 of the file at path, and a description: the path,
+// followed by the package's name and version if they can be read.
 func describeCopy(path string) (attest.Digest, string, error) {
 	f, err := userfile.Open(path)
 	if err != nil {

@@ -19,11 +19,15 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// foundKeys are the keys that a [Reliance] names.
+// foundKeys are the keys that a [Reliance] names. A Reliance is a query for what depends on
+// some keys, for example after their theft.
 type foundKeys struct {
+	// all has the verifier keys of parties, and the fingerprints of certificates and of
+	// keys for Git tags.
 	all        bus.ItemKeys
 	publishers []string // the verifier keys of the publishers among them
-	// adminsStolenIn is the serial of the first policy that declares all admins among them stolen, or 0.
+	// adminsStolenIn is the serial of the first policy that declares all the admin keys
+	// among them stolen. It is 0 if there is no such policy, or no admin key.
 	adminsStolenIn uint64
 }
 
@@ -51,6 +55,9 @@ func (c Client) findKeys(ctx context.Context, conn *bus.Conn, names []string) (f
 			}
 			continue
 		}
+		// name does not identify a party. Try it as a fingerprint, also without the spaces
+		// and colons that tools print, or as a file. err is returned only if that fails
+		// too.
 		fingerprints := []string{name, strings.ToUpper(strings.NewReplacer(" ", "", ":", "").Replace(name))}
 		if info, errStat := os.Stat(name); errStat == nil && !info.IsDir() {
 			fingerprints = fingerprintsOfFile(name)
@@ -124,7 +131,7 @@ func fingerprintsIn(known []*policy.Version) map[string]bool {
 }
 
 // fingerprintsOfFile returns the fingerprints in file, read both as a signer's certificate
-// and as tag keys. A certificate that signs approved tags is both.
+// and as keys for Git tags, because one certificate can serve as both.
 func fingerprintsOfFile(file string) (all []string) {
 	if fingerprint, err := signingkey.Fingerprint(file); err == nil {
 		all = append(all, fingerprint)

@@ -13,13 +13,15 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// Lift signs an approval that lifts withdrawals, with the keys in the files keys, and
-// submits it if it has enough signatures. For the first admin, arg is a release, a file or
-// its digest, and reason is required. For the other admins, arg is the file with the
-// approval, and reason must be empty.
+// Lift signs a lift, an approval that ends withdrawals so that their files may be signed
+// again. It signs with the keys in the files keys, and submits the lift if it then has
+// enough signatures. For the first admin, arg is a release, a file or its digest, and
+// reason is required. For the other admins, arg is the file with the approval, and reason
+// must be empty.
 //
-// The lift frees only the files that the first admin named. Before it signs, Lift uses the
-// first key to withdraw individually each other file that the lifted withdrawals cover.
+// A withdrawal can only be lifted as a whole, but may cover more files than the first admin
+// named. To keep those withdrawn, Lift first uses keys[0] to withdraw each of them that has
+// no other withdrawal of its own.
 //
 // If arg is the digest of a withdrawal that only the admins of an earlier policy have
 // lifted, Lift renews that lift.
@@ -65,11 +67,12 @@ func (c Client) Lift(ctx context.Context, arg, reason string, keys []string) (*A
 
 // lift is an approval that lifts withdrawals, together with its effect.
 //
-// A lift can also name lost items. These are the withdrawals and name reservations of an
-// earlier log that a restore has lost, and that the current log lists so that they stay in
-// force (see [attest.Lost]).
+// A lift can also name lost items ([attest.Lost]). These are withdrawals, and bindings of
+// file names to their content, whose log entries were lost in a restore from a backup. The
+// current log lists them so that they stay in force.
 type lift struct {
-	approval    *Approval
+	approval *Approval
+	// withdrawals are the logged withdrawals in force that the approval lifts.
 	withdrawals []*attest.Envelope
 	lost        []attest.LostWithdrawal // the lost withdrawals that the approval names by ID
 	effect      liftEffect
@@ -139,11 +142,13 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, newest *policy.Vers
 	return l, err
 }
 
-// scopeOfTarget returns the scope for t, which has the digests under which releases know t,
-// and the files in that scope.
+// scopeOfTarget returns the scope to which a lift of t is limited, and the files in that
+// scope. The scope can name a derived value: something that rebuilders compute from a built
+// file and vote on, such as an rpm header, and that attaching a signature does not change.
 func scopeOfTarget(ctx context.Context, conn *bus.Conn, t query.Target) (scope, affectedFiles, error) {
 	s := scope{target: t.Digest}
 	named, err := s.files(ctx, conn)
+	// If a decided release contains the files, t's own digest is enough.
 	if err != nil || len(named.sharers()) > 0 {
 		return s, named, err
 	}

@@ -13,9 +13,14 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// liftOfLostItem returns the lift of the lost name or lost withdrawal with the given ID, or
-// nil if there is no such item. The ID refers to the whole item, so the lift frees all its
+// liftOfLostItem returns the lift of the lost item with the given ID, or nil if there is no
+// such item. The ID refers to the whole item, so the lift is not limited to some of its
 // files.
+//
+// A lost item ([attest.Lost]) is a restriction whose log entry was lost in a restore from a
+// backup: a withdrawal, or a name that is bound to a file's content. The current log lists
+// these items so that they stay in force until the admins lift them, that is, sign an
+// approval that names them.
 func (c Client) liftOfLostItem(ctx context.Context, conn *bus.Conn, id attest.Digest, reason string) (*lift, error) {
 	l := &lift{}
 	isLost, err := c.addLostItem(ctx, conn, l, id)
@@ -38,8 +43,9 @@ func (c Client) liftOfLostItem(ctx context.Context, conn *bus.Conn, id attest.Di
 }
 
 // withLostStatements shows the original statements of the lost withdrawals that l ends, and
-// returns digests with the statements' digests appended. This is necessary because a
-// repository's clients know a withdrawal by its statement, not by the ID of the lost item.
+// appends their digests to digests. It skips statements of which no copy survived, and
+// stops at [attest.MaxApproved] digests. The digests are needed because a repository's
+// clients know a withdrawal by its statement, not by the ID of the lost item.
 func (c Client) withLostStatements(ctx context.Context, conn *bus.Conn, l *lift, digests []attest.Digest) ([]attest.Digest, error) {
 	for _, w := range l.lost {
 		// The admin signs a digest only if its statement can be shown.
@@ -137,7 +143,8 @@ func (l *lift) addLostWithdrawalsOf(ctx context.Context, conn *bus.Conn, named a
 	return nil
 }
 
-// lifts reports whether the lift frees the files of a lost withdrawal, by its ID or by its statement.
+// lifts reports whether l lifts the lost withdrawal w, either by its ID or as a logged
+// withdrawal with the same statement.
 func (l *lift) lifts(w attest.LostWithdrawal) bool {
 	id := w.ID()
 	return slices.ContainsFunc(l.lost, func(other attest.LostWithdrawal) bool { return other.ID() == id }) ||
@@ -187,7 +194,8 @@ func (l *lift) findEffect(ctx context.Context, conn *bus.Conn, covered, named af
 	return nil
 }
 
-// addLost adds the files that a lost withdrawal covers: those decided for its request, and those that it lists.
+// addLost adds the files that the lost withdrawal w covers: those decided for its request,
+// and those that it lists. It adds none if w stops only its release.
 func (r *affectedFiles) addLost(ctx context.Context, conn *bus.Conn, w attest.LostWithdrawal) error {
 	if w.OnlyRelease {
 		return nil

@@ -15,9 +15,13 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// addByLostNames resolves a digest that is in no decision through the lost names, and adds
-// the result: a file with its derived values, or the files of a lost withdrawal that was
-// lifted. Those files can have withdrawals of their own.
+// addByLostNames adds the files that digest stands for according to the lost names. A lost
+// name ([attest.LostName]) binds a file name to its content after a restore from a backup
+// has lost the decision about the file.
+//
+// If digest identifies a file, it adds the file and its derived values, which rebuilders
+// compute from it, such as an rpm header. If digest identifies a lost withdrawal that was
+// lifted, it adds that withdrawal's files, which can have withdrawals of their own.
 func (r *affectedFiles) addByLostNames(ctx context.Context, conn *bus.Conn, digest attest.Digest) error {
 	lost, err := fetchLost(ctx, conn, digest)
 	if err != nil {
@@ -26,12 +30,14 @@ func (r *affectedFiles) addByLostNames(ctx context.Context, conn *bus.Conn, dige
 	if !slices.ContainsFunc(lost.Names, func(n attest.LostName) bool { return n.SHA256 == digest }) {
 		return r.addNames(ctx, conn, lost.Names)
 	}
-	// A name without a source comes from an index, which has no derived values.
+	// Derived values are found through a name's source and version. A name that is known
+	// only from an index has neither.
 	decided := slices.IndexFunc(lost.Names, func(n attest.LostName) bool { return n.Source != "" })
 	if decided < 0 {
 		return nil
 	}
-	// Only one name counts: files with other bytes can have the same derived value.
+	// Use only the first such name, because files with other bytes can have the same
+	// derived value.
 	named := lost.Names[decided]
 	version, err := fetchLost(ctx, conn, lostnames.VersionKey(named.Suite, named.Source, named.Version))
 	if err != nil {
@@ -85,8 +91,8 @@ func (r *affectedFiles) addNames(ctx context.Context, conn *bus.Conn, names []at
 	return nil
 }
 
-// derivedValueOf returns the SHA-256 of the value that rebuilders may have derived from a file. It is
-// zero if the path is empty, or if the file has no such value.
+// derivedValueOf returns the SHA-256 of the value that rebuilders may have derived from the
+// file at path. It is zero if path is empty, or if no value can be derived from the file.
 func derivedValueOf(path string) (attest.Digest, error) {
 	if path == "" {
 		return attest.Digest{}, nil

@@ -16,8 +16,10 @@ import (
 )
 
 // newRenewal returns a new lift of withdrawal if only the admins of an earlier policy have
-// lifted it (see [query.OutdatedLift]), and nil otherwise. A renewal names only that
-// withdrawal, so all other withdrawals of the same files stay in force.
+// lifted it, and nil otherwise. A lift is the approval that ends a withdrawal. A machine
+// that missed the first lift keeps refusing the files until the current admins renew it
+// (see [query.OutdatedLift]). A renewal names only that withdrawal, so all other
+// withdrawals of the same files stay in force.
 func (c Client) newRenewal(ctx context.Context, conn *bus.Conn, newest *policy.Version, withdrawal attest.Digest, reason string) (*lift, error) {
 	first, _, err := findOutdatedLift(ctx, conn, newest, withdrawal)
 	if err != nil || first == nil {
@@ -66,7 +68,7 @@ func findOutdatedLift(ctx context.Context, conn *bus.Conn, newest *policy.Versio
 	if err != nil || len(inForce.Withdrawals) > 0 || len(newest.Suites) == 0 {
 		return nil, nil, err
 	}
-	// Every suite's notices include all lifts, so any suite will do.
+	// Lifts of withdrawals are served for every suite, so any suite will do.
 	logged, err := fetchApprovals(ctx, conn, newest.Suites[0].Name)
 	if err != nil || len(logged) == 0 {
 		return nil, nil, err
@@ -90,8 +92,9 @@ func findOutdatedLift(ctx context.Context, conn *bus.Conn, newest *policy.Versio
 	return &lifts[at], logged, nil
 }
 
-// fetchApprovals returns the approvals among the notices that the coordinator serves for
-// suite. It returns none if the coordinator is too old to serve notices.
+// fetchApprovals returns the approvals among the notices of suite, which are the logged
+// withdrawals, lifts and exemptions that affect what its indexes may list. It returns none
+// if the coordinator is too old to serve notices.
 func fetchApprovals(ctx context.Context, conn *bus.Conn, suite string) ([]*attest.Envelope, error) {
 	var approvals []*attest.Envelope
 	for after := int64(0); ; {
