@@ -34,9 +34,9 @@ func (run *publishRun) adviseRepair(err error) error {
 
 // separateCopies returns p with the directories in p.Add moved to p.copies.
 func (p Publication) separateCopies() Publication {
-	named := p.Add
+	paths := p.Add
 	p.Add = nil
-	for _, name := range named {
+	for _, name := range paths {
 		info, err := os.Stat(name)
 		if err == nil && info.IsDir() {
 			p.copies = append(p.copies, name)

@@ -82,8 +82,8 @@ func (run *publishRun) checkMayCreate(ctx context.Context) error {
 }
 
 // publish locks the repository, publishes the next index, and prunes old files.
-func (run *publishRun) publish(ctx context.Context, served *evidencedir.Writer) (*IndexResult, error) {
-	return run.withRepository(ctx, served, func(ctx context.Context, start *startingPoint) (*IndexResult, error) {
+func (run *publishRun) publish(ctx context.Context, evidenceWriter *evidencedir.Writer) (*IndexResult, error) {
+	return run.withRepository(ctx, evidenceWriter, func(ctx context.Context, start *startingPoint) (*IndexResult, error) {
 		result, err := run.attemptUntilDateFits(ctx, start)
 		if err != nil {
 			return result, err
@@ -95,8 +95,8 @@ func (run *publishRun) publish(ctx context.Context, served *evidencedir.Writer) 
 
 // withRepository opens and locks the repository, finds the starting point, reviews the
 // files to add, and calls work. It closes the repository afterwards.
-func (run *publishRun) withRepository(ctx context.Context, served *evidencedir.Writer, work func(context.Context, *startingPoint) (*IndexResult, error)) (_ *IndexResult, err error) {
-	run.evidenceWriter = served
+func (run *publishRun) withRepository(ctx context.Context, evidenceWriter *evidencedir.Writer, work func(context.Context, *startingPoint) (*IndexResult, error)) (_ *IndexResult, err error) {
+	run.evidenceWriter = evidenceWriter
 	run.repo, run.resumed, err = run.open(ctx)
 	if err != nil {
 		return nil, err
@@ -119,16 +119,16 @@ func (run *publishRun) findStartingPoint(ctx context.Context) (*startingPoint, e
 	if err != nil {
 		return nil, err
 	}
-	continued := run.newBase(run.repo.Base())
-	supersedes, err := continued.begin(ctx)
+	runBase := run.newBase(run.repo.Base())
+	supersedes, err := runBase.begin(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if m == nil {
-		run.warnOfUnseenIndex(continued)
+		run.warnOfUnseenIndex(runBase)
 	}
-	fields := append(continued.inheritedFields(ctx), run.request.fields...)
-	return &startingPoint{base: continued, migration: m, supersedes: supersedes, fields: fields, awaitListed: continued.listAhead(m)}, nil
+	fields := append(runBase.inheritedFields(ctx), run.request.fields...)
+	return &startingPoint{base: runBase, migration: m, supersedes: supersedes, fields: fields, awaitListed: runBase.listAhead(m)}, nil
 }
 
 // attemptUntilDateFits calls attempt, and retries up to maxRedates times while the index is
@@ -282,11 +282,11 @@ func (run *publishRun) checkPublished(ctx context.Context) (*IndexResult, error)
 
 // signAndPublish records q as the repository's pending request, so that a later run can
 // finish it after an interruption. It then gets the index signed and publishes it.
-func (run *publishRun) signAndPublish(ctx context.Context, q *indexRequest, continued *base) (*IndexResult, error) {
+func (run *publishRun) signAndPublish(ctx context.Context, q *indexRequest, runBase *base) (*IndexResult, error) {
 	if err := run.repo.Keep(q.submission.Request.Payload); err != nil {
 		return nil, err
 	}
-	q.base = continued
+	q.base = runBase
 	return q.finish(ctx, run.repo, func(*filesDatabase) (*bus.IndexStatus, error) { return q.decide(ctx, run.AwaitPackages) })
 }
 
@@ -355,10 +355,10 @@ func (q *indexRequest) finish(ctx context.Context, r *repository.Repository, dec
 		r.RepairModes(q.Progress.Warnf)
 		r.Prepare()
 	})
-	decided := false
+	mayHaveUsedDate := false
 	result, err := q.signAndWrite(ctx, func(files *filesDatabase) (*bus.IndexStatus, error) {
 		status, err := decide(files)
-		decided = status != nil && (status.LogIndex != nil || !refusesPackages(status))
+		mayHaveUsedDate = status != nil && (status.LogIndex != nil || !refusesPackages(status))
 		return status, err
 	})
 	preparing.Wait()
@@ -375,8 +375,8 @@ func (q *indexRequest) finish(ctx context.Context, r *repository.Repository, dec
 	// A decision uses up its date even if it is never signed. Wait until the clock has
 	// passed that date, so that the next index gets a later date and no state needs to be
 	// kept.
-	if kept, _ := r.Pending(); decided {
-		if err := retry.Sleep(ctx, min(time.Until(kept.Date), maxAhead)+time.Second); err != nil {
+	if pending, _ := r.Pending(); mayHaveUsedDate {
+		if err := retry.Sleep(ctx, min(time.Until(pending.Date), maxAhead)+time.Second); err != nil {
 			return result, err
 		}
 	}

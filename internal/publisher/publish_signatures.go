@@ -39,7 +39,7 @@ func (c *Client) UpdatePackageSignatures(ctx context.Context, x *Index, find fun
 	if !x.format.HasSignatureFiles() {
 		return nil
 	}
-	named := artifactCertificates(&c.Policy.Policy)
+	currentFingerprints := artifactCertificates(&c.Policy.Policy)
 	var mu sync.Mutex
 	var retired []string
 	var all errgroup.Group
@@ -50,7 +50,7 @@ func (c *Client) UpdatePackageSignatures(ctx context.Context, x *Index, find fun
 			return nil
 		}
 		all.Go(func() error {
-			switch err := c.updateSignature(ctx, e, named, find); {
+			switch err := c.updateSignature(ctx, e, currentFingerprints, find); {
 			case ctx.Err() != nil:
 				return ctx.Err()
 			case errors.Is(err, errRetired):
@@ -90,16 +90,16 @@ func artifactCertificates(p *policy.Policy) []string {
 // updateSignature updates the signature file of the package e. named is the result of
 // [artifactCertificates]. If it cannot get a signature by one of these certificates, it
 // keeps only the last signature of the file, and returns the reason, such as [errRetired].
-func (c *Client) updateSignature(ctx context.Context, e repoindex.Entry, named []string, find func(string) string) error {
+func (c *Client) updateSignature(ctx context.Context, e repoindex.Entry, currentFingerprints []string, find func(string) string) error {
 	path := find(e.File + ".sig")
 	data, packets := readOwnSignatures(path)
 	if packets == nil {
 		return nil
 	}
 	var failed error
-	best := firstBy(named, packets)
+	best := firstBy(currentFingerprints, packets)
 	if best == nil {
-		best, failed = c.downloadSignature(ctx, e, named)
+		best, failed = c.downloadSignature(ctx, e, currentFingerprints)
 	}
 	if best == nil {
 		best = packets[len(packets)-1]
@@ -125,8 +125,8 @@ func readOwnSignatures(path string) (data []byte, packets [][]byte) {
 	if err == nil {
 		packets, err = openpgp.SplitSignatures(data)
 	}
-	foreign := func(packet []byte) bool { _, err := evidence.DecisionNamed(packet); return err != nil }
-	if err != nil || slices.ContainsFunc(packets, foreign) {
+	isForeign := func(packet []byte) bool { _, err := evidence.DecisionNamed(packet); return err != nil }
+	if err != nil || slices.ContainsFunc(packets, isForeign) {
 		return nil, nil
 	}
 	return data, packets
@@ -147,7 +147,7 @@ func firstBy(fingerprints []string, packets [][]byte) []byte {
 
 // downloadSignature downloads and verifies a signature over the package e by one of the
 // certificates in named. It returns [errRetired] if there is none.
-func (c *Client) downloadSignature(ctx context.Context, e repoindex.Entry, named []string) ([]byte, error) {
+func (c *Client) downloadSignature(ctx context.Context, e repoindex.Entry, currentFingerprints []string) ([]byte, error) {
 	reply, err := c.Conn.Status(ctx, bus.StatusRequest{Artifact: e.SHA256})
 	if bus.KindOf(err) == bus.KindNotFound || err == nil && reply.Release == nil {
 		return nil, errRetired
@@ -163,7 +163,7 @@ func (c *Client) downloadSignature(ctx context.Context, e repoindex.Entry, named
 			}
 		}
 	}
-	best := firstBy(named, packets)
+	best := firstBy(currentFingerprints, packets)
 	if best == nil {
 		return nil, errRetired
 	}
