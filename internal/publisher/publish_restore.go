@@ -21,6 +21,10 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repository"
 )
 
+// A restore (--restore) resets a copy of the repository to the last signed index, which the
+// coordinator stores, and puts back the package files that the copy lacks. A run applies
+// one [Publication] to one index, and its [base] is the index from which it starts.
+//
 // restoreTimeout is how long a restore waits for rebuilders to upload a file, counted from
 // the arrival of the previous file. It keeps an absent rebuilder from delaying the report
 // of which files are missing.
@@ -32,7 +36,8 @@ func (run *publishRun) adviseRepair(err error) error {
 	return failure.Advise(err, "restore the index from the server: %s", run.restoreCommand(run.request))
 }
 
-// separateCopies returns p with the directories in p.Add moved to p.copies.
+// separateCopies returns p with the directories in p.Add moved to p.copies, where a restore
+// searches them for missing package files.
 func (p Publication) separateCopies() Publication {
 	paths := p.Add
 	p.Add = nil
@@ -59,8 +64,9 @@ func (b *base) findRestorePoint(ctx context.Context) error {
 	return nil
 }
 
-// fetchRestorePoint records the last signed index in b.accepted. Unless the directory has
-// an intact copy of that index, it also downloads the index into b.last, and verifies it.
+// fetchRestorePoint records the request digest of the last signed index in b.accepted.
+// Unless the directory is known to have that index, it also downloads the index into
+// b.last, and verifies it.
 func (b *base) fetchRestorePoint(ctx context.Context) error {
 	last, err := b.lastStatus(ctx, b.indexName)
 	if err != nil {
@@ -71,6 +77,7 @@ func (b *base) fetchRestorePoint(ctx context.Context) error {
 		return failure.Advise(failure.Usagef("%v was never signed, so there is nothing to restore", b.indexName), "to start the repository, leave out --restore")
 	}
 	if last == nil {
+		// No index was ever signed, so the run continues the directory's index.
 		b.accepted = &bus.IndexBase{}
 		return nil
 	}
@@ -80,6 +87,8 @@ func (b *base) fetchRestorePoint(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
+		// Any failure leads to the download. It matters only for the advice whether the
+		// directory holds another repository.
 		b.isWrongPlace = errors.Is(err, ErrWrongPlace)
 	}
 	if err := b.downloadLast(ctx, last); err != nil {
@@ -107,6 +116,8 @@ func (b *base) adviseUnrestorable(err error, withoutIndex string) error {
 	return failure.Advise(err, "to ignore the last signed index, and continue the index in %s, pass --supersede in place of --restore", b.request.place())
 }
 
+// adviseUpgrade adds advice to err if the coordinator is too old to provide the last signed
+// index. It returns any other err, including nil, unchanged.
 func adviseUpgrade(err error) error {
 	if !errors.Is(err, ErrIndexUnavailable) {
 		return err
@@ -114,8 +125,9 @@ func adviseUpgrade(err error) error {
 	return failure.Advise(err, "have the coordinators upgraded, and repeat this command; or %s", withoutRestoreAdvice)
 }
 
-// checkNotNewerThan returns an error if the directory's index was decided later than
-// decision. It keeps a coordinator from passing off an old index as the last signed index.
+// checkNotNewerThan returns an error if the evidence beside the directory's index has a
+// later time than decision. It keeps a coordinator from passing off an old index as the
+// last signed index.
 func (b *base) checkNotNewerThan(decision attest.IndexDecision) error {
 	x, err := ReadIndex(b.path)
 	if err != nil {
@@ -230,6 +242,7 @@ func (run *publishRun) restoreFile(ctx context.Context, e repoindex.Entry, candi
 		if err != nil {
 			return err
 		}
+		// An rpm is stored as it was built, so its signature must be embedded again.
 		if run.format.SignerReadsPackages {
 			downloaded, err = run.signAsListed(ctx, e, downloaded)
 		}
@@ -244,6 +257,7 @@ func (run *publishRun) restoreFile(ctx context.Context, e repoindex.Entry, candi
 func filesBySize(dirs []string) (map[int64][]string, error) {
 	files := map[int64][]string{}
 	for _, dir := range dirs {
+		// The trailing separator makes WalkDir enter dir even if it is a symlink.
 		err := filepath.WalkDir(dir+string(filepath.Separator), func(file string, _ fs.DirEntry, err error) error {
 			if err != nil {
 				return err

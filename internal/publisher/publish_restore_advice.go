@@ -7,8 +7,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// adviseAfterReview adds advice to the refusal of a restore. suspect holds the reviews that
-// have concerns. The advice that is added last is printed first.
+// adviseAfterReview adds advice to the refusal of a restore, which would reset the
+// repository to the last signed index. suspect holds the reviews that found concerns:
+// changes for clients that the user has not requested, and that may come from a stolen key.
+// The advice that is added last is printed first.
 func adviseAfterReview(refusal error, runs []*publishRun, suspect []*restoreReview) error {
 	run := runs[0]
 	if slices.ContainsFunc(suspect, func(r *restoreReview) bool { return r.isWrongPlace }) {
@@ -18,7 +20,8 @@ func adviseAfterReview(refusal error, runs []*publishRun, suspect []*restoreRevi
 	if slices.ContainsFunc(suspect, (*restoreReview).canSupersede) {
 		refusal = run.adviseSupersede(refusal, run.request)
 	}
-	// One rollback covers all indexes of the suite, and one lift covers all files of a release.
+	// Advise each command only once. One rollback covers all indexes of the suite, and
+	// lifting one withdrawal covers all files of a release.
 	for _, r := range suspect {
 		if prereleases := r.adoptedPrereleases(); len(prereleases) > 0 {
 			refusal = failure.Advise(refusal, "the signer refuses versions below a pre-release that it has signed for the index; "+
@@ -36,7 +39,9 @@ func adviseAfterReview(refusal error, runs []*publishRun, suspect []*restoreRevi
 	return failure.Advise(refusal, "%s", suspectTheft)
 }
 
-// canSupersede reports whether continuing the directory's index would avoid one of the concerns.
+// canSupersede reports whether --supersede, which continues the directory's index and
+// ignores the last signed index, would avoid a changed field or the loss of a version that
+// is not withdrawn.
 func (r *restoreReview) canSupersede() bool {
 	isListable := func(e repoindex.Entry) bool { return !r.isWithdrawn(e) }
 	return r.hasIndex && (len(r.adoptedFields()) > 0 || slices.ContainsFunc(r.lostVersions(), isListable))
@@ -50,8 +55,8 @@ func (c *Client) adviseSupersede(err error, p Publication) error {
 	return failure.Advise(err, "to ignore the last signed index, and continue the index in %s, pass --supersede in place of --restore: %s", p.place(), c.publishCommand(p))
 }
 
-// adviseWithdrawn adds to refusal the advice for e, a served package that a publisher has
-// withdrawn and that no other version replaces.
+// adviseWithdrawn adds to refusal the advice for e, a package that clients get now, that a
+// publisher has withdrawn, and that no higher version replaces.
 func (r *restoreReview) adviseWithdrawn(refusal error, e repoindex.Entry) error {
 	refusal = failure.Advise(refusal, "if %s is good, `%s` shows how the admins lift the withdrawal",
 		describeEntries([]repoindex.Entry{e}), r.run.Invocation.Here("list", "--rests-on", "publisher:"+r.withdrawn[e.SHA256].By))
@@ -60,8 +65,9 @@ func (r *restoreReview) adviseWithdrawn(refusal error, e repoindex.Entry) error 
 }
 
 // rollbackCommand returns the command that withdraws the release of the first entry in
-// packages that has a regular name. The command names no directory, because the admin may
-// not have the repository.
+// packages that is not irregular. An irregular entry may hold arbitrary text, so it must
+// not appear in a command. The command names no directory, because the admin may not have
+// the repository.
 func (r *restoreReview) rollbackCommand(packages []repoindex.Entry) string {
 	bad := "NAME=VERSION"
 	if i := slices.IndexFunc(packages, func(e repoindex.Entry) bool { return e.Irregular == "" }); i >= 0 {

@@ -24,6 +24,9 @@ type indexSummary struct {
 // restoreComparison compares the index that a repository serves with the last signed index,
 // which a restore would adopt. Its methods find the changes for clients that the user has
 // not requested on the command line. It does no I/O.
+//
+// The "next index" is the index that the restore would publish: the last signed index with
+// the changes of the current command, the run.
 type restoreComparison struct {
 	format *indexformat.Format
 	name   string // the name under which clients know the index
@@ -79,10 +82,10 @@ func (c *restoreComparison) adoptedFields() []fieldChange {
 	return slices.DeleteFunc(c.changedFields(), func(f fieldChange) bool { return c.setFields.Has(f.name) })
 }
 
-// lostVersions returns the served packages that are the newest version for some machines,
-// and that the next index would drop without a legitimate reason. Legitimate reasons are
-// --remove, a rollback or a withdrawal by an admin, and enough higher versions to push the
-// package out of the index.
+// lostVersions returns the served packages that are the highest version for some machines,
+// and whose version the next index would drop without a legitimate reason. Legitimate
+// reasons are --remove, a rollback, a withdrawal by an admin, and enough higher versions to
+// push the package out of the index. One higher version is enough for a withdrawn package.
 func (c *restoreComparison) lostVersions() []repoindex.Entry {
 	next := byName(c.next())
 	mustStay := slices.DeleteFunc(slices.Clone(c.served.packages), func(e repoindex.Entry) bool {
@@ -101,7 +104,8 @@ func (c *restoreComparison) lostVersions() []repoindex.Entry {
 	return lost
 }
 
-// isPushedOut reports whether next has as many higher versions of e as the next index keeps.
+// isPushedOut reports whether next has at least as many higher versions of e as the next
+// index keeps per package.
 func (c *restoreComparison) isPushedOut(next []repoindex.Entry, e repoindex.Entry) bool {
 	keep := c.signed.fields.Get(indexrecord.KeepField)
 	if c.setFields.Has(indexrecord.KeepField) {
@@ -116,9 +120,9 @@ func (c *restoreComparison) isPushedOut(next []repoindex.Entry, e repoindex.Entr
 	return len(higher) >= indexrecord.VersionsKept(keep)
 }
 
-// isPassedOver reports whether a rollback has skipped e, by going from a higher version to
-// a lower one. The admins withdraw only the higher version, but the signer accepts the
-// lower version only with their permission, so they have approved the loss of e.
+// isPassedOver reports whether a rollback has skipped e, for example version 2 in a
+// rollback from 3 to 1. The admins withdraw only version 3, but the signer accepts version
+// 1 only with their permission, so they have approved the loss of version 2.
 func (c *restoreComparison) isPassedOver(e repoindex.Entry) bool {
 	isBad := func(other repoindex.Entry) bool { return c.isHigher(other, e) && c.isWithdrawnByAdmin(other) }
 	isTarget := func(other repoindex.Entry) bool {
@@ -163,12 +167,13 @@ func (c *restoreComparison) isRemoved(e repoindex.Entry) bool {
 	return slices.ContainsFunc(c.removed, func(file string) bool { return filepath.Base(file) == path.Base(e.File) })
 }
 
-// competes reports whether other is a version of e's package that all machines of e can install.
+// competes reports whether other is a version of e's package that is installable on every
+// machine that can install e.
 func (c *restoreComparison) competes(other, e repoindex.Entry) bool {
 	return other.Name == e.Name && c.format.ServesAllOf(other.Architecture, e.Architecture)
 }
 
-// isHigher reports whether all machines of e would choose other over e.
+// isHigher reports whether other competes with e and has a higher version.
 func (c *restoreComparison) isHigher(other, e repoindex.Entry) bool {
 	return c.competes(other, e) && c.format.CompareVersions(other.Version, e.Version) > 0
 }
@@ -191,8 +196,9 @@ func byName(entries []repoindex.Entry) map[string][]repoindex.Entry {
 	return groups
 }
 
-// onlyIn returns the elements of entries that are not in others. Two entries for the same
-// file differ if their versions or relations differ.
+// onlyIn returns the elements of entries that are not in others. It compares entries by
+// [indexrecord.FileOf], so two entries for the same file differ if, for example, their
+// versions or dependencies differ.
 func onlyIn(entries, others []repoindex.Entry) []repoindex.Entry {
 	isInOthers := make(map[indexrecord.File]bool, len(others))
 	for _, e := range others {

@@ -18,7 +18,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-// restoreReview is the comparison of one run's last signed index with the index in its directory.
+// restoreReview compares the last signed index with the index in the repository's
+// directory, before a restore replaces the directory's index with it. There is one review
+// for each run ([publishRun]), which publishes one index.
 type restoreReview struct {
 	restoreComparison
 
@@ -29,9 +31,10 @@ type restoreReview struct {
 
 // reviewRestores reports, for each run that restores, how the last signed index differs
 // from the repository's index. A publisher's key is enough to get an index signed, so a
-// restore could publish the index of someone who has stolen that key. If the differences
-// are not typical of a job that crashed, reviewRestores therefore requires AcceptsLosses or
-// the user's confirmation, and otherwise fails with [ErrRefused].
+// restore could publish the index of someone who has stolen that key. If a review has
+// concerns (see [restoreReview.concerns]), reviewRestores therefore requires
+// [Publication.AcceptsLosses] or the user's confirmation, and otherwise fails with
+// [ErrRefused].
 //
 // Call it before any run requests a signature. A run adopts only the index that was
 // reviewed.
@@ -97,7 +100,8 @@ func (run *publishRun) confirmUncompared(ctx context.Context) error {
 const suspectTheft = "if nobody in your project has made these changes, a publisher's key or CI's secret may be stolen (docs/operate/stolen-key.md)"
 
 // reviewRestore loads the served index and the last signed index for comparison, and
-// records the reviewed index in run.request.reviewed.
+// records the request digest of the last signed index in run.request.reviewed. The review
+// is empty if no index was ever signed.
 func (run *publishRun) reviewRestore(ctx context.Context) (*restoreReview, error) {
 	r := &restoreReview{run: run, restoreComparison: restoreComparison{
 		format:    run.format,
@@ -119,12 +123,15 @@ func (run *publishRun) reviewRestore(ctx context.Context) (*restoreReview, error
 	}
 	run.request.reviewed = b.accepted.Request
 	r.isWrongPlace = b.isWrongPlace
+	// b.last is nil if the directory already has the last signed index.
 	r.signed = r.served
 	if b.last != nil {
 		r.signed = indexSummary{r.fieldsOf(b.last.content), b.last.Packages}
 	}
 	if pending == run.request.reviewed {
-		r.served = r.signed // The index was requested from this directory, and the run publishes it first.
+		// The last signed index is that of an interrupted run in this directory. The run
+		// publishes it before it restores, so nothing differs.
+		r.served = r.signed
 		r.hasIndex = true
 	}
 	if err := r.inspectAdded(); err != nil {
@@ -145,8 +152,9 @@ func lastOfEach(fields []deb822.Field) deb822.Paragraph {
 	return kept
 }
 
-// readServed reads the directory's index into r.served. It returns the path of the index, or "" if the index is
-// missing or damaged. pending is the request of an interrupted run in this directory, or zero.
+// readServed reads the directory's index into r.served. It returns the path of the index,
+// or "" if the index is missing or damaged. pending is the digest of the index request that
+// an interrupted run has stored in this directory, or zero.
 func (r *restoreReview) readServed(ctx context.Context) (path string, pending attest.Digest, err error) {
 	run := r.run
 	found, exists := run.target.findIn(run.request.Dir)
@@ -188,6 +196,7 @@ func (r *restoreReview) fieldsOf(content []byte) deb822.Paragraph {
 	return repository.FieldsUnder(r.name, fields)
 }
 
+// inspectAdded reads the packages that the run adds into r.added.
 func (r *restoreReview) inspectAdded() error {
 	for _, path := range r.run.request.Add {
 		file, err := repository.InspectFor(r.format.Name, path)
@@ -225,7 +234,8 @@ func (r *restoreReview) show() {
 	}
 }
 
-// concerns describes the changes that need a confirmation.
+// concerns describes the changes that need a confirmation: changed fields, lost versions
+// and new pre-releases.
 func (r *restoreReview) concerns() []string {
 	var concerns []string
 	if changes := r.adoptedFields(); r.hasIndex && len(changes) > 0 {
@@ -240,6 +250,8 @@ func (r *restoreReview) concerns() []string {
 	return concerns
 }
 
+// describeFields lists the changes as `Origin to "new"`, or, if withServed is true, as
+// `Origin from "old" to "new"`.
 func describeFields(changes []fieldChange, withServed bool) string {
 	texts := make([]string, len(changes))
 	for i, f := range changes {

@@ -11,10 +11,11 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repository"
 )
 
-// Limits of one round. The signer reads each new rpm package, and has 50 seconds per index,
-// so many new packages are added in several rounds, each with its own signed index. These
-// limits leave the signer enough time on a slow machine. A package above maxRoundBytes gets
-// a round of its own.
+// Limits of one round. A run, which applies one [Publication] to one index, adds many new
+// rpm packages in several rounds, each with its own signed index, because the signer reads
+// each new rpm package and has only 50 seconds per index. These limits leave the signer
+// enough time on a slow machine. A package above maxRoundBytes is the only new package of
+// its round.
 const (
 	maxRoundPackages = 1000
 	maxRoundBytes    = 256 << 20
@@ -48,9 +49,12 @@ func (run *publishRun) publishInRounds(ctx context.Context, report func(*IndexRe
 func (run *publishRun) newRound(i int, files []string) *publishRun {
 	round := &publishRun{Client: run.Client, request: run.request.forRound(i, files), target: run.target, format: run.format, cache: run.cache}
 	if i == 0 {
+		// The continuation, which is what the next index takes over from a remote, must be
+		// applied only once.
 		round.continuation = run.continuation
 	}
 	if i == 0 && run.signedRPMs != nil {
+		// Reuse the parsed packages of the last signed rpm index.
 		round.cache = run.signedRPMs.cache
 	}
 	return round
@@ -89,7 +93,8 @@ func (run *publishRun) splitIntoRounds() ([][]string, error) {
 		}
 		added = append(added, file)
 	}
-	// The newest version of a package comes first, so that no client is offered an old version in between.
+	// The highest version of a package comes first, so that an early round does not offer
+	// clients a lower version.
 	slices.SortStableFunc(added, func(a, b newFile) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), run.format.CompareVersions(b.Version, a.Version))
 	})

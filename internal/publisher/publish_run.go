@@ -26,15 +26,21 @@ import (
 // seconds.
 const maxAhead = 5 * time.Second
 
-// maxRedates bounds how often a run writes its index again with the next second's date. That is enough to
-// pass the date of another run's index, which can be maxAhead in the future.
+// maxRedates bounds how often a run writes its index again with a later date, each time at
+// least one second later. That is enough to pass the date of another run's index, which can
+// be maxAhead in the future.
 const maxRedates = int(maxAhead/time.Second) + 1
 
 // checkTimeout bounds the check of an index that is published already. The signer takes at most 50 seconds.
 const checkTimeout = time.Minute
 
 // publishRun holds the state of [Client.PublishAll] for one index. A run opens the
-// repository, checks its [base], writes the next index, gets it signed, and publishes it.
+// repository, checks its [base] (the index from which it starts), writes the next index,
+// gets it signed, and publishes it. A run that adds many rpm packages has several rounds,
+// each with its own publishRun and its own signed index.
+//
+// The repository is either a directory, or the local copy of a remote (a bucket or a Git
+// branch).
 type publishRun struct {
 	*Client
 
@@ -42,29 +48,34 @@ type publishRun struct {
 	target  IndexTarget
 	format  *indexformat.Format
 
-	continuation *continuation // nil for a directory, and after the first round
-	needsIndex   bool          // set if the dry run has found that the index changes
+	// continuation is what the next index takes over from a remote. It is nil for a
+	// directory, and after the first round.
+	continuation *continuation
+	needsIndex   bool // set if the dry run has found that the index changes
 
 	isListed map[string]bool                    // the rpm packages of request.Add that the last signed index has already
-	verified map[attest.Digest]*evidence.Report // see [publishRun.verifyOnce]
+	verified map[attest.Digest]*evidence.Report // cache of [publishRun.verifyOnce], by release id
 	cache    repository.Cache
 
-	// These are set by [publishRun.publish].
+	// The remaining fields are set by [publishRun.withRepository] and the work that it
+	// calls.
 	evidenceWriter *evidencedir.Writer
 	repo           *repository.Repository
 	resumed        *IndexResult // result of an interrupted run that this run has finished; usually nil
-	given          []repository.PackageFile
-	changes        []offer.Update // nil until the run has published an index
+	// given describes the files that the user wants to add, for warnings about them.
+	given   []repository.PackageFile
+	changes []offer.Update // what has changed for clients; nil until recordChanges has recorded an index
 }
 
 // startingPoint is the state from which each attempt of a run begins. A refusal discards
 // all changes to the repository, so every attempt applies this state again.
 type startingPoint struct {
-	base        *base
-	migration   *migration // usually nil
+	base      *base
+	migration *migration // nil unless the run replaces another tool's index
+	// supersedes is true if the run ignores the last signed index, and continues its own.
 	supersedes  bool
 	fields      []deb822.Field
-	awaitListed func() []repoindex.Entry // see [base.listAhead]
+	awaitListed func() []repoindex.Entry // returns the entries that clients get now
 }
 
 // checkMayCreate returns an error if the run must not start a new repository. It is called
@@ -73,7 +84,8 @@ func (run *publishRun) checkMayCreate(ctx context.Context) error {
 	if _, err := run.newBase("").check(ctx, run.request.Supersede); err != nil {
 		return err
 	}
-	// pacman is exempt, because its scripts create an empty repository in this way.
+	// pacman, the only self-contained format, is exempt, because its scripts create an
+	// empty repository in this way.
 	if len(run.request.Add) == 0 && !run.format.SelfContained {
 		return failure.Advise(failure.Usagef("there is no directory %s, and no package to add", run.request.Dir),
 			"check its name; to publish an empty repository, create the directory first")
@@ -88,7 +100,7 @@ func (run *publishRun) publish(ctx context.Context, evidenceWriter *evidencedir.
 		if err != nil {
 			return result, err
 		}
-		// Only now is the published index the last signed index.
+		// Prune only after a success, when the published index is the last signed index.
 		return result, run.prune()
 	})
 }
@@ -107,6 +119,7 @@ func (run *publishRun) withRepository(ctx context.Context, evidenceWriter *evide
 	if err != nil {
 		return nil, err
 	}
+	// Let the background read end before the repository is closed.
 	defer start.awaitListed()
 	if err := run.reviewGiven(start); err != nil {
 		return nil, err
@@ -132,8 +145,8 @@ func (run *publishRun) findStartingPoint(ctx context.Context) (*startingPoint, e
 }
 
 // attemptUntilDateFits calls attempt, and retries up to maxRedates times while the index is
-// refused because it needs a later date. It needs no pause, because [indexRequest.finish]
-// waits for the next second.
+// refused because it needs a later date. It leaves the pause between attempts to
+// [indexRequest.finish].
 func (run *publishRun) attemptUntilDateFits(ctx context.Context, start *startingPoint) (*IndexResult, error) {
 	for redates := 0; ; redates++ {
 		isFirst := redates == 0
@@ -201,15 +214,16 @@ func (run *publishRun) writeNext(ctx context.Context, start *startingPoint, isFi
 	return readWritten(run.repo, path)
 }
 
-// findLeft returns the files that the newly published index x no longer lists. before holds
-// the entries that clients got until then.
+// findLeft returns the files that have left the index, which are those that the newly
+// published index x no longer lists. before holds the entries that clients got until then.
 func (b *base) findLeft(before []repoindex.Entry, x *Index) []string {
 	warn := b.Progress.Warnf
 	switch {
 	case b.request.site.isRemote():
-		warn = func(string, ...any) {} // The run has named the files that it does not carry over.
+		// The run has already named the files of other jobs that it leaves out.
+		warn = func(string, ...any) {}
 	case b.last != nil:
-		before = b.last.Packages // Another copy of the directory may have served them.
+		before = b.last.Packages // Another copy of the directory may have served the last signed index.
 	}
 	return listedOf(before).leftOut(x, b.repo.Current(), warn)
 }
@@ -316,8 +330,9 @@ func (run *publishRun) newRequest(x *Index, as IndexName) (*indexRequest, error)
 }
 
 // newReadableRequest returns the request for the written index x, or a refusal if the
-// signer would be unable to parse x. For rpm it checks the cached entries. It parses any
-// other index again, and meanwhile uploads the index's files, which takes about as long.
+// signer would be unable to parse x. For a cached rpm index it checks the cached entries.
+// It parses any other index again, and meanwhile uploads the index's files, which takes
+// about as long.
 func (run *publishRun) newReadableRequest(ctx context.Context, x *Index) (*indexRequest, error) {
 	q, err := run.newRequest(x, run.target.Name())
 	if err != nil {
@@ -358,6 +373,8 @@ func (q *indexRequest) finish(ctx context.Context, r *repository.Repository, dec
 	mayHaveUsedDate := false
 	result, err := q.signAndWrite(ctx, func(files *filesDatabase) (*bus.IndexStatus, error) {
 		status, err := decide(files)
+		// Only a refusal of packages without a logged decision is known to leave the date
+		// unused.
 		mayHaveUsedDate = status != nil && (status.LogIndex != nil || !refusesPackages(status))
 		return status, err
 	})
@@ -367,14 +384,14 @@ func (q *indexRequest) finish(ctx context.Context, r *repository.Repository, dec
 		return result, r.Publish()
 	}
 	if result != nil {
-		result.Written = nil // clients do not see them
+		result.Written = nil // Clients do not see the files of an unpublished index.
 	}
 	if !errors.Is(err, ErrRefused) {
 		return result, err
 	}
-	// A decision uses up its date even if it is never signed. Wait until the clock has
-	// passed that date, so that the next index gets a later date and no state needs to be
-	// kept.
+	// The signer requires increasing dates, and a decision uses up its date even if it is
+	// never signed. Wait until the clock has passed that date, so that the next index gets
+	// a later date and no state needs to be kept.
 	if pending, _ := r.Pending(); mayHaveUsedDate {
 		if err := retry.Sleep(ctx, min(time.Until(pending.Date), maxAhead)+time.Second); err != nil {
 			return result, err

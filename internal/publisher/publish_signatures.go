@@ -24,17 +24,19 @@ import (
 // packagesAtOnce is the number of packages whose signatures are updated concurrently.
 const packagesAtOnce = 8
 
-// errRetired says that no certificate of the newest policy has signed a package.
+// errRetired means that the coordinator has no signature of a package by a certificate of
+// the newest policy.
 var errRetired = errors.New("signed only by a certificate that the policy no longer names")
 
-// UpdatePackageSignatures rewrites the file NAME.sig of each package in x so that it holds
-// a single signature, by a certificate that the newest policy names if there is such a
-// signature. pacman refuses a package if the key of any of its signatures is unknown or has
-// expired. find maps a file name in the repository to its local path.
+// UpdatePackageSignatures rewrites the NAME.sig files of the packages in x so that each
+// holds a single signature, by a certificate that the newest policy names if there is such
+// a signature. pacman refuses a package if the key of any of its signatures is unknown or
+// has expired. find maps a file name in the repository to its local path.
 //
-// It does nothing for formats other than pacman, creates no files, and leaves signatures
-// alone that do not name a decision. A signature that cannot be updated causes a warning,
-// and does not block the index.
+// It does nothing for formats other than pacman, and does not create missing signature
+// files. It leaves a file alone unless all its signatures are reprosign's own, which name
+// the signer's logged decision. A signature that cannot be updated causes a warning, and
+// does not block the index.
 func (c *Client) UpdatePackageSignatures(ctx context.Context, x *Index, find func(file string) string) error {
 	if !x.format.HasSignatureFiles() {
 		return nil
@@ -87,9 +89,10 @@ func artifactCertificates(p *policy.Policy) []string {
 	return all
 }
 
-// updateSignature updates the signature file of the package e. named is the result of
-// [artifactCertificates]. If it cannot get a signature by one of these certificates, it
-// keeps only the last signature of the file, and returns the reason, such as [errRetired].
+// updateSignature updates the signature file of the package e, if [readOwnSignatures]
+// accepts it. currentFingerprints is the result of [artifactCertificates]. If
+// updateSignature cannot get a signature by one of these certificates, it keeps only the
+// last signature of the file, and returns the reason, such as [errRetired].
 func (c *Client) updateSignature(ctx context.Context, e repoindex.Entry, currentFingerprints []string, find func(string) string) error {
 	path := find(e.File + ".sig")
 	data, packets := readOwnSignatures(path)
@@ -146,7 +149,8 @@ func firstBy(fingerprints []string, packets [][]byte) []byte {
 }
 
 // downloadSignature downloads and verifies a signature over the package e by one of the
-// certificates in named. It returns [errRetired] if there is none.
+// certificates in currentFingerprints. It returns [errRetired] if the coordinator reports
+// none.
 func (c *Client) downloadSignature(ctx context.Context, e repoindex.Entry, currentFingerprints []string) ([]byte, error) {
 	reply, err := c.Conn.Status(ctx, bus.StatusRequest{Artifact: e.SHA256})
 	if bus.KindOf(err) == bus.KindNotFound || err == nil && reply.Release == nil {
