@@ -155,17 +155,17 @@ func (r refusedRun) findBlockers(ctx context.Context) ([]indexrecord.Span, error
 	if r.continuation == nil || r.result == nil || len(r.result.older) == 0 {
 		return nil, nil
 	}
-	lowest := map[string]string{}
+	refusedVersions := map[string]string{}
 	for _, e := range r.result.older {
-		lowest[e.Name] = e.Version
+		refusedVersions[e.Name] = e.Version
 	}
-	spans, err := r.Conn.IndexRecord(ctx, bus.IndexRecordQuery{Index: bus.IndexName(r.target.Name()), Names: slices.Sorted(maps.Keys(lowest))})
+	spans, err := r.Conn.IndexRecord(ctx, bus.IndexRecordQuery{Index: bus.IndexName(r.target.Name()), Names: slices.Sorted(maps.Keys(refusedVersions))})
 	if err != nil {
 		return nil, err
 	}
 	latest := map[string]indexrecord.Span{}
 	for _, span := range spans {
-		refusedVersion, isRefused := lowest[span.Name]
+		refusedVersion, isRefused := refusedVersions[span.Name]
 		if !isRefused || r.format.CompareVersions(span.Version, refusedVersion) <= 0 {
 			continue
 		}

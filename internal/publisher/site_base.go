@@ -36,11 +36,11 @@ func (b *base) beginFromServed() (supersedes bool, err error) {
 // replaced the branch. The run must not restore the repository automatically, because the
 // last signed index may come from a stolen key.
 func (b *base) checkNothingIsLost() error {
-	signed, _ := repository.ParseFields(b.last.content) // A database of pacman has no fields.
+	signedFields, _ := repository.ParseFields(b.last.content) // A database of pacman has no fields.
 	c := b.continuation
 	isCarried := filesOfEntries(c.carried)
 	lacking := slices.DeleteFunc(slices.Clone(b.last.Packages), func(e repoindex.Entry) bool { return isCarried[e.File] || c.isWithdrawn(e) })
-	dropped, err := repository.NotReplacedBy(b.format.Name, lacking, append(signed, b.request.fields...), b.request.Add)
+	dropped, err := repository.NotReplacedBy(b.format.Name, lacking, append(signedFields, b.request.fields...), b.request.Add)
 	if err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func (b *base) checkNothingIsLost() error {
 	if len(dropped) > 0 {
 		lost = append(lost, summarizePackages(dropped))
 	}
-	for _, f := range signed {
+	for _, f := range signedFields {
 		if f.Name != indexrecord.KeepField && deb822.Paragraph(b.request.fields).Get(f.Name) != f.Value {
 			lost = append(lost, "the field "+f.Name)
 		}
@@ -111,8 +111,8 @@ func (run *publishRun) rollsBack(e repoindex.Entry) bool {
 func (run *publishRun) renewsSignature(e repoindex.Entry) bool {
 	current := artifactCertificates(&run.Policy.Policy)
 	hasCurrentKey := func(e repoindex.Entry) bool {
-		at, err := rpmname.ParsePath(e.File)
-		return err == nil && slices.Contains(current, at.Certificate)
+		repoPath, err := rpmname.ParsePath(e.File)
+		return err == nil && slices.Contains(current, repoPath.Certificate)
 	}
 	isOutdated := func(served repoindex.Entry) bool { return served.SHA256 == e.SHA256 && !hasCurrentKey(served) }
 	return hasCurrentKey(e) && slices.ContainsFunc(run.continuation.served, isOutdated)

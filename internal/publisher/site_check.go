@@ -87,8 +87,8 @@ func (run *publishRun) dryRun(ctx context.Context) (*IndexResult, error) {
 		return nil, err
 	}
 	round := run.newRound(0, rounds[0])
-	preview := func(ctx context.Context, served *evidencedir.Writer) (*IndexResult, error) {
-		return round.withRepository(ctx, served, round.previewUntilFinal)
+	preview := func(ctx context.Context, evidenceWriter *evidencedir.Writer) (*IndexResult, error) {
+		return round.withRepository(ctx, evidenceWriter, round.previewUntilFinal)
 	}
 	result, err := round.refreshAndSign(ctx, run.newEvidenceWriter(run.request.Dir), run.target.Suite.Name, preview)
 	if err != nil {

@@ -141,16 +141,16 @@ func (run *publishRun) findCarried(ctx context.Context) error {
 	isServed := filesOfEntries(c.served)
 	isSigned := filesOfEntries(c.unserved.Packages)
 	candidates := slices.DeleteFunc(run.target.poolFilesIn(run.request.Dir), func(file string) bool { return isServed[file] || !isSigned[file] })
-	held, err := run.readRemotePackages(ctx, candidates)
+	onRemote, err := run.readRemotePackages(ctx, candidates)
 	if err != nil {
 		return err
 	}
 	for _, e := range c.unserved.Packages {
-		own, isHeld := held[e.File]
+		remoteEntry, isOnRemote := onRemote[e.File]
 		switch {
 		case isServed[e.File]:
-		case isHeld && repository.ServedSHA256(own) == repository.ServedSHA256(e):
-			c.carried = append(c.carried, own)
+		case isOnRemote && repository.ServedSHA256(remoteEntry) == repository.ServedSHA256(e):
+			c.carried = append(c.carried, remoteEntry)
 		default:
 			c.ignored = append(c.ignored, e)
 		}
@@ -174,12 +174,12 @@ func (run *publishRun) carryRestOfReleases(ctx context.Context, others []repoind
 		_, isBuilt := built[path.Base(file)]
 		return isListed[file] || !isBuilt
 	})
-	held, err := run.readRemotePackages(ctx, candidates)
+	onRemote, err := run.readRemotePackages(ctx, candidates)
 	if err != nil {
 		return err
 	}
 	for _, file := range candidates {
-		if e, isHeld := held[file]; isHeld && e.SHA256 == built[path.Base(file)] {
+		if e, isOnRemote := onRemote[file]; isOnRemote && e.SHA256 == built[path.Base(file)] {
 			c.carried = append(c.carried, e)
 		}
 	}
@@ -223,14 +223,14 @@ func (run *publishRun) readRemotePackages(ctx context.Context, files []string) (
 	if err := run.request.site.fetch(ctx, files); err != nil {
 		return nil, err
 	}
-	held := map[string]repoindex.Entry{}
+	entries := map[string]repoindex.Entry{}
 	for _, file := range files {
 		p, err := run.target.ReadPackage(filepath.Join(run.request.Dir, filepath.FromSlash(file)))
 		if err == nil && p.Entry.File == file {
-			held[file] = p.Entry
+			entries[file] = p.Entry
 		}
 	}
-	return held, nil
+	return entries, nil
 }
 
 func filesOfEntries(entries []repoindex.Entry) map[string]bool {

@@ -22,11 +22,11 @@ func (run *publishRun) checkNotRevoked(ctx context.Context, x *Index) error {
 	isRevoked := map[string]bool{} // by fingerprint
 	var refused []string
 	err := x.Packages(func(e repoindex.Entry) (err error) {
-		at, _ := rpmname.ParsePath(e.File) // The index parser has rejected malformed paths.
-		if _, isKnown := isRevoked[at.Certificate]; !isKnown && at.Certificate != "" {
-			isRevoked[at.Certificate], err = run.isRevoked(ctx, at.Certificate, e.SHA256)
+		repoPath, _ := rpmname.ParsePath(e.File) // The index parser has rejected malformed paths.
+		if _, isKnown := isRevoked[repoPath.Certificate]; !isKnown && repoPath.Certificate != "" {
+			isRevoked[repoPath.Certificate], err = run.isRevoked(ctx, repoPath.Certificate, e.SHA256)
 		}
-		if isRevoked[at.Certificate] {
+		if isRevoked[repoPath.Certificate] {
 			refused = append(refused, path.Base(e.File))
 		}
 		return err
@@ -41,9 +41,9 @@ func (run *publishRun) checkNotRevoked(ctx context.Context, x *Index) error {
 // isRevoked reports whether the certificate with the given fingerprint is revoked. The
 // coordinator reports revocations per release, so signed must be the digest of a file that
 // this certificate has signed.
-func (run *publishRun) isRevoked(ctx context.Context, fingerprint string, signed attest.Digest) (bool, error) {
+func (run *publishRun) isRevoked(ctx context.Context, fingerprint string, signedFile attest.Digest) (bool, error) {
 	suites := append([]string{run.target.Suite.Name}, run.target.Index.Also...)
-	decisions, err := run.Conn.FileDecisions(ctx, suites, []attest.Digest{signed})
+	decisions, err := run.Conn.FileDecisions(ctx, suites, []attest.Digest{signedFile})
 	if err != nil {
 		return false, err
 	}
